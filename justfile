@@ -44,7 +44,7 @@ proto:
 
 # Write the expected output of all golden tests again; review the diff
 golden:
-    PLAIT_GOLDEN=write cargo test --workspace --exclude plait-tests -- scripts sql::tests format
+    PLAIT_GOLDEN=write cargo test --workspace --exclude plait-tests -- scripts sql::tests format reference
 
 # Run a benchmark on a running cluster: `just bench txn`, `just bench sql --quick`
 bench *words: build

@@ -2,6 +2,7 @@
 //!
 //! It measures a cluster that `plait up` has started. It is a separate program, because most users do not need it.
 
+mod cache;
 mod calibrate;
 mod cost;
 mod failover;
@@ -50,6 +51,8 @@ enum BenchVerb {
     },
     /// sysbench on this cluster and, where it is installed, on MariaDB Galera in the same run
     Sql(SqlBenchArgs),
+    /// redis-benchmark on this cluster and on Redis with two replicas, in the same run
+    Cache(cache::Args),
 }
 
 #[derive(Debug, Clone, Args)]
@@ -132,6 +135,7 @@ async fn run(ctx: &Ctx, verb: &BenchVerb) -> Res<ExitCode> {
     match verb {
         BenchVerb::Failover { rounds } => failover::run(ctx, *rounds).await,
         BenchVerb::Txn { span, clients } => txn::run(ctx, *span, *clients).await,
+        BenchVerb::Cache(args) => cache::run(ctx, args).await,
         BenchVerb::Sql(args) => sql::run(ctx, args).await,
     }
 }

@@ -232,7 +232,7 @@ async fn undisturbed(args: &SqlBenchArgs, case: &Case<'_>, side: &Side) -> Res<R
 }
 
 /// Waits until the machine is idle. Returns false if it did not become idle in time.
-async fn settle() -> bool {
+pub async fn settle() -> bool {
     let used = || Some((process::machine_busy()?, process::machine_written()?));
     let end = Instant::now() + SETTLE_MAX;
     while Instant::now() < end

@@ -21,6 +21,35 @@ const WARM_UP: Duration = Duration::from_secs(1);
 /// Number of rows of each client. No two clients write the same row, so there are no conflicts.
 const ROWS: i64 = 1000;
 
+/// Writes the rows of client `n` until the run is `over`. Returns the times, in µs, of the writes while `counting`.
+async fn write(
+    client: &plait_client::Client,
+    n: u32,
+    counting: &AtomicBool,
+    over: &AtomicBool,
+    refused: &AtomicU64,
+) -> Histogram<u64> {
+    let mut times: Histogram<u64> =
+        Histogram::new_with_bounds(1, 60_000_000, 3).expect("these bounds are good");
+    let mut i = 0_i64;
+    while !over.load(Ordering::Relaxed) {
+        i += 1;
+        let row = [i64::from(n) * ROWS + i % ROWS, i];
+        let began = Instant::now();
+        let result = client.transact(&Script::new().put(TABLE, row)).await;
+        match result {
+            Ok(_) if counting.load(Ordering::Relaxed) => {
+                times.saturating_record(began.elapsed().as_micros() as u64)
+            }
+            Ok(_) => {}
+            Err(_) => {
+                refused.fetch_add(1, Ordering::Relaxed);
+            }
+        }
+    }
+    times
+}
+
 pub async fn run(ctx: &Ctx, span: Duration, clients_n: u32) -> Res<ExitCode> {
     let cluster = Cluster::load(&ctx.place)?;
     let view = talk::view(&ctx.place).await?;
@@ -43,27 +72,7 @@ pub async fn run(ctx: &Ctx, span: Duration, clients_n: u32) -> Res<ExitCode> {
     for n in 0..clients_n {
         let client = clients[n as usize % 3].clone();
         let (counting, over, refused) = (counting.clone(), over.clone(), refused.clone());
-        tasks.push(tokio::spawn(async move {
-            let mut times: Histogram<u64> =
-                Histogram::new_with_bounds(1, 60_000_000, 3).expect("these bounds are good");
-            let mut i = 0_i64;
-            while !over.load(Ordering::Relaxed) {
-                i += 1;
-                let row = [i64::from(n) * ROWS + i % ROWS, i];
-                let began = Instant::now();
-                let result = client.transact(&Script::new().put(TABLE, row)).await;
-                match result {
-                    Ok(_) if counting.load(Ordering::Relaxed) => {
-                        times.saturating_record(began.elapsed().as_micros() as u64)
-                    }
-                    Ok(_) => {}
-                    Err(_) => {
-                        refused.fetch_add(1, Ordering::Relaxed);
-                    }
-                }
-            }
-            times
-        }));
+        tasks.push(tokio::spawn(async move { write(&client, n, &counting, &over, &refused).await }));
     }
     tokio::time::sleep(WARM_UP).await;
     let cpu = |processes: &[Process]| processes.iter().filter_map(Process::cpu).sum::<Duration>();

@@ -72,6 +72,10 @@ impl Account {
         self.leader() == Some(self.slot)
     }
 
+    pub fn is_cache_primary(&self) -> bool {
+        self.text("cache_role").is_some_and(|role| role == "primary")
+    }
+
     pub fn lease(&self) -> bool {
         self.text("lease").is_some_and(|lease| matches!(lease.as_str(), "usable" | "true"))
     }

@@ -76,6 +76,11 @@ impl Admin {
         self.call(self.client.clone().report_death(death)).await.map(drop)
     }
 
+    /// Asks the leader to let another node take over.
+    pub async fn hand_over(&self) -> Result<(), String> {
+        self.call(self.client.clone().hand_over(wire::HandOverRequest {})).await.map(drop)
+    }
+
     pub async fn checkpoint(&self) -> Result<(), String> {
         self.call(self.client.clone().checkpoint(wire::CheckpointRequest {})).await.map(drop)
     }

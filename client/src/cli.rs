@@ -88,6 +88,8 @@ pub enum Verb {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         words: Vec<String>,
     },
+    /// Make another node the primary of the cache, without losing a write
+    Failover { service: verb::failover::Service },
     /// List, read and change the shared files
     Files {
         /// Ask this node [default: the first one that serves]
@@ -486,6 +488,7 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Status { watch, every } => verb::status::run(ctx, watch, every).await?,
         Verb::Sql(args) => verb::sql::run(ctx, &args).await?,
         Verb::Cache { words } => verb::cache::run(ctx, &words)?,
+        Verb::Failover { service: verb::failover::Service::Cache } => verb::failover::cache(ctx).await?,
         Verb::Files { node, verb } => verb::files::run(ctx, node, &verb).await?,
         Verb::Kill { node } => verb::node::kill(ctx, node).await?,
         Verb::Start { node, no_wait, refill } => verb::node::start(ctx, node, no_wait, refill).await?,

@@ -5,6 +5,7 @@
 
 use crate::error::Error;
 use crate::link::{self, Done, Failure, Link, Seat};
+use crate::resp::Answer;
 use crate::script::{Isolation, Script};
 use plait_proto::client::v1::{self as wire, request::Kind};
 use std::net::SocketAddr;
@@ -83,12 +84,25 @@ impl Client {
 
     /// Runs a whole transaction. An attempt that was refused or reached no node is repeated as the policy allows.
     pub async fn transact(&self, script: &Script) -> Result<Done, Error> {
+        self.repeat(|link, deadline| once(link, script, deadline)).await
+    }
+
+    /// Runs commands of Redis on the cache's primary, and returns their answers. The nodes are tried until one of them
+    /// is the primary.
+    pub async fn cache(&self, commands: &[&[&[u8]]]) -> Result<Vec<Answer>, Error> {
+        self.repeat(|link, deadline| link.cache(commands, deadline)).await
+    }
+
+    async fn repeat<'a, T, F: Future<Output = Result<T, Error>>>(
+        &'a self,
+        once: impl Fn(&'a Link, Instant) -> F,
+    ) -> Result<T, Error> {
         let deadline = Instant::now() + self.policy.deadline;
         let mut attempt = 0;
         loop {
             attempt += 1;
             let at = self.first.load(Ordering::Relaxed) % self.links.len();
-            let error = match once(&self.links[at], script, deadline).await {
+            let error = match once(&self.links[at], deadline).await {
                 Ok(done) => return Ok(done),
                 Err(error) => error,
             };

@@ -106,6 +106,18 @@ impl Event {
             "snapshot_begun" => format!("is sent all data by {}", fact("from")),
             "snapshot_received" => format!("has all data up to seqno {}", fact("seqno")),
             "torn_tail_cut" => format!("cuts off a half-written end of its log: {}", fact("why")),
+            "cache_primary" => format!("is the primary of the cache (term {})", fact("term")),
+            "cache_writes_lost" => format!(
+                "has lost {} confirmed async writes of the cache; its file discarded-{} lists them",
+                fact("writes"),
+                fact("term")
+            ),
+            "cache_client_too_slow" => {
+                format!(
+                    "disconnects a client of the cache that has not read {} bytes of messages",
+                    fact("bytes")
+                )
+            }
             "clock_set" if fact("wall_ms") == "0" => "has the right time again".into(),
             "clock_set" => format!("has a clock that is wrong by {} ms", fact("wall_ms")),
             "fault_set" => format!("treats what it sends to {} so: {}", fact("to"), fact("rule")),

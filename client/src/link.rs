@@ -6,7 +6,9 @@
 //! counts as *not answered*; if it writes, its outcome is unknown.
 
 use crate::error::{Error, Outcome};
+use crate::resp::Answer;
 use crate::script::Rows;
+use plait_proto::cache::v1::{self as cache, cache_client::CacheClient};
 use plait_proto::client::v1::{self as wire, client_client::ClientClient, request::Kind};
 use plait_proto::{local, login};
 use std::collections::HashMap;
@@ -101,6 +103,19 @@ impl Slips {
     }
 }
 
+fn answers(list: cache::Answers) -> Vec<Answer> {
+    use cache::answer::Kind;
+    let one = |answer: cache::Answer| match answer.kind {
+        Some(Kind::Text(text)) => Answer::Text(text),
+        Some(Kind::Error(text)) => Answer::Error(text),
+        Some(Kind::Integer(n)) => Answer::Integer(n),
+        Some(Kind::Bytes(bytes)) => Answer::Bytes(bytes.into()),
+        Some(Kind::List(list)) => Answer::List(answers(list)),
+        None => Answer::Nil,
+    };
+    list.answers.into_iter().map(one).collect()
+}
+
 /// A session, and the connection to which it belongs.
 #[derive(Debug, Clone)]
 pub(crate) struct Seat {
@@ -187,6 +202,34 @@ impl Link {
             Ok(live) => Ok(Seat { live: live?, session: 1 }),
             Err(_) => Err(self.late()),
         }
+    }
+
+    /// Runs commands of the cache, if this node is the primary.
+    pub(crate) async fn cache(&self, commands: &[&[&[u8]]], deadline: Instant) -> Result<Vec<Answer>, Error> {
+        let live =
+            tokio::time::timeout_at(deadline, self.live()).await.unwrap_or_else(|_| Err(self.late()))?;
+        let command = |words: &&[&[u8]]| cache::Command {
+            words: words.iter().map(|word| word.to_vec().into()).collect(),
+        };
+        let mut call = tonic::Request::new(cache::Commands {
+            commands: commands.iter().map(command).collect(),
+            replica: false,
+        });
+        call.metadata_mut().insert(login::KEY, self.login.clone());
+        let mut client = CacheClient::new(live.channel.clone()).max_decoding_message_size(REPLY_BYTES_MAX);
+        let status = match tokio::time::timeout_at(deadline, client.run(call)).await {
+            Ok(Ok(reply)) => return Ok(answers(reply.into_inner())),
+            Ok(Err(status)) => status,
+            Err(_) => tonic::Status::deadline_exceeded("no answer before the deadline"),
+        };
+        let why = format!("{}: {}", self.address, status.message());
+        Err(match status.code() {
+            Code::FailedPrecondition => Error::Unreachable { why },
+            Code::InvalidArgument => {
+                Error::Refused { code: 1064, sqlstate: "42000".into(), message: why, retry: false }
+            }
+            _ => Error::Unknown { why },
+        })
     }
 
     /// Opens a stream of sessions.

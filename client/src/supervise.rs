@@ -280,6 +280,10 @@ pub enum Birth {
 pub fn run(place: Place, birth: Birth) -> Res<()> {
     // In their own session, the supervisor and the nodes do not get Ctrl-C or a hang-up from the terminal.
     let _ = rustix::process::setsid();
+    // Each connection through a front door takes two file descriptors.
+    let files = rustix::process::Resource::Nofile;
+    let maximum = rustix::process::getrlimit(files).maximum;
+    let _ = rustix::process::setrlimit(files, rustix::process::Rlimit { current: maximum, maximum });
     let Some(_lock) = lock(&place)? else {
         return Err(Fail::state(
             "this cluster has a supervisor already",

@@ -10,6 +10,7 @@ pub mod down;
 pub mod drill;
 pub mod env;
 pub mod events;
+pub mod failover;
 pub mod fault;
 pub mod files;
 pub mod load;

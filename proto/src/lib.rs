@@ -17,6 +17,13 @@ pub mod admin {
 }
 
 #[allow(clippy::all)]
+pub mod cache {
+    pub mod v1 {
+        include!("gen/plait.cache.v1.rs");
+    }
+}
+
+#[allow(clippy::all)]
 pub mod client {
     pub mod v1 {
         include!("gen/plait.client.v1.rs");

@@ -1,5 +1,7 @@
 //! Tests of the cache on real processes: real clients, a primary that is killed, and a power cut.
 
+mod crowd;
+
 use plait_client::resp::{Answer, Connection};
 use plait_tests::cluster::{Cluster, run};
 use plait_tests::{need, wait};
@@ -36,6 +38,17 @@ fn connect(port: u16) -> std::io::Result<Connection> {
     Ok(connection)
 }
 
+/// Connects, logs in and chooses a database. `None`: the node does not serve.
+fn select(port: u16, db: &str) -> Option<Connection> {
+    let mut connection = connect(port).ok()?;
+    matches!(connection.ask(&["SELECT", db]), Ok(Answer::Text(_))).then_some(connection)
+}
+
+/// Cuts a node off from the two others.
+fn isolate(cluster: &Cluster, node: u8) {
+    cluster.plait(&["cut", &format!("n{node}|n{},n{}", node % 3 + 1, (node + 1) % 3 + 1)]).ok();
+}
+
 fn ask(port: u16, words: &[&str]) -> std::io::Result<Answer> {
     connect(port)?.ask(words)
 }
@@ -51,13 +64,13 @@ fn writable(cluster: &Cluster) {
 }
 
 /// Sets numbered keys until `stop`, and returns how many each writer had confirmed. `meanwhile` runs at the same time.
-fn write_while(cluster: &Cluster, meanwhile: impl FnOnce(&dyn Fn() -> u64)) -> Vec<u64> {
+fn write_while(cluster: &Cluster, db: &str, meanwhile: impl FnOnce(&dyn Fn() -> u64)) -> Vec<u64> {
     let (stop, done) = (AtomicBool::new(false), AtomicU64::new(0));
     let write = |writer: u64| {
         let (mut connection, mut confirmed) = (None, 0);
         while !stop.load(Relaxed) {
             let Some(open) = &mut connection else {
-                connection = connect(front(cluster)).ok();
+                connection = select(front(cluster), db);
                 continue;
             };
             // A write without an answer is made again: it sets the same value.
@@ -89,8 +102,8 @@ fn progress(done: &dyn Fn() -> u64, more: u64) {
 }
 
 /// Counts the confirmed keys that a node's copy lacks.
-fn missing(port: u16, confirmed: &[u64]) -> usize {
-    let mut node = connect(port).expect("the port is open");
+fn missing(port: u16, db: &str, confirmed: &[u64]) -> usize {
+    let mut node = select(port, db).expect("the port is open");
     let keys: Vec<String> = (0..WRITERS)
         .zip(confirmed)
         .flat_map(|(writer, n)| (0..*n).map(move |i| format!("{writer}:{i}")))
@@ -110,7 +123,7 @@ fn missing(port: u16, confirmed: &[u64]) -> usize {
 fn no_confirmed_write_is_lost_when_the_primary_dies() {
     let cluster = Cluster::up("cache-kill");
     writable(&cluster);
-    let confirmed = write_while(&cluster, |done| {
+    let confirmed = write_while(&cluster, "0", |done| {
         for _ in 0..2 {
             progress(done, 500);
             let primary = format!("n{}", cluster.leader());
@@ -121,7 +134,7 @@ fn no_confirmed_write_is_lost_when_the_primary_dies() {
     });
     cluster.whole();
     for node in 1..=3 {
-        assert_eq!(missing(copy(&cluster, node), &confirmed), 0, "n{node} lacks confirmed writes");
+        assert_eq!(missing(copy(&cluster, node), "0", &confirmed), 0, "n{node} lacks confirmed writes");
     }
     cluster.note();
     cluster.down();
@@ -131,7 +144,7 @@ fn no_confirmed_write_is_lost_when_the_primary_dies() {
 fn confirmed_writes_outlive_a_power_cut() {
     let cluster = Cluster::up("cache-power");
     writable(&cluster);
-    let confirmed = write_while(&cluster, |done| {
+    let confirmed = write_while(&cluster, "0", |done| {
         progress(done, 1000);
         cluster.plait(&["power-off", "site"]).ok();
     });
@@ -139,7 +152,7 @@ fn confirmed_writes_outlive_a_power_cut() {
     cluster.whole();
     writable(&cluster);
     assert!(confirmed.iter().sum::<u64>() >= 1000);
-    assert_eq!(missing(copy(&cluster, cluster.leader()), &confirmed), 0, "confirmed writes are lost");
+    assert_eq!(missing(copy(&cluster, cluster.leader()), "0", &confirmed), 0, "confirmed writes are lost");
     cluster.note();
     cluster.down();
 }
@@ -208,10 +221,9 @@ fn an_isolated_primary_confirms_nothing() {
     let cluster = Cluster::up("cache-cut");
     writable(&cluster);
     let old = cluster.leader();
-    let others: Vec<String> = (1..=3).filter(|node| *node != old).map(|node| format!("n{node}")).collect();
     let mut client = connect(cluster.base + 20 + u16::from(old)).expect("the port is open");
     assert_eq!(client.ask(&["SET", "a", "1"]).ok(), Some(Answer::Text("OK".into())));
-    cluster.plait(&["cut", &format!("n{old}|{}", others.join(","))]).ok();
+    isolate(&cluster, old);
     let began = Instant::now();
     let answer = client.ask(&["SET", "a", "2"]);
     assert!(!matches!(answer, Ok(Answer::Text(_))), "after {:?}: {answer:?}", began.elapsed());
@@ -224,5 +236,90 @@ fn an_isolated_primary_confirms_nothing() {
     cluster.plait(&["heal"]).ok();
     cluster.whole();
     cluster.note();
+    cluster.down();
+}
+
+#[test]
+fn a_planned_failover_loses_no_async_write() {
+    let cluster = Cluster::up("cache-failover");
+    writable(&cluster);
+    let confirmed = write_while(&cluster, "1", |done| {
+        progress(done, 500);
+        let moved = cluster.plait(&["failover", "cache", "--json"]).ok().json();
+        assert_ne!(moved["from"], moved["to"]);
+        progress(done, 500);
+        cluster.plait(&["stop", moved["to"].as_str().expect("a node")]).ok();
+        progress(done, 500);
+    });
+    assert_eq!(missing(front(&cluster), "1", &confirmed), 0);
+    cluster.down();
+}
+
+#[test]
+fn wait_counts_the_followers_that_have_the_write() {
+    let cluster = Cluster::up("cache-wait");
+    writable(&cluster);
+    let mut client = select(front(&cluster), "1").expect("it serves");
+    let mut followers =
+        |wanted, ms| client.ask(&["INCR", "n"]).and_then(|_| client.ask(&["WAIT", wanted, ms])).unwrap();
+    assert_eq!(followers("2", "0"), Answer::Integer(2));
+    cluster.plait(&["kill", &format!("n{}", cluster.leader() % 3 + 1)]).ok();
+    assert_eq!(followers("1", "0"), Answer::Integer(1));
+    assert_ne!(followers("2", "300"), Answer::Integer(2));
+    cluster.down();
+}
+
+#[test]
+fn a_classic_primary_confirms_writes_that_are_lost_and_lists_them() {
+    let mut cluster = Cluster::new("cache-classic");
+    cluster.set("cache.classic", "on");
+    cluster.start();
+    writable(&cluster);
+    let old = cluster.leader();
+    let port = |node: u8| cluster.base + 20 + u16::from(node);
+    // This waits until the write of `writable` is committed.
+    ask(port(old), &["SAVE"]).expect("it answers");
+    isolate(&cluster, old);
+    wait::until("the majority has its own primary", Duration::from_secs(30), || {
+        let status = cluster.plait(&["status"]).ok().out;
+        if status.matches("has its primary on").count() == 2 { Ok(()) } else { Err(status) }
+    });
+    assert_eq!(ask(port(old), &["SET", "cart", "a book"]).ok(), Some(Answer::Text("OK".into())));
+    cluster.plait(&["heal"]).ok();
+    let list = wait::until("the old primary lists its loss", Duration::from_secs(30), || {
+        let files = std::fs::read_dir(cluster.dir().join(format!("n{old}"))).expect("a directory").flatten();
+        let lists = files.filter(|file| file.file_name().to_string_lossy().starts_with("discarded-"));
+        lists
+            .filter_map(|file| std::fs::read_to_string(file.path()).ok())
+            .find(|text| !text.is_empty())
+            .ok_or("no file".to_owned())
+    });
+    assert!(list.starts_with("# 1 acknowledged") && list.contains("db 0 \"cart\" set \"a book\""), "{list}");
+    assert_eq!(ask(copy(&cluster, old), &["GET", "cart"]).ok(), Some(Answer::Nil));
+    cluster.down();
+}
+
+#[tokio::test]
+async fn programs_reach_the_primary_over_grpc() {
+    let cluster = Cluster::up("cache-grpc");
+    let nodes = [1, 2, 3].map(|node| at(cluster.grpc_port(node)));
+    for first in 0..3 {
+        let client = plait_client::Client::new(&nodes, "plait", "plait").preferring(first);
+        let answers = client.cache(&[&[b"INCR", b"n"], &[b"MGET", b"none"]]).await;
+        assert_eq!(answers, Ok(vec![Answer::Integer(first as i64 + 1), Answer::List(vec![Answer::Nil])]));
+    }
+    assert!(plait_client::Client::new(&nodes, "plait", "wrong").cache(&[&[b"PING"]]).await.is_err());
+    cluster.down();
+}
+
+#[test]
+fn the_cache_and_session_code_of_a_shop_works() {
+    if !crate::tools::python("redis") {
+        return;
+    }
+    let cluster = Cluster::up("cache-shop");
+    writable(&cluster);
+    let text = format!("BASE = {}\n{}", cluster.base, include_str!("clients/shop_cache.py"));
+    crate::tools::script(&cluster, "redis-py", &text);
     cluster.down();
 }

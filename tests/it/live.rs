@@ -132,3 +132,15 @@ fn what_can_not_be_run_is_refused_with_what_to_do() {
     assert_eq!(chaos(&["--for", "soon"]).code, Some(2));
     assert!(!empty.exists(), "nothing is made where nothing runs");
 }
+
+#[test]
+fn the_cache_is_linearizable_while_nodes_are_killed() {
+    let cluster = Cluster::up("live-cache");
+    let out = cluster.home.join("out");
+    let words = "--workload cache-register,cache-lock --faults kill --every 4s --for 10s --seed 7 --out";
+    let words: Vec<&str> = words.split(' ').chain(out.to_str()).collect();
+    let ran = live(&cluster, &words);
+    cluster.note();
+    assert_eq!(ran.ok().out.matches("valid (at linearizable)").count(), 2);
+    cluster.down();
+}

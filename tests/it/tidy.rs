@@ -38,16 +38,27 @@ const MAY_SEE: &[(&str, &[&str])] = &[
     // The host uses a node through the types of `replica` and `sql`. It must not use consensus directly.
     ("plait-host", &["plait-base", "plait-sql", "plait-replica", "plait-wire", "plait-proto", "plait-mount"]),
     // The client removes mounts that dead nodes have left.
-    ("plait-client", &["plait-load", "plait-proto", "plait-mount"]),
-    ("plait-bench", &["plait-client"]),
-    ("plait-tier-b", &["plait-base", "plait-replica", "plait-host", "plait-proto", "plait-world"]),
+    ("plait-client", &["plait-load", "plait-proto", "plait-mount", "plait-wire"]),
+    ("plait-bench", &["plait-client", "plait-proto"]),
+    (
+        "plait-tier-b",
+        &["plait-base", "plait-replica", "plait-host", "plait-proto", "plait-wire", "plait-world"],
+    ),
     ("plait-check", &["plait-base"]),
-    ("plait-load", &["plait-base"]),
+    ("plait-load", &["plait-base", "plait-wire"]),
     (
         "plait-world",
-        &["plait-base", "plait-check", "plait-load", "plait-consensus", "plait-sql", "plait-replica"],
+        &[
+            "plait-base",
+            "plait-check",
+            "plait-load",
+            "plait-consensus",
+            "plait-sql",
+            "plait-replica",
+            "plait-wire",
+        ],
     ),
-    ("plait-live", &["plait-base", "plait-check", "plait-load", "plait-world"]),
+    ("plait-live", &["plait-base", "plait-check", "plait-load", "plait-wire", "plait-world"]),
     ("plait-chaos", &["plait-base", "plait-check", "plait-load", "plait-live", "plait-world"]),
     (
         "plait-tests",
@@ -236,6 +247,31 @@ fn files_are_short_enough_to_read() {
         "a file has at most 700 lines",
         long.map(|s| format!("{}: {} lines", s.path, s.text.lines().count())).collect(),
     );
+}
+
+#[test]
+fn functions_are_short_enough_to_read() {
+    const LINES_MAX: usize = 120;
+    let mut found = Vec::new();
+    for source in sources().iter().filter(|s| s.is_rust() && !s.is_generated()) {
+        let lines: Vec<&str> = source.text.lines().collect();
+        for (at, line) in lines.iter().enumerate() {
+            let mut words = line.split_whitespace();
+            if words.find(|word| !word.starts_with("pub") && *word != "async") != Some("fn")
+                || !line.ends_with(['{', '('])
+            {
+                continue;
+            }
+            let end = format!("{}}}", &line[..line.len() - line.trim_start().len()]);
+            let length = lines[at..].iter().position(|line| *line == end).unwrap_or(0);
+            if length >= LINES_MAX
+                && !lines[..at].iter().rev().take(3).any(|line| line.contains("is long because"))
+            {
+                found.push(format!("{}:{}: {length} lines", source.path, at + 1));
+            }
+        }
+    }
+    none("a function has at most 120 lines, or a comment that it `is long because` …", found);
 }
 
 #[test]

@@ -56,10 +56,13 @@ impl Workload {
             "register" | "rw-register" | "wr" | "cas-register" | "write-skew" | "long-fork" => {
                 Workload::Register
             }
+            "cache-register" | "cache-session" | "cache-lock" | "files-register" | "files-lock" => {
+                Workload::Register
+            }
             "predicate" | "closed-predicate" => Workload::Predicate,
             "bank" => Workload::Bank,
-            "counter" => Workload::Counter,
-            "set" | "set-full" => Workload::Set,
+            "counter" | "cache-counter" | "files-counter" => Workload::Counter,
+            "set" | "set-full" | "cache-set" | "files-set" => Workload::Set,
             "ids" | "unique-ids" => Workload::Ids,
             _ => return None,
         })

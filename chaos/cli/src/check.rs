@@ -45,6 +45,9 @@ pub fn check(check: &Check) -> Result<u8, Usage> {
         crate::cli::unknown("workload", &check.workload, &names)
     })?;
     let model = match &check.model {
+        None if check.workload.starts_with("cache-") || check.workload.starts_with("files-") => {
+            Model::parse("linearizable").expect("a model's name")
+        }
         None => workload.model(),
         Some(name) => Model::parse(name)
             .ok_or_else(|| crate::cli::unknown("consistency model", name, &model::names()))?,

@@ -321,9 +321,9 @@ fn check(what: &What) -> Result<Option<Bug>, Usage> {
         return Err(unknown("profile", &what.profile, &plan::PROFILES));
     }
     if let Some(kind) = &what.workload
-        && !plait_world::workload::NAMES.contains(&kind.as_str())
+        && !plait_world::workload::names().contains(&kind.as_str())
     {
-        return Err(unknown("workload", kind, &plait_world::workload::NAMES));
+        return Err(unknown("workload", kind, &plait_world::workload::names()));
     }
     let bug = what.bug.as_deref().map(find_bug).transpose()?;
     zoo::release(bug);

@@ -14,8 +14,8 @@ const FAULTS: [&str; 4] = ["kill", "pause", "cut", "slow"];
 
 #[derive(Args)]
 pub struct LiveArgs {
-    /// Workloads, with commas between them; they share the time
-    #[arg(long, value_name = "LIST", value_delimiter = ',', default_value = "bank")]
+    /// Workloads, with commas between them; they share the time [default: bank; cache-register for redis://]
+    #[arg(long, value_name = "LIST", value_delimiter = ',')]
     workload: Vec<String>,
     /// Faults: kill, pause, cut, slow, drop, throttle, clock, power, or none [default: kill,pause,cut,slow]
     #[arg(long, value_name = "LIST", value_delimiter = ',', conflicts_with = "plan")]
@@ -65,7 +65,7 @@ pub struct LiveArgs {
     /// Directory for history, plan, verdict and report [default: ./chaos-live-WORKLOAD-SEED]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// A foreign cluster: mysql://user:password@host:port,host:port/db
+    /// A foreign cluster: mysql://user:password@host:port,host:port/db, or redis://:password@host:port
     #[arg(long, value_name = "URL", conflicts_with_all = ["name", "data_dir"])]
     target: Vec<String>,
     /// Name of the cluster, if you have several
@@ -111,7 +111,11 @@ fn lock(text: &str) -> Result<Lock, String> {
 }
 
 impl LiveArgs {
-    fn options(self) -> Options {
+    fn options(mut self) -> Options {
+        if self.workload.is_empty() {
+            let is_cache = self.target.iter().any(|url| url.starts_with("redis://"));
+            self.workload.push(if is_cache { "cache-register" } else { "bank" }.to_owned());
+        }
         let foreign = !self.target.is_empty();
         let faults = match (self.plan, self.faults) {
             (Some(plan), _) => Faults::Plan(plan),

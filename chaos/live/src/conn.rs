@@ -1,67 +1,52 @@
-//! One connection to a server, over MySQL's text protocol. Each request has a deadline.
+//! One connection to one service of a node. Each request has a deadline.
 
-use crate::target::{Login, Node};
-use mysql_async::prelude::Queryable;
-use mysql_async::{Conn, Error, IoError, OptsBuilder, Row, Value};
-use plait_load::{Answer, Got, Session};
+mod cache;
+mod files;
+mod sql;
+
+use crate::target::{Node, Target};
+use plait_load::{Answer, Service, Session};
+use std::path::PathBuf;
 use std::time::Duration;
 
-/// Largest packet, as Plait accepts it. Asking the server for its own bound would cost a round trip.
-const PACKET_BYTES_MAX: usize = 16 << 20;
-/// Time that a server waits for an idle client, in seconds. Without this value, the library would ask the server.
-const IDLE_S: usize = 28_800;
-
 pub struct Connection {
-    conn: Conn,
+    link: Link,
     pub session: Session,
 }
 
+enum Link {
+    Sql(mysql_async::Conn),
+    Cache(Box<cache::Link>),
+    Files(PathBuf),
+}
+
 impl Connection {
-    pub async fn open(node: &Node, login: &Login, limit: Duration) -> Result<Connection, String> {
-        let opts = OptsBuilder::default()
-            .ip_or_hostname(node.host.clone())
-            .tcp_port(node.port)
-            .user(Some(login.user.clone()))
-            .pass(Some(login.password.clone()))
-            .db_name(Some(login.database.clone()))
-            .prefer_socket(false)
-            .tcp_nodelay(true)
-            .max_allowed_packet(Some(PACKET_BYTES_MAX))
-            .wait_timeout(Some(IDLE_S))
-            .stmt_cache_size(0);
-        match tokio::time::timeout(limit, Conn::new(opts)).await {
-            Ok(Ok(conn)) => Ok(Connection { conn, session: Session::default() }),
+    pub async fn open(node: &Node, target: &Target, limit: Duration) -> Result<Connection, String> {
+        let link = async {
+            Ok::<_, String>(match target.service {
+                Service::Sql => Link::Sql(sql::open(node, &target.login).await?),
+                Service::Cache => Link::Cache(Box::new(cache::Link::open(node, &target.login).await?)),
+                Service::Files => Link::Files(files::open(target.mounts.join(&node.name)).await?),
+            })
+        };
+        match tokio::time::timeout(limit, link).await {
+            Ok(Ok(link)) => Ok(Connection { link, session: Session::default() }),
             Ok(Err(why)) => Err(format!("{}: {why}", node.name)),
             Err(_) => Err(format!("{}: no login within {} ms", node.name, limit.as_millis())),
         }
     }
 
-    /// Runs one statement. After [`Answer::Lost`] the connection must not be used again.
-    pub async fn ask(&mut self, sql: &str, limit: Duration) -> Answer {
-        match tokio::time::timeout(limit, got(&mut self.conn, sql)).await {
-            Ok(Ok(got)) => Answer::Done(got),
-            Ok(Err(Error::Server(refusal))) => Answer::Refused { code: refusal.code, text: refusal.message },
-            Ok(Err(Error::Io(IoError::Io(why)))) => Answer::Lost(why.to_string()),
-            Ok(Err(why)) => Answer::Lost(why.to_string()),
-            Err(_) => Answer::Lost(format!("no answer within {} ms", limit.as_millis())),
-        }
-    }
-}
-
-async fn got(conn: &mut Conn, sql: &str) -> Result<Got, Error> {
-    let mut result = conn.query_iter(sql).await?;
-    let (affected, insert_id) = (result.affected_rows(), result.last_insert_id().unwrap_or_default());
-    let rows: Vec<Row> = result.collect().await?;
-    result.drop_result().await?;
-    let rows = rows.into_iter().map(|row| row.unwrap().into_iter().map(text).collect()).collect();
-    Ok(Got { rows, affected, insert_id })
-}
-
-fn text(value: Value) -> Option<String> {
-    match value {
-        Value::NULL => None,
-        Value::Bytes(bytes) => Some(String::from_utf8_lossy(&bytes).into_owned()),
-        // The text protocol has no other kinds of values. If one arrives anyway, it is written as the library does.
-        other => Some(other.as_sql(true)),
+    /// Sends one request. `replica`: a replica of the cache may answer it. After [`Answer::Lost`] the connection must not
+    /// be used again.
+    pub async fn ask(&mut self, text: &str, replica: bool, limit: Duration) -> Answer {
+        let answer = async {
+            match &mut self.link {
+                Link::Sql(conn) => sql::ask(conn, text).await,
+                Link::Cache(link) => link.ask(text, replica).await,
+                Link::Files(directory) => files::ask(directory.clone(), text.to_owned()).await,
+            }
+        };
+        let late = |_| Answer::Lost(format!("no answer within {} ms", limit.as_millis()));
+        tokio::time::timeout(limit, answer).await.unwrap_or_else(late)
     }
 }

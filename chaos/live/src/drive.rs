@@ -8,7 +8,7 @@ use crate::conn::Connection;
 use crate::record::Record;
 use crate::target::Target;
 use plait_base::Draws;
-use plait_load::{End, Next, Outcome, Run, Txn, Workload};
+use plait_load::{Begin, End, Next, Outcome, Run, Txn, Workload};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
@@ -152,7 +152,7 @@ async fn ready<'a>(
         if limit.is_zero() {
             return None;
         }
-        match Connection::open(&floor.target.nodes[node], &floor.target.login, limit).await {
+        match Connection::open(&floor.target.nodes[node], &floor.target, limit).await {
             Ok(open) => *connection = Some(open),
             Err(_) => tokio::time::sleep(RECONNECT_EVERY).await,
         }
@@ -171,10 +171,10 @@ pub async fn one(txn: Txn, client: usize, node: usize, connection: &mut Connecti
 
 /// Runs one transaction without recording it.
 pub async fn take(run: &mut Run, connection: &mut Connection, deadline: Duration) -> End {
-    let mut answer = None;
+    let (mut answer, replica) = (None, run.txn().begin == Begin::Request { replica: true });
     loop {
         match run.next(&mut connection.session, answer.take()) {
-            Next::Send(text) => answer = Some(connection.ask(&text, deadline).await),
+            Next::Send(text) => answer = Some(connection.ask(&text, replica, deadline).await),
             Next::End(end) => return end,
         }
     }

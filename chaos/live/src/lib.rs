@@ -1,4 +1,4 @@
-//! Runs workloads and faults on real processes: a cluster of Plait, or any servers with the MySQL protocol.
+//! Runs workloads and faults on real processes: a cluster of Plait, or any servers with the protocol of MySQL or Redis.
 //!
 //! The simulator tests the protocol. This crate tests the programs, with a real kernel, real sockets and an independent
 //! client library. The same workloads on another system show which promises it keeps.

@@ -65,7 +65,7 @@ fn private_dir() -> std::io::Result<PathBuf> {
 /// Checks that every node accepts a login, before the run changes anything.
 pub async fn reach(target: &Target, deadline: Duration) -> Res<()> {
     for node in &target.nodes {
-        if let Err(why) = Connection::open(node, &target.login, deadline).await {
+        if let Err(why) = Connection::open(node, target, deadline).await {
             let what = format!("can't log in to {} ({}:{})", node.name, node.host, node.port);
             return Err(match target.plait {
                 Some(_) => Fail::unfit(what, why).next("start what does not run: plait up"),
@@ -121,9 +121,9 @@ async fn make(
     target: &Target,
     deadline: Duration,
 ) -> Result<(), (String, bool)> {
-    let mut connection = Connection::open(node, &target.login, deadline).await.map_err(|why| (why, false))?;
+    let mut connection = Connection::open(node, target, deadline).await.map_err(|why| (why, false))?;
     for statement in workload.schema() {
-        match connection.ask(&statement, deadline).await {
+        match connection.ask(&statement, false, deadline).await {
             Answer::Done(_) => {}
             Answer::Refused { code, text } => {
                 return Err((
@@ -131,7 +131,9 @@ async fn make(
                     NEVER.contains(&code),
                 ));
             }
-            Answer::Lost(why) => return Err((format!("{}: {why}", node.name), false)),
+            Answer::Lost(why) | Answer::Declined(why) => {
+                return Err((format!("{}: {why}", node.name), false));
+            }
         }
     }
     Ok(())
@@ -160,7 +162,7 @@ async fn seen(
     target: &Target,
     deadline: Duration,
 ) -> Result<Vec<Value>, String> {
-    let mut connection = Connection::open(node, &target.login, deadline).await?;
+    let mut connection = Connection::open(node, target, deadline).await?;
     let mut values = Vec::new();
     for txn in workload.last_reads() {
         let end = take(&mut Run::new(txn), &mut connection, deadline).await;
@@ -236,7 +238,7 @@ async fn attempt(
 ) -> Result<End, String> {
     let mut open = match connection.take() {
         Some(open) => open,
-        None => Connection::open(&floor.target.nodes[node], &floor.target.login, floor.deadline).await?,
+        None => Connection::open(&floor.target.nodes[node], &floor.target, floor.deadline).await?,
     };
     let end = one(txn, client, node, &mut open, floor).await;
     if end.reusable {

@@ -10,7 +10,7 @@ use crate::report::Report;
 use crate::target::{Target, standing};
 use crate::{nemesis, prepare};
 use plait_base::Draws;
-use plait_load::{Isolation, Settings, Workload};
+use plait_load::{Isolation, Service, Settings, Workload};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -126,13 +126,39 @@ fn check(options: &Options) -> Res<()> {
     Ok(())
 }
 
-async fn all(options: &Options) -> Res<Summary> {
-    let target = match &options.cluster {
-        Cluster::Ours { name, data_dir } => {
-            Target::ours(Plait::new(name.as_deref(), data_dir.as_deref())?).await?
+/// Finds the servers of each workload.
+async fn targets(options: &Options) -> Res<Vec<Target>> {
+    let mut targets = Vec::new();
+    for name in &options.workloads {
+        let service = plait_load::make(name, &options.settings).expect("the name was checked").service();
+        let target = find(&options.cluster, service).await?;
+        if target.service != service {
+            let names = if target.service == Service::Sql {
+                &plait_load::NAMES[..]
+            } else {
+                &plait_load::CACHE_NAMES
+            };
+            return Err(Fail::usage(format!("{name} can't run on this target"), "it needs another protocol")
+                .next(format!("choose a --workload among {}", names.join(", "))));
         }
-        Cluster::Foreign(urls) => Target::foreign(urls)?,
-    };
+        targets.push(target);
+    }
+    Ok(targets)
+}
+
+async fn find(cluster: &Cluster, service: Service) -> Res<Target> {
+    match cluster {
+        Cluster::Ours { name, data_dir } => {
+            Target::ours(Plait::new(name.as_deref(), data_dir.as_deref())?, service).await
+        }
+        Cluster::Foreign(urls) => Target::foreign(urls),
+    }
+}
+
+async fn all(options: &Options) -> Res<Summary> {
+    let targets = targets(options).await?;
+    // Runs on different services of one cluster must take the same lock.
+    let target = find(&options.cluster, Service::Sql).await?;
     let _alone = prepare::alone(&target)?;
     if let Some(plait) = &target.plait {
         for text in
@@ -141,7 +167,9 @@ async fn all(options: &Options) -> Res<Summary> {
             eprintln!("plait-chaos: there is a fault already, which will be undone at the end: {text}");
         }
     }
-    prepare::reach(&target, options.deadline).await?;
+    for target in &targets {
+        prepare::reach(target, options.deadline).await?;
+    }
     let (stop, stopped) = watch::channel(false);
     tokio::spawn(interrupts(stop));
     let (plan, plan_span) = read_plan(&options.faults)?;
@@ -155,7 +183,7 @@ async fn all(options: &Options) -> Res<Summary> {
         target.nodes.len()
     );
     let mut ended = Vec::new();
-    for (number, name) in (0_u64..).zip(&options.workloads) {
+    for ((number, name), target) in (0_u64..).zip(&options.workloads).zip(&targets) {
         if *stopped.borrow() {
             break;
         }
@@ -167,7 +195,7 @@ async fn all(options: &Options) -> Res<Summary> {
         let schedule = schedule(&options.faults, plan.as_deref(), seed, span)?;
         let workload = plait_load::make(name, &options.settings).expect("the name was checked");
         let out = directory(options, name)?;
-        ended.push(one(options, workload, &target, schedule, seed, span, &out, stopped.clone()).await?);
+        ended.push(one(options, workload, target, schedule, seed, span, &out, stopped.clone()).await?);
     }
     Ok(summary(options, &ended))
 }
@@ -236,6 +264,7 @@ const UNKNOWN_PERCENT_MAX: u64 = 40;
 fn model_of<'a>(options: &'a Options, target: &Target) -> &'a str {
     match (&options.model, options.settings.isolation, target.plait.is_some()) {
         (Some(model), ..) => model,
+        _ if target.service != Service::Sql => "linearizable",
         (None, Isolation::ReadCommitted, true) => "strong-read-committed",
         (None, Isolation::RepeatableRead, true) => "strong-snapshot-isolation",
         (None, Isolation::Serializable, true) => "strict-serializable",

@@ -1,8 +1,11 @@
-//! The servers on which the workloads run: the nodes of a Plait cluster, or any servers with `mysql://` addresses.
+//! The servers on which the workloads run: the nodes of a Plait cluster, or any servers with `mysql://` or
+//! `redis://` addresses.
 
 use crate::fail::{Fail, Res};
 use crate::plait::Plait;
+use plait_load::Service;
 use serde_json::Value;
+use std::path::PathBuf;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Login {
@@ -17,10 +20,15 @@ pub struct Node {
     pub name: String,
     pub host: String,
     pub port: u16,
+    /// Port of the node's own copy of the cache; `None`: it has only one port.
+    pub replica_port: Option<u16>,
 }
 
 #[derive(Debug, Clone)]
 pub struct Target {
+    pub service: Service,
+    /// Directory with a mount of the files for each node. Empty for a foreign cluster.
+    pub mounts: PathBuf,
     pub nodes: Vec<Node>,
     pub login: Login,
     /// The program that makes and undoes faults. `None` for a foreign cluster.
@@ -29,7 +37,7 @@ pub struct Target {
 
 impl Target {
     /// Finds a running Plait cluster.
-    pub async fn ours(plait: Plait) -> Res<Target> {
+    pub async fn ours(plait: Plait, service: Service) -> Res<Target> {
         let unfit = |why: String| {
             Fail::unfit("there is no cluster", why)
                 .next("start one: plait up")
@@ -45,12 +53,21 @@ impl Target {
         }
         let env = plait.say("env").await.map_err(unfit)?;
         let get = |name: &str| env["variables"][name].as_str().unwrap_or_default().to_owned();
-        let login = Login { user: get("DB_USER"), password: get("DB_PASS"), database: get("DB_NAME") };
-        let nodes = nodes(&get("PLAIT_SQL_NODES")).map_err(unfit)?;
-        Ok(Target { nodes, login, plait: Some(plait) })
+        let (login, nodes) = if service == Service::Cache {
+            let mut all = nodes(&get("PLAIT_CACHE_NODES")).map_err(unfit)?;
+            for (node, replica) in all.iter_mut().zip(nodes(&get("PLAIT_REPLICA_NODES")).map_err(unfit)?) {
+                node.replica_port = Some(replica.port);
+            }
+            (parse(&get("REDIS_URL")).map_err(unfit)?.0, all)
+        } else {
+            let login = Login { user: get("DB_USER"), password: get("DB_PASS"), database: get("DB_NAME") };
+            (login, nodes(&get("PLAIT_SQL_NODES")).map_err(unfit)?)
+        };
+        Ok(Target { service, mounts: get("PLAIT_FILES").into(), nodes, login, plait: Some(plait) })
     }
 
-    /// Reads the addresses of foreign servers: `mysql://user:password@host:port[,host:port…]/db`.
+    /// Reads the addresses of foreign servers: `mysql://user:password@host:port[,host:port…]/db`, or the same with
+    /// `redis://`, where login and database are optional.
     pub fn foreign(urls: &[String]) -> Res<Target> {
         let mut addresses = Vec::new();
         let mut login: Option<Login> = None;
@@ -59,6 +76,7 @@ impl Target {
                 Fail::usage(format!("'{url}' is no target"), why)
                     .next("write it as mysql://user:password@host:port/db")
                     .next("several nodes: mysql://user:password@host:port,host:port/db")
+                    .next("a cache: redis://host:port, or redis://:password@host:port/0")
             })?;
             if login.as_ref().is_some_and(|login| *login != one) {
                 return Err(Fail::usage(
@@ -74,12 +92,22 @@ impl Target {
         let nodes = nodes(&addresses.join(",")).map_err(|why| {
             Fail::usage("the address of a target can't be used", why).next("write it as host:port")
         })?;
-        Ok(Target { nodes, login, plait: None })
+        let service = if urls[0].starts_with("redis://") { Service::Cache } else { Service::Sql };
+        Ok(Target { service, mounts: PathBuf::new(), nodes, login, plait: None })
     }
 }
 
 fn parse(url: &str) -> Result<(Login, String), String> {
-    let rest = url.strip_prefix("mysql://").ok_or("it does not begin with mysql://")?;
+    if let Some(rest) = url.strip_prefix("redis://") {
+        let (who, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
+        let (user, password) = who.split_once(':').unwrap_or(("", who));
+        let (hosts, database) =
+            rest.trim_end_matches('/').split_once('/').unwrap_or((rest.trim_end_matches('/'), "0"));
+        let login =
+            Login { user: user.to_owned(), password: password.to_owned(), database: database.to_owned() };
+        return Ok((login, hosts.to_owned()));
+    }
+    let rest = url.strip_prefix("mysql://").ok_or("it begins neither with mysql:// nor with redis://")?;
     let (who, rest) = rest.rsplit_once('@').ok_or("it has no user before an @")?;
     let (user, password) = who.split_once(':').unwrap_or((who, ""));
     let (hosts, database) = rest.split_once('/').ok_or("it has no database after a /")?;
@@ -97,7 +125,7 @@ fn nodes(list: &str) -> Result<Vec<Node>, String> {
         .map(|(address, number)| {
             let (host, port) = address.rsplit_once(':').ok_or_else(|| format!("'{address}' has no port"))?;
             let port = port.parse().map_err(|_| format!("'{port}' is no port"))?;
-            Ok(Node { name: format!("n{number}"), host: host.to_owned(), port })
+            Ok(Node { name: format!("n{number}"), host: host.to_owned(), port, replica_port: None })
         })
         .collect()
 }

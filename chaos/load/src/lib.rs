@@ -1,4 +1,4 @@
-//! Workloads: the transactions that clients run, as SQL statements, without any connection.
+//! Workloads: the transactions that clients run, as SQL statements or as commands, without any connection.
 //!
 //! A workload chooses the next statement from the answer to the last one. Any program that can run a statement can use
 //! it: `plait load` over gRPC, `plait chaos live` over the MySQL protocol, the simulator on its own store. So all of
@@ -28,7 +28,7 @@ pub use plait_base::Draws;
 pub use run::{Cause, End, Next, Run, Session};
 pub use settings::{Choice, Isolation, Lock, Settings};
 pub use txn::{Begin, Do, Got, Rows, Script, Txn};
-pub use workload::{NAMES, UnknownWorkload, Workload, make};
+pub use workload::{CACHE_NAMES, FILES_NAMES, NAMES, Service, UnknownWorkload, Workload, make};
 
 #[cfg(test)]
 mod tests;

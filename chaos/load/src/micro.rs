@@ -121,7 +121,7 @@ impl Script for Micros {
             self.seen.push(self.saw(&op, got));
         }
         match self.ops.get(self.seen.len()) {
-            Some(op) => Do::Sql(self.sql(op)),
+            Some(op) => Do::Send(self.sql(op)),
             None => Do::Commit,
         }
     }

@@ -4,6 +4,7 @@
 //! change anything. Every other outcome without a confirmation is *unknown*.
 
 use crate::txn::Got;
+use plait_wire::resp;
 
 /// The answer to a statement.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,8 +15,37 @@ pub enum Answer {
         code: u16,
         text: String,
     },
+    /// A cache or a file system has said that it did nothing.
+    Declined(String),
     /// No answer: the connection broke, or the deadline passed. The connection must not be used again.
     Lost(String),
+}
+
+/// Errors of Redis which prove that a command or transaction was not done.
+const DECLINED: &[&str] =
+    &["BUSY", "EXECABORT", "LOADING", "MASTERDOWN", "NOAUTH", "NOREPLICAS", "OOM", "READONLY"];
+
+/// Converts the answer to the last command of a request. All its values form one row.
+impl From<resp::Answer> for Answer {
+    fn from(answer: resp::Answer) -> Answer {
+        if let resp::Answer::Error(why) = &answer
+            && why.split(' ').next().is_some_and(|code| DECLINED.contains(&code))
+        {
+            return Answer::Declined(why.clone());
+        }
+        let (mut row, mut left) = (Vec::new(), vec![answer]);
+        while let Some(answer) = left.pop() {
+            match answer {
+                resp::Answer::Error(why) => return Answer::Lost(why),
+                resp::Answer::List(list) => left.extend(list.into_iter().rev()),
+                resp::Answer::Nil => row.push(None),
+                resp::Answer::Text(text) => row.push(Some(text)),
+                resp::Answer::Integer(n) => row.push(Some(n.to_string())),
+                resp::Answer::Bytes(bytes) => row.push(Some(String::from_utf8_lossy(&bytes).into_owned())),
+            }
+        }
+        Answer::Done(Got { rows: vec![row], ..Got::default() })
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

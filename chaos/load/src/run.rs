@@ -29,6 +29,8 @@ pub enum Next {
 pub enum Cause {
     /// The server refused, with this error number.
     Refused(u16),
+    /// A cache or a file system refused.
+    Declined,
     /// An answer did not arrive.
     Lost,
     /// The transaction itself gave up, for example because a row was missing.
@@ -55,6 +57,7 @@ impl End {
         match self.cause {
             None => String::new(),
             Some(Cause::GaveUp) => format!("gave up: {}", self.error.as_deref().unwrap_or("no reason given")),
+            Some(Cause::Declined) => format!("were refused: {}", self.error.as_deref().unwrap_or_default()),
             Some(Cause::Lost) => "met a node that did not answer".to_owned(),
             Some(Cause::Refused(1020 | 1213)) => "lost a race for a row".to_owned(),
             Some(Cause::Refused(1205)) => "waited too long for a row".to_owned(),
@@ -111,12 +114,15 @@ impl Run {
                 Next::End(self.end(Outcome::No, Some(why), Some(Cause::Lost), false))
             }
             (State::Body, Some(Answer::Done(got))) => {
-                self.done_one |= self.txn.begin == Begin::Autocommit;
+                self.done_one |= self.txn.begin != Begin::Transaction;
                 self.step(Some(&got))
             }
             (State::Body, Some(Answer::Refused { code, text })) => self.refused(code, text),
+            (State::Body, Some(Answer::Declined(why))) => {
+                Next::End(self.end(Outcome::No, Some(why), Some(Cause::Declined), false))
+            }
             (State::Body, Some(Answer::Lost(why))) => {
-                let open = self.txn.begin == Begin::Autocommit && !self.txn.reads_only;
+                let open = self.txn.begin != Begin::Transaction && !self.txn.reads_only;
                 let outcome = if open { Outcome::Unknown } else { Outcome::No };
                 Next::End(self.end(outcome, Some(why), Some(Cause::Lost), false))
             }
@@ -138,7 +144,7 @@ impl Run {
     }
 
     fn open(&mut self, session: &Session) -> Next {
-        if session.isolation == Some(self.txn.isolation) {
+        if session.isolation == Some(self.txn.isolation) || matches!(self.txn.begin, Begin::Request { .. }) {
             return self.begin();
         }
         self.state = State::Setting;
@@ -146,7 +152,7 @@ impl Run {
     }
 
     fn begin(&mut self) -> Next {
-        if self.txn.begin == Begin::Autocommit {
+        if self.txn.begin != Begin::Transaction {
             return self.step(None);
         }
         self.state = State::Beginning;
@@ -155,17 +161,17 @@ impl Run {
 
     fn step(&mut self, last: Option<&Got>) -> Next {
         match (self.txn.script.step(last), self.txn.begin) {
-            (Do::Sql(text), _) => {
+            (Do::Send(text), _) => {
                 self.state = State::Body;
                 Next::Send(text)
             }
-            (Do::Commit, Begin::Autocommit) => Next::End(self.yes()),
+            (Do::Commit, Begin::Autocommit | Begin::Request { .. }) => Next::End(self.yes()),
             (Do::Commit, Begin::Transaction) => {
                 self.state = State::Committing;
                 Next::Send("COMMIT".to_owned())
             }
             // With autocommit, a script may give up only if its statement changed nothing.
-            (Do::Rollback(why), Begin::Autocommit) => {
+            (Do::Rollback(why), Begin::Autocommit | Begin::Request { .. }) => {
                 Next::End(self.end(Outcome::No, Some(why), Some(Cause::GaveUp), true))
             }
             (Do::Rollback(why), Begin::Transaction) => {

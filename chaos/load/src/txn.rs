@@ -21,12 +21,17 @@ pub enum Begin {
     /// Each statement commits by itself; there is no COMMIT.
     Autocommit,
     Transaction,
+    /// One request to the cache or to the files. If it only reads and `replica` is true, a replica may answer it.
+    Request {
+        replica: bool,
+    },
 }
 
 /// The next step of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Do {
-    Sql(String),
+    /// Sends a SQL statement, or commands of the cache or the files with one on each line.
+    Send(String),
     Commit,
     /// Gives up for this reason; everything must be rolled back. With autocommit this is allowed only if the statement
     /// changed nothing.

@@ -521,7 +521,7 @@ impl std::fmt::Display for BadPlan {
             }
             BadPlan::Times { fault } => write!(f, "fault {fault} ends before it begins"),
             BadPlan::Load(kind) => {
-                write!(f, "no workload is called '{kind}'; there are {}", crate::workload::NAMES.join(", "))
+                write!(f, "no workload is called '{kind}'; there are {}", crate::workload::names().join(", "))
             }
             BadPlan::Op { op, why } => write!(f, "transaction {op} of the list cannot be made: {why}"),
             BadPlan::Bound { what, got, max } => write!(f, "{what} is {got}, and at most {max} is allowed"),
@@ -565,7 +565,7 @@ impl Plan {
             }
         }
         for load in &self.loads {
-            if !crate::workload::NAMES.contains(&load.kind.as_str()) {
+            if !crate::workload::names().contains(&load.kind.as_str()) {
                 return Err(BadPlan::Load(load.kind.clone()));
             }
             if load.clients > CLIENTS_MAX {

@@ -112,6 +112,7 @@ impl Bug {
                 | O::GrantsTooSoon
                 | O::FloorIsApplied
                 | O::FloorIsStable => &["lease"],
+                O::ReplicaGoesBack => &["cache", HISTORY],
                 O::GrantsToLaggards => &["stall"],
                 O::LeaseByCommit => &["busy"],
                 // This node votes although it has forgotten its promises. So there are two leaders, or Raft finds that
@@ -131,8 +132,9 @@ impl Bug {
                 ],
                 O::FailedWriteTaken => &["ack", "commit", "ledger", "panic", "open", "reseed"],
             },
+            Bug::Cache(cache::Bug::LossNotCounted) => &["loss"],
             // A node may also find that a change can't be made to the keys that it has.
-            Bug::Cache(_) => &["cache", "panic"],
+            Bug::Cache(_) => &["cache", "panic", HISTORY],
             Bug::Files(_) => &["files"],
             Bug::Store(bug) => match bug {
                 S::LastSeenAtCommit | S::SameOriginSkipped | S::CertWindowOffByOne => {

@@ -6,7 +6,7 @@ use crate::cli::Ctx;
 use crate::cluster::{Cluster, Login};
 use crate::fail::{Code, Fail, Res};
 use crate::ports::local;
-use crate::resp::{Answer, Connection};
+use crate::resp::{self, Answer, Connection};
 use crate::slot::Slot;
 use plait_proto::doors;
 use serde_json::json;
@@ -54,7 +54,7 @@ pub fn run(ctx: &Ctx, words: &[String]) -> Res<()> {
                 why.clone(),
             ));
         }
-        ctx.say.result("cache", json!({ "answer": answer.json() }), || format!("{answer}\n"));
+        ctx.say.result("cache", json!({ "answer": resp::json(&answer) }), || format!("{answer}\n"));
         return Ok(());
     }
     let name = node.map_or_else(|| "cache".to_owned(), |slot| slot.to_string());
@@ -67,10 +67,11 @@ pub fn run(ctx: &Ctx, words: &[String]) -> Res<()> {
     prompt();
     for line in std::io::stdin().lock().lines() {
         let line = line.map_err(|error| Fail::unfit("can't read standard input", error.to_string()))?;
-        let words: Vec<&str> = line.split_whitespace().collect();
-        if !words.is_empty() {
-            let answer = cache.ask(&words).map_err(broken)?;
-            ctx.say.result("cache", json!({ "answer": answer.json() }), || format!("{answer}\n"));
+        if !line.trim().is_empty() {
+            // The cache reads quotes and escapes as `redis-cli` does.
+            let answer =
+                cache.send(format!("{line}\n").as_bytes()).and_then(|()| cache.read()).map_err(broken)?;
+            ctx.say.result("cache", json!({ "answer": resp::json(&answer) }), || format!("{answer}\n"));
         }
         prompt();
     }

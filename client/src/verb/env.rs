@@ -19,6 +19,9 @@ pub fn run(ctx: &Ctx) -> Res<()> {
         ("REDIS_URL", format!("redis://{cache}127.0.0.1:{}/0", block.front(&doors::CACHE_FRONT))),
         ("PLAIT_SQL", format!("127.0.0.1:{}", block.door())),
         ("PLAIT_SQL_NODES", list(&|s| block.sql(s))),
+        ("PLAIT_CACHE_NODES", list(&|s| block.port(&doors::CACHE, s))),
+        ("PLAIT_REPLICA_NODES", list(&|s| block.port(&doors::REPLICA, s))),
+        ("PLAIT_SENTINEL_NODES", list(&|s| block.port(&doors::SENTINEL, s))),
         ("PLAIT_GRPC_NODES", list(&|s| block.grpc(s))),
         ("PLAIT_METRICS_NODES", list(&|s| block.http(s))),
         // The directory that has a mount of the shared files for each node.

@@ -114,7 +114,7 @@ async fn setup(cluster: &Cluster, login: &Login, work: &dyn Workload) -> Res<()>
                 match connection.ask(&statement).await {
                     Answer::Done(_) => {}
                     Answer::Refused { code, text } => return Err(format!("error {code}: {text}")),
-                    Answer::Lost(why) => return Err(why),
+                    Answer::Lost(why) | Answer::Declined(why) => return Err(why),
                 }
             }
             Ok(())

@@ -231,19 +231,35 @@ impl Picture {
         text
     }
 
-    /// One sentence about the cache.
+    /// Describes the cache: its primary, how far the replicas are behind, and lost writes.
     fn cache(&self, port: u16) -> String {
-        let is_primary = |account: &&Account| account.text("cache_role").as_deref() == Some("primary");
-        let Some(primary) = self.accounts.iter().find(is_primary) else {
-            return format!("The cache, port {port}, has no primary now.\n");
-        };
-        let (keys, bytes) = (primary.number("cache_keys"), primary.number("cache_bytes"));
-        format!(
-            "The cache, port {port}, has its primary on {}: {} keys, {}.\n",
-            primary.slot,
-            keys.unwrap_or_default(),
-            say::bytes(bytes.unwrap_or_default())
-        )
+        let number = |account: &Account, name| account.number(name).unwrap_or_default();
+        let mut text = String::new();
+        // By the classic rules there may be two.
+        for primary in self.accounts.iter().filter(|account| account.is_cache_primary()) {
+            let (keys, bytes) = (number(primary, "cache_keys"), say::bytes(number(primary, "cache_bytes")));
+            text += &format!(
+                "The cache, port {port}, has its primary on {}: {keys} keys, {bytes}.\n",
+                primary.slot
+            );
+        }
+        if text.is_empty() {
+            text = format!("The cache, port {port}, has no primary now.\n");
+        }
+        let newest =
+            self.accounts.iter().map(|account| number(account, "cache_applied")).max().unwrap_or_default();
+        for account in self.accounts.iter().filter(|account| account.answered()) {
+            let slot = account.slot;
+            if !account.is_cache_primary() {
+                let lag = newest - number(account, "cache_applied");
+                text += &format!("  {slot} is a replica, {lag} log entries behind.\n");
+            }
+            if let lost @ 1.. = number(account, "cache_writes_lost") {
+                text +=
+                    &format!("  {slot} has lost {lost} confirmed async writes; see its files discarded-*.\n");
+            }
+        }
+        text
     }
 
     /// Writes the links as a matrix with the faults of each link.

@@ -2,7 +2,7 @@
 
 use crate::fail::{Fail, NOT_A_FLOAT, NOT_AN_INTEGER, SYNTAX};
 use plait_base::Bytes;
-use plait_wire::resp::Commands;
+use plait_wire::resp::{Commands, Limits, Parser};
 use std::ops::{Index, Range};
 
 /// Commands of one client that arrived together, as ranges of one buffer.
@@ -36,6 +36,13 @@ impl Pipeline {
             commands.ends.push(commands.arguments.len() as u32);
         }
         Pipeline::new(bytes.into(), commands)
+    }
+
+    /// Commands as a person types them, one on each line. `None`: a quote is not closed.
+    pub fn of_lines(lines: &[u8]) -> Option<Pipeline> {
+        let (mut bytes, mut commands) = ([lines, b"\n"].concat(), Commands::default());
+        Parser::default().parse(&mut bytes, Limits::DEFAULT, &mut commands).ok()?;
+        Some(Pipeline::new(bytes.into(), commands))
     }
 
     /// Number of commands that were not taken yet.

@@ -40,7 +40,7 @@ impl Batch {
 }
 
 /// One change of the replicated state.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub enum Effect<'a> {
     Key {
         db: usize,
@@ -113,6 +113,14 @@ impl<'a> Effect<'a> {
                 w.u8(PUBLISH).bytes(channel).bytes(text).bool(*sharded);
             }
         }
+    }
+
+    /// Decodes the effects of a whole wave of this node.
+    pub(crate) fn all(wave: &'a [u8]) -> impl Iterator<Item = Effect<'a>> {
+        let mut r = Reader::new(wave);
+        std::iter::from_fn(move || {
+            (r.left() > 0).then(|| Effect::decode(&mut r).expect("this node has encoded it"))
+        })
     }
 
     pub fn decode(r: &mut Reader<'a>) -> Result<Effect<'a>, codec::Error> {

@@ -11,8 +11,10 @@
 //!
 //! Not here: who may run commands, and when replies leave (`replica`).
 
+mod loss;
 mod mark;
 
+pub use loss::Loss;
 pub(crate) use mark::Mark;
 
 use crate::batch::{Batch, Effect, Message, encode_change};
@@ -20,8 +22,9 @@ use crate::change::Change;
 use crate::keyspace::{Keyspace, Undo};
 use crate::value::{Blob, Hashing};
 use crate::zoo::{self, Bug};
+use loss::Undecided;
 use plait_base::room::{Checkpointed, Chunk, Place, Replicated};
-use plait_base::{Bytes, Mono, ProposalId, Reader, Seqno, SetHash, Term, Writer, codec};
+use plait_base::{Bytes, Index, Mono, ProposalId, Reader, Seqno, SetHash, Term, Writer, codec};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
@@ -29,17 +32,18 @@ use std::time::Duration;
 pub const GATHER_MAX: Duration = Duration::from_millis(4);
 /// Maximum size of the changes that wait to be committed, in bytes. Beyond it the primary runs no command.
 pub const OPEN_BYTES_MAX: usize = 16 << 20;
+/// Longest time for which a wave may wait to be committed. Beyond it the primary runs no command. So a primary that is
+/// killed takes at most the `async` writes of this time with it.
+pub const OPEN_TIME_MAX: Duration = Duration::from_secs(1);
+/// Number of committed waves whose log entries are remembered, for `WAIT`.
+const ENTRIES_MAX: usize = 1024;
 /// Number of terms for which the number of the last batch is remembered.
 const TERMS_MAX: usize = 64;
-/// Databases that acknowledge writes before they are committed, as a bit mask: 1 and 2.
-const ASYNC_AT_FIRST: u16 = 0b110;
-/// Name of the setting with that mask.
-pub const ASYNC: &[u8] = b"async";
 
 #[derive(Debug)]
 pub struct Cache {
     pub(crate) keyspace: Keyspace,
-    /// Time of the last change that was applied, in ms since 1970.
+    /// Time of the last committed change, in ms since 1970.
     time: u64,
     chain: u64,
     /// Term of the last entry of the log.
@@ -56,6 +60,10 @@ pub struct Cache {
     wave: u64,
     /// The last wave that is committed or was undone.
     settled: u64,
+    /// The last wave that changed a setting or exchanged two databases. Every answer depends on it.
+    barrier: u64,
+    /// Grows whenever the keys change by something other than a command of this node.
+    generation: u64,
     /// Acknowledged writes that were undone. A later leader may still commit them.
     undecided: Vec<Undecided>,
     news: News,
@@ -68,8 +76,7 @@ pub struct News {
     pub messages: Vec<Message>,
     /// True if changes were undone. The replies that wait must then never be sent.
     pub undone: bool,
-    /// Acknowledged writes that are lost for certain.
-    pub lost: u64,
+    pub losses: Vec<Loss>,
 }
 
 /// A committed wave that is being applied.
@@ -80,11 +87,17 @@ struct Replay {
 }
 
 /// A primary's changes that are not committed.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Lead {
     term: Term,
     /// Number of the last batch.
     number: u64,
+    /// Time of the newest change, in ms since 1970.
+    time: u64,
+    /// The newest committed waves, each with the log entry that completed it.
+    entries: VecDeque<(u64, Index)>,
+    /// Only in tests: the committed keys, as a replica makes them from the log.
+    shadow: Option<Box<Keyspace>>,
     open: VecDeque<Wave>,
     open_bytes: usize,
     gathered: Wave,
@@ -106,14 +119,9 @@ struct Wave {
     messages: Vec<Message>,
     /// Writes that were acknowledged before they are committed.
     acknowledged: u64,
-    bytes: usize,
-}
-
-#[derive(Debug, Clone, Copy)]
-struct Undecided {
-    term: Term,
-    last: u64,
-    writes: u64,
+    effects: Bytes,
+    /// When its first change was made.
+    since: Mono,
 }
 
 impl Cache {
@@ -132,6 +140,8 @@ impl Cache {
             batch_bytes_max: 64 << 10,
             wave: 1,
             settled: 0,
+            barrier: 0,
+            generation: 0,
             undecided: Vec::new(),
             news: News::default(),
         }
@@ -142,7 +152,7 @@ impl Cache {
         &self.keyspace
     }
 
-    /// Time of the last change in ms since 1970. Replicas hide keys that had expired by then.
+    /// Time of the last committed change in ms since 1970. Replicas hide keys that had expired by then.
     pub fn time(&self) -> u64 {
         self.time
     }
@@ -162,10 +172,39 @@ impl Cache {
         self.settled
     }
 
-    /// True if writes to this database are acknowledged before they are committed.
-    pub fn is_async(&self, db: usize) -> bool {
-        let mask = self.keyspace.setting(ASYNC).and_then(|mask| mask.try_into().ok());
-        mask.map_or(ASYNC_AT_FIRST, u16::from_le_bytes) >> db & 1 == 1
+    /// Number of the last wave on which every answer depends, whichever keys it shows.
+    pub(crate) fn barrier(&self) -> u64 {
+        self.barrier
+    }
+
+    /// A number that grows when the log changes the keys, or when changes are undone.
+    pub(crate) fn generation(&self) -> u64 {
+        self.generation
+    }
+
+    /// A log entry up to which a node must have the log to have this wave. `None`: the wave is not committed.
+    pub(crate) fn entry_of(&self, wave: u64) -> Option<Index> {
+        let entries = &self.lead.as_ref()?.entries;
+        entries.get(entries.partition_point(|(number, _)| *number < wave)).map(|(_, index)| *index)
+    }
+
+    /// Lets this primary also apply its committed effects to a copy of the keys, and panic if the two differ. Tests
+    /// call this at the beginning of a term, to find commands whose effects are incomplete.
+    pub fn keep_shadow(&mut self) {
+        if let Some(lead) = &mut self.lead {
+            lead.shadow = Some(Box::new(self.keyspace.copy()));
+        }
+    }
+
+    /// True if all changes are committed.
+    pub fn is_settled(&self) -> bool {
+        self.lead.as_ref().is_none_or(|lead| lead.open.is_empty() && lead.effects.0.is_empty())
+    }
+
+    /// True if a wave has waited for its commit longer than [`OPEN_TIME_MAX`].
+    pub fn is_late(&self, now: Mono) -> bool {
+        let oldest = self.lead.as_ref().and_then(|lead| lead.open.front());
+        oldest.is_some_and(|wave| now.since(wave.since) >= OPEN_TIME_MAX)
     }
 
     /// True if a batch of this primary was ignored. It runs no further command in this term.
@@ -188,7 +227,8 @@ impl Cache {
 
     /// Sets the time of the changes that follow.
     pub fn set_time(&mut self, time: u64) {
-        self.time = self.time.max(time);
+        let lead = self.lead();
+        lead.time = lead.time.max(time);
     }
 
     pub fn change(&mut self, db: usize, key: &[u8], change: Change) {
@@ -196,7 +236,8 @@ impl Cache {
         if !zoo::on(Bug::EffectForgotten) || !matches!(change, Change::Expires(_)) {
             encode_change(&mut self.lead().effects, db, key, &change);
         }
-        let undo = self.keyspace.change(db, key, change, wave, (self.time / 1000) as u32);
+        let seconds = (self.lead().time / 1000) as u32;
+        let undo = self.keyspace.change(db, key, change, wave, seconds);
         self.lead().gathered.undo.push(undo);
     }
 
@@ -215,6 +256,7 @@ impl Cache {
 
     pub fn swap(&mut self, a: usize, b: usize) {
         Effect::Swap { a, b }.encode(&mut self.lead().effects);
+        self.barrier = self.wave;
         let undo = self.keyspace.swap(a, b, self.wave);
         self.lead().gathered.undo.push(undo);
     }
@@ -223,6 +265,7 @@ impl Cache {
     pub fn set(&mut self, name: &[u8], value: Option<&[u8]>) {
         let (name, value): (Blob, Option<Blob>) = (name.into(), value.map(Into::into));
         Effect::Setting { name: name.clone(), value: value.clone() }.encode(&mut self.lead().effects);
+        self.barrier = self.wave;
         let undo = self.keyspace.set(name, value);
         self.lead().gathered.undo.push(undo);
     }
@@ -234,14 +277,9 @@ impl Cache {
         lead.gathered.messages.push(message);
     }
 
-    /// Notes that `writes` in the present wave are acknowledged now.
-    pub fn acknowledged(&mut self, writes: u64) {
-        self.lead().gathered.acknowledged += writes;
-    }
-
     /// Ends the wave if it is due. `waits`: a reply waits until it is committed.
     pub fn end_wave(&mut self, now: Mono, waits: bool) {
-        let (wave, time, batch_bytes_max) = (self.wave, self.time, self.batch_bytes_max);
+        let (wave, batch_bytes_max) = (self.wave, self.batch_bytes_max);
         let Some(lead) = self
             .lead
             .as_mut()
@@ -260,19 +298,21 @@ impl Cache {
             let to = effects.len().min(from + batch_bytes_max);
             lead.number += 1;
             let part = effects.slice(from..to);
-            let batch = Batch { term: lead.term, number: lead.number, ends: to == effects.len(), time, part };
+            let Lead { term, number, time, .. } = *lead;
+            let batch = Batch { term, number, ends: to == effects.len(), time, part };
             lead.batches.push_back(batch.encode());
             from = to;
         }
         let ended = std::mem::take(&mut lead.gathered);
         lead.open_bytes += effects.len();
-        lead.open.push_back(Wave { number: wave, last: lead.number, bytes: effects.len(), ..ended });
+        let since = due - GATHER_MAX;
+        lead.open.push_back(Wave { number: wave, last: lead.number, effects, since, ..ended });
         self.wave += 1;
     }
 
     /// When [`end_wave`](Self::end_wave) must be called again at the latest.
     pub fn due(&self) -> Option<Mono> {
-        self.lead.as_ref()?.due
+        self.lead.as_ref().filter(|lead| !lead.holds_wave)?.due
     }
 
     /// Undoes everything that is not committed.
@@ -280,50 +320,46 @@ impl Cache {
         let Some(lead) = &mut self.lead else { return };
         let term = lead.term;
         // The wave that is being gathered was not proposed. So it has no number, and will never be committed.
-        let gathered = Wave { last: u64::MAX, ..std::mem::take(&mut lead.gathered) };
+        let effects = std::mem::take(&mut lead.effects).finish();
+        let gathered = Wave { last: u64::MAX, effects, ..std::mem::take(&mut lead.gathered) };
         let mut open = std::mem::take(&mut lead.open);
         open.push_back(gathered);
-        (lead.effects, lead.due, lead.open_bytes) = (Writer::new(), None, 0);
+        (lead.due, lead.open_bytes) = (None, 0);
         lead.batches.clear();
         lead.holds_wave = false;
+        self.note_undecided(term, &open);
         for wave in open.into_iter().rev() {
-            if wave.acknowledged > 0 {
-                self.undecided.push(Undecided { term, last: wave.last, writes: wave.acknowledged });
-            }
             if !zoo::on(Bug::DeposedKeepsChanges) {
                 wave.undo.into_iter().rev().for_each(|undo| self.keyspace.undo(undo, self.wave));
             }
         }
         self.settled = self.wave;
         self.wave += 1;
+        self.generation += 1;
         self.news.undone = true;
+        self.compare_shadow();
+    }
+
+    fn compare_shadow(&self) {
+        if let Some(shadow) = self.lead.as_ref().and_then(|lead| lead.shadow.as_ref())
+            && self.is_settled()
+            && let Some(difference) = self.keyspace.difference(shadow)
+        {
+            panic!("the primary's keys are not the result of its committed effects: {difference}");
+        }
     }
 
     /// Takes over what an earlier state of this node knows and a snapshot does not contain.
     pub fn replace(&mut self, mut old: Cache) {
         old.undo();
         self.undecided = old.undecided;
-        (self.wave, self.settled) = (old.wave, old.settled);
+        (self.wave, self.settled, self.generation) = (old.wave, old.settled, old.generation + 1);
         self.news = old.news;
         self.decide();
     }
 
-    /// Finds out which undone writes are lost: those that did not count in their term, once a later term has begun.
-    fn decide(&mut self) {
-        let (entered, counted) = (self.entered, &self.counted);
-        let held = self.held.len() as u64;
-        for Undecided { term, last, writes } in self.undecided.extract_if(.., |found| found.term < entered) {
-            let committed = counted.get(&term).copied().unwrap_or(0);
-            self.news.lost += if last > committed { writes } else { 0 };
-        }
-        // A snapshot may have brought batches of the present term. Their writes are not lost. Batches that are held
-        // back may still be dropped.
-        let done = counted.get(&entered).copied().unwrap_or(0) - held;
-        self.undecided.retain(|found| found.term != entered || found.last > done);
-    }
-
-    /// Takes a batch that counts. If it is the last one of its wave, returns the effects of the whole wave.
-    fn take(&mut self, batch: Batch) -> Option<Bytes> {
+    /// Takes a batch that counts. If it is the last one of its wave, returns the parts of the whole wave.
+    fn take(&mut self, batch: Batch) -> Option<Vec<Bytes>> {
         self.counted.insert(batch.term, batch.number);
         while self.counted.len() > TERMS_MAX {
             self.counted.pop_first();
@@ -333,36 +369,26 @@ impl Cache {
             return None;
         }
         self.time = self.time.max(batch.time);
-        if self.held.is_empty() {
-            return Some(batch.part);
-        }
         self.held.push(batch.part);
-        Some(std::mem::take(&mut self.held).concat().into())
+        Some(std::mem::take(&mut self.held))
     }
 
     /// Completes the oldest wave of this primary, because it is committed: its inverses are not needed any more.
-    fn settle(&mut self) {
+    fn settle(&mut self, index: Index) {
         let lead = self.lead.as_mut().expect("it has made the batch");
         let wave = lead.open.pop_front().expect("its oldest wave is committed first");
-        lead.open_bytes -= wave.bytes;
+        lead.open_bytes -= wave.effects.len();
+        if lead.entries.len() == ENTRIES_MAX {
+            lead.entries.pop_front();
+        }
+        lead.entries.push_back((wave.number, index));
+        if let Some(shadow) = &mut lead.shadow {
+            Effect::all(&wave.effects).for_each(|effect| drop(make(shadow, effect, self.time)));
+        }
         self.settled = wave.number;
         self.news.messages.extend(wave.messages);
         wave.undo.into_iter().for_each(|undo| self.keyspace.drop_undo(undo));
-    }
-
-    fn make(&mut self, effect: Effect) {
-        let wave = 0;
-        let undo = match effect {
-            Effect::Key { db, key, change } => {
-                self.keyspace.change(db, key, change, wave, (self.time / 1000) as u32)
-            }
-            Effect::Rename { from, to } => self.keyspace.rename(from, to, wave),
-            Effect::Flush { db } => self.keyspace.flush(db, wave),
-            Effect::Swap { a, b } => self.keyspace.swap(a, b, wave),
-            Effect::Setting { name, value } => self.keyspace.set(name, value),
-            Effect::Publish(message) => return self.news.messages.push(message),
-        };
-        self.keyspace.drop_undo(undo);
+        self.compare_shadow();
     }
 
     /// Goes on with the wave that is being applied. Returns false if the budget is used up.
@@ -375,16 +401,34 @@ impl Cache {
             if *budget == 0 {
                 return false;
             }
-            let (effects, from) = (effects.clone(), *at);
-            let mut r = Reader::new(&effects[from..]);
+            let rest = &effects[*at..];
+            let mut r = Reader::new(rest);
             let effect = Effect::decode(&mut r).expect("the primary has encoded it");
-            let used = effects.len() - from - r.left();
+            let used = rest.len() - r.left();
             *at += used;
             *budget = budget.saturating_sub(1 + (used >> 12) as u32);
-            self.make(effect);
+            if let Some(shadow) = self.lead.as_mut().and_then(|lead| lead.shadow.as_mut()) {
+                make(shadow, effect.clone(), self.time);
+            }
+            self.news.messages.extend(make(&mut self.keyspace, effect, self.time));
         }
         true
     }
+}
+
+/// Makes a committed change. If the effect is a message for subscribers, returns it.
+fn make(keyspace: &mut Keyspace, effect: Effect, time: u64) -> Option<Message> {
+    let wave = 0;
+    let undo = match effect {
+        Effect::Key { db, key, change } => keyspace.change(db, key, change, wave, (time / 1000) as u32),
+        Effect::Rename { from, to } => keyspace.rename(from, to, wave),
+        Effect::Flush { db } => keyspace.flush(db, wave),
+        Effect::Swap { a, b } => keyspace.swap(a, b, wave),
+        Effect::Setting { name, value } => keyspace.set(name, value),
+        Effect::Publish(message) => return Some(message),
+    };
+    keyspace.drop_undo(undo);
+    None
 }
 
 impl Replicated for Cache {
@@ -418,13 +462,18 @@ impl Replicated for Cache {
                 }
                 return Some(());
             }
-            let Some(effects) = self.take(batch) else { return Some(()) };
+            let Some(parts) = self.take(batch) else { return Some(()) };
             if own {
-                self.settle();
+                self.settle(place.index);
                 if !zoo::on(Bug::OwnWaveReplayed) {
                     return Some(());
                 }
             }
+            if zoo::on(Bug::WaveSkipped) && next.is_multiple_of(64) {
+                return Some(());
+            }
+            let effects = if let [whole] = &parts[..] { whole.clone() } else { parts.concat().into() };
+            self.generation += 1;
             self.under_way = Some(Replay { effects, at: 0 });
         }
         self.replay(budget).then_some(())
@@ -440,18 +489,7 @@ impl Replicated for Cache {
 
     fn leads(&mut self, term: Option<Term>) {
         self.undo();
-        self.lead = term.map(|term| Lead {
-            term,
-            number: 0,
-            open: VecDeque::new(),
-            open_bytes: 0,
-            gathered: Wave::default(),
-            effects: Writer::new(),
-            due: None,
-            batches: VecDeque::new(),
-            resigned: false,
-            holds_wave: false,
-        });
+        self.lead = term.map(|term| Lead { term, ..Lead::default() });
     }
 
     fn propose(&mut self) -> Option<Bytes> {

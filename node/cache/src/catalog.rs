@@ -48,7 +48,8 @@ const LESS: &[&str] = &["sort", "sort_ro", "wait"];
 /// Commands that Redis documents in another group than those beside them.
 const ELSEWHERE: &[(&str, &str)] = &[
     ("dbsize flushall flushdb monitor restore-asking swapdb", "server"),
-    ("readonly readwrite", "cluster"),
+    ("cluster readonly readwrite", "cluster"),
+    ("wait", "generic"),
     ("hscan", "hash"),
     ("sscan", "set"),
     ("zscan", "sorted-set"),

@@ -58,6 +58,33 @@ pub enum Change {
     Stream(StreamChange),
 }
 
+/// Describes the change for a person who looks for lost writes.
+impl std::fmt::Display for Change {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (what, values): (String, Vec<&[u8]>) = match self {
+            Change::Put { value: Value::Bytes(bytes), .. } => ("set".into(), vec![bytes]),
+            Change::Put { value, .. } => (format!("replace by a {}", value.kind()), vec![]),
+            Change::Delete => ("delete".into(), vec![]),
+            Change::Expires(0) => ("persist".into(), vec![]),
+            Change::Expires(at) => (format!("expire at {at}"), vec![]),
+            Change::Bytes { at, insert, .. } => (format!("write at byte {at}"), vec![insert]),
+            Change::Items { at, remove, insert } => (
+                format!("at item {at} remove {remove}, insert"),
+                insert.iter().map(|item| &item[..]).collect(),
+            ),
+            Change::Scattered { at, .. } => (format!("remove {} items", at.len()), vec![]),
+            Change::Field { field, value: Some(value) } => ("set field".into(), vec![field, value]),
+            Change::Field { field, value: None } => ("remove field".into(), vec![field]),
+            Change::Member { member, there: true } => ("add".into(), vec![member]),
+            Change::Score { member, score: Some(score) } => (format!("add with score {score}"), vec![member]),
+            Change::Member { member, .. } | Change::Score { member, .. } => ("remove".into(), vec![member]),
+            Change::Stream(_) => ("change the stream".into(), vec![]),
+        };
+        f.write_str(&what)?;
+        values.iter().try_for_each(|value| write!(f, " \"{}\"", value.escape_ascii()))
+    }
+}
+
 /// Replaces items of a list and returns the old ones. Of the others it moves those on the shorter side.
 fn replace(items: &mut VecDeque<Blob>, at: usize, remove: usize, insert: Vec<Blob>) -> Vec<Blob> {
     if remove == insert.len() {

@@ -9,8 +9,11 @@ use crate::users::{Context, DEFAULT, User};
 use crate::value::Blob;
 use plait_base::Mono;
 use plait_wire::resp::Reply;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+
+/// Bytes of answers after which a client's next command waits until the client has read them.
+const UNREAD_BYTES_MAX: usize = 1 << 20;
 
 /// The port through which a client came.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,8 +46,14 @@ pub struct Client {
     /// True from the moment when commands arrive until all their answers have left.
     pub(crate) busy: bool,
     pub(crate) queued: Option<Queued>,
-    /// Writes to `async` databases whose answers are in `out`.
-    pub(crate) async_writes: u64,
+    /// Writes to `async` databases whose answers are in `out`: their waves, and their number in each.
+    pub(crate) async_writes: Vec<(u64, u64)>,
+    /// Wave of the client's last write; 0: it has not written.
+    pub(crate) last_write: u64,
+    /// Bytes of answers that were handed out since the client last had all of them.
+    pub(crate) unread: usize,
+    /// True while the client's next command waits until it has read its answers.
+    pub(crate) must_read: bool,
     /// Keys of `WATCH`.
     pub(crate) watched: BTreeSet<(usize, Blob)>,
     /// True if a watched key has changed.
@@ -90,7 +99,9 @@ pub(crate) enum Replies {
 /// Commands between `MULTI` and `EXEC`.
 #[derive(Debug, Default)]
 pub(crate) struct Queued {
-    pub commands: Vec<Pipeline>,
+    pub commands: VecDeque<Pipeline>,
+    /// Bytes of memory that the commands take, about.
+    pub bytes: usize,
     /// True if one of the commands was refused. `EXEC` then refuses all of them.
     pub failed: bool,
     /// True if one of the commands needs memory.
@@ -105,6 +116,8 @@ pub enum Need {
     Value(&'static str),
     /// New entries for this group of a stream. The command also runs when the group or the stream is gone.
     Group(Blob),
+    /// This many followers must have the client's writes on disk (`WAIT`).
+    Followers(i64),
 }
 
 impl From<&'static str> for Need {
@@ -148,7 +161,10 @@ impl Client {
             input: Pipeline::default(),
             busy: false,
             queued: None,
-            async_writes: 0,
+            async_writes: Vec::new(),
+            last_write: 0,
+            unread: 0,
+            must_read: false,
             watched: BTreeSet::new(),
             dirty: false,
             blocked: None,
@@ -205,9 +221,33 @@ impl Client {
         let (address, local) = (std::mem::take(&mut self.address), std::mem::take(&mut self.local));
         let new = Client::new(self.id, self.door, address, local, self.since);
         // Earlier answers have not left yet, so what belongs to them stays.
-        let Client { depends_on, async_writes, busy, last, last_command, received, no_evict, .. } = *self;
-        *self =
-            Client { user, depends_on, async_writes, busy, last, last_command, received, no_evict, ..new };
+        let Client { depends_on, unread, busy, last, last_command, received, no_evict, .. } = *self;
+        let async_writes = std::mem::take(&mut self.async_writes);
+        *self = Client {
+            user,
+            depends_on,
+            async_writes,
+            unread,
+            busy,
+            last,
+            last_command,
+            received,
+            no_evict,
+            ..new
+        };
+    }
+
+    /// Counts a command, transaction or script that has written to an `async` database in this wave.
+    pub(crate) fn wrote_async(&mut self, wave: u64) {
+        match self.async_writes.last_mut() {
+            Some((last, writes)) if *last == wave => *writes += 1,
+            _ => self.async_writes.push((wave, 1)),
+        }
+    }
+
+    /// True if the client has so many answers that it must read them before its next command runs.
+    pub(crate) fn has_much_to_read(&self) -> bool {
+        self.unread + self.out.bytes.len() >= UNREAD_BYTES_MAX
     }
 
     /// Keeps the answer that a command has written from `start` on, if the client wants to have it.

@@ -14,6 +14,7 @@ use crate::server::{Role, Server};
 use crate::sorted::Sorted;
 use crate::stream::Stream;
 use crate::value::{Blob, Fields, Members, Value};
+use crate::zoo::{self, Bug};
 use plait_base::Draws;
 use plait_wire::resp::Reply;
 use std::collections::VecDeque;
@@ -160,7 +161,7 @@ impl Cx<'_> {
         let (wave, expires) = entry.map_or((keys.removed, 0), |(_, entry)| (entry.wave, entry.expires));
         self.depends_on(db, wave);
         let is_over = expires != 0 && expires <= self.now;
-        if is_over && self.role == Role::Primary && !self.server.is_paused() {
+        if is_over && self.server.role == Role::Primary && !self.server.is_paused() {
             self.expire(db, key);
         }
         let found = found.filter(|_| !is_over);
@@ -184,15 +185,19 @@ impl Cx<'_> {
     pub(crate) fn expire(&mut self, db: usize, key: &[u8]) {
         self.server.stats.expired += 1;
         let by = std::mem::take(&mut self.cache.keyspace.changed.by);
+        // The primary makes this change, even if the client that has found the key may only read.
+        let (role, wrote) = (std::mem::replace(&mut self.role, Role::Primary), self.wrote);
         self.change_in(db, key, Change::Delete);
         self.cache.keyspace.changed.by = by;
         self.notify_in(db, 'x', "expired", key);
+        (self.role, self.wrote) = (role, wrote);
     }
 
     /// Notes that the answer shows changes of this wave, so that it waits until they are committed. Changes of an
     /// `async` database need no wait.
     fn depends_on(&mut self, db: usize, wave: u64) {
-        if wave > self.client.depends_on && !self.cache.is_async(db) {
+        if wave > self.client.depends_on && !self.server.config.is_async(db) && !zoo::on(Bug::UncommittedRead)
+        {
             self.client.depends_on = wave;
         }
     }
@@ -266,9 +271,10 @@ impl Cx<'_> {
 
     /// Notes that something was changed in this database.
     pub fn has_written(&mut self, db: usize) {
-        let is_async = self.cache.is_async(db);
+        let is_async = self.server.config.is_async(db);
         self.wrote[usize::from(!is_async)] += 1;
         self.server.stats.changes += 1;
+        self.client.last_write = self.cache.wave();
         if !is_async {
             self.client.depends_on = self.cache.wave();
         }

@@ -72,6 +72,12 @@ pub struct Config {
     pub replica_silence_max: Duration,
     /// Maximum size of a node of a stream.
     pub stream_node: NodeMax,
+    /// Bit mask of the databases that acknowledge writes before they are committed.
+    async_databases: u16,
+    /// Bytes of messages that may wait for a subscriber before it is disconnected; 0: no bound.
+    pub unread_bytes_max: usize,
+    /// Bytes of commands that a client may queue in one transaction.
+    pub queued_bytes_max: usize,
 }
 
 impl Default for Config {
@@ -82,7 +88,15 @@ impl Default for Config {
 
 impl Config {
     fn new(values: Values) -> Config {
+        let mut for_subscribers =
+            values.text("client-output-buffer-limit").split(' ').skip_while(|word| *word != "pubsub");
         Config {
+            async_databases: kind::async_databases(values.text("repl-ack")).expect("the value was checked"),
+            unread_bytes_max: for_subscribers
+                .nth(1)
+                .and_then(|hard| hard.parse().ok())
+                .expect("the value was checked"),
+            queued_bytes_max: values.number("client-query-buffer-limit") as usize,
             notify: kind::classes(values.text("notify-keyspace-events")),
             maxmemory: values.number("maxmemory") as u64,
             eviction: Eviction::read(&values),
@@ -130,6 +144,11 @@ impl Config {
     /// The value of a parameter that is a number.
     pub fn number(&self, name: &str) -> i64 {
         self.values.number(name)
+    }
+
+    /// True if writes to this database are acknowledged before they are committed.
+    pub fn is_async(&self, db: usize) -> bool {
+        self.async_databases >> db & 1 == 1
     }
 
     pub fn needs_password(&self) -> bool {

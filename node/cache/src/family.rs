@@ -18,6 +18,7 @@ mod info;
 mod keys;
 mod lists;
 mod pubsub;
+mod replication;
 mod scan;
 mod scripts;
 mod sets;
@@ -64,5 +65,6 @@ pub(crate) const ALL: &[(&str, &[Row])] = &[
     ("server", commands::ROWS),
     ("server", config::ROWS),
     ("server", info::ROWS),
+    ("server", replication::ROWS),
     ("server", debug::ROWS),
 ];

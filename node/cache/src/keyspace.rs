@@ -186,15 +186,16 @@ impl Db {
     }
 
     pub(crate) fn put(&mut self, key: &[u8], entry: Entry) -> Option<Entry> {
+        let expires = entry.expires;
         self.bytes += entry.size;
-        if entry.expires != 0 {
-            self.expiring.insert((entry.expires, key.into()));
+        if expires != 0 {
+            self.expiring.insert((expires, key.into()));
         }
         let old = match self.keys.get_mut(key) {
             Some(place) => Some(std::mem::replace(place, entry)),
             None => self.keys.insert(key.into(), entry),
         };
-        self.forget(key, old.as_ref(), self.keys.get(key).map_or(0, |entry| entry.expires));
+        self.forget(key, old.as_ref(), expires);
         old
     }
 
@@ -308,6 +309,40 @@ impl Keyspace {
 
     pub(crate) fn db_mut(&mut self, number: usize) -> &mut Db {
         &mut self.dbs[usize::from(self.places[number])]
+    }
+
+    /// Copies the keys and settings.
+    pub(crate) fn copy(&self) -> Keyspace {
+        let Keyspace { places, settings_bytes, .. } = *self;
+        Keyspace {
+            dbs: self.dbs.clone(),
+            settings: self.settings.clone(),
+            places,
+            settings_bytes,
+            ..Keyspace::default()
+        }
+    }
+
+    /// Describes the first difference in keys, values, times of expiry or settings. `None`: there is none.
+    pub(crate) fn difference(&self, other: &Keyspace) -> Option<String> {
+        for number in 0..DATABASES {
+            let (mine, theirs) = (self.db(number), other.db(number));
+            for (key, entry) in &mine.keys {
+                let found = theirs.get(key);
+                if !found
+                    .is_some_and(|found| found.expires == entry.expires && found.value.equals(&entry.value))
+                {
+                    return Some(format!(
+                        "'{}' of database {number} is {entry:?} and {found:?}",
+                        key.escape_ascii()
+                    ));
+                }
+            }
+            if mine.len() != theirs.len() {
+                return Some(format!("database {number} has {} and {} keys", mine.len(), theirs.len()));
+            }
+        }
+        (self.settings != other.settings).then(|| "the settings differ".to_owned())
     }
 
     pub fn setting(&self, name: &[u8]) -> Option<&[u8]> {

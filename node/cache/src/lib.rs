@@ -19,7 +19,7 @@ mod export;
 mod facts;
 mod fail;
 mod family;
-mod glob;
+pub mod glob;
 mod keyspace;
 mod long_double;
 mod lua;
@@ -39,7 +39,7 @@ mod value;
 pub mod zoo;
 
 pub use args::{Args, Pipeline};
-pub use cache::{Cache, Importer, News};
+pub use cache::{Cache, Importer, Loss, News, OPEN_TIME_MAX};
 pub use change::Change;
 pub use client::Door;
 pub use facts::{Facts, Peer};

@@ -6,7 +6,7 @@ use crate::value::Hashing;
 use plait_base::Draws;
 
 /// Maximum number of elements that are drawn with repetition. Otherwise one small command could fill the memory.
-const REPEATED_MAX: i64 = 1 << 24;
+const REPEATED_MAX: i64 = 1 << 20;
 pub const TOO_MANY: Fail = Fail::new("ERR value is out of range");
 
 /// The number of elements that a client wants; negative: the same element may come more than once.

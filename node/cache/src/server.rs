@@ -1,34 +1,38 @@
 //! Serves the clients of one node: runs their commands in turn, and hands out each answer when it may leave.
 //!
-//! An answer leaves when everything that it shows is committed. In `async` databases it leaves at once. Answers of one
-//! client keep their order, so it also waits for those before it.
 //! Not here: sockets (the host), and which node is the primary (`replica`).
 
 mod access;
+mod clock;
 mod pause;
 pub(crate) mod push;
+mod replies;
+mod transaction;
 mod wait;
 
 pub(crate) mod functions;
 pub(crate) mod scripts;
 
+pub use replies::{End, Sent, Then};
+
 use crate::args::{Args, Pipeline, is};
 use crate::batch::Message;
-use crate::cache::{Cache, News};
-use crate::client::{Client, Door, Queued};
+use crate::cache::Cache;
+use crate::client::{Client, Door};
 use crate::command::{Cx, Row, flag};
 use crate::config::Config;
 use crate::evict::Candidate;
 use crate::facts::Facts;
-use crate::fail::{ABORTED, Done, Fail, MASTER_DOWN, NOT_LOGGED_IN, OUT_OF_MEMORY};
+use crate::fail::{Done, Fail, NOT_LOGGED_IN, OUT_OF_MEMORY};
 use crate::keyspace::DATABASES;
 use crate::measure::{Caller, Measures};
 use crate::table;
 use crate::tracking::Tracking;
-use crate::users::{Context, Users};
+use crate::users::{Context, DEFAULT, Users};
 use crate::value::Blob;
 use crate::zoo::{self, Bug};
-use plait_base::{Draws, Mono, Now};
+use clock::Clock;
+use plait_base::{Draws, Index, Mono, Now};
 use plait_wire::resp::Reply;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -38,38 +42,6 @@ use std::time::Duration;
 pub enum Role {
     Primary,
     Replica,
-}
-
-/// Bytes for a client.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Sent {
-    pub client: u64,
-    pub bytes: Vec<u8>,
-    /// True if the client has logged in, or needs no login.
-    pub known: bool,
-    pub then: Then,
-}
-
-/// What follows after the bytes for a client.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Then {
-    /// More answers follow.
-    Busy,
-    /// Every command that it sent is answered, so the next ones may be passed on.
-    Idle,
-    /// The connection must be closed.
-    Close(End),
-}
-
-/// Why a connection ends.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum End {
-    /// The client or a command has ended it.
-    Done,
-    /// This node is not the primary. Commands without an answer were not run.
-    Refused,
-    /// This node is no longer the primary. Commands without an answer may have been made or not.
-    Lost,
 }
 
 /// Counters since the start of the node.
@@ -115,7 +87,7 @@ pub struct Server {
     pub(crate) monitors: BTreeSet<u64>,
     pub(crate) tracking: Tracking,
     pub(crate) users: Users,
-    /// Messages that only the clients of this node get.
+    /// Messages that wait to be delivered to the clients of this node.
     pub(crate) local_messages: Vec<Message>,
     pub config: Config,
     /// Version of the replicated settings from which `config` was made.
@@ -123,6 +95,12 @@ pub struct Server {
     pub stats: Stats,
     pub measures: Measures,
     pub facts: Facts,
+    /// For each follower, the last log entry that it has on disk; `None`: it does not answer.
+    pub followers: [Option<Index>; 2],
+    /// True if a client has asked with `FAILOVER` for another primary. The caller resets it.
+    pub wants_failover: bool,
+    /// Role of this node in the present round of commands.
+    pub(crate) role: Role,
     /// When the present round of commands began, and when the first one did.
     pub(crate) at: Now,
     started: Option<Mono>,
@@ -134,27 +112,6 @@ pub struct Server {
     /// No command runs and no answer leaves before this time.
     asleep: Option<Mono>,
     sent: Vec<Sent>,
-}
-
-/// The cache's clock: milliseconds since 1970 that never go back, whichever node is the primary.
-#[derive(Debug, Default)]
-struct Clock {
-    last: u64,
-    at: Mono,
-}
-
-impl Clock {
-    /// Continues from the last change's time, and approaches the wall clock at a tenth of its speed if that is behind.
-    fn read(&mut self, now: Now, changed: u64) -> u64 {
-        let wall = (now.wall.0 / 1000).max(0) as u64;
-        let passed = now.mono.since(self.at).as_millis() as u64;
-        let last = self.last.max(changed);
-        if wall >= last || passed > 0 {
-            self.last = if wall >= last { wall } else { last + passed.div_ceil(10) };
-            self.at = now.mono;
-        }
-        self.last.max(changed)
-    }
 }
 
 impl Server {
@@ -181,6 +138,9 @@ impl Server {
             stats: Stats::default(),
             measures: Measures::default(),
             facts: Facts::default(),
+            followers: [None; 2],
+            wants_failover: false,
+            role: Role::Replica,
             at: Now::default(),
             started: None,
             is_full: false,
@@ -200,6 +160,14 @@ impl Server {
         self.clients.insert(id, Box::new(client));
     }
 
+    /// Logs a client in as the user `default`. The caller has checked its credentials.
+    pub fn trust(&mut self, cache: &mut Cache, id: u64) {
+        self.refresh(cache);
+        if let Some(client) = self.clients.get_mut(&id) {
+            client.user = self.users.get(DEFAULT).cloned();
+        }
+    }
+
     /// Number of connected clients.
     pub fn clients(&self) -> usize {
         self.clients.len()
@@ -215,7 +183,7 @@ impl Server {
         let Some(client) = self.clients.get_mut(&id) else { return };
         self.stats.bytes_in += commands.bytes.len() as u64;
         client.received = commands.bytes.len();
-        (client.input, client.busy, client.last) = (commands, true, now);
+        (client.input, client.busy, client.last, client.unread) = (commands, true, now, 0);
         match client.door {
             Door::Primary => self.ready.push_back(id),
             Door::Replica => self.arrived.push(id),
@@ -240,9 +208,19 @@ impl Server {
     }
 
     /// True if commands can run at once on a node with this role.
-    pub fn has_work(&self, role: Role) -> bool {
+    pub fn has_work(&self, cache: &Cache, role: Role) -> bool {
         let is_ready = !self.readers.is_empty() || role == Role::Primary && !self.ready.is_empty();
-        self.asleep.is_none() && (is_ready || self.scripts.is_waiting())
+        match self.scripts.due() {
+            _ if self.asleep.is_some() => false,
+            Some(due) => due <= self.at.mono || is_ready && self.busy().is_some(),
+            None => is_ready && !cache.is_full(),
+        }
+    }
+
+    /// True while a script or transaction is unfinished and other clients must wait for it. The log must not change the
+    /// keys meanwhile, or else it is ended.
+    pub fn is_occupied(&self) -> bool {
+        self.scripts.is_waiting() && self.busy().is_none()
     }
 
     /// Runs nothing for so long from now on.
@@ -262,48 +240,24 @@ impl Server {
         self.readers.push_back(id);
     }
 
-    /// Refuses the commands that arrived before `before` at the primary's port, because this node is not the primary. The
-    /// clients are disconnected, so that they look for the primary again.
-    pub fn refuse(&mut self, cache: &mut Cache, before: Mono) {
-        let clients = &self.clients;
-        let late = |id: &u64| clients.get(id).is_none_or(|client| client.last <= before);
-        let (late, rest): (Vec<u64>, Vec<u64>) = self.ready.iter().copied().partition(late);
-        self.ready = rest.into();
-        late.into_iter().for_each(|id| self.refuse_one(cache, id));
-    }
-
-    pub fn refuse_one(&mut self, cache: &mut Cache, id: u64) {
-        if let Some(client) = self.clients.get_mut(&id) {
-            // Some commands of the client may have run before this node lost its role.
-            let end = if client.input.taken == 0 { End::Refused } else { End::Lost };
-            let mut out = Reply::new(client.out.three);
-            out.error(MASTER_DOWN.0.as_bytes());
-            self.sent.push(Sent { client: id, bytes: out.bytes, known: true, then: Then::Close(end) });
-            self.close(cache, id);
-        }
-    }
-
     /// Runs commands of the clients that are ready, until the budget (about one command a unit) is used up.
     pub fn run(&mut self, cache: &mut Cache, now: Now, role: Role, budget: &mut u32) {
-        self.at = now;
+        (self.at, self.role) = (now, role);
         self.started.get_or_insert(now.mono);
         self.measures.rate.note(now.mono, self.stats.commands);
         self.stats.peak = self.stats.peak.max(Server::used_memory(cache));
         self.refresh(cache);
-        let time = match role {
-            Role::Primary => self.clock.read(now, cache.time()),
-            Role::Replica => cache.time(),
-        };
+        let own_time = self.clock.read(now, cache.time());
+        let time =
+            if role == Role::Primary || zoo::on(Bug::ExpiryByOwnClock) { own_time } else { cache.time() };
         if self.asleep.is_some_and(|until| now.mono < until) {
             return;
         }
         self.asleep = None;
         self.check_pause(now.mono);
-        if self.scripts.is_waiting() {
-            self.go_on_with_script(cache, budget);
-            if self.scripts.is_waiting() && self.busy().is_none() {
-                return;
-            }
+        self.go_on_with_script(cache, budget);
+        if self.is_occupied() {
+            return;
         }
         if role == Role::Primary && !self.is_paused() {
             self.expire_keys(cache, time, budget);
@@ -319,41 +273,47 @@ impl Server {
             && let Some(id) = self.next_client(role)
         {
             let Some(mut client) = self.clients.remove(&id) else { continue };
-            let role = client.role();
-            let mut input = std::mem::take(&mut client.input);
-            while *budget > 0
-                && client.blocked.is_none()
-                && !client.closes
-                && self.asleep.is_none()
-                && let Some(args) = input.take_next()
-            {
-                if self.holds_back(cache, &mut client, args) {
-                    input.taken -= 1;
-                    break;
-                }
-                *budget -= 1;
-                self.scripts.budget = *budget;
-                self.run_command(cache, &mut client, role, time, args);
-                *budget = self.scripts.budget;
-                if self.scripts.of(client.id).is_some() {
-                    client.is_paused = true;
-                    input.taken -= 1;
-                    break;
-                }
-                if client.blocked.is_some() {
-                    self.block(cache, &mut client, None);
-                }
-                if self.asleep.is_none() {
-                    self.wake(cache, Some(&mut client), time);
-                }
-                self.invalidate(cache, Some(&mut client));
-            }
-            client.input = input;
+            self.run_client(cache, &mut client, time, budget);
             self.put_back(cache, client);
         }
         self.time_out(cache);
         self.invalidate(cache, None);
         self.shrink_tracking(cache);
+    }
+
+    /// Runs the commands of one client, until one of them must wait.
+    fn run_client(&mut self, cache: &mut Cache, client: &mut Client, time: u64, budget: &mut u32) {
+        let role = client.role();
+        let mut input = std::mem::take(&mut client.input);
+        while *budget > 0
+            && client.blocked.is_none()
+            && !client.closes
+            && !client.has_much_to_read()
+            && self.asleep.is_none()
+            && let Some(args) = input.take_next()
+        {
+            if self.holds_back(cache, client, args) {
+                input.taken -= 1;
+                break;
+            }
+            *budget -= 1;
+            self.scripts.budget = *budget;
+            self.run_command(cache, client, role, time, args);
+            *budget = self.scripts.budget;
+            if self.scripts.of(client.id).is_some() {
+                client.is_paused = true;
+                input.taken -= 1;
+                break;
+            }
+            if client.blocked.is_some() {
+                self.block(cache, client, None);
+            }
+            if self.asleep.is_none() {
+                self.wake(cache, Some(client), time);
+            }
+            self.invalidate(cache, Some(client));
+        }
+        client.input = input;
     }
 
     /// Time since the first command could run.
@@ -375,98 +335,6 @@ impl Server {
         reader.or_else(|| if role == Role::Primary { self.ready.pop_front() } else { None })
     }
 
-    /// Returns a client to the list after it has run, and hands out its answers if they may leave.
-    fn put_back(&mut self, cache: &mut Cache, client: Box<Client>) {
-        let id = client.id;
-        if client.blocked.is_none() && client.input.left() > 0 && !client.closes && !client.is_paused {
-            match client.door {
-                Door::Primary => self.ready.push_front(id),
-                Door::Replica => self.readers.push_front(id),
-            }
-        }
-        self.clients.insert(id, client);
-        self.hand_out(cache, id);
-    }
-
-    /// Hands out the answers of a client, or notes for which wave they wait.
-    pub(crate) fn hand_out(&mut self, cache: &mut Cache, id: u64) {
-        let Some(client) = self.clients.get_mut(&id) else { return };
-        if client.depends_on > cache.settled() && !zoo::on(Bug::ReplyBeforeCommit) {
-            self.held.insert((client.depends_on, id));
-            return;
-        }
-        client.depends_on = 0;
-        if client.async_writes > 0 {
-            cache.acknowledged(std::mem::take(&mut client.async_writes));
-        }
-        let idle = client.busy && client.blocked.is_none() && client.input.left() == 0;
-        if idle {
-            client.busy = false;
-        }
-        if !client.out.bytes.is_empty() || idle || client.closes {
-            let bytes = std::mem::take(&mut client.out.bytes);
-            self.stats.bytes_out += bytes.len() as u64;
-            let then = match () {
-                () if client.closes => Then::Close(End::Done),
-                () if idle => Then::Idle,
-                () => Then::Busy,
-            };
-            self.sent.push(Sent { client: id, bytes, known: client.user.is_some(), then });
-        }
-        if client.closes {
-            self.close(cache, id);
-        }
-    }
-
-    /// Hands out the answers whose wave is committed, delivers committed messages, and returns everything for the clients.
-    pub fn release(&mut self, cache: &mut Cache) -> Vec<Sent> {
-        let News { messages, undone, lost, .. } = cache.take_news();
-        self.stats.lost += lost;
-        if undone && !zoo::on(Bug::UndoneShown) {
-            // The answers that wait would show changes that were undone. This includes answers to clients that only
-            // read.
-            self.close_all(cache, |client| client.door == Door::Primary || client.depends_on > 0);
-        }
-        while let Some((wave, id)) = self.held.first().copied().filter(|(wave, _)| *wave <= cache.settled()) {
-            self.held.remove(&(wave, id));
-            self.hand_out(cache, id);
-        }
-        for message in std::mem::take(&mut self.local_messages).into_iter().chain(messages) {
-            self.deliver(cache, &message);
-        }
-        if self.asleep.is_some() {
-            return Vec::new();
-        }
-        std::mem::take(&mut self.sent)
-    }
-
-    /// True if an answer waits for the wave that is being gathered.
-    pub fn waits_for(&self, wave: u64) -> bool {
-        self.held.last().is_some_and(|(last, _)| *last >= wave)
-    }
-
-    /// Disconnects all clients, because other keys are about to replace the present ones.
-    pub fn close_everyone(&mut self, cache: &mut Cache) {
-        self.close_all(cache, |_| true);
-    }
-
-    /// Disconnects clients. If this node is no longer the primary, answers that wait would show what was undone, so the
-    /// clients of the primary's port must connect to the new one.
-    fn close_all(&mut self, cache: &mut Cache, which: impl Fn(&Client) -> bool) {
-        let chosen = self.clients.values().filter(|client| which(client)).map(|client| client.id);
-        for id in chosen.collect::<Vec<_>>() {
-            let client = self.clients.get_mut(&id).expect("it was found a moment ago");
-            let mut bytes = Reply::new(client.out.three);
-            if client.blocked.is_some() {
-                let why = "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
-                bytes.error(why.as_bytes());
-            }
-            let then = Then::Close(End::Lost);
-            self.sent.push(Sent { client: id, bytes: bytes.bytes, known: true, then });
-            self.close(cache, id);
-        }
-    }
-
     fn run_command(&mut self, cache: &mut Cache, client: &mut Client, role: Role, now: u64, args: Args) {
         self.stats.commands += 1;
         cache.keyspace.changed.by = 0;
@@ -482,25 +350,16 @@ impl Server {
         let mut refused = true;
         let result = self.admit(client, role, args).and_then(|row| {
             client.last_command = table::full_name(table::number(row));
-            if let Some(queued) = client.queued.as_mut().filter(|_| !row.has(flag::IN_MULTI)) {
-                if row.has(flag::NO_MULTI) {
-                    return Err(Fail::new("ERR Command not allowed inside a transaction"));
-                }
-                if self.is_full {
-                    return Err(OUT_OF_MEMORY);
-                }
-                queued.grows |= row.has(flag::GROWS);
-                queued.may_write |= self.may_write(cache, row, args);
-                queued.commands.push(args.to_pipeline());
-                out.simple("QUEUED");
-                return Ok(());
+            if client.queued.is_some() && !row.has(flag::IN_MULTI) {
+                return self.queue(cache, client, row, args, &mut out);
             }
             refused = false;
             let may_block = true;
             let mut cx = Cx { cache, server: self, client, role, now, wrote: [0; 2], may_block, flags: 0 };
             let done = Server::perform(&mut cx, row, args, &mut out);
-            let [async_writes, _] = cx.wrote;
-            client.async_writes += async_writes.min(1);
+            if cx.wrote[0] > 0 && self.scripts.of(client.id).is_none() {
+                client.wrote_async(cache.wave());
+            }
             done
         });
         if let Some(waiting) = self.scripts.of(client.id) {
@@ -530,6 +389,9 @@ impl Server {
         let done = (row.run)(cx, args, out);
         let has_failed = done.is_err() || out.bytes.get(start) == Some(&b'-');
         cx.flags = outer;
+        if !row.has(flag::WHILE_BUSY) {
+            cx.client.depends_on = cx.client.depends_on.max(cx.cache.barrier());
+        }
         match cx.server.scripts.of(cx.client.id) {
             Some(waiting) => waiting.measure_later(row, args, begin),
             None => Server::end_perform(cx, row, args, begin, has_failed),
@@ -596,57 +458,6 @@ impl Server {
             return Err(OUT_OF_MEMORY);
         }
         Ok(row)
-    }
-
-    pub(crate) fn multi(client: &mut Client) -> Done {
-        if client.queued.is_some() {
-            return Err(Fail::new("ERR MULTI calls can not be nested"));
-        }
-        client.queued = Some(Queued::default());
-        Ok(())
-    }
-
-    /// Runs the commands of a transaction. Nothing else runs between them.
-    pub(crate) fn exec(cx: &mut Cx, out: &mut Reply) -> Done {
-        let Some(queued) = cx.client.queued.take() else { return Err(Fail::new("ERR EXEC without MULTI")) };
-        // A watched key that has expired counts as changed. It is removed when it is looked at.
-        for (db, key) in cx.client.watched.clone() {
-            cx.entry_in(db, &key);
-        }
-        cx.server.note_touched(cx.cache, Some(cx.client));
-        let dirty = std::mem::take(&mut cx.client.dirty);
-        cx.server.unwatch(cx.cache, cx.client);
-        if queued.failed {
-            return Err(ABORTED);
-        }
-        if queued.grows && cx.server.is_full {
-            let why = &OUT_OF_MEMORY.0;
-            return Err(Fail::from(format!("EXECABORT Transaction discarded because of: {why}")));
-        }
-        if dirty {
-            out.nil_array();
-            return Ok(());
-        }
-        out.array(queued.commands.len());
-        Server::run_transaction(cx, queued.commands, out);
-        Ok(())
-    }
-
-    /// Runs the commands of a transaction, or those after a script that has waited.
-    pub(crate) fn run_transaction(cx: &mut Cx, commands: Vec<Pipeline>, out: &mut Reply) {
-        let may_block = std::mem::replace(&mut cx.may_block, false);
-        cx.client.context = Context::Transaction;
-        let mut commands = commands.into_iter();
-        while let Some(mut command) = commands.next() {
-            let args = command.take_next().expect("each was one command");
-            Server::call(cx, args, out);
-            if let Some(waiting) = cx.server.scripts.of(cx.client.id) {
-                waiting.rest = commands.collect();
-                return;
-            }
-        }
-        cx.may_block = may_block;
-        cx.client.context = Context::Toplevel;
     }
 
     /// Runs a command inside another one, and writes its answer or its error.

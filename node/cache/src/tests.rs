@@ -4,9 +4,12 @@
 //! expected answers are written again. Compare them with those of a real server.
 
 mod evict;
+mod fuzz;
 mod long_scripts;
 mod pair;
+mod reference;
 mod replica;
+mod replies;
 mod scripts;
 mod undo;
 

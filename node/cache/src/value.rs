@@ -88,6 +88,22 @@ impl Value {
         self.len() == 0 && !matches!(self, Value::Stream(_))
     }
 
+    /// True if both values have the same elements. Their order in a hash or a set does not matter.
+    pub(crate) fn equals(&self, other: &Value) -> bool {
+        let encoded = |value: &Value| {
+            let mut w = Writer::new();
+            value.encode(&mut w);
+            w.0
+        };
+        match (self, other) {
+            (Value::Bytes(a), Value::Bytes(b)) => a == b,
+            (Value::List(a), Value::List(b)) => a == b,
+            (Value::Hash(a), Value::Hash(b)) => a == b,
+            (Value::Set(a), Value::Set(b)) => a == b,
+            _ => encoded(self) == encoded(other),
+        }
+    }
+
     /// True if freeing all elements would take long.
     pub(crate) fn is_large(&self) -> bool {
         self.len() > FREED_AT_ONCE

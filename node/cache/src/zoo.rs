@@ -13,4 +13,16 @@ plait_base::planted_bugs! {
     UndoneShown,
     /// A primary makes its own committed changes a second time.
     OwnWaveReplayed,
+    /// A replica leaves out one committed wave in 64.
+    WaveSkipped,
+    /// A script that fails keeps the changes that it has made so far.
+    HalfScript,
+    /// A read is answered although the value that it shows is not committed.
+    UncommittedRead,
+    /// A replica hides expired keys by its own clock.
+    ExpiryByOwnClock,
+    /// A replica answers without asking the leader how far the log is committed.
+    ReplicaReadsAtOnce,
+    /// An acknowledged `async` write that is undone is not counted as lost.
+    LossNotCounted,
 }

@@ -176,6 +176,8 @@ impl Consensus {
         fn first_index(&self) -> Index;
         /// Index of the last entry that is on this node's disk.
         fn durable_index(&self) -> Index;
+        /// Leader: index of the last entry that is on a follower's disk; `None` if the follower does not answer.
+        fn stored_by(&self, slot: Slot) -> Option<Index>;
         /// The term of an entry; `None` if the log does not contain it.
         fn term_at(&self, index: Index) -> Option<Term>;
         /// Size of all entries in the log, in bytes.

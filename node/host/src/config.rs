@@ -117,6 +117,8 @@ pub struct Cache {
     /// change it later.
     pub auth: bool,
     pub password: String,
+    /// True if the cache follows the rules of Redis with Sentinel, for lessons.
+    pub classic: bool,
 }
 
 /// The mount of the shared files.
@@ -263,6 +265,7 @@ impl Default for Config {
                 primaries: [const { String::new() }; 3],
                 replicas: [const { String::new() }; 3],
                 auth: true,
+                classic: false,
                 password: "plait".to_owned(),
             },
             files: Files { mount: true, directory: PathBuf::new(), cache: Duration::ZERO },

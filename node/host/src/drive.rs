@@ -17,6 +17,7 @@ pub use facts::{Probe, of_this_process};
 
 use crate::clock::{Clock, Shifted};
 use crate::disk::{Checkpoints, Contents, Files};
+use crate::edge::cache::Outbox;
 use crate::edge::files::mounted::Mounted;
 use crate::events::Events;
 use crate::exit::Exit;
@@ -26,8 +27,7 @@ use crate::peers::{NodeIdentity, Presence, Queue};
 use crate::routes::Routes;
 use crate::shim::{Fate, Shim};
 use plait_base::{Bytes, Mono, Slot};
-use plait_replica::cache::Sent;
-use plait_replica::{CacheInput, Input, Lane, Output, Refusal, Replica, Reply, Request, SessionId, Stop};
+use plait_replica::{Input, Lane, Output, Refusal, Replica, Reply, Request, SessionId, Stop};
 use std::collections::HashMap;
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -35,7 +35,6 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
-use tokio::sync::mpsc;
 use tokio::time::{Instant, Sleep, sleep_until};
 
 /// Requests to the files have no session of their own.
@@ -76,7 +75,7 @@ pub struct Drive {
     facts_due: Mono,
     facts_for: Option<Slot>,
     /// Where the answers for each client of the cache go.
-    cache_clients: HashMap<u64, mpsc::UnboundedSender<Sent>>,
+    cache_clients: HashMap<u64, Outbox>,
     steps: Steps,
     ready: Ready,
     news: Vec<Input>,
@@ -207,7 +206,7 @@ impl Drive {
             exit = exit.or(self.put_out(output));
         }
         self.out = out;
-        let leader = self.parts.replica.leader();
+        let leader = self.parts.replica.cache_primary();
         // During an election the last leader stays known, as with Sentinel, so that clients try again there.
         if leader.is_some() || self.parts.replica.is_cut_off(now) {
             self.parts.doors.set_leader(leader);
@@ -236,6 +235,7 @@ impl Drive {
             }
             Asked::Closed { session } => {
                 self.routes.closed(session);
+                self.cache_clients.remove(&session.0);
                 self.take(Input::Closed { session })
             }
             Asked::Interrupt { session } => self.take(Input::Interrupt { session }),
@@ -243,12 +243,7 @@ impl Drive {
                 self.cache_clients.insert(client.0, to);
                 self.take(Input::Cache { client, input })
             }
-            Asked::Cache { client, input } => {
-                if matches!(input, CacheInput::Closed) {
-                    self.cache_clients.remove(&client.0);
-                }
-                self.take(Input::Cache { client, input })
-            }
+            Asked::Cache { client, input } => self.take(Input::Cache { client, input }),
             Asked::Files { request, call } => {
                 self.requests += 1;
                 let ticket = self.routes.add_call(call);
@@ -269,11 +264,15 @@ impl Drive {
             Output::Reply { ticket, reply } => self.routes.answer(ticket, reply),
             Output::Hangup { session } => self.routes.hang_up(session),
             Output::Cache(sent) => {
-                // A client that has gone receives nothing.
-                if let Some(to) = self.cache_clients.get(&sent.client) {
-                    let _ = to.send(sent);
+                let (client, bytes_max) =
+                    (sent.client, self.parts.replica.cache_server().config.unread_bytes_max);
+                if self.cache_clients.get(&client).is_some_and(|to| !to.send(sent, bytes_max)) {
+                    self.cache_clients.remove(&client);
+                    let fields = vec![("client", client.to_string()), ("bytes", bytes_max.to_string())];
+                    self.parts.events.note(self.parts.clock.now(), "cache_client_too_slow", fields);
                 }
             }
+            Output::CacheLoss(loss) => self.parts.events.keep_loss(loss),
             Output::Event(event) => {
                 let now = self.parts.clock.now();
                 if event.class() == plait_replica::event::Class::State {

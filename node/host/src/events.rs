@@ -130,6 +130,13 @@ impl Events {
         self.ring.push(self.position, line);
     }
 
+    /// Writes the list of undone writes of the cache to a file beside the events.
+    pub fn keep_loss(&self, loss: plait_replica::cache::Loss) {
+        if let Some(lines) = &self.lines {
+            lines.loss(loss);
+        }
+    }
+
     /// Returns the latest flow events as lines of JSON.
     pub fn flow(&self) -> Vec<String> {
         self.flow

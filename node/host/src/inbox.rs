@@ -1,11 +1,11 @@
 //! Queues of everything that waits for the machine. Each kind has its own, with a bound; senders wait when it is full.
 
 use crate::disk::Done;
+use crate::edge::cache::Outbox;
 use crate::edge::files::Call;
 use crate::peers::Arrival;
 use crate::shim::Rule;
 use plait_base::{BootEpoch, Slot};
-use plait_replica::cache::Sent;
 use plait_replica::{CacheInput, Input, Lane, SessionId};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ pub enum Asked {
     CacheOpened {
         client: SessionId,
         input: CacheInput,
-        to: mpsc::UnboundedSender<Sent>,
+        to: Outbox,
     },
     Cache {
         client: SessionId,
@@ -86,6 +86,8 @@ pub enum Control {
         wall_us: i64,
     },
     Heal,
+    /// If this node leads, it lets another one take over.
+    HandOver,
     Dead {
         peer: Slot,
         epoch: BootEpoch,
@@ -187,17 +189,29 @@ impl Doors {
 
     /// Asks for a checkpoint now. Returns whether the machine accepted the request.
     pub async fn checkpoint(&self, within: Duration) -> bool {
+        let answer = tokio::time::timeout(within, self.ask_once(plait_replica::Request::Checkpoint)).await;
+        matches!(answer, Ok(Some(plait_replica::Reply::Done)))
+    }
+
+    /// Makes one request in a session of its own. `None`: the node is stopping, and the outcome is unknown.
+    pub async fn ask_once(&self, request: plait_replica::Request) -> Option<plait_replica::Reply> {
+        /// Closes the session when it is dropped, also if the call is cancelled.
+        struct Open<'a>(&'a Doors, SessionId);
+        impl Drop for Open<'_> {
+            fn drop(&mut self) {
+                self.0.close(self.1);
+            }
+        }
         let (to, mut answers) = mpsc::unbounded_channel();
-        let session = self.session();
-        let request = plait_replica::Request::Checkpoint;
-        let asked = Asked::Request { session, request, reply: ReplyTo { to, id: 0, lane: 0 } };
-        let answered = async {
-            self.asked.send(asked).await.ok()?;
-            answers.recv().await
-        };
-        let answer = tokio::time::timeout(within, answered).await;
-        self.close(session);
-        matches!(answer, Ok(Some(Answer::Reply { reply: plait_replica::Reply::Done, .. })))
+        let open = Open(self, self.session());
+        self.asked
+            .send(Asked::Request { session: open.1, request, reply: ReplyTo { to, id: 0, lane: 0 } })
+            .await
+            .ok()?;
+        match answers.recv().await? {
+            Answer::Reply { reply, .. } => Some(reply),
+            Answer::Hangup { .. } => None,
+        }
     }
 
     /// Reports a disconnected client without waiting.

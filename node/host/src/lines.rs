@@ -1,6 +1,7 @@
 //! Writes lines to files, on a thread of their own. A write to a growing file may wait for the file system's journal,
 //! and the thread that runs the machine must not wait.
 
+use plait_replica::cache::Loss;
 use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -16,6 +17,8 @@ const STACK_BYTES: usize = 128 << 10;
 enum Message {
     /// For `events.ndjson`.
     Event(String),
+    /// For `undecided-TERM` or `discarded-TERM`.
+    Loss(Loss),
     /// For standard error.
     Log(Vec<u8>),
     /// Answered when everything before it is written.
@@ -58,6 +61,10 @@ impl Lines {
         self.send(Message::Event(line));
     }
 
+    pub fn loss(&self, loss: Loss) {
+        self.send(Message::Loss(loss));
+    }
+
     pub fn log(&self, bytes: Vec<u8>) {
         self.send(Message::Log(bytes));
     }
@@ -88,6 +95,14 @@ fn write(mut file: Option<Rotated>, messages: Receiver<Message>) {
                     file = None;
                 }
             }
+            Message::Loss(loss) => {
+                if let Some(Err(error)) = file.as_ref().map(|file| write_loss(&file.path, &loss)) {
+                    eprintln!(
+                        "the list of the cache's undone writes of term {} can't be written: {error}",
+                        loss.term
+                    );
+                }
+            }
             Message::Log(bytes) => {
                 let _ = io::stderr().write_all(&bytes);
             }
@@ -96,6 +111,18 @@ fn write(mut file: Option<Rotated>, messages: Receiver<Message>) {
             }
         }
     }
+}
+
+/// Lists undone writes in a file beside `events`. The list of the lost ones replaces that of the undecided ones.
+fn write_loss(events: &Path, loss: &Loss) -> io::Result<()> {
+    let [undecided, discarded] =
+        ["undecided", "discarded"].map(|name| events.with_file_name(format!("{name}-{}", loss.term)));
+    if loss.writes > 0 {
+        let mut file = fs::File::create(if loss.is_certain { &discarded } else { &undecided })?;
+        file.write_all(loss.to_string().as_bytes())?;
+        file.sync_all()?;
+    }
+    if loss.is_certain { fs::remove_file(undecided) } else { Ok(()) }
 }
 
 /// A file that is renamed to `events.ndjson.1` when it is full, and so on. The oldest one is replaced.

@@ -83,7 +83,7 @@ impl Scrape<'_> {
         let s = &self.account.status;
         let c = &s.counters;
         let ready = u8::from(self.account.unready().is_none());
-        let gauges: [(&str, u64, &str); 19] = [
+        let gauges: [(&str, u64, &str); 20] = [
             ("ready", ready.into(), "1 if the node takes traffic"),
             ("state", s.state as u64, "Galera's wsrep_local_state"),
             (
@@ -104,6 +104,7 @@ impl Scrape<'_> {
             ("checkpoint_generation", s.checkpoint_generation, "newest checkpoint that was read back"),
             ("checkpoint_seqno", s.checkpoint_seqno.0, "its position"),
             ("cache_primary", s.cache.primary.into(), "1 if this node is the primary of the cache"),
+            ("cache_applied_index", s.cache.applied, "last log entry that the cache has applied"),
             ("cache_keys", s.cache.keys, "keys of the cache"),
             ("cache_bytes", s.cache.bytes, "bytes of memory that they take, about"),
             ("cache_clients", s.cache.clients, "clients of the cache"),

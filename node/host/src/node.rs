@@ -22,7 +22,7 @@ use plait_proto::admin::v1::admin_server::AdminServer;
 use plait_proto::doors;
 use plait_proto::files::v1::files_server::FilesServer;
 use plait_proto::peer::v1::peer_server::PeerServer;
-use plait_replica::{Boot, Lane, OpenError, Replica};
+use plait_replica::{Boot, CacheMode, Lane, OpenError, Replica};
 use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
@@ -238,6 +238,7 @@ fn open(config: &Config, disks: Disks, at: (Now, u64)) -> Result<Replica, Exit> 
         avoid: config.avoid,
         reads: config.reads,
         galera_compat: config.galera_compat,
+        cache: if config.cache.classic { CacheMode::Classic } else { CacheMode::Safe },
         tally: false,
         limits: config.scaled_limits(),
     };

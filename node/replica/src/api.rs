@@ -86,6 +86,8 @@ pub enum CacheInput {
     Open { door: plait_cache::Door, address: String, local: String },
     /// Commands that arrived together. The next ones may follow when these are answered.
     Commands(plait_cache::Pipeline),
+    /// It has read its answers up to a [`Then::Drain`](plait_cache::Then::Drain).
+    Drained,
     /// It has disconnected.
     Closed,
 }
@@ -116,6 +118,8 @@ pub enum Output {
     },
     /// Bytes for a client of the cache.
     Cache(plait_cache::Sent),
+    /// Acknowledged writes of the cache were undone. The caller keeps their list for people.
+    CacheLoss(plait_cache::Loss),
     Event(crate::Event),
     /// The node cannot go on. The caller must end it and then do what `Stop` says.
     Stop(Stop),
@@ -136,7 +140,8 @@ pub enum Stop {
 pub enum Request {
     /// A request to the SQL store: SQL text, steps, begin or commit. The first request of a session creates it.
     Store(plait_sql::Request),
-    /// Commands of the cache, for programs that do not speak its protocol. Answered with [`Reply::Cache`].
+    /// Commands of the cache, for programs that do not speak its protocol. They run as the user `default`, and are
+    /// answered with [`Reply::Cache`].
     Cache {
         door: plait_cache::Door,
         commands: plait_cache::Pipeline,
@@ -247,9 +252,21 @@ pub struct Config {
     /// Transactions that begin on this node follow Galera's weaker rules, to demonstrate its anomalies. Reads are then
     /// local, whatever `reads` says.
     pub galera_compat: bool,
+    pub cache: CacheMode,
     /// True if nodes also have the room [`Tally`](crate::tally::Tally). Only tests set this.
     pub tally: bool,
     pub limits: Limits,
+}
+
+/// Rules by which a node runs the cache.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CacheMode {
+    Safe,
+    /// For tests: like `Safe`, and the primary checks its effects ([`plait_cache::Cache::keep_shadow`]).
+    Checked,
+    /// For lessons: the rules of Redis with Sentinel. All databases are `async`, replicas answer without asking, and a
+    /// primary that is cut off takes writes until it hears of its successor.
+    Classic,
 }
 
 /// All limits and time-outs of a node. `plait config show` prints each of them under its field's name.
@@ -434,6 +451,8 @@ pub struct FilesStatus {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CacheStatus {
     pub primary: bool,
+    /// Index of the last log entry that the cache has applied.
+    pub applied: u64,
     pub keys: u64,
     /// Bytes of memory that they take, about.
     pub bytes: u64,

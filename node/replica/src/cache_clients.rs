@@ -4,12 +4,16 @@
 //! commands run at once, and their answers wait until the changes are committed. A client of a replica's port reads
 //! this node's copy after the leader has said how far the log is committed, and this node has applied that much.
 
-use crate::api::{CacheInput, CacheStatus, Output, Refusal, Reply, SessionId, Ticket};
+use crate::api::{CacheInput, CacheMode, CacheStatus, Output, Refusal, Reply, SessionId, Ticket};
 use crate::event::Event;
 use crate::node::Replica;
 use plait_base::{Index, Mono, Now, ProposalId, Room, Slot, Term};
+use plait_cache::zoo::{self, Bug};
 use plait_cache::{Cache, DATABASES, Door, End, Pipeline, Role, Sent, Server, Then};
 use std::collections::BTreeMap;
+
+/// Largest size of the answers to one request with a ticket, in bytes. Beyond it the outcome is unknown.
+const ANSWERS_BYTES_MAX: usize = 64 << 20;
 
 /// The cache's clients on this node, and what they wait for.
 pub(crate) struct CacheClients {
@@ -39,14 +43,12 @@ struct Reading {
 }
 
 impl CacheClients {
-    pub fn new(seed: u64) -> CacheClients {
-        CacheClients {
-            server: Server::new(seed),
-            primary_in: None,
-            reading: Vec::new(),
-            asked: BTreeMap::new(),
-            working: false,
+    pub fn new(seed: u64, mode: CacheMode) -> CacheClients {
+        let mut server = Server::new(seed);
+        if mode == CacheMode::Classic {
+            server.config.give("repl-ack", "async").expect("this is a value of the parameter");
         }
+        CacheClients { server, primary_in: None, reading: Vec::new(), asked: BTreeMap::new(), working: false }
     }
 
     pub fn has_work(&self) -> bool {
@@ -67,6 +69,7 @@ impl Replica {
                 server.open(now.mono, client.0, door, address, local)
             }
             CacheInput::Commands(commands) => server.receive(now.mono, client.0, commands),
+            CacheInput::Drained => server.drained(client.0),
             CacheInput::Closed => {
                 server.close(&mut self.rooms.cache.state, client.0);
                 self.cache_clients.asked.remove(&client.0);
@@ -97,6 +100,7 @@ impl Replica {
         if clients.server.door(session.0) != Some(door) {
             clients.server.close(&mut self.rooms.cache.state, session.0);
             clients.server.open(now.mono, session.0, door, "local".to_owned(), String::new());
+            clients.server.trust(&mut self.rooms.cache.state, session.0);
         }
         clients.server.receive(now.mono, session.0, commands);
     }
@@ -107,14 +111,26 @@ impl Replica {
             return self.out.push(Output::Cache(sent));
         };
         bytes.extend(sent.bytes);
-        let Some(ticket) = ticket.take_if(|_| sent.then != Then::Busy) else { return };
-        let bytes = std::mem::take(bytes);
-        let reply = match sent.then {
-            Then::Busy | Then::Idle | Then::Close(End::Done) => Reply::Cache(bytes.into()),
-            Then::Close(End::Refused) => {
+        let end = match sent.then {
+            Then::Idle => End::Done,
+            Then::Close(end) => end,
+            _ if bytes.len() > ANSWERS_BYTES_MAX => {
+                self.cache_clients.server.close(&mut self.rooms.cache.state, sent.client);
+                End::Lost
+            }
+            Then::Drain => {
+                self.cache_clients.working = true;
+                return self.cache_clients.server.drained(sent.client);
+            }
+            Then::Busy | Then::Blocked => return,
+        };
+        let Some(ticket) = ticket.take() else { return };
+        let reply = match end {
+            End::Done => Reply::Cache(std::mem::take(bytes).into()),
+            End::Refused => {
                 Reply::Refused(Refusal::NotPrimary { why: "the cache's primary is elsewhere".to_owned() })
             }
-            Then::Close(End::Lost) => {
+            End::Lost => {
                 let (slot, epoch) = (self.config.slot, self.consensus.epoch());
                 let id = ProposalId { slot, epoch, room: Room::Cache, counter: ProposalId::UNNAMED };
                 Reply::Refused(Refusal::Unknown { id })
@@ -123,20 +139,42 @@ impl Replica {
         self.tell(ticket, reply);
     }
 
+    /// False while a replica runs a long script or transaction, which must see one state of the keys.
+    pub(crate) fn may_apply_cache(&self) -> bool {
+        self.consensus.leads()
+            || self.rooms.cache.state.is_between()
+            || !self.cache_clients.server.is_occupied()
+    }
+
     pub(crate) fn apply_cache(&mut self, now: Now) {
         let me = self.config.slot;
         let mut budget = self.config.limits.step_work_max;
         self.cache_clients.working = self.rooms.queue(Room::Cache).work(&mut budget);
-        while budget > 0 && self.rooms.cache.advance(me, &mut budget, |_, _| {}).is_some() {}
+        while budget > 0
+            && self.may_apply_cache()
+            && self.rooms.cache.advance(me, &mut budget, |_, _| {}).is_some()
+        {}
         self.report(now, Room::Cache);
+    }
+
+    /// True if this node follows the classic rules, was the primary, and has not heard of a later term.
+    pub(crate) fn is_classic_primary(&self) -> bool {
+        self.config.cache == CacheMode::Classic
+            && self.cache_clients.primary_in == Some(self.consensus.term())
+    }
+
+    /// The node to which clients of the primary must be sent, as far as this one knows.
+    pub fn cache_primary(&self) -> Option<Slot> {
+        if self.is_classic_primary() { Some(self.config.slot) } else { self.consensus.leader() }
     }
 
     /// True if this node leads, may serve the cache, and is not about to hand the lead over.
     fn serves_cache(&self, now: Now) -> bool {
-        self.consensus.leads()
-            && !self.consensus.hands_over()
-            && !self.rooms.cache.state.has_resigned()
-            && self.consensus.may_read(now, Room::Cache).is_ok()
+        let cache = &self.rooms.cache.state;
+        let has_lease = self.consensus.leads() && self.consensus.may_read(now, Room::Cache).is_ok();
+        !self.hands_over()
+            && !cache.has_resigned()
+            && (has_lease && !cache.is_late(now.mono) || self.is_classic_primary())
     }
 
     /// True if this node is the cache's primary now.
@@ -157,6 +195,7 @@ impl Replica {
         let (server, keyspace) = (&self.cache_clients.server, self.rooms.cache.state.keyspace());
         CacheStatus {
             primary: self.cache_clients.primary_in == Some(self.consensus.term()) && self.serves_cache(now),
+            applied: self.consensus.applied_in(Room::Cache).0,
             keys: (0..DATABASES).map(|db| keyspace.db(db).len() as u64).sum(),
             bytes: keyspace.bytes() as u64,
             clients: server.clients() as u64,
@@ -166,25 +205,42 @@ impl Replica {
 
     pub(crate) fn run_cache(&mut self, now: Now) {
         let role = if self.is_primary(now) { Role::Primary } else { Role::Replica };
+        self.catch_up_cache();
         self.start_cache_reads(now, role);
-        let (clients, cache) = (&mut self.cache_clients, &mut self.rooms.cache.state);
+        let (server, cache) = (&mut self.cache_clients.server, &mut self.rooms.cache.state);
+        for (stored, slot) in server.followers.iter_mut().zip(self.config.slot.others()) {
+            *stored = self.consensus.stored_by(slot);
+        }
         let mut budget = self.config.limits.step_work_max;
         if !cache.is_between() {
-            clients.server.run(cache, now, role, &mut budget);
+            server.run(cache, now, role, &mut budget);
+            self.cache_clients.working |= server.has_work(cache, role);
         }
-        if role == Role::Primary {
-            let waits = clients.server.waits_for(cache.wave());
-            cache.end_wave(now.mono, waits);
+        cache.end_wave(now.mono, role != Role::Primary || server.waits_for(cache.wave()));
+        if std::mem::take(&mut server.wants_failover) {
+            self.resign(now, "a client of the cache has sent FAILOVER");
         }
-        clients.working |= clients.server.has_work(role) && !cache.is_full() && !cache.is_between();
+    }
+
+    /// Tells the clients what the log has done to the cache, and reports writes that were undone.
+    fn catch_up_cache(&mut self) {
+        for loss in self.cache_clients.server.catch_up(&mut self.rooms.cache.state) {
+            if loss.is_certain && loss.writes > 0 {
+                self.event(Event::CacheWritesLost { term: loss.term, writes: loss.writes });
+            }
+            self.out.push(Output::CacheLoss(loss));
+        }
     }
 
     /// Lets clients of the replica's port read as soon as this node's copy is new enough.
     fn start_cache_reads(&mut self, now: Now, role: Role) {
         let clients = &mut self.cache_clients;
         let arrived = clients.server.take_arrived();
-        if role == Role::Primary {
-            // This node's keys are the newest, and answers wait for what is not committed.
+        // The primary's keys are the newest, and its answers wait for changes that are not committed.
+        if role == Role::Primary
+            || self.config.cache == CacheMode::Classic
+            || zoo::on(Bug::ReplicaReadsAtOnce)
+        {
             arrived.into_iter().for_each(|id| clients.server.may_read(id));
         } else if !arrived.is_empty() {
             let deadline = now.mono + self.config.limits.lease_timeout;
@@ -207,20 +263,15 @@ impl Replica {
     /// Hands out the answers that may leave.
     pub(crate) fn release_cache(&mut self) {
         let server = &mut self.cache_clients.server;
-        let lost = server.stats.lost;
         let sent = server.release(&mut self.rooms.cache.state);
-        let writes = server.stats.lost - lost;
         let logged = server.take_log().into_iter();
         self.out.extend(logged.map(|(level, text)| Output::Event(Event::ScriptLogged { level, text })));
         sent.into_iter().for_each(|sent| self.answer_cache(sent));
-        if writes > 0 {
-            self.event(Event::CacheWritesLost { writes });
-        }
     }
 
     /// At a tick: refuses commands that this node cannot serve, and gives up the lead if the cache asks for it.
     pub(crate) fn tick_cache(&mut self, now: Now) {
-        let timeout = self.config.limits.lease_timeout;
+        let (timeout, is_primary) = (self.config.limits.lease_timeout, self.is_primary(now));
         let cache = &mut self.rooms.cache.state;
         if cache.has_resigned() {
             self.consensus.hand_over(Index::ZERO, "a batch of the cache was ignored");
@@ -229,7 +280,10 @@ impl Replica {
         let elsewhere = self.consensus.leader().is_some_and(|leader| leader != self.config.slot);
         let before = if elsewhere || self.consensus.is_cut_off(now) { now.mono } else { now.mono - timeout };
         let clients = &mut self.cache_clients;
-        clients.server.refuse(cache, before);
+        if !is_primary {
+            clients.server.refuse(cache, before);
+        }
+        clients.server.close_idle(cache, now.mono);
         for reading in clients.reading.extract_if(.., |reading| reading.deadline <= now.mono) {
             reading.clients.into_iter().for_each(|id| clients.server.refuse_one(cache, id));
         }

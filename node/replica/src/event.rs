@@ -146,6 +146,7 @@ pub enum Event {
     },
     /// Writes to `async` databases of the cache were acknowledged and are lost, because their primary lost its role.
     CacheWritesLost {
+        term: Term,
         writes: u64,
     },
 }
@@ -248,7 +249,9 @@ impl Event {
             Event::StatementPanicked { why } | Event::ContentsRefused { why } => vec![("why", why.clone())],
             Event::StateChanged { state } => vec![("state", (*state).to_owned())],
             Event::CachePrimary { term } => vec![("term", term.to_string())],
-            Event::CacheWritesLost { writes } => vec![("writes", writes.to_string())],
+            Event::CacheWritesLost { term, writes } => {
+                vec![("term", term.to_string()), ("writes", writes.to_string())]
+            }
             Event::ScriptLogged { level, text } => vec![("level", level.to_string()), ("text", text.clone())],
         }
     }

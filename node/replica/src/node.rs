@@ -1,7 +1,8 @@
 //! The state machine of a node: it takes inputs, works on them in a fixed order, and returns outputs.
 
 use crate::api::{
-    Boot, CacheInput, Config, Counters, Input, Output, Reply, Request, SessionId, State, Stop, Ticket,
+    Boot, CacheInput, CacheMode, Config, Counters, Input, Output, Reply, Request, SessionId, State, Stop,
+    Ticket,
 };
 use crate::cache_clients::CacheClients;
 use crate::checkpoint::Checkpoints;
@@ -42,6 +43,8 @@ pub struct Replica {
     pub(crate) replies: Replies,
     /// The term in which this node leads, as the rooms were last told; `None` if it does not lead.
     leads: Option<Term>,
+    /// Set while this leader waits for the cache before it hands over: the reason, and the end of the wait.
+    resigning: Option<(&'static str, Mono)>,
     pub(crate) checkpoints: Checkpoints,
     pub(crate) prepared: Option<Prepared>,
     pub(crate) incoming: Option<Incoming>,
@@ -124,12 +127,16 @@ impl Replica {
         let mut replica = Replica {
             local: local(&config),
             sessions: Sessions::new(config.limits.sessions_max),
-            cache_clients: CacheClients::new(map_key ^ config.nonce ^ u64::from(config.slot.get())),
+            cache_clients: CacheClients::new(
+                map_key ^ config.nonce ^ u64::from(config.slot.get()),
+                config.cache,
+            ),
             files: FilesClients::new(Contents::new(here)),
             adding: Adding::new(),
             reading: Vec::new(),
             replies: Replies::default(),
             leads: None,
+            resigning: None,
             config,
             consensus,
             rooms,
@@ -201,6 +208,11 @@ impl Replica {
     }
 
     fn tick(&mut self, now: Now) {
+        if self.consensus.deadline() <= now.mono {
+            // At a tick, a leader with a slow disk may hand over. Acknowledged writes of the cache must go with its log.
+            self.rooms.cache.state.end_wave(now.mono, true);
+            self.propose_for_rooms();
+        }
         self.consensus.tick(now);
         self.expire_replies(now);
         self.tend_locks(now);
@@ -218,6 +230,7 @@ impl Replica {
             self.run_sessions(now);
             self.run_cache(now);
             self.propose_for_rooms();
+            self.go_on_resigning(now);
             self.tend_checkpoint();
             self.prepare_snapshot(now);
             self.collect();
@@ -286,14 +299,23 @@ impl Replica {
         self.consensus.epoch()
     }
 
-    /// Call this before ending the process: if this node leads, it asks another node to take over. End the process
-    /// when [`hands_over`](Self::hands_over) returns false.
-    pub fn resign(&mut self) {
-        self.consensus.hand_over(Index::ZERO, "it is about to end");
+    /// If this node leads, it runs no further command of the cache, waits until its changes are committed, and asks
+    /// another node to take over. That is over when [`hands_over`](Self::hands_over) returns false.
+    pub fn resign(&mut self, now: Now, why: &'static str) {
+        if self.consensus.leads() {
+            self.resigning.get_or_insert((why, now.mono + plait_cache::OPEN_TIME_MAX));
+        }
+    }
+
+    fn go_on_resigning(&mut self, now: Now) {
+        let is_settled = self.rooms.cache.state.is_settled();
+        if let Some((why, _)) = self.resigning.take_if(|(_, deadline)| is_settled || *deadline <= now.mono) {
+            self.consensus.hand_over(Index::ZERO, why);
+        }
     }
 
     pub fn hands_over(&self) -> bool {
-        self.consensus.hands_over()
+        self.resigning.is_some() || self.consensus.hands_over()
     }
 
     /// The entry that is being applied. After a panic it is the entry that caused it; `None` if
@@ -353,10 +375,13 @@ impl Replica {
 
     /// Tells the rooms when this node becomes the leader or stops leading.
     fn lead(&mut self) {
-        let leads = self.consensus.leads().then(|| self.consensus.term());
+        let leads = (self.consensus.leads() || self.is_classic_primary()).then(|| self.consensus.term());
         if std::mem::replace(&mut self.leads, leads) != leads {
             self.rooms.cache.state.batch_bytes_max = self.config.limits.cache_batch_bytes;
             self.rooms.list_mut().for_each(|queue| queue.leads(leads));
+            if self.config.cache == CacheMode::Checked {
+                self.rooms.cache.state.keep_shadow();
+            }
         }
     }
 
@@ -384,7 +409,10 @@ impl Replica {
 
     fn has_work(&self) -> bool {
         !self.stopped
-            && (self.rooms.list().any(|queue| queue.has_work())
+            && (self
+                .rooms
+                .list()
+                .any(|queue| queue.has_work() && (queue.room() != Room::Cache || self.may_apply_cache()))
                 || self.working
                 || self.cache_clients.has_work()
                 || self.sessions.has_runnable()

@@ -135,6 +135,7 @@ impl Status {
             ("snapshots_received", c.snapshots_received.to_string()),
             ("lease_refusals", c.lease_refusals.to_string()),
             ("cache_role", if self.cache.primary { "primary" } else { "replica" }.to_owned()),
+            ("cache_applied", self.cache.applied.to_string()),
             ("cache_keys", self.cache.keys.to_string()),
             ("cache_bytes", self.cache.bytes.to_string()),
             ("cache_clients", self.cache.clients.to_string()),

@@ -193,6 +193,7 @@ impl Table {
             avoid,
             reads,
             galera_compat: false,
+            cache: crate::CacheMode::Checked,
             tally: true,
             limits,
         };
@@ -246,7 +247,7 @@ impl Table {
                     node.take(self.now, Input::Contents(answer));
                 }
             }
-            Output::Hangup { .. } | Output::Cache(_) | Output::ContentChanged(_) => {}
+            Output::Hangup { .. } | Output::Cache(_) | Output::CacheLoss(_) | Output::ContentChanged(_) => {}
             Output::Stop(stop) => panic!("{slot} stopped: {stop:?}"),
         }
     }

@@ -5,14 +5,19 @@
 //! The error texts are those of Redis 7.0, because clients and tests compare them.
 //! Source: the protocol specification, <https://redis.io/docs/latest/develop/reference/protocol-spec/>.
 
+mod answer;
 mod reply;
 #[cfg(test)]
 mod tests;
 
+pub use answer::Answer;
 pub use reply::{Reply, double, general};
 
 /// Largest inline command and largest line with a length, in bytes.
 const LINE_BYTES_MAX: usize = 64 << 10;
+
+/// Largest command with all its arguments, in bytes.
+const COMMAND_BYTES_MAX: usize = 1 << 30;
 
 /// Bounds on what a client may send.
 #[derive(Debug, Clone, Copy)]
@@ -20,16 +25,16 @@ pub struct Limits {
     /// Largest argument in bytes (`proto-max-bulk-len`).
     pub argument_bytes_max: usize,
     pub arguments_max: usize,
+    /// One call of the parser ends with the command that reaches this many bytes.
+    pub batch_bytes: usize,
 }
 
 impl Limits {
-    pub const DEFAULT: Limits = Limits { argument_bytes_max: 512 << 20, arguments_max: i32::MAX as usize };
-    /// For a client that has not logged in.
-    pub const STRANGER: Limits = Limits { argument_bytes_max: 16384, arguments_max: 10 };
+    pub const DEFAULT: Limits =
+        Limits { argument_bytes_max: 512 << 20, arguments_max: i32::MAX as usize, batch_bytes: 256 << 10 };
+    /// For a client that has not logged in. Its commands are read one at a time, because each may be the login.
+    pub const STRANGER: Limits = Limits { argument_bytes_max: 16384, arguments_max: 10, batch_bytes: 0 };
 }
-
-/// Beginning of the errors about the bounds of a client that has not logged in.
-const UNAUTHENTICATED: &str = "unauthenticated";
 
 /// A protocol error. The client gets it as `-ERR Protocol error: …`, and then its connection is closed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -68,7 +73,7 @@ pub struct Parser {
 }
 
 impl Parser {
-    /// Appends all complete commands in `buffer` to `commands`, and returns how many bytes they take. The caller removes
+    /// Appends a batch of complete commands in `buffer` to `commands`, and returns how many bytes they take. The caller removes
     /// these bytes before the next call, and changes no others.
     pub fn parse(
         &mut self,
@@ -79,15 +84,15 @@ impl Parser {
         if let Some(why) = self.failed.take() {
             return Err(why);
         }
-        let mut taken = 0;
-        loop {
+        let (mut taken, before) = (0, commands.ends.len());
+        while taken < limits.batch_bytes || commands.ends.len() == before {
             match self.one(buffer, limits) {
                 Ok(true) => {}
                 Ok(false) => break,
-                Err(why) if taken == 0 => return Err(why),
-                // The complete commands come first. They may be a login, after which a large one is allowed.
+                Err(why) if commands.ends.len() == before => return Err(why),
+                // The complete commands come first.
                 Err(why) => {
-                    self.failed = (!why.0.starts_with(UNAUTHENTICATED)).then_some(why);
+                    self.failed = Some(why);
                     (self.at, self.left, self.next) = (taken, 0, None);
                     self.open.clear();
                     break;
@@ -168,6 +173,9 @@ impl Parser {
         let length = length.ok_or_else(|| Error("invalid bulk length".to_owned()))? as usize;
         if length > limits.argument_bytes_max {
             return Err(Error("unauthenticated bulk length".to_owned()));
+        }
+        if self.at + length > COMMAND_BYTES_MAX {
+            return Err(Error("too big request".to_owned()));
         }
         Ok(Some(length))
     }

@@ -6,8 +6,9 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-const FILES: [&str; 4] = [
+const FILES: [&str; 5] = [
     "plait/admin/v1/admin.proto",
+    "plait/cache/v1/cache.proto",
     "plait/client/v1/client.proto",
     "plait/files/v1/files.proto",
     "plait/peer/v1/peer.proto",

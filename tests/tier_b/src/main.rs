@@ -5,6 +5,7 @@
 //! give the same hash in another process. A process runs only one seed, because the replacements for the C library's
 //! clock and random numbers are global.
 
+mod cache;
 mod clients;
 mod disk;
 mod libc_instead;

@@ -1,5 +1,6 @@
 //! One run: three nodes, the clients, and faults that are derived from the seed.
 
+use crate::cache;
 use crate::clients::{self, CLIENTS, NODES, PEER_PORT, PORT, SQL_PORT, Shared};
 use crate::disk::{self, Medium};
 use crate::libc_instead;
@@ -74,6 +75,9 @@ fn config(slot: Slot) -> Config {
     config.listen.peers = format!("0.0.0.0:{PEER_PORT}");
     config.listen.doors["grpc"] = format!("0.0.0.0:{PORT}");
     config.listen.doors["sql"] = format!("0.0.0.0:{SQL_PORT}");
+    config.listen.doors["cache"] = format!("0.0.0.0:{}", cache::PRIMARY_PORT);
+    config.listen.doors["replica"] = format!("0.0.0.0:{}", cache::REPLICA_PORT);
+    config.cache.primaries = NODES.map(|name| format!("{name}:{}", cache::PRIMARY_PORT));
     config.peers = NODES.map(|name| format!("{name}:{PEER_PORT}"));
     // These limits are small, so that checkpoints are made and the log is cut within a run.
     config.limits.checkpoint_log_bytes = 128 << 10;
@@ -228,6 +232,7 @@ pub fn run(seed: u64, log: bool, lying_disks: bool) -> Verdict {
     for number in 0..CLIENTS {
         sim.client(format!("c{number}"), clients::move_money(seed, number, shared.clone(), trace.clone()));
     }
+    sim.client("cache", cache::count(seed, shared.clone()));
     sim.client("judge", clients::judge(shared.clone(), trace.clone()));
 
     let plan = plan(seed);

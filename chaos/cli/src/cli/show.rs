@@ -86,7 +86,7 @@ pub fn list(as_json: bool) {
         let value = json!({
             "schema": "plait.chaos-list/1",
             "profiles": PROFILES,
-            "workloads": plait_world::workload::NAMES,
+            "workloads": plait_world::workload::names(),
             "faults": FaultKind::NAMES,
             "points": Point::NAMES,
             "bugs": bugs,
@@ -94,7 +94,7 @@ pub fn list(as_json: bool) {
         return println!("{}", serde_json::to_string_pretty(&value).expect("JSON prints"));
     }
     println!("profiles   {}", PROFILES.join(", "));
-    println!("workloads  {}", plait_world::workload::NAMES.join(", "));
+    println!("workloads  {}", plait_world::workload::names().join(", "));
     println!("faults     {}", FaultKind::NAMES.join(", "));
     println!("points     {}", Point::NAMES.join(", "));
     println!("bugs");

@@ -2,7 +2,7 @@
 //!
 //! Source: Kingsbury, Alvaro, "Elle: Inferring Isolation Anomalies from Experimental Observations", 2020, §4.
 
-use super::{Workload, anew, begin, read_all};
+use super::{Workload, begin, read_all, recreate};
 use crate::keys::Keys;
 use crate::micro::{self, Cell, Micro, Table};
 use crate::settings::Settings;
@@ -28,7 +28,7 @@ impl Workload for Append {
     }
 
     fn schema(&self) -> Vec<String> {
-        anew(TABLE.name, "id BIGINT NOT NULL PRIMARY KEY, val TEXT NOT NULL")
+        recreate(TABLE.name, "id BIGINT NOT NULL PRIMARY KEY, val TEXT NOT NULL")
     }
 
     fn next(&mut self, draws: &mut Draws) -> Txn {

@@ -3,7 +3,7 @@
 //! Each transfer also writes a row with its own id in the same transaction. The total alone would not show that a
 //! confirmed transfer is missing. These rows show it, and the balances must be the sums of these rows.
 
-use super::{Workload, anew, begin};
+use super::{Workload, begin, recreate};
 use crate::audit::Audit;
 use crate::micro::pairs;
 use crate::outcome::Outcome;
@@ -57,8 +57,8 @@ impl Workload for Bank {
     }
 
     fn schema(&self) -> Vec<String> {
-        let mut schema = anew(TABLE, "id BIGINT NOT NULL PRIMARY KEY, balance BIGINT NOT NULL");
-        schema.extend(anew(TRANSFERS, "id BIGINT NOT NULL PRIMARY KEY, val VARCHAR(64) NOT NULL"));
+        let mut schema = recreate(TABLE, "id BIGINT NOT NULL PRIMARY KEY, balance BIGINT NOT NULL");
+        schema.extend(recreate(TRANSFERS, "id BIGINT NOT NULL PRIMARY KEY, val VARCHAR(64) NOT NULL"));
         let rows: Vec<String> = (0..self.accounts()).map(|id| format!("({id}, {BALANCE})")).collect();
         schema.push(format!("INSERT INTO {TABLE} (id, balance) VALUES {}", rows.join(", ")));
         schema
@@ -135,14 +135,14 @@ impl Script for Transfer {
     fn step(&mut self, last: Option<&Got>) -> Do {
         let Transfer { id, from, to, amount, .. } = *self;
         let set = |id: u64, balance: i64| {
-            Do::Sql(format!("UPDATE {TABLE} SET balance = {balance} WHERE id = {id}"))
+            Do::Send(format!("UPDATE {TABLE} SET balance = {balance} WHERE id = {id}"))
         };
         self.at += 1;
         match self.at {
             1 => {
                 let (low, high) = (from.min(to), from.max(to));
                 let lock = if self.lock { " FOR UPDATE" } else { "" };
-                Do::Sql(format!(
+                Do::Send(format!(
                     "SELECT id, balance FROM {TABLE} WHERE id IN ({low}, {high}) ORDER BY id{lock}"
                 ))
             }
@@ -157,7 +157,7 @@ impl Script for Transfer {
                 set(from, self.rest.0)
             }
             3 => set(to, self.rest.1),
-            4 => Do::Sql(format!("INSERT INTO {TRANSFERS} (id, val) VALUES ({id}, '{from}>{to}:{amount}')")),
+            4 => Do::Send(format!("INSERT INTO {TRANSFERS} (id, val) VALUES ({id}, '{from}>{to}:{amount}')")),
             _ => Do::Commit,
         }
     }
@@ -187,8 +187,8 @@ impl Script for ReadAll {
         self.at += 1;
         let from = self.at.saturating_sub(2) * PAGE + 1;
         match self.transfers {
-            _ if self.at == 1 => Do::Sql(format!("SELECT id, balance FROM {TABLE}")),
-            Some(last) if from <= last => Do::Sql(format!(
+            _ if self.at == 1 => Do::Send(format!("SELECT id, balance FROM {TABLE}")),
+            Some(last) if from <= last => Do::Send(format!(
                 "SELECT id, val FROM {TRANSFERS} WHERE id BETWEEN {from} AND {}",
                 last.min(from + PAGE - 1)
             )),

@@ -1,6 +1,6 @@
 //! Counter: clients add to it. A read must show at least the confirmed additions, and at most all attempted ones.
 
-use super::{Workload, anew, begin};
+use super::{Workload, begin, recreate};
 use crate::audit::Audit;
 use crate::outcome::Outcome;
 use crate::run::End;
@@ -45,7 +45,7 @@ impl Workload for Counter {
     }
 
     fn schema(&self) -> Vec<String> {
-        let mut schema = anew(TABLE, "id BIGINT NOT NULL PRIMARY KEY, c BIGINT NOT NULL");
+        let mut schema = recreate(TABLE, "id BIGINT NOT NULL PRIMARY KEY, c BIGINT NOT NULL");
         let rows: Vec<String> = (0..self.rows()).map(|id| format!("({id}, 0)")).collect();
         schema.push(format!("INSERT INTO {TABLE} (id, c) VALUES {}", rows.join(", ")));
         schema
@@ -81,9 +81,9 @@ struct One {
 impl Script for One {
     fn step(&mut self, last: Option<&Got>) -> Do {
         match (last, self.add) {
-            (None, Some((row, n))) => Do::Sql(format!("UPDATE {TABLE} SET c = c + {n} WHERE id = {row}")),
-            (None, None) if self.rows == 1 => Do::Sql(format!("SELECT c FROM {TABLE} WHERE id = 0")),
-            (None, None) => Do::Sql(format!("SELECT SUM(c) FROM {TABLE}")),
+            (None, Some((row, n))) => Do::Send(format!("UPDATE {TABLE} SET c = c + {n} WHERE id = {row}")),
+            (None, None) if self.rows == 1 => Do::Send(format!("SELECT c FROM {TABLE} WHERE id = 0")),
+            (None, None) => Do::Send(format!("SELECT SUM(c) FROM {TABLE}")),
             (Some(got), Some(_)) if got.affected == 0 => Do::Rollback("the counter is not there".to_owned()),
             (Some(got), add) => {
                 self.seen = match add {

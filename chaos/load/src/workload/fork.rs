@@ -4,7 +4,7 @@
 //! Source: Sovran et al., "Transactional Storage for Geo-Replicated Systems", 2011. Parallel snapshot isolation allows
 //! a long fork; snapshot isolation does not.
 
-use super::{Workload, anew, begin, read_all};
+use super::{Workload, begin, read_all, recreate};
 use crate::micro::{self, Cell, Micro, Table};
 use crate::settings::Settings;
 use crate::txn::{Begin, Txn};
@@ -37,7 +37,7 @@ impl Workload for Fork {
     }
 
     fn schema(&self) -> Vec<String> {
-        anew(TABLE.name, "id BIGINT NOT NULL PRIMARY KEY, val BIGINT NOT NULL")
+        recreate(TABLE.name, "id BIGINT NOT NULL PRIMARY KEY, val BIGINT NOT NULL")
     }
 
     fn next(&mut self, draws: &mut Draws) -> Txn {

@@ -1,6 +1,6 @@
 //! Generated ids: no two inserts may get the same id, and at the end every confirmed row must be there.
 
-use super::{Workload, anew, begin};
+use super::{Workload, begin, recreate};
 use crate::settings::Settings;
 use crate::txn::{Begin, Do, Got, Script, Txn, number, one_cell};
 use plait_base::Draws;
@@ -25,7 +25,7 @@ impl Workload for Ids {
     }
 
     fn schema(&self) -> Vec<String> {
-        anew(TABLE, "id BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY, token BIGINT NOT NULL")
+        recreate(TABLE, "id BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY, token BIGINT NOT NULL")
     }
 
     fn next(&mut self, draws: &mut Draws) -> Txn {
@@ -64,14 +64,14 @@ struct Generate {
 impl Script for Generate {
     fn step(&mut self, last: Option<&Got>) -> Do {
         match (last, self.begin, self.inserted) {
-            (None, ..) => Do::Sql(format!("INSERT INTO {TABLE} (token) VALUES ({})", self.token)),
-            (Some(got), Begin::Autocommit, _) => {
+            (None, ..) => Do::Send(format!("INSERT INTO {TABLE} (token) VALUES ({})", self.token)),
+            (Some(got), Begin::Autocommit | Begin::Request { .. }, _) => {
                 self.id = got.insert_id.into();
                 Do::Commit
             }
             (Some(_), Begin::Transaction, false) => {
                 self.inserted = true;
-                Do::Sql("SELECT LAST_INSERT_ID()".to_owned())
+                Do::Send("SELECT LAST_INSERT_ID()".to_owned())
             }
             (Some(got), Begin::Transaction, true) => {
                 self.id = one_cell(&got.rows).map_or_else(|odd| odd, number);
@@ -92,7 +92,7 @@ struct ReadAll {
 impl Script for ReadAll {
     fn step(&mut self, last: Option<&Got>) -> Do {
         match last {
-            None => Do::Sql(format!("SELECT id FROM {TABLE} ORDER BY id")),
+            None => Do::Send(format!("SELECT id FROM {TABLE} ORDER BY id")),
             Some(got) => {
                 self.seen =
                     got.rows.iter().map(|row| number(row.first().and_then(Option::as_deref))).collect();

@@ -5,6 +5,7 @@ mod bank;
 mod counter;
 mod fork;
 mod ids;
+mod objects;
 mod predicate;
 mod register;
 mod set;
@@ -25,6 +26,9 @@ const LAST_READ_KEYS: u64 = 32;
 /// does not depend on the speed of the store.
 pub trait Workload: Send {
     fn name(&self) -> &'static str;
+    fn service(&self) -> Service {
+        Service::Sql
+    }
     /// Statements that drop, create and fill the tables. After a failure they can be repeated from the first one.
     fn schema(&self) -> Vec<String>;
     fn next(&mut self, draws: &mut Draws) -> Txn;
@@ -40,11 +44,23 @@ pub trait Workload: Send {
     }
 }
 
+/// The service to which a workload sends its requests.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Service {
+    Sql,
+    Cache,
+    Files,
+}
+
+pub const CACHE_NAMES: [&str; 5] =
+    ["cache-register", "cache-counter", "cache-set", "cache-session", "cache-lock"];
+pub const FILES_NAMES: [&str; 4] = ["files-register", "files-counter", "files-set", "files-lock"];
+/// Names of the workloads over SQL.
 pub const NAMES: [&str; 9] =
     ["list-append", "rw-register", "bank", "counter", "set", "ids", "write-skew", "predicate", "long-fork"];
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("there is no workload '{0}'; there are {list}", list = NAMES.join(", "))]
+#[error("there is no workload '{0}'; there are {list}", list = [&NAMES[..], &CACHE_NAMES, &FILES_NAMES].concat().join(", "))]
 pub struct UnknownWorkload(pub String);
 
 pub fn make(name: &str, settings: &Settings) -> Result<Box<dyn Workload>, UnknownWorkload> {
@@ -59,12 +75,14 @@ pub fn make(name: &str, settings: &Settings) -> Result<Box<dyn Workload>, Unknow
         "write-skew" => Box::new(skew::Skew::new(settings)),
         "predicate" => Box::new(predicate::Predicate::new(settings)),
         "long-fork" => Box::new(fork::Fork::new(settings)),
-        other => return Err(UnknownWorkload(other.to_owned())),
+        other => {
+            Box::new(objects::Objects::new(other, settings).ok_or_else(|| UnknownWorkload(other.to_owned()))?)
+        }
     })
 }
 
 /// Statements that drop a table and create it again.
-fn anew(table: &str, columns: &str) -> Vec<String> {
+fn recreate(table: &str, columns: &str) -> Vec<String> {
     vec![
         format!("DROP TABLE IF EXISTS {table}"),
         format!("CREATE TABLE {table} ({columns}) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4"),

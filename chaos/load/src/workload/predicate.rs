@@ -5,7 +5,7 @@
 //! the reader saw, and which rows did not exist for it. Source: Adya, "Weak Consistency", 1999, §3.1; Elle's
 //! `closed_predicate`.
 
-use super::{Workload, anew, begin};
+use super::{Workload, begin, recreate};
 use crate::micro::{self, Cell, Micro, Table};
 use crate::settings::Settings;
 use crate::txn::{Begin, Txn};
@@ -70,7 +70,7 @@ impl Workload for Predicate {
     }
 
     fn schema(&self) -> Vec<String> {
-        anew(TABLE.name, "id BIGINT NOT NULL PRIMARY KEY, val BIGINT NOT NULL, KEY by_val (val)")
+        recreate(TABLE.name, "id BIGINT NOT NULL PRIMARY KEY, val BIGINT NOT NULL, KEY by_val (val)")
     }
 
     fn next(&mut self, draws: &mut Draws) -> Txn {

@@ -1,6 +1,6 @@
 //! Registers: no value is written twice to the same key, so a read shows which write it saw.
 
-use super::{Workload, anew, begin, read_all};
+use super::{Workload, begin, read_all, recreate};
 use crate::keys::Keys;
 use crate::micro::{self, Cell, Micro, Table};
 use crate::settings::Settings;
@@ -26,7 +26,7 @@ impl Workload for Register {
     }
 
     fn schema(&self) -> Vec<String> {
-        anew(TABLE.name, "id BIGINT NOT NULL PRIMARY KEY, val BIGINT NOT NULL")
+        recreate(TABLE.name, "id BIGINT NOT NULL PRIMARY KEY, val BIGINT NOT NULL")
     }
 
     fn next(&mut self, draws: &mut Draws) -> Txn {

@@ -1,6 +1,6 @@
 //! Set: clients insert values into a column with a UNIQUE key. At the end each confirmed one must be there once.
 
-use super::{Workload, anew, begin};
+use super::{Workload, begin, recreate};
 use crate::settings::Settings;
 use crate::txn::{Begin, Do, Got, Script, Txn, number};
 use plait_base::Draws;
@@ -38,7 +38,7 @@ impl Workload for Set {
     }
 
     fn schema(&self) -> Vec<String> {
-        anew(
+        recreate(
             TABLE,
             "id BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY, val BIGINT NOT NULL, UNIQUE KEY by_val (val)",
         )
@@ -67,8 +67,8 @@ struct One {
 impl Script for One {
     fn step(&mut self, last: Option<&Got>) -> Do {
         match (last, self.add) {
-            (None, Some(x)) => Do::Sql(format!("INSERT INTO {TABLE} (val) VALUES ({x})")),
-            (None, None) => Do::Sql(format!("SELECT val FROM {TABLE} ORDER BY val")),
+            (None, Some(x)) => Do::Send(format!("INSERT INTO {TABLE} (val) VALUES ({x})")),
+            (None, None) => Do::Send(format!("SELECT val FROM {TABLE} ORDER BY val")),
             (Some(got), add) => {
                 self.seen = match add {
                     Some(x) => x.into(),

@@ -4,7 +4,7 @@
 //! it, because the reads use FOR UPDATE.
 //! Source: Berenson et al., "A Critique of ANSI SQL Isolation Levels", 1995 (A5B).
 
-use super::{Workload, anew, read_all};
+use super::{Workload, read_all, recreate};
 use crate::keys::Keys;
 use crate::micro::{self, Cell, Micro, Table};
 use crate::settings::{Isolation, Settings};
@@ -31,7 +31,7 @@ impl Workload for Skew {
     }
 
     fn schema(&self) -> Vec<String> {
-        anew(TABLE.name, "id BIGINT NOT NULL PRIMARY KEY, val BIGINT NOT NULL")
+        recreate(TABLE.name, "id BIGINT NOT NULL PRIMARY KEY, val BIGINT NOT NULL")
     }
 
     fn next(&mut self, draws: &mut Draws) -> Txn {

@@ -16,6 +16,7 @@ pub mod lease;
 pub mod ledger;
 pub mod list;
 pub mod live;
+pub mod loss;
 pub mod names;
 pub mod orders;
 pub mod seats;
@@ -64,18 +65,9 @@ pub struct Judge {
     pub commits: commit::Commits,
     pub acks: ack::Acks,
     pub stalls: stall::Stalls,
-    pub cache: CacheFacts,
+    pub losses: loss::Losses,
     /// Contents of writes that were confirmed just now. The world looks for them on the disks.
     pub confirmed: Vec<plait_base::Digest>,
-}
-
-/// What may explain a confirmed write that is missing in an `async` database.
-#[derive(Debug, Default)]
-pub struct CacheFacts {
-    /// Writes that nodes have counted as lost.
-    pub counted_lost: u64,
-    /// Processes that ended. Nobody can count what they had confirmed.
-    pub processes_ended: u32,
 }
 
 impl Judge {

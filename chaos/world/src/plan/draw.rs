@@ -138,7 +138,7 @@ fn rebuilding(mut plan: Plan) -> Plan {
     };
     plan.loads = vec![
         like("rebuild", 1, *d.pick(&keys) as u32, 800_000, 500),
-        like("counter", 3, 4, 40_000, 500),
+        like("increments", 3, 4, 40_000, 500),
         like("register", 3, 4, 40_000, 700),
         like("tally", 1, 4, 100_000, 500),
         like("cache", 2, 2, 60_000, 500),
@@ -148,15 +148,12 @@ fn rebuilding(mut plan: Plan) -> Plan {
     plan
 }
 
-/// Placeholder for any of [`workload::RECORDED`].
+/// Placeholder for any of [`plait_load::NAMES`].
 const RECORDED: &str = "recorded";
 
 fn loads(seed: u64) -> Vec<LoadPlan> {
     let mut d = Draws::new(seed, "plan.loads", 0);
-    let single = |name: &&str| {
-        !["audit", "cache", "files", "rebuild", "tally"].contains(name) && !workload::RECORDED.contains(name)
-    };
-    let mut kinds: Vec<&str> = workload::NAMES.iter().copied().filter(single).collect();
+    let mut kinds = workload::OF_THE_STORE.to_vec();
     // Each seed has at most one of the workloads that are judged as a whole.
     kinds.push(RECORDED);
     let wanted = d.between(2, 3) as usize;
@@ -164,7 +161,7 @@ fn loads(seed: u64) -> Vec<LoadPlan> {
         kinds.remove(d.below(kinds.len() as u64) as usize);
     }
     if let Some(recorded) = kinds.iter_mut().find(|kind| **kind == RECORDED) {
-        *recorded = *d.pick(&workload::RECORDED[..]);
+        *recorded = *d.pick(&plait_load::NAMES[..]);
     }
     let clients_in_all = *d.pick(&[6, 8, 10]) as u32;
     // A long transaction costs as much as dozens of others. So one client makes all of them, and the other workloads
@@ -188,7 +185,7 @@ fn loads(seed: u64) -> Vec<LoadPlan> {
                 script_per_mille: *d.pick(&[200, 500, 900]),
                 read_per_mille: *d.pick(&[200, 350]),
                 roam_per_mille: *d.pick(&[50, 500]),
-                isolation: workload::RECORDED.contains(&kind).then(|| {
+                isolation: plait_load::NAMES.contains(&kind).then(|| {
                     let levels = [
                         "read-committed",
                         "repeatable-read",
@@ -219,7 +216,7 @@ fn loads(seed: u64) -> Vec<LoadPlan> {
     let mut d = Draws::new(seed, "plan.cache", 0);
     if d.chance(500) {
         loads.push(LoadPlan {
-            kind: "cache".to_owned(),
+            kind: if d.chance(500) { "cache" } else { *d.pick(&plait_load::CACHE_NAMES) }.to_owned(),
             clients: 3,
             keys: *d.pick(&[2, 4]) as u32,
             pause_us: 40_000,

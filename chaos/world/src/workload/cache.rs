@@ -3,12 +3,13 @@
 //! Each element is written once, so a list shows the exact order of all writes. In a database that confirms writes after their
 //! commit, every two answers must agree on that order, a later answer must not be shorter than an earlier one, and a
 //! transaction must be there whole or not at all. In an `async` database a confirmed element may be missing at the end,
-//! but only if the nodes have counted it as lost or a process has ended.
+//! within the rules of the invariant `loss`. A script that fails leaves nothing, and an expired key never comes back.
 
 use super::lists::List;
 use super::*;
 use plait_replica::cache::{Door, Pipeline};
 use plait_replica::{Reply, Request};
+use plait_wire::resp::Answer;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Number of a database that confirms writes at once.
@@ -20,8 +21,8 @@ const SHORT_NS_MAX: u64 = 1_000_000_000;
 pub struct Cache {
     plan: LoadPlan,
     lists: Vec<List>,
-    /// Confirmed elements of each list in the `async` database.
-    confirmed: Vec<BTreeSet<u64>>,
+    /// The newest key that was set to expire and was then found missing.
+    expired: Option<u64>,
     /// Elements of the `async` lists at the end of the run, on the first node that was read.
     last: Vec<Option<Vec<u64>>>,
     /// Keys that were set to expire, with the time of the answer.
@@ -45,6 +46,14 @@ enum Kind {
     AppendAsync,
     /// Sets a key and then its time of expiry.
     SetShort,
+    /// Asks whether such a key exists. If it was found missing before, it must be missing now.
+    ReadShort {
+        door: Door,
+        key: u64,
+        expired: bool,
+    },
+    /// Runs a script that appends to the list and then fails.
+    FailingScript,
     /// Reads both lists in a transaction, at the primary or at a replica.
     Read(Door),
 }
@@ -56,7 +65,7 @@ impl Cache {
         Cache {
             plan,
             lists,
-            confirmed: vec![BTreeSet::new(); n],
+            expired: None,
             last: vec![None; n],
             short: BTreeMap::new(),
             both: BTreeMap::new(),
@@ -88,48 +97,17 @@ impl Cache {
     }
 }
 
-/// An answer without its types: numbers and nested lists.
-#[derive(Debug)]
-enum Answer {
-    Number(u64),
-    List(Vec<Answer>),
-    /// A missing value, or text that is no number.
-    Other,
+/// The answers of a transaction, which are in the last answer of its request.
+fn of_exec(bytes: &[u8]) -> Vec<Answer> {
+    match Answer::all(bytes).expect("a node answers in RESP2").pop() {
+        Some(Answer::List(answers)) => answers,
+        _ => Vec::new(),
+    }
 }
 
-impl Answer {
-    /// Reads one answer. The bytes are complete, because the node has sent them in one piece.
-    fn read(bytes: &mut &[u8]) -> Answer {
-        let end = bytes.iter().position(|byte| *byte == b'\r').expect("an answer has a line end");
-        let (kind, line) = (bytes[0], std::str::from_utf8(&bytes[1..end]).expect("its first line is text"));
-        *bytes = &bytes[end + 2..];
-        let number = line.parse::<i64>().ok();
-        match (kind, number) {
-            (b'$', Some(length @ 0..)) => {
-                let text =
-                    std::str::from_utf8(&bytes[..length as usize]).ok().and_then(|text| text.parse().ok());
-                *bytes = &bytes[length as usize + 2..];
-                text.map_or(Answer::Other, Answer::Number)
-            }
-            (b'*', Some(length @ 0..)) => Answer::List((0..length).map(|_| Answer::read(bytes)).collect()),
-            (b':', Some(n @ 0..)) => Answer::Number(n as u64),
-            _ => Answer::Other,
-        }
-    }
-
-    /// The answers of a transaction: the last one of those to `SELECT`, `MULTI`, the queued commands, and `EXEC`.
-    fn of_exec(mut bytes: &[u8]) -> Vec<Answer> {
-        let mut last = Answer::Other;
-        while !bytes.is_empty() {
-            last = Answer::read(&mut bytes);
-        }
-        if let Answer::List(answers) = last { answers } else { Vec::new() }
-    }
-
-    fn numbers(&self) -> Option<Vec<u64>> {
-        let Answer::List(list) = self else { return None };
-        list.iter().map(|answer| if let Answer::Number(n) = answer { Some(*n) } else { None }).collect()
-    }
+fn numbers(answer: &Answer) -> Option<Vec<u64>> {
+    let Answer::List(list) = answer else { return None };
+    list.iter().map(|item| item.number().map(|n| n as u64)).collect()
 }
 
 impl Workload for Cache {
@@ -145,8 +123,13 @@ impl Workload for Cache {
 
     fn next(&mut self, _at: At, _judge: &Judge, draws: &mut Draws) -> Task<Op> {
         let key = draws.below(self.lists.len() as u64) as usize;
+        let door = *draws.pick(&[Door::Primary, Door::Replica]);
         let kind = match draws.chance(self.plan.read_per_mille) {
-            true => Kind::Read(*draws.pick(&[Door::Primary, Door::Replica])),
+            true => match self.short.keys().next_back().filter(|_| draws.chance(300)) {
+                Some(key) => Kind::ReadShort { door, key: *key, expired: self.expired == Some(*key) },
+                None => Kind::Read(door),
+            },
+            false if draws.chance(20) => Kind::FailingScript,
             false => *draws.pick(&[
                 Kind::Append,
                 Kind::Append,
@@ -155,7 +138,11 @@ impl Workload for Cache {
                 Kind::SetShort,
             ]),
         };
-        let writes = if matches!(kind, Kind::Read(_)) { Writes::Nothing } else { Writes::Alone };
+        let writes = if matches!(kind, Kind::Read(_) | Kind::ReadShort { .. }) {
+            Writes::Nothing
+        } else {
+            Writes::Alone
+        };
         Task { form: Form::Request, writes, op: Op { kind, key, floors: [0; 2] } }
     }
 
@@ -175,8 +162,16 @@ impl Workload for Cache {
             }
             Kind::AppendAsync => Cache::request(Door::Primary, ASYNC_DB, &append[..1]),
             Kind::SetShort => {
-                let commands = [&["SET", &element, "1"][..], &["PEXPIRE", &element, "40"]];
+                let commands = [&["SET", &element, "1"][..], &["PEXPIRE", &element, "200"]];
                 Cache::request(Door::Primary, SHORT_DB, &commands)
+            }
+            Kind::ReadShort { door, key, .. } => {
+                Cache::request(door, SHORT_DB, &[&["EXISTS", &key.to_string()]])
+            }
+            Kind::FailingScript => {
+                self.lists[op.key].refused.insert(run.at.op);
+                let script = "redis.call('RPUSH', KEYS[1], ARGV[1]) error('it fails')";
+                Cache::request(Door::Primary, 0, &[&["EVAL", script, "1", &a, &element]])
             }
             Kind::Read(door) => self.read(door, 0, [op.key, next]),
         })
@@ -186,31 +181,38 @@ impl Workload for Cache {
         let keys = [op.key, self.next_key(op.key)];
         let (slot, element) = (end.at.slot, end.at.op);
         let answers = match (end.reply, end.outcome) {
-            (Some(Reply::Cache(bytes)), _) => Answer::of_exec(bytes),
+            (Some(Reply::Cache(bytes)), _) => of_exec(bytes),
             (_, Outcome::No) if op.kind == Kind::Append || op.kind == Kind::AppendBoth => {
                 for key in keys {
                     self.lists[key].refused.insert(element);
                 }
                 return;
             }
+            (_, Outcome::Unknown) if op.kind == Kind::AppendAsync => {
+                return judge.losses.written(slot, element, None);
+            }
             _ => return,
         };
-        if op.kind == Kind::AppendAsync {
-            self.confirmed[op.key].insert(element);
-            return;
-        }
-        if op.kind == Kind::SetShort {
-            self.short.insert(element, judge.now_ns);
-            return;
+        match op.kind {
+            Kind::AppendAsync => return judge.losses.written(slot, element, Some(judge.now_ns)),
+            Kind::SetShort => return self.short.extend([(element, judge.now_ns)]),
+            Kind::ReadShort { key, .. } if answers == [Answer::Integer(0)] => {
+                return self.expired = Some(key);
+            }
+            Kind::ReadShort { key, expired: true, .. } => {
+                return judge.broken("cache", format!("{slot} has the key {key} after it was found expired"));
+            }
+            Kind::ReadShort { .. } | Kind::FailingScript => return,
+            Kind::Append | Kind::AppendBoth | Kind::Read(_) => {}
         }
         for ((key, floor), answer) in keys.into_iter().zip(op.floors).zip(&answers) {
             let list = &mut self.lists[key];
             let found = match (op.kind, answer) {
-                (Kind::Read(_), answer) => match answer.numbers() {
+                (Kind::Read(_), answer) => match numbers(answer) {
                     Some(found) => list.read(floor, &found),
                     None => Err(format!("it was read as {answer:?}")),
                 },
-                (_, Answer::Number(length @ 1..)) if *length as usize > floor => {
+                (_, Answer::Integer(length @ 1..)) if *length as usize > floor => {
                     list.floor = list.floor.max(*length as usize);
                     list.place(*length as usize - 1, element)
                 }
@@ -241,7 +243,7 @@ impl Workload for Cache {
     fn last_reply(&mut self, slot: Slot, n: usize, reply: &Reply, judge: &mut Judge) {
         let Reply::Cache(bytes) = reply else { return };
         let (key, is_async) = (n / 2, n % 2 == 1);
-        let answers: Option<Vec<Vec<u64>>> = Answer::of_exec(bytes).iter().map(Answer::numbers).collect();
+        let answers: Option<Vec<Vec<u64>>> = of_exec(bytes).iter().map(numbers).collect();
         if key == self.lists.len() {
             let long_ago =
                 |key: &&u64| self.short.get(key).is_some_and(|at| at + SHORT_NS_MAX < judge.now_ns);
@@ -274,17 +276,8 @@ impl Workload for Cache {
     }
 
     fn judged(&mut self, judge: &mut Judge) {
-        let lost = |(confirmed, last): (&BTreeSet<u64>, &Option<Vec<u64>>)| {
-            let there: BTreeSet<u64> = last.iter().flatten().copied().collect();
-            confirmed.difference(&there).count() as u64
-        };
-        let missing: u64 = self.confirmed.iter().zip(&self.last).map(lost).sum();
-        if missing > judge.cache.counted_lost && judge.cache.processes_ended == 0 {
-            let counted = judge.cache.counted_lost;
-            judge.broken(
-                "cache",
-                format!("{missing} confirmed writes are lost, and the nodes counted {counted}"),
-            );
+        if let Err(why) = judge.losses.check(&self.last.iter().flatten().flatten().copied().collect()) {
+            judge.broken("loss", why);
         }
     }
 }

@@ -7,14 +7,13 @@
 //! leads to the same run.
 
 pub mod audit;
-pub mod bank;
 pub mod bulk;
 pub mod cache;
-pub mod counter;
 mod counts;
 pub mod ddl;
 pub mod files;
-pub mod ids;
+pub mod increments;
+pub mod inserts;
 mod lists;
 pub mod locks;
 pub mod orders;
@@ -25,38 +24,33 @@ pub mod seats;
 pub mod skew;
 pub mod sql;
 pub mod tally;
+pub mod transfers;
 
 use crate::invariant::Judge;
 use crate::plan::LoadPlan;
 use plait_base::{Draws, Outcome, Slot};
 use plait_sql::{Change, Column, ColumnType, Error, Isolation, Step, StepResult, TableDef, Value};
 
-pub const NAMES: [&str; 21] = [
-    "bank",
+/// Workloads of the store that only the simulator has. They use its knowledge of each transaction, or lists of steps.
+pub const OF_THE_STORE: [&str; 11] = [
+    "transfers",
     "bulk",
-    "cache",
-    "counter",
+    "increments",
     "ddl",
-    "files",
-    "ids",
+    "inserts",
     "locks",
     "orders",
-    "rebuild",
     "register",
     "seats",
     "skew",
     "sql",
-    "tally",
-    "audit",
-    "list-append",
-    "rw-register",
-    "write-skew",
-    "predicate",
-    "long-fork",
 ];
 
-/// Workloads whose history is recorded and judged as a whole.
-pub const RECORDED: [&str; 5] = ["list-append", "rw-register", "write-skew", "predicate", "long-fork"];
+/// Names of all workloads. Those of `plait_load` also run on real servers.
+pub fn names() -> Vec<&'static str> {
+    let others = ["rebuild", "audit", "tally", "cache", "files"];
+    [&OF_THE_STORE[..], &others, &plait_load::NAMES, &plait_load::CACHE_NAMES].concat()
+}
 
 /// The way in which a transaction is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -272,13 +266,13 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         Box::new(Driver { workload, ops: (0..plan.clients).map(|_| None).collect() })
     }
     match plan.kind.as_str() {
-        "bank" => drive(plan, bank::Bank::new(plan.clone())),
+        "transfers" => drive(plan, transfers::Transfers::new(plan.clone())),
         "bulk" => drive(plan, bulk::Bulk::new(plan.clone())),
         "cache" => drive(plan, cache::Cache::new(plan.clone())),
-        "counter" => drive(plan, counter::Counter::new(plan.clone())),
+        "increments" => drive(plan, increments::Increments::new(plan.clone())),
         "ddl" => drive(plan, ddl::Ddl::new(plan.clone())),
         "files" => drive(plan, files::Files::new(plan.clone())),
-        "ids" => drive(plan, ids::IdsLoad::new(plan.clone())),
+        "inserts" => drive(plan, inserts::Inserts::new(plan.clone())),
         "locks" => drive(plan, locks::Locks::new(plan.clone())),
         "orders" => drive(plan, orders::Orders::new(plan.clone())),
         "rebuild" => drive(plan, rebuild::Rebuild::new(plan.clone())),
@@ -288,8 +282,7 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         "sql" => drive(plan, sql::Sql::new(plan.clone())),
         "tally" => drive(plan, tally::Tally::new(plan.clone())),
         "audit" => drive(plan, audit::Audit),
-        kind if RECORDED.contains(&kind) => Box::new(recorded::Recording::new(plan)),
-        other => unreachable!("no workload is called '{other}'"),
+        _ => Box::new(recorded::Recording::new(plan)),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Workloads whose whole history is recorded and judged at the end: lists, registers and predicates.
+//! Workloads whose whole history is recorded and judged at the end.
 //!
 //! `plait_load` defines the transactions, and also runs them on real servers. `plait_check` judges the history, as it
 //! does for histories from anywhere.
@@ -11,7 +11,9 @@ use crate::plan::LoadPlan;
 use crate::workload::{At, End};
 use plait_base::{Draws, Outcome, Slot};
 use plait_check::{Ask, Model, Valid};
-use plait_load::{Begin, Cause, Choice, Do, Got, History, Isolation, Lock, Settings, Txn};
+use plait_load::{Begin, Cause, Choice, Do, Got, History, Isolation, Lock, Service, Settings, Txn};
+use plait_replica::cache::{Door, Pipeline};
+use plait_replica::{Reply, Request};
 use plait_sql::{Isolation as Level, Step, StepResult, TableDef, Value};
 
 /// Number of writes to a key before another key replaces it.
@@ -69,10 +71,33 @@ impl Recording {
     /// Name of the consistency model that its transactions must satisfy.
     fn model(&self) -> &'static str {
         match self.isolation {
+            _ if self.workload.service() == Service::Cache => "linearizable",
             Isolation::ReadCommitted => "strong-read-committed",
             Isolation::RepeatableRead => "strong-snapshot-isolation",
             Isolation::Serializable => "strict-serializable",
         }
+    }
+
+    /// The final reads, if they go to this service.
+    fn last_reads(&self, service: Service) -> Vec<Txn> {
+        if self.workload.service() == service { self.workload.last_reads() } else { Vec::new() }
+    }
+
+    /// Writes the `n`-th final read into the history. `result` returns the results of its statements in turn.
+    fn record_last(&mut self, slot: Slot, n: usize, now_ns: u64, mut result: impl FnMut() -> Got) {
+        let Some(mut txn) = self.workload.last_reads().into_iter().nth(n) else { return };
+        let clerk = self.open.len();
+        self.history.last_reads();
+        let line = self.history.invoke(now_ns, clerk, &slot.to_string(), &txn);
+        self.write(&line);
+        let mut next = txn.script.step(None);
+        while let Do::Send(_) = next {
+            next = txn.script.step(Some(&result()));
+        }
+        let (outcome, value) = (plait_load::Outcome::Yes, txn.script.value());
+        let end = plait_load::End { outcome, value, error: None, cause: None, reusable: true };
+        let line = self.history.complete(now_ns, clerk, &end);
+        self.write(&line);
     }
 
     pub fn recorded(&self) -> Recorded {
@@ -108,6 +133,29 @@ fn got(result: Option<&StepResult>) -> Got {
     }
 }
 
+/// The only request of a transaction of the cache.
+fn to_cache(txn: &mut Txn) -> Request {
+    let Do::Send(text) = txn.script.step(None) else { unreachable!("it begins with a request") };
+    let door = if txn.begin == (Begin::Request { replica: true }) { Door::Replica } else { Door::Primary };
+    Request::Cache {
+        door,
+        commands: Pipeline::of_lines(text.as_bytes()).expect("the workload closes its quotes"),
+    }
+}
+
+/// Converts the cache's answer. No command of a workload may fail.
+fn from_cache(reply: &Reply, judge: &mut Judge) -> Got {
+    let Reply::Cache(bytes) = reply else { unreachable!("the cache was asked") };
+    let last = plait_wire::resp::Answer::all(bytes).ok().and_then(|mut answers| answers.pop());
+    match last.map(plait_load::Answer::from) {
+        Some(plait_load::Answer::Done(got)) => got,
+        other => {
+            judge.broken("defect", format!("the cache answered {other:?}"));
+            Got::default()
+        }
+    }
+}
+
 /// Adds the database to a statement, because a session of the simulator has none of its own.
 fn in_shop(statement: &str) -> String {
     format!("USE shop; {statement}")
@@ -123,13 +171,16 @@ impl Load for Recording {
     }
 
     fn texts(&self) -> Vec<String> {
-        self.workload.schema().iter().map(|statement| in_shop(statement)).collect()
+        // The cache is empty at first, and needs no preparation.
+        let is_sql = self.workload.service() == Service::Sql;
+        self.workload.schema().iter().filter(|_| is_sql).map(|statement| in_shop(statement)).collect()
     }
 
     fn start(&mut self, client: usize, at: At, _judge: &Judge, draws: &mut Draws) -> (Form, Writes) {
         let txn = self.workload.next(draws);
         let form = match txn.begin {
             Begin::Autocommit => Form::Text,
+            Begin::Request { .. } => Form::Request,
             Begin::Transaction => Form::Session(level(txn.isolation)),
         };
         let writes = if txn.reads_only { Writes::Nothing } else { Writes::Alone };
@@ -146,9 +197,12 @@ impl Load for Recording {
 
     fn run(&mut self, client: usize, stage: u32, last: &[StepResult], _run: &mut Run) -> Next {
         let (txn, ..) = self.open[client].as_mut().expect("a transaction is under way");
+        if let Begin::Request { .. } = txn.begin {
+            return Next::Request(to_cache(txn));
+        }
         let last = (stage > 0).then(|| got(last.last()));
         match txn.script.step(last.as_ref()) {
-            Do::Sql(text) => Next::Text(in_shop(&text)),
+            Do::Send(text) => Next::Text(in_shop(&text)),
             Do::Commit => Next::Commit,
             Do::Rollback(_) => Next::Rollback,
         }
@@ -169,8 +223,9 @@ impl Load for Recording {
             Outcome::Unknown => plait_load::Outcome::Unknown,
         };
         if end.outcome == Outcome::Yes
-            && txn.begin == Begin::Autocommit
-            && let Do::Rollback(_) = txn.script.step(Some(&got(end.results.last())))
+            && txn.begin != Begin::Transaction
+            && let got = end.reply.map_or_else(|| got(end.results.last()), |reply| from_cache(reply, judge))
+            && let Do::Rollback(_) = txn.script.step(Some(&got))
         {
             // Its only statement found nothing to change.
             outcome = plait_load::Outcome::No;
@@ -198,11 +253,11 @@ impl Load for Recording {
     fn last_check(&mut self, _slot: Slot, _results: &[StepResult], _judge: &mut Judge) {}
 
     fn last_texts(&self) -> Vec<String> {
-        let reads = self.workload.last_reads().into_iter().map(|mut txn| {
+        let reads = self.last_reads(Service::Sql).into_iter().map(|mut txn| {
             // The statements of the final reads do not depend on earlier results, so empty results are enough here.
             let (mut statements, nothing) = (Vec::new(), Got::default());
             let mut next = txn.script.step(None);
-            while let Do::Sql(text) = next {
+            while let Do::Send(text) = next {
                 statements.push(text);
                 next = txn.script.step(Some(&nothing));
             }
@@ -212,27 +267,22 @@ impl Load for Recording {
     }
 
     fn last_texts_check(&mut self, slot: Slot, n: usize, results: &[StepResult], judge: &mut Judge) {
-        let Some(mut txn) = self.workload.last_reads().into_iter().nth(n) else { return };
-        let clerk = self.open.len();
-        self.history.last_reads();
-        let line = self.history.invoke(judge.now_ns, clerk, &slot.to_string(), &txn);
-        self.write(&line);
         // The first two results are those of USE and START TRANSACTION, and the last one is that of COMMIT.
         let mut results = results.iter().skip(2);
-        let mut next = txn.script.step(None);
-        while let Do::Sql(_) = next {
-            next = txn.script.step(Some(&got(results.next())));
-        }
-        let value = txn.script.value();
-        let outcome = plait_load::Outcome::Yes;
-        let end = plait_load::End { outcome, value, error: None, cause: None, reusable: true };
-        let line = self.history.complete(judge.now_ns, clerk, &end);
-        self.write(&line);
+        self.record_last(slot, n, judge.now_ns, || got(results.next()));
+    }
+
+    fn last_requests(&self) -> Vec<Request> {
+        self.last_reads(Service::Cache).iter_mut().map(to_cache).collect()
+    }
+
+    fn last_reply(&mut self, slot: Slot, n: usize, reply: &Reply, judge: &mut Judge) {
+        self.record_last(slot, n, judge.now_ns, || from_cache(reply, judge));
     }
 
     fn judged(&mut self, judge: &mut Judge) {
         let recorded = self.recorded();
-        let Some(workload) = plait_check::Workload::parse(recorded.workload) else { return };
+        let workload = plait_check::Workload::parse(recorded.workload).expect("each workload has a judge");
         let model = Model::parse(recorded.model).expect("a model's name");
         let ask = Ask { workload, model, format: Some(plait_check::Format::Json), total: None, exact: false };
         match plait_check::check(recorded.text.as_bytes(), &ask) {

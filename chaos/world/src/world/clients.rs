@@ -583,7 +583,7 @@ impl World {
             }
         }
         // Only one node serves the cache's writes. In the simulation nobody passes its clients on.
-        let is_elsewhere = self.plan.loads[self.clients[c].load].kind == "cache";
+        let is_elsewhere = self.plan.loads[self.clients[c].load].kind.starts_with("cache");
         if self.plan.faults.is_empty()
             && !is_elsewhere
             && let Some(Err(why)) = error.map(busy::ended)

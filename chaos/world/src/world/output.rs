@@ -44,6 +44,7 @@ impl World {
             Output::Cache(sent) => {
                 unreachable!("all requests of the world have a ticket, and this is {sent:?}")
             }
+            Output::CacheLoss(loss) => self.judge.losses.reported(&loss),
             Output::Event(event) => self.event(slot, event),
             Output::Stop(stop) => self.stopped(slot, stop),
         }
@@ -160,7 +161,7 @@ impl World {
             Event::Diverged { index } => {
                 self.judge.broken("chain", format!("{slot} finds itself the odd one at index {index}"));
             }
-            Event::CacheWritesLost { writes } => self.judge.cache.counted_lost += writes,
+            Event::CachePrimary { term } => self.judge.losses.primary(slot, term),
             Event::StatementPanicked { why } => {
                 self.judge.broken("panic", format!("a statement on {slot} panics: {why}"));
             }

@@ -49,7 +49,7 @@ impl World {
         let host = self.host(slot);
         host.life += 1;
         let life = host.life;
-        self.judge.cache.processes_ended += u32::from(life > 1);
+        self.judge.losses.started(slot);
         let host = self.host(slot);
         let avoid = host.bad_entry.map(|(_, index)| index);
         let config = Config {
@@ -60,6 +60,7 @@ impl World {
             avoid,
             reads: if self.plan.index_reads.contains(&slot.get()) { Reads::Index } else { Reads::Lease },
             galera_compat: false,
+            cache: plait_replica::CacheMode::Checked,
             tally: self.plan.loads.iter().any(|load| load.kind == "tally"),
             limits: self.limits.clone(),
         };

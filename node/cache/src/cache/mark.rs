@@ -24,11 +24,6 @@ impl Cache {
         Some(Mark { wave: self.wave, effects, undo: gathered.undo.len(), messages: gathered.messages.len() })
     }
 
-    /// False if the wave was undone, because this node is no longer the primary.
-    pub(crate) fn is_valid(&self, mark: &Mark) -> bool {
-        self.lead.is_some() && self.wave == mark.wave
-    }
-
     /// Keeps the present wave open, or lets it end.
     pub(crate) fn hold_wave(&mut self, holds: bool) {
         if let Some(lead) = &mut self.lead {
@@ -43,7 +38,7 @@ impl Cache {
 
     /// Undoes all changes since a mark, and forgets the messages.
     pub(crate) fn return_to(&mut self, mark: &Mark) {
-        assert!(self.is_valid(mark), "the wave of the mark is still open");
+        assert_eq!(self.wave, mark.wave, "the wave of the mark is still open");
         let wave = self.wave;
         let lead = self.lead();
         if lead.effects.0.len() == mark.effects {

@@ -177,3 +177,30 @@ pub(super) fn output_limits(text: &str, now: &str) -> Result<String, &'static st
     }
     Ok(limits.join(" "))
 }
+
+/// Checks `repl-ack`. The word `quorum` or `async` sets all databases, and a word like `3:async` sets one.
+pub(super) fn acknowledgement(text: &str, now: &str) -> Result<String, &'static str> {
+    let mask = async_databases(&format!("{now} {text}")).filter(|_| !text.trim().is_empty());
+    let mask =
+        mask.ok_or("argument(s) must be 'quorum' or 'async' for all databases, or like '3:async' for one")?;
+    if mask == u16::MAX {
+        return Ok("async".to_owned());
+    }
+    let listed = (0..u16::BITS).filter(|db| mask >> db & 1 == 1);
+    Ok(listed.fold("quorum".to_owned(), |text, db| format!("{text} {db}:async")))
+}
+
+/// Reads a value of `repl-ack` as a bit mask of the `async` databases. `None`: it is malformed.
+pub(super) fn async_databases(text: &str) -> Option<u16> {
+    text.to_ascii_lowercase().split_whitespace().try_fold(0, |mask, word| {
+        let (named, mode) = match word.split_once(':') {
+            Some((db, mode)) => (1_u16.checked_shl(db.parse().ok()?)?, mode),
+            None => (u16::MAX, word),
+        };
+        match mode {
+            "async" => Some(mask | named),
+            "quorum" => Some(mask & !named),
+            _ => None,
+        }
+    })
+}

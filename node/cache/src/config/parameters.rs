@@ -117,7 +117,7 @@ pub static PARAMETERS: &[Parameter] = &[
     row("protected-mode", "yes", YesNo),
     row("acl-pubsub-default", "resetchannels", Word(&["allchannels", "resetchannels"])),
     row("acllog-max-len", "128", Number(0, LONG)),
-    row("enable-debug-command", "no", Word(WHO)).fixed(),
+    row("enable-debug-command", "local", Word(WHO)).fixed(),
     // Observation.
     row("slowlog-log-slower-than", "10000", Number(-1, LONG)),
     row("slowlog-max-len", "128", Number(0, LONG)),
@@ -141,6 +141,7 @@ pub static PARAMETERS: &[Parameter] = &[
     row("auto-aof-rewrite-min-size", "67108864", Bytes(0, LONG)),
     row("aof-use-rdb-preamble", "yes", YesNo),
     // Replication. The log of the cluster does this too.
+    row("repl-ack", "quorum 1:async 2:async", Other(kind::acknowledgement)),
     row("replicaof", "", Text).or("slaveof").fixed(),
     row("replica-read-only", "yes", YesNo).or("slave-read-only"),
     row("replica-serve-stale-data", "yes", YesNo).or("slave-serve-stale-data"),

@@ -8,7 +8,7 @@ use crate::server::Role;
 use crate::users::DEFAULT;
 use plait_wire::resp::Reply;
 
-const ANYTIME: u32 = FAST | NO_AUTH | NO_SCRIPT;
+const ANYTIME: u32 = FAST | NO_AUTH | NO_SCRIPT | WHILE_BUSY;
 
 pub(super) const ROWS: &[Row] = &[
     row("ping", ping, -1, FAST | WHILE_LISTENING).doc(
@@ -44,6 +44,11 @@ pub(super) const ROWS: &[Row] = &[
         "Allows reads from a replica of a Redis Cluster, which this server isn't.",
     ),
     row("readwrite", only_in_clusters, 1, FAST).doc("3.0.0", "O(1)", "Undoes READONLY."),
+    row("cluster", only_in_clusters, -2, 0).doc(
+        "3.0.0",
+        "O(1)",
+        "Is refused, because this is no Redis Cluster.",
+    ),
 ];
 
 fn ping(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {

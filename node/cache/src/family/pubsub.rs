@@ -184,7 +184,7 @@ fn spublish(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
 
 fn send(cx: &mut Cx, args: Args, sharded: bool, out: &mut Reply) -> Done {
     cx.publish(&args[1], &args[2], sharded);
-    if cx.role == Role::Primary && !cx.cache.is_async(cx.db()) {
+    if cx.role == Role::Primary && !cx.server.config.is_async(cx.db()) {
         cx.client.depends_on = cx.cache.wave();
     }
     out.int(cx.server.count_receivers(&args[1], sharded) as i64);

@@ -1,6 +1,6 @@
 //! Logins, and the rights of users.
 
-use super::{End, Role, Sent, Server, Then};
+use super::{Role, Server};
 use crate::args::Args;
 use crate::cache::Cache;
 use crate::client::Client;
@@ -77,12 +77,6 @@ impl Server {
         new.is_unrestricted
             || client.channels.iter().chain(&client.shard_channels).all(|name| new.may_listen(name, false))
                 && client.patterns.iter().all(|name| new.may_listen(name, true))
-    }
-
-    /// Ends the connection of a client that runs no command. Answers that have not left are lost.
-    pub(crate) fn disconnect(&mut self, cache: &mut Cache, id: u64) {
-        self.sent.push(Sent { client: id, bytes: Vec::new(), known: true, then: Then::Close(End::Done) });
-        self.close(cache, id);
     }
 }
 

@@ -3,7 +3,7 @@
 //! Nobody sees a part of a script's changes: no other command runs before its end, and its wave stays open. If it fails, what
 //! it has changed is undone. A script that needs long goes on at the next call of [`Server::run`], so other work of the node
 //! is not delayed. After `busy-reply-threshold` other clients are told so, and may end it with `SCRIPT KILL`.
-//! On a replica a long script may see newer waves while it runs, but each of them whole.
+//! A replica applies no wave until then. After that, the next wave ends the script and its connection.
 
 use super::{Role, Server};
 use crate::args::{Args, Pipeline};
@@ -15,13 +15,18 @@ use crate::lua::{self, Ask, Job, Machine, Run, Tell};
 use crate::table;
 use crate::users::Context;
 use crate::value::Blob;
+use crate::zoo::{self, Bug};
 use fragile::Fragile;
 use plait_base::Mono;
-use plait_wire::resp::{Commands, Limits, Parser, Reply};
-use std::collections::BTreeMap;
+use plait_wire::resp::Reply;
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 /// Units of the budget (one is about one command) that a script uses between two pauses.
 const PAUSE_COST: u32 = 20;
+/// A script runs at full speed for this long. After that it gets one part in [`SHARES`] of the node's time.
+const FULL_SPEED: Duration = Duration::from_millis(20);
+const SHARES: u32 = 6;
 /// Pauses after which a library must be loaded, which is 5 million instructions.
 const LOAD_PAUSES_MAX: u32 = 500;
 /// Bytes of changes that one script may make.
@@ -85,7 +90,7 @@ impl Declared {
 
 /// A script that runs.
 #[derive(Debug)]
-struct Running {
+pub(super) struct Running {
     name: String,
     is_function: bool,
     reads_only: bool,
@@ -101,19 +106,23 @@ struct Running {
     db: usize,
     context: Context,
     since: Mono,
+    /// Time for which the interpreter has run it.
+    worked: Duration,
 }
 
-/// A script that goes on in the next round.
+/// A script or transaction that goes on in a later round.
 #[derive(Debug)]
 pub(super) struct Waiting {
-    script: Running,
+    /// The script, with the command that called it. `None`: a transaction has paused between two commands.
+    script: Option<(Running, Pipeline)>,
     client: u64,
-    command: Pipeline,
+    /// [`Cache::generation`] of the keys that it has seen.
+    generation: u64,
     now: u64,
     wrote: [u64; 2],
     /// Answers of the transaction around the script so far, and the commands that follow.
     pub(super) before: Vec<u8>,
-    pub(super) rest: Vec<Pipeline>,
+    pub(super) rest: VecDeque<Pipeline>,
     /// Commands that contain the script, the innermost first. They are measured when the script has ended.
     measures: Vec<(&'static Row, Pipeline, Mono)>,
 }
@@ -128,6 +137,18 @@ impl Waiting {
 impl Scripts {
     pub fn is_waiting(&self) -> bool {
         self.waiting.is_some()
+    }
+
+    fn running(&self) -> Option<&(Running, Pipeline)> {
+        self.waiting.as_ref()?.script.as_ref()
+    }
+
+    /// When the waiting script or transaction may go on; `None`: there is none.
+    pub(super) fn due(&self) -> Option<Mono> {
+        let due = |(script, _): &(Running, Pipeline)| {
+            script.since + script.worked.saturating_sub(FULL_SPEED) * SHARES
+        };
+        self.is_waiting().then(|| self.running().map_or(Mono(0), due))
     }
 
     /// Bytes of memory that the interpreter used after its last job.
@@ -231,9 +252,7 @@ pub(super) fn declaration(code: &[u8]) -> Result<(Declared, usize), Fail> {
 
 /// The words of a line. They may have quotes, as in a command that a person types.
 pub(super) fn words(line: &[u8]) -> Option<Vec<String>> {
-    let (mut bytes, mut commands) = ([line, b"\n"].concat(), Commands::default());
-    Parser::default().parse(&mut bytes, Limits::DEFAULT, &mut commands).ok()?;
-    let mut pipeline = Pipeline::new(bytes.into(), commands);
+    let mut pipeline = Pipeline::of_lines(line)?;
     Some(pipeline.take_next()?.iter().map(|word| String::from_utf8_lossy(word).into_owned()).collect())
 }
 
@@ -260,7 +279,7 @@ impl Server {
 
     /// Error that other clients get while a script takes too long.
     pub(super) fn busy(&self) -> Option<Fail> {
-        let script = &self.scripts.waiting.as_ref()?.script;
+        let (script, _) = self.scripts.running()?;
         let limit = self.config.number("busy-reply-threshold") as u128;
         let is_late = limit > 0 && self.at.mono.since(script.since).as_millis() >= limit;
         is_late.then_some(if script.is_function { BUSY_FUNCTION } else { BUSY_SCRIPT })
@@ -268,7 +287,8 @@ impl Server {
 
     /// Ends the script that takes too long.
     pub(crate) fn kill_script(&mut self, is_function: bool) -> Done {
-        let script = &mut self.scripts.waiting.as_mut().ok_or(NOT_BUSY)?.script;
+        let (script, _) =
+            self.scripts.waiting.as_mut().and_then(|waiting| waiting.script.as_mut()).ok_or(NOT_BUSY)?;
         match (script.is_function, is_function) {
             (true, false) => return Err(BUSY_FUNCTION),
             (false, true) => return Err(BUSY_SCRIPT),
@@ -279,7 +299,7 @@ impl Server {
 
     /// The function that takes too long: its name, its command, and since how many milliseconds it runs.
     pub(crate) fn slow_function(&self) -> Result<Option<(&str, Pipeline, u64)>, Fail> {
-        let Some(Waiting { script, command, .. }) = self.scripts.waiting.as_deref() else { return Ok(None) };
+        let Some((script, command)) = self.scripts.running() else { return Ok(None) };
         if !script.is_function {
             return Err(BUSY_SCRIPT);
         }
@@ -288,17 +308,22 @@ impl Server {
 
     /// The waiting script goes on, and then the transaction around it. It gets at most a half of the budget.
     pub(super) fn go_on_with_script(&mut self, cache: &mut Cache, budget: &mut u32) {
-        let Some(waiting) = self.scripts.waiting.take() else { return };
+        let is_due = self.scripts.due().is_some_and(|due| due <= self.at.mono);
+        let Some(waiting) = self.scripts.waiting.take_if(|_| is_due) else { return };
         let gone = self.scripts.gone.take();
         let is_gone = gone.is_some();
         let id = waiting.client;
         let mut client = gone.or_else(|| self.clients.remove(&id)).expect("it is kept until the script ends");
-        if waiting.script.mark.is_some_and(|mark| !cache.is_valid(&mark)) {
-            // This node is no longer the primary, and has undone all changes of the script. The client will be
-            // disconnected.
-            self.scripts.machine.as_mut().expect("it runs the script").get_mut().stop();
-            (client.db, client.context) = (waiting.script.db, waiting.script.context);
-            self.clients.extend((!is_gone).then_some((id, client)));
+        if waiting.generation != cache.generation() {
+            // This node has lost its role and undone the changes, or the log has changed what was read.
+            if waiting.script.is_some() {
+                self.scripts.machine.as_mut().expect("it runs the script").get_mut().stop();
+            }
+            cache.hold_wave(false);
+            if !is_gone {
+                self.clients.insert(id, client);
+                self.disconnect(cache, id);
+            }
             return;
         }
         let share = budget.div_ceil(2);
@@ -320,19 +345,26 @@ impl Server {
     /// Goes on with the waiting script, and then with the transaction around it. `args`: the whole command of the
     /// client.
     fn finish(&mut self, cache: &mut Cache, client: &mut Client, waiting: Waiting, args: Args) {
-        let Waiting { script, mut command, now, wrote, before, rest, mut measures, .. } = waiting;
+        let Waiting { script, now, wrote, before, rest, mut measures, .. } = waiting;
         let (id, role, three) = (client.id, client.role(), client.out.three);
         let mut out = std::mem::replace(&mut client.out, Reply::new(three));
         let start = out.bytes.len();
-        out.bytes.extend(before);
+        match start {
+            0 => out.bytes = before,
+            _ => out.bytes.extend(before),
+        }
+        cache.hold_wave(false);
         let mut cx = Cx { cache, server: self, client, role, now, wrote, may_block: false, flags: 0 };
-        cx.advance(script, command.take_next().expect("it is one command"), &mut out);
+        if let Some((script, mut command)) = script {
+            cx.advance(script, command.take_next().expect("it is one command"), &mut out);
+        }
         match cx.server.scripts.of(id) {
             Some(waiting) => waiting.rest = rest,
             None => Server::run_transaction(&mut cx, rest, &mut out),
         }
         if let Some(waiting) = cx.server.scripts.of(id) {
-            waiting.before = out.bytes.split_off(start);
+            waiting.before =
+                if start == 0 { std::mem::take(&mut out.bytes) } else { out.bytes.split_off(start) };
             measures.append(&mut waiting.measures);
             waiting.measures = measures;
             client.out = out;
@@ -342,7 +374,9 @@ impl Server {
             let args = command.take_next().expect("it was one command");
             Server::end_perform(&mut cx, row, args, begin, false);
         }
-        client.async_writes += cx.wrote[0].min(1);
+        if cx.wrote[0] > 0 {
+            client.wrote_async(cache.wave());
+        }
         client.is_paused = false;
         client.end_command(args, out, start);
         self.wake(cache, Some(client), now);
@@ -389,6 +423,7 @@ impl Cx<'_> {
             db: self.client.db,
             context: self.client.context,
             since: self.server.at.mono,
+            worked: Duration::ZERO,
         };
         let may_block = std::mem::replace(&mut self.may_block, false);
         self.advance(script, args, out);
@@ -401,6 +436,8 @@ impl Cx<'_> {
         let mut machine = self.server.scripts.machine.take().expect("it has compiled the script");
         let mut tell = std::mem::replace(&mut script.next, Tell::GoOn);
         self.client.context = Context::Script;
+        let stopwatch = self.server.measures.stopwatch;
+        let begin = stopwatch();
         let done = loop {
             if let Some(why) = script.stop {
                 tell = Tell::Stop(why);
@@ -414,6 +451,9 @@ impl Cx<'_> {
                     self.call_from_script(&script, args, &mut answer);
                     if script.mark.is_some_and(|mark| self.cache.bytes_since(&mark) > CHANGES_BYTES_MAX) {
                         script.stop = Some("The script has changed too much.");
+                    }
+                    if answer.is_too_large() {
+                        script.stop = Some("The answer to a command of the script is too large.");
                     }
                     Tell::Answer(answer.bytes)
                 }
@@ -441,20 +481,9 @@ impl Cx<'_> {
         };
         self.server.scripts.machine = Some(machine);
         let Some(done) = done else {
-            self.cache.hold_wave(true);
-            self.server.scripts.waiting = Some(Box::new(Waiting {
-                script,
-                client: self.client.id,
-                command: args.to_pipeline(),
-                now: self.now,
-                wrote: self.wrote,
-                before: Vec::new(),
-                rest: Vec::new(),
-                measures: Vec::new(),
-            }));
-            return;
+            script.worked += stopwatch().since(begin);
+            return self.suspend(Some((script, args.to_pipeline())));
         };
-        self.cache.hold_wave(false);
         (self.client.db, self.client.context) = (script.db, script.context);
         match done {
             lua::Done::Answer { bytes, errors } => {
@@ -462,7 +491,7 @@ impl Cx<'_> {
                 errors.iter().for_each(|code| self.server.count_error(code));
             }
             lua::Done::Failed { text, is_counted } => {
-                if let Some(mark) = script.mark {
+                if let Some(mark) = script.mark.filter(|_| !zoo::on(Bug::HalfScript)) {
                     self.cache.return_to(&mark);
                     self.wrote = script.wrote;
                 }
@@ -473,6 +502,21 @@ impl Cx<'_> {
             }
             other => unreachable!("a script does not end with {other:?}"),
         }
+    }
+
+    /// Lets the running script or transaction go on in a later round. Its wave stays open until then.
+    pub(super) fn suspend(&mut self, script: Option<(Running, Pipeline)>) {
+        self.cache.hold_wave(true);
+        self.server.scripts.waiting = Some(Box::new(Waiting {
+            script,
+            client: self.client.id,
+            generation: self.cache.generation(),
+            now: self.now,
+            wrote: self.wrote,
+            before: Vec::new(),
+            rest: VecDeque::new(),
+            measures: Vec::new(),
+        }));
     }
 
     /// Runs a command for a script.

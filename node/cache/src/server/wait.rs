@@ -7,7 +7,7 @@ use crate::command::Cx;
 use crate::keyspace::Touched;
 use crate::table;
 use crate::value::Blob;
-use plait_base::Mono;
+use plait_base::{Index, Mono};
 use std::collections::{BTreeMap, BTreeSet};
 
 type Key = (usize, Blob);
@@ -18,6 +18,8 @@ pub(crate) struct Waiting {
     blocked: BTreeMap<(Key, Need), BTreeSet<(u64, u64)>>,
     /// Blocked clients by the time at which they give up.
     until: BTreeSet<(Mono, u64)>,
+    /// Clients that wait for followers (`WAIT`), with the number that each needs.
+    for_followers: BTreeMap<u64, i64>,
     turns: u64,
     watched: BTreeMap<Key, BTreeSet<u64>>,
 }
@@ -47,6 +49,9 @@ impl Server {
             let waiting = self.waiting.blocked.entry(((*db, key.clone()), blocked.need.clone())).or_default();
             waiting.insert((blocked.turn, client.id));
         }
+        if let Need::Followers(wanted) = blocked.need {
+            self.waiting.for_followers.insert(client.id, wanted);
+        }
         self.waiting.until.extend(blocked.until.map(|until| (until, client.id)));
     }
 
@@ -67,6 +72,7 @@ impl Server {
                 }
             }
         }
+        self.waiting.for_followers.remove(&client.id);
         if let Some(until) = blocked.until {
             self.waiting.until.remove(&(until, client.id));
         }
@@ -135,7 +141,7 @@ impl Server {
             Need::Value(kind) => {
                 cache.keyspace().db(*db).get(key).is_some_and(|entry| entry.value.kind() == *kind)
             }
-            Need::Group(_) => true,
+            Need::Group(_) | Need::Followers(_) => true,
         };
         // Readers of a stream take nothing away, and each may wait for another entry. So all of them are tried.
         let all_read = *need == Need::Value("stream");
@@ -170,8 +176,21 @@ impl Server {
         is_served
     }
 
-    /// Answers the blocked clients whose time is over.
+    /// Number of followers that have all writes of this client on disk.
+    pub(crate) fn followers_with(&self, cache: &Cache, client: &Client) -> i64 {
+        let entry =
+            if client.last_write == 0 { Some(Index::ZERO) } else { cache.entry_of(client.last_write) };
+        entry.map_or(0, |entry| {
+            self.followers.iter().flatten().filter(|stored| **stored >= entry).count() as i64
+        })
+    }
+
+    /// Answers the blocked clients whose time is over, or whose writes enough followers have.
     pub(super) fn time_out(&mut self, cache: &mut Cache) {
+        let is_met = |(id, wanted): &(&u64, &i64)| self.followers_with(cache, &self.clients[id]) >= **wanted;
+        for id in self.waiting.for_followers.iter().filter(is_met).map(|(id, _)| *id).collect::<Vec<_>>() {
+            self.unblock_one(cache, id, None);
+        }
         let now = self.at.mono;
         while let Some((_, id)) = self.waiting.until.first().copied().filter(|(until, _)| *until <= now) {
             self.unblock_one(cache, id, None);
@@ -195,6 +214,10 @@ impl Server {
                 self.count_error("UNBLOCKED");
                 client.out.error(text.as_bytes());
             }
+            None if matches!(blocked.need, Need::Followers(_)) => {
+                let followers = self.followers_with(cache, &client);
+                client.out.int(followers);
+            }
             None => blocked.nil.write(&mut client.out),
         }
         blocked.command.taken = 0;
@@ -205,9 +228,9 @@ impl Server {
         true
     }
 
-    /// When the next blocked client gives up, or when a sleep ends.
+    /// When the next blocked client gives up, a sleep ends, or a script may go on.
     pub fn next_time_out(&self) -> Option<Mono> {
-        self.asleep.or_else(|| self.waiting.until.first().map(|(until, _)| *until))
+        self.asleep.or(self.scripts.due()).or_else(|| self.waiting.until.first().map(|(until, _)| *until))
     }
 }
 

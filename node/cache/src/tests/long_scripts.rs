@@ -15,20 +15,20 @@ fn eval(script: &str) -> Pipeline {
 
 impl Pair {
     /// Lets the primary work a little, and proposes what is ready. Returns the number of operations for the log.
-    fn work(&mut self, budget: u32) -> usize {
+    pub(super) fn work(&mut self, budget: u32) -> usize {
         let now = self.now();
         self.server.run(&mut self.primary, now, Role::Primary, &mut { budget });
         self.primary.end_wave(now.mono, true);
         std::iter::from_fn(|| self.primary.propose()).count()
     }
 
-    fn text(&mut self, client: u64, command: &str) -> String {
+    pub(super) fn text(&mut self, client: u64, command: &str) -> String {
         let sent = self.send(client, words(command));
         sent.into_iter().map(|sent| String::from_utf8_lossy(&sent.bytes).into_owned()).collect()
     }
 }
 
-fn pair() -> Pair {
+pub(super) fn pair() -> Pair {
     let mut pair = Pair::new();
     (1..=3).for_each(|client| pair.open(client));
     pair
@@ -42,7 +42,7 @@ fn nobody_sees_a_part_of_a_long_script() {
     pair.server.receive(now, 2, words("GET a"));
     for _ in 0..10 {
         assert_eq!(pair.work(40), 0, "no part of its changes gets into the log");
-        assert!(pair.server.release(&mut pair.primary).is_empty(), "others wait");
+        assert!(pair.release().is_empty(), "others wait");
     }
     let answers: Vec<_> = pair.go_on().into_iter().map(|sent| (sent.client, sent.bytes)).collect();
     assert_eq!(answers, [(1, b"$4\r\ndone\r\n".to_vec()), (2, b"$5\r\nbegun\r\n".to_vec())]);
@@ -61,7 +61,7 @@ fn a_script_that_takes_too_long_can_be_killed() {
     pair.server.receive(now, 2, words("GET a"));
     pair.server.receive(now, 3, words("SCRIPT KILL"));
     pair.work(100);
-    let answers = pair.server.release(&mut pair.primary);
+    let answers = pair.release();
     let text: Vec<_> = answers.iter().map(|sent| String::from_utf8_lossy(&sent.bytes)).collect();
     assert!(text[0].starts_with("-BUSY") && text[1] == "+OK\r\n", "{text:?}");
     let killed = pair.go_on();
@@ -78,15 +78,15 @@ fn a_script_ends_with_the_role_of_its_node() {
     pair.work(40);
     pair.primary.leads(None);
     pair.server.run(&mut pair.primary, now, Role::Replica, &mut 1000);
-    assert!(!pair.server.has_work(Role::Replica));
+    assert!(!pair.server.has_work(&pair.primary, Role::Replica));
     assert!(pair.primary.keyspace().db(0).is_empty());
     // Other clients can use the interpreter again.
     pair.primary.leads(Some(plait_base::Term(1)));
-    pair.server.release(&mut pair.primary);
+    pair.release();
     pair.open(4);
     pair.server.receive(now.mono, 4, eval("return 1"));
     pair.server.run(&mut pair.primary, now, Role::Primary, &mut 1000);
-    assert_eq!(pair.server.release(&mut pair.primary)[0].bytes, b":1\r\n");
+    assert_eq!(pair.release()[0].bytes, b":1\r\n");
 }
 
 #[test]

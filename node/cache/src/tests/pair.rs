@@ -58,12 +58,19 @@ impl Pair {
                     while cache.apply(place, id, op, &mut 3).is_none() {}
                 }
             }
-            sent.extend(self.server.release(&mut self.primary));
+            self.server.followers[0] = Some(Index(self.entries));
+            sent.extend(self.release());
             self.replica.take_news();
-            if batches.is_empty() && !self.server.has_work(Role::Primary) {
+            if batches.is_empty() && !self.server.has_work(&self.primary, Role::Primary) {
                 return sent;
             }
         }
+    }
+
+    /// Returns the answers that may leave now.
+    pub fn release(&mut self) -> Vec<Sent> {
+        self.server.catch_up(&mut self.primary);
+        self.server.release(&mut self.primary)
     }
 
     /// Every exported row of the committed state, in pieces of this size.
@@ -90,16 +97,7 @@ impl Pair {
 
     /// Fails if the two nodes have different keys.
     pub fn compare(&mut self) {
-        let at = self.entries;
-        let rows = |cache: &mut Cache| Pair::rows(cache, at, 1000);
-        let (primary, replica) = (rows(&mut self.primary), rows(&mut self.replica));
-        // Elements of one value may have another order, so only the keys and the lengths are compared here.
-        let shape = |rows: &BTreeMap<Bytes, Vec<u8>>| -> Vec<(Bytes, usize)> {
-            rows.iter().map(|(key, value)| (key.clone(), value.len())).collect()
-        };
-        assert_eq!(shape(&primary), shape(&replica));
-        assert_eq!(self.primary.chain(), self.replica.chain());
-        self.primary.collect(Seqno(at + 1), &mut 1);
-        self.replica.collect(Seqno(at + 1), &mut 1);
+        assert_eq!(self.primary.keyspace().difference(self.replica.keyspace()), None);
+        assert_eq!(self.primary.head(), self.replica.head());
     }
 }

@@ -29,6 +29,7 @@ fn ask(pair: &mut Pair, server: &mut Server, command: &str) -> String {
 /// Lets the server run, and returns what the client gets without having sent anything.
 fn go_on(pair: &mut Pair, server: &mut Server) -> String {
     let now = pair.now();
+    server.catch_up(&mut pair.replica);
     server.run(&mut pair.replica, now, Role::Replica, &mut 100);
     let sent = server.release(&mut pair.replica);
     String::from_utf8(sent.into_iter().flat_map(|sent| sent.bytes).collect()).expect("it is text")

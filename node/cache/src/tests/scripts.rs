@@ -4,8 +4,7 @@
 //! clients get at the same moment follows with their names, as `b: "x"`. `sleep 100` lets 100 ms pass.
 
 use super::pair::Pair;
-use crate::Pipeline;
-use plait_wire::resp::{Commands, Limits, Parser};
+use super::undo::words;
 use std::fmt::Write;
 
 /// One answer in the form of `redis-cli --no-raw`; returns the rest of the bytes.
@@ -69,15 +68,6 @@ fn show<'a>(bytes: &'a [u8], indent: usize, out: &mut String) -> &'a [u8] {
     rest
 }
 
-fn pipeline(line: &str) -> Pipeline {
-    let mut bytes = format!("{line}\n").into_bytes();
-    let mut commands = Commands::default();
-    Parser::default()
-        .parse(&mut bytes, Limits::DEFAULT, &mut commands)
-        .expect("the script has closed quotes");
-    Pipeline::new(bytes.into(), commands)
-}
-
 fn run(script: &str) -> String {
     let (mut pair, mut known, mut out) = (Pair::new(), Vec::new(), String::new());
     for line in script.lines() {
@@ -92,7 +82,7 @@ fn run(script: &str) -> String {
                 pair.open(name as u64);
             }
             writeln!(out, "{line}").expect("a string takes everything");
-            (name, pair.send(name as u64, pipeline(command)))
+            (name, pair.send(name as u64, words(command)))
         } else {
             if line.starts_with('#') || line.is_empty() {
                 writeln!(out, "{line}").expect("a string takes everything");

@@ -25,7 +25,7 @@ pub(super) fn command() -> impl Strategy<Value = String> {
 }
 
 pub(super) fn words(command: &str) -> Pipeline {
-    Pipeline::of(&command.split(' ').map(str::as_bytes).collect::<Vec<_>>())
+    Pipeline::of_lines(command.as_bytes()).expect("its quotes are closed")
 }
 
 proptest! {

@@ -8,8 +8,8 @@
 
 use super::Member;
 use crate::event::Event;
-use plait_base::{Index, MemberId};
-use raft::{ProgressState, StateRole};
+use plait_base::{Index, MemberId, Slot};
+use raft::{Progress, ProgressState, StateRole};
 
 /// Ticks after which a sync counts as slow, and as very slow.
 const SLOW_TICKS: u32 = 4;
@@ -39,6 +39,12 @@ impl Syncs {
     }
 }
 
+/// True if a follower answers its leader.
+fn answers(progress: &Progress) -> bool {
+    // `recent_active` is false for a moment after each of Raft's quorum checks, so the state counts as well.
+    progress.recent_active || progress.state == ProgressState::Replicate
+}
+
 impl Member {
     /// Leader, at a tick: hands over if its disk is slow and another node has more of the log on disk.
     pub(super) fn tick_leadership(&mut self) {
@@ -61,19 +67,26 @@ impl Member {
             return true;
         }
         let (me, progress) = (self.config.slot, group.raw.raft.prs());
-        // `recent_active` is false for a moment after each of Raft's quorum checks, so the state counts as well.
         let fitness = |member: &MemberId| {
             let progress = progress.get(member.raft())?;
-            let answers = progress.recent_active || progress.state == ProgressState::Replicate;
-            (answers && progress.matched > beyond.0).then_some((progress.recent_active, progress.matched))
+            (answers(progress) && progress.matched > beyond.0)
+                .then_some((progress.recent_active, progress.matched))
         };
         let others = group.members.voters.iter().filter(|member| member.slot != me);
         let best = others.filter_map(|member| Some((fitness(member)?, *member))).max();
         let Some((_, to)) = best else { return false };
+        // The next leader gets the whole log first. Operations of the rooms themselves would be lost outside of it.
+        self.form_groups(usize::MAX);
+        let group = &mut self.group;
         group.raw.transfer_leader(to.raft());
         group.syncs = Syncs::default();
         self.event(Event::HandedOver { to: to.slot, why });
         true
+    }
+
+    pub fn stored_by(&self, slot: Slot) -> Option<Index> {
+        let progress = self.group.raw.raft.prs().get(self.group.members.in_slot(slot)?.raft())?;
+        (self.leads() && answers(progress)).then_some(Index(progress.matched))
     }
 
     /// True while this leader waits for another node to take over.

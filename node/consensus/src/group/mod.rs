@@ -456,7 +456,7 @@ impl Member {
             self.do_ready(now);
         } else if self.started() {
             self.hand_proposals(now);
-            self.form_groups();
+            self.form_groups(proposing::GROUPS_IN_FLIGHT_MAX);
             self.poll_reads(now);
             self.do_ready(now);
             self.poll_leases(now);

@@ -7,7 +7,7 @@ use plait_base::{Bytes, Lane, MemberId, Now, ProposalId, Room, Term};
 use raft::StateRole;
 
 /// Groups that the leader writes at the same time. Further proposals then gather for the next group.
-const GROUPS_IN_FLIGHT_MAX: usize = 2;
+pub(super) const GROUPS_IN_FLIGHT_MAX: usize = 2;
 /// Ticks without a receipt after which a proposal is sent again; more if much is under way.
 const PATIENCE_TICKS: u32 = 20;
 
@@ -66,8 +66,8 @@ impl Member {
         }
     }
 
-    /// Leader: packs queued proposals into entries, as long as its disk keeps up.
-    pub(super) fn form_groups(&mut self) {
+    /// Leader: packs queued proposals into entries, until this many are on their way to its disk.
+    pub(super) fn form_groups(&mut self, in_flight_max: usize) {
         if !self.leads() {
             return;
         }
@@ -77,7 +77,7 @@ impl Member {
             return;
         }
         let mut in_flight = group.in_flight.iter().filter(|w| w.last.is_some()).count();
-        while in_flight < GROUPS_IN_FLIGHT_MAX && !group.queue.is_empty() {
+        while in_flight < in_flight_max && !group.queue.is_empty() {
             let list = group.queue.group(self.config.entry_bytes_max);
             let packed = crate::proposals::pack(&list);
             if group.raw.propose(Vec::new(), packed).is_err() {

@@ -11,6 +11,7 @@
 //! Source: Ongaro, "Consensus: Bridging Theory and Practice", §6.4.
 
 use super::{Effect, Member};
+use crate::zoo::{self, Bug};
 use plait_base::{Index, Mono, Now, Room};
 use raft::StateRole;
 
@@ -131,6 +132,10 @@ impl Member {
         let Some(room) = Room::of_key(context).filter(|_| context.len() == CONTEXT_BYTES) else {
             return committed;
         };
+        // In a room with a primary, a replica shows an entry as soon as it has applied it, even before the leader has.
+        if room.has_primary() && !zoo::on(Bug::ReplicaGoesBack) {
+            return committed;
+        }
         let Some(state) = self.group.rooms.iter().find(|state| state.room == room) else { return committed };
         let applied_own_term = self.group.raw.store().term_at(state.applied) == Some(self.term());
         if applied_own_term { committed.min(state.applied.0) } else { committed }

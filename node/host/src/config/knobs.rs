@@ -90,6 +90,7 @@ knobs! {
     "replica.n3" cache.replicas[2]: "where clients read the cache's copy of n3";
     "cache.auth" cache.auth: "clients of the cache need a password; off = nobody does, on this machine only";
     "cache.password" cache.password: "password of the cache's user `default`";
+    "cache.classic" cache.classic: "the cache loses writes and shows old values, as Redis with Sentinel does";
     "files.mount" files.mount: "mount the shared files, where the system has FUSE";
     "files.directory" files.directory: "directory at which this node mounts them";
     "files.cache" files.cache: "how long the system may use old names and attributes of files; 1s is what GlusterFS does";

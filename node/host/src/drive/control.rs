@@ -38,6 +38,7 @@ impl Drive {
                 self.parts.events.set_shift(0);
                 self.parts.events.note(self.parts.clock.now(), "faults_healed", Vec::new());
             }
+            Control::HandOver => self.parts.replica.resign(now, "plait failover"),
             Control::Dead { peer, epoch } => {
                 let fields = vec![("peer", peer.to_string()), ("epoch", format!("{:x}", epoch.0))];
                 self.parts.events.note(now, "death_reported", fields);
@@ -54,7 +55,7 @@ impl Drive {
                 if self.stopping.is_none() {
                     self.parts.events.note(now, "stopping", vec![("why", why)]);
                     self.parts.doors.drain();
-                    self.parts.replica.resign();
+                    self.parts.replica.resign(now, "it is about to end");
                     self.stopping = Some(Instant::now() + self.parts.shutdown_timeout);
                 }
             }

@@ -138,6 +138,10 @@ impl Admin for AdminDoor {
         self.tell(Control::Dead { peer: self.other(slot)?, epoch: BootEpoch(boot_epoch) }).await
     }
 
+    async fn hand_over(&self, _: Request<wire::HandOverRequest>) -> Answered<wire::Done> {
+        self.tell(Control::HandOver).await
+    }
+
     async fn checkpoint(&self, _: Request<wire::CheckpointRequest>) -> Answered<wire::Done> {
         match self.doors.checkpoint(self.answer_timeout).await {
             true => done(),

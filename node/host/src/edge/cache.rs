@@ -1,69 +1,77 @@
 //! Serves Redis clients. One port leads to the cache's primary, on whichever node that is; another one reads the copy of
 //! this node.
 //!
-//! Each connection has a task that moves bytes between the socket, the parser and the machine. All complete commands that have
-//! arrived go to the machine together, and their answers come back in one piece. Meanwhile the next commands gather in
-//! the connection's buffer, and then in the kernel's.
+//! This file accepts connections and passes them on to the primary. [`talk`] serves those that stay on this node, and
+//! [`api`] serves programs over gRPC.
+
+pub mod api;
+mod talk;
+
+pub use talk::Outbox;
 
 use super::Shared;
 use super::accept::Door;
-use crate::inbox::{Asked, Doors};
+use super::brake::Brake;
+use super::places::{Place, Places};
+use crate::inbox::Doors;
 use crate::net::Net;
-use bytes::BytesMut;
 use plait_base::Slot;
-use plait_replica::cache::{self, Pipeline, Sent, Then};
-use plait_replica::{CacheInput, SessionId};
-use plait_wire::resp::{Commands, Limits, Parser};
+use plait_replica::cache;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, copy_bidirectional};
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::io::{AsyncWrite, AsyncWriteExt, copy_bidirectional};
+use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-/// Bytes that are read at a time.
-const READ_BYTES: usize = 16 << 10;
-/// Bytes of further commands that are read while others run. Beyond it they wait in the kernel's buffer.
-const AHEAD_BYTES_MAX: usize = 1 << 20;
-/// How long a client may take to read an answer, by parts of this many bytes.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
-const BLOCK_BYTES: usize = 64 << 10;
+/// Bytes of commands that are kept for all clients of one port which send without reading their answers.
+const UNREAD_INPUT_BYTES_MAX: usize = 256 << 20;
 /// How long a new connection waits until a primary is known, and how long connecting to it may take.
 const PRIMARY_WAIT_MAX: Duration = Duration::from_secs(5);
 const CONNECT_MAX: Duration = Duration::from_millis(500);
-/// How long a client that is refused may take to read why.
-const LAST_WORDS_MAX: Duration = Duration::from_secs(1);
+/// How long the door waits until it can write a refusal.
+const LAST_WORDS_MAX: Duration = Duration::from_millis(100);
 const TOO_MANY: &[u8] = b"-ERR max number of clients reached\r\n";
 const NO_PRIMARY: &[u8] = b"-MASTERDOWN no node is the primary now; ask `plait status`\r\n";
 
 pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, tasks: &mut JoinSet<()>) {
-    let places = Arc::new(Semaphore::new(shared.config.host.connections_max[name(kind)]));
-    let place = Arc::new(Place {
+    let port = Arc::new(Port {
         doors: shared.doors.clone(),
         me: shared.config.slot,
         primaries: shared.config.cache.primaries.clone(),
         auth: shared.config.cache.auth,
         local: shared.config.listen.doors[name(kind)].clone(),
         kind,
+        places: Places::shared(shared.config.host.connections_max[name(kind)]),
+        brake: Brake::default(),
+        input_room: Semaphore::new(UNREAD_INPUT_BYTES_MAX),
     });
     tasks.spawn(async move {
         loop {
-            let (mut stream, from) = door.accept().await;
-            let (place, net) = (Arc::clone(&place), door.net().clone());
-            let permit = Arc::clone(&places).try_acquire_owned();
+            let (stream, from) = door.accept().await;
+            let Some(place) = port.enter() else {
+                refuse(stream).await;
+                continue;
+            };
+            let (port, net, end) = (Arc::clone(&port), door.net().clone(), place.end());
             tokio::spawn(async move {
-                let Ok(_permit) = permit else {
-                    let _ = timeout(LAST_WORDS_MAX, stream.write_all(TOO_MANY)).await;
-                    return;
-                };
-                if let Err(error) = place.carry(net, stream, from).await {
-                    tracing::debug!(%from, %error, "a connection to the cache ended");
+                tokio::select! {
+                    biased;
+                    ended = port.carry(net, stream, from, &place) => if let Err(error) = ended {
+                        tracing::debug!(%from, %error, "a connection to the cache ended");
+                    },
+                    () = end.notified() => tracing::debug!(%from, "a client of the cache was sent away"),
                 }
             });
         }
     });
+}
+
+/// Tells a client that there is no place for it.
+async fn refuse(mut stream: impl AsyncWrite + Unpin) {
+    let _ = timeout(LAST_WORDS_MAX, stream.write_all(TOO_MANY)).await;
 }
 
 /// The name of a port in the table of doors.
@@ -75,7 +83,7 @@ fn name(kind: cache::Door) -> &'static str {
 }
 
 /// A port of this node.
-struct Place {
+struct Port {
     doors: Doors,
     me: Slot,
     /// Address of each node's port that leads to the primary.
@@ -84,12 +92,27 @@ struct Place {
     kind: cache::Door,
     /// True if clients need a password.
     auth: bool,
+    places: Arc<Places>,
+    brake: Brake,
+    /// The part of [`UNREAD_INPUT_BYTES_MAX`] that is free.
+    input_room: Semaphore,
 }
 
-impl Place {
-    async fn carry<N: Net>(&self, net: N, mut stream: N::Stream, from: SocketAddr) -> io::Result<()> {
+impl Port {
+    fn enter(&self) -> Option<Place> {
+        let session = self.doors.session();
+        self.places.enter(session.0 as u32, session)
+    }
+
+    async fn carry<N: Net>(
+        &self,
+        net: N,
+        mut stream: N::Stream,
+        from: SocketAddr,
+        place: &Place,
+    ) -> io::Result<()> {
         if self.kind == cache::Door::Replica {
-            return self.talk(stream, from).await;
+            return talk::serve(self, stream, from, place).await;
         }
         let mut leaders = self.doors.leader();
         let known = timeout(PRIMARY_WAIT_MAX, leaders.wait_for(Option::is_some)).await;
@@ -97,25 +120,15 @@ impl Place {
             return stream.write_all(NO_PRIMARY).await;
         };
         if primary == self.me {
-            return self.talk(stream, from).await;
+            return talk::serve(self, stream, from, place).await;
         }
+        // The primary checks the login. The connection to it needs a file descriptor, and so a second place.
+        place.log_in();
+        let Some(_second) = self.enter().filter(Place::log_in) else {
+            refuse(stream).await;
+            return Ok(());
+        };
         pass_on(net, stream, &self.primaries[primary.at()], primary, leaders).await
-    }
-
-    /// Serves a client on this node.
-    async fn talk<S: AsyncRead + AsyncWrite + Unpin>(&self, stream: S, from: SocketAddr) -> io::Result<()> {
-        let client = self.doors.session();
-        let (to, answers) = mpsc::unbounded_channel();
-        let input =
-            CacheInput::Open { door: self.kind, address: from.to_string(), local: self.local.clone() };
-        let over = || io::Error::new(io::ErrorKind::ConnectionAborted, "the node is stopping");
-        self.doors.asked.send(Asked::CacheOpened { client, input, to }).await.map_err(|_| over())?;
-        let limits = if self.auth { Limits::STRANGER } else { Limits::DEFAULT };
-        let buffer = BytesMut::new();
-        let mut talk = Talk { doors: &self.doors, client, stream, answers, buffer, limits };
-        let ended = talk.run().await;
-        let _ = self.doors.asked.send(Asked::Cache { client, input: CacheInput::Closed }).await;
-        ended
     }
 }
 
@@ -134,66 +147,5 @@ async fn pass_on<N: Net>(
         biased;
         _ = leaders.wait_for(|leader| *leader != Some(primary)) => Ok(()),
         moved = copy_bidirectional(&mut client, &mut node) => moved.map(drop),
-    }
-}
-
-/// One client's connection to this node.
-struct Talk<'a, S> {
-    doors: &'a Doors,
-    client: SessionId,
-    stream: S,
-    answers: mpsc::UnboundedReceiver<Sent>,
-    /// Bytes that have arrived and were not passed on.
-    buffer: BytesMut,
-    /// Bounds on its commands. They are narrow until it has logged in.
-    limits: Limits,
-}
-
-impl<S: AsyncRead + AsyncWrite + Unpin> Talk<'_, S> {
-    async fn run(&mut self) -> io::Result<()> {
-        let (mut parser, mut commands, mut busy) = (Parser::default(), Commands::default(), false);
-        loop {
-            if !busy {
-                match parser.parse(&mut self.buffer, self.limits, &mut commands) {
-                    Ok(taken) if !commands.ends.is_empty() => {
-                        let bytes = self.buffer.split_to(taken).freeze();
-                        let input = CacheInput::Commands(Pipeline::new(bytes, std::mem::take(&mut commands)));
-                        busy =
-                            self.doors.asked.send(Asked::Cache { client: self.client, input }).await.is_ok();
-                    }
-                    Ok(taken) => drop(self.buffer.split_to(taken)),
-                    Err(why) => return self.write(format!("-{why}\r\n").as_bytes()).await,
-                }
-            }
-            let wanted = parser.wanted().saturating_sub(self.buffer.len());
-            let may_read = !busy || self.buffer.len() < AHEAD_BYTES_MAX;
-            self.buffer.reserve(if may_read { READ_BYTES.max(wanted) } else { 0 });
-            tokio::select! {
-                biased;
-                sent = self.answers.recv() => {
-                    let Some(Sent { bytes, known, then, .. }) = sent else { return Ok(()) };
-                    self.limits = if known { Limits::DEFAULT } else { Limits::STRANGER };
-                    self.write(&bytes).await?;
-                    match then {
-                        Then::Busy => {}
-                        Then::Idle => busy = false,
-                        Then::Close(_) => return self.stream.shutdown().await,
-                    }
-                }
-                read = self.stream.read_buf(&mut self.buffer), if may_read => {
-                    if read? == 0 {
-                        return Ok(());
-                    }
-                }
-            }
-        }
-    }
-
-    async fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
-        let late = |_| io::Error::new(io::ErrorKind::TimedOut, "it did not read its answer in time");
-        for part in bytes.chunks(BLOCK_BYTES) {
-            timeout(WRITE_TIMEOUT, self.stream.write_all(part)).await.map_err(late)??;
-        }
-        self.stream.flush().await
     }
 }

@@ -4,12 +4,14 @@
 //! requests of a stream are under way, no more is read from it until one is answered.
 
 use super::accept::Door;
+use super::cache::api::CacheApi;
 use super::files::api::FilesApi;
 use super::login::Users;
 use super::{Shared, translate};
 use crate::inbox::{Answer, Asked, Doors, ReplyTo};
 use crate::net::Net;
 use crate::node;
+use plait_proto::cache::v1::cache_server::CacheServer;
 use plait_proto::client::v1 as wire;
 use plait_proto::client::v1::client_server::{Client, ClientServer};
 use plait_proto::files::v1::files_server::FilesServer;
@@ -36,8 +38,14 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
         .max_encoding_message_size(usize::MAX);
     let files = FilesApi { files: shared.files.clone(), users: Some(Users::new(&shared.config.sql.users)) };
     let files = FilesServer::new(files).max_decoding_message_size(host.grpc_message_bytes_max);
+    let cache = CacheApi { doors: shared.doors.clone(), users: Users::new(&shared.config.sql.users) };
+    let cache = CacheServer::new(cache).max_decoding_message_size(host.grpc_message_bytes_max);
     let door = door.for_known(host.sql_login_timeout);
-    node::serve_grpc(node::server(host, None).add_service(client).add_service(files), door, tasks);
+    node::serve_grpc(
+        node::server(host, None).add_service(client).add_service(files).add_service(cache),
+        door,
+        tasks,
+    );
 }
 
 /// Serves `plait.client.v1.Client`.
@@ -67,28 +75,9 @@ impl Client for ClientDoor {
             Ok(request) => request,
             Err(error) => return Ok(Response::new(translate::reply(0, Err(error)))),
         };
-        let (to, mut answers) = mpsc::unbounded_channel();
-        // Dropping this closes the session, also if the caller disconnects and this call is cancelled.
-        let session = OneShot { doors: &self.doors, session: self.doors.session() };
-        let reply = ReplyTo { to, id: 0, lane: 0 };
-        let asked = Asked::Request { session: session.session, request, reply };
         let over = || Status::unavailable("the node is stopping, and the transaction's outcome is unknown");
-        self.doors.asked.send(asked).await.map_err(|_| over())?;
-        match answers.recv().await {
-            Some(Answer::Reply { reply, .. }) => Ok(Response::new(translate::reply(0, reply.into_sql()))),
-            Some(Answer::Hangup { .. }) | None => Err(over()),
-        }
-    }
-}
-
-struct OneShot<'a> {
-    doors: &'a Doors,
-    session: SessionId,
-}
-
-impl Drop for OneShot<'_> {
-    fn drop(&mut self) {
-        self.doors.close(self.session);
+        let reply = self.doors.ask_once(request).await.ok_or_else(over)?;
+        Ok(Response::new(translate::reply(0, reply.into_sql())))
     }
 }
 

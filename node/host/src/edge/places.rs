@@ -1,4 +1,4 @@
-//! Places for SQL connections: many for clients, few for strangers. A stranger is a connection that has not logged in.
+//! Places for connections: many for clients, few for strangers. A stranger is a connection that has not logged in.
 //!
 //! A connection that sends nothing still costs a file descriptor. Thousands of them must not shut out everybody else,
 //! so when all places for strangers are taken, the oldest stranger is disconnected and the new one gets its place.
@@ -16,6 +16,8 @@ use tokio::sync::Notify;
 pub struct Places {
     clients_max: usize,
     strangers_max: usize,
+    /// Bound on clients and strangers together.
+    all_max: usize,
     inside: Mutex<Inside>,
 }
 
@@ -44,7 +46,13 @@ pub struct Place {
 
 impl Places {
     pub fn new(clients_max: usize, strangers_max: usize) -> Arc<Places> {
-        Arc::new(Places { clients_max, strangers_max: strangers_max.max(1), inside: Mutex::default() })
+        let strangers_max = strangers_max.max(1);
+        Arc::new(Places { clients_max, strangers_max, all_max: usize::MAX, inside: Mutex::default() })
+    }
+
+    /// Makes places of which strangers may use all that clients do not need.
+    pub fn shared(all_max: usize) -> Arc<Places> {
+        Arc::new(Places { clients_max: all_max, strangers_max: all_max, all_max, inside: Mutex::default() })
     }
 
     fn inside(&self) -> MutexGuard<'_, Inside> {
@@ -61,7 +69,7 @@ impl Places {
         if inside.clients() >= self.clients_max {
             return None;
         }
-        if inside.strangers.len() >= self.strangers_max
+        if (inside.strangers.len() >= self.strangers_max || inside.ends.len() >= self.all_max)
             && let Some(oldest) = inside.strangers.pop_front()
             && let Some((_, end)) = inside.ends.remove(&oldest)
         {

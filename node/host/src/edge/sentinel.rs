@@ -2,18 +2,22 @@
 //!
 //! The answers come from the log's leader, as far as this node knows it. So no two nodes of a majority can disagree, and a
 //! node that is cut off names no primary. There is one service, [`SERVICE`].
+//! This port shows only addresses and changes nothing, so it needs no password; many clients could not send one.
 
 use super::Shared;
 use super::accept::Door;
-use crate::inbox::Doors;
+use super::http::ask;
+use super::places::Places;
+use crate::inbox::{Control, Doors};
 use crate::net::Net;
 use plait_base::Slot;
-use plait_replica::cache::Pipeline;
 use plait_replica::cache::args::{Args, is};
+use plait_replica::cache::{Pipeline, glob};
 use plait_wire::resp::{Commands, Limits, Parser, Reply};
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::task::JoinSet;
 
@@ -21,6 +25,13 @@ use tokio::task::JoinSet;
 pub const SERVICE: &str = "mymaster";
 const NO_SERVICE: &[u8] = b"ERR No such master with that name";
 const SWITCHED: &str = "+switch-master";
+/// Largest number of channels and patterns of one client.
+const LISTENS_MAX: usize = 128;
+/// A client may name all its channels in one command.
+const LIMITS: Limits = Limits { argument_bytes_max: 1024, arguments_max: LISTENS_MAX, ..Limits::DEFAULT };
+
+/// The channels (false) and patterns (true) to which a client listens.
+type Listens = BTreeSet<(bool, Vec<u8>)>;
 
 pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<()>) {
     let sentinel = Arc::new(Sentinel {
@@ -29,14 +40,24 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
         primaries: shared.config.cache.primaries.clone(),
         replicas: shared.config.cache.replicas.clone(),
         listen: shared.config.listen.doors["sentinel"].clone(),
+        answer_timeout: shared.config.host.answer_timeout,
     });
+    // Nobody logs in here, so at the bound the oldest connection makes room.
+    let places = Places::shared(shared.config.host.connections_max["sentinel"]);
     tasks.spawn(async move {
         loop {
             let (stream, from) = door.accept().await;
             let sentinel = Arc::clone(&sentinel);
+            let session = sentinel.doors.session();
+            let Some(place) = places.enter(session.0 as u32, session) else { continue };
             tokio::spawn(async move {
-                if let Err(error) = sentinel.talk(stream).await {
-                    tracing::debug!(%from, %error, "a Sentinel client's connection ended");
+                let end = place.end();
+                tokio::select! {
+                    biased;
+                    ended = sentinel.talk(stream) => if let Err(error) = ended {
+                        tracing::debug!(%from, %error, "a Sentinel client's connection ended");
+                    },
+                    () = end.notified() => {}
                 }
             });
         }
@@ -50,6 +71,7 @@ struct Sentinel {
     primaries: [String; 3],
     replicas: [String; 3],
     listen: String,
+    answer_timeout: Duration,
 }
 
 /// Divides an address into host and port.
@@ -65,7 +87,7 @@ impl Sentinel {
         let mut last = *leaders.borrow_and_update();
         loop {
             let mut commands = Commands::default();
-            let taken = match parser.parse(&mut buffer, Limits::STRANGER, &mut commands) {
+            let taken = match parser.parse(&mut buffer, LIMITS, &mut commands) {
                 Ok(taken) => taken,
                 Err(why) => return stream.write_all(format!("-{why}\r\n").as_bytes()).await,
             };
@@ -75,7 +97,8 @@ impl Sentinel {
                 if is(&args[0], "quit") {
                     return stream.write_all(b"+OK\r\n").await;
                 }
-                self.answer(args, last, &mut listens, &mut out);
+                let leader = *leaders.borrow();
+                self.answer(args, leader, &mut listens, &mut out).await;
             }
             stream.write_all(&std::mem::take(&mut out.bytes)).await?;
             tokio::select! {
@@ -84,9 +107,8 @@ impl Sentinel {
                     let now = *leaders.borrow_and_update();
                     if let (Some(now), before) = (now, last)
                         && Some(now) != before
-                        && listens.contains(SWITCHED)
                     {
-                        self.switched(before.unwrap_or(now), now, &mut out);
+                        self.switched(before.unwrap_or(now), now, &listens, &mut out);
                     }
                     last = now.or(last);
                 }
@@ -94,15 +116,25 @@ impl Sentinel {
         }
     }
 
-    fn switched(&self, before: Slot, now: Slot, out: &mut Reply) {
+    fn switched(&self, before: Slot, now: Slot, listens: &Listens, out: &mut Reply) {
         let (old, new) = (parts(&self.primaries[before.at()]), parts(&self.primaries[now.at()]));
-        out.push(3);
-        out.bulk(b"message");
-        out.bulk(SWITCHED.as_bytes());
-        out.bulk(format!("{SERVICE} {} {} {} {}", old.0, old.1, new.0, new.1).as_bytes());
+        for (is_pattern, name) in listens {
+            if *is_pattern && glob::matches(name, SWITCHED.as_bytes()) {
+                out.push(4);
+                out.bulk(b"pmessage");
+                out.bulk(name);
+            } else if name == SWITCHED.as_bytes() {
+                out.push(3);
+                out.bulk(b"message");
+            } else {
+                continue;
+            }
+            out.bulk(SWITCHED.as_bytes());
+            out.bulk(format!("{SERVICE} {} {} {} {}", old.0, old.1, new.0, new.1).as_bytes());
+        }
     }
 
-    fn answer(&self, args: Args, leader: Option<Slot>, listens: &mut BTreeSet<String>, out: &mut Reply) {
+    async fn answer(&self, args: Args<'_>, leader: Option<Slot>, listens: &mut Listens, out: &mut Reply) {
         match args[0].to_ascii_lowercase().as_slice() {
             b"ping" => out.simple("PONG"),
             b"auth" | b"client" => out.ok(),
@@ -123,23 +155,33 @@ impl Sentinel {
                 out.bulk(SERVICE.as_bytes());
             }
             b"info" => out.verbatim("txt", self.info(leader).as_bytes()),
+            b"subscribe" | b"psubscribe" if listens.len() >= LISTENS_MAX => {
+                out.error(b"ERR too many subscriptions")
+            }
             b"subscribe" | b"psubscribe" => {
                 for channel in args.skip(1).iter() {
-                    let name = String::from_utf8_lossy(channel).into_owned();
-                    // A pattern that matches every event is what monitoring tools send.
-                    listens.insert(if name == "*" { SWITCHED.to_owned() } else { name });
+                    listens.insert((is(&args[0], "psubscribe"), channel.to_vec()));
                     out.push(3);
                     out.bulk(&args[0].to_ascii_lowercase());
                     out.bulk(channel);
                     out.int(listens.len() as i64);
                 }
             }
-            b"sentinel" if args.len() > 1 => self.sentinel(args.skip(1), leader, out),
+            b"sentinel" if args.len() > 1 => self.sentinel(args.skip(1), leader, out).await,
             other => out.error(&[b"ERR unknown command '", other, b"'"].concat()),
         }
     }
 
-    fn sentinel(&self, args: Args, leader: Option<Slot>, out: &mut Reply) {
+    /// The nodes that this one reaches, with itself.
+    async fn reached(&self) -> Vec<Slot> {
+        let account = ask(&self.doors, self.answer_timeout, Control::Account).await;
+        let is_up = |slot: &Slot| {
+            *slot == self.me || account.as_ref().is_ok_and(|account| account.peers[slot.at()].up)
+        };
+        Slot::ALL.into_iter().filter(is_up).collect()
+    }
+
+    async fn sentinel(&self, args: Args<'_>, leader: Option<Slot>, out: &mut Reply) {
         let word = args[0].to_ascii_lowercase();
         let named = args.get(1) == Some(SERVICE.as_bytes());
         match word.as_slice() {
@@ -166,17 +208,25 @@ impl Sentinel {
                 let replicas: Vec<Slot> =
                     Slot::ALL.into_iter().filter(|slot| Some(*slot) != leader).collect();
                 out.array(replicas.len());
+                let reached = self.reached().await;
                 for slot in replicas {
-                    self.describe(&self.replicas[slot.at()], "slave", slot, out);
+                    let flags = if reached.contains(&slot) { "slave" } else { "s_down,slave,disconnected" };
+                    self.describe(&self.replicas[slot.at()], flags, slot, out);
                 }
             }
             b"sentinels" => {
                 out.array(2);
                 self.me.others().for_each(|slot| self.describe(&self.neighbour(slot), "sentinel", slot, out));
             }
+            b"failover" => out.error(
+                b"ERR this port changes nothing. Send FAILOVER to the primary, or use `plait failover cache`",
+            ),
             b"ckquorum" => match leader {
                 Some(_) => {
-                    out.simple("OK 3 usable Sentinels. Quorum and failover authorization can be reached")
+                    let usable = self.reached().await.len();
+                    out.simple(&format!(
+                        "OK {usable} usable Sentinels. Quorum and failover authorization can be reached"
+                    ))
                 }
                 None => out.error(b"NOQUORUM this node is cut off from the majority"),
             },
@@ -203,7 +253,10 @@ impl Sentinel {
         let name = if flags == "master" { SERVICE.to_owned() } else { address.to_owned() };
         let mut fields = vec![("name", &name[..]), ("ip", host), ("port", port), ("flags", flags)];
         let id = id(slot);
-        fields.extend([("runid", &id[..]), ("role-reported", flags)]);
+        fields.extend([("runid", &id[..]), ("role-reported", flags.split(',').nth(1).unwrap_or(flags))]);
+        if flags == "slave" {
+            fields.extend([("master-link-status", "ok"), ("slave-priority", "100")]);
+        }
         if flags == "master" {
             fields.extend([("num-slaves", "2"), ("num-other-sentinels", "2"), ("quorum", "2")]);
         }

@@ -2,6 +2,9 @@
 
 use std::io::Write;
 
+/// Size beyond which no further value is added to the answers. A short command can ask for a large value many times.
+const BYTES_MAX: usize = 1 << 30;
+
 /// The answers to one or more commands, as bytes. In RESP2 each type of RESP3 has the form that older clients know.
 #[derive(Debug, Default, Clone)]
 pub struct Reply {
@@ -78,7 +81,15 @@ impl Reply {
         self.head(b':', n);
     }
 
+    /// True if values may have been left out. The bytes must then not be sent.
+    pub fn is_too_large(&self) -> bool {
+        self.bytes.len() > BYTES_MAX
+    }
+
     pub fn bulk(&mut self, bytes: &[u8]) {
+        if self.is_too_large() {
+            return;
+        }
         self.bytes.reserve(bytes.len() + 16);
         self.head(b'$', bytes.len() as i64);
         self.bytes.extend_from_slice(bytes);

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 const TABLE: &str = "items";
 
-pub struct IdsLoad {
+pub struct Inserts {
     plan: LoadPlan,
     ids: Ids,
     /// The node on which each inserting transaction ran.
@@ -24,9 +24,9 @@ pub enum Op {
     Delete(i64),
 }
 
-impl IdsLoad {
-    pub fn new(plan: LoadPlan) -> IdsLoad {
-        IdsLoad {
+impl Inserts {
+    pub fn new(plan: LoadPlan) -> Inserts {
+        Inserts {
             plan,
             ids: Ids::default(),
             slot_of: BTreeMap::new(),
@@ -46,7 +46,7 @@ impl IdsLoad {
     }
 }
 
-impl Workload for IdsLoad {
+impl Workload for Inserts {
     type Op = Op;
 
     fn tables(&self) -> Vec<TableDef> {

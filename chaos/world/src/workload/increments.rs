@@ -1,4 +1,4 @@
-//! Counter workload: increments with and without reading first, in steps and in SQL. Reads are never stale, and
+//! Increments workload: increments with and without reading first, in steps and in SQL. Reads are never stale, and
 //! no increment is lost.
 
 use super::counts::Counts;
@@ -7,7 +7,7 @@ use crate::invariant::ledger;
 
 const TABLE: &str = "counters";
 
-pub struct Counter {
+pub struct Increments {
     plan: LoadPlan,
     counts: Counts,
 }
@@ -38,14 +38,14 @@ enum Kind {
     },
 }
 
-impl Counter {
-    pub fn new(plan: LoadPlan) -> Counter {
+impl Increments {
+    pub fn new(plan: LoadPlan) -> Increments {
         let counts = Counts::new("counter", plan.keys);
-        Counter { plan, counts }
+        Increments { plan, counts }
     }
 }
 
-impl Workload for Counter {
+impl Workload for Increments {
     type Op = Op;
 
     fn tables(&self) -> Vec<TableDef> {

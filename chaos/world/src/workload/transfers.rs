@@ -1,4 +1,4 @@
-//! Bank workload: transfers between a few accounts. The total never changes.
+//! Transfers between a few accounts, as lists of steps instead of SQL text. The total never changes.
 
 use super::*;
 use crate::invariant::ledger;
@@ -7,7 +7,7 @@ use crate::invariant::total::Total;
 const TABLE: &str = "accounts";
 const OPENING: i64 = 100;
 
-pub struct Bank {
+pub struct Transfers {
     plan: LoadPlan,
     total: Total,
 }
@@ -26,10 +26,10 @@ pub enum Op {
     },
 }
 
-impl Bank {
-    pub fn new(plan: LoadPlan) -> Bank {
+impl Transfers {
+    pub fn new(plan: LoadPlan) -> Transfers {
         let total = Total::of(i64::from(plan.keys.max(2)) * OPENING);
-        Bank { plan, total }
+        Transfers { plan, total }
     }
 
     fn accounts(&self) -> usize {
@@ -37,7 +37,7 @@ impl Bank {
     }
 }
 
-impl Workload for Bank {
+impl Workload for Transfers {
     type Op = Op;
 
     fn tables(&self) -> Vec<TableDef> {

@@ -1,0 +1,200 @@
+//! `plait-bench cache` runs redis-benchmark on a `quorum` database, on an `async` one, and on Redis with two replicas.
+//!
+//! Each round runs the three in turn, every second round in reverse order. The results are medians. Redis replicates
+//! asynchronously and writes nothing to disk. CPU time is that of all three servers of a side.
+
+use crate::median;
+use crate::sql::settle;
+use plait_client::cli::Ctx;
+use plait_client::cluster::{Cluster, Login};
+use plait_client::fail::{Fail, Res};
+use plait_client::ports::local;
+use plait_client::process::Process;
+use plait_client::resp::{Answer, Connection};
+use plait_client::say;
+use plait_client::supervise::talk;
+use plait_proto::doors;
+use serde_json::json;
+use std::process::{ExitCode, Stdio};
+use std::time::{Duration, Instant};
+use tokio::process::{Child, Command};
+
+/// Longest time for one answer, and until the replicas of Redis follow their primary.
+const WAIT_MAX: Duration = Duration::from_secs(20);
+/// Commands of the first run of a case. It warms the servers up, and shows how many commands fill the time of a run.
+const WARM_UP_COMMANDS: u32 = 16_000;
+/// The keys that redis-benchmark writes. They are removed after each run.
+const REMOVE: [&str; 7] =
+    ["DEL", "key:__rand_int__", "counter:__rand_int__", "mylist", "myhash", "myset", "myzset"];
+
+#[derive(Debug, Clone, clap::Args)]
+pub struct Args {
+    /// Tests of redis-benchmark
+    #[arg(long, value_name = "LIST", value_delimiter = ',', default_value = "set,get,incr,hset,lpush,mset")]
+    tests: Vec<String>,
+    /// Sizes of the values
+    #[arg(long, value_name = "LIST", value_delimiter = ',', default_value = "3,1024")]
+    bytes: Vec<usize>,
+    /// Commands that each of the 50 clients sends together
+    #[arg(long, value_name = "LIST", value_delimiter = ',', default_value = "1,16")]
+    pipelines: Vec<u32>,
+    /// How long a run takes, about
+    #[arg(long = "for", value_name = "SPAN", value_parser = plait_client::faults::span, default_value = "1s")]
+    span: Duration,
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=20))]
+    rounds: u32,
+    /// The first of three ports for Redis
+    #[arg(long, value_name = "PORT", default_value_t = 24379, value_parser = clap::value_parser!(u16).range(1024..=65400))]
+    peer_base: u16,
+}
+
+#[derive(Clone)]
+struct Side {
+    port: u16,
+    db: &'static str,
+    password: Option<String>,
+    processes: Vec<Process>,
+}
+
+struct Case<'a> {
+    test: &'a str,
+    bytes: usize,
+    pipeline: u32,
+}
+
+/// Time that passed for each command, and CPU time of the servers for each.
+type Cost = (Duration, Duration);
+
+pub async fn run(ctx: &Ctx, args: &Args) -> Res<ExitCode> {
+    let view = talk::view(&ctx.place).await?;
+    let primary = view.doors.get(doors::CACHE_FRONT.name).and_then(|door| door.main);
+    let primary = primary.ok_or_else(|| {
+        Fail::state("the cache has no primary", "no node is ready").next(ctx.command("status"))
+    })?;
+    let quorum = Side {
+        port: Cluster::load(&ctx.place)?.block().port(&doors::CACHE, primary),
+        db: "0",
+        password: Login::of_cache(&ctx.place)?,
+        processes: view.nodes.iter().filter_map(|node| Process::now(node.pid?)).collect(),
+    };
+    let (redis, _servers) = start_redis(ctx, args.peer_base).await?;
+    let sides = [quorum.clone(), Side { db: "1", ..quorum }, redis];
+    let head = ["test", "bytes", "pipeline", "1,000/s: quorum, async, Redis", "quorum", "async", "CPU µs"];
+    let (mut rows, mut cases) = (vec![head.map(str::to_owned).to_vec()], Vec::new());
+    for (&bytes, &pipeline) in
+        args.bytes.iter().flat_map(|bytes| args.pipelines.iter().map(move |n| (bytes, n)))
+    {
+        if !settle().await {
+            ctx.say.note("the machine is busy with something else, so the next figures are not reliable");
+        }
+        for test in &args.tests {
+            let step = ctx.say.step("bench", format!("{test}, {bytes} bytes, pipeline {pipeline}"));
+            let costs = measure(args, &Case { test, bytes, pipeline }, &sides).await?;
+            step.done("");
+            let rates = costs.map(|(time, _)| 1.0 / time.as_secs_f64());
+            let cpu_us = costs.map(|(_, cpu)| cpu.as_secs_f64() * 1e6);
+            rows.push(vec![
+                test.clone(),
+                bytes.to_string(),
+                pipeline.to_string(),
+                rates.map(|rate| format!("{:.0}", rate / 1e3)).join(" / "),
+                format!("{:.2}", rates[0] / rates[2]),
+                format!("{:.2}", rates[1] / rates[2]),
+                cpu_us.map(|us| format!("{us:.1}")).join(" / "),
+            ]);
+            cases.push(json!({ "test": test, "bytes": bytes, "pipeline": pipeline, "per_s": rates, "cpu_us": cpu_us }));
+        }
+    }
+    ctx.say.result("bench-cache", json!({ "sides": ["quorum", "async", "redis"], "cases": cases }), || {
+        say::table(&rows)
+    });
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn measure(args: &Args, case: &Case<'_>, sides: &[Side; 3]) -> Res<[Cost; 3]> {
+    let mut commands = [0; 3];
+    for (side, commands) in sides.iter().zip(&mut commands) {
+        let (time, _) = side.run(case, WARM_UP_COMMANDS).await?;
+        *commands = (args.span.div_duration_f64(time) as u32).max(WARM_UP_COMMANDS);
+    }
+    let mut runs: [(Vec<Duration>, Vec<Duration>); 3] = Default::default();
+    for round in 0..args.rounds {
+        for at in if round % 2 == 0 { [0, 1, 2] } else { [2, 1, 0] } {
+            runs[at].extend([sides[at].run(case, commands[at]).await?]);
+        }
+    }
+    Ok(runs.map(|(mut times, mut cpus)| (median(&mut times), median(&mut cpus))))
+}
+
+impl Side {
+    fn ask(&self, words: &[&str]) -> Res<Answer> {
+        let ask = || {
+            let mut connection = Connection::open(local(self.port), WAIT_MAX)?;
+            if let Some(password) = &self.password {
+                connection.ask(&["AUTH", password])?;
+            }
+            connection.ask(&["SELECT", self.db])?;
+            connection.ask(words)
+        };
+        ask().map_err(|why| Fail::state(format!("port {} does not answer", self.port), why.to_string()))
+    }
+
+    async fn run(&self, Case { test, bytes, pipeline }: &Case<'_>, commands: u32) -> Res<Cost> {
+        // Without this key, GET would measure nil.
+        self.ask(&["SET", REMOVE[1], &"x".repeat(*bytes)])?;
+        let Side { port, db, .. } = self;
+        let words =
+            format!("--csv -c 50 -p {port} --dbnum {db} -t {test} -d {bytes} -P {pipeline} -n {commands}");
+        let cpu = || self.processes.iter().filter_map(Process::cpu).sum::<Duration>();
+        let before = cpu();
+        let mut command = Command::new("redis-benchmark");
+        command.args(words.split(' ')).args(self.password.iter().flat_map(|password| ["-a", password]));
+        let output = command.output().await.map_err(missing)?;
+        let used = cpu().saturating_sub(before);
+        self.ask(&REMOVE)?;
+        let text = String::from_utf8_lossy(&output.stdout);
+        let rate = text.lines().last().and_then(|line| line.split("\",\"").nth(1)?.parse::<f64>().ok());
+        let failed = || {
+            Fail::state(
+                format!("redis-benchmark {words} has no result"),
+                String::from_utf8_lossy(&output.stderr),
+            )
+        };
+        Ok((Duration::from_secs_f64(1.0 / rate.ok_or_else(failed)?), used / commands))
+    }
+}
+
+fn missing(why: std::io::Error) -> Fail {
+    Fail::unfit("can't run the programs of Redis", why.to_string())
+        .next("install them: apt-get install redis-server")
+}
+
+/// Starts a primary and two replicas. They end when the children are dropped.
+async fn start_redis(ctx: &Ctx, port: u16) -> Res<(Side, Vec<Child>)> {
+    let start = |n: u16| {
+        let mut words = format!(
+            "--bind 127.0.0.1 --port {} --repl-diskless-sync-delay 0 --repl-diskless-load swapdb",
+            port + n
+        );
+        if n > 0 {
+            words += &format!(" --replicaof 127.0.0.1 {port}");
+        }
+        let mut command = Command::new("redis-server");
+        command.args(words.split(' ')).args(["--save", ""]).current_dir(ctx.place.run());
+        command.stdout(Stdio::null()).kill_on_drop(true).spawn().map_err(missing)
+    };
+    let servers: Vec<Child> = (0..3).map(start).collect::<Res<_>>()?;
+    let processes = servers.iter().filter_map(|server| Process::now(server.id()?)).collect();
+    let (side, began) = (Side { port, db: "0", password: None, processes }, Instant::now());
+    while !matches!(side.ask(&["WAIT", "2", "100"]), Ok(Answer::Integer(2))) {
+        if began.elapsed() > WAIT_MAX {
+            return Err(Fail::unfit(
+                "Redis did not start",
+                format!("port {port} has no primary with two replicas"),
+            )
+            .next("choose other ports: --peer-base PORT"));
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    Ok((side, servers))
+}

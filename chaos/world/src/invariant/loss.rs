@@ -1,0 +1,82 @@
+//! Loss: the cache accounts for the confirmed writes that are missing in its `async` databases.
+//!
+//! Why it must hold: a primary that survives the end of its term knows which of its waves were committed, so the number
+//! that it reports is exact. A primary that is killed can report nothing. But it runs no command while a wave has been
+//! open for [`OPEN_TIME_MAX`], so all writes that it loses were confirmed within that time.
+
+use plait_base::{Slot, Term};
+use plait_replica::cache::{Loss, OPEN_TIME_MAX};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The bound in true time. A node's clock may be 1 % slow.
+const SPAN_NS_MAX: u64 = OPEN_TIME_MAX.as_nanos() as u64 * 102 / 100;
+
+#[derive(Debug, Default)]
+pub struct Losses(BTreeMap<Term, Primary>);
+
+/// A primary in one term.
+#[derive(Debug)]
+struct Primary {
+    slot: Slot,
+    /// Confirmed writes in their order: the unique element of each, and the time.
+    confirmed: Vec<(u64, u64)>,
+    /// Writes without an answer. The node may have sent one that did not arrive.
+    unknown: u64,
+    reported: Option<u64>,
+    /// True if its process has ended since.
+    has_ended: bool,
+}
+
+impl Losses {
+    pub fn primary(&mut self, slot: Slot, term: Term) {
+        self.0.insert(
+            term,
+            Primary { slot, confirmed: Vec::new(), unknown: 0, reported: None, has_ended: false },
+        );
+    }
+
+    /// Notes that a new process of this node has started.
+    pub fn started(&mut self, slot: Slot) {
+        self.0.values_mut().for_each(|primary| primary.has_ended |= primary.slot == slot);
+    }
+
+    pub fn reported(&mut self, loss: &Loss) {
+        if let Some(primary) = self.0.get_mut(&loss.term).filter(|_| loss.is_certain) {
+            primary.reported = Some(loss.writes);
+        }
+    }
+
+    /// Notes a write to this node. `confirmed_ns` is `None` if its outcome is unknown.
+    pub fn written(&mut self, slot: Slot, element: u64, confirmed_ns: Option<u64>) {
+        let Some(primary) = self.0.values_mut().rfind(|primary| primary.slot == slot) else { return };
+        match confirmed_ns {
+            Some(at) => primary.confirmed.push((element, at)),
+            None => primary.unknown += 1,
+        }
+    }
+
+    /// Compares the reports with the elements that are there at the end.
+    pub fn check(&self, there: &BTreeSet<u64>) -> Result<(), String> {
+        for (term, Primary { slot, confirmed, unknown, reported, has_ended }) in &self.0 {
+            let lost: Vec<u64> =
+                confirmed.iter().filter(|(element, _)| !there.contains(element)).map(|(_, at)| *at).collect();
+            let missing = lost.len() as u64;
+            if let Some(counted) = reported.or((!has_ended).then_some(0))
+                && !(missing..=missing + unknown).contains(&counted)
+            {
+                return Err(format!(
+                    "{missing} writes that {slot} confirmed in term {term} are lost, and it counted {counted}"
+                ));
+            }
+            if let Some((first, (_, last))) = lost.first().zip(confirmed.last())
+                && last - first > SPAN_NS_MAX
+            {
+                let ms = (last - first) / 1_000_000;
+                return Err(format!(
+                    "{slot} confirmed writes in term {term} for {ms} ms after one that is lost"
+                ));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,98 @@
+//! Accounts for acknowledged writes to `async` databases that a primary had to undo.
+//!
+//! Such writes are *undecided* at first, because the next leader may have them in its log and commit them. When an entry
+//! of a later term is applied, the number of the last batch that counted says which of them are lost.
+
+use super::{Cache, Wave};
+use crate::batch::Effect;
+use plait_base::{Bytes, Term};
+use std::collections::VecDeque;
+use std::fmt;
+
+/// An undone wave with acknowledged writes.
+#[derive(Debug, Clone)]
+pub(super) struct Undecided {
+    term: Term,
+    /// Number of the wave's last batch.
+    last: u64,
+    writes: u64,
+    effects: Bytes,
+}
+
+/// Acknowledged writes of one term that were undone. Its text lists the changes, one on each line.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Loss {
+    pub term: Term,
+    /// False: a later leader may still commit the writes, and another report will follow. True: they are lost.
+    pub is_certain: bool,
+    /// Number of commands, transactions and scripts. 0: all undecided writes were committed after all.
+    pub writes: u64,
+    waves: Vec<Bytes>,
+}
+
+impl Loss {
+    fn new(term: Term, is_certain: bool, waves: &[Undecided]) -> Loss {
+        let writes = waves.iter().map(|wave| wave.writes).sum();
+        Loss { term, is_certain, writes, waves: waves.iter().map(|wave| wave.effects.clone()).collect() }
+    }
+}
+
+impl fmt::Display for Loss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let state = if self.is_certain { "are lost" } else { "may be lost" };
+        writeln!(f, "# {} acknowledged writes of term {} {state}.", self.writes, self.term)?;
+        writeln!(f, "# The list also has unacknowledged changes that were made together with them.")?;
+        for effect in self.waves.iter().flat_map(|wave| Effect::all(wave)) {
+            match effect {
+                Effect::Key { db, key, change } => {
+                    writeln!(f, "db {db} \"{}\" {change}", key.escape_ascii())?
+                }
+                Effect::Rename { from, to } => {
+                    let (old, new) = (from.1.escape_ascii(), to.1.escape_ascii());
+                    writeln!(f, "db {} \"{old}\" rename to db {} \"{new}\"", from.0, to.0)?;
+                }
+                Effect::Flush { db } => writeln!(f, "db {db} flush")?,
+                // These are never acknowledged early, or change no key.
+                Effect::Swap { .. } | Effect::Setting { .. } | Effect::Publish(_) => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Cache {
+    /// Notes that a client is now told of writes in this wave. Does nothing if the wave is committed.
+    pub(crate) fn acknowledged(&mut self, wave: u64, writes: u64) {
+        let Some(lead) = self.lead.as_mut().filter(|_| wave > self.settled) else { return };
+        // Open waves have consecutive numbers, and the gathered one follows them.
+        let open = lead.open.get_mut((wave - self.settled - 1) as usize);
+        open.unwrap_or(&mut lead.gathered).acknowledged += writes;
+    }
+
+    /// Remembers the acknowledged writes of waves that are being undone.
+    pub(super) fn note_undecided(&mut self, term: Term, undone: &VecDeque<Wave>) {
+        let from = self.undecided.len();
+        for Wave { last, acknowledged, effects, .. } in undone.iter().filter(|wave| wave.acknowledged > 0) {
+            self.undecided.push(Undecided {
+                term,
+                last: *last,
+                writes: *acknowledged,
+                effects: effects.clone(),
+            });
+        }
+        if self.undecided.len() > from {
+            self.news.losses.push(Loss::new(term, false, &self.undecided[from..]));
+        }
+    }
+
+    /// Reports the undecided writes of all terms that are over.
+    pub(super) fn decide(&mut self) {
+        let over: Vec<Undecided> = self.undecided.extract_if(.., |wave| wave.term < self.entered).collect();
+        for waves in over.chunk_by(|a, b| a.term == b.term) {
+            let term = waves[0].term;
+            let committed = self.counted.get(&term).copied().unwrap_or(0);
+            let first_lost = waves.partition_point(|wave| wave.last <= committed);
+            self.news.losses.push(Loss::new(term, true, &waves[first_lost..]));
+        }
+    }
+}

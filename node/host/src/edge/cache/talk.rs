@@ -1,0 +1,225 @@
+//! Moves bytes between the socket of one Redis client, the parser and the machine.
+//!
+//! The complete commands that have arrived go to the machine together. The next ones follow when their answers are
+//! written, so a client that does not read gets no further answers. Messages for a subscriber come without a command;
+//! if too many of them wait, the subscriber is disconnected.
+
+use super::Port;
+use crate::edge::places::Place;
+use crate::inbox::Asked;
+use bytes::{Buf, BytesMut};
+use plait_replica::CacheInput;
+use plait_replica::cache::{Pipeline, Sent, Then};
+use plait_wire::resp::{Commands, Limits, Parser};
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
+use tokio::sync::{Notify, SemaphorePermit, mpsc};
+use tokio::time::{Instant, sleep, sleep_until};
+
+/// Free bytes in the buffer before each read, at least.
+const READ_BYTES: usize = 16 << 10;
+/// Bytes of further commands that are read while others run. Beyond it they wait in the kernel's buffer.
+const AHEAD_BYTES: usize = 1 << 20;
+/// How long a client may neither read its answers nor send anything.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a client may take to log in. A person may type the password into `redis-cli`.
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The machine's way to one client.
+#[derive(Debug)]
+pub struct Outbox {
+    to: mpsc::UnboundedSender<Sent>,
+    /// Bytes in the channel.
+    waiting: Arc<AtomicUsize>,
+    end: Arc<Notify>,
+}
+
+impl Outbox {
+    /// Passes bytes on. If more than `bytes_max` wait already (0: no bound), ends the connection and returns false.
+    pub fn send(&self, sent: Sent, bytes_max: usize) -> bool {
+        let waiting = self.waiting.fetch_add(size_of::<Sent>() + sent.bytes.len(), Relaxed);
+        if bytes_max > 0 && waiting > bytes_max {
+            self.end.notify_one();
+            return false;
+        }
+        // A client that has gone receives nothing.
+        let _ = self.to.send(sent);
+        true
+    }
+}
+
+/// Serves a client until its connection ends.
+pub(super) async fn serve<S: AsyncRead + AsyncWrite>(
+    port: &Port,
+    stream: S,
+    from: SocketAddr,
+    place: &Place,
+) -> io::Result<()> {
+    let (to, answers) = mpsc::unbounded_channel();
+    let waiting = Arc::new(AtomicUsize::new(0));
+    let to = Outbox { to, waiting: Arc::clone(&waiting), end: place.end() };
+    let input = CacheInput::Open { door: port.kind, address: from.to_string(), local: port.local.clone() };
+    let (reader, writer) = tokio::io::split(stream);
+    let mut talk = Talk {
+        port,
+        place,
+        reader,
+        writer,
+        answers,
+        waiting,
+        buffer: BytesMut::new(),
+        room: Vec::new(),
+        has_ended: false,
+        login_by: (port.auth || !place.log_in()).then(|| Instant::now() + LOGIN_TIMEOUT),
+    };
+    talk.ask(Asked::CacheOpened { client: place.session(), input, to }).await?;
+    talk.run().await
+}
+
+struct Talk<'a, S> {
+    port: &'a Port,
+    place: &'a Place,
+    reader: ReadHalf<S>,
+    writer: WriteHalf<S>,
+    answers: mpsc::UnboundedReceiver<Sent>,
+    waiting: Arc<AtomicUsize>,
+    /// Bytes that have arrived and were not passed on.
+    buffer: BytesMut,
+    /// Each permit lets the buffer hold [`AHEAD_BYTES`] more.
+    room: Vec<SemaphorePermit<'a>>,
+    /// True if the client will send nothing more. Its commands still run.
+    has_ended: bool,
+    /// `None`: the client has logged in.
+    login_by: Option<Instant>,
+}
+
+impl<S> Drop for Talk<'_, S> {
+    fn drop(&mut self) {
+        self.port.doors.close(self.place.session());
+    }
+}
+
+impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
+    async fn run(&mut self) -> io::Result<()> {
+        let (mut parser, mut state) = (Parser::default(), Then::Idle);
+        loop {
+            if state == Then::Idle && self.pass_commands(&mut parser).await? {
+                state = Then::Busy;
+            }
+            if self.has_ended && state != Then::Busy {
+                return Ok(());
+            }
+            let may_read = !self.has_ended && (state == Then::Idle || self.buffer.len() < AHEAD_BYTES);
+            if state == Then::Idle {
+                self.buffer.reserve(READ_BYTES);
+            }
+            let login_by = self.login_by;
+            tokio::select! {
+                biased;
+                sent = self.answers.recv() => {
+                    let Some(sent) = sent else { return Ok(()) };
+                    match self.answer(sent).await? {
+                        // A message for a subscriber comes while no command runs.
+                        Then::Busy if state == Then::Idle => {}
+                        Then::Close(_) => return self.writer.shutdown().await,
+                        Then::Drain => {
+                            state = Then::Busy;
+                            self.ask(Asked::Cache { client: self.place.session(), input: CacheInput::Drained }).await?;
+                        }
+                        then => state = then,
+                    }
+                }
+                read = self.reader.read_buf(&mut self.buffer), if may_read => self.has_ended = read? == 0,
+                Some(()) = async { sleep_until(login_by?).await; Some(()) } => {
+                    return Err(io::Error::new(io::ErrorKind::TimedOut, "it did not log in"));
+                }
+            }
+        }
+    }
+
+    /// Gives the next complete commands to the machine. Returns false if there are none.
+    async fn pass_commands(&mut self, parser: &mut Parser) -> io::Result<bool> {
+        let limits = if self.login_by.is_some() { Limits::STRANGER } else { Limits::DEFAULT };
+        let mut commands = Commands::default();
+        let taken = match parser.parse(&mut self.buffer, limits, &mut commands) {
+            Ok(taken) => taken,
+            Err(why) => {
+                let line = why.to_string().replace(['\r', '\n'], " ");
+                self.write(format!("-{line}\r\n").as_bytes()).await?;
+                return Err(io::Error::other(why));
+            }
+        };
+        if commands.ends.is_empty() {
+            self.buffer.advance(taken);
+            return Ok(false);
+        }
+        let bytes = self.buffer.split_to(taken).freeze();
+        if self.buffer.is_empty() && (taken > AHEAD_BYTES || !self.room.is_empty()) {
+            (self.buffer, self.room) = (BytesMut::new(), Vec::new());
+        }
+        if self.login_by.is_some() {
+            self.port.brake.pause().await;
+        }
+        let input = CacheInput::Commands(Pipeline::new(bytes, commands));
+        self.ask(Asked::Cache { client: self.place.session(), input }).await?;
+        Ok(true)
+    }
+
+    async fn ask(&mut self, asked: Asked) -> io::Result<()> {
+        let over = |_| io::Error::new(io::ErrorKind::ConnectionAborted, "the node is stopping");
+        self.port.doors.asked.send(asked).await.map_err(over)
+    }
+
+    /// Writes these bytes, together with messages that wait behind them. Returns what follows.
+    async fn answer(&mut self, mut sent: Sent) -> io::Result<Then> {
+        let mut parts = 1;
+        while sent.then == Then::Busy
+            && sent.bytes.len() < AHEAD_BYTES
+            && let Ok(next) = self.answers.try_recv()
+        {
+            sent.bytes.extend(next.bytes);
+            (sent.known, sent.then) = (next.known, next.then);
+            parts += 1;
+        }
+        self.waiting.fetch_sub(parts * size_of::<Sent>() + sent.bytes.len(), Relaxed);
+        if !sent.known {
+            self.login_by.get_or_insert_with(|| Instant::now() + LOGIN_TIMEOUT);
+            if sent.bytes.starts_with(b"-WRONGPASS") {
+                self.port.brake.wrong();
+            }
+        } else if self.login_by.take().is_some() {
+            self.place.log_in();
+        }
+        self.write(&sent.bytes).await?;
+        Ok(sent.then)
+    }
+
+    /// Reads while it waits, because many clients send a whole pipeline before they read the first answer.
+    async fn write(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+        while !bytes.is_empty() {
+            let may_read = !self.has_ended && self.login_by.is_none() && self.has_room();
+            tokio::select! {
+                biased;
+                written = self.writer.write(bytes) => bytes = &bytes[written?..],
+                read = self.reader.read_buf(&mut self.buffer), if may_read => self.has_ended = read? == 0,
+                () = async { sleep(WRITE_TIMEOUT).await } => {
+                    return Err(io::Error::new(io::ErrorKind::TimedOut, "it did not read its answer in time"));
+                }
+            }
+        }
+        self.writer.flush().await
+    }
+
+    /// True if the buffer may grow.
+    fn has_room(&mut self) -> bool {
+        while self.buffer.len() >= (1 + self.room.len()) * AHEAD_BYTES {
+            let Ok(permit) = self.port.input_room.try_acquire_many(AHEAD_BYTES as u32) else { return false };
+            self.room.push(permit);
+        }
+        true
+    }
+}
