@@ -19,9 +19,10 @@ use std::process::{ExitCode, Stdio};
 use std::time::{Duration, Instant};
 use tokio::process::{Child, Command};
 
-/// Longest time for one answer, and until the replicas of Redis follow their primary.
+/// Time-out for one answer, and for the Redis replicas to start following their primary.
 const WAIT_MAX: Duration = Duration::from_secs(20);
-/// Commands of the first run of a case. It warms the servers up, and shows how many commands fill the time of a run.
+/// Number of commands in the warm-up run of a case. The warm-up also shows how many commands a full run
+/// needs.
 const WARM_UP_COMMANDS: u32 = 16_000;
 /// The keys that redis-benchmark writes. They are removed after each run.
 const REMOVE: [&str; 7] =
@@ -62,7 +63,7 @@ struct Case<'a> {
     pipeline: u32,
 }
 
-/// Time that passed for each command, and CPU time of the servers for each.
+/// Elapsed time and server CPU time, both per command.
 type Cost = (Duration, Duration);
 
 pub async fn run(ctx: &Ctx, args: &Args) -> Res<ExitCode> {

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// A run is quiet if the 99th percentile of the delays is at most this.
+/// A run counts as quiet if the 99th percentile of the wake-up delays does not exceed this limit.
 pub const DISTURBED: Duration = Duration::from_millis(20);
 const SLEEP: Duration = Duration::from_millis(1);
 

@@ -18,7 +18,7 @@ pub struct Counts {
     pub frames: f64,
     /// Syncs of the log.
     pub syncs: f64,
-    /// Inputs of the state machines, and rounds of the main loop (`wakes`) in which they were taken.
+    /// Number of state machine inputs, and number of main loop rounds (`wakes`) that processed them.
     pub inputs: f64,
     pub wakes: f64,
 }

@@ -1,7 +1,8 @@
 //! `plait-bench failover` measures how long writes on the other nodes stop when a node dies or freezes.
 //!
-//! The stall is the longest pause between acknowledged writes during the fault or in the 5 s after it, minus the
-//! longest one in the 5 s before it. It is measured for each surviving node's clients, and the larger value counts.
+//! The stall is the longest pause between acknowledged writes during the fault or the following 5 s, minus
+//! the longest pause in the 5 s before the fault. It is measured for the clients of each surviving node, and
+//! the larger value counts.
 
 use super::{TABLE, clients, make_table, median};
 use crate::calibrate::{self, Calibrator};

@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 
 /// Table of the benchmarks that use gRPC.
 const TABLE: &str = "plait_bench";
-/// Longest time for creating that table.
+/// Time-out for creating `TABLE`.
 const SETUP_MAX: Duration = Duration::from_secs(30);
 
 /// Measures a cluster that `plait up` started.

@@ -28,7 +28,8 @@ pub struct Peer {
 }
 
 impl Peer {
-    /// Starts Galera, or uses one that an earlier run kept. `Ok(Err(why))`: it is not installed.
+    /// Starts Galera, or reuses a cluster kept by an earlier run. Returns `Ok(Err(why))` if Galera is not
+    /// installed.
     pub async fn up(ctx: &Ctx, base: u16) -> Res<Result<Peer, String>> {
         home::make_dir(&ctx.place.run())?;
         let script = ctx.place.run().join("galera.sh");

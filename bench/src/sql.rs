@@ -28,8 +28,9 @@ const REPEATS_MAX: u32 = 2;
 /// Number of cores that other programs and the kernel may use in an undisturbed run.
 const OTHER_CORES_MAX: f64 = 0.4;
 
-/// The machine is idle if it uses and writes at most this during [`SETTLED_SPAN`]. Each run waits for that, at most
-/// [`SETTLE_MAX`], so that late writes of one system (checkpoints, dirty pages) do not slow down the other.
+/// The machine is idle if its CPU use and disk writes stay within the limits below for [`SETTLED_SPAN`]. Each
+/// run waits up to [`SETTLE_MAX`] for an idle machine, so that late writes of one system (checkpoints, dirty
+/// pages) do not slow down the other.
 const SETTLED_SPAN: Duration = Duration::from_millis(500);
 const SETTLED_CORES_MAX: f64 = 0.15;
 const SETTLED_KIB_MAX: u64 = 512;

@@ -27,7 +27,7 @@ pub const WORKLOADS: [&str; 8] = [
 /// Errors for conflicts and lock time-outs. sysbench counts them and repeats the transaction.
 const RETRIED: &str = "--mysql-ignore-errors=1213,1020,1205";
 const PREPARE_MAX: Duration = Duration::from_secs(120);
-/// Longest time that a run may take in addition to its span.
+/// Maximum time by which a run may exceed its planned duration.
 const OVER_MAX: Duration = Duration::from_secs(30);
 
 /// Settings of sysbench. Except for the login, they are the same for both systems.
@@ -47,7 +47,7 @@ pub struct Sysbench {
 pub struct Figures {
     pub transactions: f64,
     pub tps: f64,
-    /// Aborted transactions a second, as the clients saw them.
+    /// Aborted transactions per second, as seen by the clients.
     pub errors_per_s: f64,
     pub reconnects: f64,
     pub p50_ms: f64,
@@ -121,7 +121,7 @@ impl Sysbench {
         Ok(())
     }
 
-    /// Runs the workload for this long.
+    /// Runs the workload for the duration `span`.
     pub async fn run(&self, workload: &str, ports: &[u16], threads: u32, span: Duration) -> Res<Figures> {
         let mut command = self.command(workload, ports);
         command.args([format!("--threads={threads}"), format!("--time={}", span.as_secs().max(1))]);
@@ -150,7 +150,7 @@ async fn output(command: &mut Command, within: Duration, what: &str) -> Res<Stri
     Err(Fail::new(Code::Invalid, format!("{what} failed"), why))
 }
 
-/// Reads the report of a run. `None`: the text is no report.
+/// Parses the report of a run. Returns `None` if the text is not a report.
 fn figures(text: &str) -> Option<Figures> {
     let line = |name: &str| text.lines().find_map(|line| line.trim().strip_prefix(name));
     // "transactions:  2123   (1061.12 per sec.)"

@@ -21,7 +21,8 @@ const WARM_UP: Duration = Duration::from_secs(1);
 /// Number of rows of each client. No two clients write the same row, so there are no conflicts.
 const ROWS: i64 = 1000;
 
-/// Writes the rows of client `n` until the run is `over`. Returns the times, in µs, of the writes while `counting`.
+/// Writes the rows of client `n` until `over` is set. Returns the latencies, in µs, of the writes made while
+/// `counting` was set.
 async fn write(
     client: &plait_client::Client,
     n: u32,

@@ -1,4 +1,4 @@
-//! Passes the commit to the compiler, so that a plan can say with which code it was made.
+//! Passes the Git commit to the compiler, so that a plan can record which build created it.
 
 use std::path::Path;
 use std::process::Command;

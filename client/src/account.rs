@@ -7,7 +7,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// One node's report, or the reason for which there is none.
+/// One node's report, or the reason why it is missing.
 #[derive(Debug, Clone)]
 pub struct Account {
     pub slot: Slot,
@@ -35,7 +35,7 @@ impl Account {
         }
     }
 
-    /// A field as text, also if it is a number.
+    /// A field as text, even if it is a number.
     pub fn text(&self, name: &str) -> Option<String> {
         match self.fields.as_ref().ok()?.get(name)? {
             Value::String(text) => Some(text.clone()),
@@ -53,7 +53,7 @@ impl Account {
         self.text("ready").is_some_and(|ready| ready == "true")
     }
 
-    /// The reason why the node does not serve: its own, or the error of the connection.
+    /// Why the node does not serve: the reason that it reported, or the connection error.
     pub fn why_not(&self) -> String {
         match &self.fields {
             Err(why) => why.clone(),
@@ -95,7 +95,8 @@ pub async fn all(place: &Place, deadline: Duration) -> [Account; 3] {
     [a, b, c]
 }
 
-/// Compares the hash chains of nodes that have the same seqno. `None`: no two nodes have the same one.
+/// Compares the hash chains of nodes that are at the same seqno. `None` if no two nodes are at the same
+/// seqno.
 pub fn chains_agree(accounts: &[Account; 3]) -> Option<bool> {
     let mut at: BTreeMap<u64, Vec<String>> = BTreeMap::new();
     for account in accounts {

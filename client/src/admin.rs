@@ -24,7 +24,7 @@ pub struct LinkRule {
     pub jitter_ms: u32,
     /// Number of frames lost out of each 1,000.
     pub loss_per_mille: u32,
-    /// Bytes a second. 0: no limit.
+    /// Rate limit in bytes per second. 0: no limit.
     pub rate: u64,
 }
 
@@ -65,12 +65,13 @@ impl Admin {
         self.call(self.client.clone().set_link(rule)).await.map(drop)
     }
 
-    /// Shifts the node's wall clock, by milliseconds from the right time.
+    /// Sets the offset of the node's wall clock from the correct time, in milliseconds.
     pub async fn set_clock(&self, wall_ms: i64) -> Result<(), String> {
         self.call(self.client.clone().set_clock(wire::ClockShift { wall_ms })).await.map(drop)
     }
 
-    /// Reports that this process of another node has ended. Only the parent of that process may report it.
+    /// Reports that another node's process, identified by `boot_epoch`, has ended. Only the parent of that
+    /// process may call this.
     pub async fn report_death(&self, slot: u8, boot_epoch: u64) -> Result<(), String> {
         let death = wire::Death { slot: slot.into(), boot_epoch };
         self.call(self.client.clone().report_death(death)).await.map(drop)
@@ -85,7 +86,7 @@ impl Admin {
         self.call(self.client.clone().checkpoint(wire::CheckpointRequest {})).await.map(drop)
     }
 
-    /// Makes the node lose every write that was not synced, and end. If the connection breaks, that counts as success.
+    /// Makes the node discard all unsynced writes and exit. A broken connection counts as success.
     pub async fn power_off(&self) -> Result<(), String> {
         match tokio::time::timeout(self.deadline, self.client.clone().power_off(wire::PowerOffRequest {}))
             .await

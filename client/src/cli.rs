@@ -303,7 +303,7 @@ pub struct Ctx {
 }
 
 impl Ctx {
-    /// Writes a command that the user can type, with the options that choose this cluster.
+    /// Formats a command for the user to type, including the options that select this cluster.
     pub fn command(&self, verb: &str) -> String {
         let mut text = format!("plait {verb}");
         if self.name != "default" {
@@ -320,7 +320,7 @@ impl Ctx {
     }
 }
 
-/// Makes the parser report a missing word. Without this, it shows the whole help text instead.
+/// Makes the parser report a missing subcommand or argument, instead of showing the whole help text.
 fn without_help(command: clap::Command) -> clap::Command {
     let names: Vec<String> = command.get_subcommands().map(|verb| verb.get_name().to_owned()).collect();
     let command = command.arg_required_else_help(false);
@@ -333,7 +333,7 @@ fn words<C: Parser, W: Into<std::ffi::OsString> + Clone>(
     C::from_arg_matches(&without_help(C::command()).try_get_matches_from(words)?)
 }
 
-/// Reads the command line. `Err`: the program ends with this code, because help was shown or the command line is wrong.
+/// Parses the command line. `Err` holds the exit code if help was shown or the command line is wrong.
 pub fn parse<C: Parser>() -> Result<C, ExitCode> {
     // A panic is a defect of Plait. Without this hook, a panic in a task would end only that task.
     std::panic::set_hook(Box::new(|panic| {
@@ -375,7 +375,7 @@ pub fn finish(say: Say, outcome: Res<ExitCode>) -> ExitCode {
     })
 }
 
-/// Runs a verb to its end.
+/// Runs a subcommand to completion.
 pub fn block_on(verb: impl Future<Output = Res<ExitCode>>) -> Res<ExitCode> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|e| Fail::unfit("can't start", e.to_string()))?;
@@ -395,7 +395,7 @@ pub fn main() -> ExitCode {
 
 /// Turns an error of the parser into a failure that says what happened, why, and what to do next.
 fn explain(error: &clap::Error, grammar: &clap::Command) -> Fail {
-    // An error from our own functions is such a failure already.
+    // Errors from our own functions are already of type `Fail`.
     if let Some(fail) = std::error::Error::source(error).and_then(|source| source.downcast_ref::<Fail>()) {
         return fail.clone();
     }
@@ -454,7 +454,7 @@ fn explain(error: &clap::Error, grammar: &clap::Command) -> Fail {
 fn run(cli: Cli) -> Res<ExitCode> {
     let ctx = cli.global.ctx()?;
     if !matches!(cli.verb, Verb::Chaos { .. }) {
-        // Only the owner may read the files, which have passwords and data. Child processes inherit this.
+        // Only the owner may read the files, which contain passwords and data. Child processes inherit the umask.
         rustix::process::umask(Mode::RWXG | Mode::RWXO);
     }
     match cli.verb {

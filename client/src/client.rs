@@ -1,7 +1,8 @@
 //! A client of a whole cluster: it runs transactions on a node that serves, each with a deadline.
 //!
-//! A refusal that may be repeated is repeated until the deadline, on another node if the node was the reason. A
-//! transaction with an unknown outcome is never repeated, because it could be done twice.
+//! After a retryable refusal, the transaction is retried until the deadline. If the node itself was the
+//! cause, the retry goes to another node. A transaction with an unknown outcome is never retried, because it
+//! could be applied twice.
 
 use crate::error::Error;
 use crate::link::{self, Done, Failure, Link, Seat};
@@ -21,8 +22,8 @@ pub struct Policy {
     pub deadline: Duration,
     /// Number of attempts. Default 64.
     pub attempts_max: u32,
-    /// Pause before the second attempt. It doubles with each further attempt, up to `backoff_max`. The real pause is
-    /// random, between half of that value and the whole. Default 1 ms.
+    /// Pause before the second attempt. It doubles with each further attempt, up to `backoff_max`. The real pause
+    /// is random, between 50% and 100% of that value. Default 1 ms.
     pub backoff: Duration,
     /// Longest pause. Default 100 ms.
     pub backoff_max: Duration,
@@ -76,7 +77,7 @@ impl Client {
         Client { policy, ..self.clone() }
     }
 
-    /// Returns a client with the same connections that begins with the node at this index.
+    /// Returns a client that shares these connections and tries the node at index `node` first.
     #[must_use]
     pub fn preferring(&self, node: usize) -> Client {
         Client { first: Arc::new(AtomicUsize::new(node % self.links.len())), ..self.clone() }
@@ -122,7 +123,8 @@ impl Client {
         }
     }
 
-    /// Opens a session for SQL text and for transactions of several calls, on the node that gets the next request.
+    /// Opens a session for SQL text and for transactions that span several calls. It uses the node that would get
+    /// the next request.
     pub async fn session(&self) -> Result<Session, Error> {
         let deadline = Instant::now() + self.policy.deadline;
         let link = self.links[self.first.load(Ordering::Relaxed) % self.links.len()].clone();
@@ -171,7 +173,7 @@ impl Session {
         self.link.address()
     }
 
-    /// True if the connection has ended, and with it the session and its open transaction.
+    /// True if the connection has closed, which also ends the session and its open transaction.
     pub fn gone(&self) -> bool {
         self.seat.gone()
     }
@@ -181,7 +183,7 @@ impl Session {
         self.ask(Kind::Begin(wire::Begin { isolation }), false).await
     }
 
-    /// Runs the steps in the open transaction. If none is open, they are a transaction by themselves.
+    /// Runs the steps in the open transaction, or in a transaction of their own if none is open.
     pub async fn run(&mut self, script: &Script) -> Result<Done, Error> {
         self.ask(Kind::Run(wire::Run { steps: script.steps.clone() }), script.writes()).await
     }

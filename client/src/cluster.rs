@@ -1,10 +1,12 @@
 //! `cluster.toml`, the configuration of a cluster, and the configuration of each node, which is made from it.
 //!
-//! The file has four keys of its own: `format`, `id`, `born` and `port_base`. All other keys belong to the nodes
-//! (`limits.…`, `host.…`, `sql.…`, `timing_scale`, `power`, `log`) and go to all three. `plait-node` has the table of
-//! those keys. A flag overrides a `PLAIT_…` variable, the variable overrides the file, and the file the default.
-//! Invariant: `born` becomes true after all three nodes have their identity, and before the first of them runs. After
-//! that no identity is created again: one node with an empty directory joins the others, and two of them are refused.
+//! The file has four keys of its own: `format`, `id`, `born` and `port_base`. All other keys belong to the
+//! nodes (`limits.…`, `host.…`, `sql.…`, `timing_scale`, `power`, `log`) and go to all three. `plait-node`
+//! has the table of those keys. A flag overrides a `PLAIT_…` variable, the variable overrides the file, and
+//! the file overrides the default.
+//! Invariant: `born` becomes true after all three nodes have their identity, and before the first of them
+//! runs. After that no identity is created again: one node with an empty directory joins the others, but a
+//! start with two empty nodes is refused.
 
 use crate::client::Client;
 use crate::fail::{Code, Fail, Res, nearest};
@@ -22,10 +24,10 @@ use std::time::SystemTime;
 /// The format of `cluster.toml` that this build writes.
 const FORMAT: i64 = 1;
 const OWN_KEYS: [&str; 4] = ["format", "id", "born", "port_base"];
-/// Beginning of the keys that set the passwords of SQL users.
+/// Prefix of the keys that set the passwords of SQL users.
 pub const USERS: &str = "sql.users.";
-/// Keys that belong to one node or follow from other values, so the cluster's file can't set them. A key that ends with
-/// a dot is a whole table.
+/// Keys that `cluster.toml` can't set, because they are specific to one node or derived from other values. A
+/// key that ends with a dot stands for a whole table.
 const DERIVED: [&str; 11] = [
     "cluster",
     "slot",
@@ -135,7 +137,8 @@ impl Cluster {
         Block::new(self.base).expect("a loaded cluster has a port base in range")
     }
 
-    /// Adds SQL users that were set by a flag to the text, so that the next start has them too. `save` writes it.
+    /// Copies SQL users from command-line flags into the file's text, so that the next start has them too. Call
+    /// `save` to write the file.
     pub fn keep_users(&mut self, settings: &[Setting]) {
         let mut document: toml_edit::DocumentMut = self.text.parse().expect("a loaded cluster is TOML");
         for Setting { key, value, origin } in settings {
@@ -227,7 +230,7 @@ pub fn sibling(name: &str) -> Res<PathBuf> {
     .next("build all programs: cargo build --release"))
 }
 
-/// Asks `plait-node` for its configuration keys, without those that a cluster's file can't set.
+/// Asks `plait-node` for its configuration keys. Omits the keys that `cluster.toml` can't set.
 pub fn keys() -> Res<Vec<Key>> {
     let node = sibling("plait-node")?;
     let output = Command::new(&node).args(["config", "--keys", "--json"]).output();
@@ -258,7 +261,7 @@ pub fn variable(key: &str) -> String {
     format!("PLAIT_{}", key.replace('.', "_").to_ascii_uppercase())
 }
 
-/// Turns text into a TOML value: a number, a truth value or, if it is neither, a string.
+/// Parses text as a TOML number or boolean, or else keeps it as a string.
 fn from_text(text: &str) -> toml::Value {
     match (text.parse::<i64>(), text.parse::<bool>()) {
         (Ok(n), _) => toml::Value::Integer(n),
@@ -342,7 +345,7 @@ pub fn node_toml(place: &Place, cluster: &Cluster, settings: &[Setting], slot: S
             put(&format!("{}.{peer}", door.name), quote(ports::local(block.port(door, peer)).to_string()));
         }
     }
-    // `plait power-off` needs this, so it is on unless it was set otherwise.
+    // `plait power-off` needs the `power` setting, so it is on by default.
     if !settings.iter().any(|setting| setting.key == "power") {
         put("power", "true".into());
     }
@@ -361,7 +364,7 @@ pub struct Login {
 }
 
 impl Login {
-    /// The login with which the nodes were configured by the last `plait up`.
+    /// The login that the last `plait up` configured for the nodes.
     pub fn told(place: &Place) -> Res<Login> {
         Ok(Login::of(&Login::settings(place)?))
     }

@@ -4,9 +4,9 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Outcome {
     Yes,
-    /// It was not done and never will be.
+    /// The request was not carried out and never will be.
     No,
-    /// It may have been done, or may still be done.
+    /// The request may have been carried out, or may still be.
     Unknown,
 }
 
@@ -15,10 +15,10 @@ pub enum Error {
     /// The node refused. With `retry` the same transaction may succeed if it is repeated.
     #[error("{message} (error {code}, SQLSTATE {sqlstate})")]
     Refused { code: u32, sqlstate: String, message: String, retry: bool },
-    /// No request reached a node, or only requests that could not change anything.
+    /// No request reached a node, except perhaps requests that could not change anything.
     #[error("no node could be asked: {why}")]
     Unreachable { why: String },
-    /// A node got the request and did not answer, or does not know the outcome. Check the data before you repeat it.
+    /// A node got the request and did not answer, or does not know the outcome. Check the data before you retry.
     #[error("the outcome is not known: {why}")]
     Unknown { why: String },
 }
@@ -31,7 +31,8 @@ impl Error {
         }
     }
 
-    /// True if the same transaction may be repeated. False for an unknown outcome, because it could be done twice.
+    /// True if the transaction may be retried. False for an unknown outcome, because a retry could apply the
+    /// transaction twice.
     pub fn retry(&self) -> bool {
         match self {
             Error::Refused { retry, .. } => *retry,

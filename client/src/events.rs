@@ -1,8 +1,9 @@
-//! Reads the event files of a cluster's nodes and supervisor, sorts them by time, and writes each event as a sentence.
+//! Reads the event files of a cluster's nodes and supervisor, sorts them by time, and writes each event as a
+//! sentence.
 //!
-//! Nodes write elections, leases and checkpoints. The supervisor writes users' commands and the ends of processes. All
-//! use the clock of their common machine, even while a fault has shifted a node's own clock. The files outlive every
-//! process.
+//! Nodes write elections, leases and checkpoints. The supervisor writes users' commands and process exits.
+//! All timestamps come from the machine's clock, even while a fault has shifted a node's own clock. The files
+//! outlive every process.
 
 use crate::home::Place;
 use crate::slot::Slot;
@@ -27,7 +28,7 @@ pub struct Event {
 }
 
 impl Event {
-    /// `None` if the line is no event, for example because it is only half written.
+    /// Parses one line. `None` if it is not an event, for example because it is only half written.
     pub fn parse(line: &str) -> Option<Event> {
         let document: Value = serde_json::from_str(line).ok()?;
         Some(Event {
@@ -48,11 +49,12 @@ impl Event {
         format!("{}  {:<7}  {}", time_of_day(self.wall_us), self.who, self.words())
     }
 
-    /// The event as a sentence about `who`. An event without a sentence of its own is shown as it was written.
+    /// Describes the event in a sentence about `who`. An event with no predefined sentence is shown as it was
+    /// logged.
     pub fn words(&self) -> String {
         let fact = |name| self.fact(name);
         match self.name.as_str() {
-            // From the supervisor: people, processes, the front door.
+            // Events from the supervisor: user commands, processes, the front door.
             "process_started" if self.facts.contains_key("pid") => {
                 format!("its process starts (pid {})", fact("pid"))
             }
@@ -128,7 +130,7 @@ impl Event {
         }
     }
 
-    /// Describes an event that can stop writes, as in `n1 was killed`. `None`: this event can't.
+    /// Describes an event that can stop writes, as in `n1 was killed`. `None` for all other events.
     pub fn harm(&self) -> Option<String> {
         let who = &self.who;
         Some(match self.name.as_str() {
@@ -153,7 +155,7 @@ pub fn files(place: &Place) -> Vec<PathBuf> {
     Slot::ALL.into_iter().map(|slot| place.node(slot).join("events.ndjson")).chain([place.events()]).collect()
 }
 
-/// All events since this time, in order. Events in a directory that was put aside belong to its node.
+/// All events since `since_us`, in order. Includes a node's events from directories that were moved aside.
 pub fn read(place: &Place, since_us: u64) -> Vec<Event> {
     let mut paths = files(place);
     paths.extend(paths.clone().iter().map(|path| PathBuf::from(format!("{}.1", path.display()))));

@@ -61,7 +61,8 @@ impl Fail {
         Fail::new(Code::TimedOut, what, why)
     }
 
-    /// The failure of a command whose node ended. It has the node's exit code, if that code has a meaning here.
+    /// The failure of a command whose node exited. Reuses the node's exit code if it is meaningful for `plait`
+    /// too.
     pub fn of_node(code: Option<i32>, what: impl Into<String>, why: impl Into<String>) -> Fail {
         let code = match code {
             Some(2) => Code::Usage,

@@ -1,8 +1,9 @@
 //! Faults of links and clocks: how users write them, and the rules that the nodes get.
 //!
-//! A fault is made and undone as a whole. A rule says what one node does to everything that it sends to another.
-//! Several faults on one link combine: a cut wins, delays add up, losses multiply, the lowest rate counts. Shifts of a
-//! clock add up. Rules are always computed from all present faults, so undoing one fault does not change the others.
+//! A fault is injected and undone as a whole. A rule says what one node does to everything that it sends to
+//! another. Several faults on one link combine: a cut wins, delays add up, losses multiply, the lowest rate
+//! applies. Shifts of a clock add up. Rules are always computed from all present faults, so undoing one fault
+//! does not change the others.
 
 use crate::admin::LinkRule;
 use crate::fail::{Fail, Res};
@@ -18,7 +19,7 @@ pub struct Way {
     pub to: Slot,
 }
 
-/// A fault that was made and not undone.
+/// An active fault: injected and not yet undone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fault {
     /// Name of the fault, as in `f3`.
@@ -131,7 +132,8 @@ pub fn span(text: &str) -> Result<Duration, String> {
     Duration::try_from_secs_f64(seconds).map_err(|_| format!("'{text}' is out of range"))
 }
 
-/// Largest shift of one fault: a year. This keeps the sum of several shifts in the range that nodes accept.
+/// Largest clock shift of one fault: a year. This keeps the sum of several shifts in the range that nodes
+/// accept.
 const SHIFT_MS_MAX: i64 = 366 * 86_400_000;
 
 /// Reads a time with a sign, as in `+1h` or `-90s`. Returns milliseconds.
@@ -148,7 +150,7 @@ pub fn signed_span(text: &str) -> Result<i64, String> {
     }
 }
 
-/// Writes milliseconds as [`signed_span`] reads them, as in `+1h30m`.
+/// Formats milliseconds in the syntax of [`signed_span`], as in `+1h30m`.
 pub fn signed_text(ms: i64) -> String {
     let mut left = ms.unsigned_abs();
     let mut text = if ms < 0 { "-" } else { "+" }.to_owned();
@@ -161,7 +163,7 @@ pub fn signed_text(ms: i64) -> String {
     text
 }
 
-/// Reads a share, as in `5%` or `0.5%`. Returns thousandths.
+/// Parses a percentage, as in `5%` or `0.5%`. Returns thousandths.
 pub fn per_mille(text: &str) -> Result<u32, String> {
     let number = text.strip_suffix('%').ok_or_else(|| format!("'{text}' has no %; write {text}%"))?;
     let percent: f64 =
@@ -177,7 +179,7 @@ pub fn per_mille(text: &str) -> Result<u32, String> {
     }
 }
 
-/// Reads a rate, as in `1mbit`, `200kbit` or `64kB`. Returns bytes a second.
+/// Parses a rate, as in `1mbit`, `200kbit` or `64kB`. Returns bytes per second.
 pub fn rate(text: &str) -> Result<u64, String> {
     let at = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
     let (number, unit) = text.split_at(at);
@@ -202,7 +204,7 @@ pub fn rate(text: &str) -> Result<u64, String> {
     }
 }
 
-/// Writes bytes a second as the rate of a link, as in `1 Mbit/s`.
+/// Formats bytes per second as a link rate, as in `1 Mbit/s`.
 pub fn rate_text(bytes: u64) -> String {
     let bits = bytes as f64 * 8.0;
     let (number, unit) = match bits {

@@ -58,7 +58,7 @@ impl Place {
         self.dir().join(slot.to_string())
     }
 
-    /// The directory that has a mount of the shared files for each node.
+    /// The directory that contains each node's mount of the shared files.
     pub fn mounts(&self) -> PathBuf {
         self.dir().join("files")
     }
@@ -90,12 +90,13 @@ impl Place {
         self.run().join(format!("{slot}.admin"))
     }
 
-    /// Socket of a node for the other two nodes.
+    /// Socket on which a node accepts connections from its two peers.
     pub fn peer_socket(&self, slot: Slot) -> PathBuf {
         self.run().join(format!("{slot}.peers"))
     }
 
-    /// Record of the supervisor with pids and start times. If the supervisor dies, the next one reads it.
+    /// File in which the supervisor records pids and start times. If the supervisor dies, its successor reads the
+    /// file.
     pub fn pids(&self) -> PathBuf {
         self.run().join("pids.json")
     }
@@ -110,7 +111,7 @@ impl Place {
         self.run().join(format!("{slot}.end"))
     }
 
-    /// Events of the supervisor: users' commands and the ends of processes. One line of JSON for each event.
+    /// The supervisor's event file, with user commands and process exits. One line of JSON per event.
     pub fn events(&self) -> PathBuf {
         self.dir().join("logs").join("events.ndjson")
     }
@@ -124,7 +125,7 @@ impl Place {
         self.config().exists()
     }
 
-    /// The failure of a command that is run by another user than the cluster's owner.
+    /// The error for a user who does not own the cluster.
     pub fn forbidden(&self, why: &std::io::Error) -> Fail {
         Fail::unfit(
             format!("you have no permission to see the cluster '{}'", self.name),
@@ -177,8 +178,8 @@ pub fn make_dir(path: &Path) -> Res<()> {
     made.map_err(|e| Fail::file("make", path, &e))
 }
 
-/// Removes all rights of other users from a directory and everything in it but `except`. Links are not followed. Files that
-/// disappear during this are ignored.
+/// Recursively removes other users' permissions from a directory, skipping `except`. Symbolic links are not
+/// followed. Files that disappear in the meantime are ignored.
 pub fn close(path: &Path, except: &Path) -> Res<()> {
     if path == except {
         return Ok(());
@@ -211,7 +212,7 @@ pub fn write(path: &Path, text: &str) -> Res<()> {
         .map_err(|e| Fail::file("write", path, &e))
 }
 
-/// Replaces a file so that it always has either the old or the new text, also after a power cut.
+/// Replaces a file atomically: it always has either the old or the new text, even after a power cut.
 pub fn replace(path: &Path, text: &str) -> Res<()> {
     let fail = |e: std::io::Error| Fail::file("write", path, &e);
     let next = path.with_extension("next");
@@ -221,14 +222,14 @@ pub fn replace(path: &Path, text: &str) -> Res<()> {
     File::open(dir).and_then(|dir| dir.sync_all()).map_err(fail)
 }
 
-/// A file lock. The kernel releases it when the process ends, however it ends.
+/// A file lock. The kernel releases it when the process ends for any reason.
 #[derive(Debug)]
 pub struct Lock {
     _file: File,
 }
 
 impl Lock {
-    /// Takes the lock, waiting at most this long. `None`: another process has it.
+    /// Takes the lock, waiting at most `patience`. `None` if another process still holds it.
     pub fn take(path: &Path, patience: Duration) -> Res<Option<Lock>> {
         let file = File::options().create(true).truncate(false).write(true).open(path);
         let file = file.map_err(|e| Fail::file("open", path, &e))?;
@@ -252,7 +253,7 @@ pub enum FileSystem {
     Local,
     /// In memory: its files are lost when the machine stops.
     Memory,
-    /// On another machine: there, locks and syncs do not guarantee what the log needs.
+    /// A network file system, whose locks and syncs lack the guarantees that the log needs.
     Network(&'static str),
 }
 

@@ -1,8 +1,9 @@
-//! Certificates and keys with which nodes on different machines prove their identity. Each cluster has its own.
+//! Certificates and keys with which nodes on different machines prove their identity. Each cluster has its
+//! own.
 //!
-//! The directory `keys/` has the certificate of an authority for this cluster, and for each node a private key and a
-//! certificate with its slot. The authority's private key is never written, so no further node can be signed. To
-//! replace all keys, remove `keys/` and run `plait up`.
+//! The directory `keys/` has the certificate of this cluster's certificate authority, and for each node a
+//! private key and a certificate with its slot. The authority's private key is never written, so no further
+//! certificate can be signed. To replace all keys, remove `keys/` and run `plait up`.
 
 use crate::fail::{Fail, Res};
 use crate::home::{self, Place};

@@ -1,7 +1,8 @@
 //! A client library for Plait over gRPC, and the parts of the program `plait`.
 //!
-//! A program asks a [`Client`] to run a [`Script`] and gets one of three answers: yes, no, unknown. A refusal that
-//! may be tried again is tried again until the deadline; an unknown outcome never is.
+//! A program asks a [`Client`] to run a [`Script`] and gets one of three answers: yes, no, unknown. After a
+//! retryable refusal, the script is retried until the deadline. After an unknown outcome, it is never
+//! retried.
 //!
 //! ```no_run
 //! # async fn demo() -> Result<(), plait_client::Error> {

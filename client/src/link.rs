@@ -1,9 +1,9 @@
 //! One connection to one node. Many sessions share its stream; each reply has the number of its request.
 //!
-//! A request registers a *slip* under its number and waits. One task reads all replies and gives each to its slip. When
-//! the connection ends, all remaining slips fail as *not answered*.
-//! Invariant: a request counts as *not sent* only if it never entered the stream. A request that did and has no reply
-//! counts as *not answered*; if it writes, its outcome is unknown.
+//! A request registers a reply channel (a *slip*) under its number and waits. One task reads all replies and
+//! gives each to its slip. When the connection ends, all remaining slips fail as *not answered*.
+//! Invariant: a request counts as *not sent* only if it never entered the stream. A request that entered the
+//! stream and got no reply counts as *not answered*; if it writes, its outcome is unknown.
 
 use crate::error::{Error, Outcome};
 use crate::resp::Answer;
@@ -23,7 +23,7 @@ use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Streaming};
 
-/// Requests that may wait to be written to one connection.
+/// Maximum number of requests in the send queue of one connection.
 const QUEUE_MAX: usize = 4096;
 /// Pause after a failed attempt to connect. Requests fail at once meanwhile.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
@@ -49,7 +49,7 @@ pub struct Done {
     pub seqno: u64,
 }
 
-/// A node's address with its connection. It connects when a request needs it, also after the connection broke.
+/// A node's address and connection. Connects, or reconnects, when a request needs the connection.
 #[derive(Debug)]
 pub(crate) struct Link {
     address: SocketAddr,
@@ -67,13 +67,13 @@ struct State {
 #[derive(Debug)]
 struct Live {
     channel: Channel,
-    /// Queue of the stream. When the last user drops it, the stream ends, and with it its sessions on the node.
+    /// The stream's send queue. Dropping the last sender ends the stream and its sessions on the node.
     requests: mpsc::Sender<wire::Request>,
     next_id: AtomicU64,
     slips: Arc<Slips>,
 }
 
-/// State that the task which reads replies shares with the waiting requests.
+/// State shared between the waiting requests and the task that reads replies.
 #[derive(Debug, Default)]
 struct Slips {
     waiting: Mutex<Waiting>,
@@ -83,7 +83,7 @@ struct Slips {
 #[derive(Debug, Default)]
 struct Waiting {
     slips: HashMap<u64, oneshot::Sender<wire::Reply>>,
-    /// Numbers of sessions that are free. A session serves one request at a time.
+    /// Ids of the idle sessions. A session serves one request at a time.
     idle: Vec<u32>,
     sessions: u32,
     /// The reason why the connection ended. `None`: it is open.
@@ -191,8 +191,8 @@ impl Link {
         self.open(channel.map_err(unreachable)?).await
     }
 
-    /// Opens a session with its own stream on the same connection. No other request uses it, and the node ends the
-    /// session when the seat is dropped.
+    /// Opens a session with its own stream on the same connection. No other request uses this stream, and the
+    /// node ends the session when the `Seat` is dropped.
     pub(crate) async fn own_seat(&self, deadline: Instant) -> Result<Seat, Error> {
         let opened = async {
             let channel = self.live().await?.channel.clone();
@@ -335,7 +335,7 @@ fn root(error: &dyn std::error::Error) -> String {
     cause.to_string()
 }
 
-/// Turns a reply into a result: *yes* with its rows, or the error.
+/// Converts a reply into a result: its rows on success, or its error.
 pub(crate) fn settle(reply: wire::Reply) -> Result<Done, Error> {
     let outcome = match reply.outcome() {
         wire::Outcome::Yes => Outcome::Yes,

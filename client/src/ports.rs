@@ -21,7 +21,7 @@ const LAST_BASE: u16 = 16200;
 pub struct Block(u16);
 
 impl Block {
-    /// `base` must leave room for the block and not need privileges.
+    /// `base` must be an unprivileged port, and low enough for the whole block to fit.
     pub fn new(base: u16) -> Res<Block> {
         if !(1024..=65_400).contains(&base) {
             return Err(Fail::usage(
@@ -42,7 +42,7 @@ impl Block {
         self.0 + door.offset + u16::from(slot.get())
     }
 
-    /// The port of a door that the cluster has once.
+    /// The port of a door that exists once per cluster, not once per node.
     pub fn front(self, door: &Door) -> u16 {
         self.0 + door.offset
     }
@@ -65,8 +65,8 @@ impl Block {
         self.port(&doors::GRPC, slot)
     }
 
-    /// Every port on which a process listens while the cluster is up, with its door and its node. `None`: the
-    /// supervisor listens there.
+    /// All listening ports of a running cluster, each with its door and its node. The node is `None` for the
+    /// supervisor's ports.
     pub fn listeners(self) -> Vec<(&'static Door, Option<Slot>, u16)> {
         let ports = |door: &'static Door| match door.kind {
             Kind::PassedOn { .. } => vec![(door, None, self.front(door))],
@@ -75,8 +75,8 @@ impl Block {
         DOORS.into_iter().flat_map(ports).collect()
     }
 
-    /// A table of the doors that nodes serve. Each row has the port that leads to a node which is ready, and the ports
-    /// of the three nodes.
+    /// A table of the doors that nodes serve. Each row has the front door's port, which forwards to a ready node,
+    /// and the ports of the three nodes.
     pub fn table(self) -> Vec<Vec<String>> {
         let mut rows = vec![["", "front door", "n1", "n2", "n3"].map(str::to_owned).to_vec()];
         for door in doors::served() {
@@ -129,7 +129,7 @@ impl Block {
     }
 }
 
-/// Names a port for people, as in `SQL of n2`.
+/// A human-readable name for a port, as in `SQL of n2`.
 pub fn name(door: &Door, slot: Option<Slot>) -> String {
     slot.map_or_else(|| door.title.to_owned(), |slot| format!("{} of {slot}", door.title))
 }
@@ -138,8 +138,8 @@ pub fn local(port: u16) -> SocketAddr {
     SocketAddr::from((Ipv4Addr::LOCALHOST, port))
 }
 
-/// Finds the process that listens on a port of this machine. The kernel's table gives the socket's inode, and the
-/// process has that inode among its descriptors. `None`: it can't be seen.
+/// Finds the process that listens on a port of this machine. The kernel's table gives the socket's inode, and
+/// the process has that inode among its descriptors. `None` if the process is not visible.
 pub fn holder(port: u16) -> Option<u32> {
     let inode = ["/proc/net/tcp", "/proc/net/tcp6"].iter().find_map(|table| {
         let text = std::fs::read_to_string(table).ok()?;

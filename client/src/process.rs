@@ -87,7 +87,7 @@ impl Process {
     pub async fn ended(&self) {
         let fd = i32::try_from(self.pid).ok().and_then(Pid::from_raw);
         let fd = fd.and_then(|pid| rustix::process::pidfd_open(pid, PidfdFlags::NONBLOCK).ok());
-        // The descriptor becomes readable when the process ends. It was opened before the start time is compared.
+        // The descriptor becomes readable when the process ends. It is opened before the start time is checked.
         if let Some(fd) = fd.filter(|_| self.alive())
             && let Ok(fd) = AsyncFd::with_interest(fd, Interest::READABLE)
         {
@@ -110,7 +110,7 @@ impl Process {
         self.wait(Duration::from_secs(5))
     }
 
-    /// Waits until the process has ended, at most this long. Returns true if it has.
+    /// Waits at most `patience` for the process to end. Returns true if it has ended.
     pub fn wait(&self, patience: Duration) -> bool {
         let deadline = std::time::Instant::now() + patience;
         while self.alive() {
@@ -127,12 +127,13 @@ impl Process {
         self.ticks(11)
     }
 
-    /// CPU time of those children of the process that have ended.
+    /// CPU time of the process's terminated children.
     pub fn cpu_of_children(&self) -> Option<Duration> {
         self.ticks(13)
     }
 
-    /// Sum of two neighbouring fields of /proc/PID/stat, as a time. `at` is the first one, counted after the name.
+    /// Sum of two adjacent fields of /proc/PID/stat, as a duration. `at` is the index of the first field, counted
+    /// after the process name.
     fn ticks(&self, at: usize) -> Option<Duration> {
         let text = std::fs::read_to_string(format!("/proc/{}/stat", self.pid)).ok()?;
         let fields: Vec<&str> = text[text.rfind(')')? + 1..].split_whitespace().collect();
@@ -160,7 +161,7 @@ fn arguments(pid: u32) -> Vec<Vec<u8>> {
     line.split(|byte| *byte == 0).map(<[u8]>::to_vec).collect()
 }
 
-/// Finds the processes of a program that have this flag with this path on their command line.
+/// Finds the processes of `program` whose command line contains `flag` with `path`.
 pub fn with_arguments(program: &str, flag: &str, path: &Path) -> Vec<Process> {
     let pids = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = pids.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());

@@ -6,7 +6,7 @@ use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-/// Bytes that are read at a time, at least.
+/// Minimum buffer size for one read, in bytes.
 const READ_BYTES: usize = 4096;
 
 pub struct Connection {

@@ -33,8 +33,8 @@ pub struct Say {
     pub json: bool,
 }
 
-/// True if this program runs in the background of its terminal, as with `plait load bank &`. Its output would appear in
-/// the middle of a line that the user is typing.
+/// True if this program runs in the background of its terminal, as with `plait load bank &`. Its output could
+/// then appear in the middle of a line that the user is typing.
 fn in_background() -> bool {
     let group = rustix::termios::tcgetpgrp(std::io::stderr());
     group.is_ok_and(|group| group != rustix::process::getpgrp())
@@ -230,7 +230,7 @@ impl Drop for Step<'_> {
     }
 }
 
-/// Writes a duration for people, as in `1.2 s`.
+/// Formats a duration for display, as in `1.2 s`.
 pub fn span(d: Duration) -> String {
     let micros = d.as_micros();
     match micros {
@@ -242,7 +242,7 @@ pub fn span(d: Duration) -> String {
     }
 }
 
-/// Writes the age of a state, as in `for 2 min 5 s`.
+/// Formats how long a state has lasted, as in `for 2 min 5 s`.
 pub fn lasting(span: Duration) -> String {
     if span < Duration::from_secs(1) { "just now".into() } else { format!("for {}", self::span(span)) }
 }
@@ -264,7 +264,7 @@ pub fn wrap(text: &str, width: usize) -> String {
     lines.join("\n")
 }
 
-/// Writes a count for people, as in `14,081`.
+/// Formats a count for display, as in `14,081`.
 pub fn count(n: u64) -> String {
     let digits = n.to_string();
     let mut text = String::new();
@@ -277,7 +277,7 @@ pub fn count(n: u64) -> String {
     text
 }
 
-/// Writes a number of bytes for people, as in `13 MiB`.
+/// Formats a number of bytes for display, as in `13 MiB`.
 pub fn bytes(n: u64) -> String {
     match n {
         0..10_240 => format!("{n} B"),

@@ -183,7 +183,7 @@ impl Script {
         self.step(wire::step::Kind::Insert(wire::Insert { table: table.into(), row }))
     }
 
-    /// Inserts a row, or replaces the one with its key.
+    /// Inserts a row, or replaces the row that has the same key.
     #[must_use]
     pub fn put<V: Into<Value>>(self, table: &str, row: impl IntoIterator<Item = V>) -> Script {
         let row = Some(wire::Row { values: values(row) });

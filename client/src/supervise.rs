@@ -1,13 +1,14 @@
-//! The supervisor: the background process that starts, stops and watches the nodes of one cluster (`plait supervise`).
+//! The supervisor: the background process that starts, stops and watches the nodes of one cluster
+//! (`plait supervise`).
 //!
-//! The supervisor knows which ends of a node's process were requested. A node that ended by itself is started again if
-//! that may help, a few times, with growing pauses (`end.rs`); each crash is counted and shown. Only the parent of a
-//! process can prove that it has ended. So the supervisor reports the death to the other nodes at once, and they need
-//! not wait until the dead node's lease has expired.
-//! Invariant: every process of the cluster can be found. Until `plait up` has finished, the nodes end together with the
-//! supervisor, because their standard input is its pipe. Later they outlive it: their pids and start times are on disk,
-//! and the next `plait` command starts another supervisor, which takes them over. A process whose directory was deleted
-//! ends.
+//! The supervisor knows whether a node's exit was requested. After an unexpected exit, it restarts the node
+//! if that may help. It tries a few times, with growing pauses (`end.rs`). Each crash is counted and shown.
+//! Only the parent of a process can prove that it has ended. So the supervisor reports the death to the other
+//! nodes at once, and they need not wait until the dead node's lease has expired.
+//! Invariant: every process of the cluster can be found. Until `plait up` has finished, the nodes end
+//! together with the supervisor, because their standard input is a pipe from the supervisor. After that, they
+//! can outlive the supervisor: their pids and start times are on disk, and the next `plait` command starts
+//! another supervisor, which takes them over. A process exits if its directory is deleted.
 
 mod child;
 mod door;
@@ -37,7 +38,7 @@ use tokio::sync::watch;
 
 /// Pause between two checks that the cluster's directory still exists.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Time that each node has to end in order when the cluster is stopped.
+/// Timeout for each node's clean shutdown when the cluster is stopped.
 const STOP_MAX: Duration = Duration::from_secs(8);
 
 /// One node, as the supervisor knows it.
@@ -53,7 +54,7 @@ struct Node {
     exit: Option<String>,
     exit_code: Option<i32>,
     why: Option<String>,
-    /// Number of ends that no command requested, since the cluster was started.
+    /// Number of unrequested exits since the cluster was started.
     crashes: u64,
     /// Time of the last crash, in seconds since 1970.
     crashed_at: Option<u64>,
@@ -61,9 +62,10 @@ struct Node {
     restarts: u32,
     /// True while a crashed node waits for its automatic restart.
     again: bool,
-    /// State that the node will have when its process ends. `None`: no command requested an end, so it will be a crash.
+    /// State that the node will have when its process exits. `None`: no exit was requested, so an exit counts as
+    /// a crash.
     intent: Option<NodeState>,
-    /// Number of starts. A task of an earlier start compares it and stops.
+    /// Number of starts. A task left over from an earlier start stops when it sees that this number has changed.
     starts: u64,
     reseeded: bool,
     /// Link rules that the running process has confirmed.
@@ -110,7 +112,7 @@ struct State {
     nodes: [Node; 3],
     faults: Vec<Fault>,
     faults_made: u64,
-    /// Doors whose connections are passed on to a node, by their names.
+    /// The doors that forward connections to a node, by name.
     doors: BTreeMap<String, DoorView>,
 }
 
@@ -139,7 +141,7 @@ impl Supervisor {
         self.changed.send_modify(|version| *version += 1);
     }
 
-    /// Waits until the condition holds, at most this long. Returns false if it still does not hold.
+    /// Waits at most `patience` for the condition to hold. Returns false on timeout.
     async fn until(&self, patience: Duration, holds: impl Fn(&State) -> bool) -> bool {
         let mut changes = self.changed.subscribe();
         let wait = async {
@@ -188,7 +190,7 @@ impl Supervisor {
         }
     }
 
-    /// Writes the state to disk. If this supervisor dies, the next one reads it.
+    /// Writes the state to disk, so that a successor can read it if this supervisor dies.
     fn record(&self) {
         let view = Some(self.view());
         let state = self.read();
@@ -220,7 +222,7 @@ impl Supervisor {
     }
 
     /// Checks once a second that the cluster's directory still exists. If it is gone, no command can reach the
-    /// supervisor, so it ends with its nodes. If only the socket is gone, it is created again.
+    /// supervisor, so the supervisor and its nodes exit. If only the socket is gone, it is created again.
     async fn watch_directory(self, end: tokio::sync::mpsc::Sender<&'static str>) {
         let place = self.read().place.clone();
         loop {
@@ -241,7 +243,7 @@ impl Supervisor {
         }
     }
 
-    /// Ends all nodes in order, beginning with n3.
+    /// Shuts down all nodes cleanly, beginning with n3.
     async fn end_all(&self) {
         self.write().ending = true;
         self.change();
@@ -275,8 +277,8 @@ pub enum Birth {
     Successor,
 }
 
-/// Runs the supervisor until a command ends it. It writes `ready` to standard output when it answers at its socket and
-/// listens at its ports.
+/// Runs the supervisor until a command ends it. Prints `ready` to standard output once it answers on its
+/// socket and listens on its ports.
 pub fn run(place: Place, birth: Birth) -> Res<()> {
     // In their own session, the supervisor and the nodes do not get Ctrl-C or a hang-up from the terminal.
     let _ = rustix::process::setsid();
@@ -347,13 +349,14 @@ async fn serve(place: Place, program: PathBuf, birth: Birth) -> Res<()> {
     for file in [place.socket(), place.pids()] {
         let _ = std::fs::remove_file(file);
     }
-    // First lets the answer to the last command leave.
+    // Yields first, so that the answer to the last command can be sent.
     tokio::task::yield_now().await;
     log("ended");
     Ok(())
 }
 
-/// Ends the cluster if `plait up` ends before it has asked to keep it. Standard input ends together with that command.
+/// Stops the cluster if `plait up` exits without asking to keep the cluster running. Standard input closes
+/// when `plait up` exits.
 async fn follow_up(supervisor: Supervisor, end: tokio::sync::mpsc::Sender<&'static str>) {
     let (over, wait) = tokio::sync::oneshot::channel();
     std::thread::spawn(move || {

@@ -1,4 +1,4 @@
-//! The verbs of `plait`, one file for each verb or family.
+//! The subcommands (*verbs*) of `plait`, one file for each subcommand or group of subcommands.
 
 pub mod bootstrap;
 pub mod cache;

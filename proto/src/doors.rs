@@ -7,7 +7,8 @@
 /// One row of the table.
 #[derive(Debug)]
 pub struct Door {
-    /// Name in the nodes' configuration: `listen.NAME` is the address, `host.NAME_connections_max` the bound.
+    /// Name in the nodes' configuration: `listen.NAME` is the address, `host.NAME_connections_max` is the
+    /// connection limit.
     pub name: &'static str,
     /// Name in tables and messages for users.
     pub title: &'static str,
@@ -27,9 +28,9 @@ pub enum Kind {
     PassedOn {
         /// Door of the node to which connections are passed on.
         to: &'static Door,
-        /// Path at the node's HTTP door. It answers 200 while the node may get connections.
+        /// HTTP path of the node's readiness check. It returns 200 while the node may receive connections.
         ready: &'static str,
-        /// Makes the bytes that a client gets if no node is ready. They include this reason.
+        /// Builds the bytes sent to a client when no node is ready. The argument is the reason to include.
         refusal: fn(&str) -> Vec<u8>,
     },
 }
@@ -43,7 +44,7 @@ pub static HTTP: Door =
 pub static GRPC: Door =
     Door { name: "grpc", title: "gRPC", offset: 50, connections_max: 1024, kind: Kind::Served };
 
-/// Leads to the primary of the cache, from every node.
+/// On every node, this door connects to the cache's primary.
 pub static CACHE: Door =
     Door { name: "cache", title: "cache", offset: 20, connections_max: 10_000, kind: Kind::Served };
 
@@ -79,7 +80,8 @@ pub fn served() -> impl Iterator<Item = &'static Door> {
     DOORS.into_iter().filter(|door| matches!(door.kind, Kind::Served))
 }
 
-/// Writes an error packet as MySQL sends it before a greeting, with error 1047 as from a node without a majority.
+/// Builds an error packet in the form that MySQL sends before a greeting. The code is 1047, the same as from
+/// a node without a majority.
 fn mysql_not_primary(why: &str) -> Vec<u8> {
     let length = u8::try_from(why.len() + 3).expect("a reason is shorter than 250 bytes");
     let mut packet = vec![length, 0, 0, 0, 0xff];

@@ -1,8 +1,9 @@
 //! Unix sockets between processes of one user.
 //!
-//! The rights of a socket's directory decide who can connect, so the directory must belong to the user and be closed to
-//! all others (mode 0700). It is opened and checked, and the socket is then bound or connected through that descriptor.
-//! So the checked directory is the one that is used, and its path may be longer than a socket's address (108 bytes).
+//! The permissions of a socket's directory decide who can connect, so the directory must belong to the user
+//! and be closed to all others (mode 0700). The directory is opened and checked, and the socket is then bound
+//! or connected through that descriptor. So the checked directory is the one that is used, and its path may
+//! be longer than a socket's address (108 bytes).
 
 use hyper_util::rt::TokioIo;
 use std::ffi::OsString;
@@ -14,12 +15,12 @@ use std::path::{Path, PathBuf};
 use tokio::net::{UnixListener, UnixStream};
 use tonic::transport::{Channel, Endpoint};
 
-/// Beginning of an address in a configuration if the rest is the path of a Unix socket.
+/// Prefix that marks a configured address as the path of a Unix socket.
 pub const SCHEME: &str = "unix:";
 
-/// Rights with which other users could connect.
+/// Permission bits that would let other users connect.
 const ENTER: u32 = 0o077;
-/// Rights with which other users could replace the socket and listen there.
+/// Permission bits that would let other users replace the socket with their own.
 const WRITE: u32 = 0o022;
 
 /// The effective user of this process.
@@ -35,8 +36,8 @@ struct Spot {
 }
 
 impl Spot {
-    /// Opens the directory of `path`. Fails if it belongs to another user, or if others have one of the rights in
-    /// `closed`. Root may use every user's directory.
+    /// Opens the directory of `path`. Fails if it belongs to another user, or if others have any of the
+    /// permission bits in `closed`. Root may use every user's directory.
     fn open(path: &Path, closed: u32) -> Result<Spot> {
         let invalid = || Error::new(ErrorKind::InvalidInput, format!("{} names no socket", path.display()));
         let (parent, name) = path.parent().zip(path.file_name()).ok_or_else(invalid)?;
@@ -70,8 +71,8 @@ pub struct Listener {
     spot: Spot,
 }
 
-/// Listens at `path`. The socket file of a process that has died is replaced. If its process still listens, this fails
-/// with [`ErrorKind::AddrInUse`].
+/// Listens at `path`. A socket file left by a dead process is replaced. If a process still listens there,
+/// this fails with [`ErrorKind::AddrInUse`].
 pub async fn listen(path: &Path) -> Result<Listener> {
     let spot = Spot::open(path, ENTER)?;
     let at = spot.path();

@@ -14,7 +14,7 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 /// Id of the user `nobody` on most systems.
 const NOBODY: &str = "65534";
 
-/// Lists everything below a directory for which other users have any right, but for the mounted files.
+/// Lists everything under `dir` on which other users have any permission, except the mounted files.
 fn open_to_others(dir: &Path) -> Vec<String> {
     let mut found = Vec::new();
     let entries = std::fs::read_dir(dir).expect("a directory").flatten();
@@ -49,7 +49,7 @@ fn every_file_is_its_owners_alone() {
     let left = std::fs::read_dir(cluster.dir().join("run")).expect("a directory").flatten();
     let sockets = left.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_socket()));
     assert_eq!(sockets.count(), 0, "a killed node's sockets go with the cluster");
-    // Opens some files, as in a directory of an older version or in a careless copy.
+    // Makes some files readable by other users, as an older version or a careless copy might leave them.
     for path in ["", "run", "run/n1.toml", "logs/n2.log", "n3", "n3/wal-00000001", "keys/n1.key"] {
         let path = cluster.dir().join(path);
         let open = if path.is_dir() { 0o755 } else { 0o644 };
@@ -189,7 +189,8 @@ impl Drop for Machines<'_> {
 fn across_machines_only_nodes_of_the_cluster_with_their_own_certificate_get_in() {
     let cluster = Cluster::up("tls");
     cluster.down();
-    // `plait up` replaces the moved keys by new ones, so the moved ones serve as the keys of another cluster.
+    // `plait up` generates new keys once the old keys are moved away. The old keys then act as another cluster's
+    // keys.
     let (keys, strange) = (cluster.dir().join("keys"), cluster.home.join("strange"));
     std::fs::rename(&keys, &strange).expect("they were made");
     cluster.start();

@@ -6,7 +6,7 @@ use plait_tests::{need, wait};
 use std::time::{Duration, Instant};
 
 const SOON: Duration = Duration::from_secs(60);
-/// A time-out far above the time for any answer here. A statement that waits for it makes the test fail.
+/// A time-out much longer than any answer should take. The test fails if a statement waits this long.
 const FOREVER: &str = "120s";
 const LONG: Duration = Duration::from_secs(60);
 

@@ -21,12 +21,12 @@ fn at(port: u16) -> SocketAddr {
     ([127, 0, 0, 1], port).into()
 }
 
-/// The port that leads to the primary, wherever it is.
+/// The port that forwards to the current primary.
 fn front(cluster: &Cluster) -> u16 {
     cluster.base + 7
 }
 
-/// The port for a node's own copy.
+/// The port that serves a node's own copy of the cache.
 fn copy(cluster: &Cluster, node: u8) -> u16 {
     cluster.base + 60 + u16::from(node)
 }
@@ -63,7 +63,7 @@ fn writable(cluster: &Cluster) {
     });
 }
 
-/// Sets numbered keys until `stop`, and returns how many each writer had confirmed. `meanwhile` runs at the same time.
+/// Sets numbered keys while `meanwhile` runs. Returns the number of confirmed writes for each writer.
 fn write_while(cluster: &Cluster, db: &str, meanwhile: impl FnOnce(&dyn Fn() -> u64)) -> Vec<u64> {
     let (stop, done) = (AtomicBool::new(false), AtomicU64::new(0));
     let write = |writer: u64| {
@@ -73,7 +73,7 @@ fn write_while(cluster: &Cluster, db: &str, meanwhile: impl FnOnce(&dyn Fn() -> 
                 connection = select(front(cluster), db);
                 continue;
             };
-            // A write without an answer is made again: it sets the same value.
+            // An unanswered write is retried with the same value.
             match open.ask(&["SET", &format!("{writer}:{confirmed}"), "v"]) {
                 Ok(Answer::Text(_)) => {
                     confirmed += 1;
@@ -92,7 +92,7 @@ fn write_while(cluster: &Cluster, db: &str, meanwhile: impl FnOnce(&dyn Fn() -> 
     })
 }
 
-/// Waits until that many more writes are confirmed.
+/// Waits until `more` additional writes are confirmed.
 fn progress(done: &dyn Fn() -> u64, more: u64) {
     let from = done();
     wait::until("writes go on", Duration::from_secs(60), || match done() - from {
@@ -157,7 +157,7 @@ fn confirmed_writes_outlive_a_power_cut() {
     cluster.down();
 }
 
-/// A client that has an answer of the primary must find the same value at every replica, at once.
+/// Once the primary has answered, the client must immediately find the same value on every replica.
 #[test]
 fn no_replica_is_older_than_a_confirmed_write() {
     let cluster = Cluster::up("cache-fresh");
@@ -215,7 +215,7 @@ fn the_tools_of_redis_work() {
     cluster.down();
 }
 
-/// The node that was the primary and is cut off must not confirm anything after its lease has ended.
+/// A primary that is cut off must not confirm anything after its lease has expired.
 #[test]
 fn an_isolated_primary_confirms_nothing() {
     let cluster = Cluster::up("cache-cut");

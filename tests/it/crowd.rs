@@ -1,15 +1,16 @@
-//! Tests of clients that use too much: some do not read their answers, some send nothing, some stay idle in a
-//! transaction. The node still serves the others, and its memory and file descriptors stay bounded.
+//! Tests of clients that tie up resources: some do not read their answers, some send nothing, some stay idle
+//! in a transaction. The node still serves the others, and its memory and file descriptors stay bounded.
 
 use plait_tests::cluster::Cluster;
 use plait_tests::raw::{COM_QUERY, Raw, Told};
 use plait_tests::wait;
 use std::time::{Duration, Instant};
 
-/// Longest time for an answer on a busy machine with a debug build. Without the bounds tested here, it took 30 s.
+/// Longest time for an answer on a busy machine with a debug build. Without the bounds tested here, an answer
+/// took 30 s.
 const ANSWER_MAX: Duration = Duration::from_secs(4);
 
-/// Memory of a node's process that is in use, in MiB.
+/// Resident memory of a node's process, in MiB.
 fn resident(cluster: &Cluster, node: u8) -> u64 {
     let pid = cluster.process(node).expect("it runs").pid;
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).expect("it runs");
@@ -38,7 +39,7 @@ fn big(client: &mut Raw, count: usize) {
     }
 }
 
-/// Twenty-five clients ask for 40 MB each and read nothing. Each costs the node only a part of the answer.
+/// Twenty-five clients ask for 40 MB each and read nothing. The node buffers only a part of each answer.
 #[test]
 fn who_does_not_read_costs_little() {
     let cluster = Cluster::up("unread");
@@ -60,7 +61,7 @@ fn who_does_not_read_costs_little() {
     }
     assert!(most < before + 100, "{before} MiB before, {most} MiB with clients that do not read");
 
-    // A client that reads gets the whole answer, as the data was when it asked.
+    // A client that does read gets the whole answer, with the data as of the time of its query.
     let mut slow = Raw::open(&cluster, 1);
     slow.send(0, &[&[COM_QUERY], &b"SELECT n FROM big WHERE s > 'a' ORDER BY id"[..]].concat()).unwrap();
     let (count, bytes) = match slow.told() {
@@ -70,7 +71,7 @@ fn who_does_not_read_costs_little() {
     assert_eq!((count, bytes), (4000, 10 + 180 + 2700 + 12_000));
     assert_eq!(rows(slow.query("SELECT * FROM big")).len(), 4000);
 
-    // The others lose their connections. Then the old row versions, which they needed, can be removed.
+    // The clients that do not read are disconnected. The old row versions kept for them can then be removed.
     wait::until("those who do not read are gone", Duration::from_secs(60), || {
         let open = rows(reader.query("SHOW STATUS LIKE 'wsrep_open_connections'"));
         let open = open[0][1].clone().expect("a number");
@@ -172,7 +173,7 @@ fn silent_connections_shut_nobody_out() {
     let mut clients: Vec<Raw> = (0..20).map(|_| Raw::open(&cluster, 1)).collect();
     clients.iter_mut().for_each(|client| assert_eq!(one(client, "SELECT 1"), "1"));
     drop(silent);
-    // One client more is refused with a reason. When a place becomes free, the next client gets it.
+    // One more client is refused, with a reason. Once another connection closes, the next client is accepted.
     let mut refused = std::net::TcpStream::connect(("127.0.0.1", cluster.sql_port(1))).expect("it listens");
     let mut said = [0; 7];
     std::io::Read::read_exact(&mut refused, &mut said).expect("it says why");

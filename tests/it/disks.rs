@@ -1,5 +1,5 @@
-//! Tests of a full and of a read-only disk. One node ends with a reason, the others serve, and no acknowledged write is
-//! lost. The disk is a small tmpfs, which only root can mount.
+//! Tests of a full and of a read-only disk. The affected node exits with an error message, the others keep
+//! serving, and no acknowledged write is lost. The disk is a small tmpfs, which only root can mount.
 
 use plait_tests::cluster::{Cluster, run};
 use plait_tests::{need, wait};
@@ -13,7 +13,7 @@ const MOUNT_MAX: Duration = Duration::from_secs(20);
 struct SmallDisk(PathBuf);
 
 impl SmallDisk {
-    /// `None` if this user may not mount. Then a line in the output says so.
+    /// Mounts the disk. Prints a message and returns `None` if this user may not mount.
     fn at(dir: &Path, mib: u32) -> Option<SmallDisk> {
         let size = format!("size={mib}m");
         let ran = run(Command::new("mount").args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(dir), MOUNT_MAX);

@@ -159,7 +159,7 @@ fn sysbench(cluster: &Cluster, step: &str) -> Command {
     command
 }
 
-/// A process that is killed when this is dropped, also if the test fails.
+/// A child process that is killed on drop, even if the test fails.
 struct Crowd(Child);
 
 impl Crowd {
@@ -174,7 +174,7 @@ impl Drop for Crowd {
     }
 }
 
-/// All nodes lose their power: unsynced writes are lost, but no acknowledged one.
+/// All nodes lose power. Unsynced writes are lost, but all acknowledged writes survive.
 #[test]
 fn nothing_acknowledged_is_lost_with_the_power() {
     let cluster = Cluster::up("power");
@@ -186,7 +186,7 @@ fn nothing_acknowledged_is_lost_with_the_power() {
     for round in 0..need::rounds(5) {
         let load = bank(&cluster, "3s");
         let crowd = crowded.then(|| Crowd::of(sysbench(&cluster, "run").arg("--mysql-ignore-errors=all")));
-        // The power cut comes at another time in each round, and never before the load has begun to write.
+        // The power cut comes at a different time in each round, and never before the load has begun to write.
         wait::pass(Duration::from_millis(700 + 137 * round % 1500));
         cluster.plait(&["power-off", "site"]).ok();
         drop(crowd);
@@ -200,8 +200,8 @@ fn nothing_acknowledged_is_lost_with_the_power() {
     cluster.down();
 }
 
-/// Shows that the test above can fail. If syncs do nothing, a power cut is noticed within three rounds: as an invalid
-/// verdict, as a damaged log, or as a cluster that does not start.
+/// Shows that `nothing_acknowledged_is_lost_with_the_power` can fail. If syncs do nothing, a power cut is
+/// noticed within three rounds: as an invalid verdict, as a damaged log, or as a cluster that does not start.
 #[test]
 fn a_sync_that_does_nothing_is_seen() {
     // The files are synced before the bug is switched on, as with a mount option that is changed later.
@@ -292,7 +292,8 @@ fn a_cluster_without_files_acknowledges_nothing() {
     cluster.down();
 }
 
-/// Two copies are damaged. `up` can't start the cluster; `bootstrap` says which copy can be used, and accepts no other.
+/// Two copies are damaged. `up` can't start the cluster; `bootstrap` says which copy can be used, and refuses
+/// the damaged copies.
 #[test]
 fn bootstrap_tells_sound_copies_from_damaged_ones() {
     let cluster = Cluster::up("two-damaged");

@@ -104,7 +104,7 @@ fn no_read_is_stale() {
     }
 }
 
-/// The same with `read = index`, where no node has a lease. A node that is alone answers no read.
+/// No read is stale with `read = index`, where no node has a lease. An isolated node answers no reads.
 #[test]
 fn no_read_by_the_read_index_is_stale() {
     if !need::program("mariadb") {
@@ -135,8 +135,9 @@ fn none_is_stale(cluster: &Cluster) {
     }
 }
 
-/// Simulates a defect of the machine: one entry of the log ends the process that applies it. Each node tries the entry
-/// twice. Then it stays up, serves nothing and names the entry. A build that can apply the entry continues from there.
+/// Simulates a bug in the state machine: one log entry crashes the process that applies it. Each node tries
+/// the entry twice. After that the node stays up, serves nothing and reports the entry. A build that can
+/// apply the entry continues from there.
 #[test]
 fn an_entry_that_no_node_can_apply_is_named_and_nothing_is_lost() {
     if !need::program("mariadb") {
@@ -156,8 +157,8 @@ fn an_entry_that_no_node_can_apply_is_named_and_nothing_is_lost() {
         (0..500).take_while(|id| session.run(&format!("INSERT INTO t VALUES ({id})")).is_ok()).count();
     assert!(acknowledged < 500, "no entry ended n2");
 
-    // Starts every node that is down, until it stays up. The last one may never learn that the entry is committed,
-    // because the two others no longer take part.
+    // Restarts each node until it stays up. The last node may never learn that the entry is committed, because
+    // the other two no longer take part.
     let names_it = |node: &serde_json::Value| {
         let why = node["account"]["unready_because"].as_str().unwrap_or_default();
         why.contains("ended its process twice")
@@ -210,7 +211,7 @@ fn the_named_lock_of_a_killed_node_is_given_away() {
     cluster.plait(&["start", "n1"]).ok();
     let mut back = Session::open(&cluster, 1);
     assert_eq!(back.rows("SELECT GET_LOCK('job', 0)"), ["0"]);
-    // Locks of an earlier start of a node are released, whichever node leads.
+    // Locks taken before a node restarted are released, no matter which node is the leader.
     assert_eq!(back.rows("SELECT GET_LOCK('mine', 0)"), ["1"]);
     cluster.plait(&["kill", "n1"]).ok();
     cluster.plait(&["start", "n1"]).ok();

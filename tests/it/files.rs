@@ -62,7 +62,7 @@ fn what_one_node_has_confirmed_every_node_shows_at_once() {
     cluster.down();
 }
 
-/// A program that replaces a file with `rename` wants readers to get the old or the new one, and never an error.
+/// When a file is replaced with `rename`, readers must get the old or the new file, never an error.
 #[test]
 fn a_file_that_is_replaced_can_always_be_opened() {
     let Some(cluster) = up("files-replaced") else { return };
@@ -122,7 +122,7 @@ fn write_until_it_ends(directory: &Path, done: &AtomicU64, sync: bool) -> u64 {
     let mut closed = 0;
     loop {
         let path = directory.join(closed.to_string());
-        // Dropping a `File` would hide an error of `close`, so the file is synced or its size is asked for.
+        // Dropping a `File` would hide an error from `close`, so the file is synced or closed explicitly.
         let written = File::create(path).and_then(|mut file| {
             file.write_all(format!("file {closed}").as_bytes())?;
             if sync { file.sync_all() } else { close(file) }

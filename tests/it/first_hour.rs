@@ -67,7 +67,7 @@ fn a_load_has_its_verdict_with_one_node_dead() {
     cluster.down();
 }
 
-/// Users' commands are among the events. All events are sorted by the machine's clock, and they outlive the processes.
+/// The events include users' commands, are sorted by the system clock, and outlive the processes.
 #[test]
 fn the_story_has_what_people_did_and_outlives_the_processes() {
     let cluster = Cluster::up("story");

@@ -101,7 +101,7 @@ fn a_node_of_another_cluster_is_refused() {
     assert!(said.is_some_and(|line| line.contains("correct `peers` or `cluster`")), "it is told why");
     assert_eq!(cluster.status()["available"], true, "the two others serve");
     drop(stranger.stdin.take());
-    // Its output is read to the end, because a full pipe would stop it.
+    // Read the foreign node's output to the end, because a full pipe would block the process.
     lines.for_each(drop);
     let status = stranger.wait().expect("our own child");
     assert_eq!(status.code(), Some(0), "it ends in order with its life-line");
@@ -144,7 +144,7 @@ fn an_unknown_format_is_refused_and_left_as_it_is() {
     let segment = find(&cluster.dir().join("n1"), "wal-00000001").expect("the first segment");
     let mut bytes = std::fs::read(&segment).expect("readable");
     bytes[8..10].copy_from_slice(&9_u16.to_le_bytes());
-    // The header is complete for that format, with the right check sum.
+    // Recompute the checksum, so that the header is valid apart from its format number.
     let sum = crc32c(&bytes[..56]);
     bytes[56..60].copy_from_slice(&sum.to_le_bytes());
     std::fs::write(&segment, &bytes).expect("written");

@@ -1,4 +1,5 @@
-//! Tests of `plait-chaos check` from outside: exit codes, one JSON document, and files that are no history.
+//! Tests of `plait-chaos check` from outside: exit codes, one JSON document, and files that are not
+//! histories.
 
 use plait_tests::cluster::{Ran, binary, run};
 use std::fs::File;

@@ -53,7 +53,7 @@ fn a_node_is_ended_and_started_in_every_way() {
     cluster.down();
 }
 
-/// Before a stopped leader ends, it hands over to another node. So writers find a new leader at once.
+/// A leader that is being stopped transfers leadership before it exits, so writers find a new leader at once.
 #[test]
 fn a_leader_that_is_stopped_hands_over() {
     let cluster = Cluster::up("handover");
@@ -160,7 +160,7 @@ fn an_up_that_nobody_listens_to_goes_on() {
     cluster.down();
 }
 
-/// At whatever time `up` is interrupted, it leaves no process and no open port.
+/// No matter when `up` is interrupted, it leaves no process and no open port behind.
 #[test]
 fn an_interrupted_up_leaves_nothing_running() {
     let cluster = Cluster::new("interrupt");

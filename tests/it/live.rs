@@ -87,7 +87,8 @@ fn what_was_due_is_accounted_for_while_nodes_are_killed() {
     for (kind, name) in [("ok", "ok"), ("fail", "fail"), ("info", "info")] {
         assert_eq!(bank["history"][name].as_u64(), Some(ends.get(kind).copied().unwrap_or(0)), "{bank}");
     }
-    // The final reads, one on each node, are only in the history and not in the counts. A refused one was repeated.
+    // The final reads, one per node, appear in the history but not in the counts. A refused final read is
+    // retried.
     assert_eq!(ends["ok"], count("ok") + 3, "{bank}");
     let (fails, by_a_node) = (ends.get("fail").copied().unwrap_or(0), count("refused") - count("late"));
     assert!(fails >= by_a_node, "{fails} in the history: {bank}");

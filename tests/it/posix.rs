@@ -1,6 +1,7 @@
 //! The mounted files behave as POSIX says: the suites `pjdfstest` and `fsx` run on a node of a real cluster.
 //!
-//! `tests/run` installs both suites. Two nodes with one file are tested in `node/mount/tests/mount.rs`.
+//! `tests/run` installs both suites. Access to one file from two nodes is tested in
+//! `node/mount/tests/mount.rs`.
 
 use plait_tests::cluster::{Cluster, run};
 use plait_tests::need;

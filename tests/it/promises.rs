@@ -1,4 +1,5 @@
-//! Tests of a node whose disk has lost something that it confirmed: the others notice, and no confirmed write is lost.
+//! Tests in which a node's disk loses confirmed data. The other nodes notice, and the cluster loses no
+//! confirmed write.
 
 use plait_tests::cluster::{Cluster, Ran};
 use plait_tests::sql::Session;
@@ -7,7 +8,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Longer than the time after which an idle node writes its mark to the log, on any machine.
+/// Long enough, on any machine, for an idle node to write a mark: a log record proving that the earlier
+/// records were on disk.
 const REST: Duration = Duration::from_millis(1500);
 
 fn copy(from: &Path, to: &Path) {
@@ -66,7 +68,8 @@ fn a_directory_put_back_from_a_copy_is_recognised() {
     cluster.down();
 }
 
-/// Finds the newest record with an entry in a node's log. Returns its file and the position of its payload.
+/// Finds the newest record in a node's log that contains an entry. Returns the record's file and payload
+/// offset.
 fn last_entry(dir: &Path) -> (PathBuf, usize) {
     const HEADER_BYTES: usize = 64;
     let files = fs::read_dir(dir).expect("the node's directory").map(|entry| entry.expect("a file").path());

@@ -69,7 +69,7 @@ fn plain(text: &str) -> String {
     words.join(" ")
 }
 
-/// True if the line has all parts of the expected one, in the same order.
+/// True if `line` contains all parts of `expected`, in the same order.
 fn shows(line: &str, expected: &str) -> bool {
     let line = plain(line);
     let mut rest = line.as_str();

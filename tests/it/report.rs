@@ -242,7 +242,7 @@ fn keys_step_through_what_happened_and_change_the_window() {
 fn wheel_drag_and_the_kinds_of_messages() {
     let script = "
         const picture = document.querySelector('.diagram svg');
-        // A pointer that no hand moves cannot be captured.
+        // A simulated pointer cannot be captured.
         picture.setPointerCapture = () => 0;
         const r = picture.getBoundingClientRect();
         const at = (part) => ({ clientX: r.left + r.width * part, clientY: r.top + 60, bubbles: true, cancelable: true, button: 0, pointerId: 1 });
@@ -329,7 +329,7 @@ fn no_data_is_a_page_and_bad_data_is_only_text() {
     assert_eq!(seen["errors"], "", "{seen}");
 }
 
-/// Replaces every text by this one, except those that link objects to each other.
+/// Recursively replaces every string value with `bad`.
 fn spoil(value: &mut Value, bad: &str) {
     match value {
         Value::String(text) => *text = bad.to_owned(),

@@ -13,8 +13,8 @@ const LIMIT: Duration = Duration::from_secs(120);
 /// Offset of MariaDB's port in the cluster's block of ports. No node listens there.
 const PORT_OFFSET: u16 = 95;
 
-/// Every type that both servers have, every kind of key, comments, CHECK, and names that need quotes. TINYTEXT and
-/// TINYBLOB are in `NATIVE`, because Plait stores them as VARCHAR and VARBINARY.
+/// Every type that both servers have, every kind of key, comments, CHECK, and names that need quotes.
+/// TINYTEXT and TINYBLOB are in `NATIVE`.
 const SCHEMA: &str = r"
 CREATE TABLE author (
   id INT UNSIGNED NOT NULL AUTO_INCREMENT PRIMARY KEY, name VARCHAR(60) NOT NULL, born DATE,
@@ -93,7 +93,7 @@ struct Maria {
 }
 
 impl Maria {
-    /// `None` if MariaDB is not installed. Then a line in the output says so.
+    /// Starts the server. Prints a message and returns `None` if MariaDB is not installed.
     fn start(cluster: &Cluster) -> Option<Maria> {
         if !there("mariadbd") || !there("mariadb-install-db") || !there("mariadb-dump") || !there("mariadb") {
             return None;
@@ -142,7 +142,8 @@ impl Drop for Maria {
     }
 }
 
-/// Only checks that the file exists. `mariadb-install-db` would begin to install, whatever its arguments are.
+/// Only checks that the file exists, because running `mariadb-install-db` with any arguments would start an
+/// installation.
 fn there(name: &str) -> bool {
     let paths: Vec<PathBuf> = std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).collect();
     need::met(name, paths.iter().any(|dir| dir.join(name).is_file()), "is not installed")
@@ -264,7 +265,7 @@ fn a_dump_of_mariadb_in_its_own_words_is_taken() {
     }
     sql(cluster.sql_port(2), "shop", "INSERT INTO native (c) VALUES ('next')").ok();
     let next = sql(cluster.sql_port(3), "shop", "SELECT id, flag, num FROM native WHERE c = 'next'").ok().out;
-    // The id is above the highest old one, and has n2's remainder.
+    // The new id is above all old ids and belongs to n2's class (its remainder modulo 3).
     assert_eq!(next.trim(), "id\tflag\tnum\n11\t1\t1.5");
 
     // MariaDB can read the new dump.

@@ -1,5 +1,6 @@
-//! Tests what Galera's own test suites test with two and three nodes, with stricter checks (see docs/scenarios.md).
-//! Tests with only three connections are in `clients/scenarios.py`. Those here stop, freeze or replace processes.
+//! The two- and three-node scenarios of Galera's test suites, with stricter checks (see docs/scenarios.md).
+//! Tests that need only three connections are in `clients/scenarios.py`. The tests here stop, freeze or
+//! replace processes.
 
 use crate::tools::{python, script};
 use plait_tests::cluster::Cluster;
@@ -11,7 +12,7 @@ use std::time::Duration;
 
 const SOON: Duration = Duration::from_secs(60);
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
-/// All orders of three nodes.
+/// All permutations of three nodes.
 const ORDERS: [[usize; 3]; 6] = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]];
 
 /// Repeats a statement until it succeeds. Until then, only errors that allow a retry are accepted.
@@ -42,7 +43,7 @@ fn member(cluster: &Cluster, node: u8) -> String {
     account(cluster, node)["member"].as_str().expect("a node that runs is a member").to_owned()
 }
 
-/// Fills the table `t (id INT PRIMARY KEY, v TEXT)` with this number of rows of 1,000 bytes, beginning with this id.
+/// Inserts `rows` rows of 1,000 bytes into `t (id INT PRIMARY KEY, v TEXT)`, starting at id `first`.
 fn fill(session: &mut Session, first: u32, rows: u32) {
     for chunk in (first..first + rows).step_by(100) {
         let end = (chunk + 100).min(first + rows);
@@ -78,7 +79,8 @@ fn three_connections() {
     cluster.down();
 }
 
-/// 17, galera_autoinc_sst: ids are distinct while a node gets a copy of all data, and the node never repeats one.
+/// 17, galera_autoinc_sst: ids are distinct while a node gets a copy of all data, and the node never repeats
+/// an id.
 #[test]
 fn ids_are_distinct_while_a_node_is_seeded_anew() {
     if !need::program("mariadb") {
@@ -135,7 +137,7 @@ fn a_frozen_node_holds_nobody_up() {
         // The first statement may have to wait for a new leader, or until the frozen node's lease has expired.
         eventually(&mut on[0], "SELECT COUNT(*) FROM t");
         eventually(&mut on[1], "SELECT COUNT(*) FROM t");
-        // This is more than Galera's limit of 16 write-sets, and all of them are committed at once.
+        // These inserts exceed Galera's limit of 16 write-sets, yet each commits without delay.
         for _ in 0..100 {
             for session in &mut on {
                 session.rows(&format!("INSERT INTO t VALUES ({rows}, 'x')"));
@@ -149,8 +151,8 @@ fn a_frozen_node_holds_nobody_up() {
     cluster.down();
 }
 
-/// 29, galera_kill_nochanges, _smallchanges, _largechanges: a node is killed. No, few or many rows are written, and it
-/// returns with its own files.
+/// 29, galera_kill_nochanges, _smallchanges, _largechanges: a node is killed. The others write zero, few or
+/// many rows, and then the node restarts with its own files.
 #[test]
 fn a_killed_node_gets_what_it_missed() {
     if !need::program("mariadb") {
@@ -171,7 +173,7 @@ fn a_killed_node_gets_what_it_missed() {
     cluster.down();
 }
 
-/// 30, galera_shutdown_nonprim: a node that is alone stops in order, and the cluster starts again.
+/// 30, galera_shutdown_nonprim: an isolated node shuts down cleanly, and the cluster starts again.
 #[test]
 fn a_node_alone_is_stopped_in_good_order() {
     if !need::program("mariadb") {
@@ -199,8 +201,9 @@ fn a_node_alone_is_stopped_in_good_order() {
     cluster.down();
 }
 
-/// 31, galera_ist_restart_joiner: a returning node is killed several times while it receives what it missed. If the log
-/// is short (galera_ist_gcache_rollover), the others no longer have that part, and it gets a snapshot.
+/// 31, galera_ist_restart_joiner: a returning node is killed several times while it catches up. If the log is
+/// short (galera_ist_gcache_rollover), the others no longer have the missed entries, and the node gets a
+/// snapshot.
 #[test]
 fn a_node_is_killed_while_it_catches_up() {
     if !need::program("mariadb") {
@@ -225,7 +228,7 @@ fn a_node_is_killed_while_it_catches_up() {
         for round in 0..5 {
             cluster.plait(&["start", "n3", "--no-wait"]).ok();
             cluster.note();
-            // The node is killed at another time in each round.
+            // The node is killed at a different time in each round.
             wait::pass(Duration::from_millis(60 * round));
             cluster.plait(&["kill", "n3"]).ok();
             fill(&mut session, 8_000 + 100 * round as u32, 100);
@@ -288,9 +291,9 @@ fn all_killed_come_back_by_their_logs() {
     cluster.down();
 }
 
-/// 33, galera_sst: a node gets a copy of all data under load. It is killed during that, and then each node that may
-/// send the copy.
-/// 34, galera_join_with_cc: so each of the other nodes leaves and returns while this one joins.
+/// 33, galera_sst: a node gets a copy of all data under load. The node is killed during the transfer, and
+/// then each possible sender is killed.
+/// 34, galera_join_with_cc: each of the other nodes leaves and returns while a node joins.
 #[test]
 fn a_node_is_seeded_under_load_and_either_side_is_killed() {
     if !need::program("mariadb") {
@@ -351,7 +354,8 @@ fn an_unknown_outcome_is_no_deadlock() {
     cluster.down();
 }
 
-/// 36, galera_pc_bootstrap: two of three nodes are lost. The cluster continues from the third, but only if confirmed.
+/// 36, galera_pc_bootstrap: two of three nodes are lost. The cluster continues from the third node, but only
+/// if the operator accepts data loss.
 #[test]
 fn one_node_begins_anew() {
     if !need::program("mariadb") {
@@ -384,7 +388,7 @@ fn a_full_stop_in_every_order_comes_back() {
     table(&cluster);
     let mut rows = 0;
     for (round, stops) in ORDERS.iter().enumerate() {
-        // Each order of starts is used too, and never together with the same order of stops.
+        // Every start order is tested too, always paired with a different stop order.
         let starts = ORDERS[(round + 1) % ORDERS.len()];
         for (done, node) in stops.iter().enumerate() {
             // Two of three nodes still accept a row. It must survive, although the first stopped node never had it.

@@ -113,7 +113,8 @@ fn no_write_skew() {
     cluster.down();
 }
 
-/// Each node gives ids with its own remainder, and never repeats one, even after it was killed.
+/// Each node assigns ids of its own class (remainder modulo 3), and never repeats an id, even after it was
+/// killed.
 #[test]
 fn ids_are_unique_and_of_their_nodes_class() {
     if !need::program("mariadb") {

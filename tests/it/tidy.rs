@@ -20,7 +20,7 @@ const PURE: [&str; 10] = [
     "chaos/check",
 ];
 
-/// For each of our crates, the other ones that it may use. A crate that is not listed may use none.
+/// For each Plait crate, the Plait crates that it may depend on. An unlisted crate may depend on none.
 const MAY_SEE: &[(&str, &[&str])] = &[
     ("plait-base", &[]),
     ("plait-consensus", &["plait-base"]),
@@ -176,7 +176,8 @@ fn pure_rooms_share_one_clippy_toml() {
     );
 }
 
-/// True if the word is permitted here: a few lines above is an `allow(clippy::disallowed…)`, which has a reason.
+/// True if an `allow(clippy::disallowed…)` a few lines above permits the banned word. That attribute gives
+/// the reason.
 fn is_allowed(source: &Source, line: usize) -> bool {
     let before = source.lines().skip(line.saturating_sub(9)).take(9.min(line));
     before.into_iter().any(|(_, text)| text.contains("clippy::disallowed"))
@@ -287,7 +288,7 @@ fn nothing_is_left_unfinished() {
     none("no unfinished code, and no test that is switched off", found);
 }
 
-/// Paths and hosts of one machine do not exist on others.
+/// Files must not mention paths or hosts that exist on only one machine.
 #[test]
 fn no_file_names_a_machine() {
     let folders = ["home", "root", "Users", "work", "farm"].map(|name| format!("/{name}/"));

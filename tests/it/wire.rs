@@ -1,5 +1,5 @@
-//! Tests of clients that break MySQL's protocol, or use it correctly but too much. They get an error as from MySQL, and
-//! other clients are not affected.
+//! Tests of clients that break MySQL's protocol, or follow it but use too many resources. They get the error
+//! that MySQL would send, and other clients are not affected.
 
 use plait_tests::cluster::{Cluster, Process};
 use plait_tests::raw::{
@@ -51,7 +51,7 @@ fn a_client_that_does_not_keep_to_the_protocol_is_told_so() {
     assert_eq!(hello(&response(&salt), 1).error(), Some(1045), "the proof of another greeting");
     assert_eq!(hello(&vec![b'a'; 200_000], 1).error(), Some(1153), "more than a login has");
 
-    // Packets with an unknown command, or with text that is no statement. The connection stays open.
+    // Packets with an unknown command, or with text that is not a statement. The connection stays open.
     let mut raw = Raw::open(&cluster, 1);
     for unknown in [0x00, 0x06, 0x1e, 0x20, 0x7f, 0xfe, 0xff] {
         assert_eq!(raw.command(unknown, b"x").error(), Some(1047), "command {unknown:#x}");
@@ -120,7 +120,8 @@ fn what_is_too_large_is_refused_and_what_is_large_is_not() {
     cluster.down();
 }
 
-/// A connection has a largest number of prepared statements. The next one is refused, and the others still work.
+/// The number of prepared statements per connection is limited. A statement over the limit is refused, and
+/// the existing statements still work.
 #[test]
 fn prepared_statements_have_a_bound() {
     let (cluster, before) = cluster("prepared");
@@ -133,7 +134,7 @@ fn prepared_statements_have_a_bound() {
         match first[0] {
             0x00 => {
                 last = first[1..5].to_vec();
-                // One column, and the end of the columns.
+                // One column definition, then the packet that ends the column list.
                 raw.packet().expect("a column");
                 raw.packet().expect("an end");
             }

@@ -66,7 +66,7 @@ pub fn binary(name: &str) -> PathBuf {
 /// Waits for a child process, and kills it at the deadline.
 fn finish(mut child: Child, limit: Duration) -> Ran {
     let began = Instant::now();
-    // Both pipes are read while the process runs, because a full pipe would stop it.
+    // Both pipes are read while the process runs, because a full pipe would block the process.
     let drain = |pipe: Option<Box<dyn Read + Send>>| {
         std::thread::spawn(move || {
             let mut text = String::new();
@@ -107,8 +107,8 @@ pub struct Process {
 impl Process {
     pub fn of(pid: u32) -> Option<Process> {
         let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-        // Fields are counted after the program's name, which ends at the last parenthesis: state is the 1st, start the
-        // 20th.
+        // The program's name ends at the last parenthesis. After the name, the state is field 1 and the start time
+        // is field 20.
         let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
         let alive = *fields.first()? != "Z";
         alive.then_some(Process { pid, started: fields.get(19)?.parse().ok()? })
@@ -166,18 +166,18 @@ impl Cluster {
         cluster
     }
 
-    /// Sets a key of the nodes' configuration, as in `limits.lease`, from the next `up` on.
+    /// Sets a configuration key of the nodes, such as `limits.lease`. Takes effect at the next `up`.
     pub fn set(&mut self, key: &str, value: &str) {
         let name = format!("PLAIT_{}", key.replace('.', "_").to_uppercase());
         self.keys.push((name, value.to_owned()));
     }
 
-    /// Gives the nodes a planted bug from their next start on, if they were built with planted bugs.
+    /// Enables a planted bug at the nodes' next start, if they were built with planted bugs.
     pub fn plant(&mut self, bug: &'static str) {
         self.bug = Some(bug);
     }
 
-    /// Removes the planted bug from the next start on. The nodes then behave as another build.
+    /// Disables the planted bug at the nodes' next start. This simulates switching to a fixed build.
     pub fn heal_build(&mut self) {
         self.bug = None;
         for node in ["n1", "n2", "n3"] {
@@ -217,7 +217,7 @@ impl Cluster {
         self.plait(&["status", "--json"]).ok().json()
     }
 
-    /// Deletes the cluster's directory, but for the mounts, which can't be removed while the nodes run.
+    /// Deletes the cluster's directory, except for the mounts, which can't be removed while the nodes run.
     pub fn delete_directory(&self) {
         for entry in std::fs::read_dir(self.dir()).expect("the cluster's directory").flatten() {
             let path = entry.path();
@@ -265,7 +265,7 @@ impl Cluster {
         })
     }
 
-    /// Remembers all processes of the cluster that run now, so that the test can check later that they have ended.
+    /// Records the cluster's running processes, so that the test can later check that they have exited.
     pub fn note(&self) -> Vec<Process> {
         let status = self.status();
         let nodes = status["nodes"].as_array().expect("three nodes").iter().map(|node| &node["pid"]);
@@ -356,7 +356,7 @@ fn block_is_free(base: u16) -> bool {
     (base..base + BLOCK).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok())
 }
 
-/// Finds a block of free ports, away from the default one and below the ephemeral ports.
+/// Finds a block of free ports, away from the default block and below the ephemeral ports.
 fn free_block() -> u16 {
     let first = std::process::id() % 90;
     let blocks = (0..90).map(|i| 18_000 + ((first + i) % 90) as u16 * BLOCK);

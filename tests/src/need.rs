@@ -1,5 +1,6 @@
-//! Requirements of a test on its machine, and its number of rounds. If something is missing, the test is skipped with a
-//! message. If `PLAIT_REQUIRE` names it, the test fails instead, so that CI can't pass by skipping.
+//! Checks what a test needs from the machine, and sets how many rounds it runs. If a requirement is not met,
+//! the test is skipped with a message. If `PLAIT_REQUIRE` lists that requirement, the test fails instead, so
+//! that CI can't pass by skipping.
 
 use std::process::{Command, Stdio};
 

@@ -4,7 +4,8 @@ use crate::cluster::Cluster;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 
-/// An interactive session. The client's two outputs are one stream, so that an error appears after its statement.
+/// An interactive session. The client's stdout and stderr are merged, so that an error appears after its
+/// statement.
 pub struct Session {
     child: Child,
     input: ChildStdin,
@@ -56,7 +57,7 @@ pub fn client(cluster: &Cluster, node: u8) -> Command {
 
 impl Session {
     pub fn open(cluster: &Cluster, node: u8) -> Session {
-        // The client's two outputs share one pipe, which the shell makes.
+        // The shell redirects the client's stdout and stderr into one pipe.
         let inner = client(cluster, node);
         let words: Vec<String> = std::iter::once(inner.get_program())
             .chain(inner.get_args())

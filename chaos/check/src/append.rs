@@ -23,11 +23,11 @@ struct Writer {
 /// The order in which elements were appended to a key, as far as a read shows it.
 #[derive(Debug, Default)]
 struct KeyOrder {
-    /// The longest read: its transaction, and its range in the book's elements.
+    /// The longest read: its transaction, and its range in the `Book`'s list of elements.
     longest: Option<(usize, u32, u32)>,
     /// The elements of the longest read, without repetitions.
     elements: Vec<Id>,
-    /// For each reason, the first element of the longest read that must not be there.
+    /// The first invalid element of the longest read, for each kind: never written, aborted, repeated.
     garbage: Option<u32>,
     aborted: Option<u32>,
     repeated: Option<u32>,
@@ -42,7 +42,7 @@ pub struct Lists<'a> {
     txns: &'a Txns,
     writers: Map<(Id, Id), Writer>,
     orders: BTreeMap<Id, KeyOrder>,
-    /// For each element, the transactions whose read of the key ended with it.
+    /// For each key and element: the transactions that read a list ending with that element.
     readers: Map<(Id, Id), Vec<Node>>,
 }
 
@@ -132,7 +132,7 @@ impl<'a> Lists<'a> {
         self.writer(key, element).map(|w| w.txn).filter(|txn| !self.txns.all[*txn].failed())
     }
 
-    /// The element directly before this one. `None` if this one is the first, or if that is not known.
+    /// The element directly before `element`. `None` if `element` is the first, or if its predecessor is unknown.
     fn before(&self, key: Id, element: Id) -> Option<Id> {
         let elements = &self.orders.get(&key)?.elements;
         match self.writer(key, element).and_then(|w| w.place) {
@@ -150,7 +150,7 @@ impl<'a> Lists<'a> {
         }
     }
 
-    /// Collects every dependency that can be seen. The error is the number of edges, if there are too many.
+    /// Collects all observable dependencies. If there are too many edges, returns their number as the error.
     pub fn edges(&self, edges: &mut Vec<(Node, Node, Kinds)>) -> Result<(), usize> {
         for (at, _) in self.txns.all.iter().enumerate().filter(|(_, t)| !t.failed()) {
             let me = at as Node;
@@ -266,7 +266,7 @@ impl<'a> Lists<'a> {
         self.dirty_updates(found);
     }
 
-    /// Reports a read that is not the beginning of the longest one.
+    /// Reports a read that is not a prefix of the longest read.
     fn odd_one(&self, at: usize, key: Id, read: &[Id], longest: &[Id], found: &mut Found) {
         let book = &self.txns.book;
         let other = self.orders[&key].longest.map_or(at, |(txn, ..)| txn);
@@ -314,7 +314,8 @@ impl<'a> Lists<'a> {
         for (i, mop) in mops.iter().enumerate() {
             let Mop::List { key, from, len } = *mop else { continue };
             let read = book.list(from, len);
-            // The read must show the transaction's previous read, if there was one, and then its own appends since.
+            // The read must show the result of the transaction's previous read, if any, followed by the elements that the
+            // transaction has appended since then.
             let earlier = mops[..i].iter().rposition(|m| matches!(m, Mop::List { key: k, .. } if *k == key));
             let appended: Vec<Id> = mops[earlier.map_or(0, |e| e + 1)..i]
                 .iter()
@@ -435,5 +436,5 @@ impl<'a> Lists<'a> {
     }
 }
 
-/// Largest number of edges. With more the verdict is *unknown*.
+/// Maximum number of edges. Above this limit, the verdict is *unknown*.
 pub const EDGES_MAX: usize = 60_000_000;

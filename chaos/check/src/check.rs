@@ -89,7 +89,7 @@ pub struct Ask {
     pub format: Option<Format>,
     /// The sum of all balances of a bank. `None`: the sum in the history's first read.
     pub total: Option<i64>,
-    /// If true, histories of registers in which inference finds nothing are given to the exact solver.
+    /// If true, the exact solver checks a register history when inference finds no anomaly.
     pub exact: bool,
 }
 
@@ -129,8 +129,9 @@ fn transactions(bytes: &[u8], format: Option<Format>) -> Result<bool, Bad> {
     Ok(any)
 }
 
-/// Chooses the model for transactions. Linearizability is defined for single objects. If each transaction has only one
-/// operation, it is the same as strict serializability, because it is local (Herlihy and Wing 1990).
+/// Chooses the model for transactions. Linearizability is defined for single objects, but it is a local
+/// property (Herlihy and Wing 1990). So it equals strict serializability if each transaction has only one
+/// operation.
 fn for_objects(txns: &Txns, model: Model) -> Result<Model, Bad> {
     if !matches!(model.name(), "linearizable" | "sequential" | "causal") {
         return Ok(model);
@@ -151,7 +152,7 @@ fn for_objects(txns: &Txns, model: Model) -> Result<Model, Bad> {
     }
 }
 
-/// Returns *unknown* for histories that can't be judged: without any outcome, or with a value that was written twice.
+/// Returns *unknown* if the history can't be judged, because it has no outcomes or a value was written twice.
 fn not_judged(txns: &Txns, workload: &'static str, model: Model) -> Option<Verdict> {
     let unknown = |why: String| Some(Verdict::unknown(workload, model, txns.tally(), why));
     if txns.says_nothing() {
@@ -237,7 +238,7 @@ fn exactly(txns: &Txns, registers: &Registers, model: Model, verdict: &mut Verdi
         && let Answer::No(core) = &answer
         && core.iter().filter(|at| registers.only_reads(**at)).count() > 1
     {
-        // In this model each reader may see another order of the writers.
+        // In this model each reader may see the writers in a different order.
         answer = problem.of_writers().solve(wanted, time);
     }
     match answer {

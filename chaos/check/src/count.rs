@@ -28,7 +28,7 @@ impl Found {
     }
 }
 
-/// True if the model demands that a read shows every write which ended before the read began.
+/// True if the model requires a read to see every write that completed before the read began.
 fn in_time(model: Model) -> bool {
     model.order() == Order::Realtime || model.name() == "linearizable"
 }
@@ -90,8 +90,8 @@ pub fn bank(history: &History<Value>, total: Option<i64>, model: Model) -> Resul
     Ok(found.verdict("bank", model, history))
 }
 
-/// Judges an audit, which lists the ids of all transfers that were done. Each confirmed one must be among them, and no
-/// refused one.
+/// Judges an audit, which lists the ids of all executed transfers. The list must contain every confirmed
+/// transfer and no refused transfer.
 fn transfers(history: &History<Value>, audit: &Call<Value>, found: &mut Found) -> Result<(), Bad> {
     let listed = audit.got.as_ref().and_then(|got| got.get("transfers")).and_then(Value::list);
     let listed = listed.ok_or_else(|| Bad::new(audit.line, "an audit of a bank lists its `transfers`"))?;
@@ -148,8 +148,8 @@ fn balances(call: &Call<Value>) -> Result<Vec<(Value, Option<i64>)>, Bad> {
     Ok(balances)
 }
 
-/// Judges a counter: a read shows at least all additions that were confirmed before it began, and at most all that
-/// began before it ended.
+/// Judges a counter. A read must include every addition confirmed before the read began. It may include only
+/// additions that began before the read ended.
 pub fn counter(history: &History<Value>, model: Model) -> Result<Verdict, Bad> {
     let mut adds: Vec<(&Call<Value>, i64)> = Vec::new();
     for call in &history.calls {
@@ -180,8 +180,8 @@ pub fn counter(history: &History<Value>, model: Model) -> Result<Verdict, Bad> {
             let got = call.got.as_ref().map_or_else(|| "nothing".to_owned(), short);
             Bad::new(call.line, format!("a read of a counter gives a whole number, and this one {got}"))
         })?;
-        // A confirmed addition must be included. One that was still running, or has an unknown outcome, may be
-        // included.
+        // A confirmed addition must be included. An addition that was still running, or has an unknown outcome, may
+        // be included.
         let (mut low, mut high) = (0_i128, 0_i128);
         for (add, amount) in &adds {
             if add.invoked > call.ended {

@@ -23,7 +23,7 @@ pub struct Cycle {
     pub steps: Vec<Step>,
 }
 
-/// Number of edges that are examined for one class in one component. Then the best witness so far is taken.
+/// Maximum number of edges examined per class and component. At this limit, the best witness so far is used.
 const WORK_MAX: usize = 4_000_000;
 /// Largest number of witnesses for one class.
 pub const WITNESSES_MAX: usize = 8;
@@ -36,7 +36,8 @@ enum Anti {
     Any,
 }
 
-/// The classes without predicates, the worst first. Each is searched for without and then with the order in time.
+/// The cycle classes without predicates, worst first. The search for each class runs first without time-order
+/// edges, then with them.
 const CLASSES: [(Anti, bool); 5] = [
     (Anti::None, false),
     (Anti::None, true),
@@ -45,7 +46,7 @@ const CLASSES: [(Anti, bool); 5] = [
     (Anti::Any, false),
 ];
 
-/// Finds all classes of cycles in the graph, with the number of components that have each.
+/// Finds all classes of cycles in the graph, and counts the components in which each class occurs.
 pub fn search(graph: &Graph, order: Kinds) -> (Vec<Cycle>, Vec<(&'static str, usize)>) {
     let mut cycles: Vec<Cycle> = Vec::new();
     let mut counts: Vec<(&'static str, usize)> = Vec::new();
@@ -75,7 +76,7 @@ fn component(graph: &Graph, order: Kinds) -> Vec<Cycle> {
             continue;
         }
         for (anti, reads) in CLASSES {
-            // A class that follows from one that was found adds no information.
+            // A class adds no information if it is implied by a class that was already found.
             let names = names(anti, reads, timed);
             let told = found.iter().any(|c| names.iter().all(|name| is_also(c.name).contains(name)));
             if told {
@@ -125,7 +126,7 @@ fn suffix(timed: Kinds) -> usize {
     }
 }
 
-/// Describes a cycle by its edges.
+/// Returns the name of a cycle's anomaly, based on the kinds of its edges.
 pub fn name(steps: &[Step]) -> &'static str {
     let n = steps.len();
     let anti = steps.iter().filter(|s| s.kind & ANTI != 0).count();
@@ -144,8 +145,8 @@ pub fn name(steps: &[Step]) -> &'static str {
 
 /// The kinds of dependency that an edge may represent in a cycle.
 fn uses(kinds: Kinds, plain: Kinds, timed: Kinds, anti: bool) -> impl Iterator<Item = Kinds> {
-    // If an edge has several kinds that order reads and writes, only the strongest matters. An anti-dependency that is
-    // also an order in time may represent either.
+    // If an edge has several data dependencies, only the strongest matters. An edge that is both an
+    // anti-dependency and a time-order edge may count as either.
     let data = [WW, WR].into_iter().find(|k| kinds & plain & k != 0);
     let anti = if anti && data.is_none() { [RW, PRW].into_iter().find(|k| kinds & k != 0) } else { None };
     let time = if data.is_none() && kinds & timed != 0 { Some(timed) } else { None };
@@ -207,7 +208,7 @@ fn class(graph: &Graph, anti: Anti, reads: bool, timed: Kinds) -> Option<Cycle> 
     Some(Cycle { name: name(&steps), steps })
 }
 
-/// Finds any cycle in a component that has one, if the search for the shortest takes too long.
+/// Finds any cycle in a cyclic component. Used when the search for the shortest cycle takes too long.
 fn any(graph: &Graph, gate: &Graph, kinds: Kinds, component: &[Node], halves: Node) -> Vec<Step> {
     let inside = |n: Node| component.binary_search(&n).is_ok();
     let root = component[0];
@@ -262,8 +263,8 @@ fn simple(mut steps: Vec<Step>) -> Vec<Step> {
     }
 }
 
-/// State of a path, as bits: its last step was an anti-dependency (1); there was one (2), or more (4); there was a read
-/// (8); there was an order in time (16).
+/// State of a path, as bit flags: it ends with an anti-dependency (1), contains an anti-dependency (2),
+/// contains more than one (4), contains a read dependency (8), contains a time-order edge (16).
 type State = usize;
 const STATES: usize = 32;
 
@@ -274,7 +275,7 @@ struct Search<'a> {
     timed: Kinds,
     anti: Anti,
     reads: bool,
-    /// Round of the search in which a node was reached in a state.
+    /// For each node and state: the search round in which it was reached.
     seen: Vec<u32>,
     round: u32,
     work: usize,

@@ -5,7 +5,7 @@
 use crate::read::Bad;
 use crate::value::Value;
 
-/// Deepest nesting of forms. A history needs five.
+/// Maximum nesting depth of forms. A history needs five levels.
 const DEPTH_MAX: u32 = 64;
 
 pub struct Reader<'a> {
@@ -19,7 +19,7 @@ impl<'a> Reader<'a> {
         Reader { bytes: text.as_bytes(), at: 0, line: 1 }
     }
 
-    /// Reads the next form at the top, with the line where it begins. `None`: the text has ended.
+    /// Reads the next top-level form, with the line where it begins. Returns `None` at the end of the text.
     pub fn next_form(&mut self) -> Result<Option<(usize, Value)>, Bad> {
         self.skip()?;
         if self.at == self.bytes.len() {
@@ -29,7 +29,7 @@ impl<'a> Reader<'a> {
         Ok(Some((line, self.form(0)?)))
     }
 
-    /// Enters a list or vector at the top, so that its elements can be read one by one.
+    /// Enters a top-level list or vector, so that its elements can be read one by one.
     pub fn enter(&mut self) -> Result<bool, Bad> {
         self.skip()?;
         let open = matches!(self.peek(), Some(b'[' | b'('));
@@ -165,7 +165,7 @@ impl<'a> Reader<'a> {
             }
             self.at += 1;
         }
-        // Tokens end at ASCII characters, so this is the end of a character.
+        // Tokens end at ASCII characters, so `self.at` is on a UTF-8 character boundary.
         std::str::from_utf8(&self.bytes[begin..self.at]).unwrap_or_default()
     }
 

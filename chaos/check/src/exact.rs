@@ -1,12 +1,13 @@
-//! Decides exactly whether a history of registers has a valid order, if it is not too long.
+//! Decides exactly whether a register history has a valid order. The history must not be too long.
 //!
-//! It is known which write each read saw, but not which of two writes of a key came first. Each such pair is a choice,
-//! and either way new dependencies follow. The history satisfies the model if all choices can be made without a cycle:
-//! for serializability a cycle of dependencies (Papadimitriou's polygraph, "The serializability of concurrent database
-//! updates", 1979), for snapshot isolation one without two anti-dependencies in a row (Cerone, Gotsman, 2016).
-//! Choices for which the transitive closure leaves only one way are made first, again and again, as in Cobra (Tan et
-//! al., OSDI 2020) and PolySI (Huang et al., VLDB 2023). The rest is tried along an order that fits the known
-//! dependencies, and then by search.
+//! We know which write each read saw, but not which of two writes to a key came first. Each such pair is a
+//! choice, and both options add dependencies. The history satisfies the model if all choices can be made
+//! without a forbidden cycle. Serializability forbids every cycle of dependencies (Papadimitriou's polygraph,
+//! "The serializability of concurrent database updates", 1979). Snapshot isolation forbids cycles without two
+//! anti-dependencies in a row (Cerone, Gotsman, 2016).
+//! The solver first repeatedly makes the forced choices, where the transitive closure leaves only one option,
+//! as in Cobra (Tan et al., OSDI 2020) and PolySI (Huang et al., VLDB 2023). For the remaining choices, it
+//! tries one order that fits the known dependencies, and then searches.
 
 use crate::txn::Id;
 use std::collections::BTreeMap;
@@ -77,8 +78,8 @@ impl Problem {
                 self.txns.len()
             ));
         }
-        // Most databases keep more than they promise. An order for a stronger model leaves fewer choices and is found
-        // sooner.
+        // Most databases are more consistent than they promise. A stronger model leaves fewer choices, so an order is
+        // found sooner.
         let stronger = [
             (Wanted::Serializable, InTime::Realtime),
             (Wanted::Snapshot, InTime::Realtime),
@@ -105,7 +106,7 @@ impl Problem {
         state.search(&mut trials, 0)
     }
 
-    /// Finds a small part for which there is no order either, within a bound on work.
+    /// Finds a small subproblem that still has no valid order. The amount of work is bounded.
     fn core(&self, wanted: Wanted, time: InTime) -> Problem {
         let mut small = self.clone();
         let mut left = SHRINKS_MAX;
@@ -144,7 +145,8 @@ impl Problem {
         self.part(|_, txn| !txn.writes.is_empty())
     }
 
-    /// The problem with some of the transactions, and their reads of each other and of initial states.
+    /// The subproblem with the transactions selected by `stays`. It keeps their reads from each other and their
+    /// reads of initial states.
     fn part(&self, stays: impl Fn(usize, &One) -> bool) -> Problem {
         let mut place: Vec<Option<usize>> = Vec::new();
         let mut next = 0..;
@@ -233,7 +235,7 @@ struct State<'a> {
 }
 
 impl<'a> State<'a> {
-    /// `None`: the known dependencies have a cycle already.
+    /// Returns `None` if the known dependencies already contain a cycle.
     fn new(problem: &'a Problem, wanted: Wanted, time: InTime) -> Option<State<'a>> {
         let n = problem.txns.len();
         let mut keys: BTreeMap<Id, usize> = BTreeMap::new();
@@ -320,7 +322,7 @@ impl<'a> State<'a> {
         self.readers[key].get(&writer).map_or(&[], Vec::as_slice)
     }
 
-    /// True if `first` before `second` closes no cycle by itself.
+    /// True if ordering `first` before `second` does not by itself create a cycle.
     fn may(&self, key: usize, first: usize, second: usize) -> bool {
         let readers = || self.readers_of(key, first).iter().filter(|r| **r != second);
         match self.wanted {
@@ -344,7 +346,7 @@ impl<'a> State<'a> {
         readers.iter().filter(|r| **r != second).all(|r| self.anti(*r, second))
     }
 
-    /// Makes every choice that has only one way left. Returns false if a choice has none.
+    /// Makes every choice that has only one option left. Returns false if a choice has no option left.
     fn propagate(&mut self) -> bool {
         loop {
             let mut changed = false;
@@ -378,8 +380,8 @@ impl<'a> State<'a> {
         }
     }
 
-    /// Makes all open choices along one order that fits the known dependencies. Transactions without an order between
-    /// them come in the order of their beginnings.
+    /// Makes all open choices according to one order that fits the known dependencies. Transactions are sorted by
+    /// their number of ancestors, then by end time.
     fn along_an_order(&self) -> bool {
         let n = self.problem.txns.len();
         let step = if self.wanted == Wanted::Snapshot { 2 } else { 1 };
@@ -388,7 +390,7 @@ impl<'a> State<'a> {
             let row = &self.closure.before[at * step * words..(at * step + 1) * words];
             row.iter().map(|w| w.count_ones()).sum::<u32>()
         };
-        // A node that is reached from another one has more ancestors.
+        // If node B is reachable from node A, then B has more ancestors than A.
         let mut order: Vec<usize> = (0..n).collect();
         order.sort_by_key(|at| (ancestors(*at), self.problem.txns[*at].ended, *at));
         let mut place = vec![0; n];
@@ -412,7 +414,7 @@ impl<'a> State<'a> {
         if depth >= DEPTH_MAX {
             return None;
         }
-        // The choice from which most other edges follow.
+        // Pick the choice that implies the most edges.
         let weight = |c: &Choice| self.readers_of(c.key, c.a).len() + self.readers_of(c.key, c.b).len();
         let at = (0..self.open.len()).max_by_key(|i| weight(&self.open[*i]))?;
         let choice = self.open.swap_remove(at);

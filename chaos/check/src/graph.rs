@@ -1,6 +1,6 @@
 //! The graph of dependencies between transactions, and its strongly connected components.
 
-/// Reasons for which one transaction comes before another, as bits. A pair may have several.
+/// Bit set of the reasons why one transaction comes before another. A pair may have several reasons.
 pub type Kinds = u8;
 
 /// The second transaction overwrote a write of the first.
@@ -66,7 +66,7 @@ impl Graph {
         (0..self.len() as Node).flat_map(|a| self.out(a).iter().map(move |(b, kinds)| (a, *b, *kinds)))
     }
 
-    /// Returns the part of the graph with these nodes. Their numbers are their places in `nodes`.
+    /// Returns the subgraph of these nodes. Each node is renumbered to its index in `nodes`.
     pub fn among(&self, nodes: &[Node], place: &mut [u32]) -> Graph {
         for (at, node) in nodes.iter().enumerate() {
             place[*node as usize] = at as u32;
@@ -124,7 +124,7 @@ impl Graph {
                     }
                 }
                 if let Some((i, to)) = deeper {
-                    // The edge is visited again after its end was explored, to take over its low mark.
+                    // Explore the edge's target first, then resume this node at its next edge.
                     path.push((node, i + 1));
                     path.push((to, 0));
                     continue;
@@ -147,9 +147,9 @@ impl Graph {
         found
     }
 
-    /// The graph whose cycles are this graph's closed walks without two anti-dependencies in a row, which is what
-    /// snapshot isolation forbids (Cerone, Gotsman 2016). Node `2 n` is `n` reached by another edge, `2 n + 1` is
-    /// `n` reached by an anti-dependency.
+    /// Builds the product graph. Its cycles correspond to the closed walks in `self` that have no two
+    /// anti-dependencies in a row. Snapshot isolation forbids such walks (Cerone, Gotsman 2016). Node `2 n + 1`
+    /// stands for `n` reached by an anti-dependency, and node `2 n` for `n` reached by any other edge.
     pub fn without_adjacent(&self, plain: Kinds, anti: Kinds) -> Graph {
         let mut edges = Vec::new();
         for (a, b, kinds) in self.edges() {

@@ -35,10 +35,11 @@ pub struct Call<T> {
     pub asked: T,
     /// Value of the completion. `None`: there is none.
     pub got: Option<T>,
-    /// Positions of the invocation and of the completion among all lines of clients. `NEVER` means that there was none.
+    /// Positions of the invocation and the completion among all client lines. `NEVER` means that there was no
+    /// completion.
     pub invoked: u32,
     pub ended: u32,
-    /// Line of its completion, or of its invocation if there is none.
+    /// Line of the completion, or of the invocation if the operation never completed.
     pub line: usize,
     /// The operation's `index` in the file, or its position if the file has no index.
     pub index: i64,
@@ -52,7 +53,7 @@ impl<T> Call<T> {
         self.kind == Kind::Ok
     }
 
-    /// The best known value: that of the completion, otherwise that of the invocation.
+    /// The completion's value if there is one, otherwise the invocation's value.
     pub fn known(&self) -> &T {
         self.got.as_ref().unwrap_or(&self.asked)
     }
@@ -97,8 +98,8 @@ impl<T> History<T> {
 /// Turns an operation's value into the form that a judge needs.
 type Shape<'a, T> = &'a mut dyn FnMut(&Line, Value) -> Result<Option<T>, Bad>;
 
-/// Parses a history. `shape` converts each value to the form that the judge needs (`None` if there is no information in
-/// it), or returns the reason why the value is wrong.
+/// Parses a history. `shape` converts each value to the form that the judge needs. `shape` returns `None` if
+/// the value carries no information, and an error if the value is invalid.
 pub fn parse<T: Default>(bytes: &[u8], format: Option<Format>, shape: Shape<T>) -> Result<History<T>, Bad> {
     let mut pairing = Pairing { calls: Vec::new(), open: Map::keyed(0), places: 0, indexed: None };
     read::each(bytes, format, &mut |line, value| pairing.take(line, value, shape))?;
@@ -132,7 +133,7 @@ impl<T: Default> Pairing<T> {
         };
         let process = map.take("process").ok_or_else(|| Bad::new(line, "the operation has no process"))?;
         let process = match process {
-            // The nemesis has a name instead of a number. Its operations are no client's.
+            // The nemesis has a name instead of a number. Its operations do not belong to any client.
             Value::Text(_) if process.int_key().is_none() => return Ok(()),
             _ => process
                 .int_key()

@@ -34,12 +34,13 @@ pub enum Verdict {
     Undecided,
 }
 
-/// The longest valid order that was found, and the operations that could come next, none of which fits.
+/// Where the search got stuck: the longest valid order found, and the candidates for the next operation. No
+/// candidate fits.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Stuck {
-    /// Number of operations in that order.
+    /// Number of operations in the longest valid order.
     pub after: usize,
-    /// Value of the register after them.
+    /// Value of the register at the end of the longest valid order.
     pub value: i64,
     pub open: Vec<Done>,
 }
@@ -68,9 +69,9 @@ impl std::fmt::Display for Stuck {
 
 /// Number of states that are looked at before the search is given up.
 const STATES_MAX: usize = 300_000;
-/// Most operations that a verdict lists as not fitting.
+/// Maximum number of operations that a verdict lists as not fitting.
 const OPEN_MAX: usize = 6;
-/// Number of operations, from the first that is not placed, among which the next one is looked for.
+/// Number of candidates for the next operation, counted from the first unplaced operation.
 const WINDOW_MAX: usize = 128;
 
 /// Judges the history of one register that held `initial` at first.
@@ -78,7 +79,7 @@ pub fn check(initial: i64, history: &[Done]) -> Verdict {
     let ops = prepare(history);
     let mut seen: Map<(usize, u128, i64), ()> = Map::keyed(0);
     let mut states = 0;
-    // (first operation that is not placed, bit set of placed ones from there on, value)
+    // (first unplaced operation, bit set of placed operations starting at that index, value)
     let mut stack = vec![(0_usize, 0_u128, initial)];
     let mut best = (0_usize, 0_u32, initial, 0_u128);
     let mut too_wide = false;

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 
 type Table = &'static [(&'static str, &'static [&'static str])];
 
-/// Each anomaly, with the more general ones that it is a case of.
+/// Maps each anomaly to its more general forms.
 const IS_ALSO: Table = &[
     ("G0", &["G1c", "G0-process"]),
     ("G0-process", &["G1c-process", "G0-realtime"]),
@@ -49,7 +49,7 @@ const IS_ALSO: Table = &[
     // To read a value that was never written is at least as bad as to read an aborted write.
     ("garbage-read", &["G1a"]),
     ("dirty-update", &["G1a"]),
-    // A transaction that depends on its own later write is a cycle of one.
+    // A transaction that depends on its own later write forms a cycle of length one.
     ("future-read", &["G1c"]),
     ("lost-update", &["G2-item"]),
 ];
@@ -98,7 +98,7 @@ const IMPLIES: Table = &[
     ("causal", &[]),
 ];
 
-/// Anomalies that a model forbids and the models that it implies do not.
+/// The anomalies that each model forbids, in addition to those forbidden by the weaker models it implies.
 const FORBIDS: Table = &[
     // An impossible answer and a lost confirmed write break every model.
     (
@@ -206,10 +206,10 @@ impl Model {
         self.0
     }
 
-    /// True if this model, or one that it implies, forbids the anomaly.
+    /// The ordering of transactions that a model guarantees in addition to read and write dependencies.
     pub fn forbids(self, anomaly: &str) -> bool {
         let broken = broken_by(&[anomaly]);
-        // Single objects must not show what strictly serializable transactions must not show.
+        // Linearizability forbids every anomaly that strict serializability forbids.
         broken.contains(self.0) || self.0 == "linearizable" && broken.contains("strict-serializable")
     }
 
@@ -243,7 +243,7 @@ fn closure(table: Table, from: &[&'static str]) -> BTreeSet<&'static str> {
     found
 }
 
-/// Returns an anomaly and the more general ones that it is a case of.
+/// Returns an anomaly and all its more general forms.
 pub fn is_also(anomaly: &str) -> BTreeSet<&'static str> {
     let known = IS_ALSO.iter().map(|(name, _)| *name);
     let all = known.chain(FORBIDS.iter().flat_map(|(_, list)| list.iter().copied()));
@@ -265,7 +265,7 @@ pub fn broken_by(anomalies: &[&str]) -> BTreeSet<&'static str> {
     IMPLIES.iter().map(|(name, _)| *name).filter(falls).collect()
 }
 
-/// Splits broken models into the weakest ones, which imply all others, and the rest.
+/// Splits the broken models into the weakest ones and the rest. The weakest imply no other broken model.
 pub fn boundary(anomalies: &[&str]) -> (Vec<&'static str>, Vec<&'static str>) {
     let broken = broken_by(anomalies);
     let weakest = |name: &&'static str| {

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 /// Number of steps after which the search for one object is given up.
 const STEPS_MAX: usize = 30_000_000;
 
-/// True if every value in the history is a pair of a key and a value, as histories of several objects have it.
+/// True if every value in the history is a key-value pair, as in histories of several objects.
 fn is_keyed(history: &History<Value>) -> bool {
     let pair = |value: &Value| value.list().is_some_and(|l| l.len() == 2);
     let mut any = false;

@@ -13,7 +13,7 @@ pub fn kind(order: Order) -> Kinds {
     }
 }
 
-/// Adds the edges of the order that the model demands, as few as are needed.
+/// Adds a minimal set of edges for the order that the model requires.
 pub fn edges(txns: &Txns, order: Order, edges: &mut Vec<(Node, Node, Kinds)>) {
     match order {
         Order::None => {}
@@ -22,8 +22,8 @@ pub fn edges(txns: &Txns, order: Order, edges: &mut Vec<(Node, Node, Kinds)>) {
     }
 }
 
-/// Adds the order of each process, which does one thing after the other. A transaction with an unknown outcome has no
-/// end.
+/// Adds process-order edges: each process runs its transactions sequentially. A transaction with an unknown
+/// outcome never ends.
 fn process(txns: &Txns, edges: &mut Vec<(Node, Node, Kinds)>) {
     let mut last: std::collections::BTreeMap<i64, Node> = Default::default();
     for (at, txn) in txns.all.iter().enumerate().filter(|(_, t)| !t.failed()) {

@@ -1,9 +1,10 @@
-//! Judges rows that are inserted, updated and deleted, and reads by a condition (Elle's closed predicates).
+//! Judges inserts, updates and deletes of rows, and predicate reads (Elle's closed predicates).
 //!
-//! Each key is inserted once and deleted at most once, and no value is written twice. So a read by a condition says
-//! something about every key. If it found the key, it shows which version it saw. If it did not, it saw no version that
-//! fits. If all versions fit and the key was never deleted, the read saw the state before the insert. That is an
-//! anti-dependency by predicate on the insert, and a phantom if it closes a cycle (Adya 1999, §3.1).
+//! Each key is inserted once and deleted at most once, and no value is written twice. So a predicate read
+//! gives information about every key. If the read found the key, the result shows which version it saw.
+//! Otherwise the read saw no version that matches the condition. If all versions match and the key was never
+//! deleted, the read saw the state before the insert. The read then has a predicate anti-dependency on the
+//! insert. If this edge closes a cycle, the anomaly is a phantom (Adya 1999, §3.1).
 
 use crate::history::{Call, Kind, Line, short};
 use crate::read::{Bad, Format};
@@ -131,7 +132,7 @@ impl Known {
         known
     }
 
-    /// Keys that a read by this condition finds, unless it sees the state before their insert.
+    /// Keys that a read with this condition can miss only by seeing the state before their insert.
     fn unborn_if_missed<'a>(&'a self, condition: &'a Value) -> impl Iterator<Item = &'a Value> {
         let always = |values: &Vec<Value>| values.iter().all(|v| fits(condition, v) == Some(true));
         self.values

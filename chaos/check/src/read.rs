@@ -83,7 +83,7 @@ fn edn(text: &str, take: &mut dyn FnMut(usize, Value) -> Result<(), Bad>) -> Res
     }
 }
 
-/// Finds the line of a position. It goes forward only, so each line is counted once.
+/// Converts positions to line numbers. It only moves forward, so each line is counted once.
 struct Lines<'a> {
     text: &'a str,
     at: usize,

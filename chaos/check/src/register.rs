@@ -1,10 +1,12 @@
 //! Dependencies between transactions that read and write registers.
 //!
-//! A value is written to a key only once (the caller has checked that), so it is certain which write a read saw. The
-//! order of a key's values is known in part: the initial state comes first; a transaction that reads a value and then
-//! writes one puts the second after the first; and if the model promises it, a later transaction of a process, or in
-//! time, writes the later value (Kingsbury, Alvaro, "Elle", VLDB 2020, §5). The solver in [`crate::exact`] tries the
-//! orders that remain.
+//! A value is written to a key only once (the caller has checked this), so we know which write each read saw.
+//! The order of a key's values is partly known (Kingsbury, Alvaro, "Elle", VLDB 2020, §5):
+//! - The initial state comes first.
+//! - If a transaction reads value A and then writes value B, A comes before B.
+//! - If the model guarantees process order or real-time order, the later transaction writes the later value.
+//!
+//! The solver in [`crate::exact`] tries the remaining orders.
 
 use crate::exact::{Problem, ReadOf};
 use crate::found::Found;
@@ -29,12 +31,12 @@ struct Writer {
 pub struct Registers<'a> {
     txns: &'a Txns,
     writers: Map<(Id, Id), Writer>,
-    /// The value 0, if it was never written: a read of it means the initial state.
+    /// Id of the value 0, if 0 was never written. A read of 0 then means the initial state.
     zero: Option<Id>,
     /// For each key: pairs of versions in a known order. The first version of a pair comes before the second.
     versions: BTreeMap<Id, BTreeSet<(Version, Version)>>,
     readers: Map<(Id, Version), Vec<Node>>,
-    /// Reads by condition that did not find a key, by transaction and key, with the condition.
+    /// Predicate reads that did not find a key. Maps (transaction, key) to the condition.
     misses: Map<(usize, Id), String>,
 }
 
@@ -85,7 +87,7 @@ impl<'a> Registers<'a> {
         value.filter(|v| Some(*v) != self.zero || self.writers.contains_key(&(key, *v)))
     }
 
-    /// Returns the first read of each key that a transaction had not written before.
+    /// Returns a transaction's first read of each key, unless the transaction had already written that key.
     fn first_reads(&self, at: usize) -> Vec<(Id, Version)> {
         let mops = self.txns.mops(at);
         let mut reads = Vec::new();
@@ -117,8 +119,8 @@ impl<'a> Registers<'a> {
         self.writers.get(&(key, value)).map(|w| w.txn).filter(|txn| !self.txns.all[*txn].failed())
     }
 
-    /// Infers the order of versions from one source after the other. A source that contradicts the earlier ones is
-    /// reported and left out.
+    /// Infers the version order from each source of evidence in turn. A source that contradicts earlier sources
+    /// is reported and ignored.
     pub fn infer(&mut self, model: Model, found: &mut Found) {
         self.source(self.initial(), "cyclic-versions", "", found);
         let parse = |name| Model::parse(name).expect("a model's name");
@@ -202,8 +204,8 @@ impl<'a> Registers<'a> {
         graphs
     }
 
-    /// Orders the versions of each key by the order of transactions within a process, or in time: the last version that
-    /// one transaction read or wrote comes before the first version of the next, or is the same.
+    /// Orders the versions of each key by process order or real-time order. The last version that a transaction
+    /// read or wrote precedes or equals the first version of the next transaction.
     fn in_time(&self, order: Order) -> BTreeMap<Id, BTreeSet<(Version, Version)>> {
         struct Touch {
             txn: usize,
@@ -280,8 +282,8 @@ impl<'a> Registers<'a> {
         for (key, versions) in &self.versions {
             for (a, b) in versions {
                 let Some(second) = b.and_then(|b| self.possible(*key, b)) else { continue };
-                // A write of unknown outcome that was never read may not have happened. Nothing follows it, so it is in
-                // no cycle.
+                // If a write has an unknown outcome and was never read, it may not have happened. It has no outgoing edge, so
+                // it cannot be in a cycle.
                 if let Some(first) = a.and_then(|a| self.possible(*key, a)) {
                     edges.push((first as Node, second as Node, WW));
                 }
@@ -420,7 +422,7 @@ impl<'a> Registers<'a> {
                     None => ReadOf::Initial,
                     Some(value) => match self.possible(key, value).and_then(|w| number.get(&w)) {
                         Some(writer) if *writer != me => ReadOf::Txn(*writer),
-                        // A value that was never written, or by a refused transaction, is reported elsewhere.
+                        // Values that were never written, or were written by a refused transaction, are reported elsewhere.
                         _ => continue,
                     },
                 };
@@ -436,7 +438,7 @@ impl Registers<'_> {
         self.last_writes(at).is_empty()
     }
 
-    /// Says what a transaction read and wrote, as far as other transactions of the witness are concerned.
+    /// Describes a transaction's writes, and its reads that involve other transactions of the witness.
     pub fn saw(&self, at: usize, me: &str, core: &[usize], names: &[&str]) -> Vec<String> {
         let book = &self.txns.book;
         let name = |txn: usize| core.iter().position(|c| *c == txn).map(|i| names[i]);

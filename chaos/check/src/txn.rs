@@ -17,7 +17,7 @@ pub enum Mop {
     Write { key: Id, value: Id },
     /// The value of a register. `None`: its initial state.
     Read { key: Id, value: Option<Id> },
-    /// The content of a list: a range of the book's elements.
+    /// The content of a list, as a range of the elements stored in the `Book`.
     List { key: Id, from: u32, len: u32 },
     /// A read without an answer.
     Asked { key: Id },
@@ -84,7 +84,7 @@ impl Book {
         format!("[{}]", items.join(" "))
     }
 
-    /// Writes an operation as Jepsen does.
+    /// Formats an operation in Jepsen's notation.
     pub fn mop_text(&self, mop: Mop, shape: Shape) -> String {
         match mop {
             Mop::Write { key, value } => {
@@ -140,7 +140,7 @@ impl Txns {
         &self.book.mops[self.all[txn].mops.clone()]
     }
 
-    /// Writes all operations of a transaction as Jepsen does.
+    /// Formats all operations of a transaction in Jepsen's notation.
     pub fn text(&self, txn: usize) -> String {
         let mops: Vec<String> = self.mops(txn).iter().map(|m| self.book.mop_text(*m, self.shape)).collect();
         format!("[{}]", mops.join(" "))
@@ -168,7 +168,7 @@ impl Txns {
         Txns { shape, book, all: history.calls.into_iter().map(txn).collect() }
     }
 
-    /// Finds two invocations that write the same value to the same key. Then it can't be told which of them a read saw.
+    /// Finds two invocations that write the same value to the same key. A read of that value would be ambiguous.
     pub fn twice_written(&self) -> Option<(usize, usize, Mop)> {
         let mut seen: Map<(Id, Id), usize> = Map::keyed(0);
         for (at, _) in self.all.iter().enumerate() {
@@ -193,7 +193,7 @@ impl Txns {
     }
 }
 
-/// Reads the parts of one transaction, and puts their names into the book.
+/// Parses the micro-operations of one transaction, and stores the names of their keys and values in `book`.
 fn take(book: &mut Book, shape: Shape, line: &Line, value: Value) -> Result<Option<Range<usize>>, Bad> {
     let begin = book.mops.len();
     let bad = |what: String| Bad::new(line.line, what);

@@ -1,4 +1,4 @@
-//! A value of a history, from either notation.
+//! A value in a history, parsed from JSON or EDN.
 
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use std::fmt;
@@ -32,7 +32,7 @@ impl Value {
         Some(std::mem::replace(&mut pair.1, Value::Nil))
     }
 
-    /// Text, without the colon that a keyword keeps when EDN was turned into JSON.
+    /// Returns the text without a leading colon. Keywords keep their colon when EDN is converted to JSON.
     pub fn text(&self) -> Option<&str> {
         match self {
             Value::Text(text) => Some(text.strip_prefix(':').unwrap_or(text)),
@@ -47,7 +47,7 @@ impl Value {
         }
     }
 
-    /// A number, also if it is the text of a JSON key.
+    /// Returns the value as an integer. Also parses text, because JSON keys are always strings.
     pub fn int_key(&self) -> Option<i64> {
         self.int().or_else(|| self.text()?.parse().ok())
     }

@@ -23,7 +23,7 @@ pub struct Edge {
 pub struct Operation {
     /// Name of the operation in the explanations, such as `T1`.
     pub name: String,
-    /// The history's own number for it, and its line in the file.
+    /// The operation's index in the history, and its line in the file.
     pub index: i64,
     pub line: usize,
     pub process: i64,
@@ -39,7 +39,7 @@ pub struct Anomaly {
     /// The explanation: one sentence, or one for each edge.
     pub why: String,
     pub operations: Vec<Operation>,
-    /// Edges of the cycle. Empty if the anomaly is no cycle.
+    /// Edges of the cycle. Empty if the anomaly is not a cycle.
     pub cycle: Vec<Edge>,
 }
 
@@ -108,7 +108,7 @@ pub struct Verdict {
     pub anomalies: Vec<Anomaly>,
     /// Anomalies that the model allows.
     pub allowed: Vec<Anomaly>,
-    /// Number of anomalies by kind, if there are more than are described.
+    /// Total number of anomalies of each kind, if not all of them are described.
     pub counts: Vec<(&'static str, usize)>,
     pub tally: Tally,
     /// Notes about parts of the history that the judge could not use, and about its assumptions.

@@ -1,4 +1,4 @@
-//! Histories as people write them are parsed and judged correctly, or refused with the line of the error.
+//! Tests that hand-written histories are parsed and judged correctly, or refused with the line of the error.
 
 use plait_check::{Ask, Model, Valid, Verdict, Workload, check};
 
@@ -150,7 +150,7 @@ fn a_read_of_what_nobody_wrote() {
     assert_eq!(judge(&initial, "register", "strict-serializable").valid, Valid::Yes);
 }
 
-/// An acknowledged append that the last read does not show is lost.
+/// An acknowledged append counts as lost if the final read does not show it.
 #[test]
 fn an_acknowledgement_that_the_last_read_does_not_show() {
     let history = r#"
@@ -221,7 +221,7 @@ fn single_objects_are_linearizable_or_not() {
     assert!(check(several.as_bytes(), &ask("list-append", "linearizable")).is_err());
 }
 
-/// Lines of operations that do not overlap: `process f value`.
+/// Builds a history of non-overlapping operations, each given as `(process, f, asked, got)`.
 fn in_turn(ops: &[(&str, &str, &str, &str)]) -> String {
     let one = |(process, f, asked, got): &(&str, &str, &str, &str)| {
         let (kind, got) = got.split_once(' ').unwrap_or((got, asked));

@@ -1,11 +1,12 @@
-//! Properties of every verdict: a refusal names an anomaly that the model forbids, with its witness; and a history that
-//! satisfies a model satisfies every weaker one.
+//! Tests two properties of every verdict. An *invalid* verdict names a forbidden anomaly and gives a witness.
+//! A history that satisfies a model also satisfies every weaker model.
 
 use plait_check::{Ask, Model, Valid, Verdict, Workload, check, model};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-/// One operation: its client, its begin, its length, 0 if its outcome is unknown, and random numbers for its content.
+/// One operation: client, start time, duration, outcome (0 means unknown), and random numbers for its
+/// content.
 type Draw = (i64, u8, u8, u8, Vec<(u8, u8, u8)>);
 
 fn draws() -> impl Strategy<Value = Vec<Draw>> {
@@ -13,7 +14,7 @@ fn draws() -> impl Strategy<Value = Vec<Draw>> {
     prop::collection::vec((0_i64..3, 0_u8..20, 1_u8..8, 0_u8..10, mops), 2..7)
 }
 
-/// A value that only one write has. It is made from the position of the operation and the position of the write in it.
+/// Returns a unique value for write `i` of the operation at position `at`.
 fn unique(at: usize, i: usize) -> i64 {
     (at * 10 + i + 1) as i64
 }
@@ -69,8 +70,8 @@ fn history(workload: Workload, all: &[Draw]) -> String {
         let end = begin + usize::from(*long) * 100 + 50;
         free[*process as usize] = end + 1;
         let (f, asked, got) = operation(workload, all, at);
-        // One in ten operations has an unknown outcome. Its client does nothing afterwards, so it gets a number of its
-        // own.
+        // One in ten operations has an unknown outcome. Its process must do nothing afterwards, so such an operation
+        // gets its own process number.
         let process = if *known == 0 { 100 + at as i64 } else { *process };
         let line = |kind: &str, value: &Value| {
             json!({ "type": kind, "process": process, "f": f, "value": value }).to_string()

@@ -6,7 +6,7 @@ use plait_check::{Ask, Format, Model, Verdict, Workload, model};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-/// Size of the largest file that is read. A history needs about ten times as much memory.
+/// Maximum size of an input file. In memory, a history needs about ten times its file size.
 const FILE_BYTES_MAX: u64 = 1 << 30;
 
 #[derive(Args)]

@@ -283,7 +283,7 @@ impl ToDraw {
             let mut first = plan.loads[0].clone();
             first.kind = kind.clone();
             first.clients = all;
-            // Long pauses with locks belong to another workload.
+            // Limit the pauses: long pauses are meant only for the `locks` workload.
             first.think_us = first.think_us.min(THINK_US_MAX);
             first.isolation = None;
             plan.loads.retain(|l| l.kind == "audit");
@@ -357,7 +357,7 @@ pub fn unknown(what: &str, got: &str, known: &[&str]) -> Usage {
     Usage(format!("there is no {what} '{got}'{hint} Known are: {}", known.join(", ")))
 }
 
-/// Number of edits between two words.
+/// Edit distance between two words.
 fn distance(a: &str, b: &str) -> usize {
     let b: Vec<char> = b.chars().collect();
     let mut row: Vec<usize> = (0..=b.len()).collect();

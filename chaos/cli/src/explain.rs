@@ -14,9 +14,9 @@ use std::path::Path;
 
 pub const SCHEMA: &str = "plait.report/1";
 
-/// Distance between the first operation numbers of two histories.
+/// Size of the range of operation numbers reserved for each history.
 const HISTORY: u64 = 10_000_000;
-/// First number of operations that belong to no history.
+/// Operations that belong to no history are numbered starting at this value.
 const OTHERS: u64 = 1_000_000_000;
 
 fn ms(ns: u64) -> f64 {
@@ -139,8 +139,8 @@ fn asked(form: &str) -> String {
     }
 }
 
-/// Finds the seqno of each operation's write-set, by the operation's id, and adds its position in the log to the
-/// operation. Operations of a history are found by their node, workload and end time.
+/// Maps each operation's id to the seqno of its write-set, and adds the write-set's log position to the
+/// operation. Operations of a history are matched by node, workload and end time.
 fn write_sets(diagram: &Diagram, operations: &mut [Value]) -> BTreeMap<u64, u64> {
     let key =
         |workload: &str, node: &str, to_ms: f64| (workload.to_owned(), node.to_owned(), to_ms.to_bits());
@@ -161,7 +161,7 @@ fn write_sets(diagram: &Diagram, operations: &mut [Value]) -> BTreeMap<u64, u64>
     seqnos
 }
 
-/// For each message that helped to order operations of an anomaly, returns these operations.
+/// Maps each message to the operations that it helped to order. Only operations in an anomaly are included.
 fn ways(
     diagram: Option<&Diagram>,
     anomalies: &[Value],

@@ -23,7 +23,7 @@ pub struct Hunt {
     pub time: Option<Duration>,
     pub all: bool,
     pub save: Option<PathBuf>,
-    /// Also show how often each fault and each mark was met.
+    /// Also show how often each fault had an effect and each coverage mark was reached.
     pub coverage: bool,
 }
 
@@ -49,7 +49,8 @@ struct Sum {
     torn_tails: u64,
     duplicates: u64,
     healed_max_ms: u64,
-    /// Number of requests to two sound nodes, and the longest wait among them in ms, with its seed.
+    /// Number of requests made to a healthy pair of nodes. `longest_wait` holds the longest wait in ms and its
+    /// seed.
     waits: u64,
     longest_wait: (u64, u64),
     our_bug: Option<OurBug>,
@@ -98,8 +99,9 @@ impl Sum {
     }
 }
 
-/// Number of seeds of the standard profile after which a hunt must be complete: each kind of fault must have an effect
-/// in at least [`EFFECT_PERCENT_MIN`] percent of the seeds, and each mark must be reached.
+/// A hunt of the standard profile must reach full coverage after this number of seeds: each kind of fault
+/// must have an effect in at least [`EFFECT_PERCENT_MIN`] percent of the seeds, and each mark must be
+/// reached.
 const FULL_SEEDS: u64 = 1000;
 const EFFECT_PERCENT_MIN: u64 = 5;
 
@@ -175,7 +177,7 @@ pub fn hunt(hunt: &Hunt, as_json: bool) -> Result<Verdict, OurBug> {
     let full = sum.seeds >= FULL_SEEDS && hunt.what.profile == "swarm-std" && hunt.what.workload.is_none();
     let thin = full && !(sum.seldom().is_empty() && sum.unreached().is_empty());
     let verdict = match () {
-        // A long hunt that did not reach a mark or fault has not tested it, so the hunt fails.
+        // A long hunt fails if it missed a coverage mark or a fault, because that case remains untested.
         _ if !sum.failed.is_empty() || thin => Verdict::Invalid,
         _ if sum.seeds == 0 || sum.unknown.len() as u64 * 2 > sum.seeds => Verdict::Unknown,
         _ => Verdict::Valid,

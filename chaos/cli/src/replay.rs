@@ -15,7 +15,7 @@ pub fn commit() -> Option<String> {
     (!COMMIT.is_empty()).then(|| COMMIT.to_owned())
 }
 
-/// The plan's commit, if this program was built from another one.
+/// The plan's commit, if this program was built from a different commit.
 pub fn other_commit(plan: &Plan) -> Option<&str> {
     plan.commit.as_deref().filter(|commit| !COMMIT.is_empty() && *commit != COMMIT)
 }

@@ -10,19 +10,21 @@ use std::collections::BTreeSet;
 /// Largest size of the file.
 const BYTES_MAX: usize = 2_000_000;
 
-/// Bytes for the counts of parts that were left out.
+/// Bytes reserved for the counts of omitted parts.
 const LEFT_OUT_BYTES: usize = 300;
 
 /// Longest text in an operation, in characters.
 const TEXT_CHARS_MAX: usize = 4_000;
 
-/// Largest number of names for nodes and kinds of messages. All further ones get the last name.
+/// Maximum number of names for nodes and message kinds. Further names are replaced by the last one in the
+/// list.
 const NAMES_MAX: usize = 1_000;
 
-/// Assumed length in ms of an operation without an end, for the computation of distances.
+/// Duration in ms assumed for an unfinished operation when distances are computed.
 const NEAR_MS: f64 = 100.0;
 
-/// Limits for data that must be included: characters of a text, and entries of a list. The mildest come first.
+/// Truncation limits for mandatory data: (characters per text, entries per list). The largest limits come
+/// first.
 const CUTS: [(usize, usize); 5] =
     [(usize::MAX, usize::MAX), (TEXT_CHARS_MAX, 2_000), (1_000, 500), (200, 100), (40, 20)];
 
@@ -115,8 +117,8 @@ fn list<'a>(data: &'a Value, field: &str) -> &'a [Value] {
 struct Focus(Vec<(f64, f64)>);
 
 impl Focus {
-    /// The operations of anomalies and the times of violations. If there are none, the faults; if there are none
-    /// either, the beginning of the run.
+    /// Focuses on the operations of anomalies and the times of violations. Falls back to the faults, and then to
+    /// the beginning of the run.
     fn of(data: &Value) -> Focus {
         let span = |what: &Value, after: f64| {
             let from = what["from_ms"].as_f64().unwrap_or(0.0);
@@ -158,7 +160,7 @@ impl Focus {
 struct Part {
     text: String,
     distance: f64,
-    /// Number of its texts that were shortened.
+    /// Number of texts in this part that were shortened.
     clipped: usize,
     kept: bool,
 }
@@ -278,7 +280,7 @@ struct Must {
     chosen: BTreeSet<String>,
     /// The anomalies' operations, in their order.
     operations: Vec<Part>,
-    /// Number of texts and entries that were shortened in the head.
+    /// Number of texts and entries that were shortened in `head`.
     clipped: usize,
 }
 

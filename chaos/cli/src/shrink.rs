@@ -35,7 +35,7 @@ pub struct Shrunk {
     pub violation: Violation,
     pub runs: u32,
     pub took: Duration,
-    /// Number of these [`REPLAYS`] runs that were equal to the first.
+    /// How many of the [`REPLAYS`] runs matched the first run.
     pub replays: u32,
     /// Number of transactions before the violation.
     pub ops: usize,

@@ -22,7 +22,7 @@ pub enum Child {
     Events,
 }
 
-/// Number of times that the events of a differing seed are compared, if they are equal at first.
+/// Maximum number of attempts to find a difference in the events of a seed whose hashes differed.
 const TRIES_MAX: usize = 6;
 
 pub fn child(child: Child, seeds: Range<u64>, draw: &ToDraw) -> Result<Verdict, OurBug> {
@@ -56,7 +56,7 @@ pub fn child(child: Child, seeds: Range<u64>, draw: &ToDraw) -> Result<Verdict, 
     Ok(Verdict::Valid)
 }
 
-/// Starts a child process. `program`: another build for it. `None`: this program.
+/// Starts a child process. `program` is the build to run; `None` means this program.
 fn spawn(child: Child, seeds: &Range<u64>, draw: &ToDraw, program: Option<&Path>) -> Result<Process, OurBug> {
     let me = match program {
         Some(other) => other.to_owned(),

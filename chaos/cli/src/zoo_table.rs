@@ -14,7 +14,8 @@ const RANGE: u64 = 100_000;
 
 struct Row {
     bug: Bug,
-    /// For each range, the number of seeds until one of the expected checks found the bug. `None`: none did.
+    /// For each range: the number of seeds until an expected check found the bug, or `None` if no such check
+    /// found it.
     found: Vec<Option<u64>>,
     seen_by: BTreeMap<String, u64>,
     /// Number of seeds in which another check found a violation first.

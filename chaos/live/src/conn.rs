@@ -36,8 +36,8 @@ impl Connection {
         }
     }
 
-    /// Sends one request. `replica`: a replica of the cache may answer it. After [`Answer::Lost`] the connection must not
-    /// be used again.
+    /// Sends one request. If `replica` is true, a cache replica may answer it. After [`Answer::Lost`] the
+    /// connection must not be used again.
     pub async fn ask(&mut self, text: &str, replica: bool, limit: Duration) -> Answer {
         let answer = async {
             match &mut self.link {

@@ -15,7 +15,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-/// A transaction that could not be sent within this time after it was due is never sent.
+/// Maximum delay after a transaction's scheduled time. A transaction that is delayed longer is never sent.
 const START_MAX: Duration = Duration::from_secs(1);
 /// Number of transactions that may wait for one client.
 const QUEUE_MAX: usize = 32;
@@ -56,7 +56,7 @@ pub struct Floor {
 }
 
 pub struct Pace {
-    /// Transactions a second, of all clients together.
+    /// Transactions per second, for all clients together.
     pub rate: f64,
     pub clients: usize,
     pub span: Duration,
@@ -140,7 +140,8 @@ async fn work(client: usize, floor: Arc<Floor>, mut jobs: mpsc::Receiver<Job>) -
     tally
 }
 
-/// Returns the client's connection. Connects first if there is none. `None`: this did not succeed in time.
+/// Returns the client's connection, connecting first if necessary. Returns `None` if it cannot connect in
+/// time.
 async fn ready<'a>(
     connection: &'a mut Option<Connection>,
     floor: &Floor,

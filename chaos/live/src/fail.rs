@@ -7,7 +7,7 @@ use std::fmt;
 pub enum Code {
     Usage = 2,
     TimedOut = 4,
-    /// No cluster, no server, a file that can't be written.
+    /// The environment is unusable: there is no cluster or server, or a file can't be written.
     Unfit = 5,
 }
 

@@ -69,7 +69,7 @@ pub struct Strike {
     pub undo: Undo,
 }
 
-/// A fault of a plan that can't be made on real processes.
+/// A planned fault that can't be injected into real processes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct LeftOut {
     pub id: u32,
@@ -112,7 +112,7 @@ impl Kind {
         }
     }
 
-    /// Returns the commands for this fault. The error says why real processes can't have it.
+    /// Returns the commands for this fault, or the reason why it can't be injected into real processes.
     pub fn strike(&self) -> Result<Strike, &'static str> {
         let none: &[String] = &[];
         let kind = match self {
@@ -297,7 +297,7 @@ pub fn read(text: &str, file: &str) -> Res<(Vec<Fault>, u64)> {
     Ok((faults, span))
 }
 
-/// Separates the faults that can be made in this time from the others. Each of the others gets a reason.
+/// Splits the faults into those that can be injected within `span` and those that are left out, with reasons.
 pub fn sort_out(faults: Vec<Fault>, span: Duration) -> (Vec<(Fault, Strike)>, Vec<LeftOut>) {
     let (mut done, mut left_out) = (Vec::new(), Vec::new());
     for fault in faults {

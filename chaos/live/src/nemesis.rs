@@ -1,7 +1,7 @@
-//! The nemesis makes and undoes each fault at its time, and repairs the cluster at the end.
+//! The nemesis injects and undoes each fault on schedule, and repairs the cluster at the end.
 //!
-//! The faults of a plan may overlap. Faults from a seed do not: a node that was started must serve before the next
-//! fault is made. Faults that remain when the load stops are undone at once.
+//! Faults from a plan may overlap. Faults from a seed never overlap: a restarted node must be serving before
+//! the next fault is injected. When the load stops, all remaining faults are undone at once.
 
 use crate::drive::Floor;
 use crate::fail::{Code, Fail, Res};
@@ -19,12 +19,12 @@ use tokio::time::Instant;
 pub struct Done {
     pub fault: Fault,
     pub strike: Strike,
-    /// Begin of the fault, in milliseconds of the history's clock. `None`: it was never made.
+    /// Start of the fault, in milliseconds on the history's clock. `None` if the fault was never injected.
     pub begun_ms: Option<u64>,
     pub ended_ms: Option<u64>,
     /// Commands of `plait` that were run for this fault.
     pub commands: Vec<String>,
-    /// Errors of these commands.
+    /// Errors returned by `commands`.
     pub trouble: Vec<String>,
     /// Names that `plait` gave to the link and clock faults.
     names: Vec<String>,
@@ -127,7 +127,7 @@ fn trouble(all: &[String]) -> String {
     all.iter().map(|why| format!("\n            ! {why}")).collect()
 }
 
-/// Makes and undoes the faults until `stop` becomes true. Then it undoes the remaining ones.
+/// Injects and undoes faults until `stop` becomes true, then undoes all remaining faults.
 pub async fn run(
     plait: Plait,
     faults: Vec<(Fault, Strike)>,
@@ -163,8 +163,8 @@ pub async fn run(
     all
 }
 
-/// Repairs the cluster, and waits until all nodes agree. Returns the crashes since `began` (in seconds since 1970) that
-/// no fault has caused, including those of nodes that were started again.
+/// Repairs the cluster, and waits until all nodes agree. Returns the crashes since `began` (Unix time in
+/// seconds) that were not caused by a fault, even if the node has been restarted.
 pub async fn mend(plait: &Plait, began: u64) -> Res<Vec<String>> {
     let mut found = Vec::new();
     let failed = |why: String| {

@@ -1,6 +1,7 @@
-//! Measures the outage of each fault: the longest time without a confirmed transaction that overlaps the fault.
+//! Measures the outage of each fault. A *gap* is a period without a confirmed transaction, and the outage is
+//! the longest gap that overlaps the fault.
 //!
-//! The time until transactions are confirmed again counts too, even if the fault was undone earlier. Outages are
+//! A gap lasts until transactions are confirmed again, even if the fault was undone earlier. Outages are
 //! measured for the whole cluster and for each node.
 
 /// The longest gap so far, of the whole cluster or of one node.

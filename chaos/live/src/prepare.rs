@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Longest time until the tables exist on every node.
+/// Time-out for the tables to appear on every node.
 const SETUP_MAX: Duration = Duration::from_secs(60);
 /// Longest time for each node's final reads.
 const LAST_READS_MAX: Duration = Duration::from_secs(60);
@@ -23,14 +23,14 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// Errors after which a retry is useless.
 const NEVER: &[u16] = &[1044, 1045, 1049, 1064, 1142, 1227, 1235];
 
-/// A lock on the servers of a run, held until this is dropped.
+/// A lock on the servers of a run, held until this value is dropped.
 ///
-/// The file stays when the lock is released: if it were removed, a run that has just opened it and one that creates it
-/// again could both lock it.
+/// The lock file is never removed. Otherwise one run could lock the old file that it has just opened, while
+/// another run creates and locks a new file.
 pub struct Alone(#[expect(dead_code, reason = "the file is locked while it is open")] File);
 
-/// Takes the lock on the servers, because two runs at the same time would drop each other's tables and undo each
-/// other's faults. `None`: a lock file can't be created, and the run continues without one.
+/// Locks the servers, because concurrent runs would drop each other's tables and undo each other's faults.
+/// Returns `None` if the lock file can't be created; the run then continues without a lock.
 pub fn alone(target: &Target) -> Res<Option<Alone>> {
     let Some(Node { host, port, .. }) = target.nodes.first() else { return Ok(None) };
     let Ok(dir) = private_dir() else { return Ok(None) };
@@ -49,7 +49,7 @@ pub fn alone(target: &Target) -> Res<Option<Alone>> {
     }
 }
 
-/// A directory in the temporary directory that only this user can change.
+/// Returns a subdirectory of the temporary directory. Only the current user can change it.
 fn private_dir() -> std::io::Result<PathBuf> {
     let me = std::fs::metadata("/proc/self")?.uid();
     let dir = std::env::temp_dir().join(format!("plait-{me}"));
@@ -114,7 +114,7 @@ pub async fn tables(workload: &dyn Workload, target: &Target, deadline: Duration
     }
 }
 
-/// Runs the statements of the schema. The error has its reason, and true if a retry is useless.
+/// Runs the schema statements. An error contains the reason, and a flag that is true if a retry is useless.
 async fn make(
     workload: &dyn Workload,
     node: &Node,
@@ -139,7 +139,7 @@ async fn make(
     Ok(())
 }
 
-/// Compares the final reads of all nodes. The error says that they differ or can't be read.
+/// Compares the final reads of all nodes. Returns an error if the results differ or a read fails.
 async fn alike(
     workload: &dyn Workload,
     first: usize,

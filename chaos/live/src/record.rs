@@ -29,7 +29,7 @@ struct Inner {
 pub struct Recorded {
     /// Counts of all operations in the history, including the final reads.
     pub counts: Counts,
-    /// Number of transactions that were not confirmed, by reason. The reason continues a sentence after the number.
+    /// Number of unconfirmed transactions, by reason. Each reason is worded to follow the number in a sentence.
     pub errors: BTreeMap<String, u64>,
     pub nodes: Vec<Counts>,
     pub outages: Vec<Outage>,
@@ -56,7 +56,8 @@ impl Record {
         (inner, now)
     }
 
-    /// Marks all later reads as final: all faults are undone, so they must show every confirmed write.
+    /// Marks all later reads as final. All faults are undone by now, so these reads must show every confirmed
+    /// write.
     pub fn last_reads(&self) {
         self.now().0.history.last_reads();
     }
@@ -122,7 +123,7 @@ impl Record {
         std::mem::replace(&mut inner.outages, Outages::new(nodes, now)).finish(now)
     }
 
-    /// Closes the file. The error says that the history is incomplete.
+    /// Closes the file. Returns an error if the history is incomplete.
     pub fn finish(&self, outages: Vec<Outage>) -> Result<Recorded, String> {
         let (mut inner, _) = self.now();
         if let Err(why) = inner.file.flush() {

@@ -19,7 +19,7 @@ use tokio::sync::watch;
 
 /// Largest number of clients.
 const CLIENTS_MAX: u32 = 1_024;
-/// Largest rate, in transactions a second. Above it, one process can't measure reliably.
+/// Maximum rate, in transactions per second. One process can't measure higher rates reliably.
 const RATE_MAX: f64 = 100_000.0;
 const SPAN: Duration = Duration::from_secs(60);
 
@@ -45,13 +45,13 @@ pub struct Options {
     /// Workloads. They share the time.
     pub workloads: Vec<String>,
     pub settings: Settings,
-    /// The consistency model for the verdict. `None`: the one for the isolation level.
+    /// The consistency model for the verdict. `None` selects the model that matches the isolation level.
     pub model: Option<String>,
     pub cluster: Cluster,
     pub faults: Faults,
-    /// Length of the run. `None`: that of the plan, or one minute.
+    /// Length of the run. `None` means the plan's length, or one minute if there is no plan.
     pub span: Option<Duration>,
-    /// Transactions a second.
+    /// Transactions per second.
     pub rate: f64,
     pub clients: u32,
     pub seed: u64,
@@ -79,7 +79,7 @@ struct Ended {
 struct Schedule {
     faults: Vec<(Fault, Strike)>,
     left_out: Vec<LeftOut>,
-    /// True if each fault is undone before the next is made.
+    /// True if each fault is undone before the next is injected.
     one_by_one: bool,
 }
 
@@ -259,8 +259,8 @@ fn write(path: &Path, value: &Value) -> Res<()> {
 /// Largest share of unknown outcomes, in percent. Above it, the verdict is *unknown*.
 const UNKNOWN_PERCENT_MAX: u64 = 40;
 
-/// Chooses the consistency model. Plait promises the strong form of each isolation level: no read misses a write that
-/// was confirmed before it. A foreign cluster must only have the isolation level itself.
+/// Chooses the consistency model. Plait promises the strong form of each isolation level: a read sees every
+/// write confirmed before the read began. A foreign cluster only needs to provide the plain isolation level.
 fn model_of<'a>(options: &'a Options, target: &Target) -> &'a str {
     match (&options.model, options.settings.isolation, target.plait.is_some()) {
         (Some(model), ..) => model,

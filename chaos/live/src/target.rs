@@ -20,7 +20,7 @@ pub struct Node {
     pub name: String,
     pub host: String,
     pub port: u16,
-    /// Port of the node's own copy of the cache; `None`: it has only one port.
+    /// Port of the node's local cache replica. `None` if the node has only one port.
     pub replica_port: Option<u16>,
 }
 
@@ -31,7 +31,7 @@ pub struct Target {
     pub mounts: PathBuf,
     pub nodes: Vec<Node>,
     pub login: Login,
-    /// The program that makes and undoes faults. `None` for a foreign cluster.
+    /// The program that injects and undoes faults. `None` for a foreign cluster.
     pub plait: Option<Plait>,
 }
 
@@ -130,7 +130,7 @@ fn nodes(list: &str) -> Result<Vec<Node>, String> {
         .collect()
 }
 
-/// Descriptions of faults that exist already.
+/// Describes the faults that are already active.
 pub async fn standing(plait: &Plait) -> Result<Vec<String>, String> {
     let status = plait.say("status").await?;
     let faults = status["faults"].as_array().map(Vec::as_slice).unwrap_or_default();

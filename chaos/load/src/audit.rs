@@ -19,6 +19,6 @@ pub trait Audit: Send {
     fn look(&self, confirmed: i64, seen: &Value) -> Result<(), String>;
     /// Checks a node's final read ([`crate::Workload::last_reads`]), after all writes have ended.
     fn last(&self, seen: &Value) -> Vec<String>;
-    /// Number of transactions without an answer that were done, according to this final read. `None`: it is not known.
+    /// Number of unanswered transactions that took effect, according to this final read. `None` if unknown.
     fn done(&self, seen: &Value) -> Option<u64>;
 }

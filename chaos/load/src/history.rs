@@ -56,7 +56,7 @@ impl History {
         self.begin(time_ns, client, node, txn.f, &txn.value)
     }
 
-    /// Like `invoke`, for an operation that is no [`Txn`].
+    /// Like `invoke`, for an operation that is not a [`Txn`].
     pub fn begin(
         &mut self,
         time_ns: u64,
@@ -71,7 +71,7 @@ impl History {
         with_node(line, node)
     }
 
-    /// Writes the end of the client's operation. Panics if it has not begun one.
+    /// Writes the completion of the client's operation. Panics if the client has no open operation.
     pub fn complete(&mut self, time_ns: u64, client: usize, end: &End) -> String {
         let (f, node) = self.clients[client].open.take().expect("what ends has begun");
         let process = self.clients[client].process;

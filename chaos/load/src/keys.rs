@@ -56,7 +56,7 @@ impl Keys {
         match self.choice {
             Choice::Uniform => draws.below(n) as usize,
             Choice::Zipf => {
-                // Whole numbers give the same choice on every machine.
+                // Integer arithmetic gives the same choice on every machine.
                 let weight = |rank: u64| 1_000_000 / (rank + 1);
                 let mut left = draws.below((0..n).map(weight).sum());
                 for rank in 0..n {

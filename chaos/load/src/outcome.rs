@@ -1,7 +1,7 @@
 //! Derives the outcome of a transaction from the server's answers.
 //!
-//! Invariant: the outcome is *no* only if the server said that nothing was done, or if nothing was sent that could
-//! change anything. Every other outcome without a confirmation is *unknown*.
+//! Invariant: the outcome is *no* only if the server said that nothing was done, or if no request that could
+//! change data was sent. Every other unconfirmed outcome is *unknown*.
 
 use crate::txn::Got;
 use plait_wire::resp;
@@ -56,7 +56,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// The outcome as the type of a completion in a history.
+    /// The outcome as it appears in the `type` field of a completion in a history.
     pub fn word(self) -> &'static str {
         match self {
             Outcome::Yes => "ok",
@@ -66,8 +66,8 @@ impl Outcome {
     }
 }
 
-/// Errors which prove that a COMMIT, or a statement that commits by itself, was not done. After any other error, such
-/// as 1180 "error during COMMIT", 1053 "shutdown in progress" or 1105 "unknown error", the outcome is unknown.
+/// Errors which prove that a COMMIT or an autocommit statement had no effect. After any other error, such as
+/// 1180 "error during COMMIT", 1053 "shutdown in progress" or 1105 "unknown error", the outcome is unknown.
 const DEFINITE: &[u16] = &[
     1020, // the row has changed since it was read (MariaDB with innodb_snapshot_isolation)
     1047, // the node has no majority; Galera reports this before it reads the statement

@@ -40,8 +40,8 @@ pub enum Cause {
 #[derive(Debug, Clone, PartialEq)]
 pub struct End {
     pub outcome: Outcome,
-    /// Value of the completion in the history. A *yes* has the rows that were read, other outcomes have the
-    /// invocation's.
+    /// Value of the completion in the history. For a *yes* it contains the rows that were read. For other
+    /// outcomes it is the invocation's value.
     pub value: Value,
     pub error: Option<String>,
     /// The reason why the outcome is not *yes*. `None` for a *yes*.
@@ -51,8 +51,8 @@ pub struct End {
 }
 
 impl End {
-    /// Describes in a few words why the outcome is not *yes*. The words continue a sentence that begins with a number
-    /// of transactions. Empty for a *yes*.
+    /// Describes briefly why the outcome is not *yes*. The text is worded to follow a transaction count in a
+    /// sentence. Empty for a *yes*.
     pub fn reason(&self) -> String {
         match self.cause {
             None => String::new(),
@@ -74,7 +74,7 @@ enum State {
     Beginning,
     Body,
     Committing,
-    /// Waits for the answer to ROLLBACK. After that, the transaction has this end.
+    /// Waits for the answer to ROLLBACK. The transaction then ends with the stored result.
     Undoing(End),
     Ended,
 }
@@ -83,7 +83,7 @@ enum State {
 pub struct Run {
     txn: Txn,
     state: State,
-    /// True after a statement that commits by itself was done. From then on, the outcome can't be *no*.
+    /// True once an autocommit statement has succeeded. After that, the outcome can't be *no*.
     done_one: bool,
 }
 
@@ -182,7 +182,8 @@ impl Run {
 
     fn refused(&mut self, code: u16, text: String) -> Next {
         if self.txn.begin == Begin::Transaction {
-            // A deadlock rolls back the transaction, a time-out only the statement. In both cases nothing is committed.
+            // A deadlock rolls back the transaction; a time-out rolls back only the statement. In both cases nothing is
+            // committed.
             return self.undo(self.end(Outcome::No, Some(text), Some(Cause::Refused(code)), true));
         }
         let known = self.txn.reads_only || (is_definite(code) && !self.done_one);

@@ -39,16 +39,16 @@ impl Isolation {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Choice {
     Uniform,
-    /// The first is chosen twice as often as the second, three times as often as the third.
+    /// The first key is chosen twice as often as the second, three times as often as the third, and so on.
     Zipf,
 }
 
-/// Locking of reads on which a write depends.
+/// How a transaction locks the reads that its writes depend on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lock {
     ForUpdate,
     Plain,
-    /// Either of these, chosen for each transaction.
+    /// Each transaction chooses one of the other two modes.
     Mixed,
 }
 
@@ -66,8 +66,8 @@ pub struct Settings {
     pub choice: Choice,
     /// Share of operations that only read, in thousandths. Some workloads ignore it.
     pub read_per_mille: u64,
-    /// Locking of the bank's transfers. Below REPEATABLE READ they always lock, because another transaction may change
-    /// the balance between the read and the write.
+    /// Lock mode of bank transfers. Below REPEATABLE READ, transfers always lock, because another transaction may
+    /// change the balance between the read and the write.
     pub lock: Lock,
 }
 

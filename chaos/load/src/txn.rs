@@ -64,7 +64,7 @@ impl std::fmt::Debug for Txn {
     }
 }
 
-/// Reads a number. Any other text is kept, so that the judge refuses it.
+/// Parses a number. Non-numeric text is kept unchanged, so that the judge rejects it.
 pub(crate) fn number(cell: Option<&str>) -> Value {
     match cell {
         None => Value::Null,

@@ -1,9 +1,9 @@
-//! Marks: rare situations that test runs must reach sometimes.
+//! Coverage marks: rare situations that test runs must sometimes reach.
 //!
-//! An invariant proves nothing about a situation that never occurs. So each rare situation has a name, and a run notes
-//! which ones it has reached. A long hunt fails if a mark was never reached: then a change of the plan or of the nodes
-//! has silently removed that situation from the tests.
-//! A mark is no verdict. The `invariant`s judge what happens.
+//! An invariant proves nothing about a situation that never occurs. So each rare situation has a name, and a
+//! run records which situations it has reached. A long hunt fails if a mark was never reached, because a
+//! change to the plan or to the nodes has then silently removed that situation from the tests.
+//! A mark does not say whether a run is correct. The `invariant`s decide that.
 
 macro_rules! marks {
     ($($(#[doc = $doc:literal])* $mark:ident => $name:literal),* $(,)?) => {
@@ -25,9 +25,9 @@ marks! {
     UnsyncedLost => "unsynced write lost",
     /// A machine lost power, and an unsynced write was written only in part.
     UnsyncedTorn => "unsynced write torn",
-    /// A process died before its own start was on disk, so the next start has the same start number.
+    /// A process died before its start was recorded on disk, so the next start has the same start number.
     DiedBeforeStart => "died before its start was durable",
-    /// A process died that had applied entries which its own disk lacked. It may apply them because two
+    /// A process died after applying entries that were not on its own disk. Applying them is allowed because two
     /// other disks have them.
     DiedAhead => "died having applied what its disk lacked",
     /// All three nodes were down at once.
@@ -60,7 +60,7 @@ marks! {
     NotPrimary => "node refused to serve",
     LeaseRefused => "lease refused to a node that lags",
     LeaseLostByGap => "lease dropped after a gap between ticks",
-    /// A node stood still for longer than a lease, and frames were waiting for it.
+    /// A node was paused for longer than a lease, and frames were waiting for it.
     WokeLate => "woke after its lease, frames waiting",
     DeathProved => "lease ended by a proof of death",
     /// The proof that a process is dead arrived when the next process was already running.
@@ -77,9 +77,10 @@ marks! {
     LockFreed => "named lock taken back after its session",
     LockGivenAway => "named lock of a silent node given away",
     LockFreedByEpoch => "named lock taken back after its node's earlier start",
-    /// An addition that was ordered as a statement was applied to a row version that is newer than its proposal.
+    /// An addition, ordered as a statement, was applied to a row that had changed since the addition was
+    /// proposed.
     AddedOverNewer => "ordered addition done on a newer row",
-    /// A node died with reserved ids that no client had been told, and its next start reserved others.
+    /// A node died with reserved ids that no client had received, and reserved new ids after its restart.
     IdsSkipped => "reserved ids lost and skipped",
     SchemaMoved => "table altered between a read and its commit",
     /// A new leader has applied entries that are not stable yet, because a lease from an earlier leader may still run.

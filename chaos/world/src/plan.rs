@@ -40,22 +40,24 @@ pub struct Plan {
     /// Minimum time that a node needs for one step, in microseconds. The maximum is twice that.
     #[serde(default = "step_us")]
     pub step_us: u64,
-    /// Number of deaths of a process, out of 1,000, that are proved to the other nodes.
+    /// Share of process deaths, in thousandths, for which the other nodes receive proof that the process is dead.
     pub proof_per_mille: u64,
     pub loads: Vec<LoadPlan>,
-    /// The transactions that clients make; `None`: each client makes one after the other.
+    /// Explicit list of the clients' transactions. With `None`, each client generates one transaction after
+    /// another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ops: Option<Vec<OpPlan>>,
     pub faults: Vec<Fault>,
 }
 
-/// One transaction in the list of a plan. Removing it changes neither the time nor a draw of any other transaction.
+/// One transaction listed in a plan. Removing it does not change the time or the random draws of any other
+/// transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OpPlan {
     /// Number of the transaction in the ledger.
     pub op: u64,
-    /// The client that makes the transaction: the kind of its workload, and its number there.
+    /// The client that runs the transaction: the kind of its workload, and its number within that workload.
     pub load: String,
     pub client: u32,
     /// The node on which the transaction begins.
@@ -64,7 +66,7 @@ pub struct OpPlan {
     pub at_ns: u64,
     /// How many random draws the client had made before this transaction.
     pub draws: u64,
-    /// True if the client first closes the session that it had.
+    /// True if the client first closes its previous session.
     #[serde(default, skip_serializing_if = "is_false")]
     pub leaves: bool,
 }
@@ -116,7 +118,7 @@ pub struct LimitsPlan {
     pub entry_bytes_max: usize,
     pub checkpoint_log_bytes: u64,
     pub segment_bytes: u64,
-    /// 0 in older plans: then no log entries are kept for a member that missed them.
+    /// Defaults to 0 in older plans, which means that no log entries are kept for a lagging member.
     #[serde(default)]
     pub log_bytes_max: u64,
     #[serde(default = "log_memory_bytes")]
@@ -134,7 +136,7 @@ fn log_memory_bytes() -> u64 {
     u64::MAX
 }
 
-/// Default for plans that are older than named locks.
+/// Default for plans written before named locks existed.
 fn lock_timeout_ms() -> u64 {
     5000
 }
@@ -264,7 +266,7 @@ pub enum FaultKind {
     KillAll {},
     /// All three machines lose power when some node reaches this point. Writes may be torn.
     PowerOff { point: Point },
-    /// The process stands still for a while, and its clock runs on.
+    /// The process is paused for a while, but its clock keeps running.
     Pause { node: u8 },
     /// Each step of the node takes longer.
     SlowCpu { node: u8, step_us: u64 },
@@ -286,27 +288,27 @@ pub enum FaultKind {
     WallJump { node: u8, by_us: i64 },
     /// The process is killed again and again, and started again after a moment each time.
     CrashLoop { node: u8, every_ms: u64, down_us: u64 },
-    /// The node is restarted as if the log entry that is `ahead` positions after its commit index had ended its process
-    /// twice. When it reaches that entry, it takes no part any more. When the fault ends, it is restarted as if by a
-    /// build that can apply the entry.
+    /// The node is restarted as if one log entry had crashed it twice. That entry is `ahead` positions after the
+    /// node's commit index. On reaching the entry, the node stops participating. When the fault ends, the node is
+    /// restarted as if with a build that can apply the entry.
     BadEntry { node: u8, ahead: u64 },
     /// One bit of a frame flips on its way, on all links.
     Flip { per_mille: u64 },
-    /// An old write turns out to be in the wrong place. It is missing where it belongs, and has overwritten another
-    /// record. Then the node is restarted.
+    /// An old write turns out to be misdirected: it is missing at its correct position, and has overwritten
+    /// another record. Then the node is restarted.
     Misdirect { node: u8 },
     /// The disk is full: nothing can be written until the fault ends.
     Full { node: u8 },
-    /// Rolling restart: each node in turn is stopped and started again. The next one follows when the previous one is
-    /// in sync. `clean`: a node may finish its writes before it is stopped.
+    /// Rolling restart: each node is restarted in turn, as soon as the previous node is in sync. If `clean` is
+    /// true, a node may finish its writes before it is stopped.
     Upgrade { clean: bool, down_ms: u64 },
-    /// A link carries only this many bytes per second. A frame that would wait too long is lost, as in a full buffer.
+    /// A link is limited to `bytes_per_s`. A frame that would wait too long is dropped, as with a full buffer.
     Throttle { from: u8, to: u8, bytes_per_s: u64 },
     /// The node is stopped, its directory is copied, and it continues. After `age_ms` it is killed. When the fault
     /// ends, it is started again from the copy.
     OldCopy { node: u8, age_ms: u64 },
-    /// When the node is idle and its log ends with a mark, a bit flips in the record before the mark. Then
-    /// the node is restarted.
+    /// When the node is idle and its log ends with a mark record, a bit flips in the preceding record. Then the
+    /// node is restarted.
     MarkedEnd { node: u8 },
 }
 

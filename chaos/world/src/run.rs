@@ -15,7 +15,7 @@ use std::sync::Once;
 
 pub const SCHEMA: &str = "plait.chaos-run/1";
 
-/// If more than this share of the outcomes is unknown, in percent, the verdict is `Unknown`.
+/// Maximum percentage of unknown outcomes. Above this limit, the verdict is `Unknown`.
 const UNKNOWN_PERCENT_MAX: u64 = 40;
 /// If a run has fewer operations than this, the verdict is `Unknown`.
 const OPERATIONS_MIN: u64 = 100;
@@ -74,7 +74,7 @@ pub struct Report {
     pub at_point: [u32; Point::ALL.len()],
     /// True if the run is as busy as its profile promises.
     pub meets_profile: bool,
-    /// The promise of its profile that the run does not reach; `None` if it reaches all.
+    /// The profile's minimum that the run does not meet; `None` if it meets all minimums.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub weakness: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -105,7 +105,8 @@ impl Report {
 
 thread_local! {
     static LAST_PANIC: RefCell<String> = const { RefCell::new(String::new()) };
-    /// True while a simulation runs in this thread. Panics in other threads are no verdict, and are printed.
+    /// True while a simulation runs in this thread. Panics in other threads are printed and do not affect the
+    /// verdict.
     static RUNS: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -130,7 +131,7 @@ pub(crate) fn last_panic() -> String {
     LAST_PANIC.with(|last| std::mem::take(&mut *last.borrow_mut()))
 }
 
-/// The first promise of its profile that a run does not reach; `None` if it reaches all.
+/// Returns the first of the profile's minimums that a run does not meet; `None` if it meets them all.
 fn weakness(attempts: u64, counts: &Counts, effects: usize) -> Option<String> {
     if attempts < ATTEMPTS_MIN {
         return Some(format!("{attempts} transactions attempted, {ATTEMPTS_MIN} promised"));

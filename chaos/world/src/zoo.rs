@@ -1,8 +1,8 @@
 //! The zoo: all planted bugs by name, and the switch for them.
 //!
-//! A simulator that does not find these bugs would not find others. The bugs in the nodes exist only in a build with
-//! the feature `zoo` (and debug assertions). The world's own bugs are in the simulated environment: it breaks a
-//! promise on which a node relies.
+//! A simulator that misses these bugs would miss real ones too. The bugs in the nodes exist only in a build
+//! with the feature `zoo` (and debug assertions). The world's own bugs make the simulated environment break a
+//! guarantee that nodes rely on.
 
 use plait_consensus::zoo as order;
 use plait_replica::cache::zoo as cache;
@@ -54,7 +54,7 @@ impl Bug {
         let cache = cache::Bug::ALL.iter().copied().map(Bug::Cache);
         let files = files::Bug::ALL.iter().copied().map(Bug::Files);
         for bug in world.chain(order).chain(store).chain(cache).chain(files) {
-            // `ClockStandsStill` is also in the list of consensus, but the world causes it.
+            // The consensus crate also lists `ClockStandsStill`, but the simulated world causes it.
             if !all.iter().any(|b| b.name() == bug.name()) {
                 all.push(bug);
             }
@@ -86,8 +86,8 @@ impl Bug {
         Bug::all().into_iter().find(|bug| bug.name().eq_ignore_ascii_case(name))
     }
 
-    /// The checks that exist to find this bug. One of them must fail. If only another check fails, that
-    /// proves nothing about them.
+    /// The checks that are meant to find this bug. At least one of them must fail: the failure of some other
+    /// check does not prove that they work.
     pub fn must_be_seen_by(self) -> &'static [&'static str] {
         use order::Bug as O;
         use store::Bug as S;
@@ -133,7 +133,7 @@ impl Bug {
                 O::FailedWriteTaken => &["ack", "commit", "ledger", "panic", "open", "reseed"],
             },
             Bug::Cache(cache::Bug::LossNotCounted) => &["loss"],
-            // A node may also find that a change can't be made to the keys that it has.
+            // A node may also detect that a change cannot be applied to its keys.
             Bug::Cache(_) => &["cache", "panic", HISTORY],
             Bug::Files(_) => &["files"],
             Bug::Store(bug) => match bug {
@@ -155,7 +155,7 @@ impl Bug {
         }
     }
 
-    /// True if the failed check `invariant` is one of those that must find this bug.
+    /// True if the failed check `invariant` is meant to find this bug.
     pub fn is_seen_by(self, invariant: &str) -> bool {
         // The name of an anomaly in a history consists of the workload and the class of the anomaly.
         let check = if invariant.contains('/') { HISTORY } else { invariant };

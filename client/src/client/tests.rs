@@ -76,7 +76,8 @@ impl client_server::Client for Fake {
     }
 }
 
-/// Starts a node that reacts in these ways, one after the other, and then confirms. Returns its count of requests too.
+/// Starts a node that performs `acts` in order and then confirms every request. Returns its address and its
+/// request counter.
 async fn node(acts: &[Act]) -> (SocketAddr, Arc<AtomicUsize>) {
     let (address, fake) = fake(acts).await;
     (address, fake.asked)

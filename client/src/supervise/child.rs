@@ -1,4 +1,4 @@
-//! Starts the nodes' processes, sends them signals, and waits for their ends.
+//! Starts the nodes' processes, sends them signals, and waits for them to exit.
 
 use super::end::{self, End, RESEED};
 use super::talk::{NodeState, Pids, View};
@@ -16,13 +16,14 @@ use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 
-/// A log that is longer than this when its node starts is renamed to `.1`, and a new one begins.
+/// If a node's log exceeds this size when the node starts, the log is renamed to `.1` and a new log begins.
 const LOG_BYTES_MAX: u64 = 16 << 20;
 /// How long the kernel may take to remove a killed process.
 const KILL_MAX: Duration = Duration::from_secs(5);
 /// Deadline of one call to a node.
 const CALL_MAX: Duration = Duration::from_millis(500);
-/// Number of attempts to report a death to another node. After that, it must notice the death by itself.
+/// Maximum number of attempts to report a death to a surviving node. If all fail, the survivor must detect
+/// the death itself.
 const REPORTS_MAX: u32 = 5;
 
 /// Opens a log file for appending.
@@ -141,7 +142,8 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Tells a node to continue if the supervisor dies. Its pid is recorded by now, so the next supervisor finds it.
+    /// Tells a node to keep running if the supervisor dies. The node's pid is already recorded, so the next
+    /// supervisor can find it.
     pub(super) async fn keep(self, slot: Slot) {
         let lifeline = self.write().nodes[slot.at()].lifeline.take();
         if let Some(mut lifeline) = lifeline
@@ -202,7 +204,7 @@ impl Supervisor {
         self.ended(slot, end);
     }
 
-    /// Records the end of a node's process, tells the other nodes, and starts it again if that may help.
+    /// Records the exit of a node's process, tells the other nodes, and restarts the node if that may help.
     fn ended(&self, slot: Slot, end: End) {
         let (epoch, state, starts) = {
             let node = &mut self.write().nodes[slot.at()];
@@ -245,7 +247,7 @@ impl Supervisor {
             (node.reseeded, node.restarts)
         };
         if end.code == Some(RESEED) {
-            // If this happens twice in a row, another start with no data does not help.
+            // If the node asks twice in a row to be restarted with no data, another such restart will not help.
             if !reseeded {
                 self.write().nodes[slot.at()].reseeded = true;
                 log(&format!("{slot} moved its state aside and is started empty"));
@@ -294,7 +296,7 @@ impl Supervisor {
         self.record();
     }
 
-    /// Reports to another node that this process of the dead node has ended.
+    /// Tells `survivor` that the process of node `dead` with this boot epoch has ended.
     async fn report(self, survivor: Slot, dead: Slot, epoch: u64) {
         for attempt in 1..=REPORTS_MAX {
             let admin = {
@@ -328,8 +330,8 @@ impl Supervisor {
                 let epoch = epoch_of(&admin.status().await?);
                 Ok::<_, String>((admin, epoch))
             };
-            // Only one process can listen at this socket, and the former one has ended. So this is the new process's
-            // answer.
+            // Only one process can listen on this socket, and the old process has ended. So the answer is from the new
+            // process.
             if let Ok((admin, epoch)) = asked.await
                 && still(&self.read())
             {
@@ -398,7 +400,7 @@ impl Supervisor {
         .next("it may hang in the kernel on its disk: plait doctor"))
     }
 
-    /// Tells a node to end in order (SIGTERM), and waits.
+    /// Tells a node to shut down cleanly (SIGTERM), and waits.
     pub(super) async fn stop(&self, slot: Slot, patience: Duration) -> Res<String> {
         if self.forgo_restart(slot, NodeState::Stopped) {
             return Ok(format!("{slot} had crashed; it is not started again"));
@@ -492,8 +494,8 @@ impl Supervisor {
     }
 }
 
-/// Reads the boot epoch from a node's status: a number, or text in hexadecimal. `None` while it is 0: then it is not on
-/// the node's disk yet, and the next start may get the same one.
+/// Reads the boot epoch from a node's status, as a number or as hexadecimal text. Returns `None` if the
+/// status shows 0: the epoch is not on the node's disk yet, and the next start may get the same epoch.
 fn epoch_of(status: &serde_json::Value) -> Option<u64> {
     let epoch = status.get("epoch").or_else(|| status.get("boot_epoch"))?;
     epoch.as_u64().or_else(|| u64::from_str_radix(epoch.as_str()?, 16).ok()).filter(|epoch| *epoch != 0)

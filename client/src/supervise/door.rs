@@ -1,8 +1,9 @@
-//! Doors that pass TCP connections on to a node that is ready.
+//! Doors that forward TCP connections to a ready node.
 //!
-//! All connections go to one node, the *main* node of that door. As long as it is ready it stays the main node, so most
-//! clients write on one node. When another node becomes the main one, connections to the former one are closed; their
-//! clients connect again and reach the new one. The table in `plait_proto::doors` has a row for each such door.
+//! All connections of a door go to its *main* node. A node stays the main node as long as it is ready, so
+//! most clients write on the same node. When the main node changes, connections to the old node are closed;
+//! their clients reconnect and reach the new node. The table in `plait_proto::doors` has a row for each such
+//! door.
 
 use super::talk::{DoorView, NodeState};
 use super::{Supervisor, log};
@@ -22,12 +23,12 @@ use tokio::sync::{Semaphore, watch};
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// Time between two checks while no node is ready.
 const LOOK_SOON: Duration = Duration::from_millis(25);
-/// Longest time for the answer to such a check.
+/// Timeout of one readiness check.
 const READY_MAX: Duration = Duration::from_millis(500);
 /// How long a new connection waits for a node that is ready.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// A door whose connections are passed on.
+/// A door that forwards its connections to a node.
 #[derive(Clone, Copy)]
 pub(super) struct Passage {
     door: &'static Door,
@@ -36,7 +37,7 @@ pub(super) struct Passage {
     refusal: fn(&str) -> Vec<u8>,
 }
 
-/// Listens at all doors of the cluster whose connections are passed on.
+/// Listens on all forwarding doors of the cluster.
 pub(super) fn bind(block: Block) -> Res<Vec<(Passage, TcpListener)>> {
     let passages = DOORS.into_iter().filter_map(|door| match door.kind {
         Kind::PassedOn { to, ready, refusal } => Some(Passage { door, to, ready, refusal }),
@@ -61,7 +62,7 @@ pub(super) async fn run(supervisor: Supervisor, passage: Passage, listener: TcpL
     tokio::task::spawn_local(follow(supervisor.clone(), passage, main));
     let places = Arc::new(Semaphore::new(passage.door.connections_max));
     loop {
-        // Beyond the bound, connections wait in the kernel's queue.
+        // Once the connection limit is reached, new connections wait in the kernel's queue.
         let place = places.clone().acquire_owned().await.expect("it is never closed");
         match listener.accept().await {
             Ok((client, _)) => {
@@ -123,7 +124,7 @@ async fn ready(supervisor: &Supervisor, passage: Passage, slot: Slot) -> bool {
     http::get(address, passage.ready, READY_MAX).await.is_ok_and(|answer| answer.status == 200)
 }
 
-/// Moves bytes both ways until one side ends or another node is the main one.
+/// Copies bytes in both directions until one side closes or the main node changes.
 async fn carry(
     supervisor: &Supervisor,
     passage: Passage,

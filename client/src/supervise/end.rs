@@ -1,8 +1,8 @@
 //! The end of a node's process, and the decision whether to start it again.
 //!
-//! After a defect, a signal from outside or a deleted directory, a restart may help. It is tried after a pause that
-//! grows; after [`RESTARTS_MAX`] restarts in a row the node stays down. After a wrong key, a full disk or files that
-//! can't be used, only a person can help, so the node stays down at once.
+//! After a defect, a signal from outside or a deleted directory, a restart may help. The pause before each
+//! restart grows; after [`RESTARTS_MAX`] restarts in a row the node stays down. After a wrong configuration
+//! key, a full disk or files that can't be used, only a person can help, so the node stays down at once.
 
 use super::now;
 use crate::home::Place;
@@ -23,7 +23,7 @@ const RECOVERED_AFTER_S: u64 = 60;
 /// Pause before the first restart. Each further pause is four times as long.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// The end of one process.
+/// How a process ended.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct End {
     pub code: Option<i32>,
@@ -41,7 +41,8 @@ struct LastWords {
 }
 
 impl End {
-    /// Collects what is known about an end. `status` is `None` for a process that another supervisor had started.
+    /// Collects what is known about a process's exit. `status` is `None` if another supervisor started the
+    /// process.
     pub fn of(place: &Place, slot: Slot, pid: u32, status: Option<ExitStatus>) -> End {
         let text = std::fs::read_to_string(place.last_words(slot)).unwrap_or_default();
         let words = serde_json::from_str::<LastWords>(&text).ok().filter(|words| words.pid == pid);
@@ -63,7 +64,8 @@ impl End {
     }
 }
 
-/// Number of restarts in a row, for a process that began at this time and has just ended.
+/// Number of consecutive restarts after a process exits. Resets to 0 if the process, started at `began`, ran
+/// long enough.
 pub fn restarts_in_a_row(restarts: u32, began: u64) -> u32 {
     if now().saturating_sub(began) >= RECOVERED_AFTER_S { 0 } else { restarts }
 }

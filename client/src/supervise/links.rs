@@ -11,7 +11,7 @@ use crate::faults::{self, Way};
 use crate::slot::Slot;
 use std::time::Duration;
 
-/// Pause after a rule that could not be set.
+/// Delay before retrying a rule that could not be set.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
 
 /// A change that a node's process has not confirmed yet.

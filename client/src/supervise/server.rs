@@ -14,10 +14,11 @@ use tokio::sync::mpsc;
 
 /// How long a connection may take to send its request.
 const ASK_MAX: Duration = Duration::from_secs(5);
-/// Time that running nodes have to confirm new link rules.
+/// Timeout for running nodes to confirm new link rules.
 const RULES_MAX: Duration = Duration::from_secs(2);
 
-/// Binds the socket. A socket file that exists belongs to a dead supervisor, because this one holds the lock.
+/// Binds the socket. Any existing socket file was left by a dead supervisor, because this supervisor holds
+/// the lock.
 pub(super) async fn bind(place: &Place) -> Res<Listener> {
     local::listen(&place.socket()).await.map_err(|e| Fail::file("listen at", &place.socket(), &e))
 }
@@ -121,8 +122,7 @@ impl Supervisor {
         Ok(Answer::Done(Done { text, ..Done::default() }))
     }
 
-    /// Writes an event for a user's command that affects a node's process, before it is carried out. If there is no
-    /// process, nothing is written.
+    /// Logs an event before a user's command acts on a node's process. Logs nothing if the node has no process.
     fn note_deed(&self, name: &str, slot: Slot) {
         if self.read().nodes[slot.at()].process.is_some() {
             self.event(name, Some(slot), Vec::new());

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 /// Longest time until the supervisor listens.
 const READY_MAX: Duration = Duration::from_secs(10);
-/// Lines of its log that are shown if it fails.
+/// Number of lines of the supervisor's log that are shown if it fails to start.
 const LOG_LINES: usize = 20;
 
 /// Starts a supervisor and waits until it listens. Returns its pid. `child` is set as soon as there is a process, so

@@ -16,7 +16,7 @@ use tokio::net::UnixStream;
 
 /// Longest line that either side accepts.
 pub const LINE_BYTES_MAX: u64 = 256 << 10;
-/// Time that the supervisor has for an answer that does not depend on a node.
+/// Timeout for requests that the supervisor can answer without a node.
 pub const ANSWER_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -93,11 +93,11 @@ pub enum NodeState {
     Never,
     Running,
     Paused,
-    /// A command told the node to end, and it ended in order.
+    /// The node shut down cleanly on request.
     Stopped,
     Killed,
     PoweredOff,
-    /// The node ended, and no command had told it to.
+    /// The node exited without being asked to.
     Crashed,
 }
 
@@ -128,15 +128,15 @@ pub struct NodeView {
     pub since: u64,
     /// How the node's last process ended, as in `signal 9 (SIGKILL)`.
     pub exit: Option<String>,
-    /// Exit code of the last process. `None`: there was none, or a signal ended it.
+    /// Exit code of the last process. `None` if there was no process, or if a signal ended it.
     pub exit_code: Option<i32>,
     /// Reason that the last process gave for its end.
     #[serde(default)]
     pub why: Option<String>,
-    /// Number of ends that no command requested.
+    /// Number of crashes, that is, exits that no command requested.
     #[serde(default)]
     pub crashes: u64,
-    /// Time of the last such end, in seconds since 1970.
+    /// Time of the last crash, in seconds since 1970.
     #[serde(default)]
     pub crashed_at: Option<u64>,
     /// True if the node crashed and will be started again automatically.
@@ -149,7 +149,7 @@ pub struct NodeView {
     pub pending_rules: usize,
 }
 
-/// State of a door whose connections are passed on.
+/// State of a door that forwards connections to a node.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DoorView {
     /// The node to which connections go. `None`: no node is ready.
@@ -167,7 +167,7 @@ pub struct View {
     pub kept: bool,
     pub nodes: Vec<NodeView>,
     pub faults: Vec<Fault>,
-    /// Doors whose connections are passed on, by their names.
+    /// The doors that forward connections to a node, by name.
     #[serde(default)]
     pub doors: BTreeMap<String, DoorView>,
 }
@@ -178,7 +178,7 @@ impl NodeView {
         !self.state.up() && !self.restarts
     }
 
-    /// The most exact reason that is known for the node's end.
+    /// The most specific known reason for the node's exit.
     pub fn reason(&self) -> &str {
         self.why.as_deref().or(self.exit.as_deref()).unwrap_or("it was not started")
     }
@@ -242,7 +242,7 @@ pub async fn ask(place: &Place, ask: &Ask, patience: Duration) -> Res<Option<Ans
     match tokio::time::timeout(patience, exchange(stream, ask)).await {
         Ok(Ok(Answer::Fail(fail))) => Err(fail),
         Ok(Ok(answer)) => Ok(Some(answer)),
-        // The next supervisor can answer this question too. One that is being killed needs a moment to end.
+        // The next supervisor can answer this request too. A supervisor that is being killed needs a moment to exit.
         Ok(Err(_)) if matches!(ask, Ask::View) => {
             let deadline = tokio::time::Instant::now() + ANSWER_MAX;
             let alive = || Pids::read(place).supervisor.is_some_and(|supervisor| supervisor.alive());
@@ -277,12 +277,12 @@ async fn exchange(mut stream: UnixStream, ask: &Ask) -> std::io::Result<Answer> 
     serde_json::from_str(&answer).map_err(|e| std::io::Error::new(std::io::ErrorKind::InvalidData, e))
 }
 
-/// Like [`ask`], but if the supervisor has died and nodes still run, first starts another one.
+/// Like [`ask`], but first starts a new supervisor if the old one has died and nodes still run.
 async fn ask_any(place: &Place, what: &Ask, patience: Duration) -> Res<Option<Answer>> {
     match ask(place, what, patience).await? {
         None if Pids::read(place).orphans() => {
             let started = super::start::successor(place).await;
-            // Another command may have started a supervisor at the same time. Then that one answers.
+            // Another command may have started a supervisor at the same time. In that case, its supervisor answers.
             match ask(place, what, patience).await? {
                 None => started.map(|()| None),
                 answer => Ok(answer),
@@ -301,7 +301,7 @@ pub async fn view(place: &Place) -> Res<View> {
     }
 }
 
-/// Asks the supervisor to carry out a command, and waits at most this long.
+/// Asks the supervisor to carry out a command, and waits at most `patience`.
 pub async fn deed(place: &Place, what: &Ask, patience: Duration) -> Res<Done> {
     match ask_any(place, what, patience).await? {
         Some(Answer::Done(done)) => Ok(done),
@@ -310,7 +310,7 @@ pub async fn deed(place: &Place, what: &Ask, patience: Duration) -> Res<Done> {
     }
 }
 
-/// The failure of a command that needs a cluster which is up.
+/// The error for a command that needs a running cluster when the cluster is down.
 pub fn down(place: &Place) -> Fail {
     if !place.exists() {
         return place.missing();

@@ -200,7 +200,7 @@ fn a_node_that_moved_its_state_aside_is_started_once() {
         world.do_it(Ask::Start { slot, alone: false, refill: false }).await.expect("it starts");
         world.wait(|view| view.node(slot).starts == 2 && view.node(slot).state == NodeState::Running).await;
         world.do_it(Ask::Kill { slot }).await.expect("it ends");
-        // After the second time in a row, the node is not started again.
+        // After two such exits in a row, the node is not restarted.
         world.ends_with(&[75, 75, 75]);
         world.do_it(Ask::Start { slot, alone: false, refill: false }).await.expect("it starts");
         world.wait(|view| view.node(slot).starts == 4 && view.node(slot).state == NodeState::Crashed).await;

@@ -25,7 +25,7 @@ enum Copy {
     Missing,
 }
 
-/// The last position in the log of a sound copy.
+/// The last log position of an undamaged copy.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 struct Reach {
     term: u64,
@@ -133,7 +133,7 @@ fn not_needed(ctx: &Ctx, copies: &[Copy; 3], told: String) -> Fail {
     }
 }
 
-/// Opens a copy as a start would, but changes nothing.
+/// Opens a node's data as the node would at startup, but changes nothing.
 async fn look(ctx: &Ctx, program: &Path, slot: Slot) -> Res<Copy> {
     if ctx.place.is_empty(slot) {
         return Ok(Copy::Missing);

@@ -15,7 +15,7 @@ use std::process::{Command, Stdio};
 struct Line {
     key: Key,
     value: String,
-    /// The configured value, if the timing scale changes it.
+    /// The value before scaling, if the timing scale changes it.
     unscaled: Option<String>,
     origin: Origin,
 }
@@ -164,7 +164,7 @@ fn same(written: &str, read: &str) -> bool {
     plain(written) == plain(read)
 }
 
-/// A key whose value in the running nodes differs from the value that they would get at the next start.
+/// A key whose value in the running nodes would change at the next start.
 pub struct Change {
     pub key: String,
     now: String,
@@ -203,7 +203,8 @@ struct Value {
     effective: String,
 }
 
-/// Every value of a node that has this configuration, by its key. Fails if a node would refuse the configuration.
+/// The values that a node would use with this configuration, by key. Fails if a node would refuse the
+/// configuration.
 fn effective(ctx: &Ctx, text: &str) -> Res<BTreeMap<String, Value>> {
     let output = asked(text)?.map_err(|why| {
         Fail::usage("a value of the configuration can't be used", why)

@@ -16,9 +16,9 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 const ASK_MAX: Duration = Duration::from_millis(700);
-/// Duration of the measurement of the disk's syncs.
+/// How long the disk's sync latency is measured.
 const SYNC_FOR: Duration = Duration::from_secs(1);
-/// Least number of open files that a node must be allowed to have.
+/// Minimum open-file limit that a node needs.
 const FILES_MIN: u64 = 4096;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -259,7 +259,7 @@ async fn cluster_checks(
     }
 }
 
-/// Lists the ports of the supervisor and of running nodes that do not accept connections.
+/// Lists the ports that do not accept connections. Checks the supervisor and all running nodes.
 async fn silent_doors(block: Block, view: &talk::View) -> Vec<String> {
     let mut silent = Vec::new();
     for (door, slot, port) in block.listeners() {

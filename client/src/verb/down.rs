@@ -12,7 +12,7 @@ use crate::supervise;
 use crate::supervise::talk::{self, Ask, Pids};
 use std::time::Duration;
 
-/// Time that the supervisor has to end three nodes in order. After that, they are ended one by one.
+/// Timeout for the supervisor to shut down all three nodes cleanly. After that, they are ended one by one.
 const ORDERED_MAX: Duration = Duration::from_secs(30);
 /// Number of attempts, in case other commands start a new supervisor in the meantime.
 const ROUNDS_MAX: usize = 3;
@@ -38,7 +38,7 @@ pub fn only_me(place: &Place) -> Res<Lock> {
 pub async fn run(ctx: &Ctx, wipe: bool) -> Res<()> {
     let place = &ctx.place;
     if !place.exists() && !place.run().exists() {
-        // Its processes may still run and hold the ports. They also end by themselves, but not at once.
+        // The cluster's processes may still run and hold the ports. They would exit by themselves, but not at once.
         let left = end_lost(place)?;
         return match left.is_empty() {
             true => Err(place.missing()),
@@ -168,7 +168,7 @@ fn end_lost(place: &Place) -> Res<Vec<String>> {
         }
     }
     clear_mounts(place)?;
-    // Only the directories of mounts could not be deleted before.
+    // The earlier deletion left only the mount directories, which could not be removed then.
     let empty = Slot::ALL.map(|slot| place.mount(slot)).into_iter().chain([place.mounts(), place.dir()]);
     empty.for_each(|dir| drop(std::fs::remove_dir(dir)));
     Ok(all.into_iter().map(|(name, _)| name).collect())

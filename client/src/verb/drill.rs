@@ -32,7 +32,7 @@ const PACE: Duration = Duration::from_millis(2);
 const ANSWER_MAX: Duration = Duration::from_secs(10);
 /// The drill gives up after this time without a confirmed order.
 const OUTAGE_MAX: Duration = Duration::from_secs(60);
-/// Time that the node has to serve again.
+/// Timeout for the failed node to serve again.
 const BACK_MAX: Duration = Duration::from_secs(60);
 const DEED_MAX: Duration = Duration::from_secs(15);
 
@@ -167,7 +167,8 @@ async fn make_table(door: SocketAddr, login: &Login) -> Res<()> {
     })
 }
 
-/// Writes orders until the drill is over. An order without an answer is not sent again, because it could be done twice.
+/// Writes orders until the drill is over. An unanswered order is not retried, because it could be applied
+/// twice.
 async fn sell(shop: &Shop, door: SocketAddr, login: &Login) {
     let mut connection: Option<Connection> = None;
     while !shop.over.get() {
@@ -199,7 +200,8 @@ async fn sell(shop: &Shop, door: SocketAddr, login: &Login) {
     }
 }
 
-/// Causes one failure of the node behind the front door, waits until orders are confirmed again, and undoes it.
+/// Causes one failure of the node behind the front door, waits until orders are confirmed again, and then
+/// undoes the failure.
 async fn one(ctx: &Ctx, cluster: &Cluster, shop: &Shop, deed: Deed) -> Res<Noticed> {
     let view = talk::view(&ctx.place).await?;
     let node = view.front().main.ok_or_else(|| {
@@ -272,7 +274,7 @@ fn undo(deed: Deed, slot: Slot, made: Vec<String>) -> Vec<Ask> {
     }
 }
 
-/// The longest time between two neighbouring elements.
+/// The longest gap between two consecutive times.
 fn longest(times: &[Instant]) -> Duration {
     times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
 }

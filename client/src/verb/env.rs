@@ -24,7 +24,7 @@ pub fn run(ctx: &Ctx) -> Res<()> {
         ("PLAIT_SENTINEL_NODES", list(&|s| block.port(&doors::SENTINEL, s))),
         ("PLAIT_GRPC_NODES", list(&|s| block.grpc(s))),
         ("PLAIT_METRICS_NODES", list(&|s| block.http(s))),
-        // The directory that has a mount of the shared files for each node.
+        // The directory that contains each node's mount of the shared files.
         ("PLAIT_FILES", ctx.place.mounts().display().to_string()),
         ("DB_USER", user),
         ("DB_PASS", password),

@@ -15,7 +15,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 pub struct Wanted {
-    /// Only this node's events. `None`: all, with those of the cluster.
+    /// Shows only this node's events. `None` shows all events, including cluster-wide ones.
     pub node: Option<Slot>,
     /// Only events that are at most this old.
     pub since: Option<Duration>,

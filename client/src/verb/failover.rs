@@ -1,4 +1,5 @@
-//! `plait failover cache` makes another node the primary of the cache, and with that the leader of the log.
+//! `plait failover cache` makes another node the primary of the cache, and therefore also the leader of the
+//! log.
 
 use crate::account::{self, Account};
 use crate::admin::Admin;
@@ -9,7 +10,7 @@ use crate::supervise::talk;
 use serde_json::json;
 use std::time::{Duration, Instant};
 
-/// Time that a node has for an answer, and the cluster for the whole change.
+/// Timeouts for one node's answer and for the whole failover.
 const ASK_MAX: Duration = Duration::from_secs(1);
 const FAILOVER_MAX: Duration = Duration::from_secs(10);
 const LOOK_EVERY: Duration = Duration::from_millis(20);

@@ -9,7 +9,7 @@ use crate::supervise::talk::{self, Ask, Done};
 use serde_json::json;
 use std::time::Duration;
 
-/// Time that the supervisor has to answer. It waits up to 2 s until the nodes have confirmed.
+/// Timeout for the supervisor's answer. The supervisor itself waits up to 2 s for the nodes to confirm.
 const FAULT_MAX: Duration = Duration::from_secs(5);
 
 async fn make(ctx: &Ctx, verb: &'static str, links: &str, more: &str, rule: LinkRule) -> Res<()> {

@@ -18,7 +18,7 @@ use tonic::transport::Channel;
 
 /// Bytes of content in one message.
 const PIECE_BYTES: usize = 1 << 20;
-/// Time that a node has to answer whether it serves.
+/// Timeout for asking a node whether it serves.
 const ASK_MAX: Duration = Duration::from_millis(700);
 
 #[derive(Debug, Subcommand)]
@@ -163,7 +163,7 @@ fn kind(entry: &wire::Entry) -> (char, &'static str) {
     }
 }
 
-/// Type and rights, as `ls -l` shows them.
+/// File type and permissions, as `ls -l` shows them.
 fn rights(entry: &wire::Entry) -> String {
     let bit = |at: u32, letter: char| if entry.mode & 1 << at != 0 { letter } else { '-' };
     let bits = (0..9).rev().zip("rwxrwxrwx".chars()).map(|(at, letter)| bit(at, letter));
@@ -174,7 +174,7 @@ fn rights(entry: &wire::Entry) -> String {
 fn time(nanoseconds: i64) -> String {
     match time::OffsetDateTime::from_unix_timestamp(nanoseconds.div_euclid(1_000_000_000)) {
         Ok(at) => format!("{} {:02}:{:02}:{:02}", at.date(), at.hour(), at.minute(), at.second()),
-        // A program may set any time.
+        // A program may set any timestamp, even one that cannot be shown as a date.
         Err(_) => format!("{nanoseconds} ns after 1970"),
     }
 }
@@ -259,7 +259,7 @@ async fn put(ctx: &Ctx, client: &mut Client, from: &Path, to: &str) -> Res<()> {
         }
         (Box::new(file), std::os::unix::fs::PermissionsExt::mode(&about.permissions()) & 0o777)
     };
-    // As `cp` does: a directory as the target gets the file.
+    // As with `cp`, if the target is a directory, the file is copied into it.
     let mut to = to.to_owned();
     let target = client.stat(wire::Path { path: to.clone() }).await;
     if target.is_ok_and(|found| found.into_inner().kind() == wire::Kind::Directory) {
@@ -276,7 +276,7 @@ async fn put(ctx: &Ctx, client: &mut Client, from: &Path, to: &str) -> Res<()> {
             let mut piece = Vec::with_capacity(PIECE_BYTES);
             let read = source.by_ref().take(PIECE_BYTES as u64).read_to_end(&mut piece)?;
             next.bytes = piece.into();
-            // If the node refuses the file, the queue closes, and its answer says why.
+            // If the node refuses the file, the queue closes, and the node's answer says why.
             if pieces.blocking_send(std::mem::take(&mut next)).is_err() || read < PIECE_BYTES {
                 return Ok::<(), std::io::Error>(());
             }
@@ -294,7 +294,7 @@ async fn get(ctx: &Ctx, client: &mut Client, from: &str, to: Option<&Path>) -> R
     if path.is_dir() {
         path.push(name);
     }
-    // The file gets its name when it is complete, so a failure leaves an older one as it is.
+    // The file is renamed only when it is complete, so a failure leaves an existing file unchanged.
     let part = path.with_file_name(format!(".{name}.part"));
     let failed =
         |error: std::io::Error| Fail::unfit(format!("can't write {}", path.display()), error.to_string());
@@ -370,7 +370,7 @@ async fn locks(ctx: &Ctx, client: &mut Client, path: &str) -> Res<()> {
     Ok(())
 }
 
-/// Every node knows at any moment which contents it lacks, because the tree names them all.
+/// Every node always knows which contents it lacks, because the file tree lists all contents.
 async fn heal(ctx: &Ctx) -> Res<()> {
     let accounts = account::all(&ctx.place, ASK_MAX).await;
     let missing = Slot::ALL.map(|slot| accounts[slot.at()].number("files_chunks_missing"));

@@ -33,11 +33,11 @@ use workers::Tally;
 const ANSWER_MAX: Duration = Duration::from_secs(12);
 /// With fewer transactions than this, the verdict is unknown.
 const TRANSACTIONS_MIN: u64 = 100;
-/// With a larger share of transactions without an answer, in percent, the verdict is unknown.
+/// If more than this percentage of transactions get no answer, the verdict is unknown.
 const UNKNOWN_PERCENT_MAX: u64 = 40;
 /// Time for creating the tables.
 const SETUP_MAX: Duration = Duration::from_secs(30);
-/// Longest time between a fault and the pause that it may have caused, in microseconds.
+/// A fault counts as a possible cause of a pause if it happened at most this many microseconds earlier.
 const CAUSE_US_MAX: u64 = 500_000;
 
 /// The verdict on a run.
@@ -190,7 +190,7 @@ impl Run<'_> {
         }
     }
 
-    /// Number of transactions that got no answer, but were done. `None`: it is not known.
+    /// Number of transactions that got no answer but were committed. `None` if the number is unknown.
     fn done(&self) -> Option<u64> {
         self.audit.done(&self.end.seen.first()?.1)
     }

@@ -10,11 +10,11 @@ use crate::verb::up::ready;
 use serde_json::json;
 use std::time::{Duration, Instant};
 
-/// Time that a node has to end in order.
+/// Timeout for a node's clean shutdown.
 const STOP_MAX: Duration = Duration::from_secs(10);
-/// Time that a node has to serve after its start. It may have to receive a snapshot first.
+/// Timeout for a started node to begin serving. It may have to receive a snapshot first.
 const START_MAX: Duration = Duration::from_secs(60);
-/// Time that the supervisor has to send a signal.
+/// Timeout for the supervisor to send a signal.
 const DEED_MAX: Duration = Duration::from_secs(10);
 
 fn told(ctx: &Ctx, verb: &str, slot: Slot, done: &Done, hint: String) {

@@ -19,10 +19,10 @@ use std::time::Duration;
 
 /// Largest width of the text, in characters.
 const WIDTH: usize = 80;
-/// Time that the nodes have to answer.
+/// Timeout for the nodes' answers.
 const ASK_MAX: Duration = Duration::from_millis(700);
 
-/// All facts for one output.
+/// All data for one status report.
 struct Picture {
     view: View,
     accounts: [Account; 3],
@@ -66,14 +66,15 @@ async fn once(ctx: &Ctx) -> Res<()> {
     Ok(())
 }
 
-/// True if faults cut all links of a node, in at least one direction. It may still serve until its lease expires.
+/// True if faults cut each link of a node in at least one direction. The node may still serve until its lease
+/// expires.
 fn is_cut_off(view: &View, slot: Slot) -> bool {
     let rules = faults::rules(&view.faults);
     let cut = |from, to| rules.get(&Way { from, to }).is_some_and(|rule| rule.cut);
     slot.others().all(|other| cut(slot, other) || cut(other, slot))
 }
 
-/// Derives the sentence from the nodes that serve.
+/// Derives the one-sentence summary from the nodes that serve.
 fn judge(view: &View, accounts: &[Account; 3]) -> Verdict {
     let serves = |a: &&Account| a.serves() && !is_cut_off(view, a.slot);
     let serving: Vec<Slot> = accounts.iter().filter(serves).map(|a| a.slot).collect();
@@ -235,7 +236,7 @@ impl Picture {
     fn cache(&self, port: u16) -> String {
         let number = |account: &Account, name| account.number(name).unwrap_or_default();
         let mut text = String::new();
-        // By the classic rules there may be two.
+        // In classic cache mode there may be two primaries.
         for primary in self.accounts.iter().filter(|account| account.is_cache_primary()) {
             let (keys, bytes) = (number(primary, "cache_keys"), say::bytes(number(primary, "cache_bytes")));
             text += &format!(

@@ -1,11 +1,12 @@
 //! `plait up` starts a new or an existing cluster, and waits until its nodes serve.
 //!
-//! To prove that the nodes serve, it uses their protocols: each takes a login and commits a write, and the other nodes
-//! read that write. It does not search logs, and every wait has a deadline.
-//! Two nodes are a majority. If the third can't be used, the two serve, and the command says which node is missing,
-//! why, and how to repair it.
-//! Invariant: until the command has told the supervisor to keep the cluster, everything that it started ends when it
-//! ends, for whatever reason: the supervisor's standard input is a pipe of this command.
+//! To prove that the nodes serve, it uses their protocols: each node accepts a login and commits a write, and
+//! the other nodes read that write. It does not search logs, and every wait has a deadline. Two nodes are a
+//! majority. If the third can't be used, the two serve, and the command says which node is missing, why, and
+//! how to repair it.
+//! Invariant: until the command has told the supervisor to keep the cluster, any exit of the command also
+//! ends all processes that it started. This holds because the supervisor's standard input is a pipe from this
+//! command.
 
 pub mod ready;
 
@@ -26,13 +27,13 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Time that the nodes have to be ready, at a timing scale of 1.
+/// Timeout for the nodes to become ready, at a timing scale of 1.
 const READY_MAX: Duration = Duration::from_secs(30);
-/// Time that each node has to end in order before it is restarted with other settings.
+/// Timeout for each node's clean shutdown before a restart with new settings.
 const STOP_MAX: Duration = Duration::from_secs(8);
-/// Time that a node has to say where the files are mounted.
+/// Timeout for asking a node where the files are mounted.
 const MOUNTED_MAX: Duration = Duration::from_secs(1);
-/// Least free space for which a cluster is started, in bytes.
+/// Minimum free disk space needed to start a cluster, in bytes.
 const FREE_BYTES_MIN: u64 = 256 << 20;
 /// Number of lines of a node's log that are shown when the node fails.
 pub const LOG_LINES: usize = 20;
@@ -104,7 +105,7 @@ fn interrupted(by: &str) -> Fail {
 #[derive(Default)]
 struct Mine {
     started: bool,
-    /// The supervisor's process. Its standard input is a pipe of this command, and it ends when that pipe closes.
+    /// The supervisor's process. Its standard input is a pipe from this command; it exits when the pipe closes.
     supervisor: Option<Child>,
 }
 
@@ -132,7 +133,7 @@ struct Card {
     view: View,
     pss_bytes: u64,
     already: bool,
-    /// Where the first node that serves has mounted the shared files, or why it has not.
+    /// Mount point of the shared files on the first serving node, or the reason why they are not mounted.
     files: Result<String, String>,
     /// The reason why one node can't be used, and how to repair it. `None`: all three serve.
     out: Option<Fail>,
@@ -144,7 +145,7 @@ async fn bring_up(ctx: &Ctx, args: &UpArgs, from: Option<Slot>, mine: &mut Mine)
     let known = cluster::keys()?;
     home::make_dir(&place.run())?;
     home::make_dir(&place.dir().join("logs"))?;
-    // The files in the mounts have rights of their own, and a mount may have lost its node.
+    // Skips the mounts: their files have their own permissions, and the node behind a mount may be gone.
     home::close(&place.dir(), &place.mounts())?;
     let warning = check_directory(place)?;
     step.done(&format!("{}", place.dir().display()));
@@ -168,7 +169,7 @@ async fn bring_up(ctx: &Ctx, args: &UpArgs, from: Option<Slot>, mine: &mut Mine)
     {
         return resume(ctx, args, cluster, &settings, view).await;
     }
-    // Processes may be left from a supervisor that has died, or whose `plait up` never finished.
+    // Processes may be left over if a supervisor died or an earlier `plait up` never finished.
     let left = down::end(place).await?;
     if !left.is_empty() {
         ctx.say.note(&format!("ended what an earlier run had left: {}", left.join(", ")));
@@ -231,7 +232,7 @@ async fn bring_up(ctx: &Ctx, args: &UpArgs, from: Option<Slot>, mine: &mut Mine)
     Ok(Card { pss_bytes: memory(&view), cluster, login, view, already: false, files, out })
 }
 
-/// Asks the first node that serves where it has mounted the shared files. `Err`: why it has not.
+/// Asks the first serving node where it has mounted the shared files. `Err` says why they are not mounted.
 async fn mounted(place: &Place, serving: &[Slot]) -> Result<String, String> {
     let accounts = account::all(place, MOUNTED_MAX).await;
     let account = &accounts[serving.first().map_or(0, |slot| slot.at())];
@@ -398,7 +399,8 @@ fn choose_block(ctx: &Ctx, args: &UpArgs, cluster: &mut Cluster, fresh: bool) ->
     cluster.save(place)
 }
 
-/// Explains that a port of the block is taken. If another cluster in this data directory has it, the text names it.
+/// Explains that a port of the block is taken. If the port belongs to another cluster in this data directory,
+/// the message names that cluster.
 fn refusal(ctx: &Ctx, block: Block, name: &str, port: u16) -> Fail {
     let mut fail = block.refusal(name, port);
     for other in home::names(&ctx.place.home).iter().filter(|other| **other != ctx.place.name) {
@@ -422,8 +424,8 @@ fn write_configs(place: &Place, cluster: &Cluster, settings: &[Setting]) -> Res<
     Ok(())
 }
 
-/// Creates the identity of each node, before any of them has run. A node that already has one, from an interrupted
-/// attempt, keeps it.
+/// Creates the identity of each node, before any node has run. An identity left by an interrupted attempt is
+/// kept.
 fn genesis(place: &Place) -> Res<()> {
     let node = cluster::sibling("plait-node")?;
     for slot in Slot::ALL {

@@ -179,7 +179,8 @@ impl<'a> Reader<'a> {
         Err(Error::TooLarge { what: "a number", got: u64::MAX, max: u64::MAX })
     }
 
-    /// Reads the number of items that follow. Each takes at least one byte, so a larger number is refused.
+    /// Reads the number of items that follow. Each item takes at least one byte, so a count above the number of
+    /// remaining bytes is refused.
     pub fn count(&mut self, what: &'static str) -> Result<usize, Error> {
         let n = self.varint()?;
         if n > self.rest.len() as u64 {

@@ -1,7 +1,7 @@
 //! Interface to the storage of files' contents: immutable chunks, named by their hash.
 //!
-//! It is asynchronous, like the disk: a node returns [`Op`]s as outputs, and most are answered by an input. The host stores
-//! chunks in large files, the simulator in memory that loses what was not synced.
+//! It is asynchronous, like the disk: a node returns [`Op`]s as outputs, and most are answered by an input.
+//! The host stores chunks in large files. The simulator keeps them in memory and can lose unsynced chunks.
 
 use crate::disk;
 use crate::hash::Digest;
@@ -14,10 +14,11 @@ pub fn name_of(bytes: &[u8]) -> Digest {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Op {
-    /// Stores chunks. Those that are there already stay as they are. They can be read at once, and `Kept` is answered when all
-    /// are durable. `hurry`: somebody waits for that; otherwise one sync may serve many operations.
+    /// Stores chunks; existing chunks stay unchanged. The chunks are readable at once, and the answer `Kept`
+    /// follows when all are durable. `hurry` means that somebody is waiting for the answer; otherwise many
+    /// operations may share one sync.
     Keep { token: u64, chunks: Vec<(Digest, Bytes)>, hurry: bool },
-    /// Reads a chunk and compares it with its name. Answered with `Found`.
+    /// Reads a chunk and checks that its hash equals `name`. Answered with `Found`.
     Find { token: u64, name: Digest },
     /// Removes chunks. There is no answer.
     Drop { names: Vec<Digest> },
@@ -39,7 +40,8 @@ pub enum Answer {
         token: u64,
         why: String,
     },
-    /// A chunk was damaged and has been removed. This comes at any time, before the `Found` of the same chunk.
+    /// A chunk was damaged and has been removed. This can arrive at any time, but precedes the `Found` for the
+    /// same chunk.
     Lost {
         name: Digest,
     },
@@ -47,7 +49,8 @@ pub enum Answer {
 
 /// Reads the storage at a node's start.
 pub trait Contents {
-    /// Chunks that were dropped shortly before the last end may be there again. The node drops those that no file has.
     /// Calls `each` with every chunk's name and size in bytes.
+    /// Chunks that were dropped shortly before the node last stopped may reappear. The node drops all chunks that
+    /// no file refers to.
     fn list(&self, each: &mut dyn FnMut(Digest, u32)) -> Result<(), disk::Error>;
 }

@@ -1,8 +1,8 @@
 //! Interface to a node's files.
 //!
-//! While a node runs, writes ([`Persist`]) and reads ([`Read`]) are outputs, and each is answered by an input. At its
-//! start it reads whole files through [`Disk`]. The host implements this with real files, the simulator with files that
-//! lose what was not synced.
+//! While a node runs, writes ([`Persist`]) and reads ([`Read`]) are outputs, and each is answered by an
+//! input. At startup the node reads whole files through [`Disk`]. The host implements this with real files.
+//! The simulator uses simulated files that can lose unsynced writes.
 
 use bytes::Bytes;
 use std::fmt;
@@ -39,7 +39,7 @@ impl File {
 /// One change to the files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Op {
-    /// Creates a file of this many zero bytes. An existing file of that name is replaced.
+    /// Creates a zero-filled file of length `bytes`. An existing file of that name is replaced.
     Create { file: File, bytes: u64 },
     /// Overwrites a range of an existing file.
     Write { file: File, at: u64, bytes: Bytes },
@@ -62,7 +62,7 @@ pub struct Persist {
 /// before the read was issued, and none that is issued after it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Read {
-    /// Names the read in its answer.
+    /// Matches the answer to this read.
     pub token: u64,
     pub file: File,
     pub at: u64,

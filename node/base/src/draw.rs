@@ -48,7 +48,7 @@ impl Draws {
         self.counter
     }
 
-    /// Continues as if this many numbers had been drawn.
+    /// Continues as if `drawn` numbers had already been drawn.
     pub fn skip_to(&mut self, drawn: u64) {
         self.counter = drawn;
     }
@@ -69,7 +69,7 @@ impl Draws {
         lo + self.below((hi - lo).saturating_add(1))
     }
 
-    /// True in `per_mille` of 1,000 draws.
+    /// Returns true with a probability of `per_mille` / 1,000.
     pub fn chance(&mut self, per_mille: u64) -> bool {
         self.below(1000) < per_mille
     }

@@ -7,8 +7,8 @@ use std::fmt;
 pub struct Digest(pub [u8; 32]);
 
 impl Digest {
-    /// The hash of several parts. Their lengths are hashed too, so the same bytes divided differently have another
-    /// hash.
+    /// The hash of several parts. Their lengths are hashed too, so splitting the same bytes differently gives a
+    /// different hash.
     pub fn of(parts: &[&[u8]]) -> Digest {
         let mut hasher = blake3::Hasher::new();
         for part in parts {
@@ -37,8 +37,9 @@ impl fmt::Debug for Digest {
     }
 }
 
-/// The hash of a set of (key, value) pairs, to which pairs can be added and removed one at a time. It is the sum of the
-/// pairs' BLAKE3 hashes in four lanes of 64 bits. It detects faults, and not an attacker who chooses the pairs.
+/// An incremental hash of a set of (key, value) pairs: pairs can be added and removed one at a time. It is
+/// the sum of the pairs' BLAKE3 hashes in four 64-bit lanes. It detects faults, but is not secure against an
+/// attacker who chooses the pairs.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub struct SetHash {
     lanes: [u64; 4],

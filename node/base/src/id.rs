@@ -64,8 +64,8 @@ number! {
     Index
 }
 number! {
-    /// A position in the order of all operations, without gaps. Apply assigns it in log order, also to a write-set that
-    /// is refused. Row versions, `last_seen`, GTIDs and the hash chain use seqnos.
+    /// A position in the order of all operations, without gaps. Seqnos are assigned in log order when operations
+    /// are applied, even to refused write-sets. Row versions, `last_seen`, GTIDs and the hash chain use seqnos.
     Seqno
 }
 number! {
@@ -73,16 +73,18 @@ number! {
     Term
 }
 number! {
-    /// Identifies one start of a node: 24 bits incarnation, 20 bits number of the start, 20 random bits. It only grows.
+    /// Identifies one start of a node: a 24-bit incarnation, a 20-bit start number and 20 random bits. It only
+    /// grows.
     ///
-    /// If a directory is restored from a copy, two starts may have the same number; the random bits distinguish them.
+    /// If a directory is restored from a copy, two starts may have the same number; the random bits distinguish
+    /// them.
     BootEpoch
 }
 
 impl BootEpoch {
     const STARTS_BITS: u32 = 20;
     const DRAW_BITS: u32 = 20;
-    /// Highest number of a start. A node that needs a higher one joins as its next incarnation.
+    /// Highest start number. A node that would exceed it joins as its next incarnation.
     pub const STARTS_MAX: u32 = (1 << BootEpoch::STARTS_BITS) - 1;
 
     /// `starts` is at most [`STARTS_MAX`](Self::STARTS_MAX). Only the lowest 20 bits of `draw` are used.
@@ -146,7 +148,7 @@ impl fmt::Display for MemberId {
     }
 }
 
-/// Identifies the cluster from its creation on. Nodes of different clusters refuse each other.
+/// Identifies the cluster for its whole lifetime. Nodes of different clusters refuse each other.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClusterId(pub [u8; 16]);
 
@@ -172,19 +174,20 @@ impl fmt::Debug for ClusterId {
     }
 }
 
-/// Identifies one proposal for ever. If a second copy reaches the log, it is recognised by this id and gets the verdict
-/// of the first.
+/// Permanently identifies one proposal. If a duplicate reaches the log, it is recognised by this id and gets
+/// the verdict of the original.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProposalId {
     pub slot: Slot,
     pub epoch: BootEpoch,
     pub room: Room,
-    /// Counts the proposals of this start of the node to this room, from 1.
+    /// Counts the node's proposals to this room since the node started. Begins at 1.
     pub counter: u64,
 }
 
 impl ProposalId {
-    /// Counter of operations that the leader puts into the log for a room itself. They are in no duplicate table.
+    /// The `counter` of operations that a room itself proposes on the leader. They are not recorded in the
+    /// duplicate table.
     pub const UNNAMED: u64 = 0;
 }
 

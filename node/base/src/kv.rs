@@ -16,11 +16,12 @@ pub enum Op {
     Begin { generation: u64, over: Option<u64> },
     /// Writes (`Some`) or removes (`None`) rows.
     Write { generation: u64, rows: Vec<(Bytes, Option<Bytes>)> },
-    /// Adds a block of rows, made by [`block`], to the generation's plain file. That file is always written from its
-    /// beginning, also if the generation begins `over` another one. It suits rooms in which most rows change between
-    /// two checkpoints.
+    /// Adds a block of rows, made by [`block`], to the generation's plain file. That file is always written from
+    /// its beginning, even if the generation begins `over` an older generation. A plain file suits rooms in which
+    /// most rows change between two checkpoints.
     Append { generation: u64, block: Bytes },
-    /// Ends a generation: syncs it, reads everything back, compares its [`digest`] with this one, and only then writes `head`. The answer is `Done` or `Failed`.
+    /// Finishes a generation: syncs it, reads everything back, compares the resulting [`digest`] with the
+    /// `digest` field, and only then writes the metadata `head`. The answer is `Done` or `Failed`.
     Finish { generation: u64, head: Bytes, digest: Digest },
 }
 
@@ -75,10 +76,11 @@ pub enum Answer {
 
 /// Reads a node's checkpoints at its start.
 pub trait Kv {
-    /// The valid generations with their heads, newest first; then those that cannot be opened, each with the reason.
+    /// Returns two lists: the valid generations with their metadata (`head`), newest first, and the generations
+    /// that cannot be opened, each with the reason.
     #[allow(clippy::type_complexity)]
     fn generations(&self) -> (Vec<(u64, Bytes)>, Vec<(u64, String)>);
-    /// Calls `each` for every row of a generation, in key order, and then those of the plain file as
-    /// they were added. Stops with an error at a row that cannot be read.
+    /// Calls `each` for every row of a generation in key order, then for the rows of its plain file in the order
+    /// of insertion. Stops with an error at an unreadable row.
     fn scan(&self, generation: u64, each: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), crate::disk::Error>;
 }

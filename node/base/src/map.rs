@@ -9,7 +9,7 @@ type Inner<K, V> = std::collections::HashMap<K, V, Keyed>;
 use std::borrow::Borrow;
 use std::hash::{BuildHasher, Hash, Hasher};
 
-/// A hash map that can only be looked up.
+/// A hash map that supports lookups but not iteration.
 #[derive(Debug, Clone)]
 pub struct Map<K, V>(Inner<K, V>);
 

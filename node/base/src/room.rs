@@ -38,7 +38,7 @@ impl Room {
         Room::ALL.iter().position(|room| *room == self).expect("every room is in the list")
     }
 
-    /// True if only the node that leads the log serves this room's writes. It needs a lease for that. Other rooms accept
+    /// True if only the leader serves this room's writes, and only while it holds a lease. Other rooms accept
     /// writes on every node.
     pub fn has_primary(self) -> bool {
         self == Room::Cache
@@ -55,7 +55,7 @@ impl Room {
         (self as u8) << 4 | kind
     }
 
-    /// The room whose state has this exported key; `None` if no room has.
+    /// The room that this exported key belongs to, if any.
     pub fn of_key(key: &[u8]) -> Option<Room> {
         Room::from_u8(key.first()? >> 4)
     }
@@ -78,45 +78,46 @@ pub struct Place {
     /// Index of the log entry that contains the operation, and the term in which that entry was proposed.
     pub index: Index,
     pub term: Term,
-    /// Number of the operation among those of all rooms. It grows from one operation to the next; numbers in between
-    /// belong to other rooms, or to second copies.
+    /// Sequence number of the operation, counted across all rooms. It increases with each operation. A room sees
+    /// gaps where numbers went to other rooms or to duplicates.
     pub seqno: Seqno,
 }
 
-/// A state that changes by the operations of the log.
+/// A state that is changed by applying the operations of the log.
 pub trait Replicated: Checkpointed {
-    /// The result of an operation. Every node computes the same one, and the node that proposed the operation reports
-    /// it to the client.
+    /// The result of an operation. Every node computes the same result, and the proposing node reports it to the
+    /// client.
     type Verdict: Clone;
 
-    /// An entry of this term comes next, perhaps without an operation for this room.
+    /// Announces the term of the next entry. That entry may contain no operation for this room.
     fn enter(&mut self, term: Term) {
         let _ = term;
     }
 
-    /// Applies one operation, or refuses it. Returns `None` if the budget (about one row a unit) is used up; the caller
-    /// then calls again with the same arguments, possibly in a later step. Nothing is visible to readers before
-    /// [`publish`](Self::publish).
+    /// Applies one operation, or refuses it. Returns `None` if the budget (about one unit per row) is used up;
+    /// the caller then calls again with the same arguments, possibly in a later step. Nothing is visible to
+    /// readers before [`publish`](Self::publish).
     fn apply(&mut self, place: Place, id: ProposalId, op: &Bytes, budget: &mut u32) -> Option<Self::Verdict>;
 
     /// Makes all operations of one log entry visible together, after they were applied.
     fn publish(&mut self);
 
-    /// Encodes a verdict for the duplicate table. A second copy of an operation is answered from there and not applied.
+    /// Encodes a verdict for the duplicate table. A duplicate operation is answered from that table and not
+    /// applied.
     fn encode_verdict(verdict: &Self::Verdict) -> Bytes;
 
     /// Decodes a verdict. The bytes are from this cluster's state, so an error is a defect and panics.
     fn decode_verdict(bytes: &[u8]) -> Self::Verdict;
 
-    /// Called when this node becomes the leader of a term, and with `None` when it stops being the leader. A room that
-    /// has a primary acts on it.
+    /// Called when this node becomes the leader of a term, and with `None` when it stops being the leader. This
+    /// matters to rooms that have a primary.
     fn leads(&mut self, term: Option<Term>) {
         let _ = term;
     }
 
-    /// Returns an operation that the room itself proposes while its node leads. Called in each step until it returns `None`.
-    /// The operation is never sent again, and it is not in the duplicate table. It is lost if another node takes the lead,
-    /// and it may come in an entry of a later term.
+    /// Returns an operation that the room itself proposes while its node is the leader. Called in each step until
+    /// it returns `None`. The operation is never sent again, and it is not in the duplicate table. It is lost if
+    /// another node becomes the leader, and it may appear in an entry of a later term.
     fn propose(&mut self) -> Option<Bytes> {
         None
     }
@@ -134,19 +135,20 @@ pub trait Replicated: Checkpointed {
         None
     }
 
-    /// The first log entry whose effect this node could restore only from the log; `None` if there is none. Checkpoints
-    /// that would contain it are delayed, and so is the truncation of the log.
+    /// The first log entry whose effect this node could restore only from the log; `None` if there is none.
+    /// Checkpoints that would include that entry are delayed, and so is the truncation of the log.
     fn needs_log_from(&self) -> Option<Index> {
         None
     }
 }
 
-/// A state that checkpoints and snapshots contain. It can be exported as of an earlier position while it changes.
+/// A state that is saved in checkpoints and snapshots. It can be exported as of an earlier position while it
+/// keeps changing.
 pub trait Checkpointed {
     /// Hash of everything that was applied, in order. Two nodes with the same chain have the same state.
     fn chain(&self) -> u64;
 
-    /// Hash of all rows that an export of the present state has.
+    /// Hash of all rows in an export of the current state.
     fn hash(&self) -> SetHash;
 
     /// Data that an import needs in addition to the rows.
@@ -158,9 +160,9 @@ pub trait Checkpointed {
         let _ = at;
     }
 
-    /// Rows of the state as of `at` that changed after `since` (0: all rows), after `cursor` (empty: from the first),
-    /// in the order of their keys. Keys begin with [`Room::tag`]. Until the export is complete,
-    /// [`collect`](Self::collect) is not called with a later position than `at`.
+    /// Exports rows of the state as of `at`, in key order. Includes only rows that changed after `since` (0: all
+    /// rows), and starts after `cursor` (empty: at the first row). Keys begin with [`Room::tag`]. Until the
+    /// export is complete, [`collect`](Self::collect) is not called with a position later than `at`.
     fn export(&mut self, at: Seqno, since: Seqno, cursor: &[u8], bytes_max: usize, budget: &mut u32)
     -> Chunk;
 
@@ -177,7 +179,7 @@ pub trait Checkpointed {
 /// Part of an export.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Chunk {
-    /// In the order of their keys; `None` removes a row that an export at `since` had.
+    /// Rows in key order. A value of `None` removes a row that existed at `since`.
     pub rows: Vec<(Bytes, Option<Bytes>)>,
     /// The cursor for the next call; `None` after the last chunk.
     pub next: Option<Vec<u8>>,

@@ -9,8 +9,8 @@ use std::time::Duration;
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Mono(pub u64);
 
-/// Microseconds since 1970-01-01 UTC. The clock may jump, so no decision about replication depends on it. It is read
-/// where a statement arrives and travels with the statement's entry.
+/// Microseconds since 1970-01-01 UTC. The clock may jump, so no decision about replication depends on it. The
+/// node that receives a statement reads the clock, and the value is stored in the statement's entry.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Wall(pub i64);
 
@@ -24,7 +24,7 @@ pub struct Now {
 impl Mono {
     pub const MAX: Mono = Mono(u64::MAX);
 
-    /// The time that has passed since `earlier`; zero if that lies in the future.
+    /// The time that has passed since `earlier`; zero if `earlier` is in the future.
     pub fn since(self, earlier: Mono) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }

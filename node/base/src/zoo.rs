@@ -1,7 +1,8 @@
 //! Planted bugs: defects that are switched on at run time, to prove that tests and checkers find them.
 //!
-//! Each bug is at the line that it breaks: `if zoo::on(Bug::SomeName) { … }`. Without the feature `zoo` of the crate, `on` is
-//! the constant `false`. With it, a build without debug assertions fails, so no release can contain one.
+//! Each bug is at the line that it breaks: `if zoo::on(Bug::SomeName) { … }`. Without the feature `zoo` of
+//! the crate, `on` is the constant `false`. With the feature, a build without debug assertions fails, so no
+//! release can contain a planted bug.
 
 /// Defines the planted bugs of a crate, and their switch.
 #[macro_export]

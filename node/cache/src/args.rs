@@ -19,12 +19,12 @@ impl Pipeline {
         Pipeline { bytes, commands, taken: 0 }
     }
 
-    /// One command from its words.
+    /// Builds a pipeline of one command from its words.
     pub fn of(words: &[&[u8]]) -> Pipeline {
         Pipeline::of_many(&[words])
     }
 
-    /// Several commands, each from its words.
+    /// Builds a pipeline of several commands, each given as a list of words.
     pub fn of_many<'a>(all: &[impl AsRef<[&'a [u8]]>]) -> Pipeline {
         let (mut bytes, mut commands) = (Vec::new(), Commands::default());
         for words in all {
@@ -38,7 +38,7 @@ impl Pipeline {
         Pipeline::new(bytes.into(), commands)
     }
 
-    /// Commands as a person types them, one on each line. `None`: a quote is not closed.
+    /// Parses commands as a person types them, one per line. `None` if a quote is not closed.
     pub fn of_lines(lines: &[u8]) -> Option<Pipeline> {
         let (mut bytes, mut commands) = ([lines, b"\n"].concat(), Commands::default());
         Parser::default().parse(&mut bytes, Limits::DEFAULT, &mut commands).ok()?;
@@ -105,7 +105,7 @@ impl Index<usize> for Args<'_> {
     }
 }
 
-/// True if this argument is the word, in upper or lower case.
+/// True if `argument` equals `word`, ignoring case.
 pub fn is(argument: &[u8], word: &str) -> bool {
     argument.eq_ignore_ascii_case(word.as_bytes())
 }
@@ -134,13 +134,13 @@ pub fn int(argument: &[u8]) -> Result<i64, Fail> {
     maybe_int(argument).ok_or(NOT_AN_INTEGER)
 }
 
-/// Reads an integer that is at least `min`. `why`: the error if it is not.
+/// Parses an integer that must be at least `min`. Otherwise fails with the message `why`.
 pub fn at_least(min: usize, argument: &[u8], why: &'static str) -> Result<usize, Fail> {
     let n = maybe_int(argument).and_then(|n| usize::try_from(n).ok());
     n.filter(|n| *n >= min).ok_or(Fail::new(why))
 }
 
-/// A number of elements.
+/// Parses an element count.
 pub fn count(argument: &[u8]) -> Result<usize, Fail> {
     at_least(0, argument, "ERR value is out of range, must be positive")
 }
@@ -153,7 +153,8 @@ pub fn range(first: i64, last: i64, length: usize) -> Range<usize> {
     if from < to { from as usize..to as usize } else { 0..0 }
 }
 
-/// Reads `numkeys key [key …] END [COUNT count]`: the keys, an end of a value, and the number of elements.
+/// Parses `numkeys key [key …] END [COUNT count]`. Returns the keys, the end of the collection to pop from,
+/// and the number of elements.
 pub fn sources<'a, End>(
     args: Args<'a>,
     end: impl Fn(&[u8]) -> Result<End, Fail>,
@@ -181,7 +182,7 @@ pub fn until(argument: &[u8], now: u64) -> Result<u64, Fail> {
     }
 }
 
-/// A number as C's `strtod` reads it, but not NaN. One that is too large for the type becomes infinite.
+/// Parses a number like C's `strtod`, but refuses NaN. A number too large for `f64` becomes infinite.
 pub fn any_float(argument: &[u8]) -> Option<f64> {
     let text = std::str::from_utf8(argument).ok()?;
     let plain = text.strip_prefix(['+', '-']).unwrap_or(text);
@@ -195,7 +196,8 @@ pub fn any_float(argument: &[u8]) -> Option<f64> {
 /// Like [`any_float`], but refuses a number that is too large or too small for the type.
 pub fn maybe_float(argument: &[u8]) -> Option<f64> {
     let n = any_float(argument)?;
-    // A text that ends with a letter, such as `inf`, means infinity. Digits that lead to infinity are too large.
+    // Infinity is intended if the text ends with a letter, as in `inf`. If it results from digits, the number
+    // has overflowed.
     let is_too_large = n.is_infinite() && argument.last().is_some_and(|last| !last.is_ascii_alphabetic());
     let mut digits = argument.iter().take_while(|digit| !matches!(digit, b'e' | b'E'));
     let is_too_small = n == 0.0 && digits.any(|digit| matches!(digit, b'1'..=b'9'));

@@ -11,9 +11,9 @@ use plait_base::{Bytes, Reader, Term, Writer, codec};
 /// One operation of the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Batch {
-    /// Term of the primary. A batch counts only in an entry of this term.
+    /// Term of the primary. A batch is accepted only in a log entry of this term.
     pub term: Term,
-    /// Number of the batch in its term. It counts only if it follows the last one that counted.
+    /// Number of the batch in its term. A batch is accepted only if it directly follows the last accepted batch.
     pub number: u64,
     /// True for the last batch of a wave.
     pub ends: bool,
@@ -47,7 +47,7 @@ pub enum Effect<'a> {
         key: &'a [u8],
         change: Change,
     },
-    /// Gives a key another database or name.
+    /// Renames a key or moves it to another database.
     Rename {
         from: (usize, &'a [u8]),
         to: (usize, &'a [u8]),
@@ -115,7 +115,7 @@ impl<'a> Effect<'a> {
         }
     }
 
-    /// Decodes the effects of a whole wave of this node.
+    /// Decodes all effects of a wave that this node has encoded.
     pub(crate) fn all(wave: &'a [u8]) -> impl Iterator<Item = Effect<'a>> {
         let mut r = Reader::new(wave);
         std::iter::from_fn(move || {

@@ -1,15 +1,16 @@
 //! The cache's replicated state, which is a *room* of the log.
 //!
-//! The node that leads the log is the primary. It runs a command at once on its own keys and gathers what changed. The
-//! changes of one step are a *wave*. When the wave is committed, every other node makes the same changes, and the primary
-//! only notes that they are final. If it loses the lead first, it undoes them.
+//! The leader is the primary. It runs a command at once on its own keys and collects the changes. The changes
+//! of one step are a *wave*. When the wave is committed, every other node applies the same changes, and the
+//! primary only marks them as final. If the primary loses leadership before the commit, it undoes the
+//! changes.
 //! Invariants:
-//! - A batch counts only in an entry of its own term, and only with the next number. So no batch is lost, doubled or
-//!   reordered, although none is ever sent again.
-//! - A wave is applied whole or not at all.
+//! - A batch is accepted only in an entry of its own term, and only if it has the next number. So no batch is
+//!   lost, duplicated or reordered, although batches are never resent.
+//! - A wave is applied completely or not at all.
 //! - An acknowledged write that was undone is counted as lost, but only when it can no longer be committed.
 //!
-//! Not here: who may run commands, and when replies leave (`replica`).
+//! Not here: who may run commands, and when replies are sent (`replica`).
 
 mod loss;
 mod mark;
@@ -28,16 +29,16 @@ use plait_base::{Bytes, Index, Mono, ProposalId, Reader, Seqno, SetHash, Term, W
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-/// How long changes of `async` databases are gathered before they are proposed.
+/// How long changes to `async` databases are collected before they are proposed.
 pub const GATHER_MAX: Duration = Duration::from_millis(4);
-/// Maximum size of the changes that wait to be committed, in bytes. Beyond it the primary runs no command.
+/// Maximum size of uncommitted changes, in bytes. Above this size, the primary runs no commands.
 pub const OPEN_BYTES_MAX: usize = 16 << 20;
-/// Longest time for which a wave may wait to be committed. Beyond it the primary runs no command. So a primary that is
-/// killed takes at most the `async` writes of this time with it.
+/// If a wave waits longer than this for its commit, the primary runs no commands. So a killed primary loses
+/// at most the `async` writes made within this time span.
 pub const OPEN_TIME_MAX: Duration = Duration::from_secs(1);
 /// Number of committed waves whose log entries are remembered, for `WAIT`.
 const ENTRIES_MAX: usize = 1024;
-/// Number of terms for which the number of the last batch is remembered.
+/// The last batch number is remembered for this number of recent terms.
 const TERMS_MAX: usize = 64;
 
 #[derive(Debug)]
@@ -48,13 +49,13 @@ pub struct Cache {
     chain: u64,
     /// Term of the last entry of the log.
     entered: Term,
-    /// For each recent term, the number of the last batch that counted.
+    /// For each recent term, the number of the last accepted batch.
     counted: BTreeMap<Term, u64>,
     /// Parts of a wave whose last batch is not committed yet.
     held: Vec<Bytes>,
     under_way: Option<Replay>,
     lead: Option<Lead>,
-    /// Bytes of changes in one batch at most.
+    /// Maximum size of the changes in one batch, in bytes.
     pub batch_bytes_max: usize,
     /// Number of the wave that is being gathered. Numbers grow as long as the process lives.
     wave: u64,
@@ -62,19 +63,19 @@ pub struct Cache {
     settled: u64,
     /// The last wave that changed a setting or exchanged two databases. Every answer depends on it.
     barrier: u64,
-    /// Grows whenever the keys change by something other than a command of this node.
+    /// Increases whenever something other than a command on this node changes the keys.
     generation: u64,
     /// Acknowledged writes that were undone. A later leader may still commit them.
     undecided: Vec<Undecided>,
     news: News,
 }
 
-/// What happened since the last look.
+/// Events since the caller last collected them.
 #[derive(Debug, Default)]
 pub struct News {
     /// Committed messages for the subscribers of this node.
     pub messages: Vec<Message>,
-    /// True if changes were undone. The replies that wait must then never be sent.
+    /// True if changes were undone. Pending replies must then never be sent.
     pub undone: bool,
     pub losses: Vec<Loss>,
 }
@@ -96,7 +97,7 @@ struct Lead {
     time: u64,
     /// The newest committed waves, each with the log entry that completed it.
     entries: VecDeque<(u64, Index)>,
-    /// Only in tests: the committed keys, as a replica makes them from the log.
+    /// Only in tests: the committed keys, built from the log in the same way as on a replica.
     shadow: Option<Box<Keyspace>>,
     open: VecDeque<Wave>,
     open_bytes: usize,
@@ -113,14 +114,14 @@ struct Lead {
 #[derive(Debug, Default)]
 struct Wave {
     number: u64,
-    /// Number of its last batch.
+    /// Number of the wave's last batch.
     last: u64,
     undo: Vec<Undo>,
     messages: Vec<Message>,
     /// Writes that were acknowledged before they are committed.
     acknowledged: u64,
     effects: Bytes,
-    /// When its first change was made.
+    /// Time of the wave's first change.
     since: Mono,
 }
 
@@ -172,7 +173,7 @@ impl Cache {
         self.settled
     }
 
-    /// Number of the last wave on which every answer depends, whichever keys it shows.
+    /// Number of the last wave that every answer depends on, regardless of the keys involved.
     pub(crate) fn barrier(&self) -> u64 {
         self.barrier
     }
@@ -182,7 +183,8 @@ impl Cache {
         self.generation
     }
 
-    /// A log entry up to which a node must have the log to have this wave. `None`: the wave is not committed.
+    /// Returns an index such that the log up to this index contains the wave. `None` if the wave is not
+    /// committed.
     pub(crate) fn entry_of(&self, wave: u64) -> Option<Index> {
         let entries = &self.lead.as_ref()?.entries;
         entries.get(entries.partition_point(|(number, _)| *number < wave)).map(|(_, index)| *index)
@@ -207,12 +209,12 @@ impl Cache {
         oldest.is_some_and(|wave| now.since(wave.since) >= OPEN_TIME_MAX)
     }
 
-    /// True if a batch of this primary was ignored. It runs no further command in this term.
+    /// True if a batch of this primary was ignored. The primary then runs no more commands in this term.
     pub fn has_resigned(&self) -> bool {
         self.lead.as_ref().is_some_and(|lead| lead.resigned)
     }
 
-    /// True if too much waits to be committed.
+    /// True if the uncommitted changes are too large.
     pub fn is_full(&self) -> bool {
         self.lead.as_ref().is_some_and(|lead| lead.open_bytes + lead.effects.0.len() >= OPEN_BYTES_MAX)
     }
@@ -241,7 +243,8 @@ impl Cache {
         self.lead().gathered.undo.push(undo);
     }
 
-    /// Gives a key another database or name, and replaces what is there. Its size doesn't matter.
+    /// Renames a key or moves it to another database, replacing any key at the destination. The cost does not
+    /// depend on the size of the value.
     pub fn rename(&mut self, from: (usize, &[u8]), to: (usize, &[u8])) {
         Effect::Rename { from, to }.encode(&mut self.lead().effects);
         let undo = self.keyspace.rename(from, to, self.wave);
@@ -277,7 +280,7 @@ impl Cache {
         lead.gathered.messages.push(message);
     }
 
-    /// Ends the wave if it is due. `waits`: a reply waits until it is committed.
+    /// Ends the wave if it is due. `waits` is true if a reply is waiting for the wave's commit.
     pub fn end_wave(&mut self, now: Mono, waits: bool) {
         let (wave, batch_bytes_max) = (self.wave, self.batch_bytes_max);
         let Some(lead) = self
@@ -349,7 +352,7 @@ impl Cache {
         }
     }
 
-    /// Takes over what an earlier state of this node knows and a snapshot does not contain.
+    /// Takes over from `old` the node-local state that a snapshot does not contain.
     pub fn replace(&mut self, mut old: Cache) {
         old.undo();
         self.undecided = old.undecided;
@@ -358,7 +361,7 @@ impl Cache {
         self.decide();
     }
 
-    /// Takes a batch that counts. If it is the last one of its wave, returns the parts of the whole wave.
+    /// Records an accepted batch. If the batch completes its wave, returns all parts of the wave.
     fn take(&mut self, batch: Batch) -> Option<Vec<Bytes>> {
         self.counted.insert(batch.term, batch.number);
         while self.counted.len() > TERMS_MAX {
@@ -373,7 +376,7 @@ impl Cache {
         Some(std::mem::take(&mut self.held))
     }
 
-    /// Completes the oldest wave of this primary, because it is committed: its inverses are not needed any more.
+    /// Completes this primary's oldest wave after its commit. The wave's undo records are no longer needed.
     fn settle(&mut self, index: Index) {
         let lead = self.lead.as_mut().expect("it has made the batch");
         let wave = lead.open.pop_front().expect("its oldest wave is committed first");
@@ -391,7 +394,7 @@ impl Cache {
         self.compare_shadow();
     }
 
-    /// Goes on with the wave that is being applied. Returns false if the budget is used up.
+    /// Continues applying the current wave. Returns false if the budget is used up.
     fn replay(&mut self, budget: &mut u32) -> bool {
         while let Some(Replay { effects, at }) = &mut self.under_way {
             if *at == effects.len() {
@@ -416,7 +419,7 @@ impl Cache {
     }
 }
 
-/// Makes a committed change. If the effect is a message for subscribers, returns it.
+/// Applies a committed change. If the effect is a message for subscribers, returns the message.
 fn make(keyspace: &mut Keyspace, effect: Effect, time: u64) -> Option<Message> {
     let wave = 0;
     let undo = match effect {
@@ -506,7 +509,7 @@ impl Checkpointed for Cache {
         self.chain
     }
 
-    /// The cache's rows are not part of the set that is compared; see [`Room::is_sequential`](plait_base::Room).
+    /// The cache's rows are not included in the set hash; see [`Room::is_sequential`](plait_base::Room).
     fn hash(&self) -> SetHash {
         SetHash::default()
     }

@@ -1,6 +1,7 @@
-//! Facts about each command that are not in its row: its group, its ACL categories, and the positions of its keys.
+//! Facts about each command that are not in its row of the command table: its group, its ACL categories, and
+//! the positions of its keys.
 //!
-//! Most facts follow from the family and from the properties of the row. This file and [`keys`] list the exceptions.
+//! Most facts follow from the command's family and flags. This file and [`keys`] list the exceptions.
 
 mod keys;
 
@@ -35,7 +36,7 @@ pub(crate) const CATEGORIES: [&str; 21] = [
     "scripting",
 ];
 
-/// Commands with categories that don't follow from their group and their properties.
+/// Commands with extra categories that don't follow from their group and flags.
 const MORE: &[(&str, &str)] = &[
     ("command readonly readwrite wait", "connection"),
     ("lastsave role", "admin dangerous"),
@@ -45,7 +46,7 @@ const MORE: &[(&str, &str)] = &[
 ];
 /// Commands without the category of their group.
 const LESS: &[&str] = &["sort", "sort_ro", "wait"];
-/// Commands that Redis documents in another group than those beside them.
+/// Commands that Redis documents in a different group than the rest of their family.
 const ELSEWHERE: &[(&str, &str)] = &[
     ("dbsize flushall flushdb monitor restore-asking swapdb", "server"),
     ("cluster readonly readwrite", "cluster"),
@@ -103,7 +104,7 @@ fn categories(group: &str, parent: &Row, row: &Row) -> u32 {
         "generic" => "keyspace",
         "sorted-set" => "sortedset",
         "transactions" => "transaction",
-        // These groups have no category in common. Commands about channels get theirs from a property of their rows.
+        // These groups imply no category. Pub/sub commands get their category from a flag in their rows.
         "pubsub" | "server" | "cluster" => "",
         same => same,
     };

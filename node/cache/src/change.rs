@@ -1,8 +1,8 @@
-//! Changes: the few ways in which a key can change. The log carries changes and no commands.
+//! Changes: the few ways in which a key can change. The log carries changes, not commands.
 //!
-//! A change says exactly what becomes of the key, whatever the command was, the time, or a random choice. So every node that
-//! makes the same changes has the same keys. Each change has an exact inverse, with which a primary that loses its
-//! role undoes what was not committed.
+//! A change says exactly what happens to the key, independent of the command, the time and any random choice.
+//! So all nodes that apply the same changes have the same keys. Each change has an exact inverse. A primary
+//! that loses its role uses the inverses to undo uncommitted changes.
 
 use crate::stream::{Stream, StreamChange};
 use crate::value::{Blob, Fields, Members, Value};
@@ -12,7 +12,8 @@ use std::collections::VecDeque;
 /// Overhead of one element, as in [`Value::size`].
 const ELEMENT_BYTES: usize = 40;
 
-/// A change of one key. Those of elements create the key if it is missing, and remove it with its last element.
+/// A change to one key. A change to elements creates the key if it is missing, and removes the key when its
+/// last element is removed.
 #[derive(Debug, Clone)]
 pub enum Change {
     /// Replaces the whole key. `expires`: time in ms since 1970; 0: never.
@@ -23,19 +24,20 @@ pub enum Change {
     Delete,
     /// Sets when the key expires, as in `Put`.
     Expires(u64),
-    /// Replaces `remove` bytes of a string, from `at` on. If `at` is behind its end, zeros fill the gap.
+    /// Replaces `remove` bytes of a string, starting at `at`. If `at` is past the end, zeros fill the gap.
     Bytes {
         at: usize,
         remove: usize,
         insert: Blob,
     },
-    /// Replaces `remove` items of a list, from `at` on.
+    /// Replaces `remove` items of a list, starting at `at`.
     Items {
         at: usize,
         remove: usize,
         insert: Vec<Blob>,
     },
-    /// Removes the items at these positions of a list, in ascending order. With `insert`: puts these items there.
+    /// Removes the list items at the positions `at`, which are ascending. If `insert` is not empty, inserts its
+    /// items at those positions instead.
     Scattered {
         at: Vec<usize>,
         insert: Vec<Blob>,
@@ -85,7 +87,7 @@ impl std::fmt::Display for Change {
     }
 }
 
-/// Replaces items of a list and returns the old ones. Of the others it moves those on the shorter side.
+/// Replaces items of a list and returns the old items. Only the shorter side of the remaining list is moved.
 fn replace(items: &mut VecDeque<Blob>, at: usize, remove: usize, insert: Vec<Blob>) -> Vec<Blob> {
     if remove == insert.len() {
         let places = items.range_mut(at..at + remove);
@@ -102,7 +104,8 @@ fn replace(items: &mut VecDeque<Blob>, at: usize, remove: usize, insert: Vec<Blo
     removed
 }
 
-/// Removes the items at these positions of a list and returns them, or inserts some so that these become their positions.
+/// Removes and returns the list items at the positions `at`. If `insert` is not empty, inserts its items
+/// instead, so that they end up at those positions.
 fn scatter(items: &mut VecDeque<Blob>, at: &[usize], insert: Vec<Blob>) -> Vec<Blob> {
     let mut removed = Vec::new();
     let length = items.len() + insert.len();
@@ -121,7 +124,8 @@ fn scatter(items: &mut VecDeque<Blob>, at: &[usize], insert: Vec<Blob>) -> Vec<B
 }
 
 impl Change {
-    /// The empty value that a change of an element begins with if the key is missing. `None`: it changes existing keys only.
+    /// The empty value to create if this change modifies an element of a missing key. `None` for changes to a
+    /// whole key.
     pub(crate) fn creates(&self) -> Option<Value> {
         Some(match self {
             Change::Put { .. } | Change::Delete | Change::Expires(_) => return None,
@@ -134,7 +138,7 @@ impl Change {
         })
     }
 
-    /// True if clients that wait for the key or watch it are interested.
+    /// True if the change matters to clients that are blocked on the key or watch it.
     pub(crate) fn is_noticed(&self) -> bool {
         match self {
             Change::Stream(change) => change.is_noticed(),
@@ -142,7 +146,7 @@ impl Change {
         }
     }
 
-    /// Bytes of memory that the change brings into a value.
+    /// Bytes of memory that the change adds to a value.
     pub(crate) fn weight(&self, value: &Value) -> usize {
         match self {
             Change::Put { .. } | Change::Delete | Change::Expires(_) => 0,
@@ -168,7 +172,8 @@ impl Change {
         }
     }
 
-    /// Changes an element, and returns the inverse. A value of another type is a defect, because the command has checked it.
+    /// Changes an element and returns the inverse change. A value of the wrong type is a bug, because the command
+    /// has already checked the type.
     pub(crate) fn apply(self, value: &mut Value) -> Change {
         match (self, value) {
             (Change::Bytes { at, remove, insert }, Value::Bytes(bytes)) => {

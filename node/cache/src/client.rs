@@ -12,7 +12,7 @@ use plait_wire::resp::Reply;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-/// Bytes of answers after which a client's next command waits until the client has read them.
+/// When a client's unread answers reach this size in bytes, its next command waits until it has read them.
 const UNREAD_BYTES_MAX: usize = 1 << 20;
 
 /// The port through which a client came.
@@ -30,12 +30,12 @@ pub struct Client {
     pub door: Door,
     /// `address:port` of the client.
     pub address: String,
-    /// `address:port` at which it was accepted.
+    /// Local `address:port` at which the connection was accepted.
     pub local: String,
     pub db: usize,
     /// Set by `CLIENT SETNAME`.
     pub name: Blob,
-    /// User as which the client has logged in; `None`: it has not logged in.
+    /// The logged-in user; `None` if the client has not logged in.
     pub(crate) user: Option<Arc<User>>,
     /// Answers that are complete and were not handed out yet.
     pub out: Reply,
@@ -43,16 +43,16 @@ pub struct Client {
     pub(crate) depends_on: u64,
     /// Commands that have arrived and not run yet.
     pub(crate) input: Pipeline,
-    /// True from the moment when commands arrive until all their answers have left.
+    /// True from the arrival of commands until all their answers have been sent.
     pub(crate) busy: bool,
     pub(crate) queued: Option<Queued>,
-    /// Writes to `async` databases whose answers are in `out`: their waves, and their number in each.
+    /// Writes to `async` databases whose answers are in `out`, as pairs of (wave, number of writes).
     pub(crate) async_writes: Vec<(u64, u64)>,
     /// Wave of the client's last write; 0: it has not written.
     pub(crate) last_write: u64,
-    /// Bytes of answers that were handed out since the client last had all of them.
+    /// Bytes of answers handed out since the client last finished reading all its answers.
     pub(crate) unread: usize,
-    /// True while the client's next command waits until it has read its answers.
+    /// True while the client must read its answers before its next command can run.
     pub(crate) must_read: bool,
     /// Keys of `WATCH`.
     pub(crate) watched: BTreeSet<(usize, Blob)>,
@@ -64,9 +64,9 @@ pub struct Client {
     pub channels: BTreeSet<Blob>,
     pub patterns: BTreeSet<Blob>,
     pub shard_channels: BTreeSet<Blob>,
-    /// True if the connection must be closed when everything in `out` has left.
+    /// True if the connection must be closed once everything in `out` has been sent.
     pub closes: bool,
-    /// When it connected, and when its last command arrived.
+    /// When the client connected, and when its last command arrived.
     pub since: Mono,
     pub last: Mono,
     pub last_command: &'static str,
@@ -92,7 +92,7 @@ pub struct Client {
 pub(crate) enum Replies {
     On,
     Off,
-    /// No answers to this number of commands.
+    /// Suppresses the answers to the given number of commands.
     Skip(u8),
 }
 
@@ -100,7 +100,7 @@ pub(crate) enum Replies {
 #[derive(Debug, Default)]
 pub(crate) struct Queued {
     pub commands: VecDeque<Pipeline>,
-    /// Bytes of memory that the commands take, about.
+    /// Approximate memory use of the commands, in bytes.
     pub bytes: usize,
     /// True if one of the commands was refused. `EXEC` then refuses all of them.
     pub failed: bool,
@@ -116,7 +116,7 @@ pub enum Need {
     Value(&'static str),
     /// New entries for this group of a stream. The command also runs when the group or the stream is gone.
     Group(Blob),
-    /// This many followers must have the client's writes on disk (`WAIT`).
+    /// The given number of followers must have the client's writes on disk (`WAIT`).
     Followers(i64),
 }
 
@@ -132,14 +132,14 @@ pub(crate) struct Blocked {
     pub command: Pipeline,
     pub need: Need,
     pub keys: Vec<(usize, Blob)>,
-    /// Time at which the command gives up; `None`: never.
+    /// Time at which the command times out; `None`: never.
     pub until: Option<Mono>,
     pub nil: Nil,
     /// Order in which clients began to wait.
     pub turn: u64,
 }
 
-/// The answer of a blocked command that gives up.
+/// The answer to a blocked command that times out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Nil {
     Value,
@@ -200,13 +200,13 @@ impl Client {
         self.channels.len() + self.patterns.len()
     }
 
-    /// True if the client gets messages of channels.
+    /// True if the client has a subscription.
     pub fn listens(&self) -> bool {
         self.subscriptions() + self.shard_channels.len() > 0
     }
 
-    /// True if the client may use only a few commands. This holds for RESP2, where messages can come between the
-    /// answers.
+    /// True if the client is restricted to a few commands. This applies to subscribers that use RESP2, where
+    /// messages can arrive between answers.
     pub fn only_listens(&self) -> bool {
         !self.out.three && self.listens()
     }
@@ -216,11 +216,11 @@ impl Client {
         self.user.as_ref().map_or(DEFAULT, |user| &user.name)
     }
 
-    /// Makes the client like a new one. The caller must first remove it from the tables of the server.
+    /// Resets the client to its initial state. The caller must first remove it from the server's tables.
     pub(crate) fn reset(&mut self, user: Option<Arc<User>>) {
         let (address, local) = (std::mem::take(&mut self.address), std::mem::take(&mut self.local));
         let new = Client::new(self.id, self.door, address, local, self.since);
-        // Earlier answers have not left yet, so what belongs to them stays.
+        // Earlier answers have not been sent yet, so their state is kept.
         let Client { depends_on, unread, busy, last, last_command, received, no_evict, .. } = *self;
         let async_writes = std::mem::take(&mut self.async_writes);
         *self = Client {
@@ -250,7 +250,8 @@ impl Client {
         self.unread + self.out.bytes.len() >= UNREAD_BYTES_MAX
     }
 
-    /// Keeps the answer that a command has written from `start` on, if the client wants to have it.
+    /// Keeps the command's answer, which begins at offset `start` in `out`, unless the client has turned replies
+    /// off.
     pub(crate) fn end_command(&mut self, args: Args, mut out: Reply, start: usize) {
         if self.replies != Replies::On && self.blocked.is_none() {
             // These commands are answered with messages, which are always sent.
@@ -281,7 +282,7 @@ impl Client {
         let queued_bytes: usize = queued.into_iter().flatten().map(|command| command.bytes.len()).sum();
         let (written, room) = (self.out.bytes.len(), self.out.bytes.capacity());
         let redirect = self.tracking.as_ref().map_or(-1, |tracks| tracks.redirect as i64);
-        // The cache doesn't know the number of the socket.
+        // The cache doesn't know the socket's file descriptor.
         let mut line = format!(
             "id={} addr={} laddr={} fd=-1 name={} age={} idle={} flags={} db={} sub={} psub={} ssub={} multi={} qbuf={} \
              qbuf-free=0 argv-mem={} multi-mem={queued_bytes} rbs={room} rbp={room} obl={written} oll=0 omem=0 \
@@ -312,7 +313,7 @@ impl Client {
         line
     }
 
-    /// Its state, one letter for each property, as in `CLIENT LIST`.
+    /// The client's state, one letter per flag, as in `CLIENT LIST`.
     fn flags(&self) -> String {
         let tracks = self.tracking.as_ref();
         let letters = [

@@ -42,13 +42,13 @@ pub mod flag {
     pub const IN_MULTI: u32 = 1 << 10;
     /// Allowed for a RESP2 client that listens to channels.
     pub const WHILE_LISTENING: u32 = 1 << 11;
-    /// Its keys are found by the command itself, because their places depend on other arguments.
+    /// The command finds its keys itself, because their positions depend on other arguments.
     pub const MOVABLE_KEYS: u32 = 1 << 12;
-    /// Writes or not, depending on the arguments.
+    /// The command may write, depending on its arguments.
     pub const MAY_WRITE: u32 = 1 << 13;
-    /// Looking at the key does not count as a use of it, which eviction would notice.
+    /// Accessing the key does not count as a use for eviction.
     pub const NO_USE: u32 = 1 << 14;
-    /// Never appears in the slow log, because the commands inside it do.
+    /// Never appears in the slow log, because the commands that it runs are logged instead.
     pub const NOT_SLOW: u32 = 1 << 15;
     /// Allowed while a script takes too long.
     pub const WHILE_BUSY: u32 = 1 << 16;
@@ -63,9 +63,10 @@ pub struct Row {
     /// Number of arguments, including the name. If it is negative, more are allowed.
     pub arity: i32,
     pub flags: u32,
-    /// First key, last key (negative: counted from the end) and distance of two keys; 0: no keys.
+    /// Positions of the first and the last key (negative: counted from the end), and the step between keys; 0: no
+    /// keys.
     pub keys: (i32, i32, i32),
-    /// First version of Redis that had it, complexity and summary, for `COMMAND DOCS`.
+    /// For `COMMAND DOCS`: the Redis version that introduced the command, its complexity, and a summary.
     pub since: &'static str,
     pub complexity: &'static str,
     pub summary: &'static str,
@@ -127,7 +128,7 @@ pub struct Cx<'a> {
     pub role: Role,
     /// Time in ms since 1970. It does not change while the command, transaction or script runs.
     pub now: u64,
-    /// Number of changes that were made to `async` and to other databases.
+    /// Number of changes made to `async` databases (index 0) and to other databases (index 1).
     pub(crate) wrote: [u64; 2],
     /// False inside a transaction or a script.
     pub may_block: bool,
@@ -153,7 +154,7 @@ impl Cx<'_> {
         self.client.db
     }
 
-    /// The position of a key in its database. An expired one is removed first, or hidden on a replica.
+    /// The position of a key in its database. An expired key is removed first; on a replica it is only hidden.
     fn find(&mut self, db: usize, key: &[u8]) -> Option<usize> {
         let keys = self.cache.keyspace().db(db);
         let found = keys.find(key);
@@ -185,7 +186,7 @@ impl Cx<'_> {
     pub(crate) fn expire(&mut self, db: usize, key: &[u8]) {
         self.server.stats.expired += 1;
         let by = std::mem::take(&mut self.cache.keyspace.changed.by);
-        // The primary makes this change, even if the client that has found the key may only read.
+        // The removal runs with the primary's role, even if the client that found the key is read-only.
         let (role, wrote) = (std::mem::replace(&mut self.role, Role::Primary), self.wrote);
         self.change_in(db, key, Change::Delete);
         self.cache.keyspace.changed.by = by;
@@ -193,8 +194,8 @@ impl Cx<'_> {
         (self.role, self.wrote) = (role, wrote);
     }
 
-    /// Notes that the answer shows changes of this wave, so that it waits until they are committed. Changes of an
-    /// `async` database need no wait.
+    /// Records that the answer shows changes of this wave, so the answer must wait until they are committed.
+    /// Changes to an `async` database need no wait.
     fn depends_on(&mut self, db: usize, wave: u64) {
         if wave > self.client.depends_on && !self.server.config.is_async(db) && !zoo::on(Bug::UncommittedRead)
         {
@@ -243,7 +244,8 @@ impl Cx<'_> {
         keys.iter().zip(found).map(value).collect()
     }
 
-    /// Makes a change. For an element, the key is created if it is missing, and removed with its last element.
+    /// Applies a change. A change to an element creates the key if it is missing, and removes the key when its
+    /// last element is removed.
     pub fn change(&mut self, key: &[u8], change: Change) {
         self.change_in(self.client.db, key, change);
     }
@@ -259,7 +261,8 @@ impl Cx<'_> {
         }
     }
 
-    /// Gives a key another database or name, and replaces what is there. The key must exist.
+    /// Renames a key or moves it to another database, replacing any key at the destination. The key `from` must
+    /// exist.
     pub fn rename(&mut self, from: &[u8], db: usize, to: &[u8]) {
         self.cache.set_time(self.now);
         self.cache.rename((self.client.db, from), (db, to));
@@ -280,7 +283,7 @@ impl Cx<'_> {
         }
     }
 
-    /// Changes a replicated setting; `None` removes it. The answer waits until that is committed.
+    /// Changes a replicated setting; `None` removes it. The answer waits until the change is committed.
     pub fn write_setting(&mut self, name: &[u8], value: Option<&[u8]>) {
         self.cache.set_time(self.now);
         self.cache.set(name, value);
@@ -307,15 +310,15 @@ impl Cx<'_> {
         self.wrote.iter().sum()
     }
 
-    /// After an element was removed: notifies that the key is gone if that was the last one.
+    /// Call after removing an element. If it was the last element, sends a notification that the key is gone.
     pub fn notify_if_gone(&mut self, key: &[u8]) {
         if self.server.config.notify.contains('g') && !self.exists(key) {
             self.notify('g', "del", key);
         }
     }
 
-    /// A keyspace notification, if `notify-keyspace-events` asks for its class: `g` generic, `$` string, `l` list, `s` set,
-    /// `h` hash, `z` sorted set, `x` expired, `e` evicted, `t` stream, `n` new key, `m` missed.
+    /// Sends a keyspace notification if `notify-keyspace-events` enables its class: `g` generic, `$` string, `l`
+    /// list, `s` set, `h` hash, `z` sorted set, `x` expired, `e` evicted, `t` stream, `n` new key, `m` missed.
     pub fn notify(&mut self, class: char, event: &str, key: &[u8]) {
         self.notify_in(self.client.db, class, event, key);
     }
@@ -349,9 +352,9 @@ impl Cx<'_> {
         }
     }
 
-    /// Waits until one of these keys has changed and may have what the command needs, and then runs `command` from its start. It
-    /// must look at that key only (`Client::woken_by`). After `until` (ms since 1970; 0: never) the client gets `nil`. Where
-    /// nothing may wait it gets that at once.
+    /// Blocks the client until one of `keys` changes and may satisfy `need`, then runs `command` again from the
+    /// start. The command must then look only at that key (`Client::woken_by`). After `until` (ms since 1970; 0:
+    /// never) the client gets `nil`. Where blocking is not allowed, the client gets `nil` at once.
     pub fn block_for(
         &mut self,
         need: impl Into<Need>,
@@ -366,14 +369,14 @@ impl Cx<'_> {
         }
         let db = self.client.db;
         let keys = keys.iter().map(|key| (db, Blob::from(*key))).collect();
-        // The clock of the keys may be slower than real time, but a client waits in real time.
+        // The clock for key expiry may be slower than real time, but a client waits in real time.
         let timeout = Duration::from_millis(until.saturating_sub(self.now));
         let until = (until > 0).then(|| self.server.at.mono + timeout);
         let (command, need) = (command.to_pipeline(), need.into());
         self.client.blocked = Some(Blocked { command, need, keys, until, nil, turn: 0 });
     }
 
-    /// Random numbers. The log does not contain them, but the changes that result from them.
+    /// Random numbers. The log contains only the resulting changes, not the numbers.
     pub fn draws(&mut self) -> &mut Draws {
         &mut self.server.draws
     }

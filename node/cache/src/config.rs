@@ -1,7 +1,7 @@
 //! Configuration of the cache, as `CONFIG GET` and `CONFIG SET` see it.
 //!
-//! A parameter's value is the one that was set with `CONFIG SET`, otherwise the one that the node's own configuration gives,
-//! otherwise its default. What was set is a replicated setting, so the next primary has it too.
+//! `CONFIG SET` overrides the node's own configuration, which overrides the default. Values from `CONFIG SET`
+//! are replicated settings, so the next primary has them too.
 
 mod kind;
 mod parameters;
@@ -15,7 +15,7 @@ use crate::stream::NodeMax;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Beginning of the names of these settings.
+/// Name prefix of the replicated settings that hold parameters.
 pub const PREFIX: &[u8] = b"config:";
 
 /// The values of all parameters.
@@ -49,10 +49,10 @@ pub struct Config {
     values: Values,
     /// Classes of keyspace notifications, one letter each. Empty if none are sent.
     pub notify: String,
-    /// Bytes of memory from which on keys are evicted; 0: no bound.
+    /// Above this memory use in bytes, keys are evicted; 0: no limit.
     pub maxmemory: u64,
     pub eviction: Eviction,
-    /// Bytes of the longest string that a command may make.
+    /// Maximum length of a string that a command may create, in bytes.
     pub string_max: usize,
     /// False after `DEBUG SET-ACTIVE-EXPIRE 0`: an expired key is removed only when a command looks at it.
     pub expires: bool,
@@ -68,13 +68,13 @@ pub struct Config {
     /// Writes are refused if fewer replicas than this have sent a message recently; 0: writes are never refused for
     /// this reason.
     pub replicas_min: usize,
-    /// Time since the last message after which a replica does not count any more.
+    /// A replica that has been silent for this long no longer counts towards `replicas_min`.
     pub replica_silence_max: Duration,
     /// Maximum size of a node of a stream.
     pub stream_node: NodeMax,
     /// Bit mask of the databases that acknowledge writes before they are committed.
     async_databases: u16,
-    /// Bytes of messages that may wait for a subscriber before it is disconnected; 0: no bound.
+    /// A subscriber is disconnected when its pending messages exceed this size in bytes; 0: no limit.
     pub unread_bytes_max: usize,
     /// Bytes of commands that a client may queue in one transaction.
     pub queued_bytes_max: usize,
@@ -117,7 +117,7 @@ impl Config {
         }
     }
 
-    /// Takes over the replicated settings.
+    /// Loads the replicated settings from the keyspace.
     pub(crate) fn refresh(&mut self, keyspace: &Keyspace) {
         let mut values = std::mem::take(&mut self.values);
         // A newer version may have set a parameter that is unknown here. It is ignored.

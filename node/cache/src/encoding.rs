@@ -28,7 +28,8 @@ impl Limits {
         }
     }
 
-    /// True for a collection that Redis keeps in a compact form. `HSCAN` and its like return it as a whole.
+    /// True for a collection that Redis keeps in a compact form. `HSCAN` and similar commands return such a
+    /// collection in one call.
     pub fn is_compact(&self, value: &Value) -> bool {
         let fits = |n: usize, max: u64| n as u64 <= max;
         match value {

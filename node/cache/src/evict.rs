@@ -1,7 +1,8 @@
 //! Eviction: removes keys when more than `maxmemory` is used.
 //!
-//! The primary chooses the keys, and their removal is a change like any other. It looks at a few random keys at a time and
-//! remembers the best candidates, so it finds nearly the same keys as a complete order would.
+//! The primary chooses the keys, and their removal is a change like any other. The primary samples a few
+//! random keys at a time and remembers the best candidates, so it finds nearly the same keys as sorting all
+//! keys would.
 
 use crate::cache::Cache;
 use crate::change::Change;
@@ -17,9 +18,9 @@ pub enum Order {
     /// No key is evicted.
     Never,
     Random,
-    /// First the keys that were not used for the longest time.
+    /// Least recently used keys first (LRU).
     Unused,
-    /// First the keys that are used least often.
+    /// Least frequently used keys first (LFU).
     Rare,
     /// First the keys that expire next.
     Expiring,
@@ -29,9 +30,9 @@ pub enum Order {
 #[derive(Debug, Clone, Copy)]
 pub struct Eviction {
     pub order: Order,
-    /// True if keys that never expire are not evicted.
+    /// True if only keys with an expiry time may be evicted.
     only_expiring: bool,
-    /// Number of keys that are looked at in each database, for each evicted key.
+    /// Number of keys sampled in each database for each evicted key.
     samples: usize,
     /// How slowly the counter of uses grows.
     slowness: u64,
@@ -96,7 +97,8 @@ pub(crate) struct Candidate {
 /// Approximate memory of a cache without keys, in bytes.
 pub(crate) const EMPTY_BYTES: u64 = 1 << 20;
 const CANDIDATES_MAX: usize = 16;
-/// Maximum number of keys that are evicted in one step. The next command continues, or the next round if there is none.
+/// Maximum number of keys evicted in one step. Eviction continues with the next command, or in the next round
+/// if no command arrives.
 const EVICTED_MAX: usize = 100;
 
 impl Server {
@@ -143,7 +145,7 @@ impl Server {
         }
     }
 
-    /// The best candidate after a look at some more keys.
+    /// Samples more keys and returns the best candidate for eviction.
     fn best(&mut self, cache: &Cache, now: u32) -> Option<(usize, Blob)> {
         let eviction = self.config.eviction;
         loop {
@@ -163,7 +165,7 @@ impl Server {
         }
     }
 
-    /// Looks at some keys of each database, and remembers the best ones in the order of their scores.
+    /// Samples keys of each database, and remembers the best candidates, sorted by score.
     fn gather(&mut self, cache: &Cache, now: u32) {
         let (eviction, known) = (self.config.eviction, &mut self.candidates);
         for db in 0..DATABASES {
@@ -184,7 +186,7 @@ impl Server {
     }
 }
 
-/// Some random keys, either of all or of those that expire.
+/// Samples random keys, either from all keys or only from keys with an expiry time.
 pub(crate) fn sample<'a>(
     db: &'a Db,
     only_expiring: bool,
@@ -203,7 +205,8 @@ pub(crate) fn sample<'a>(
     if !found.is_empty() {
         return found;
     }
-    // Only a few keys expire. The keys that expire next after a random time are random enough.
+    // Few keys have an expiry time. It is random enough to pick a random time and take the keys that expire
+    // next.
     let (first, last) = db.expiry_bounds().expect("some keys expire");
     let after = db.by_expiry_from(draws.between(first, last));
     after.take(n).filter_map(|(_, key)| Some((&key[..], db.get(key)?))).collect()

@@ -1,7 +1,8 @@
-//! Exports of the keyspace as it stood at one position of the log, while it goes on changing.
+//! Exports the keyspace as of one log position, while the keys keep changing.
 //!
-//! Pinning a position copies only the keys with uncommitted changes. After that, the first change of each key saves its
-//! old value. So an export consists of the keys that have not changed since, and of the saved values.
+//! Pinning a position copies only the keys with uncommitted changes. After that, the first change of each key
+//! saves its old value. So an export consists of the keys that have not changed since, and of the saved
+//! values.
 //! Invariant: an export contains only committed changes, and the same ones on every node.
 
 use crate::keyspace::{DATABASES, Db, Entry, Keyspace, Undo, Was};
@@ -15,7 +16,7 @@ use std::sync::Arc;
 const KEY: u8 = Room::Cache.tag(1);
 const SETTING: u8 = Room::Cache.tag(2);
 
-/// A larger value is exported in pieces of this many bytes.
+/// Piece size in bytes. A larger value is exported in several pieces.
 const PIECE_BYTES: usize = 128 << 10;
 
 type Saved = BTreeMap<Blob, Option<Entry>>;
@@ -25,9 +26,10 @@ struct Export {
     at: Seqno,
     places: [u8; DATABASES],
     settings: BTreeMap<Blob, Blob>,
-    /// For each place: keys that have changed since, with their old values. `None`: the key did not exist.
+    /// For each database, by storage index (`place`): the keys changed since the export was pinned, with their
+    /// old values. `None`: the key did not exist.
     saved: [Saved; DATABASES],
-    /// For each place: the database as it was when it was flushed.
+    /// For each database, by storage index (`place`): its contents just before it was flushed.
     flushed: [Option<Arc<Db>>; DATABASES],
     /// The value that is being exported in pieces, by its exported key.
     encoded: Option<(Bytes, Bytes)>,
@@ -47,7 +49,7 @@ impl Exports {
         }
     }
 
-    /// `old` was just replaced by another database.
+    /// Called when the database `old` has just been replaced. Keeps it for the pinned exports.
     pub fn before_flush(&mut self, place: u8, old: &Arc<Db>) {
         for export in &mut self.0 {
             export.flushed[usize::from(place)].get_or_insert_with(|| Arc::clone(old));
@@ -81,7 +83,7 @@ impl Cursor<'_> {
         w.0
     }
 
-    /// The bytes come from a peer, so they may be anything.
+    /// The bytes come from a peer, so they may be malformed.
     fn decode(bytes: &[u8]) -> Option<Cursor<'_>> {
         if bytes.is_empty() {
             return Some(Cursor { phase: 0, place: 0, left: usize::MAX, name: None, piece: 0 });
@@ -114,7 +116,8 @@ impl Rows<'_> {
         self.chunk.rows.push((key, Some(value)));
     }
 
-    /// Adds a value from byte `from` on. Returns it if there is no room for its end, with the number of bytes that were added.
+    /// Adds a value, starting at byte `from`. If the chunk fills up first, returns the value and the offset at
+    /// which to continue.
     fn value(&mut self, key: &Bytes, whole: Bytes, from: usize) -> Option<(Bytes, usize)> {
         let mut at = from.min(whole.len());
         loop {
@@ -145,15 +148,15 @@ impl Export {
         w.finish()
     }
 
-    /// Takes a key out of the saved ones, or copies it from the present state if it was not saved. The caller must save
-    /// it again.
+    /// Removes and returns a key's saved entry, or copies the entry from `live` if none was saved. The caller
+    /// must save the entry again.
     fn take(&mut self, place: usize, key: &[u8], live: &Db) -> Option<Entry> {
         let db = self.flushed[place].as_deref().unwrap_or(live);
         self.saved[place].remove(key).unwrap_or_else(|| db.get(key).cloned())
     }
 
-    /// Exports the keys of one place that have not changed, from the last position to the first, so that a removed key
-    /// cannot move another one past the cursor.
+    /// Exports the unchanged keys of one database. Goes from the last position to the first, so that removing a
+    /// key cannot move another key past the cursor.
     fn unchanged(&mut self, place: usize, live: &Db, mut left: usize, rows: &mut Rows) -> Option<Vec<u8>> {
         let flushed = self.flushed[place].clone();
         let db = flushed.as_deref().unwrap_or(live);
@@ -177,8 +180,8 @@ impl Export {
         None
     }
 
-    /// Exports the saved keys of one place. More keys may be saved while the export lasts, also before the cursor. They
-    /// were exported before they changed.
+    /// Exports the saved keys of one database. During the export, more keys may be saved, even at positions that
+    /// the cursor has passed. Those keys were already exported before they changed.
     fn saved(&mut self, place: usize, after: Option<&[u8]>, rows: &mut Rows) -> Option<Vec<u8>> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         for (name, entry) in self.saved[place].range::<[u8], _>((from, Bound::Unbounded)) {
@@ -195,8 +198,8 @@ impl Export {
         None
     }
 
-    /// The whole encoding of a value of which some pieces were exported. If the value has changed since, its saved copy
-    /// is used.
+    /// The whole encoding of a partly exported value. If the value has changed in the meantime, its saved copy is
+    /// used.
     fn rest(&mut self, place: usize, name: &[u8], live: &Db) -> Option<Bytes> {
         let key = self.row_key(place, name);
         if let Some((_, whole)) = self.encoded.take_if(|(of, _)| *of == key) {

@@ -33,6 +33,6 @@ pub struct Peer {
     pub port: u16,
     /// Position in the log up to which that node has applied the changes.
     pub position: u64,
-    /// Time since its last message.
+    /// Time since the peer's last message.
     pub silent: Duration,
 }

@@ -1,6 +1,7 @@
 //! Patterns of `KEYS`, `SCAN`, `PSUBSCRIBE` and others: `*`, `?`, `[a-z]`, `[^a]` and `\` before a special character.
 
-/// True if the whole text matches. The time is bounded by the product of both lengths, whatever the pattern is.
+/// True if the whole text matches. For any pattern, the running time is bounded by the product of both
+/// lengths.
 pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
     matches_as(pattern, text, false)
 }
@@ -43,7 +44,7 @@ fn one(pattern: &[u8], byte: u8, ignores_case: bool) -> Option<usize> {
             let mut found = false;
             loop {
                 match &rest[at.min(rest.len())..] {
-                    // A set that is not closed ends with the pattern.
+                    // A character set without a closing bracket extends to the end of the pattern.
                     [] => break,
                     [b']', ..] => {
                         at += 1;

@@ -1,7 +1,7 @@
 //! The keyspace: sixteen databases of keys, which can be changed, undone and exported.
 //!
-//! Every change goes through [`Keyspace::change`] and the functions beside it, and returns what undoes it. Replaying the
-//! changes of a log gives the same keys on every node.
+//! Every change goes through [`Keyspace::change`] or a related function, which returns the inverse of the
+//! change. Replaying the changes of a log gives the same keys on every node.
 //! Not here: which changes are committed (`cache`), and what a command does (`command`).
 
 use crate::change::Change;
@@ -15,15 +15,15 @@ use std::sync::Arc;
 
 pub const DATABASES: usize = 16;
 
-/// A key's value and what is known about it.
+/// A key's value and metadata.
 #[derive(Debug, Clone)]
 pub struct Entry {
     pub value: Value,
     /// Time at which the key expires, in ms since 1970; 0: never.
     pub expires: u64,
-    /// The last wave of changes in which the key changed; see [`Cache`](crate::Cache).
+    /// The last wave (the changes of one step) that changed the key; see [`Cache`](crate::Cache).
     pub wave: u64,
-    /// Bytes of memory that it takes, about.
+    /// Approximate memory use of this entry, in bytes.
     pub size: usize,
     /// For eviction: the time of the last use in seconds, and a logarithmic counter of uses.
     pub used: u32,
@@ -37,7 +37,7 @@ impl Entry {
     }
 }
 
-/// Counter of uses of a new key, so that it is not evicted at once.
+/// Initial use counter of a new key. It keeps the key from being evicted at once.
 pub const USES_AT_FIRST: u8 = 5;
 
 #[derive(Debug, Default, Clone)]
@@ -45,9 +45,9 @@ pub struct Db {
     keys: indexmap::IndexMap<Blob, Entry, Hashing>,
     /// The keys that expire, by time.
     expiring: BTreeSet<(u64, Blob)>,
-    /// Bytes of memory that the keys take, about.
+    /// Approximate memory use of the keys, in bytes.
     pub bytes: usize,
-    /// The last waves in which any key changed, and in which one was removed.
+    /// The last wave that changed any key, and the last wave that removed a key.
     pub changed: u64,
     pub removed: u64,
 }
@@ -60,7 +60,7 @@ pub enum Undo {
         key: Blob,
         was: Was,
     },
-    /// `old`: the key that had the new name before.
+    /// `old` is the entry that the rename overwrote, if any.
     Rename {
         from: (u8, Blob),
         to: (u8, Blob),
@@ -89,24 +89,24 @@ pub enum Was {
     Near(Change),
 }
 
-/// Keys with the numbers of their databases, in the order in which they have changed first.
+/// Keys with their database numbers, in the order of their first change.
 pub(crate) type Touched = indexmap::IndexSet<(usize, Blob), Hashing>;
 
 #[derive(Debug)]
 pub struct Keyspace {
-    /// `SWAPDB` exchanges numbers: `places[number]` says which of `dbs` a database is.
+    /// The databases. `places[number]` is the index of a database in `dbs`, because `SWAPDB` exchanges numbers.
     pub(crate) dbs: [Db; DATABASES],
     pub(crate) places: [u8; DATABASES],
     /// Replicated settings, scripts, functions and users, by name.
     pub(crate) settings: BTreeMap<Blob, Blob>,
-    /// Bytes of memory that they take, about.
+    /// Approximate memory use of the settings, in bytes.
     settings_bytes: usize,
     pub(crate) exports: Exports,
-    /// Databases that were flushed, and large values as the only keys of others. They are freed in small steps.
+    /// Data to free in small steps: flushed databases, and large values, each wrapped in a database of its own.
     garbage: Vec<Arc<Db>>,
-    /// Number of keys whose memory was freed in such steps, or will be.
+    /// Number of keys that were or will be freed through `garbage`.
     pub(crate) freed_later: u64,
-    /// Keys for which clients wait or which they watch, by database, with the number of these clients.
+    /// For each database: the keys that clients wait for or watch, with the number of such clients.
     interest: [BTreeMap<Blob, u32>; DATABASES],
     /// Keys of `interest` that have changed.
     pub(crate) touched: Touched,
@@ -147,7 +147,7 @@ impl Db {
         self.keys.get(key)
     }
 
-    /// A key by its position. Positions are dense. A removed key's position is taken by the last one.
+    /// The key at position `at`. Positions have no gaps: when a key is removed, the last key takes its position.
     pub fn nth(&self, at: usize) -> Option<(&[u8], &Entry)> {
         self.keys.get_index(at).map(|(key, entry)| (&key[..], entry))
     }
@@ -165,7 +165,7 @@ impl Db {
         }
     }
 
-    /// Number of keys that expire, and the next one with its time.
+    /// Number of keys with an expiry time, and the next key to expire with its time.
     pub fn expiring(&self) -> (usize, Option<(u64, &Blob)>) {
         (self.expiring.len(), self.expiring.first().map(|(at, key)| (*at, key)))
     }
@@ -263,7 +263,7 @@ impl Db {
         let came = change.weight(&entry.value);
         let inverse = change.apply(&mut entry.value);
         let went = inverse.weight(&entry.value);
-        // The size is a sum of such weights, so it never becomes negative.
+        // `entry.size` already includes `went`, so this cannot underflow.
         entry.size = entry.size + came - went;
         self.bytes = self.bytes + came - went;
         entry.wave = wave;
@@ -289,7 +289,7 @@ impl Db {
         }
     }
 
-    /// Frees some keys and elements; true if that was all.
+    /// Frees some keys and elements. Returns true if nothing is left.
     fn free(&mut self, budget: &mut u32) -> bool {
         while *budget > 0 && !(self.keys.is_empty() && self.expiring.is_empty()) {
             *budget -= 1;
@@ -355,18 +355,18 @@ impl Keyspace {
         from.map_while(move |(name, value)| Some((name.strip_prefix(prefix)?, &value[..])))
     }
 
-    /// Bytes of memory that all keys take, about.
+    /// Approximate memory use of all keys, in bytes.
     pub fn bytes(&self) -> usize {
         self.dbs.iter().map(|db| db.bytes).sum()
     }
 
-    /// The same with the settings, among which are scripts and functions.
+    /// Approximate memory use of all keys and settings, in bytes. The settings include scripts and functions.
     pub fn bytes_with_settings(&self) -> usize {
         self.bytes() + self.settings_bytes
     }
 
-    /// Notes changes of this key in `touched` from now on, until [`forget`](Self::forget) was called as often as this
-    /// function.
+    /// Records changes of this key in `touched`, until each call has been matched by a call of
+    /// [`forget`](Self::forget).
     pub(crate) fn watch(&mut self, number: usize, key: &[u8]) {
         match self.interest[number].get_mut(key) {
             Some(count) => *count += 1,
@@ -383,8 +383,8 @@ impl Keyspace {
         }
     }
 
-    /// Notes the keys of interest that change when the database `number` becomes empty or is replaced by `other`. These
-    /// are the keys that exist in one of the two.
+    /// Records which keys of `interest` change when database `number` is emptied or replaced by `other`. A key
+    /// changes if it exists in either database.
     fn touch_all(&mut self, number: usize, other: usize) {
         self.changed.note_all();
         let is_there = |key: &&Blob| [number, other].iter().any(|db| self.db(*db).get(key).is_some());
@@ -399,8 +399,8 @@ impl Keyspace {
         Undo::Key { place, key: key.into(), was }
     }
 
-    /// Must be called before a key changes. If the change is `noticed`, notes the key for those who wait for it.
-    /// Returns the place of its database.
+    /// Must be called before a key changes. If `noticed`, records the key for the clients that wait for it, watch
+    /// it or track it. Returns the index of its database in `dbs`.
     fn before_change(&mut self, number: usize, key: &[u8], noticed: bool) -> u8 {
         if noticed && self.interest[number].contains_key(key) {
             self.touched.insert((number, key.into()));
@@ -413,14 +413,14 @@ impl Keyspace {
         place
     }
 
-    /// Gives a key another database or name.
+    /// Renames a key or moves it to another database.
     pub(crate) fn rename(&mut self, from: (usize, &[u8]), to: (usize, &[u8]), wave: u64) -> Undo {
         let [from, to] = [from, to].map(|(number, key)| (self.before_change(number, key, true), key.into()));
         let old = self.carry(&from, &to, wave).map(Box::new);
         Undo::Rename { from, to, old }
     }
 
-    /// Moves a key. Returns the entry that had the new name before.
+    /// Moves a key. Returns the entry that was overwritten, if any.
     fn carry(&mut self, from: &(u8, Blob), to: &(u8, Blob), wave: u64) -> Option<Entry> {
         let source = &mut self.dbs[usize::from(from.0)];
         (source.changed, source.removed) = (wave, wave);
@@ -431,7 +431,7 @@ impl Keyspace {
         target.put(&to.1, entry)
     }
 
-    /// Replaces every value by what its encoding gives back, which must be the same.
+    /// Encodes and decodes every value in place. This round trip must not change any value.
     pub(crate) fn reload(&mut self) {
         for entry in self.dbs.iter_mut().flat_map(|db| db.keys.values_mut()) {
             let mut encoded = Writer::new();
@@ -479,7 +479,8 @@ impl Keyspace {
         Undo::Setting { name, value: old }
     }
 
-    /// `wave`: the present one. A key that was changed before in this wave still belongs to it.
+    /// Undoes a change. `wave` is the current wave. A key with an earlier change in this wave still belongs to
+    /// the wave.
     pub(crate) fn undo(&mut self, undo: Undo, wave: u64) {
         match undo {
             Undo::Key { place, key, was } => {
@@ -532,7 +533,7 @@ impl Keyspace {
         self.garbage.iter().map(|db| db.len()).sum()
     }
 
-    /// Frees memory of flushed databases. Returns true while some is left.
+    /// Frees memory of flushed databases. Returns true if more remains to be freed.
     pub(crate) fn free(&mut self, budget: &mut u32) -> bool {
         while let Some(last) = self.garbage.last_mut() {
             // If an export still needs the database, it is freed together with the export.

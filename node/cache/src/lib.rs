@@ -1,9 +1,9 @@
 //! The cache: the keyspace, data types and commands of Redis, as a room of the log.
 //!
-//! The path of one `SET`: the host reads it from a socket ([`Pipeline`]); [`Server`] runs it on the primary's keys; the change
-//! is put into a batch, which the log carries ([`Cache`]); when that is committed, the answer leaves and the other nodes
-//! make the same change.
-//! Not here: sockets, and the decision which node is the primary.
+//! The path of one `SET`: the host reads it from a socket ([`Pipeline`]), and [`Server`] runs it on the
+//! primary's keys. The change goes into the log as part of a batch ([`Cache`]). When the batch is committed,
+//! the answer is sent and the other nodes make the same change.
+//! Not here: sockets, and the choice of the primary.
 
 pub mod args;
 pub mod batch;

@@ -1,16 +1,16 @@
 //! Numbers with the precision of C's `long double` on x86, for `INCRBYFLOAT` and `HINCRBYFLOAT`.
 //!
-//! Redis adds such numbers and shows 17 decimal places, so clients see how they were rounded: 1000.1 becomes
-//! 1000.09999999999999998. A number is `mantissa * 2^exponent`. Its mantissa has at most 64 bits, and every result is
-//! rounded to the nearest number of this kind, or to the even one of two.
+//! Redis adds such numbers and shows 17 decimal places, so clients see the rounding: 1000.1 becomes
+//! 1000.09999999999999998. A number is `mantissa * 2^exponent`, with a mantissa of at most 64 bits. Every
+//! result is rounded to the nearest such number; ties round to even.
 
 use num_bigint::{BigInt, BigUint, Sign};
 use std::fmt;
 
 const MANTISSA_BITS: u64 = 64;
-/// Numbers from 2 to this power on are infinite. The smallest ones are 2 to about the negative power.
+/// Numbers of `2^POWER_MAX` or more are infinite. The smallest positive numbers are about `2^-POWER_MAX`.
 const POWER_MAX: i64 = 16384;
-/// Texts with more characters are no numbers.
+/// Maximum length of a text that is accepted as a number.
 const TEXT_MAX: usize = 5119;
 /// Decimal places of the text form.
 const PLACES: usize = 17;
@@ -21,7 +21,7 @@ pub enum LongDouble {
     Infinite,
 }
 
-/// `n / 2^bits`, rounded to the nearest integer, or to the even one of two.
+/// `n / 2^bits`, rounded to the nearest integer; ties round to even.
 fn shift_right(n: &BigUint, bits: u64) -> BigUint {
     let whole = n >> bits;
     let is_half = bits > 0 && n.bit(bits - 1);

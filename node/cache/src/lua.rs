@@ -1,9 +1,10 @@
-//! The interpreter of scripts: Lua 5.1, with the libraries and the limits that Redis gives it.
+//! The script interpreter: Lua 5.1, with the same libraries and limits as in Redis.
 //!
-//! It has its own stack, so a script can pause anywhere, also inside of a callback, and go on later. It knows neither keys nor
-//! clients: it asks the server for everything ([`Ask`]) and is told the answer ([`Tell`]). Its results depend on nothing else.
-//! Invariant: no script can leave anything behind that another one sees.
-//! Not here: which commands a script may call, and when it goes on (`server::scripts`).
+//! The interpreter has its own stack, so a script can pause anywhere, even inside a callback, and resume
+//! later. The interpreter knows neither keys nor clients: it asks the server for everything ([`Ask`]) and
+//! receives the answer ([`Tell`]). Its results depend on nothing else.
+//! Invariant: a script cannot leave state behind that another script could see.
+//! Not here: which commands a script may call, and when it resumes (`server::scripts`).
 
 mod answer;
 mod bits;
@@ -32,11 +33,12 @@ use std::rc::Rc;
 
 /// Instructions between two pauses, about 50 µs.
 pub(crate) const STEPS: u32 = 10_000;
-/// Address space of the stack. Memory is used for the part that is needed.
+/// Address space reserved for the stack. Only the used part takes memory.
 const STACK_BYTES: usize = 16 << 20;
 /// Memory that all scripts together may use.
 const MEMORY_BYTES_MAX: usize = 1 << 30;
-/// Memory from which on garbage is collected at once when a script ends. Lua alone would wait until it has doubled.
+/// Above this memory use, garbage is collected as soon as a script ends. By itself, Lua would wait until the
+/// memory use has doubled.
 const GARBAGE_BYTES_MAX: usize = 64 << 20;
 
 /// Flags that can be declared by a library, or by a script without compatibility mode.
@@ -77,14 +79,14 @@ pub(crate) enum Tell {
 
 #[derive(Debug)]
 pub(crate) enum Job {
-    /// Makes a script known by its name.
+    /// Compiles a script and registers it under its name.
     Compile {
         name: String,
         code: Blob,
     },
     /// Forgets all scripts.
     Forget,
-    /// Makes the functions of a library known.
+    /// Loads a library and registers its functions.
     Load {
         library: String,
         code: Blob,
@@ -116,7 +118,7 @@ pub(crate) enum Done {
     /// Why the code was refused.
     Refused(String),
     Loaded(Vec<Registered>),
-    /// The answer for the client, and the codes of the errors in it that are not counted.
+    /// The answer for the client, and the codes of its errors that the error statistics do not include yet.
     Answer {
         bytes: Vec<u8>,
         errors: Vec<String>,
@@ -168,7 +170,7 @@ impl Machine {
         self.memory.get()
     }
 
-    /// Lets the interpreter run until it wants something.
+    /// Runs the interpreter until its next request to the server.
     pub fn tell(&mut self, tell: Tell) -> Ask {
         match self.coroutine.resume(tell) {
             CoroutineResult::Yield(ask) => {
@@ -201,7 +203,7 @@ impl Drop for Machine {
 struct Host<'a> {
     yielder: &'a Yielder<Tell, Ask>,
     names: Names,
-    /// The error with which the server has stopped the script, and the place where the script was stopped.
+    /// If the server has stopped the script: the error, and the source location where the script stopped.
     stopped: RefCell<Option<(&'static str, Option<String>)>>,
 }
 
@@ -221,7 +223,7 @@ impl Host<'_> {
     }
 }
 
-/// Name under which the interpreter finds the function that asks whether it may go on.
+/// Lookup name of the function that asks the server whether the script may continue.
 const PAUSE: &str = "pause";
 
 fn pause(lua: &Lua, _: &Debug) -> Result<VmState> {
@@ -229,7 +231,7 @@ fn pause(lua: &Lua, _: &Debug) -> Result<VmState> {
     Ok(VmState::Continue)
 }
 
-/// The life of an interpreter.
+/// Main loop of the interpreter: sets up Lua, then runs one job after another.
 fn live(yielder: &Yielder<Tell, Ask>, first: Tell, memory: &Cell<usize>) {
     let lua = Lua::new_with(StdLib::STRING | StdLib::TABLE | StdLib::MATH, LuaOptions::default())
         .expect("these libraries are safe");
@@ -256,7 +258,7 @@ fn live(yielder: &Yielder<Tell, Ask>, first: Tell, memory: &Cell<usize>) {
 struct World<'a> {
     lua: &'a Lua,
     host: &'a Host<'a>,
-    /// Functions of `sandbox.lua`, and the two of them that are called most.
+    /// The functions of `sandbox.lua`. The two most frequently called ones have their own fields below.
     sandbox: Table,
     eval: Function,
     call_function: Function,
@@ -357,7 +359,7 @@ impl<'a> World<'a> {
     }
 }
 
-/// Adds the name of the script and the place in it to an error.
+/// Adds the script's name and the source location to an error.
 fn located(why: String, script: &str, place: Option<String>) -> String {
     match place {
         Some(place) if !script.is_empty() => format!("{why} script: {script}, on @{place}."),
@@ -378,7 +380,7 @@ pub(crate) fn is_name(name: &[u8]) -> bool {
     !name.is_empty() && name.iter().all(|byte| byte.is_ascii_alphanumeric() || *byte == b'_')
 }
 
-/// The innermost line of a script that runs, as `user_script:1`.
+/// The innermost source location of the running script, such as `user_script:1`.
 fn place(lua: &Lua) -> Option<String> {
     let mut level = 1;
     while let Some(found) = lua.inspect_stack(level, |at| {
@@ -394,7 +396,7 @@ fn place(lua: &Lua) -> Option<String> {
     None
 }
 
-/// Bits of the state of random numbers.
+/// Bit mask for the state of the random number generator.
 const RANDOM_BITS: u64 = (1 << 48) - 1;
 
 /// Replaces the random numbers of Lua by those of C's `lrand48`, which are the same on every machine.

@@ -12,14 +12,14 @@ use plait_base::Mono;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-/// What happened to one command since the counters were reset.
+/// Statistics of one command since the counters were reset.
 #[derive(Debug, Default, Clone)]
 pub struct Calls {
     pub count: u64,
     pub time: Duration,
-    /// It was not run, for example because memory or a permission was missing.
+    /// Calls that were not run, for example for lack of memory or permission.
     pub refused: u64,
-    /// It ran and answered with an error.
+    /// Calls that ran and answered with an error.
     pub failed: u64,
     pub times: Distribution,
 }
@@ -27,7 +27,8 @@ pub struct Calls {
 /// How often each duration occurred, with an error of at most 3 %.
 #[derive(Debug, Default, Clone)]
 pub struct Distribution {
-    /// Each power of two nanoseconds has [`STEPS`] buckets. Only those up to the longest duration exist.
+    /// Counts by duration in nanoseconds, with [`STEPS`] buckets per power of two. The list ends at the longest
+    /// duration seen.
     buckets: Vec<u32>,
     pub count: u64,
 }
@@ -55,7 +56,7 @@ impl Distribution {
         self.count += 1;
     }
 
-    /// The duration in nanoseconds that so many percent do not exceed.
+    /// The given percentile of the durations, in nanoseconds.
     pub fn percentile(&self, percent: f64) -> u64 {
         let mut left = ((percent / 100.0 * self.count as f64).ceil() as u64).max(1);
         let found = self.buckets.iter().position(|count| {
@@ -66,8 +67,8 @@ impl Distribution {
         found.map_or(0, Distribution::end)
     }
 
-    /// Number of durations of at most 1, 2, 4, 8 … microseconds. A limit is left out if its number is the same as for
-    /// the previous one.
+    /// Cumulative counts of the durations up to 1, 2, 4, 8 … microseconds. A limit is omitted if its count equals
+    /// the previous count.
     pub fn cumulative(&self) -> Vec<(u64, u64)> {
         let (mut sum, mut from, mut found) = (0, 0, Vec::new());
         let mut end = 1024;
@@ -91,7 +92,7 @@ pub struct Slow {
     /// When it ran, in seconds since 1970.
     pub at: u64,
     pub time: Duration,
-    /// Long arguments and long lists of them are cut.
+    /// The command's arguments. Long arguments and long argument lists are truncated.
     pub args: Vec<Blob>,
     pub address: String,
     pub name: Blob,
@@ -100,17 +101,17 @@ pub struct Slow {
 /// Times at which something took longer than `latency-monitor-threshold`.
 #[derive(Debug, Default, Clone)]
 pub struct Spikes {
-    /// Seconds since 1970 and milliseconds, the oldest first. At most one a second.
+    /// Pairs of a time (seconds since 1970) and a duration (ms), oldest first. At most one sample per second.
     pub samples: VecDeque<(u64, u64)>,
-    /// The longest one since the last reset, in milliseconds.
+    /// The longest duration since the last reset, in milliseconds.
     pub longest: u64,
 }
 
-/// Recent number of commands in a second.
+/// Recent rate of commands per second.
 #[derive(Debug, Default, Clone)]
 pub struct Rate {
     pub per_second: u64,
-    /// The last moment at which it was computed, and how many commands there had been.
+    /// When the rate was last computed, and the command count at that time.
     at: Mono,
     commands: u64,
 }
@@ -127,21 +128,21 @@ impl Rate {
 }
 
 const SAMPLES_MAX: usize = 160;
-/// Largest number of arguments in the slow log, and of bytes in one of them.
+/// Limits of a slow log entry: the number of arguments, and the bytes per argument.
 const SLOW_ARGUMENTS_MAX: usize = 32;
 const SLOW_BYTES_MAX: usize = 128;
 
 #[derive(Debug)]
 pub struct Measures {
-    /// Time since any moment in the past.
+    /// Returns the time since an arbitrary moment in the past.
     pub stopwatch: fn() -> Mono,
-    /// By the numbers of the commands in the table.
+    /// Statistics of each command, indexed by its number in the command table.
     calls: Vec<Calls>,
     pub slow: VecDeque<Slow>,
     next_slow: u64,
     pub spikes: BTreeMap<&'static str, Spikes>,
     pub rate: Rate,
-    /// Time for which the running command has only waited.
+    /// Time that the running command has spent sleeping.
     slept: Duration,
 }
 
@@ -173,7 +174,7 @@ impl Measures {
         self.calls.clear();
     }
 
-    /// Adds time for which the running command waits, and which the stopwatch does not show.
+    /// Adds sleep time to the duration of the running command. The stopwatch does not measure this time.
     pub fn sleeps(&mut self, time: Duration) {
         self.slept += time;
     }

@@ -20,7 +20,7 @@ pub fn count(argument: &[u8]) -> Result<i64, Fail> {
     }
 }
 
-/// Random numbers for one command, which can draw them while it looks at a value.
+/// Creates a separate random generator, so that a command can draw numbers while it borrows a value.
 pub fn own(draws: &mut Draws) -> Draws {
     Draws::new(draws.next_u64(), "command", 0)
 }
@@ -33,11 +33,11 @@ pub fn positions(draws: &mut Draws, count: i64, length: usize) -> Vec<usize> {
     }
 }
 
-/// `count` different positions, or all if there are not as many.
+/// Draws `count` distinct positions, or all positions if `length` is less than `count`.
 pub fn different(draws: &mut Draws, count: usize, length: usize) -> indexmap::IndexSet<usize, Hashing> {
     let mut chosen = indexmap::IndexSet::default();
-    // Floyd's algorithm: each step may choose one position more than the last one, and takes that one if it draws a
-    // position that it has chosen before.
+    // Floyd's algorithm: each step draws a position from `0..=last`. If that position is already chosen, the step
+    // takes `last` instead.
     for last in length.saturating_sub(count)..length {
         let at = draws.below(last as u64 + 1) as usize;
         if !chosen.insert(at) {

@@ -1,9 +1,10 @@
 //! Values in the format of `DUMP`, `RESTORE` and the database files of Redis 7.0.
 //!
-//! With this format keys can be moved from this cache to a real server, and back. Values are written in the plain
-//! forms, which every version can read. They are read in all forms that a server writes, also in the compact ones.
-//! A dump consists of the type, the value, the version of the format and a checksum. It may come from anybody, so
-//! reading it never fails in another way than with an error.
+//! This format moves keys between this cache and a real Redis server. Values are written in the plain
+//! encodings, which every version can read. All encodings that a server writes can be read, including the
+//! compact ones.
+//! A dump consists of the type, the value, the format version and a checksum. It is untrusted input, so
+//! reading it may return an error but never fails in any other way.
 
 mod packed;
 mod read;
@@ -42,7 +43,7 @@ mod kind {
 /// Why a dump cannot be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Unreadable {
-    /// Its version is too new, or it was damaged.
+    /// The dump's version is too new, or the dump is damaged.
     Footer,
     Value,
 }
@@ -52,7 +53,7 @@ pub(crate) fn dump(value: &Value) -> Vec<u8> {
     seal(write::value(value))
 }
 
-/// The codes of libraries as `FUNCTION DUMP` shows them.
+/// The source code of libraries, in the format of `FUNCTION DUMP`.
 pub(crate) fn dump_libraries<'a>(codes: impl Iterator<Item = &'a [u8]>) -> Vec<u8> {
     seal(write::libraries(codes))
 }
@@ -64,7 +65,7 @@ fn seal(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-/// The value from such a dump.
+/// Reads a value from the output of `DUMP`.
 pub(crate) fn restore(dump: &[u8]) -> Result<Value, Unreadable> {
     read::value(open(dump)?).ok_or(Unreadable::Value)
 }
@@ -73,7 +74,7 @@ pub(crate) fn restore_libraries(dump: &[u8]) -> Result<Vec<Vec<u8>>, Unreadable>
     read::libraries(open(dump)?).ok_or(Unreadable::Value)
 }
 
-/// Checks the end of a dump, and returns the part before it.
+/// Checks the footer of a dump (version and checksum), and returns the bytes before it.
 fn open(dump: &[u8]) -> Result<&[u8], Unreadable> {
     let (rest, sum) = dump.split_last_chunk().ok_or(Unreadable::Footer)?;
     let (content, version) = rest.split_last_chunk().ok_or(Unreadable::Footer)?;

@@ -2,7 +2,7 @@
 
 use crate::args::{Args, is};
 
-/// The arguments of a command, with something else in the place of those that are secret.
+/// The arguments of a command, with the secret ones replaced by `(redacted)`.
 pub(crate) fn hide(args: Args<'_>) -> Vec<&[u8]> {
     let mut shown: Vec<&[u8]> = args.iter().collect();
     let word = |n: usize, word: &str| args.get(n).is_some_and(|arg| is(arg, word));

@@ -1,4 +1,4 @@
-//! Serves the clients of one node: runs their commands in turn, and hands out each answer when it may leave.
+//! Serves the clients of one node: runs their commands in turn, and releases each answer once it may be sent.
 //!
 //! Not here: sockets (the host), and which node is the primary (`replica`).
 
@@ -57,7 +57,7 @@ pub struct Stats {
     /// Bytes that clients have sent and received.
     pub bytes_in: u64,
     pub bytes_out: u64,
-    /// Most bytes of memory that the keys have taken.
+    /// Peak memory use of the keys, in bytes.
     pub peak: u64,
     pub errors: BTreeMap<String, u64>,
     pub calls: BTreeMap<&'static str, u64>,
@@ -70,12 +70,12 @@ pub(crate) type Listeners = BTreeMap<Blob, BTreeSet<u64>>;
 #[derive(Debug)]
 pub struct Server {
     pub(crate) clients: BTreeMap<u64, Box<Client>>,
-    /// Clients of the primary's port whose commands can run, the next one first.
+    /// Queue of the clients on the primary's port whose commands can run.
     ready: VecDeque<u64>,
-    /// Clients of the replica's port whose commands have arrived, and those that may read now.
+    /// Clients on the replica's port whose commands have arrived. `readers` holds the clients that may read now.
     arrived: Vec<u64>,
     readers: VecDeque<u64>,
-    /// Clients whose answers wait, by the wave that must be committed first.
+    /// Clients whose answers are held back, ordered by the wave of changes that must be committed first.
     held: BTreeSet<(u64, u64)>,
     pub(crate) waiting: wait::Waiting,
     pub(crate) scripts: scripts::Scripts,
@@ -95,13 +95,13 @@ pub struct Server {
     pub stats: Stats,
     pub measures: Measures,
     pub facts: Facts,
-    /// For each follower, the last log entry that it has on disk; `None`: it does not answer.
+    /// For each follower, the last log entry on its disk; `None` if the follower does not answer.
     pub followers: [Option<Index>; 2],
     /// True if a client has asked with `FAILOVER` for another primary. The caller resets it.
     pub wants_failover: bool,
     /// Role of this node in the present round of commands.
     pub(crate) role: Role,
-    /// When the present round of commands began, and when the first one did.
+    /// Start times of the current round of commands and of the first round.
     pub(crate) at: Now,
     started: Option<Mono>,
     /// True if more than `maxmemory` is used and nothing can be evicted.
@@ -173,12 +173,13 @@ impl Server {
         self.clients.len()
     }
 
-    /// The port through which a client came; `None`: it is unknown.
+    /// The port that a client connected to; `None` if the client is unknown.
     pub fn door(&self, id: u64) -> Option<Door> {
         self.clients.get(&id).map(|client| client.door)
     }
 
-    /// Commands of a client. The next ones may come when it is idle ([`Then::Idle`]).
+    /// Accepts commands from a client. Further commands may be passed in once the client is idle
+    /// ([`Then::Idle`]).
     pub fn receive(&mut self, now: Mono, id: u64, commands: Pipeline) {
         let Some(client) = self.clients.get_mut(&id) else { return };
         self.stats.bytes_in += commands.bytes.len() as u64;
@@ -190,7 +191,7 @@ impl Server {
         }
     }
 
-    /// A client has gone.
+    /// Removes a client that has disconnected.
     pub fn close(&mut self, cache: &mut Cache, id: u64) {
         if let Some(mut client) = self.clients.remove(&id) {
             self.forget(cache, &mut client);
@@ -217,13 +218,13 @@ impl Server {
         }
     }
 
-    /// True while a script or transaction is unfinished and other clients must wait for it. The log must not change the
-    /// keys meanwhile, or else it is ended.
+    /// True while other clients must wait for an unfinished script or transaction. The log must not change the
+    /// keys meanwhile; a change aborts the script or transaction.
     pub fn is_occupied(&self) -> bool {
         self.scripts.is_waiting() && self.busy().is_none()
     }
 
-    /// Runs nothing for so long from now on.
+    /// Runs nothing until `time` has passed.
     pub(crate) fn sleep(&mut self, time: Duration) {
         self.asleep = Some(self.at.mono + time);
         self.measures.sleeps(time);
@@ -240,7 +241,7 @@ impl Server {
         self.readers.push_back(id);
     }
 
-    /// Runs commands of the clients that are ready, until the budget (about one command a unit) is used up.
+    /// Runs commands of the ready clients until the budget is used up. A command costs about one unit.
     pub fn run(&mut self, cache: &mut Cache, now: Now, role: Role, budget: &mut u32) {
         (self.at, self.role) = (now, role);
         self.started.get_or_insert(now.mono);
@@ -321,7 +322,7 @@ impl Server {
         self.at.mono.since(self.started.unwrap_or(self.at.mono))
     }
 
-    /// Takes over the replicated settings if they have changed.
+    /// Reloads the replicated settings if they have changed.
     pub(crate) fn refresh(&mut self, cache: &mut Cache) {
         if self.settings_version != Some(cache.keyspace().settings_version) {
             self.settings_version = Some(cache.keyspace().settings_version);
@@ -409,7 +410,7 @@ impl Server {
         }
     }
 
-    /// Replaces what a command has written by its error.
+    /// Replaces a command's output with its error.
     pub(crate) fn fail(&mut self, fail: &Fail, out: &mut Reply, start: usize) {
         self.count_error(fail.0.split(' ').next().unwrap_or_default());
         out.bytes.truncate(start);

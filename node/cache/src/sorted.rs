@@ -1,18 +1,19 @@
 //! A sorted set: members in the order of their scores, with their ranks.
 //!
-//! The order is a list of short sorted lists. A rank is found by adding the lengths of the lists before it, which for a
-//! million members takes a few microseconds. It needs less memory than a balanced tree with counts, and is simpler.
+//! The members are stored in a list of short sorted lists, called parts. A member's rank is found by adding
+//! up the lengths of the preceding parts, which takes a few microseconds for a million members. This
+//! structure is simpler and needs less memory than a balanced tree with counts.
 
 use crate::value::Hashing;
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-/// A list with more members is divided into two.
+/// Maximum number of members in a part. A larger part is split in two.
 const PART_MAX: usize = 512;
 
 type Member = Arc<[u8]>;
 
-/// Members with different names and any scores but NaN. Equal scores are ordered by name.
+/// Members with unique names, and any score except NaN. Members with equal scores are ordered by name.
 #[derive(Debug, Clone, Default)]
 pub struct Sorted {
     scores: indexmap::IndexMap<Member, f64, Hashing>,
@@ -39,9 +40,9 @@ impl Sorted {
         self.scores.get(member).copied()
     }
 
-    /// Sets the score of a member, and returns the one that it had.
+    /// Sets the score of a member, and returns its previous score.
     pub fn set(&mut self, member: &[u8], score: f64) -> Option<f64> {
-        // This makes 0 of -0, as clients expect it.
+        // This turns -0 into 0, as clients expect.
         let score = score + 0.0;
         let (name, old) = match self.scores.get_full_mut(member) {
             Some((_, name, old)) => {
@@ -83,7 +84,7 @@ impl Sorted {
         Some(score)
     }
 
-    /// Removes the members with the highest scores, at most some hundred.
+    /// Removes up to a few hundred members with the highest scores.
     pub(crate) fn shrink(&mut self) {
         for (_, name) in self.parts.pop().unwrap_or_default() {
             self.scores.swap_remove(&name);
@@ -98,7 +99,7 @@ impl Sorted {
         }
     }
 
-    /// The place of a member, or the place where it belongs.
+    /// The position (part and offset) where a member is, or where it would be inserted.
     fn find(&self, score: f64, member: &[u8]) -> (usize, usize) {
         let below = |(other, name): &(f64, Member)| order((*other, name), (score, member)) == Ordering::Less;
         let part = self.parts.partition_point(|list| list.last().is_some_and(below));
@@ -111,7 +112,7 @@ impl Sorted {
         Some(self.parts[..part].iter().map(Vec::len).sum::<usize>() + at)
     }
 
-    /// Number of members for which `below` is true. It must be true for the first ones only.
+    /// Number of members for which `below` is true. These members must come before all others in the order.
     pub fn count_below(&self, below: impl Fn(&[u8], f64) -> bool) -> usize {
         let below = |(score, name): &(f64, Member)| below(name, *score);
         let part = self.parts.partition_point(|list| list.last().is_some_and(below));
@@ -124,7 +125,8 @@ impl Sorted {
         self.parts.iter().flatten().map(|(score, name)| (&name[..], *score))
     }
 
-    /// The place of the member with this rank; behind the last part if there is none.
+    /// The position (part and offset) of the member with this rank; past the last part if there is no such
+    /// member.
     fn place(&self, rank: usize) -> (usize, usize) {
         let lengths = self.parts.iter().map(Vec::len).enumerate();
         let (mut before, mut behind) = (rank, self.len().saturating_sub(rank));
@@ -146,7 +148,7 @@ impl Sorted {
         (self.parts.len(), 0)
     }
 
-    /// The members with ranks from `from` up to and without `to`, in order.
+    /// The members with ranks in `from..to`, in order.
     pub fn range(&self, from: usize, to: usize) -> impl DoubleEndedIterator<Item = (&[u8], f64)> {
         let ((start, first), (end, last)) = (self.place(from.min(to)), self.place(to));
         let list = |part: usize| self.parts.get(part).map_or(&[][..], |list| &list[..]);

@@ -63,7 +63,7 @@ pub struct Stream {
     pub groups: BTreeMap<Blob, Group>,
 }
 
-/// Facts about a stream that outlive its entries.
+/// Metadata of a stream, which remains when entries are removed.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub struct Info {
     /// The largest id that was ever added.
@@ -92,14 +92,14 @@ impl Stream {
         self.entries.first().unwrap_or_default()
     }
 
-    /// True if this entry or a later one was deleted. Deleted entries that are older than the first present one don't
-    /// count.
+    /// True if an entry with the id `from` or a larger id was deleted. Deletions before the oldest remaining
+    /// entry don't count.
     fn has_gap(&self, from: Id) -> bool {
         !self.entries.is_empty() && self.first() <= self.info.deleted && from <= self.info.deleted
     }
 
-    /// Number of entries that were ever added up to this id. `None`: it cannot be known, because entries between were deleted,
-    /// or because the id is in the middle.
+    /// Number of entries ever added up to `id`. `None` if the number is unknown, because deletions have left
+    /// gaps, or because `id` is in the middle of the stream or past its end.
     pub fn count_to(&self, id: Id) -> Option<u64> {
         let Info { last, deleted, added } = self.info;
         let first = self.first();
@@ -113,8 +113,8 @@ impl Stream {
         }
     }
 
-    /// Number of entries that a group has received, including the entry `id`, which it receives now. `before`: the
-    /// number without that entry.
+    /// Number of entries that a group has received after the entry `id` is delivered. `before` is the number
+    /// before this delivery.
     pub fn count_read(&self, before: Option<u64>, id: Id) -> Option<u64> {
         match before {
             Some(read) if !self.has_gap(id) => Some(read + 1),
@@ -123,8 +123,8 @@ impl Stream {
         }
     }
 
-    /// Number of entries that a group has not been given yet; `None`: unknown. It is negative if `XGROUP SETID` has set too large
-    /// a number.
+    /// Number of entries not yet delivered to a group; `None` if unknown. The result is negative if
+    /// `XGROUP SETID` has set the group's read counter too high.
     pub fn lag(&self, group: &Group) -> Option<i64> {
         let read = match group.read {
             _ if self.info.added == 0 => return Some(0),
@@ -134,7 +134,7 @@ impl Stream {
         Some(self.info.added.wrapping_sub(read) as i64)
     }
 
-    /// Bytes of memory, about.
+    /// Approximate memory use, in bytes.
     pub fn size(&self) -> usize {
         self.entries.size() + self.groups.values().map(Group::size).sum::<usize>()
     }

@@ -13,7 +13,7 @@ type Table = IndexMap<&'static str, &'static Row, foldhash::fast::FixedState>;
 static TABLE: LazyLock<Table> =
     LazyLock::new(|| family::ALL.iter().flat_map(|(_, rows)| *rows).map(|row| (row.name, row)).collect());
 
-/// Every command and subcommand by the address of its row, with its full name, such as `config|get`.
+/// Maps the address of each command's or subcommand's row to its full name, such as `config|get`.
 static NUMBERS: LazyLock<IndexMap<usize, String, foldhash::fast::FixedState>> = LazyLock::new(|| {
     let address = |row: &'static Row| std::ptr::from_ref(row).addr();
     let with_subcommands = |row: &'static Row| {
@@ -24,7 +24,7 @@ static NUMBERS: LazyLock<IndexMap<usize, String, foldhash::fast::FixedState>> = 
     all().flat_map(with_subcommands).collect()
 });
 
-/// The number of a command or subcommand, from 0 on without gaps.
+/// The number of a command or subcommand. Numbers start at 0 and have no gaps.
 pub(crate) fn number(row: &'static Row) -> usize {
     NUMBERS.get_index_of(&std::ptr::from_ref(row).addr()).expect("rows come from the table")
 }
@@ -93,7 +93,7 @@ pub(crate) fn find(args: Args) -> Result<&'static Row, Fail> {
     }
 }
 
-/// The error of a subcommand whose arguments have a form that it doesn't know.
+/// The error for a subcommand that does not recognise its arguments.
 pub(crate) fn misused(args: Args) -> Fail {
     let word = String::from_utf8_lossy(&args[1]);
     let name = String::from_utf8_lossy(&args[0]).to_uppercase();

@@ -9,7 +9,7 @@ use plait_base::Draws;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Keys that are forgotten at a time when there are too many.
+/// Maximum number of keys to drop in one step when too many keys are tracked.
 const FORGOTTEN_MAX: usize = 1000;
 
 /// Names of keys that have changed.
@@ -17,7 +17,7 @@ const FORGOTTEN_MAX: usize = 1000;
 pub(crate) struct ChangedKeys {
     /// True if a client wants to know which keys change. Otherwise no key is noted.
     pub is_on: bool,
-    /// The client whose command runs; 0: a key expires or is evicted.
+    /// The client whose command is running; 0 while a key expires or is evicted.
     pub by: u64,
     /// Keys with the client that has changed them.
     names: Vec<(Blob, u64)>,
@@ -41,7 +41,7 @@ impl ChangedKeys {
     }
 }
 
-/// Decides which keys are noted for a client.
+/// Decides which keys are tracked for a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
     /// All keys that the client reads.
@@ -54,11 +54,11 @@ pub(crate) enum Mode {
     Broadcast,
 }
 
-/// The options of a client that keeps copies of keys.
+/// The tracking options of a client.
 #[derive(Debug)]
 pub(crate) struct Tracks {
     pub mode: Mode,
-    /// The client that gets the messages instead; 0: none.
+    /// The client to which invalidations are redirected; 0: no redirection.
     pub redirect: u64,
     /// True if the client gets no messages about its own changes.
     pub ignores_own: bool,
@@ -83,13 +83,13 @@ impl Tracks {
     }
 }
 
-/// Keys of which one client must forget its copies.
+/// An invalidation: keys that one client must drop from its local cache.
 #[derive(Debug)]
 pub(crate) struct Invalid {
     pub client: u64,
     /// The keys, each with the client that has changed it; `None`: all keys.
     pub keys: Option<Arc<[(Blob, u64)]>>,
-    /// True if the client follows prefixes of keys.
+    /// True if the client tracks keys by prefix.
     pub is_broadcast: bool,
 }
 
@@ -101,11 +101,11 @@ pub(crate) struct Tracking {
     readers: indexmap::IndexMap<Blob, BTreeSet<u64>, Hashing>,
     /// Number of pairs in `readers`.
     pairs: usize,
-    /// For each prefix, the clients that follow all its keys.
+    /// For each prefix, the clients that track all keys with that prefix.
     prefixes: BTreeMap<Blob, BTreeSet<u64>>,
     /// Messages to send when the present command has answered.
     invalid: Vec<Invalid>,
-    /// Keys that have changed since, for clients that follow prefixes.
+    /// Changed keys that have not yet been reported to the clients that track prefixes.
     changed: Vec<(Blob, u64)>,
 }
 
@@ -117,7 +117,7 @@ impl Tracking {
         }
     }
 
-    /// The keys that the client has read remain in the table until they change.
+    /// Ends tracking for a client. The keys that it has read remain in the table until they change.
     pub fn end(&mut self, client: u64) {
         if self.clients.remove(&client) {
             self.prefixes.retain(|_, clients| {
@@ -145,7 +145,7 @@ impl Tracking {
         self.pairs += usize::from(is_new);
     }
 
-    /// Finds out who has read the changed keys. This must happen before anybody reads them again.
+    /// Queues invalidations for the readers of the changed keys. Must be called before these keys are read again.
     pub fn note(&mut self, changed: &mut ChangedKeys) {
         let names = std::mem::take(&mut changed.names);
         if std::mem::take(&mut changed.all) {
@@ -169,7 +169,7 @@ impl Tracking {
         let (mut found, names) = (std::mem::take(&mut self.invalid), std::mem::take(&mut self.changed));
         for (prefix, clients) in self.prefixes.iter().filter(|_| !names.is_empty()) {
             let with_prefix = names.iter().filter(|(name, _)| name.starts_with(prefix));
-            // A key that has changed several times comes once, with the last client.
+            // A key that has changed several times appears once, with the last client that changed it.
             let keys: BTreeMap<&Blob, u64> = with_prefix.map(|(name, by)| (name, *by)).collect();
             if !keys.is_empty() {
                 let keys: Arc<[_]> = keys.into_iter().map(|(name, by)| (name.clone(), by)).collect();
@@ -181,8 +181,8 @@ impl Tracking {
         found
     }
 
-    /// Forgets random keys if there are more than `keys_max`, and tells their readers as if they had changed. One call forgets
-    /// a bounded number.
+    /// If more than `keys_max` keys are tracked, drops random keys and notifies their readers as if the keys had
+    /// changed. One call drops a bounded number of keys.
     pub fn shrink(&mut self, keys_max: usize, draws: &mut Draws) -> Vec<Invalid> {
         let mut found = Vec::new();
         for _ in 0..self.readers.len().saturating_sub(keys_max).min(FORGOTTEN_MAX) {

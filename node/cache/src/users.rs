@@ -20,9 +20,9 @@ use crate::value::Blob;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Beginning of the names of these settings. The user's name follows.
+/// Name prefix of the settings that store users. The user's name follows.
 pub(crate) const PREFIX: &[u8] = b"user:";
-/// The user of clients that have not logged in as another one.
+/// The user that a client has unless it logs in as a different user.
 pub(crate) const DEFAULT: &[u8] = b"default";
 
 #[derive(Debug, Default)]
@@ -32,7 +32,7 @@ pub(crate) struct Users {
 }
 
 impl Users {
-    /// Takes over the replicated settings. Returns false if no user has changed.
+    /// Reloads the users from the replicated settings. Returns false if no user has changed.
     pub fn refresh(&mut self, keyspace: &Keyspace, config: &Config) -> bool {
         let mut texts: BTreeMap<&[u8], Vec<u8>> = BTreeMap::new();
         texts.insert(DEFAULT, User::default_text(&config.password));
@@ -65,7 +65,7 @@ impl Users {
         self.get(name).filter(|user| user.accepts(password))
     }
 
-    /// The user of a new client; `None`: it must log in first.
+    /// The user of a new client; `None` if new clients must log in first.
     pub fn newcomer(&self) -> Option<&Arc<User>> {
         self.get(DEFAULT).filter(|user| user.is_open())
     }

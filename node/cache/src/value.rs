@@ -53,9 +53,9 @@ pub enum Value {
 
 /// Number of elements that are freed in one step.
 const FREED_AT_ONCE: usize = 128;
-/// Bytes of memory that an element of a collection takes beside its content, about.
+/// Approximate memory overhead of one element of a collection, in bytes.
 const ELEMENT_BYTES: usize = 40;
-/// The same for a key.
+/// Approximate memory overhead of one key, in bytes.
 pub const KEY_BYTES: usize = 96;
 
 impl Value {
@@ -83,7 +83,7 @@ impl Value {
         }
     }
 
-    /// True for a collection without elements. Only a stream may stay like this.
+    /// True for a collection without elements. Only a stream may remain empty.
     pub fn is_empty(&self) -> bool {
         self.len() == 0 && !matches!(self, Value::Stream(_))
     }
@@ -124,7 +124,7 @@ impl Value {
         true
     }
 
-    /// Bytes of memory, about. Looks at every element.
+    /// Approximate memory use, in bytes. Visits every element.
     pub fn size(&self) -> usize {
         let each = |bytes: usize| bytes + ELEMENT_BYTES;
         match self {

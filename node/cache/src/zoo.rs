@@ -5,11 +5,11 @@ plait_base::planted_bugs! {
     EffectForgotten,
     /// A primary that lost its role keeps changes that were not committed.
     DeposedKeepsChanges,
-    /// The part of a large wave that is in its first batch is applied without the rest.
+    /// The first batch of a large wave is applied without the rest of the wave.
     HalfWave,
-    /// An answer leaves before the changes that it shows are committed.
+    /// An answer is sent before the changes that it shows are committed.
     ReplyBeforeCommit,
-    /// After a primary has lost its role, answers that show undone changes leave.
+    /// A primary that lost its role sends answers that show undone changes.
     UndoneShown,
     /// A primary makes its own committed changes a second time.
     OwnWaveReplayed,

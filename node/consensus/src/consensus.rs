@@ -1,8 +1,8 @@
-//! Consensus on one node, as its caller sees it.
+//! The interface of consensus on one node.
 //!
-//! It does no I/O. `receive`, `tick`, `persisted` and others take what happened. `flush` returns what must be done,
-//! and `frames` what must be sent. Several inputs may be taken before one flush; they then share a disk write. All
-//! messages since the last call of `frames` leave together.
+//! Consensus does no I/O. `receive`, `tick`, `persisted` and other methods take inputs. `flush` returns the
+//! work that the caller must do, and `frames` returns the messages to send. Several inputs may come before
+//! one flush; they then share a disk write. All messages since the last call of `frames` are sent together.
 
 use crate::envelope::Envelope;
 use crate::group::{Config, Effect, Member};
@@ -12,7 +12,7 @@ use crate::proposals::Refusal;
 use plait_base::{BootEpoch, Bytes, Index, MemberId, Mono, Now, ProposalId, Room, Slot, Term};
 use std::collections::BTreeMap;
 
-/// Consensus on one node. The head of this module describes it.
+/// Consensus on one node. See the module documentation.
 pub struct Consensus(Node);
 
 enum Node {
@@ -20,7 +20,8 @@ enum Node {
     Member(Box<Member>),
 }
 
-/// Defines methods that a [`Member`] answers. For an empty node they change nothing and return the default.
+/// Defines methods that delegate to [`Member`]. On an empty node, which has not joined yet, they do nothing
+/// and return the default value.
 macro_rules! of_a_member {
     ($($(#[$doc:meta])* fn $name:ident(&self $(, $arg:ident: $kind:ty)*) $(-> $result:ty)?;)*) => {
         $($(#[$doc])* pub fn $name(&self $(, $arg: $kind)*) $(-> $result)? {
@@ -94,8 +95,8 @@ impl Consensus {
         }
     }
 
-    /// Proposes an operation. It comes back with its entry ([`Effect::Committed`]), after which the caller must call
-    /// [`settle`](Self::settle); or its deadline passes ([`Effect::Unresolved`]).
+    /// Proposes an operation. Either it is committed in an entry ([`Effect::Committed`]), and the caller must
+    /// then call [`settle`](Self::settle), or its deadline passes ([`Effect::Unresolved`]).
     pub fn propose(&mut self, now: Now, room: Room, op: Bytes) -> Result<ProposalId, Refusal> {
         match &mut self.0 {
             Node::Joining(_) => Err(Refusal::NotStarted),
@@ -119,23 +120,25 @@ impl Consensus {
         fn persisted(&mut self, now: Now, token: u64);
         /// Takes the answer to an [`Effect::Read`].
         fn read_done(&mut self, token: u64, found: Result<Bytes, String>);
-        /// Reports that a room has applied everything up to `index`, and that readers can see it. `chain` is the hash
-        /// chain of its state there. `concerned`: the entry has an operation for this room, or no operations at all.
+        /// Reports that a room has applied everything up to `index`, and that readers can see the result. `chain` is
+        /// the hash chain of the room's state at `index`. `concerned` is true if the entry has an operation for this
+        /// room, or no operations at all.
         fn applied(&mut self, now: Now, room: Room, index: Index, chain: u64, concerned: bool);
         /// Removes a proposal whose verdict is known. Returns true if this node still waited for it.
         fn settle(&mut self, id: ProposalId) -> bool;
-        /// Leader: puts an operation of a room itself into the log, behind those before it. It is not sent again, and it is in
-        /// no duplicate table. Returns false if this node does not lead.
+        /// Leader: appends an operation that a room itself has produced, after the earlier such operations. It is
+        /// never resent and is not recorded in the duplicate table. Returns false if this node is not the leader.
         fn append(&mut self, room: Room, op: Bytes) -> bool;
-        /// Asks for a read index and returns the number of the round. [`Effect::ReadIndex`] with this number or a
-        /// later one is the answer. It may never come, so the caller needs a deadline.
+        /// Requests a read index and returns the round number. The answer is an [`Effect::ReadIndex`] with this or a
+        /// later number. The answer may never come, so the caller needs a deadline.
         fn ask_read_index(&mut self, room: Room) -> Option<u64>;
-        /// Reports that a peer closed its connection, so it has probably ended.
+        /// Reports that a peer closed its connection, so its process has probably ended.
         fn peer_down(&mut self, peer: Slot);
-        /// Reports that this start of a node has certainly ended, so nobody needs to wait for its lease.
+        /// Reports that the process with this slot and boot epoch has certainly ended, so nobody needs to wait for
+        /// its lease.
         fn dead(&mut self, now: Now, slot: Slot, epoch: BootEpoch);
-        /// Leader: asks the follower that has most of the log, and more than `beyond`, to become leader. Returns
-        /// false if there is none.
+        /// Leader: asks the follower with the longest log to become leader. That log must extend past `beyond`.
+        /// Returns false if there is no such follower.
         fn hand_over(&mut self, beyond: Index, why: &'static str) -> bool;
         /// Reports that the entries below `below` are in two checkpoints of this node. They are cut at a later tick,
         /// when no other member needs them any more.
@@ -145,21 +148,21 @@ impl Consensus {
         fn snapshot_prepared(&mut self, at: Option<Index>);
         /// Reports that a node has asked for a part of the snapshot that it was offered, so the transfer is alive.
         fn snapshot_fetched(&mut self, now: Now, slot: Slot);
-        /// Reports that the rows of the offered snapshot are on disk. Returns true if Raft installs it. Raft does not
-        /// if the log has as much by now, or if the offer is from an earlier term.
+        /// Reports that the rows of the offered snapshot are on disk. Returns true if Raft installs the snapshot.
+        /// Raft ignores it if the log has caught up meanwhile, or if the offer is from an earlier term.
         fn snapshot_ready(&mut self, now: Now, index: Index) -> bool;
-        /// After a snapshot was installed: takes over its members and the hash chains of its rooms.
+        /// Adopts the members and the rooms' hash chains from a snapshot that was just installed.
         fn state_installed(&mut self, members: Members, chains: &BTreeMap<Room, u64>);
     }
 
     of_a_member! {
-        /// This node as a member; `None` while it is empty.
+        /// This node's member id; `None` until the node has joined.
         fn member(&self) -> Option<MemberId>;
         /// The current members, as far as this node has applied the log.
         fn members(&self) -> Option<&Members>;
-        /// The epoch of this start.
+        /// The boot epoch of this process.
         fn epoch(&self) -> BootEpoch;
-        /// The epoch of this start once it is on disk; 0 before that, because a restart could then get the same one.
+        /// The boot epoch of this process, once it is on disk. Until then 0, because a restart could reuse the epoch.
         fn durable_epoch(&self) -> BootEpoch;
         fn term(&self) -> Term;
         fn leader(&self) -> Option<Slot>;
@@ -170,7 +173,7 @@ impl Consensus {
         fn applied_index(&self) -> Index;
         /// This room has applied the log up to this index.
         fn applied_in(&self, room: Room) -> Index;
-        /// True if a change of the members is committed that not every room has passed yet.
+        /// True if a membership change is committed, but some room has not yet applied the log that far.
         fn is_changing(&self) -> bool;
         /// Index of the first entry in the log.
         fn first_index(&self) -> Index;
@@ -182,8 +185,7 @@ impl Consensus {
         fn term_at(&self, index: Index) -> Option<Term>;
         /// Size of all entries in the log, in bytes.
         fn log_bytes(&self) -> u64;
-        /// Size of the entries that were appended since the checkpoint from which this node started, in
-        /// bytes. It only grows.
+        /// Bytes of the entries appended since the checkpoint that this node started from. The value never decreases.
         fn log_appended_bytes(&self) -> u64;
         /// Number of this node's proposals that wait for a verdict.
         fn waiting(&self) -> usize;
@@ -196,12 +198,12 @@ impl Consensus {
         fn recovering(&self) -> bool;
         /// True if Raft wants to send a snapshot and none is prepared.
         fn snapshot_wanted(&self) -> bool;
-        /// The end of this node's lease; `None` without a usable one.
+        /// When this node's lease expires; `None` if it has no usable lease.
         fn lease_until(&self, now: Now, room: Room) -> Option<Mono>;
         /// The stable index: every node that may serve reads has applied everything up to it.
         fn stable(&self, room: Room) -> Index;
-        /// The index that the leader has applied, as far as this node knows; `None` if it knows of no leader. Nothing
-        /// above it can be stable yet.
+        /// The leader's applied index, as far as this node knows; `None` if no leader is known. No higher index can
+        /// be stable yet.
         fn leader_applied(&self, room: Room) -> Option<Index>;
         /// Index of the last entry that a node has reported as applied in a room.
         fn applied_by(&self, room: Room, slot: Slot) -> Index;

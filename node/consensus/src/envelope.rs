@@ -14,13 +14,13 @@ pub struct Envelope {
     /// The sender's boot epoch, and the last record of its log that is on its disk. All zero until the sender takes
     /// part in the group.
     pub confirmed: Witnessed,
-    /// The last committed entry that is on the sender's disk. The other nodes keep the entries after it, because the
-    /// sender may need them.
+    /// The last committed entry on the sender's disk. The other nodes keep all later entries, because the sender
+    /// may need them.
     pub stored: Index,
     pub messages: Vec<Message>,
 }
 
-/// Maximum number of messages in one envelope. A sound node sends fewer.
+/// Maximum number of messages in one envelope. A correct node sends fewer.
 const MESSAGES_MAX: u64 = 1 << 16;
 /// Approximate size of an envelope without its entries, in bytes.
 const OVERHEAD_BYTES: usize = 256;

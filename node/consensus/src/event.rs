@@ -49,12 +49,13 @@ pub enum Event {
         slot: Slot,
         lag: u64,
     },
-    /// This new leader has applied entries that are not stable yet, because a lease of its predecessor may still run.
+    /// This new leader has applied entries that are not stable yet, because a lease granted by the previous
+    /// leader may still be valid.
     PredecessorAwaited {
         room: Room,
         applied: Index,
     },
-    /// This leader no longer waits for a node's lease, because its process has certainly ended.
+    /// This leader no longer waits for a node's lease, because that node's process has certainly ended.
     DeathProved {
         slot: Slot,
         epoch: BootEpoch,
@@ -78,7 +79,7 @@ pub enum Event {
     Welcomed {
         member: MemberId,
     },
-    /// A person has declared the other two nodes lost; this node goes on alone.
+    /// An operator has declared the other two nodes lost; this node continues alone.
     Bootstrapped {
         member: MemberId,
     },
@@ -100,11 +101,11 @@ pub enum Event {
         counter: u64,
         sent: bool,
     },
-    /// The other nodes know of no record that is missing in this node's log, so it takes part.
+    /// As far as the other nodes know, this node's log lacks no record, so this node takes part in the group.
     Vouched {
         by: Vec<Slot>,
     },
-    /// A message was ignored, because no sound node sends such a message.
+    /// A message was ignored, because a correct node would never send it.
     MessageRefused {
         from: Slot,
         why: &'static str,

@@ -1,7 +1,7 @@
 //! An empty node that asks to join.
 //!
-//! It has no log and no identity, and takes no part. It asks the others again and again, until the leader has added it
-//! to the group and tells it its incarnation.
+//! The node has no log and no identity, and takes no part in the group. It keeps asking the other nodes until
+//! the leader adds it and replies with the new incarnation.
 
 use crate::envelope::Envelope;
 use crate::group::{Config, Effect, Member};

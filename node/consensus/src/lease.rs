@@ -1,28 +1,31 @@
 //! The read lease: every node serves reads from its own memory, and no read is ever stale.
 //!
-//! The leader grants leases. A write is acknowledged only when every node whose lease may still run has applied it. A
-//! node that falls silent no longer counts once its lease has certainly expired.
+//! The leader grants leases. A write is acknowledged only after it is applied on every node whose lease may
+//! still be valid. A silent node no longer counts once its lease has certainly expired.
 //!
 //! The rules, and where they are in this file (a model checker explored them within small bounds):
-//! - [`Grants`], at the leader: the time when each node's lease expires, on the leader's own clock. It is set to
-//!   `now + W` before a grant is sent, W = L·(1 + d). *A new leader does not know which leases exist, so it assumes
-//!   one for every node until its election + W.*
-//! - Every lease costs the writers time: they wait for its holder, and if the holder falls silent, for up to W. So
-//!   only a node that keeps up gets a lease. Its lag behind the *leader's applied index* is bounded in entries and in
-//!   time ([`Grants::keeps_up`]), and it must not be much slower than the other follower ([`Grants::is_slow`]).
-//!   Committed entries that the leader itself has not applied cannot be stable anywhere. So they cost no node its
-//!   lease, even if they take long, such as an ALTER that copies a table.
-//! - [`Stable`]: the lowest applied index of the leader and of every node whose lease may still run.
-//!   It never decreases.
-//! - [`Holder`], at every node: it asks for a lease at its time `s`, and may use it until `s + L`. A valid lease is
-//!   simply prolonged. *A node without a valid lease may use a new one only after it has applied everything up to the
-//!   grant's floor*, which is the leader's commit index. If this start of the node has caught up once
-//!   ([`Grants::has_caught_up`]), the leader's applied index is enough. So a node that lost its lease for a moment
-//!   need not wait for the end of a long apply.
+//! - [`Grants`], at the leader: the time when each node's lease expires, on the leader's own clock. This time
+//!   is set to `now + W` before a grant is sent. W = L·(1 + d), where L is the lease length and d bounds the
+//!   clock drift. *A new leader does not know which leases exist, so it assumes that every node holds a lease
+//!   until W after the election.*
+//! - Every lease delays writes: they wait for the holder, for up to W if the holder falls silent. So only a
+//!   node that keeps up gets a lease. Its lag behind the *leader's applied index* is bounded in entries and
+//!   in time ([`Grants::keeps_up`]), and it must not be much slower than the other follower
+//!   ([`Grants::is_slow`]). Committed entries that the leader itself has not applied cannot be stable
+//!   anywhere. So no node loses its lease because of such entries, even slow ones such as an ALTER that
+//!   copies a table.
+//! - [`Stable`]: the lowest applied index of the leader and of every node whose lease may still be valid. It
+//!   never decreases.
+//! - [`Holder`], at every node: the node asks for a lease at its local time `s`, and may use the lease until
+//!   `s + L`. A valid lease is simply extended. *A node without a valid lease may use a new one only after it
+//!   has applied everything up to the grant's floor*, which is the leader's commit index. If the node has
+//!   caught up once since it started ([`Grants::has_caught_up`]), the leader's applied index is enough. So a
+//!   node that lost its lease for a moment need not wait for the end of a long apply.
 //!
-//! Invariant, checked at run time: a node with a usable lease has applied every stable index that it knows of.
-//! Limits: the lease is checked when a read begins, and the reply may leave later. Where a clock can stand still,
-//! the lease is not sound.
+//! Invariant, checked at run time: a node with a usable lease has applied every stable index that it knows
+//! of.
+//! Limits: the lease is checked when a read begins, and the reply may be sent later. The lease is not safe if
+//! a clock can stop.
 
 mod lateness;
 
@@ -31,8 +34,8 @@ use lateness::Lateness;
 use plait_base::{BootEpoch, Index, Mono, Slot, Term};
 use std::time::Duration;
 
-/// How much longer than the leader a follower may need for a long entry and keep its lease, in lease lengths: 8 are
-/// 2.4 s. Writes wait for it meanwhile.
+/// How much longer than the leader a follower may take to apply a slow entry without losing its lease. The
+/// unit is the lease length, so 8 means 2.4 s. Writes wait for the follower meanwhile.
 const EXCUSED_LEASES_MAX: u32 = 8;
 
 /// Time spans and bounds of the lease protocol. They are the same on all three nodes.
@@ -44,7 +47,7 @@ pub struct Lengths {
     pub drift_per_mille: u32,
     /// How many entries a node may lag behind the leader's applied index and still get a lease.
     pub lag_max: u64,
-    /// A follower that is always later than this gets no lease, if the other follower is much faster.
+    /// A follower whose delay always exceeds this limit gets no lease, if the other follower is much faster.
     pub late_max: Duration,
 }
 
@@ -82,7 +85,7 @@ pub struct Grants {
     progress: Progress,
     /// Boot epoch of each node that has caught up; see [`Grants::has_caught_up`].
     caught_up: [Option<BootEpoch>; 3],
-    /// Boot epoch of each node and commit index of the leader at the node's last request.
+    /// For each node: its boot epoch and the leader's commit index, both at the node's last lease request.
     committed_at_ask: [Option<(BootEpoch, Index)>; 3],
 }
 
@@ -90,13 +93,13 @@ pub struct Grants {
 #[derive(Debug, Clone, Copy)]
 struct Progress {
     applied: Index,
-    /// When it began to apply the next entry; `None` if it has applied everything that is committed.
+    /// When the leader began to apply the next entry; `None` if it has applied all committed entries.
     busy_since: Option<Mono>,
-    /// Until this time a follower may still be busy with an entry that took the leader long.
+    /// Until this time, a follower may still be applying an entry that was also slow on the leader.
     excused_until: Mono,
 }
 
-/// The leader's applied index at the last two requests of one start of a node.
+/// The leader's applied index at a node's last two lease requests, within one boot epoch.
 #[derive(Debug, Clone, Copy)]
 struct Pace {
     epoch: BootEpoch,
@@ -105,9 +108,9 @@ struct Pace {
 }
 
 impl Grants {
-    /// The table of a new leader. Every node, also the old leader and absent ones, may hold a lease for
-    /// another W. Earlier reports do not count: a node may have applied entries only in memory, and have lost
-    /// them in a restart since.
+    /// Creates the table of a new leader. Every node, including the old leader and absent nodes, may hold a lease
+    /// until `now + W`. Earlier reports do not count: a node may have applied entries only in memory, and then
+    /// lost them in a restart.
     pub fn elected(now: Mono, lengths: &Lengths) -> Grants {
         let expiry = if zoo::on(Bug::NewLeaderForgets) { now } else { now + lengths.wait() };
         Grants {
@@ -124,9 +127,9 @@ impl Grants {
         }
     }
 
-    /// Notes in each step how far the leader has applied the log. If an entry took the leader longer than a third of
-    /// L, a follower may take as long again, up to `EXCUSED_LEASES_MAX`. Nodes that copy a large table at the same
-    /// time do not finish at the same moment.
+    /// Records the leader's applied index in each step. If the leader needed more than L/3 for an entry,
+    /// followers get the same amount as extra time, up to `EXCUSED_LEASES_MAX` lease lengths. This is because
+    /// nodes that all copy a large table do not finish at the same moment.
     pub fn leader_applied(&mut self, now: Mono, applied: Index, commit: Index, lengths: &Lengths) {
         let progress = &mut self.progress;
         let moved = applied > progress.applied;
@@ -169,16 +172,17 @@ impl Grants {
         self.refused[slot.at()]
     }
 
-    /// True if a node that lags this many entries behind the leader may get a lease. After a refusal it must first
-    /// come within a quarter of the bound.
+    /// True if a node that is `lag` entries behind the leader may get a lease. After a refusal, the lag must
+    /// first fall to a quarter of `lag_max`.
     pub fn near_enough(&mut self, slot: Slot, lag: u64, lengths: &Lengths) -> bool {
         let refused = &mut self.refused[slot.at()];
         *refused = lag > if *refused { lengths.lag_max / 4 } else { lengths.lag_max };
         !*refused
     }
 
-    /// Notes that a node asks for a lease and has applied `applied`. Call this only after an entry of the leader's own
-    /// term is committed. From then on no earlier start of the node can have reported more than the commit index.
+    /// Records a lease request from a node that has applied up to `applied`. Call this only after an entry of the
+    /// leader's own term is committed. By then, no report from an earlier process of the node can exceed the
+    /// commit index.
     pub fn asked(&mut self, slot: Slot, epoch: BootEpoch, applied: Index, commit: Index) {
         let before = self.committed_at_ask[slot.at()].replace((epoch, commit));
         if before.is_some_and(|(of, commit)| of == epoch && applied >= commit) {
@@ -186,15 +190,16 @@ impl Grants {
         }
     }
 
-    /// True if this start of a node has once applied everything that was committed after it had begun. Then all
-    /// reports of the node are from this start, and it has applied at least as much as the leader believes.
+    /// True if this process of the node (`epoch`) has applied up to a commit index that was read after the
+    /// process started. Then all reports of the node are from this process, and it has applied at least as much
+    /// as the leader believes.
     pub fn has_caught_up(&self, slot: Slot, epoch: BootEpoch) -> bool {
         self.caught_up[slot.at()] == Some(epoch)
     }
 
-    /// True if the node that asks keeps up: it has applied what the leader had applied two requests ago, which is
-    /// two thirds of L. After a restart a node must show this first, if its last start had a lease. Otherwise a
-    /// process that dies again and again would get a lease each time, and would delay all writes. `reached` is the
+    /// True if the requesting node keeps up: it has applied what the leader had applied two requests (two thirds
+    /// of L) ago. A restarted node whose previous process had a lease must first show that it keeps up. Otherwise
+    /// a node that crashes repeatedly would get a lease each time, and would delay all writes. `reached` is the
     /// leader's applied index.
     pub fn keeps_up(
         &mut self,
@@ -250,8 +255,8 @@ impl Grants {
         true
     }
 
-    /// True if the leader's applied index is not stable yet, and only because a lease from an earlier
-    /// leader may still run.
+    /// True if the leader's applied index is not yet stable only because an earlier leader's lease may still be
+    /// valid.
     pub fn waits_for_predecessor(&self, now: Mono, leader: Slot, applied: Index) -> bool {
         leader.others().any(|slot| {
             self.expiry[slot.at()] > now
@@ -260,7 +265,7 @@ impl Grants {
         })
     }
 
-    /// The stable index: the lowest applied index of the leader and of every node whose lease may still run.
+    /// The stable index: the lowest applied index of the leader and of every node whose lease may still be valid.
     pub fn stable(&self, now: Mono, leader: Slot, applied: Index) -> Index {
         leader
             .others()
@@ -297,7 +302,7 @@ impl Stable {
         self.announced(self.applied_by_all())
     }
 
-    /// The applied index that this node has reported.
+    /// The applied index that the node in `slot` has reported.
     pub fn applied_by(&self, slot: Slot) -> Index {
         self.heard[slot.at()]
     }
@@ -353,16 +358,16 @@ impl Holder {
         self.floor
     }
 
-    /// At each tick of the node. A gap of more than L/2 since the last tick means that the process stood still, so the
-    /// lease is dropped. Returns true if there was one.
+    /// Call this at each tick. A gap of more than L/2 since the last tick means that the process was paused, so
+    /// the lease is dropped. Returns true if a lease or an outstanding request was dropped.
     pub fn tick(&mut self, now: Mono) -> bool {
         let gap = now.since(self.last_tick);
         self.last_tick = now;
         gap > self.lengths.lease / 2 && self.forget()
     }
 
-    /// Drops the lease and the outstanding request: after a vote, a higher term, a restart or a gap. Returns
-    /// true if there was one.
+    /// Drops the lease and the outstanding request after a vote, a higher term, a restart or a gap between ticks.
+    /// Returns true if there was a lease or a request.
     pub fn forget(&mut self) -> bool {
         let had = self.until > Mono(0) || self.asked.is_some();
         self.until = Mono(0);
@@ -370,8 +375,8 @@ impl Holder {
         had
     }
 
-    /// Drops the lease because the invariant is broken: an index is stable that this node has not applied. The node
-    /// asks again after a third of L.
+    /// Drops the lease because the invariant is broken: this node has not applied a stable index. The node asks
+    /// again after a third of L.
     pub fn broken(&mut self, now: Mono) {
         self.forget();
         self.barred_until = now + self.lengths.lease / 3;

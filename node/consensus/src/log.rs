@@ -48,11 +48,11 @@ pub(crate) struct Log {
     recent: VecDeque<Recent>,
     recent_bytes: u64,
     stored_bytes: u64,
-    /// Bytes of all entries that were appended since the checkpoint from which the node started; it only grows.
+    /// Bytes of the entries appended since the checkpoint that the node started from. The value never decreases.
     appended_bytes: u64,
     /// Entries up to this index could not be read back from disk. A follower that needs them gets a snapshot.
     unreadable: Index,
-    /// Positions from which Raft wants to read entries that are only on disk.
+    /// Raft's requests for entries that are only on disk, by first index.
     wanted: RefCell<BTreeMap<Index, Wanted>>,
     /// Entries that were just read back from disk. They are kept only while Raft takes them.
     offered: Vec<Entry>,
@@ -64,7 +64,7 @@ pub(crate) struct Log {
 #[derive(Debug)]
 struct Wanted {
     context: GetEntriesContext,
-    /// True if the disk was already asked for them.
+    /// True if the disk read for these entries was already requested.
     asked: bool,
 }
 
@@ -121,7 +121,7 @@ impl Log {
         Index(self.base.0.0 + (self.stored.len() + self.recent.len()) as u64)
     }
 
-    /// Index of the first entry that is in memory, or of the next one if there is none.
+    /// Index of the first entry in memory. If no entry is in memory, the index of the next entry to be appended.
     fn first_recent(&self) -> Index {
         Index(self.first().0 + self.stored.len() as u64)
     }
@@ -152,8 +152,8 @@ impl Log {
         }
     }
 
-    /// Appends entries, each with its location on disk. They replace the existing entries from the
-    /// first one's index on.
+    /// Appends entries, each with its location on disk. Existing entries at or after the first new index are
+    /// replaced.
     pub fn append(&mut self, entries: &[Entry], locations: &[Location]) {
         let Some(first) = entries.first() else { return };
         assert_eq!(entries.len(), locations.len(), "each entry has a location");
@@ -233,8 +233,8 @@ impl Log {
         ranges
     }
 
-    /// Takes entries from `first` on that were read back from disk. The returned context tells Raft which request they
-    /// answer. Call [`withdraw`](Self::withdraw) once Raft has taken them.
+    /// Accepts entries that were read back from disk, starting at index `first`. The returned context tells Raft
+    /// which request they answer. Call [`withdraw`](Self::withdraw) once Raft has taken them.
     pub fn offer(&mut self, first: Index, entries: Vec<Entry>) -> Option<GetEntriesContext> {
         self.offered = entries;
         self.wanted.get_mut().remove(&first).map(|wanted| wanted.context)

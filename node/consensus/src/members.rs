@@ -12,7 +12,8 @@ pub struct Members {
     pub learners: Vec<MemberId>,
     /// Highest incarnation that each slot ever had.
     newest: [Incarnation; 3],
-    /// Nonce of the attempt to join that got the newest incarnation; 0 for the first members.
+    /// For each slot, the nonce of the join attempt that created its newest incarnation; 0 for the initial
+    /// members.
     nonce: [u64; 3],
     /// Position of the last change.
     pub at: Index,
@@ -43,18 +44,18 @@ impl Members {
         self.is_voter(member) || self.learners.contains(&member)
     }
 
-    /// The member that was added for this attempt to join; `None` if it was not accepted.
+    /// The member that was added for this join attempt; `None` if the attempt was not accepted.
     pub fn given(&self, slot: Slot, nonce: u64) -> Option<MemberId> {
         let member = MemberId { slot, incarnation: self.newest[slot.at()] };
         (nonce != 0 && self.nonce[slot.at()] == nonce && self.contains(member)).then_some(member)
     }
 
-    /// The member that the next node to join in this slot will be.
+    /// The member id for the next node that joins in this slot.
     pub fn next(&self, slot: Slot) -> MemberId {
         MemberId { slot, incarnation: Incarnation(self.newest[slot.at()].0 + 1) }
     }
 
-    /// Forced recovery: removes all members but this one. Entries that remove the others follow in the log.
+    /// Forced recovery: removes all members except `member`. Log entries for these removals follow later.
     pub(crate) fn alone(&mut self, member: MemberId) {
         self.voters = vec![member];
         self.learners.clear();

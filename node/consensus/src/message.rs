@@ -13,7 +13,7 @@ pub enum Message {
     Raft(Box<eraftpb::Message>),
     /// Proposals, sent to the node that the sender believes is the leader.
     Forward(Vec<Proposal>),
-    /// Receipt: the leader of `term` has taken these proposals, which the receiver made in its start `epoch`.
+    /// Receipt: the leader of `term` has accepted these proposals, which the receiver made in boot epoch `epoch`.
     Taken {
         term: Term,
         epoch: BootEpoch,
@@ -27,8 +27,8 @@ pub enum Message {
         counter: u64,
         applied: Index,
     },
-    /// Grants a lease, which runs from the time of the request. A node that had none may use it once it
-    /// has applied `floor`.
+    /// Grants a lease, which starts at the time of the request. A node without a valid lease may use the new
+    /// lease once it has applied up to `floor`.
     LeaseGrant {
         room: Room,
         term: Term,
@@ -36,7 +36,7 @@ pub enum Message {
         counter: u64,
         floor: Index,
     },
-    /// The sender has applied everything up to `index`, where its state has this hash chain.
+    /// The sender has applied everything up to `index`, and reports the hash chain of its state at that index.
     Applied {
         room: Room,
         index: Index,
@@ -56,11 +56,12 @@ pub enum Message {
         nonce: u64,
         incarnation: u32,
     },
-    /// A starting node asks what the receiver knows of its log, before it takes part.
+    /// Before a starting node takes part, it asks what the receiver knows of the starting node's log.
     WhoAmI {
         epoch: BootEpoch,
     },
-    /// Answer to `WhoAmI` of the receiver's start `epoch`: what the sender knows of the receiver's log.
+    /// Tells the receiver what the sender knows of the receiver's log. Answers the `WhoAmI` from boot epoch
+    /// `epoch`.
     YouAre {
         epoch: BootEpoch,
         known: Witnessed,
@@ -87,7 +88,7 @@ fn term_or_zero(r: &mut Reader) -> Result<Term, codec::Error> {
 }
 
 impl Message {
-    /// True for a message that only reports what was applied, so that no lease, vote or commit waits for it.
+    /// True if the message only reports what was applied. No lease, vote or commit waits for such a message.
     pub(crate) fn is_report(&self) -> bool {
         matches!(self, Message::Applied { .. } | Message::Stable { .. })
     }
@@ -220,7 +221,7 @@ fn owned(bytes: &[u8]) -> Bytes {
     Bytes::copy_from_slice(bytes)
 }
 
-/// The fields that an encoded Raft message has. Most messages have few.
+/// Flags that say which fields an encoded Raft message contains. Most messages contain only a few.
 mod has {
     pub const LOG: u8 = 1;
     pub const ENTRIES: u8 = 2;

@@ -1,23 +1,26 @@
 //! Proposals: how an operation gets into the log, and how its proposer learns the outcome.
 //!
-//! The node that proposes an operation, its *origin*, gives it an id and keeps it until its verdict comes back with
-//! the log. The stages are: *new*; *sent* to a leader; *taken* by that leader, which has confirmed it; *ordered*, once
-//! its entry is committed and only has to be applied.
-//! A proposal that was sent but not taken may be lost, so it is sent again after a while. A taken one is sent again
-//! only if the leader changes, and an ordered one never. A copy does no harm, because it is recognised by its id
-//! ([`Verdicts`](crate::Verdicts)), but it costs space in the log and time on the network.
-//! When its deadline passes, a proposal that was never sent is a definite *no*, and any other is *unknown*. An ordered
-//! one has a much later deadline, because it cannot be lost any more.
+//! The node that proposes an operation is its *origin*. The origin assigns an id, and keeps the proposal
+//! until the log delivers the verdict. A proposal goes through four stages:
+//! - *new*: not sent yet.
+//! - *sent* to a leader. It may be lost, so it is sent again after a while.
+//! - *taken*: the leader has confirmed receipt. It is sent again only if the leader changes.
+//! - *ordered*: its entry is committed and only has to be applied. It is never sent again.
+//!
+//! A duplicate does no harm, because it is recognised by its id ([`Verdicts`](crate::Verdicts)), but it costs
+//! log space and network time.
+//! When the deadline passes, the outcome is a definite *no* if the proposal was never sent, and *unknown*
+//! otherwise. An ordered proposal has a much later deadline, because it can no longer be lost.
 
 use plait_base::{BootEpoch, Bytes, Mono, ProposalId, Reader, Room, Slot, Term, Writer, codec};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-/// The slowest connection to a leader that is expected, in bytes per second: 8 MiB/s. A proposal counts as lost only
-/// when everything that is under way could have arrived at this speed.
+/// Lowest expected bandwidth to a leader, in bytes per second: 8 MiB/s. A proposal counts as lost only when
+/// all data in flight could have arrived at this speed.
 const SLOWEST_BYTES_PER_S: u64 = 8 << 20;
 
-/// Highest number of a proposal. No node makes so many in one start.
+/// Highest proposal number. No node reaches it between two restarts.
 const COUNTER_MAX: u64 = 1 << 62;
 
 /// How many later proposals to the same room may overtake one proposal: half of what the duplicate table remembers.
@@ -64,7 +67,7 @@ impl Proposal {
         w.bytes(&self.op);
     }
 
-    /// The operation is a part of `whole`, the buffer that `r` reads; it is not copied.
+    /// Decodes a proposal. Its operation is a slice of `whole`, the buffer that `r` reads; it is not copied.
     pub(crate) fn decode(r: &mut Reader, whole: &Bytes) -> Result<Proposal, codec::Error> {
         let (id, op) = Proposal::read(r)?;
         Ok(Proposal { id, op: whole.slice_ref(op) })
@@ -88,7 +91,7 @@ pub(crate) fn pack(group: &[Proposal]) -> Vec<u8> {
     w.0
 }
 
-/// The proposals of an entry, as parts of it. An empty entry, with which a leader begins its term, holds none.
+/// Returns the proposals as slices of the entry. The empty entry that begins a leader's term holds none.
 pub(crate) fn unpack(entry: &Bytes) -> Result<Vec<Proposal>, codec::Error> {
     let mut group = Vec::new();
     each(entry, |id, op| group.push(Proposal { id, op: entry.slice_ref(op) }))?;
@@ -160,7 +163,8 @@ impl Origin {
             return Err(Refusal::TooMany { waiting: self.waiting.len(), max: self.max });
         }
         let counter = self.counters[room.at()] + 1;
-        // A large proposal may be overtaken by later ones. The duplicate table must still know it when it is applied.
+        // Later proposals may overtake a large one. When the large proposal is applied, it must still be within the
+        // window of the duplicate table.
         let oldest =
             self.waiting.range((room, 0)..=(room, u64::MAX)).next().map_or(counter, |((_, n), _)| *n);
         if counter - oldest >= OVERTAKEN_MAX {
@@ -242,7 +246,7 @@ impl Origin {
         }
     }
 
-    /// Notes that an entry with these proposals is committed. Those of this node now wait until
+    /// Notes that an entry with these proposals is committed. This node's own proposals may now wait until
     /// `deadline` to be applied.
     pub fn ordered(&mut self, group: &[Proposal], deadline: Mono) {
         for id in group.iter().map(|proposal| proposal.id) {
@@ -257,8 +261,8 @@ impl Origin {
         }
     }
 
-    /// Removes and returns the proposals whose deadline has passed; the flag says whether one was ever sent. A node
-    /// that is `cut_off` waits only for ordered ones.
+    /// Removes and returns the expired proposals, each with a flag that is true if it was ever sent. If the node
+    /// is `cut_off`, all proposals that are not ordered yet expire at once.
     pub fn expire(&mut self, now: Mono, cut_off: bool) -> Vec<(ProposalId, bool)> {
         let over = |w: &Waiting| w.deadline <= now || cut_off && w.stage != Stage::Ordered;
         let late: Vec<_> = self.waiting.iter().filter(|(_, w)| over(w)).map(|(name, _)| *name).collect();
@@ -275,10 +279,11 @@ impl Origin {
     }
 }
 
-/// Rooms and numbers of the proposals that a leader has taken, by the start of the node that made them.
+/// Rooms and numbers of the proposals that a leader has taken, keyed by the origin's slot and boot epoch.
 pub(crate) type Receipts = BTreeMap<(Slot, BootEpoch), Vec<(Room, u64)>>;
 
-/// Bytes of one entry that all rooms but the store may take together, so that a flood in one of them does not delay SQL.
+/// Maximum bytes per entry for all rooms together, except the store. This keeps a flood in another room from
+/// delaying SQL.
 const OTHERS_BYTES_MAX: usize = 64 << 10;
 
 /// The proposals that a leader has received and not put into the log yet. Those of one room keep their order.
@@ -286,7 +291,7 @@ const OTHERS_BYTES_MAX: usize = 64 << 10;
 pub(crate) struct Queue {
     rooms: [VecDeque<Proposal>; Room::ALL.len()],
     bytes: usize,
-    /// Proposals of each node that the next receipt confirms, by their numbers.
+    /// For each node, the proposal numbers that its next receipt will confirm.
     taken: Receipts,
 }
 
@@ -300,7 +305,7 @@ impl Queue {
         }
     }
 
-    /// Returns the receipts that each node must be sent.
+    /// Returns the receipts to send to each node.
     pub fn receipts(&mut self) -> Receipts {
         std::mem::take(&mut self.taken)
     }
@@ -318,7 +323,8 @@ impl Queue {
         self.rooms.iter().all(VecDeque::is_empty)
     }
 
-    /// Removes and returns the next group. Each room gets its share, and at least one proposal even if that is larger.
+    /// Removes and returns the next group. Each room gets its share of the bytes, and at least one proposal, even
+    /// if that proposal exceeds the share.
     pub fn group(&mut self, bytes_max: usize) -> Vec<Proposal> {
         let mut group = Vec::new();
         let mut others = bytes_max.min(OTHERS_BYTES_MAX);
@@ -340,7 +346,7 @@ impl Queue {
         group
     }
 
-    /// Puts a group that Raft refused back to the front.
+    /// Returns a group to the front of the queue after Raft has refused it.
     pub fn put_back(&mut self, group: Vec<Proposal>) {
         for proposal in group.into_iter().rev() {
             self.bytes += proposal.size();

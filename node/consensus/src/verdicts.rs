@@ -1,10 +1,10 @@
 //! The duplicate table: the verdicts of recent proposals.
 //!
-//! A proposal that may have been lost is sent again, so the log may contain it twice. The second copy is recognised by
-//! its id, and answered with the first verdict. The table is part of the replicated state: it is the same on every
-//! node at the same position of the log, and in every checkpoint and snapshot.
-//! Invariant: a proposal is applied at most once. The table remembers the newest [`WINDOW`] proposals of each slot. No
-//! node has as many under way, so nobody waits for the answer to an older copy.
+//! A proposal that may have been lost is sent again, so the log may contain it twice. The second copy is
+//! recognised by its id, and answered with the first verdict. The table is part of the replicated state: it
+//! is the same on every node at the same log position, and is included in every checkpoint and snapshot.
+//! Invariant: a proposal is applied at most once. The table remembers the newest [`WINDOW`] proposals of each
+//! slot. A node always has fewer proposals in flight, so nobody waits for the answer to an older copy.
 
 use plait_base::{BootEpoch, Bytes, ProposalId, Reader, Slot, Writer, codec};
 use std::collections::BTreeMap;
@@ -27,7 +27,7 @@ pub enum Seen {
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 struct Origin {
     epoch: BootEpoch,
-    /// Counters up to this one are forgotten.
+    /// The verdicts of proposals up to this counter are forgotten.
     forgotten: u64,
     recent: BTreeMap<u64, Bytes>,
 }

@@ -1,22 +1,24 @@
-//! The write-ahead log: entries, votes and terms on disk, so that no crash makes a node forget what it promised.
+//! The write-ahead log: entries, votes and terms on disk, so that no crash makes a node forget what it
+//! promised.
 //!
-//! The log consists of records in segments. Segments are preallocated files of equal size, and are reused when nothing
-//! in them is needed. An append is a group of records, which is recovered whole or not at all.
-//! Each record has a sequence number and the checksum of the record before it, so a missing or damaged record is
-//! noticed. It also says up to which record the log was certainly on disk when it was written. That distinguishes the
-//! two kinds of damage: a *torn tail* was never relied on and is cut off; anything else may hold a promise, and the
-//! node must not go on.
+//! The log consists of records in segments. Segments are preallocated files of equal size, and are reused
+//! when nothing in them is needed. An append is a group of records, which is recovered whole or not at all.
+//! Each record has a sequence number and the checksum of the previous record, so a missing or damaged record
+//! is noticed. Each record also stores `durable`: the sequence number up to which the log was certainly on
+//! disk at the time of writing. This number distinguishes two kinds of damage. A *torn tail* was never relied
+//! on and is cut off. Any other damage may have destroyed a promise, so the node must not continue.
 //!
 //! Invariants:
-//! - Recovery returns a prefix of the groups that were written, with every group whose `Persist` was reported. If it
-//!   cannot, it returns `DamagedMiddle` and changes nothing.
-//! - A record that was once on disk must be readable. The highest such number in any intact record header, wherever it
-//!   is found, is the lower bound for what recovery must return.
+//! - Recovery returns a prefix of the written groups, including every group whose `Persist` was reported. If
+//!   it cannot, it returns `DamagedMiddle` and changes nothing.
+//! - A record that was once on disk must be readable. Recovery must reach at least the highest `durable` of
+//!   any intact record header, wherever that header is found.
 //! - Nothing is removed or overwritten before the record that replaces it is on disk.
-//! - One tick after its last sync a node writes a *mark*, a record with the newest such number. So damage before a mark
-//!   is never taken for a torn tail.
+//! - One tick after its last sync a node writes a *mark*, a record with the newest `durable`. So damage
+//!   before a mark is never mistaken for a torn tail.
 //!
-//! Left to others: I/O (the caller performs the operations), the meaning of entries, and repair from another node.
+//! Left to others: I/O (the caller performs the operations), the meaning of entries, and repair from another
+//! node.
 //! Source: Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018.
 
 mod describe;
@@ -39,8 +41,8 @@ use state::{Kept, State};
 
 /// Number of unused segments that are kept to be reused; further ones are removed.
 pub const SPARE_SEGMENTS_MAX: usize = 3;
-/// Records that may be written while earlier ones are not reported as synced. It is far above what is ever under way,
-/// so reaching it means that the caller does not call [`Wal::synced`].
+/// Maximum number of records that are written but not yet reported as synced. Normal operation stays far
+/// below this limit, so reaching it means that the caller does not call [`Wal::synced`].
 pub const UNSYNCED_RECORDS_MAX: u64 = 1 << 20;
 /// The smallest size of a segment.
 pub const SEGMENT_BYTES_MIN: u64 = 2048;
@@ -126,8 +128,8 @@ pub struct Wal {
     member: MemberId,
     seed: Seed,
     segment_bytes: u64,
-    /// Number of times that the log was opened. Records that an earlier opening left behind a cut tail do
-    /// not continue this log.
+    /// Number of times the log has been opened. After a tail was cut off, records from an earlier opening may
+    /// remain in the file; this number shows that they do not continue the log.
     life: u32,
     /// The segments in use, oldest first. New records go into the last one.
     segments: Vec<Segment>,
@@ -184,8 +186,8 @@ impl Wal {
         self.write(&[Body::Boot { epoch }.draft()], ops);
     }
 
-    /// Writes a mark, which proves that the records that are on disk now were there. It also stores what this node
-    /// knows of the others' logs.
+    /// Writes a mark: a record that later proves which records were on disk at this point. The mark also stores
+    /// what this node knows about the other nodes' logs.
     pub fn mark(&mut self, witnesses: &Witnesses, ops: &mut Vec<Op>) {
         self.marked = self.promised.min(self.durable);
         self.write(&[Body::Mark { witnesses }.draft()], ops);
@@ -196,8 +198,8 @@ impl Wal {
         self.promised > self.marked || *witnesses != self.state.kept.witnesses
     }
 
-    /// Appends entries and the hard state as one group, and returns the location of each entry. The entries must be
-    /// contiguous. They replace those that the log has from the first one's index on.
+    /// Appends entries and the hard state as one group, and returns the location of each entry. The entries must
+    /// be contiguous. They replace all existing entries at or after the first new index.
     pub fn append(
         &mut self,
         entries: &[LogEntry],
@@ -225,7 +227,7 @@ impl Wal {
         self.write(&drafts, ops)
     }
 
-    /// Reads entries back. `bytes` begin where the first location does, and all locations are in one segment.
+    /// Reads entries back. `bytes` must begin at the first location, and all locations must be in one segment.
     pub fn read_back(&self, locations: &[Location], bytes: &[u8]) -> Result<Vec<LogEntry>, &'static str> {
         let begin = locations.first().map_or(0, Location::at);
         let read = |location: &Location| {
@@ -245,7 +247,7 @@ impl Wal {
         let hard = self.state.kept.hard;
         let hard = HardState { commit: hard.commit.max(index), ..hard };
         let kept = Kept { hard, conf, ..self.state.kept.clone() };
-        // The current segment holds the record of the reset; the ones before it can go.
+        // The current segment holds the reset record, so earlier segments are no longer needed.
         self.rebase((index, term), true, &kept, self.segments.len() - 1, ops);
     }
 
@@ -273,7 +275,7 @@ impl Wal {
         self.retired.extend(gone.map(|s| Retired { file: s.file, bytes: s.bytes, after }));
     }
 
-    /// Sequence number of the last record that was written. It is on disk once a `Persist` of all operations so far is.
+    /// Sequence number of the last written record. It is on disk once all operations so far have been persisted.
     pub fn written(&self) -> u64 {
         self.sequence
     }
@@ -283,13 +285,13 @@ impl Wal {
         self.promised
     }
 
-    /// The newest records of the other nodes' logs that this node knew of at its last mark.
+    /// The newest known record of each other node's log, as of this node's last mark.
     pub fn witnesses(&self) -> &Witnesses {
         &self.state.kept.witnesses
     }
 
-    /// Reports that all records up to `sequence` are on disk, which is what [`Wal::written`] returned when the
-    /// `Persist` was made. Call it for each `Persisted`: only then are files reused whose content was replaced.
+    /// Reports that all records up to `sequence` are on disk. `sequence` is the value of [`Wal::written`] when
+    /// the `Persist` was made. Call this for each `Persisted`; otherwise obsolete files are not reused.
     pub fn synced(&mut self, sequence: u64) {
         assert!(sequence <= self.sequence, "only what was written can be on disk");
         self.durable = self.durable.max(sequence);
@@ -300,7 +302,7 @@ impl Wal {
         self.state.base.0.next()
     }
 
-    /// Index of the last entry, or the one before the first if the log is empty.
+    /// Index of the last entry, or `first() - 1` if the log is empty.
     pub fn last(&self) -> Index {
         self.state.last
     }
@@ -314,7 +316,7 @@ impl Wal {
         self.member
     }
 
-    /// Bytes of all segments in use, including their heads and entries that were replaced.
+    /// Total size of the segments in use, including segment headers and replaced entries.
     pub fn bytes(&self) -> u64 {
         self.segments.iter().map(|segment| segment.used).sum()
     }
@@ -368,7 +370,7 @@ impl Wal {
         }
     }
 
-    /// Opens the next segment, with room for a record of `size`, and returns the bytes of its head.
+    /// Opens the next segment, with space for a record of `size` bytes, and returns the encoded segment header.
     fn roll(&mut self, size: u64, ops: &mut Vec<Op>) -> Vec<u8> {
         let need = HEAD_BYTES as u64 + size;
         let unused = self.segments.pop_if(|segment| segment.first_sequence > self.sequence);

@@ -39,8 +39,8 @@ plait_base::planted_bugs! {
     FloorIsStable,
     /// A lease is granted to every node that asks, however far it lags.
     GrantsToLaggards,
-    /// A lease is refused to a node that has not applied what is committed, although the leader has
-    /// not applied it either.
+    /// A node is refused a lease because it has not applied all committed entries, although the leader has not
+    /// applied them either.
     LeaseByCommit,
     /// A wiped node comes back under its old id and votes again.
     WipedVotes,
@@ -57,7 +57,8 @@ plait_base::planted_bugs! {
     VoteForgotten,
     /// The log is cut at the newest checkpoint, not at the older one.
     CutAtNewest,
-    /// A checkpoint holds each room as it is, although some have not applied the entry that the checkpoint names.
+    /// A checkpoint stores the current state of each room, although some rooms have not applied the checkpoint's
+    /// entry.
     PinnedApart,
     /// A read is answered before this node has applied its read index.
     IndexNotAwaited,

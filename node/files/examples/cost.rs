@@ -1,7 +1,8 @@
-//! Cost of the files: CPU time of each operation and question, and memory for each file.
+//! Measures the cost of the file tree: CPU time per operation and query, and memory per file.
 //!
-//! This is not a benchmark of the whole system: there is one thread, no log, no network and no content. Run it with `cargo run
-//! --release -p plait-files --example cost`. Another number of files can be given.
+//! This is not a benchmark of the whole system: there is one thread, no log, no network and no content.
+//! Run it with `cargo run --release -p plait-files --example cost`. The number of files can be given as an
+//! argument.
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
@@ -14,7 +15,8 @@ use std::time::{Duration, Instant};
 /// Files in each directory.
 const DIRECTORY: u64 = 1000;
 
-/// CPU time of this process, if the system provides it, so that other processes matter little; otherwise elapsed time.
+/// CPU time of this process, which other processes hardly affect. Falls back to elapsed time if the system
+/// does not provide CPU time.
 fn cpu(start: Instant) -> Duration {
     let stat = std::fs::read_to_string("/proc/self/schedstat").unwrap_or_default();
     stat.split(' ')
@@ -62,7 +64,7 @@ impl Node {
     }
 }
 
-/// A name as a cache would give it.
+/// A file name typical of a cache.
 fn name(n: u64) -> Bytes {
     format!("mage---{n:08x}.php").into()
 }

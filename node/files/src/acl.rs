@@ -1,6 +1,7 @@
 //! POSIX access control lists, in the form in which Linux passes them as extended attributes.
 //!
-//! Rules: POSIX.1e draft 17 and acl(5). The kernel checks access with them; here they follow the mode, and the mode follows them.
+//! Rules: POSIX.1e draft 17 and acl(5). The kernel does the access checks; this module keeps the ACL and the
+//! file mode consistent with each other.
 
 use crate::api::Errno;
 use plait_base::{Reader, Writer, codec};
@@ -29,12 +30,12 @@ struct Entry {
     id: u32,
 }
 
-/// Its entries are in the order of their tags.
+/// An access control list, with its entries sorted by tag.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Acl(Vec<Entry>);
 
 impl Acl {
-    /// Reads a list. `Ok(None)` if it is empty, which removes it.
+    /// Parses an ACL. Returns `Ok(None)` for an empty list, which means that the ACL is to be removed.
     pub fn parse(value: &[u8]) -> Result<Option<Acl>, Errno> {
         let entries = Acl::entries(value).map_err(|_| Errno::Invalid)?;
         if entries.is_empty() {
@@ -76,13 +77,13 @@ impl Acl {
         w.0.into()
     }
 
-    /// True if the nine bits of a mode say the same.
+    /// True if the nine permission bits of a mode can express this ACL.
     pub fn is_minimal(&self) -> bool {
         self.0.len() == 3
     }
 
-    /// The entries that the nine bits of a mode stand for, with the position of their bits. The group's bits are those of the mask,
-    /// if there is one.
+    /// The entries that correspond to the nine permission bits, each with its bit position in the mode. The group
+    /// bits correspond to the mask entry, if there is one.
     fn classes(&mut self) -> impl Iterator<Item = (&mut u16, u32)> {
         let group =
             if self.0.iter().any(|entry| entry.tag == Tag::Mask) { Tag::Mask } else { Tag::OwningGroup };
@@ -94,12 +95,12 @@ impl Acl {
         })
     }
 
-    /// The nine bits of the mode that belongs to this list.
+    /// The nine permission bits that correspond to this ACL.
     pub fn mode(&mut self) -> u16 {
         self.classes().fold(0, |mode, (allowed, at)| mode | *allowed << at)
     }
 
-    /// Follows a change of the mode.
+    /// Updates the ACL after a change of the mode.
     pub fn set_mode(&mut self, mode: u16) {
         self.classes().for_each(|(allowed, at)| *allowed = mode >> at & 7);
     }

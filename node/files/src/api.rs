@@ -1,6 +1,6 @@
-//! Questions to the files, and answers. A mount and programs use the same ones.
+//! Requests to the file tree, and their answers. Mounts and programs use the same types.
 //!
-//! Modes, numbers of errors and the meaning of each call are those of Linux, because the mount passes them on.
+//! Modes, error numbers and the meaning of each call follow Linux, because the mount passes them on.
 
 use crate::op::Change;
 use plait_base::{Bytes, Digest, Slot};
@@ -11,15 +11,15 @@ use std::fmt;
 pub struct Ino(pub u64);
 
 impl Ino {
-    /// The directory that is mounted.
+    /// The root directory of the mount.
     pub const ROOT: Ino = Ino(1);
 
-    /// It is a directory whose name can't be changed.
+    /// True for the predefined directories, which can't be renamed.
     pub fn keeps_name(self) -> bool {
         self < crate::tree::NEXT
     }
 
-    /// It is a directory around the writable ones, of which nothing can be changed.
+    /// True for the read-only directories above the writable ones.
     pub fn never_changes(self) -> bool {
         crate::Tree::writable(self).is_err()
     }
@@ -60,7 +60,7 @@ pub struct Attr {
     pub links: u32,
     pub uid: u32,
     pub gid: u32,
-    /// Number of the device, for the two kinds of devices.
+    /// Device number, for block and character devices.
     pub device: u32,
     pub size: u64,
     /// Bytes that are not holes.
@@ -75,7 +75,7 @@ pub struct Attr {
 pub struct Entry {
     pub name: Bytes,
     pub attr: Attr,
-    /// Identifies the place in the listing. It stays valid while other entries come and go.
+    /// Position in the directory listing. It stays valid while other entries are added or removed.
     pub cookie: u64,
 }
 
@@ -90,10 +90,10 @@ pub struct Chunk {
 /// A range of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Part {
-    /// Its place in the file.
+    /// Offset of the range in the file.
     pub at: u64,
     pub bytes: u64,
-    /// The chunk that has the bytes, and where they begin there; `None`: a hole, which reads as zeros.
+    /// The chunk that holds the bytes, and their offset in the chunk; `None` for a hole, which reads as zeros.
     pub from: Option<(Chunk, u32)>,
 }
 
@@ -101,12 +101,12 @@ pub struct Part {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Lock {
     pub slot: Slot,
-    /// Number of the node's life, as [`Answer::Life`] gives it. A lock ends with the life of its node.
+    /// Number of the node's session (its *life*), from [`Answer::Life`]. The lock ends with that session.
     pub life: u32,
-    /// The kernel's name for the process or the open file that has the lock.
+    /// The kernel's id for the process or open file that holds the lock.
     pub owner: u64,
     pub pid: u32,
-    /// It is a lock of `flock`, which is for a whole file and does not conflict with those of `fcntl`.
+    /// True for an `flock` lock, which covers the whole file and does not conflict with `fcntl` locks.
     pub flock: bool,
     pub exclusive: bool,
     /// First and last byte.
@@ -117,25 +117,26 @@ pub struct Lock {
 /// What `statfs` shows.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub struct Space {
-    /// Number of inodes, and the most that there may be.
+    /// Current and maximum number of inodes.
     pub files: u64,
     pub files_max: u64,
-    /// Bytes of all chunks, each counted once, and the most that they may be.
+    /// Current and maximum size of all chunks, in bytes. Each chunk is counted once.
     pub bytes: u64,
     pub bytes_max: u64,
 }
 
-/// What a client of a node asks for.
+/// A client's request to the files of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
     Ask(Query),
-    /// `life`: the node's life in which a lock was taken through the same descriptor. If that life has ended, so has the lock, and
-    /// nothing is changed (`Io`). Content is written with `Write`, not with this.
+    /// Changes the tree. To write content, use `Write` instead.
+    /// `life` is the node's session in which the same descriptor took a lock. If that session has ended, the lock
+    /// is lost, and the request fails with `Io` and changes nothing.
     Change {
         change: Change,
         life: Option<u32>,
     },
-    /// Writes bytes, whose hash is `name`, at an offset or (`None`) at the end of the file.
+    /// Writes `bytes` at offset `at`, or appends them if `at` is `None`. `name` is their hash.
     Write {
         ino: Ino,
         at: Option<u64>,
@@ -151,15 +152,17 @@ pub enum Request {
     Close {
         ino: Ino,
     },
-    /// Takes a lock. If another one is in the way, the answer is `Again`, or (`ticket`) it waits until the lock is free or
-    /// `Interrupt` comes with this ticket. Answered with the life in which it is valid. The node fills in the lock's slot and life.
+    /// Takes a lock. On a conflict, a request without a `ticket` fails with `Again`. A request with a `ticket`
+    /// waits until the lock is free or an `Interrupt` with that ticket arrives.
+    /// The answer is the node's session (`life`) in which the lock is valid. The node fills in the lock's `slot`
+    /// and `life`.
     Lock {
         ino: Ino,
         lock: Lock,
         ticket: Option<u64>,
     },
-    /// The process that waits for a lock got a signal. The waiting request is answered with `Interrupted`, if it still waits; this one
-    /// always with `Done`.
+    /// A process got a signal while waiting for a lock. If its `Lock` request still waits, that request fails
+    /// with `Interrupted`. The `Interrupt` itself is always answered with `Done`.
     Interrupt {
         ticket: u64,
     },
@@ -167,13 +170,13 @@ pub enum Request {
         ino: Ino,
         lock: Lock,
     },
-    /// Fetches these chunks from the other nodes, because this one could not read them.
+    /// Fetches chunks from the other nodes after a local read has failed.
     Fetch {
         chunks: Vec<Chunk>,
     },
 }
 
-/// A question that changes nothing.
+/// A read-only request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Query {
     Lookup {
@@ -199,7 +202,8 @@ pub enum Query {
         at: u64,
         bytes: u64,
     },
-    /// The next byte at or after `at` that is in a hole, or that is not. `NoAddress`: there is none, or `at` is not before the end.
+    /// Finds the next hole, or the next data, at or after `at`. Fails with `NoAddress` if there is none, or if
+    /// `at` is at or beyond the end of the file.
     Seek {
         ino: Ino,
         at: u64,
@@ -212,7 +216,7 @@ pub enum Query {
     Xattrs {
         ino: Ino,
     },
-    /// A lock that conflicts with this one.
+    /// Finds a lock that conflicts with the given lock.
     Blocker {
         ino: Ino,
         lock: Lock,
@@ -222,7 +226,7 @@ pub enum Query {
         ino: Ino,
     },
     Space,
-    /// The number of this slot's present life; 0 if it has none, because the last one has ended.
+    /// The number of this slot's current session (its *life*); 0 if its last session has ended.
     Life {
         slot: Slot,
     },
@@ -235,7 +239,7 @@ pub enum Answer {
     Target(Bytes),
     /// The entries, and whether there are more.
     List(Vec<Entry>, bool),
-    /// The file's size, and the parts of the range up to there.
+    /// The file's size, and the parts of the requested range up to the end of the file.
     Parts(u64, Vec<Part>),
     Offset(u64),
     Xattr(Bytes),
@@ -246,7 +250,7 @@ pub enum Answer {
     Life(u32),
 }
 
-/// Why something can't be done, with Linux's number.
+/// The reason why a request failed, as a Linux error number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(i32)]
 pub enum Errno {
@@ -316,7 +320,7 @@ impl Errno {
         self as i32
     }
 
-    /// `None` if the files never answer with this number.
+    /// Converts a Linux error number; `None` if this crate never returns that error.
     pub fn from_number(number: i32) -> Option<Errno> {
         Errno::ALL.into_iter().find(|errno| errno.number() == number)
     }

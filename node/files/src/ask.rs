@@ -1,4 +1,4 @@
-//! Questions, which are answered from the last complete log entry.
+//! Answers queries from the state after the last completely applied log entry.
 
 use crate::api::{Answer, Entry, Errno, Ino, Lock, Part, Query, Space};
 use crate::locks::{conflict, first_lock, whole};
@@ -21,8 +21,8 @@ impl Newest {
 }
 
 impl Tree {
-    /// Answers a question. Also returns the position of the newest change that the answer shows: of that inode or directory, not of
-    /// the whole tree.
+    /// Answers a query. Also returns the seqno of the newest change that the answer reflects. Only changes to the
+    /// queried inode or directory count, not changes elsewhere in the tree.
     pub fn ask(&self, query: &Query) -> (Asked, Seqno) {
         let mut newest = Newest(Seqno::ZERO);
         let answer = self.answer(query, &mut newest);
@@ -114,7 +114,7 @@ impl Tree {
     }
 
     fn lookup(&self, parent: Ino, name: &[u8], newest: &mut Newest) -> Result<Ino, Errno> {
-        // Only a change of this very name matters, not each change of the directory.
+        // Only changes to this name matter, not other changes to the directory.
         let Some(&Inode { node: Node::Directory { parent: above, .. }, .. }) =
             self.tables.inodes.get_at(self.visible, &parent).0
         else {

@@ -10,14 +10,15 @@ const SET_USER_ID: u16 = 0o4000;
 const SET_GROUP_ID: u16 = 0o2000;
 const GROUP_EXECUTES: u16 = 0o010;
 
-/// Capabilities of a program, which end with any change of it.
+/// The extended attribute that holds a program's capabilities. Any change to the program removes it.
 const CAPABILITIES: &[u8] = b"security.capability";
 
-/// Bytes of all extended attributes of one inode.
+/// Maximum total size of one inode's extended attributes, in bytes.
 const XATTR_BYTES_MAX: usize = 64 << 10;
 const XATTR_NAME_BYTES_MAX: usize = 255;
 
-/// The mode of a file after a change of its owner or its content, so that nobody else's program runs with the owner's rights.
+/// Returns the mode that a file gets when its owner or content changes. Set-id bits are cleared, so that
+/// another user's program cannot run with the owner's rights.
 fn without_rights(mode: u16) -> u16 {
     let group = if mode & GROUP_EXECUTES != 0 { SET_GROUP_ID } else { 0 };
     mode & !(SET_USER_ID | group)

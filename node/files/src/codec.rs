@@ -1,7 +1,7 @@
 //! Encoding of operations and of their answers.
 //!
-//! Content that travels in an operation is at its end. So it is decoded without a copy, and the hash chain leaves it out: the
-//! chunk's name says the same.
+//! If an operation carries file content, the content comes last. So it can be decoded without a copy, and
+//! left out of the hash chain: the chunk's name is already a hash of the content.
 
 use crate::api::{Answer, Attr, Chunk, Errno, Ino, Kind, Lock, Time};
 use crate::op::{Allocate, Change, Data, Op, Rename, SetAttr, SetXattr};
@@ -167,7 +167,7 @@ impl Change {
         }
     }
 
-    /// `op` are the bytes of the whole operation, of which `r` reads the last part.
+    /// Decodes a change. `op` is the whole encoded operation, and `r` reads its last part.
     fn decode(r: &mut Reader<'_>, op: &Bytes) -> Result<Change, Error> {
         let text = |r: &mut Reader<'_>| r.bytes().map(|bytes| op.slice_ref(bytes));
         let data = |r: &mut Reader<'_>| {
@@ -251,7 +251,7 @@ const OFFSET: u8 = 2;
 const LIFE: u8 = 3;
 const ERROR: u8 = 4;
 
-/// Only the answers to changes are encoded. Those to questions never leave their node in this form.
+/// Encodes the answer to a change. Answers to queries never leave their node in this form.
 pub(crate) fn encode_answer(answer: &Result<Answer, Errno>) -> Bytes {
     let mut w = Writer::with_capacity(80);
     match answer {

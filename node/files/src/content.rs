@@ -1,8 +1,9 @@
-//! Contents of files: lists of extents, which name chunks.
+//! File contents: lists of extents, which refer to chunks.
 //!
-//! No chunk is ever read here. A write replaces extents by one for its new chunk; what is left of an older chunk stays in use, whole,
-//! until nothing refers to it any more.
-//! Invariant: extents of a file do not overlap, and a chunk is counted in `chunks` once for each extent that refers to it.
+//! This module never reads a chunk. A write replaces the extents in its range with one extent for the new
+//! chunk. A partly overwritten chunk is kept whole until no extent refers to it.
+//! Invariant: extents of a file do not overlap, and a chunk is counted in `chunks` once for each extent that
+//! refers to it.
 
 use crate::api::{Answer, Chunk, Errno, Ino};
 use crate::op::{Allocate, Data};
@@ -12,9 +13,10 @@ use crate::zoo::{self, Bug};
 
 /// Largest file, as in Linux.
 const FILE_BYTES_MAX: u64 = i64::MAX as u64;
-/// A longer reserved range has several extents.
+/// Maximum size of a reserved extent. A longer reserved range is split into several extents.
 const RESERVED_BYTES_MAX: u64 = 1 << 30;
-/// There may be this many times as many extents as files, because each needs memory.
+/// The limit on extents is the limit on files times this factor. Extents are limited because each needs
+/// memory.
 const EXTENTS_FOR_FILE: u64 = 4;
 
 fn file_of(inode: &Inode) -> Result<&File, Errno> {
@@ -25,13 +27,13 @@ fn file_of(inode: &Inode) -> Result<&File, Errno> {
     }
 }
 
-/// The end of a range that a file may have.
+/// Returns the end of a range. Fails if it exceeds the maximum file size.
 fn end_of(at: u64, bytes: u64) -> Result<u64, Errno> {
     at.checked_add(bytes).filter(|end| *end <= FILE_BYTES_MAX).ok_or(Errno::TooLarge)
 }
 
 impl Extent {
-    /// A part of this extent, `from` bytes behind its beginning.
+    /// The part of this extent that begins at offset `from` within it.
     fn part(&self, from: u64, bytes: u64) -> Extent {
         let shifted = |(chunk, at): (Chunk, u32)| (chunk, at + from as u32);
         Extent { bytes: bytes as u32, from: self.from.map(shifted) }
@@ -50,7 +52,7 @@ impl Tree {
         });
     }
 
-    /// The content of a file has changed, and now reaches at least to `end`.
+    /// Records that a file's content has changed, and extends the file to `end` if it is shorter.
     fn written(&mut self, ino: Ino, end: u64, keep_mode: bool) {
         self.change_file(ino, |file| file.size = file.size.max(end));
         self.touch(ino, |inode| inode.modified = inode.changed);
@@ -58,7 +60,7 @@ impl Tree {
         self.end_rights(ino, keep_mode);
     }
 
-    /// Counts the references to all chunks from nothing.
+    /// Rebuilds the reference counts of all chunks.
     pub(crate) fn count_chunks(&mut self) {
         let all: Vec<Extent> = self.tables.extents.range(..).map(|(_, extent)| *extent).collect();
         all.iter().for_each(|extent| self.refer(extent));
@@ -110,7 +112,8 @@ impl Tree {
         (key.at + u64::from(extent.bytes) > from).then_some((key.at, *extent))
     }
 
-    /// Makes a hole of a range, and returns with which error it stopped. The file's size and times stay.
+    /// Turns a range into a hole. Stops with an error if the budget runs out. The file's size and times do not
+    /// change.
     pub(crate) fn clear(&mut self, ino: Ino, from: u64, to: u64, budget: &mut u32) -> Done<()> {
         let mut cleared = 0;
         let mut done = Ok(());
@@ -152,7 +155,7 @@ impl Tree {
         if self.tables.extents.len() as u64 >= extents_max { Err(Errno::NoSpace) } else { Ok(()) }
     }
 
-    /// Fails if a chunk is one too many, although it may use space that is reserved in this range.
+    /// Fails if there is no space for the chunk. Space that is reserved in this range counts as available.
     fn has_space(&self, chunk: Chunk, ino: Ino, from: u64, to: u64) -> Result<(), Errno> {
         self.has_extents()?;
         let new = if self.chunks.contains_key(&chunk.name) { 0 } else { u64::from(chunk.bytes) };
@@ -237,8 +240,8 @@ impl Tree {
         self.attr(ino)
     }
 
-    /// Fails if there is no space for the holes in a range, or (`all`) for the whole range without its content. Space that the content
-    /// leaves is not counted, because other files may use the same chunks.
+    /// Fails if there is no space to reserve the holes in a range. With `all`, the parts that now hold content
+    /// must be reserved too. Their chunks do not count as freed, because other files may share them.
     fn can_reserve(&self, ino: Ino, from: u64, to: u64, all: bool) -> Result<(), Errno> {
         self.has_extents()?;
         let (bytes, bytes_max) = (self.facts.bytes, self.facts.bounds.bytes);
@@ -250,7 +253,7 @@ impl Tree {
         if new == 0 || bytes.saturating_add(new) <= bytes_max { Ok(()) } else { Err(Errno::NoSpace) }
     }
 
-    /// Reserves the holes in a range. `progress` bytes of it are done.
+    /// Reserves the holes in a range. The first `progress` bytes of the range are already done.
     fn reserve(&mut self, ino: Ino, from: u64, to: u64, budget: &mut u32) -> Done<()> {
         let mut reserved = 0;
         let mut done = Ok(());
@@ -272,7 +275,8 @@ impl Tree {
         done
     }
 
-    /// The extent, or the hole, in which the byte `at` is: the bytes from there to its end, or to `to`.
+    /// Finds the extent or hole that contains byte `at`. Returns the part from `at` to its end, but not beyond
+    /// `to`.
     fn next_part(&self, ino: Ino, at: u64, to: u64) -> (u64, Option<Extent>) {
         if let Some((start, extent)) = self.last_in(ino, at, at + 1) {
             let bytes = (start + u64::from(extent.bytes)).min(to) - at;
@@ -282,7 +286,7 @@ impl Tree {
         (next.map_or(to, |(key, _)| key.at) - at, None)
     }
 
-    /// Gives a range of one file the content of a range of another one. `progress` bytes of it are done.
+    /// Clones a range from one file into another. The first `progress` bytes of the range are already done.
     pub(crate) fn clone_range(
         &mut self,
         from: (Ino, u64),
@@ -311,7 +315,7 @@ impl Tree {
             if let Err(stop) = self.clear(to.0, target, target + part, budget).and_then(|()| spend(budget)) {
                 break Err(stop);
             }
-            // Space that is reserved there is not reserved here.
+            // Reserved space in the source becomes a hole in the target.
             if let Some(extent) = extent.filter(|extent| extent.from.is_some()) {
                 self.put(to.0, target, extent);
                 stored += part;

@@ -1,6 +1,6 @@
 //! Export and import of the tree, for checkpoints and for nodes that join.
 //!
-//! The tables are exported one after the other, each in the order of its keys. Everything that can be found out from the rows is
+//! The tables are exported one after the other, each in key order. Data that can be derived from the rows is
 //! not exported: which chunks are in use, and how much space they need.
 
 use crate::api::Ino;
@@ -109,7 +109,7 @@ impl Importer {
         table.ok_or(Error::Tag { what: "a row of the files", tag: tag.into() })?.import(key, value)
     }
 
-    /// Returns the tree if the rows match the head, otherwise the reason.
+    /// Returns the tree if the rows match the export's header (`head`), otherwise the reason for the failure.
     pub fn finish(self, head: &[u8]) -> Result<Tree, String> {
         let mut tree = self.0;
         let state = tree.read_head(head).map_err(|error| format!("the head of the files {error}"))?;
@@ -127,7 +127,7 @@ impl Importer {
 }
 
 impl Tree {
-    /// Reads all that is not a row, and returns the hash of the rows.
+    /// Reads the export's header, which holds all state except the rows. Returns the expected hash of the rows.
     fn read_head(&mut self, head: &[u8]) -> Result<Digest, Error> {
         let (body, check) = head.split_at(head.len().saturating_sub(32));
         let mut r = Reader::new(body);

@@ -1,7 +1,8 @@
-//! Locks of `fcntl` and `flock`, and the lives of nodes, with which they end.
+//! `fcntl` and `flock` locks, and node sessions. A session is called a *life*; a node's locks end with it.
 //!
-//! A lock of `fcntl` covers a range of bytes. An owner's ranges never overlap: a new one replaces what it had there, and ranges of
-//! the same kind that touch become one. Waiting for a lock is left to the node that asks.
+//! An `fcntl` lock covers a range of bytes. An owner's ranges never overlap: a new lock replaces the owner's
+//! earlier locks in that range, and adjacent ranges of the same kind are merged. Waiting for a lock is left
+//! to the requesting node.
 
 use crate::api::{Answer, Errno, Ino, Lock};
 use crate::rows::{Held, LockKey, Removed};
@@ -19,19 +20,19 @@ fn same_owner(a: &Lock, b: &Lock) -> bool {
     (a.slot, a.owner) == (b.slot, b.owner)
 }
 
-/// Returns whether the second lock prevents the first one.
+/// Returns whether `other` blocks `wanted`.
 pub(crate) fn conflict(wanted: &Lock, other: &Lock) -> bool {
     let overlap = wanted.from <= other.to && other.from <= wanted.to;
     overlap && (wanted.exclusive || other.exclusive) && !same_owner(wanted, other)
 }
 
-/// The first possible lock of one kind on a file that begins at this byte.
+/// The smallest possible key of a lock with this file, kind and first byte.
 pub(crate) fn first_lock(ino: Ino, flock: bool, from: u64) -> LockKey {
     LockKey { ino, flock, from, slot: Slot::ALL[0], owner: 0 }
 }
 
 impl Tree {
-    /// Fails if this is not the present life of the node.
+    /// Fails unless `life` is the node's current session.
     pub(crate) fn lives(&self, slot: Slot, life: u32) -> Result<(), Errno> {
         let present = self.facts.lives[slot.at()];
         if present == (Life { number: life, ended: false }) { Ok(()) } else { Err(Errno::Io) }
@@ -54,7 +55,7 @@ impl Tree {
         if blocked && !lock.flock {
             return Err(Errno::Again.into());
         }
-        // A lock of flock that changes its kind is released first, also if the new one can't be taken.
+        // When an `flock` lock changes its kind, the old lock is released even if the new one can't be taken.
         self.replace_locks(ino, lock, !blocked);
         if blocked {
             return Err(Errno::Again.into());
@@ -63,14 +64,15 @@ impl Tree {
     }
 
     pub(crate) fn unlock(&mut self, ino: Ino, lock: &Lock) -> Done {
-        // The locks of an ended life are gone. A lock that this owner has now is of the next life.
+        // The locks of an ended session (`life`) are gone. Any lock that this owner holds now belongs to a later
+        // session.
         if self.lives(lock.slot, lock.life).is_ok() {
             self.replace_locks(ino, lock, false);
         }
         Ok(Answer::Done)
     }
 
-    /// Removes the owner's locks in a range, and then (`takes`) puts the new one there.
+    /// Removes the owner's locks in the range of `lock`. Then inserts `lock` if `takes` is true.
     fn replace_locks(&mut self, ino: Ino, lock: &Lock, takes: bool) {
         let reach = lock.to.saturating_add(1);
         let own: Vec<Lock> = self
@@ -138,8 +140,8 @@ impl Tree {
         Ok(Answer::Done)
     }
 
-    /// Releases the locks of a node, and closes its files. Looks at every lock and every removed file; `progress` is the first
-    /// inode that was not looked at.
+    /// Releases a node's locks and closes its files. Scans all locks and all removed files; `progress` is the
+    /// next inode to scan.
     fn end(&mut self, slot: Slot, budget: &mut u32) -> Done<()> {
         loop {
             let ino = Ino(self.progress);

@@ -1,6 +1,7 @@
 //! Directories: creation, links, removal and renames.
 //!
-//! The kernel checks permissions before it asks. Errors are those of Linux, in its order.
+//! The kernel checks permissions before it sends a request. The errors are the same as in Linux, and are
+//! checked in the same order.
 
 use crate::acl::{self, Acl};
 use crate::api::{Answer, Errno, Ino, Kind, Time};
@@ -14,7 +15,7 @@ use plait_base::{Digest, Slot};
 pub(crate) const NAME_BYTES_MAX: usize = 255;
 /// Longest target of a symbolic link, in bytes.
 const TARGET_BYTES_MAX: usize = 4095;
-/// Most names of one inode.
+/// Maximum number of hard links to one inode.
 const LINKS_MAX: u32 = 65_000;
 
 const SET_GROUP_ID: u16 = 0o2000;
@@ -22,7 +23,7 @@ const SET_GROUP_ID: u16 = 0o2000;
 /// The low bits of a cookie distinguish names with the same hash.
 const SAME_HASH_BITS: u32 = 8;
 
-/// A new inode, as the process asked for it.
+/// The parameters that a process has requested for a new inode.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct New {
     pub kind: Kind,
@@ -32,7 +33,8 @@ pub(crate) struct New {
     pub gid: u32,
 }
 
-/// The cookies that a name may have. They are positive as `i64`, and from 256 up, so a mount can use smaller ones for `.` and `..`.
+/// The possible cookies of a name. They are positive as `i64` and at least 256, so a mount can use smaller
+/// values for `.` and `..`.
 pub(crate) fn cookies(name: &[u8]) -> std::ops::RangeInclusive<u64> {
     let hash = (Digest::of(&[name]).short() >> (SAME_HASH_BITS + 1)).max(1);
     let first = hash << SAME_HASH_BITS;
@@ -58,12 +60,12 @@ impl Tree {
         Ok(Answer::Attr(self.inode(ino)?.attr(ino)))
     }
 
-    /// The time of a change of this inode: now, but always later than the change before.
+    /// Timestamp for a change of this inode: the current time, but always later than its previous change.
     fn stamp(&self, inode: &Inode) -> Time {
         Time(self.time.0.max(inode.changed.0 + 1))
     }
 
-    /// Changes an inode, and its time of change.
+    /// Edits an inode and updates its change time (`ctime`).
     pub(crate) fn touch(&mut self, ino: Ino, edit: impl FnOnce(&mut Inode)) {
         let Some(inode) = self.tables.inodes.get(&ino) else { return };
         let now = self.stamp(inode);
@@ -73,7 +75,7 @@ impl Tree {
         });
     }
 
-    /// A directory in which names can be found.
+    /// Returns the inode if it is a directory that has not been removed.
     fn directory(&self, ino: Ino) -> Result<&Inode, Errno> {
         match self.inode(ino)? {
             inode if !inode.is_directory() => Err(Errno::NotDirectory),
@@ -89,7 +91,8 @@ impl Tree {
         same.find(|(_, entry)| *entry.name == *name).map(|(place, entry)| (*place, entry.ino))
     }
 
-    /// Gives an inode a name that is free. The directory's times and the inode's links are not changed.
+    /// Adds a directory entry under an unused name. Does not update the directory's times or the inode's link
+    /// count.
     pub(crate) fn enter(&mut self, parent: Ino, name: &[u8], ino: Ino) -> Result<(), Errno> {
         let place = |cookie| Place { parent, cookie };
         let mut free = cookies(name).map(place).filter(|place| self.tables.names.get(place).is_none());
@@ -111,7 +114,7 @@ impl Tree {
         });
     }
 
-    /// The names in a directory have changed. `links`: by how much the number of its subdirectories has grown.
+    /// Updates a directory after its entries have changed. `links` is the change in its number of subdirectories.
     fn changed_names(&mut self, parent: Ino, links: i32) {
         self.touch(parent, |inode| {
             inode.modified = inode.changed;
@@ -239,8 +242,8 @@ impl Tree {
         self.find(parent, name).ok_or(Errno::NotFound)
     }
 
-    /// Removes one link of an inode whose name will be removed next. If it was the last one, the inode waits until every node has
-    /// closed it. Nothing but its content has changed if the budget is used up.
+    /// Removes one link of an inode; the caller removes the name next. After its last link, the inode is kept
+    /// until every node has closed it. If the budget runs out, only the inode's content has changed.
     fn drop_name(&mut self, ino: Ino, budget: &mut u32) -> Done<()> {
         let inode = self.inode(ino)?;
         if !inode.is_directory() && inode.links > 1 {
@@ -277,7 +280,7 @@ impl Tree {
         Ok(())
     }
 
-    /// Returns whether `ino` is this directory, or is above it.
+    /// Returns whether `ino` is `directory` or one of its ancestors.
     fn is_above(&self, ino: Ino, mut directory: Ino) -> bool {
         while directory != ino {
             match self.tables.inodes.get(&directory).map(|inode| &inode.node) {
@@ -340,8 +343,8 @@ impl Tree {
         Ok(Answer::Done)
     }
 
-    /// An inode has got a name in the directory `to`, and loses its old one. `links`: how many subdirectories were added to `to`
-    /// besides.
+    /// Removes an inode's old name after it got a new name in the directory `to`. `links` is the change in the
+    /// number of subdirectories of `to`, not counting this inode.
     fn moved(&mut self, old: Place, to: Ino, ino: Ino, links: i32) {
         if !zoo::on(Bug::RenameKeepsOldName) {
             self.leave(old);
@@ -379,7 +382,7 @@ impl Tree {
         }
     }
 
-    /// A node has closed removed files.
+    /// Records that a node has closed these removed files.
     pub(crate) fn closed(&mut self, slot: Slot, life: u32, files: &[Ino], budget: &mut u32) -> Done {
         self.lives(slot, life)?;
         while let Some(ino) = files.get(self.progress as usize) {

@@ -8,9 +8,10 @@ use plait_base::{Bytes, Slot};
 /// One operation of the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Op {
-    /// The wall clock of the node that proposed it. The tree never lets a file's times go back by it.
+    /// Wall-clock time on the proposing node. A file's times never go backwards because of this value.
     pub time: Time,
-    /// It is made under a lock of this life of a node. If that has ended, nothing changes, and the answer is `Io`.
+    /// For a change made under a lock: the node, and its session that holds the lock. If that session has ended,
+    /// nothing changes, and the answer is `Io`.
     pub life: Option<(Slot, u32)>,
     pub change: Change,
 }
@@ -31,7 +32,7 @@ pub enum Change {
         parent: Ino,
         name: Bytes,
         kind: Kind,
-        /// As the process asked for it. `umask` is removed from it here, unless the directory has a default ACL.
+        /// The mode that the process requested. The tree applies `umask`, unless the directory has a default ACL.
         mode: u16,
         umask: u16,
         uid: u32,
@@ -39,7 +40,7 @@ pub enum Change {
         device: u32,
         target: Bytes,
     },
-    /// Gives an inode another name.
+    /// Creates a hard link to an inode.
     Link {
         ino: Ino,
         parent: Ino,
@@ -62,22 +63,22 @@ pub enum Change {
         ino: Ino,
         set: SetAttr,
     },
-    /// Writes at an offset; `None`: at the end of the file, wherever that is then. Answered with the offset at which the file
-    /// goes on after it.
+    /// Writes at an offset, or (with `None`) at the end of the file as it is when the change is applied. Answered
+    /// with the offset just after the written bytes.
     Write {
         ino: Ino,
         at: Option<u64>,
         data: Data,
         keep_mode: bool,
     },
-    /// Reserves, or makes a hole of, a range.
+    /// Reserves space for a range, or turns the range into a hole.
     Allocate {
         ino: Ino,
         at: u64,
         bytes: u64,
         how: Allocate,
     },
-    /// Lets a range of one file have the same content as a range of another one. Answered with the number of bytes.
+    /// Clones a range from one file into another. Answered with the number of bytes.
     Clone {
         from: Ino,
         from_at: u64,
@@ -111,17 +112,18 @@ pub enum Change {
         life: u32,
         files: Vec<Ino>,
     },
-    /// A node begins a new life, before it opens a file or takes a lock. Its previous life ends. Answered with `Life`.
+    /// Begins a node's new session (its *life*), and ends its previous session. A node does this before it opens
+    /// a file or takes a lock. Answered with `Life`.
     Begin {
         slot: Slot,
     },
-    /// A life of a node has ended: its locks are released, and it has no open files. Nothing happens if it ended before.
-    /// Removed files don't wait for this node until it begins its next life.
+    /// Ends a node's session (`life`): its locks are released, and its files count as closed. Does nothing if the
+    /// session has already ended. Removed files are not kept for this node until it begins its next session.
     Ended {
         slot: Slot,
         life: u32,
     },
-    /// Sets the most that the tree may hold. What is there already stays.
+    /// Sets the tree's limits on bytes and files. Existing data is kept.
     Bound {
         bytes_max: u64,
         files_max: u64,
@@ -131,11 +133,11 @@ pub enum Change {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Rename {
-    /// What has the new name is replaced.
+    /// An existing entry with the new name is replaced.
     Replace = 0,
     /// The new name must be free.
     NoReplace = 1,
-    /// The two exchange their names.
+    /// Source and target exchange their names.
     Exchange = 2,
 }
 
@@ -144,13 +146,13 @@ pub enum Rename {
 pub enum Allocate {
     /// Reserves space, and lets the file grow if it must.
     Grow = 0,
-    /// Reserves space within the file's size.
+    /// Reserves space without changing the file's size.
     Keep = 1,
     /// Makes a hole. The size stays.
     Hole = 2,
     /// Makes a range of zeros, and lets the file grow if it must.
     Zero = 3,
-    /// Makes a range of zeros within the file's size.
+    /// Makes a range of zeros without changing the file's size.
     ZeroKeep = 4,
 }
 
@@ -162,14 +164,16 @@ pub enum SetXattr {
     Replace = 2,
 }
 
-/// What `chmod`, `chown`, `truncate` and `utimensat` change. `None`: it stays.
+/// The attributes that `chmod`, `chown`, `truncate` and `utimensat` set. `None` leaves an attribute
+/// unchanged.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct SetAttr {
     pub mode: Option<u16>,
     pub uid: Option<u32>,
     pub gid: Option<u32>,
     pub size: Option<u64>,
-    /// A new size does not clear the set-user-id bits, because the process may keep them. A new owner always clears them.
+    /// True if the process may keep the set-user-id bits when it changes the size. A change of owner always
+    /// clears them.
     pub keep_mode: bool,
     pub accessed: Option<Time>,
     pub modified: Option<Time>,

@@ -10,13 +10,13 @@ use plait_base::{Digest, Reader, Room, Slot, Writer};
 pub(crate) struct Inode {
     pub node: Node,
     pub mode: u16,
-    /// 0: it has been removed, and somebody may still have it open.
+    /// Link count. 0 means that the inode was removed but may still be open.
     pub links: u32,
     pub uid: u32,
     pub gid: u32,
     pub accessed: Time,
     pub modified: Time,
-    /// Grows with every change.
+    /// Change time (`ctime`). It increases with every change.
     pub changed: Time,
 }
 
@@ -80,8 +80,8 @@ impl Inode {
     }
 }
 
-/// Place of a name in its directory. The cookie is a hash of the name, so listing goes on at the right place while names come
-/// and go.
+/// Position of a name in its directory. The cookie is a hash of the name, so a listing resumes at the right
+/// position even if names are added or removed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Place {
     pub parent: Ino,
@@ -105,7 +105,8 @@ pub(crate) struct Offset {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Extent {
     pub bytes: u32,
-    /// The chunk that has the bytes, and where they begin there; `None`: space is reserved, and the bytes are zeros.
+    /// The chunk that holds the bytes, and their offset in the chunk; `None` for reserved space, which reads as
+    /// zeros.
     pub from: Option<(Chunk, u32)>,
 }
 
@@ -115,7 +116,7 @@ pub(crate) struct XattrKey {
     pub name: Box<[u8]>,
 }
 
-/// A lock begins at this byte.
+/// Key of a lock. It includes the first locked byte.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct LockKey {
     pub ino: Ino,
@@ -133,7 +134,7 @@ pub(crate) struct Held {
     pub to: u64,
 }
 
-/// A removed inode, which lives until these slots have closed it.
+/// Key of a removed inode. The inode is kept until all slots in the row's value have closed it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Removed(pub Ino);
 

@@ -1,9 +1,9 @@
 //! A table that can be read as it was at an earlier position of the log.
 //!
-//! A change of a row first saves the old version. So questions see the last complete log entry while the next one is being
-//! applied, and a checkpoint contains one position while the tree goes on changing. [`Table::collect`] drops the versions that
-//! nobody can read any more.
-//! Invariant: the hash of the table is the one of all rows that a full export of its newest state has.
+//! Before a row is changed, its old version is saved. So queries see the last complete log entry while the
+//! next entry is being applied, and a checkpoint reads one fixed position while the tree keeps changing.
+//! [`Table::collect`] drops the versions that nobody can read any more.
+//! Invariant: the table's hash equals the hash of the rows in a full export of its newest state.
 
 use crate::export::Filling;
 use plait_base::codec::Error;
@@ -38,11 +38,11 @@ pub(crate) struct Table<K, V> {
     rows: BTreeMap<K, Row<V>>,
     /// Keys that have no row, and the operations that removed them.
     removed: BTreeMap<K, Seqno>,
-    /// Earlier versions, by the operations that wrote them; `None`: there was no row.
+    /// Earlier versions, indexed by key and by the operation that wrote them; `None`: there was no row.
     old: BTreeMap<(K, Seqno), Option<V>>,
     /// For each version in `old`: the operation that replaced it. Oldest first.
     replaced: VecDeque<(Seqno, K, Seqno)>,
-    /// The keys in `removed`, oldest first. A key that has a row again is still here.
+    /// The keys in `removed`, oldest first. A key stays in this queue even if it is inserted again.
     removals: VecDeque<(Seqno, K)>,
     /// The newest change, and the newest operation that readers may see.
     newest: Seqno,
@@ -52,11 +52,11 @@ pub(crate) struct Table<K, V> {
     unhashed: Vec<K>,
 }
 
-/// Most rows that are not hashed at once.
+/// Maximum number of changed rows whose hashing is deferred.
 const UNHASHED_MAX: usize = 16;
 
-/// One key of a table at an earlier position: the operation that wrote its version, and the value if it had a row.
-/// `None`: the key is newer.
+/// The state of one key at an earlier position: the operation that wrote this version, and the value if there
+/// was a row. `None` if the key did not exist yet.
 pub(crate) type Version<'a, V> = Option<(Seqno, Option<&'a V>)>;
 
 impl<K: Key, V: Value> Default for Table<K, V> {
@@ -102,12 +102,12 @@ impl<K: Key, V: Value> Table<K, V> {
         self.rows.range(range).map(|(key, row)| (key, &row.value))
     }
 
-    /// The first row that is not before this key.
+    /// The first row at or after this key.
     pub fn first_from(&self, key: &K) -> Option<(&K, &V)> {
         self.rows.range(key..).next().map(|(key, row)| (key, &row.value))
     }
 
-    /// Inserts or replaces a row, as the operation `now`.
+    /// Inserts or replaces a row. `now` is the seqno of the current operation.
     pub fn put(&mut self, now: Seqno, key: K, value: V) {
         if self.rows.contains_key(&key) {
             return self.change(now, &key, |old| *old = value);
@@ -165,7 +165,7 @@ impl<K: Key, V: Value> Table<K, V> {
     }
 }
 
-/// Earlier states, which questions and exports read.
+/// Earlier states, which queries and exports read.
 impl<K: Key, V: Value> Table<K, V> {
     /// The row as of `at`, and the operation that wrote or removed it (0: it is not remembered).
     pub fn get_at(&self, at: Seqno, key: &K) -> (Option<&V>, Seqno) {
@@ -182,7 +182,7 @@ impl<K: Key, V: Value> Table<K, V> {
         version.map_or((None, Seqno::ZERO), |((_, since), value)| (value.as_ref(), *since))
     }
 
-    /// The rows as of `at` from a key on, each with the operation that wrote it.
+    /// The rows as of `at`, starting at the given key, each with the operation that wrote it.
     pub fn range_at<'a>(
         &'a self,
         at: Seqno,
@@ -209,7 +209,7 @@ impl<K: Key, V: Value> Table<K, V> {
         new.into_iter().chain(old).max_by_key(|(key, _)| *key)
     }
 
-    /// All keys from `from` on that have a row or had one, with their versions as of `at`.
+    /// All keys that have or had a row, starting at `from`, with their versions as of `at`.
     pub fn versions(&self, at: Seqno, from: Bound<&K>) -> Versions<'_, K, V> {
         let old = match from {
             Bound::Included(key) => Bound::Included((key.clone(), Seqno::ZERO)),
@@ -231,20 +231,20 @@ pub(crate) trait AnyTable {
     fn tag(&self) -> u8;
     /// Hash of the newest rows, as of the last call of `settle`.
     fn hash(&self) -> SetHash;
-    /// An operation is complete.
+    /// Brings the hash up to date. Called when an operation is complete.
     fn settle(&mut self);
     /// Makes all changes up to this operation visible.
     fn publish(&mut self, through: Seqno);
-    /// Exports the rows as of `at` that changed after `since`, after the row with the encoded key `after`. Returns the last
-    /// exported key if it stopped before the end.
+    /// Exports the rows that changed after `since`, as of `at`. Resumes after the encoded key `after`. Returns
+    /// the last exported key if the export stopped before the end of the table.
     fn export(&self, at: Seqno, since: Seqno, after: Option<&[u8]>, out: &mut Filling<'_>)
     -> Option<Vec<u8>>;
     /// Drops the versions that only readers before `oldest` could see, and the removals up to `forgotten`, which no later
     /// export needs. Returns true if the budget was used up first.
     fn collect(&mut self, oldest: Seqno, forgotten: Seqno, budget: &mut u32) -> bool;
-    /// Takes an exported row.
+    /// Imports one exported row.
     fn import(&mut self, key: &[u8], value: &[u8]) -> Result<(), Error>;
-    /// All rows are imported, and they are as old as the imported state.
+    /// Finishes the import. All rows count as written at `at`, the position of the imported state.
     fn imported(&mut self, at: Seqno);
 }
 
@@ -274,7 +274,7 @@ impl<K: Key, V: Value> AnyTable for Table<K, V> {
         after: Option<&[u8]>,
         out: &mut Filling<'_>,
     ) -> Option<Vec<u8>> {
-        // A cursor without a key: the table was reached, and nothing of it was exported.
+        // A cursor without a key means that the export has reached this table, but has exported none of its rows.
         let after = after.and_then(|key| K::decode(&mut Reader::new(&key[1..])).ok());
         let mut last = after.as_ref();
         for (key, version) in self.versions(at, last.map_or(Bound::Unbounded, Bound::Excluded)) {
@@ -303,7 +303,7 @@ impl<K: Key, V: Value> AnyTable for Table<K, V> {
             self.old.remove(&(key, since));
             *budget -= 1;
         }
-        // A removal must be known for as long as a version before it is.
+        // A removal must be remembered as long as an older version of the row is kept.
         let forgotten = oldest.min(forgotten);
         while *budget > 0
             && let Some((now, key)) = self.removals.pop_front_if(|(now, _)| *now <= forgotten)
@@ -333,7 +333,7 @@ impl<K: Key, V: Value> AnyTable for Table<K, V> {
     }
 }
 
-/// All keys that have a row at `at`, or had one before or after it.
+/// Iterator over all keys that have a row at, before or after position `at`.
 pub(crate) struct Versions<'a, K, V> {
     at: Seqno,
     rows: Peekable<Range<'a, K, Row<V>>>,

@@ -1,4 +1,4 @@
-//! Tests of the whole tree. Those of a single module are beside it.
+//! Tests of the whole tree. Tests of a single module are beside that module.
 
 mod changes;
 mod driver;

@@ -1,9 +1,10 @@
 //! The tree: its tables, and how an operation of the log changes them.
 //!
-//! An operation first checks everything that could refuse it, then does what may take several steps, and in the end changes
-//! names and inodes. So a refused operation changes nothing, and one that ran out of budget is simply called again: the long part
-//! goes on where it was. Readers see none of it before the whole log entry is applied.
-//! Invariant: the state, and each answer, depend only on the operations before.
+//! An operation has three phases: it makes all checks, does the work that may take several steps, and finally
+//! changes names and inodes. So a refused operation changes nothing. An operation that runs out of budget is
+//! simply called again, and resumes where it stopped. Readers see no change until the whole log entry is
+//! applied.
+//! Invariant: the state and each answer depend only on the preceding operations.
 
 use crate::api::{Answer, Chunk, Errno, Ino, Time};
 use crate::codec::{chained, decode_answer, encode_answer};
@@ -15,7 +16,7 @@ use plait_base::room::{self, Replicated};
 use plait_base::{Bytes, Digest, Index, ProposalId, Seqno, Slot};
 use std::collections::{BTreeMap, VecDeque};
 
-/// The directories that are there from the beginning, and who they are in. All others are below `WRITABLE`.
+/// The predefined directories: inode, parent and name. All other directories are below `WRITABLE`.
 const FIRST: [(Ino, Ino, &[u8]); 6] = [
     (Ino(2), Ino::ROOT, b"var"),
     (Ino(3), Ino::ROOT, b"pub"),
@@ -54,10 +55,10 @@ impl Tables {
     }
 }
 
-/// A life of a node. Its locks and open files end with it.
+/// A session of a node. The node's locks and open files end with the session.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Life {
-    /// Counts the lives of this slot from 1; 0: it had none.
+    /// Session number, counted from 1 for each slot; 0 if the slot never had a session.
     pub number: u32,
     pub ended: bool,
 }
@@ -79,11 +80,11 @@ pub(crate) struct Facts {
     pub bytes: u64,
     /// Number of inodes.
     pub files: u64,
-    /// The last operation that changed a life or a bound.
+    /// The last operation that changed a node's session (`Life`) or a limit.
     pub changed: Seqno,
 }
 
-/// What operations have brought about.
+/// The effects of applied operations that the node must act on.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct News {
     /// Contents that came in the log: the entry, the chunk's name and its bytes. The node stores them.
@@ -91,11 +92,11 @@ pub struct News {
     /// Chunks that got their first reference, and those that lost their last one.
     pub referenced: Vec<Chunk>,
     pub dropped: Vec<Digest>,
-    /// Files whose locks have changed, so that waiting requests try again.
+    /// Files whose locks have changed. Requests that wait for these locks should be retried.
     pub unlocked: Vec<Ino>,
     /// Files whose content has changed, and by which operation.
     pub written: Vec<(Seqno, Ino)>,
-    /// Files that lost their last name. They wait until each node has said that they are closed.
+    /// Files that lost their last name. They are kept until every node has reported them closed.
     pub removed: Vec<Ino>,
 }
 
@@ -106,7 +107,7 @@ pub(crate) struct Uses {
     pub extents: u32,
 }
 
-/// Why an operation does not go on.
+/// Why an operation stopped before it was complete.
 pub(crate) enum Stop {
     /// It is refused, and has changed nothing.
     Refused(Errno),
@@ -122,8 +123,9 @@ impl From<Errno> for Stop {
 
 pub(crate) type Done<T = Answer> = Result<T, Stop>;
 
-/// Takes a unit from the budget. Work that may stop again inside is paid after it, not before, because it would be paid again in
-/// each call: a budget of 1 must be enough to make progress.
+/// Takes one unit from the budget. If a piece of work can itself run out of budget, call this after the work,
+/// not before. Otherwise each retry would be charged again, and a budget of 1 must be enough to make
+/// progress.
 pub(crate) fn spend(budget: &mut u32) -> Done<()> {
     *budget = budget.checked_sub(1).ok_or(Stop::Budget)?;
     Ok(())
@@ -131,24 +133,25 @@ pub(crate) fn spend(budget: &mut u32) -> Done<()> {
 
 pub struct Tree {
     pub(crate) tables: Tables,
-    /// Found out from the extents.
+    /// The chunks in use, derived from the extents.
     pub(crate) chunks: BTreeMap<Digest, Uses>,
     pub(crate) facts: Facts,
     /// The facts as readers may see them.
     pub(crate) shown: Facts,
-    /// The operation that is being applied or was applied last, its time, and the last one that readers may see.
+    /// The current or most recently applied operation, its time, and the last operation visible to readers.
     pub(crate) newest: Seqno,
     pub(crate) time: Time,
     pub(crate) visible: Seqno,
     /// The part of a long operation that is done. See [`Tree::clone_range`].
     pub(crate) progress: u64,
-    /// The operation has passed the checks that its own first steps would change. See [`Tree::check_once`].
+    /// True once the current operation has passed its checks. Its own first steps could change their result, so
+    /// they are not repeated. See [`Tree::check_once`].
     pub(crate) checked: bool,
     pub(crate) chain: Digest,
-    /// Removals up to here are in every checkpoint from which an export may continue.
+    /// Removals up to this seqno are included in every checkpoint on which an export may build.
     pub(crate) forgotten: Seqno,
     pub(crate) news: News,
-    /// News of operations that readers can't see yet.
+    /// Effects of operations that are not yet visible to readers.
     pub(crate) coming: News,
     /// Log entries with contents that are not durable in the chunk store yet.
     pub(crate) unkept: VecDeque<Index>,
@@ -205,7 +208,7 @@ impl Tree {
         };
         self.tables.inodes.put(Seqno::ZERO, Ino::ROOT, directory(Ino::ROOT));
         for (ino, parent, name) in FIRST {
-            // Anybody may write there until somebody sets other modes, because the tree does not know who will use it.
+            // The tree does not know its users, so the writable directories are open to all until their mode is changed.
             let mode = if WRITABLE.contains(&ino) { 0o777 } else { 0o755 };
             self.tables.inodes.put(Seqno::ZERO, ino, Inode { mode, ..directory(parent) });
             self.enter(parent, name, ino).expect("the first names are different");
@@ -214,14 +217,14 @@ impl Tree {
         self.tables.list_mut().into_iter().for_each(AnyTable::settle);
     }
 
-    /// Fails if this directory, or this inode itself, is one of those around the writable ones.
+    /// Fails if the inode is one of the read-only directories above the writable ones.
     pub(crate) fn writable(ino: Ino) -> Result<(), Errno> {
         let around =
             ino == Ino::ROOT || FIRST.iter().any(|(first, ..)| *first == ino) && !WRITABLE.contains(&ino);
         if around { Err(Errno::ReadOnly) } else { Ok(()) }
     }
 
-    /// What operations have brought about since the last call.
+    /// Returns the effects of the operations since the last call.
     pub fn take_news(&mut self) -> News {
         let mut news = std::mem::take(&mut self.news);
         // A chunk may have lost its last reference and got another one since.
@@ -230,7 +233,7 @@ impl Tree {
         news
     }
 
-    /// Contents that came in the log are durable in the chunk store up to and including this entry.
+    /// Notes that the contents of log entries up to and including `through` are durable in the chunk store.
     pub fn kept(&mut self, through: Index) {
         while self.unkept.pop_front_if(|index| *index <= through).is_some() {}
     }
@@ -250,8 +253,8 @@ impl Tree {
         all.filter(move |(_, waits)| waits.contains(slot)).map(|(file, _)| file.0)
     }
 
-    /// Makes a check in the first call of an operation only. An operation that goes on has changed what the check looks at, and must
-    /// not be refused any more.
+    /// Runs `check` only in the first call of an operation. A resumed operation has already changed the checked
+    /// state, and must no longer be refused.
     pub(crate) fn check_once(&mut self, check: impl FnOnce(&Tree) -> Result<(), Errno>) -> Result<(), Errno> {
         if !self.checked {
             check(self)?;

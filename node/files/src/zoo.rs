@@ -7,11 +7,11 @@ plait_base::planted_bugs! {
     RenameKeepsOldName,
     /// A removed file is freed as soon as one node has closed it.
     FreedTooEarly,
-    /// A lock stays when the life of its node ends.
+    /// A lock is not released when its node's session (`life`) ends.
     LockOutlivesNode,
     /// A hole keeps the old content.
     HoleKeepsContent,
-    /// A write under a lock takes effect although the lock has ended with the life of its node.
+    /// A write under a lock takes effect although the lock has ended with its node's session (`life`).
     EndedLockWrites,
     /// A large write is in the log before another node has its content.
     ContentOnOneDisk,

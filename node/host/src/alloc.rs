@@ -1,8 +1,9 @@
-//! The global allocator: mimalloc, called in the way that is fastest for it.
+//! The global allocator: mimalloc, called through its fastest path.
 //!
-//! mimalloc aligns every block to 16 bytes, or to its size if that is smaller. Its crate asks for an alignment each
-//! time nevertheless. If the size is not a power of two, mimalloc then cuts the block out of a larger one, and frees
-//! every block of that page the slow way. Here an alignment is requested only if the usual one is not enough.
+//! mimalloc aligns every block to 16 bytes, or to the block's size if that is smaller. The `mimalloc` crate
+//! still requests an explicit alignment for every block. If the size is not a power of two, mimalloc then
+//! cuts the block out of a larger one, and uses its slow path to free every block of that page. This module
+//! requests an alignment only if the default is not enough.
 #![allow(unsafe_code)]
 
 use libmimalloc_sys as mi;
@@ -11,11 +12,13 @@ use std::alloc::{GlobalAlloc, Layout};
 /// See the module's documentation.
 pub struct Allocator;
 
-/// Alignment in bytes of every block that is at least as large (`MI_MAX_ALIGN_SIZE` in mimalloc's `types.h`).
+/// Every block of at least this size is aligned to this size, in bytes (`MI_MAX_ALIGN_SIZE` in mimalloc's
+/// `types.h`).
 const ALIGNED: usize = 16;
 
-/// From this size on, the kernel provides the zeros of a block, page by page when they are used. mimalloc would write them all at
-/// once: for the mount's buffer of 16 MiB, of which few requests need more than a page.
+/// Blocks of at least this size are zeroed by the kernel, page by page on first use. mimalloc would zero the
+/// whole block at once. That is wasteful for the mount's 16 MiB buffer, because most requests use only one
+/// page.
 const LARGE: usize = 4 << 20;
 
 /// A multiple of the page size on every machine.

@@ -1,4 +1,4 @@
-//! The command line of `plait-node`, and the way from it to a running node and its exit code.
+//! Parses the command line of `plait-node`, runs the node, and returns its exit code.
 
 use crate::debug;
 use clap::{Parser, Subcommand};
@@ -193,7 +193,8 @@ fn init(config: &Config) -> Exit {
     }
 }
 
-/// Opens the files as a start would, and prints how far they reach as one JSON document. Changes nothing.
+/// Opens the files as a node does at start, and prints the positions they reach as one JSON document. Changes
+/// nothing.
 fn check(config: &Config) -> Exit {
     let opened = (|| {
         let _lock = dir::open(&config.data_dir)?;
@@ -332,7 +333,7 @@ fn run_on(config: Config, lines: Lines, lifeline: bool) -> Exit {
     })
 }
 
-/// SIGTERM and SIGINT end the node in order.
+/// Shuts the node down gracefully on SIGTERM or SIGINT.
 async fn watch_signals(doors: Doors) {
     use tokio::signal::unix::{SignalKind, signal};
     let (Ok(mut term), Ok(mut int)) = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()))
@@ -379,7 +380,7 @@ fn watch_lifeline(doors: Doors) {
     thread.spawn(watch).expect("a node that can't start a thread can't start at all");
 }
 
-/// Sends the node's own log to standard error, through the thread that may wait for files.
+/// Sends the node's diagnostic log to standard error, through the thread that may block on file I/O.
 fn log_to(lines: &Lines, directives: &str) {
     struct Out(Lines);
     impl Write for Out {

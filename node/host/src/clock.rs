@@ -1,6 +1,7 @@
-//! The clock of a node: the kernel's in a process, tokio's simulated one in a test of several nodes.
+//! The clock of a node: the kernel's clock in a real process, tokio's simulated clock in a test of several
+//! nodes.
 //!
-//! The time is read after the input that it accompanies was taken, never before. With an older time, a lease would be
+//! The time of an input is read after the input is taken, never before. With an older time, a lease would be
 //! used for too long.
 
 use crate::sys;
@@ -11,7 +12,8 @@ pub trait Clock {
     fn now(&self) -> Now;
 }
 
-/// A clock whose wall time a fault has shifted. The monotonic time, on which leases depend, stays right.
+/// A clock whose wall time is shifted by an injected fault. Leases use the monotonic time, which stays
+/// correct.
 pub struct Shifted {
     pub clock: Box<dyn Clock + Send>,
     pub wall_us: i64,

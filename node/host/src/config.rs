@@ -1,7 +1,7 @@
-//! The configuration of a node: the defaults, over them `node.toml`, and over that `--set key=value`.
+//! The configuration of a node. `node.toml` overrides the defaults, and `--set key=value` overrides both.
 //!
-//! One table has every key with its meaning (`knobs.rs`). Reading, error messages and `plait-node config` use it. A key
-//! that is not in the table is refused, with a suggestion.
+//! One table (`knobs.rs`) lists every key with its meaning. It is used for parsing, error messages and
+//! `plait-node config`. An unknown key is refused, with a suggestion.
 
 mod knobs;
 mod setting;
@@ -16,9 +16,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Beginning of the address of a Unix socket.
+/// Address prefix of a Unix socket.
 const UNIX: &str = plait_proto::local::SCHEME;
-/// Beginning of the address of a peer on another machine: TLS, with a certificate on both sides.
+/// Address prefix of a peer on another machine. The connection uses TLS, with a certificate on both sides.
 pub const HTTPS: &str = "https://";
 
 /// The whole configuration of a node.
@@ -36,7 +36,7 @@ pub struct Config {
     /// Filter for the node's log, as in `info` or `plait_host=debug`.
     pub log: String,
     pub listen: Listen,
-    /// Address of each node for the other nodes, this one included.
+    /// The peer address of each node, including this node.
     pub peers: [String; 3],
     pub cache: Cache,
     pub files: Files,
@@ -50,13 +50,13 @@ pub struct Config {
     pub host: Host,
     /// True for the forced recovery of a lost majority. Only `plait-node bootstrap` sets it.
     pub bootstrap: bool,
-    /// Entry of the log that has ended this node's process twice ([`crate::ended`]). No key sets it.
+    /// The log entry that has crashed this node twice ([`crate::ended`]). No configuration key sets this field.
     pub avoid: Option<Index>,
-    /// Keys that were set, with `file` or `flag`. All others have their defaults.
+    /// The source (`file` or `flag`) of each key that was set. All other keys have their defaults.
     pub origin: BTreeMap<&'static str, &'static str>,
 }
 
-/// The addresses at which a node listens. An empty one is closed.
+/// The addresses at which a node listens. An empty address disables that listener.
 #[derive(Debug, Clone, Default)]
 pub struct Listen {
     /// Address for the other nodes: `unix:PATH` on one machine, `https://HOST:PORT` across machines.
@@ -104,7 +104,7 @@ pub struct Tls {
     pub ca: String,
     /// This node's certificate, which names its slot.
     pub cert: String,
-    /// Its private key.
+    /// This node's private key.
     pub key: String,
 }
 
@@ -126,7 +126,7 @@ pub struct Cache {
 pub struct Files {
     /// False: the node serves the files without a mount.
     pub mount: bool,
-    /// Directory at which they are mounted. Empty: they are not.
+    /// The mount point. If empty, the files are not mounted.
     pub directory: PathBuf,
     /// How long the system may use names and attributes without asking the node again.
     pub cache: Duration,
@@ -155,7 +155,7 @@ pub struct Host {
     pub peer_keepalive_interval: Duration,
     pub peer_keepalive_timeout: Duration,
     pub greeting_timeout: Duration,
-    /// Connections at a time, for each door.
+    /// Maximum number of concurrent connections, for each door.
     pub connections_max: PerDoor<usize>,
     pub grpc_inflight_max: usize,
     pub grpc_message_bytes_max: usize,
@@ -209,9 +209,10 @@ impl Default for Host {
     }
 }
 
-/// Open files that connections must leave free for the log, the checkpoints, the peers and the process itself.
+/// File descriptors that connections may not use. They are reserved for the log, the checkpoints, the peers
+/// and the process itself.
 const FILES_KEPT: u64 = 256;
-/// Number of connections that each door keeps in any case, unless fewer are configured.
+/// A door's connection limit is never lowered below this number, but it may be configured lower.
 const CONNECTIONS_LEAST: usize = 8;
 
 impl Host {
@@ -220,7 +221,7 @@ impl Host {
     pub fn fit(&mut self, files: u64) -> bool {
         let beside = FILES_KEPT + (crate::node::STRANGERS_MAX + crate::edge::mysql::REFUSALS_MAX) as u64;
         let free = files.saturating_sub(beside);
-        // Administration has as many places as HTTP.
+        // The admin door has the same connection limit as HTTP.
         let admin = self.connections_max["http"] as u64;
         let strangers = [&mut self.sql_strangers_max];
         let bounds: Vec<&mut usize> = self.connections_max.0.values_mut().chain(strangers).collect();

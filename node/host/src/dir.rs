@@ -1,4 +1,4 @@
-//! The data directory of a node: founding it, and locking it for one process.
+//! Initialises the data directory of a node, and locks it for one process.
 
 use crate::exit::Exit;
 use plait_base::disk;

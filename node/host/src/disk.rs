@@ -1,6 +1,7 @@
-//! Contracts of the disks below the machine: files of the log, checkpoints, and contents of files. Tests have models of them.
+//! Traits for the machine's storage: log files, checkpoints, and file contents. Tests use models of them.
 //!
-//! They queue their work and report when it is done, so the thread that runs the machine never waits for a disk.
+//! Each implementation queues its work and reports completion, so the machine's thread never waits for a
+//! disk.
 //! Durability never depends on `Drop`.
 
 pub mod checkpoints;
@@ -39,8 +40,9 @@ pub enum Done {
     Contents(base::Answer),
 }
 
-/// Sends a disk's reports to the node. The channel has no bound, but holds at most one report for each piece of queued
-/// work. That is bounded: log writes by `disk_queue_bytes_max`, checkpoints by one step at a time.
+/// Sends a disk's reports to the node. The channel is unbounded, but holds at most one report for each piece
+/// of queued work. That work is limited: log writes to `disk_queue_bytes_max`, checkpoints to one step at a
+/// time.
 #[derive(Debug, Clone)]
 pub struct Report(mpsc::UnboundedSender<Done>);
 
@@ -65,7 +67,7 @@ pub struct Figures {
     pub groups: u64,
     pub persists: u64,
     pub bytes: u64,
-    /// Total time of these groups, from the first write to the end of the last sync.
+    /// Total time spent on groups of `Persist`s, each from its first write to the end of its last sync.
     pub busy_us: u64,
     /// Bytes that were submitted and are not durable yet.
     pub queued_bytes: u64,
@@ -80,8 +82,8 @@ pub trait Files: Send {
     /// Queues a read. It is reported as `Read`, and is done before everything that is submitted after it.
     fn read_range(&mut self, read: disk::Read);
     fn figures(&self) -> Figures;
-    /// Simulates a power cut: unsynced changes are lost, in whole or in part. Returns only if this disk can't do that,
-    /// with the reason; otherwise the process ends.
+    /// Simulates a power cut: unsynced changes are lost, in whole or in part, and the process ends. Returns an
+    /// error instead if this disk can't simulate power cuts.
     fn power_off(&mut self) -> Result<(), String>;
     /// Waits until all submitted work is done, and closes the disk.
     fn close(&mut self);
@@ -102,7 +104,8 @@ pub trait Contents: Send {
     fn stored(&self) -> &dyn base::Contents;
     fn submit(&mut self, op: base::Op);
     fn reader(&self) -> Arc<dyn ReadContents>;
-    /// Loses what is not synced, and ends. Does nothing if this storage can't do that; see [`Files::power_off`].
+    /// Simulates a power cut: drops unsynced data and stops. Does nothing if this storage can't simulate power
+    /// cuts; see [`Files::power_off`].
     fn power_off(&mut self);
     /// Waits until all submitted work is done, and closes the storage.
     fn close(&mut self);
@@ -110,9 +113,11 @@ pub trait Contents: Send {
 
 /// Reads contents, on any thread.
 pub trait ReadContents: Send + Sync {
-    /// Fills `out` with the chunk's bytes from `from` on. Returns false if the chunk is not here or is damaged.
+    /// Fills `out` with the chunk's bytes, starting at offset `from`. Returns false if the chunk is missing or
+    /// damaged.
     fn read(&self, name: &Digest, from: u32, out: &mut [u8]) -> bool;
-    /// Reads every chunk and compares it with its name. Damaged ones are reported to the node, which fetches them again.
-    /// Returns how many chunks it has read, and how many were damaged.
+    /// Reads every chunk and verifies its hash. Damaged chunks are reported to the node, which fetches them
+    /// again.
+    /// Returns the number of chunks read and the number of damaged chunks.
     fn scrub(&self) -> (u64, u64);
 }

@@ -40,7 +40,7 @@ use tokio::time::{Instant, Sleep, sleep_until};
 /// Requests to the files have no session of their own.
 const FILES_SESSION: SessionId = SessionId(0);
 
-/// The queues of outgoing frames, by peer and lane. `None` in this node's own place.
+/// The queues of outgoing frames, by peer and lane. `None` for this node's own slot.
 pub type Queues = [Option<[Arc<Queue>; Lane::ALL.len()]>; 3];
 
 /// The parts of a node.
@@ -71,7 +71,7 @@ pub struct Parts {
 pub struct Drive {
     parts: Parts,
     routes: Routes,
-    /// When the facts for the cache's clients are renewed, and for which leader they are.
+    /// When to refresh the facts shown to cache clients, and the leader at the last refresh.
     facts_due: Mono,
     facts_for: Option<Slot>,
     /// Where the answers for each client of the cache go.
@@ -82,7 +82,7 @@ pub struct Drive {
     out: Vec<Output>,
     requests: u64,
     began: Mono,
-    /// Set while the node is stopping: the time until which it waits for answers that are under way.
+    /// Set while the node is stopping: the deadline for outstanding answers.
     stopping: Option<Instant>,
     timer: Pin<Box<Sleep>>,
 }
@@ -192,7 +192,7 @@ impl Drive {
         let now = self.parts.clock.now();
         let deadline = self.parts.replica.deadline();
         if deadline <= now.mono {
-            // Remaining work has deadline 0, and a first lease request 1: neither is late.
+            // Deadline 0 means unfinished work, and deadline 1 means a first lease request. Neither counts as late.
             if deadline > Mono(1) {
                 self.steps.late(now.mono.since(deadline));
             }
@@ -207,7 +207,7 @@ impl Drive {
         }
         self.out = out;
         let leader = self.parts.replica.cache_primary();
-        // During an election the last leader stays known, as with Sentinel, so that clients try again there.
+        // During an election, keep reporting the last leader, as Sentinel does, so that clients retry there.
         if leader.is_some() || self.parts.replica.is_cut_off(now) {
             self.parts.doors.set_leader(leader);
         }

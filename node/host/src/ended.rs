@@ -1,7 +1,8 @@
-//! Remembers which entry of the log ended this node's process, so that no entry is tried a third time.
+//! Remembers which log entry crashed this node, so that no entry is tried a third time.
 //!
-//! If applying an entry panics, the process ends, and each later start would reach the same entry. The file `ended-by`
-//! has a line for each such end: the build and the entry. Another build tries the entry again, because it may succeed.
+//! If applying an entry panics, the process ends, and each restart would reach the same entry. The file
+//! `ended-by` has one line per crash, with the build and the entry. A different build tries the entry again,
+//! because it may succeed.
 
 use plait_base::{Digest, Index};
 use std::fs;

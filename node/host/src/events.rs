@@ -88,7 +88,7 @@ impl Events {
         self.ring.clone()
     }
 
-    /// Sets the shift of the clock from which later events get their time.
+    /// Records the current shift of the wall clock, which is subtracted from the times of later events.
     pub fn set_shift(&mut self, shift_us: i64) {
         self.shift_us = shift_us;
     }
@@ -130,7 +130,7 @@ impl Events {
         self.ring.push(self.position, line);
     }
 
-    /// Writes the list of undone writes of the cache to a file beside the events.
+    /// Writes the list of undone cache writes to a file beside the event log.
     pub fn keep_loss(&self, loss: plait_replica::cache::Loss) {
         if let Some(lines) = &self.lines {
             lines.loss(loss);

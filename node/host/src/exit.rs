@@ -5,11 +5,12 @@ use std::fmt;
 /// Reason for the end of a node's process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Exit {
-    /// It was stopped in order.
+    /// The node was shut down gracefully.
     Done,
     /// A wrong flag, key or value.
     Usage(String),
-    /// The environment prevents it: a port is taken, the disk failed or is full, a directory can't be written.
+    /// The node can't run in its environment: a port is taken, the disk failed or is full, or a directory can't
+    /// be written.
     Environment(String),
     /// This build can't start from the files on disk. They were not changed.
     WrongState(String),

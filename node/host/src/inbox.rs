@@ -1,4 +1,4 @@
-//! Queues of everything that waits for the machine. Each kind has its own, with a bound; senders wait when it is full.
+//! The machine's input queues. Each kind of input has its own bounded queue; senders wait when it is full.
 
 use crate::disk::Done;
 use crate::edge::cache::Outbox;
@@ -66,7 +66,7 @@ pub enum Answer {
         lane: u32,
         reply: plait_replica::Reply,
     },
-    /// The session ends after the answers before this one.
+    /// The session ends after all earlier answers have been delivered.
     Hangup {
         session: SessionId,
     },
@@ -86,7 +86,7 @@ pub enum Control {
         wall_us: i64,
     },
     Heal,
-    /// If this node leads, it lets another one take over.
+    /// If this node is the leader, it transfers the leadership to another node.
     HandOver,
     Dead {
         peer: Slot,
@@ -172,7 +172,7 @@ impl Doors {
         *self.draining.borrow()
     }
 
-    /// The node that leads the log, as far as this one knows. It is the cache's primary.
+    /// The Raft leader, as far as this node knows. The leader is also the cache's primary.
     pub fn leader(&self) -> watch::Receiver<Option<Slot>> {
         self.leader.subscribe()
     }
@@ -195,7 +195,7 @@ impl Doors {
 
     /// Makes one request in a session of its own. `None`: the node is stopping, and the outcome is unknown.
     pub async fn ask_once(&self, request: plait_replica::Request) -> Option<plait_replica::Reply> {
-        /// Closes the session when it is dropped, also if the call is cancelled.
+        /// Guard that closes the session on drop, even if the call is cancelled.
         struct Open<'a>(&'a Doors, SessionId);
         impl Drop for Open<'_> {
             fn drop(&mut self) {
@@ -251,7 +251,7 @@ pub struct Inbox {
     pub asked: mpsc::Receiver<Asked>,
 }
 
-/// Everything that was ready at once, the most urgent first.
+/// One batch of ready inputs, the most urgent first.
 #[derive(Debug, Default)]
 pub struct Ready {
     pub control: Vec<Control>,
@@ -263,8 +263,8 @@ pub struct Ready {
 }
 
 impl Inbox {
-    /// Takes everything that is ready, and returns true if there was anything. `open` is false while too much waits for
-    /// the disk. Then only frames of the fast lane are taken, and no requests.
+    /// Takes all ready inputs, and returns true if there were any. `open` is false while the disk queue is too
+    /// long. In that case no requests are taken, and frames are taken only from the fast lane.
     pub fn poll(&mut self, cx: &mut Context<'_>, ready: &mut Ready, open: bool, each_max: usize) -> bool {
         let mut any = false;
         any |= matches!(self.control.poll_recv_many(cx, &mut ready.control, each_max), Poll::Ready(1..));

@@ -113,7 +113,8 @@ fn write(mut file: Option<Rotated>, messages: Receiver<Message>) {
     }
 }
 
-/// Lists undone writes in a file beside `events`. The list of the lost ones replaces that of the undecided ones.
+/// Lists undone writes in a file beside `events`. Once the loss is certain, the file of discarded writes
+/// replaces the file of undecided writes.
 fn write_loss(events: &Path, loss: &Loss) -> io::Result<()> {
     let [undecided, discarded] =
         ["undecided", "discarded"].map(|name| events.with_file_name(format!("{name}-{}", loss.term)));
@@ -125,7 +126,8 @@ fn write_loss(events: &Path, loss: &Loss) -> io::Result<()> {
     if loss.is_certain { fs::remove_file(undecided) } else { Ok(()) }
 }
 
-/// A file that is renamed to `events.ndjson.1` when it is full, and so on. The oldest one is replaced.
+/// A rotating file. When full, it is renamed to `events.ndjson.1`, older files move up by one number, and the
+/// oldest is replaced.
 struct Rotated {
     path: PathBuf,
     rotation: Rotation,

@@ -3,7 +3,8 @@
 mod cli;
 mod debug;
 
-/// A node allocates and frees many small objects on a few threads. The C library's allocator took a fifth of its time.
+/// A node allocates and frees many small objects on a few threads. With the C library's allocator, this took
+/// a fifth of the node's time.
 #[global_allocator]
 static ALLOCATOR: plait_host::alloc::Allocator = plait_host::alloc::Allocator;
 

@@ -127,7 +127,7 @@ impl AsyncWrite for Stream {
         }
     }
 
-    /// Both kinds write several buffers in one call.
+    /// Both TCP and Unix sockets can write several buffers in one call.
     fn is_write_vectored(&self) -> bool {
         true
     }

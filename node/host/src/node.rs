@@ -1,4 +1,4 @@
-//! Runs one node: opens its doors, reads its state, starts its tasks, and ends it in order.
+//! Runs one node: opens its doors, reads its state, starts its tasks, and shuts it down gracefully.
 
 use crate::clock::{Clock, Shifted};
 use crate::config::{Config, HTTPS};
@@ -43,7 +43,7 @@ pub struct World<N: Net> {
     pub files: Box<dyn Files>,
     pub checkpoints: Box<dyn Checkpoints>,
     pub contents: Box<dyn Contents>,
-    /// Receives the reports of all three.
+    /// Receives the reports of `files`, `checkpoints` and `contents`.
     pub done: mpsc::UnboundedReceiver<Done>,
     /// Writer of state events. `None`: they stay in memory only.
     pub lines: Option<Lines>,
@@ -65,8 +65,8 @@ pub fn doors(config: &Config) -> (Doors, Queued) {
     (doors, Queued { control, asked })
 }
 
-/// The listening sockets. They are opened before anything else, so that a taken port is found while nothing has
-/// happened.
+/// The listening sockets. They are opened first, so that a port conflict is found before anything has
+/// changed.
 struct Sockets<N: Net> {
     peers: Door<N>,
     admin: Option<Door<N>>,
@@ -204,7 +204,7 @@ pub async fn run<N: Net>(config: Config, world: World<N>, doors: Doors, queued: 
         probe: world.probe,
         lines_dropped: Box::new(move || lines.as_ref().map_or(0, Lines::dropped)),
     });
-    // It runs as a task, because waking the runtime's main future would cost a system call.
+    // The main loop runs as a task, because waking the runtime's main future would cost a system call.
     let exit = match tokio::spawn(drive.run()).await {
         Ok(exit) => exit,
         Err(error) => Exit::Bug(error.to_string()),

@@ -1,11 +1,12 @@
-//! Connections to the other two nodes: for each lane, one that this node opens and one that the peer opens.
+//! Connections to the other two nodes. Each lane has two per peer: one opened by this node, one by the peer.
 //!
-//! Only nodes of this cluster can connect. On one machine each listens at a Unix socket in a directory of its user.
-//! Across machines both ends of a connection show a certificate that names their slot ([`Keys`]).
+//! Only nodes of this cluster can connect. On one machine, each node listens at a Unix socket in a directory
+//! of its user. Across machines, both ends present a certificate that names their slot ([`Keys`]).
 //!
-//! Each lane has its own connection, so a heartbeat never waits behind a snapshot. Frames can be lost with a
-//! connection, or dropped at a full queue, and that is counted; the machine repeats what matters. A connection begins
-//! with a greeting (format, cluster, slots, boot epoch). A wrong one is refused with a reason, which both sides log.
+//! Each lane has its own connection, so a heartbeat never waits behind a snapshot. Frames can be lost when a
+//! connection breaks or a queue is full. Losses are counted, and the machine resends what matters. A
+//! connection begins with a greeting (format, cluster, slots, boot epoch). A wrong greeting is refused with a
+//! reason, which both sides log.
 
 mod dial;
 mod keys;

@@ -1,4 +1,5 @@
-//! Sends each answer to the client that asked. A ticket names a place in a table, which is reused after the answer.
+//! Routes each answer to the client that sent the request. A ticket identifies a table entry, which is reused
+//! after the answer.
 
 use crate::edge::files::Call;
 use crate::inbox::{Answer, ReplyTo};
@@ -16,7 +17,7 @@ pub struct Routes {
 
 #[derive(Debug, Default)]
 struct Place {
-    /// Counts how often this place was used, so that an old ticket can't be mistaken for a new one.
+    /// How often this table entry has been used, so that an old ticket can't be mistaken for a new one.
     round: u32,
     waiting: Option<Home>,
 }
@@ -48,7 +49,7 @@ impl Routes {
         ticket
     }
 
-    /// The same for a request without a session.
+    /// Like `add`, for a request without a session.
     pub fn add_call(&mut self, call: Call) -> Ticket {
         self.place(Home::Call(call))
     }

@@ -1,4 +1,4 @@
-//! Helpers for tests: a directory that is removed after the test, and a wait for a condition, with a bound.
+//! Test helpers: a temporary directory, and waiting for a condition with a time-out.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -18,7 +18,8 @@ pub struct Rule {
     pub delay: Duration,
     pub jitter: Duration,
     pub loss_per_mille: u32,
-    /// Bytes a second for the bulk lanes; 0: no bound. Frames of the fast lane use up the rate, but never wait for it.
+    /// Bandwidth limit of the bulk lanes, in bytes per second; 0: no limit. Frames of the fast lane count towards
+    /// the limit, but are never delayed by it.
     pub rate: u64,
 }
 
@@ -60,7 +61,7 @@ impl Cuts {
 pub enum Fate {
     Goes,
     Lost,
-    /// It is sent at this time.
+    /// The frame is delayed until this time.
     Held(Instant),
 }
 
@@ -75,7 +76,7 @@ pub struct Shim {
 struct Link {
     rule: Rule,
     draws: Draws,
-    /// Time until which the rate is used up.
+    /// Earlier frames use up the link's bandwidth until this time.
     busy_until: Option<Instant>,
     /// For each lane, the time at which its last delayed frame leaves. Later frames must not overtake it.
     last_due: [Option<Instant>; Lane::ALL.len()],

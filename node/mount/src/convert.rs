@@ -1,10 +1,10 @@
-//! Translates between the kernel's values, as `fuser` gives them, and those of the files.
+//! Converts between the kernel's types, as `fuser` provides them, and the types of `plait-files`.
 
 use fuser::{FileAttr, FileType, INodeNo, TimeOrNow};
 use plait_files::{Attr, Errno, Ino, Kind, Time};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// `stat` suggests it as the size of reads and writes. Programs that follow it need fewer requests.
+/// The I/O size that `stat` recommends. Programs that use this size need fewer requests.
 const BLOCK_BYTES: u32 = 64 << 10;
 
 pub(crate) fn ino(ino: INodeNo) -> Ino {
@@ -46,7 +46,7 @@ fn system_time(time: Time) -> SystemTime {
     if time.0 < 0 { UNIX_EPOCH - distance } else { UNIX_EPOCH + distance }
 }
 
-/// The time that `utimensat` asks for. Times that the files can't store become the nearest one that they can.
+/// Converts the time passed to `utimensat`, clamped to the range that the tree can store.
 pub(crate) fn time(time: TimeOrNow) -> Time {
     let (time, given) = match time {
         TimeOrNow::Now => (SystemTime::now(), false),

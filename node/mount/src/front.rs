@@ -1,7 +1,7 @@
-//! The kernel's requests, one method for each.
+//! Handles the kernel's requests, with one method for each.
 //!
-//! No method waits: each passes its question on, and the answer's callback replies to the kernel. The kernel checks
-//! permissions itself (`default_permissions`), so nothing here does.
+//! No method blocks: each forwards its request, and a callback replies to the kernel when the answer arrives.
+//! Permissions are not checked here, because the kernel checks them (`default_permissions`).
 
 use crate::convert;
 use crate::serve::{GENERATION, New, Server};
@@ -23,7 +23,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-/// Requests that the kernel sends while no process waits for them, such as those that read ahead.
+/// Maximum number of the kernel's background requests, such as read-ahead. No process waits for them.
 const BACKGROUND_MAX: u16 = 64;
 /// Size of the blocks that `statfs` counts.
 const BLOCK_BYTES: u64 = 4096;
@@ -53,14 +53,15 @@ fn offset_of(answer: Answer) -> u64 {
     }
 }
 
-/// The error for a path whose inode is gone. With this one Linux looks the path up again, because another file may have it now.
+/// Returns `ESTALE` if a path's inode is gone. Linux then looks the path up again, since it may now name
+/// another file.
 fn stale(errno: Errno) -> fuser::Errno {
     if errno == Errno::NotFound { fuser::Errno::ESTALE } else { convert::errno(errno) }
 }
 
 fn lock(owner: LockOwner, range: (u64, u64), typ: i32, pid: u32) -> Lock {
     Lock {
-        // The node fills in the slot and the life.
+        // The node fills in `slot` and `life`.
         slot: Slot::ALL[0],
         life: 0,
         owner: owner.0,
@@ -89,8 +90,8 @@ fn reply_xattr(reply: ReplyXattr, bytes_max: u32, value: &[u8]) {
     }
 }
 
-/// The kernel divides a write at the ends of its pages. Then another node's record could be between the two parts of an appended
-/// one. So it must pass on such writes directly.
+/// Selects direct I/O for files opened with `O_APPEND`. Otherwise the kernel would split an append at page
+/// boundaries, and another node's record could land between the parts.
 fn for_appends(flags: i32) -> FopenFlags {
     if flags & libc::O_APPEND != 0 { FopenFlags::FOPEN_DIRECT_IO } else { FopenFlags::empty() }
 }
@@ -103,7 +104,7 @@ impl Filesystem for Front {
             InitFlags::FUSE_ASYNC_DIO,
             InitFlags::FUSE_CACHE_SYMLINKS,
             InitFlags::FUSE_DO_READDIRPLUS,
-            // The tree applies the umask, because a directory's default ACL replaces it.
+            // The tree applies the umask, not the kernel, because a directory's default ACL overrides the umask.
             InitFlags::FUSE_DONT_MASK,
             InitFlags::FUSE_FLOCK_LOCKS,
             InitFlags::FUSE_HANDLE_KILLPRIV_V2,
@@ -117,7 +118,7 @@ impl Filesystem for Front {
                 tracing::warn!(?flag, "this Linux kernel is too old for a feature of the mount");
             }
         }
-        // Without it, a file that is open with O_APPEND can't be mapped for writing. Linux has it since 6.6.
+        // Without this capability (since Linux 6.6), a file opened with O_APPEND can't be mapped for writing.
         let _ = config.add_capabilities(InitFlags::FUSE_DIRECT_IO_ALLOW_MMAP);
         let size = GATHERED_BYTES_MAX as u32;
         config.set_max_write(size).map_err(|_| io::Error::other("writes of 1 MiB are not possible"))?;
@@ -267,7 +268,7 @@ impl Filesystem for Front {
         let from = (convert::ino(parent), bytes(name));
         let to = (convert::ino(new_parent), bytes(new_name));
         let server = self.0.clone();
-        // A program that writes a file and then renames it wants nobody to see the new name without the content.
+        // If a program writes a file and then renames it, nobody should see the new name without the content.
         self.0.named_settled(from.clone(), move || {
             server.change(Change::Rename { from, to, how }, None, done(reply));
         });
@@ -310,7 +311,8 @@ impl Filesystem for Front {
         self.0.create(who, parent, name, new, move |answer| {
             let ino = match answer {
                 Ok(answer) => crate::serve::attr_of(answer).ino,
-                // Another node was faster. Linux looks the name up again, and opens that file if the process may.
+                // Another node created the file first. Linux looks the name up again, and opens that file if permissions
+                // allow.
                 Err(Errno::Exists) if flags & libc::O_EXCL == 0 => return reply.error(fuser::Errno::ESTALE),
                 Err(errno) => return reply.error(convert::errno(errno)),
             };
@@ -353,7 +355,8 @@ impl Filesystem for Front {
         reply: ReplyWrite,
     ) {
         let ino = convert::ino(ino);
-        // A page that was changed through a mapping has its place, also if the file was opened with O_APPEND.
+        // A page that was changed through a mapping is written at its own offset, even if the file was opened with
+        // O_APPEND.
         let appends = flags.0 & libc::O_APPEND != 0 && !write.contains(WriteFlags::FUSE_WRITE_CACHE);
         let how = How {
             at: (!appends).then_some(offset),
@@ -443,7 +446,7 @@ impl Filesystem for Front {
         mut reply: ReplyDirectoryPlus,
     ) {
         let (server, ino) = (self.0.clone(), convert::ino(ino));
-        // The answer has sizes, so all writes must be done.
+        // The answer contains file sizes, so all writes must finish first.
         self.0.all_settled(self.0.writes.unsettled(), move || {
             let asked = server.clone();
             asked.list(ino, offset, move |entries| {
@@ -452,7 +455,7 @@ impl Filesystem for Front {
                     if reply.add(attr.ino, entry.cookie, name, &server.cache, &attr, GENERATION) {
                         break;
                     }
-                    // If the attributes hide a change of an open file, the next question for them shows it.
+                    // If these attributes hide a change to an open file, the next attribute query detects the change.
                     server.pages.show(&entry.attr);
                 }
                 reply.ok();
@@ -525,7 +528,7 @@ impl Filesystem for Front {
         self.0.change(change, None, done(reply));
     }
 
-    /// The kernel checks permissions itself and does not ask.
+    /// The kernel checks permissions itself, so it never sends this request.
     fn access(&self, _: &fuser::Request, _: INodeNo, _: AccessFlags, reply: ReplyEmpty) {
         reply.ok();
     }
@@ -574,7 +577,7 @@ impl Filesystem for Front {
         let ticket = sleep.then(|| who.unique().0);
         if let Some(ticket) = ticket {
             server.locks.wait(ticket, who.pid());
-            // The thread that receives it ends with the mount.
+            // Sending fails only after the mount and its task thread have ended.
             let _ = server.tasks.send(Task::Watch);
         }
         let request = Request::Lock { ino, lock, ticket };
@@ -655,7 +658,7 @@ impl Filesystem for Front {
         reply: ReplyWrite,
     ) {
         let (server, from, to) = (self.0.clone(), convert::ino(from), convert::ino(to));
-        // The answer has 32 bits.
+        // The byte count in the reply has only 32 bits.
         let bytes = bytes.min(u32::MAX.into());
         self.0.all_settled(vec![from, to], move || {
             server.change(
@@ -669,7 +672,7 @@ impl Filesystem for Front {
         });
     }
 
-    /// There are no other controls. Programs ask for them and go on without.
+    /// No other ioctls are supported. Programs try them, and continue if they fail.
     fn ioctl(
         &self,
         _: &fuser::Request,

@@ -1,21 +1,24 @@
 //! A mount shows the files of a node to Linux.
 //!
-//! It translates the kernel's requests into questions and changes of `plait-files`, and the answers back. Replication,
-//! and the decision whether this node may answer, are behind the trait [`Backend`].
+//! It translates the kernel's requests into queries and changes of `plait-files`, and translates the answers
+//! back. Replication, and the decision whether this node may answer, are behind the trait [`Backend`].
 //!
 //! # What other nodes see, and when
-//! With `cache` 0 the kernel asks for names and attributes each time. So an operation sees everything that another node has
-//! confirmed before. Writes are gathered (`writes`); they are confirmed at `close`, `fsync`, or the next operation on the
-//! file. Writes with `O_APPEND`, `O_SYNC` or `O_DIRECT` are confirmed one by one.
+//! If `cache` is 0, the kernel asks for names and attributes each time. So an operation sees everything that
+//! another node has already confirmed. Writes are buffered (module `writes`); they are confirmed at `close`,
+//! `fsync`, or the next operation on the file. Writes with `O_APPEND`, `O_SYNC` or `O_DIRECT` are confirmed
+//! one by one.
 //!
-//! The kernel keeps pages of contents. Before it reads from them it asks for the file's attributes, and drops the pages
-//! if size or time of modification have changed. `pages` handles the changes that these two do not show.
-//! A memory-mapped file is the exception, because the kernel reads mapped pages without a question. They are renewed when
-//! the node calls [`Mount::changed`].
+//! The kernel caches pages of file contents. Before it reads from them, it asks for the file's attributes,
+//! and drops the pages if the size or modification time has changed. The module `pages` handles changes that
+//! affect neither.
+//! A memory-mapped file is the exception, because the kernel reads mapped pages without asking. They are
+//! refreshed when the node calls [`Mount::changed`].
 //!
 //! # Limits of the library `fuser` 0.18
-//! - It does not tell `flock` from `fcntl`. Both become byte-range locks, as on NFS, so they exclude each other.
-//! - It does not pass on that a waiting process got a signal. `locks` looks for that itself.
+//! - It does not distinguish `flock` from `fcntl`. Both become byte-range locks, as on NFS, so they exclude
+//!   each other.
+//! - It does not report that a waiting process got a signal. The module `locks` checks for signals itself.
 
 mod convert;
 mod front;
@@ -40,22 +43,22 @@ pub type Then<T> = Box<dyn FnOnce(Result<T, Errno>) + Send>;
 
 /// Answers the requests of a mount.
 ///
-/// Both methods are called on any thread, also from a `then`, and must return at once.
+/// Both methods may be called on any thread, even from a `then` callback, and must return at once.
 pub trait Backend: Send + Sync + 'static {
     /// Passes a request on. `then` is called exactly once.
     fn ask(&self, request: Request, then: Then<Answer>);
 
-    /// Reads parts of a file, which follow each other. `then` gets their bytes together; holes are zeros.
+    /// Reads consecutive parts of a file. `then` receives their concatenated bytes; holes read as zeros.
     fn read(&self, parts: Vec<Part>, then: Then<Bytes>);
 }
 
 /// How a tree is mounted.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// It is created if it is missing. What it contains is hidden while the tree is mounted there.
+    /// The mount point, which is created if missing. Its own contents are hidden while the tree is mounted.
     pub directory: PathBuf,
     /// How long the kernel may use names and attributes without asking again. Default 0: no answer is ever stale.
-    /// With one second, changes of other nodes are seen as late as with GlusterFS.
+    /// With one second, other nodes' changes become visible with the same delay as in GlusterFS.
     pub cache: Duration,
 }
 

@@ -1,10 +1,11 @@
-//! Remembers which locks processes have taken through this mount, and who waits for one.
+//! Tracks the locks that processes have taken through this mount, and the requests that wait for a lock.
 //!
-//! A lock ends with its node's life. If the process then writes through the same descriptor, it must get an error, because
-//! another process may have the lock. So each change is sent with the life in which its descriptor took locks.
+//! A lock ends with its node's session (`life`). A later write through the same descriptor must fail, because
+//! another process may now hold the lock. So each change carries the session in which its descriptor took
+//! locks.
 //!
-//! A process that waits for a lock must react to signals, but `fuser` 0.18 does not pass on that one came. Linux
-//! shows in `/proc` which signals a thread has to handle, and [`Locks::interrupted`] looks there.
+//! A process that waits for a lock must react to signals, but `fuser` 0.18 does not report them. So
+//! [`Locks::interrupted`] reads a thread's pending signals from `/proc`.
 
 use plait_files::Ino;
 use std::collections::HashMap;
@@ -14,10 +15,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 #[derive(Debug)]
 struct Taken {
     owner: u64,
-    /// The descriptor through which they were taken.
+    /// The descriptor through which the locks were taken.
     handle: u64,
     life: u32,
-    /// First and last bytes.
+    /// First and last byte of each locked range.
     ranges: Vec<(u64, u64)>,
 }
 
@@ -40,7 +41,7 @@ impl Locks {
     pub fn take(&self, ino: Ino, owner: u64, handle: u64, life: u32, range: (u64, u64)) {
         let mut taken = self.taken();
         let all = taken.entry(ino).or_default();
-        // Locks of an earlier life have ended with it.
+        // Locks from an earlier session (`life`) ended with that session.
         all.retain(|taken| (taken.owner, taken.handle) != (owner, handle) || taken.life == life);
         match all.iter_mut().find(|taken| (taken.owner, taken.handle) == (owner, handle)) {
             Some(taken) => taken.ranges.push(range),
@@ -64,7 +65,7 @@ impl Locks {
         found
     }
 
-    /// The life in which this descriptor took the locks that it has.
+    /// The node's session (`life`) in which this descriptor took its current locks.
     pub fn life(&self, ino: Ino, handle: u64) -> Option<u32> {
         let taken = self.taken();
         taken.get(&ino)?.iter().find(|taken| taken.handle == handle).map(|taken| taken.life)

@@ -1,16 +1,17 @@
-//! Keeps the kernel's pages of file contents from being stale.
+//! Keeps stale file contents out of the kernel's page cache.
 //!
-//! The kernel drops a file's pages when an answer shows another size or time of modification than the answer before.
-//! A change can hide from that: a process writes as many bytes as were there, and sets the old time again.
-//! The time of change (`ctime`) can't be set, and grows with every change of an inode. So this module remembers what the kernel
-//! was told last, and has the pages dropped if only the time of change differs.
+//! The kernel drops a file's pages when an answer shows that the size or modification time has changed. This
+//! check can miss a change: a process may overwrite bytes and then restore the old modification time. The
+//! change time (`ctime`) can't be set, and increases with every change of an inode. So this module remembers
+//! the attributes last sent to the kernel, and tells the kernel to drop the pages if only `ctime` differs.
 //!
-//! A thread of its own tells the kernel to drop pages, because the kernel may first write changed pages, and waits until those
-//! writes are answered.
+//! A separate thread sends these invalidations, because the kernel may first write dirty pages and wait for
+//! the answers.
 //!
-//! When the kernel is told to drop pages, it ignores the attributes that it is just asking for. A process that reads at this moment
-//! would believe that the file still ends where it did before. So nothing is told while the kernel finds out by itself, which it does
-//! at each `read`. Only a file that is read through a mapping alone needs to be told, and that has time.
+//! An invalidation makes the kernel ignore the answer to an attribute request in flight. A process that reads
+//! at that moment would see the old end of the file. So no invalidation is sent if the kernel detects the
+//! change itself, as it does at each `read`. An invalidation is needed only if a file is read solely through
+//! a mapping, and that case is not urgent.
 
 use fuser::{INodeNo, Notifier};
 use plait_files::{Attr, Ino, Time};
@@ -29,25 +30,25 @@ type Then = Box<dyn FnOnce() + Send>;
 /// What the thread does for a file.
 pub(crate) enum Order {
     Drop(Ino, Then),
-    /// Drops the pages soon, if the kernel has heard nothing newer about the file by then.
+    /// Drops the pages soon, unless the kernel has received newer attributes of the file by then.
     Renew(Ino),
 }
 
-/// A file whose pages will be dropped, unless they are newer than this change when it is due.
+/// A scheduled invalidation. At `due`, the file's pages are dropped unless they are newer than `changed`.
 struct Renewal {
     ino: Ino,
     changed: Time,
     due: Instant,
 }
 
-/// What the kernel was told about a file that was opened. It may have pages of it.
+/// The attributes last sent to the kernel for a file that has been opened, and so may have cached pages.
 #[derive(Debug, Clone, Copy)]
 struct Told {
     /// Number of descriptors.
     open: u32,
-    /// All pages are at least as new as this change.
+    /// All cached pages are at least as new as this `ctime`.
     changed: Time,
-    /// Size and time of modification that the kernel has. The next ones are compared with them.
+    /// The size and modification time that the kernel knows. It compares the next attributes with these values.
     compared: (u64, Time),
 }
 
@@ -72,7 +73,8 @@ impl Pages {
         self.told.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A process opens a file. Returns whether the kernel's pages are still valid; otherwise it must drop them now.
+    /// Notes that a process opens a file. Returns true if the cached pages are still valid; otherwise the kernel
+    /// must drop them now.
     pub fn open(&self, attr: &Attr) -> bool {
         let mut told = self.told();
         let new = Told { open: 0, changed: Time(i64::MIN), compared: (0, Time(i64::MIN)) };
@@ -89,8 +91,9 @@ impl Pages {
         }
     }
 
-    /// The kernel will get these attributes, and compares them with those that it has. Returns false if they hide a change
-    /// of an open file; then its pages must be dropped before. The pages of other files are checked when they are opened.
+    /// Call this before sending attributes that the kernel will compare with its cached values. Returns false if
+    /// the comparison would miss a change to an open file; the file's pages must then be dropped first. Other
+    /// files are checked when they are opened.
     pub fn show(&self, attr: &Attr) -> bool {
         let mut told = self.told();
         let Some(told) = told.get_mut(&attr.ino).filter(|told| told.open > 0 && told.changed < attr.changed)
@@ -104,7 +107,8 @@ impl Pages {
         shows
     }
 
-    /// The kernel will get these attributes, and takes them without comparing. So its pages may still be older.
+    /// Call this before sending attributes that the kernel accepts without comparing. The cached pages may then
+    /// still be older than the attributes.
     pub fn tell(&self, attr: &Attr) {
         if let Some(told) = self.told().get_mut(&attr.ino) {
             told.compared = (attr.size, attr.modified);
@@ -123,7 +127,7 @@ impl Pages {
         self.told().remove(&ino);
     }
 
-    /// Has the kernel drop all pages of a file, and then calls `then`.
+    /// Tells the kernel to drop all pages of a file, and then calls `then`.
     pub fn drop_then(&self, ino: Ino, then: impl FnOnce() + Send + 'static) {
         // The thread ends with the mount, and then nobody waits for an answer.
         let _ = self.orders.send(Order::Drop(ino, Box::new(then)));
@@ -143,7 +147,7 @@ impl Pages {
     }
 }
 
-/// Starts the thread that passes the orders to the kernel. It ends with the last sender.
+/// Starts the thread that passes each `Order` to the kernel. The thread ends when the last sender is dropped.
 pub(crate) fn start(pages: &Arc<Pages>, orders: Receiver<Order>, kernel: Notifier) -> io::Result<()> {
     let pages = Arc::downgrade(pages);
     let run = move || attend(&pages, &orders, &kernel);

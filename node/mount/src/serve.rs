@@ -1,4 +1,4 @@
-//! What the kernel's requests have in common: questions, changes, open files, and attributes for the kernel.
+//! Code shared by the request handlers: queries, changes, open files, and attributes for the kernel.
 
 use crate::front::{Front, bytes, try_or_reply};
 use crate::locks::Locks;
@@ -22,16 +22,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Entries that one question for a directory's content returns.
+/// Maximum number of directory entries per query.
 const ENTRIES_MAX: usize = 128;
 /// Cookies of `.` and `..` in a listing. Those of other entries are larger.
 const DOT: u64 = 1;
 const DOT_DOT: u64 = 2;
-/// How often the log says that a place is read-only.
+/// Minimum time between two warnings about changes to a read-only directory.
 const READ_ONLY_EVERY: Duration = Duration::from_secs(60);
-/// For the directories that never change, so that fewer questions come for each path.
+/// Cache time for the directories that never change. It saves queries in each path lookup.
 const FOREVER: Duration = Duration::from_secs(1 << 30);
-/// No inode number is ever used again.
+/// The inode generation is always 0, because inode numbers are never reused.
 pub(crate) const GENERATION: Generation = Generation(0);
 
 pub(crate) struct Server {
@@ -42,7 +42,7 @@ pub(crate) struct Server {
     pub locks: Locks,
     pub handles: AtomicU64,
     pub tasks: Sender<Task>,
-    /// When the log said last that a place is read-only.
+    /// Time of the last warning about a read-only directory.
     pub read_only: Mutex<Option<Instant>>,
 }
 
@@ -93,7 +93,7 @@ pub(crate) fn attr_of(answer: Answer) -> Attr {
     }
 }
 
-/// A new inode, as a process asks for it.
+/// The parameters that a process has requested for a new inode.
 pub(crate) struct New {
     pub kind: Kind,
     pub mode: u32,
@@ -107,7 +107,7 @@ impl Server {
         self.backend.ask(Request::Ask(query), Box::new(then));
     }
 
-    /// Changes something. `handle`: through this descriptor.
+    /// Sends a change to the node. `handle` is the descriptor through which the change is made, if any.
     pub fn change(
         self: &Arc<Self>,
         change: Change,
@@ -147,7 +147,8 @@ impl Server {
         });
     }
 
-    /// Gives attributes to the kernel, which compares them. Before, it drops pages that it would not see to be old.
+    /// Gives attributes to the kernel, which compares them with its cached values. First drops the file's pages
+    /// if that comparison would not show that they are stale.
     pub fn show(self: &Arc<Self>, attr: Attr, then: impl FnOnce(Result<FileAttr, Errno>) + Send + 'static) {
         if self.pages.show(&attr) {
             return then(Ok(convert::attr(&attr)));
@@ -200,7 +201,7 @@ impl Server {
         self.change(change, None, then);
     }
 
-    /// Opens a file. The answer has a new descriptor, and how the kernel treats it.
+    /// Opens a file. The answer contains a new descriptor, and flags that tell the kernel how to treat it.
     pub fn open(
         self: &Arc<Self>,
         ino: Ino,
@@ -263,7 +264,7 @@ impl Server {
         });
     }
 
-    /// Releases what an owner has locked in a range, after the file's content is stored for the next owner.
+    /// Releases an owner's locks in a range. Pending writes are stored first, so that the next owner sees them.
     pub fn unlock(
         self: &Arc<Self>,
         ino: Ino,
@@ -280,7 +281,7 @@ impl Server {
         });
     }
 
-    /// Calls `then` when everything that was written to these files before is stored.
+    /// Calls `then` once all earlier writes to these files are stored.
     pub fn all_settled(self: &Arc<Self>, files: Vec<Ino>, then: impl FnOnce() + Send + 'static) {
         fn next(writes: Arc<Writes>, mut files: Vec<Ino>, then: Box<dyn FnOnce() + Send>) {
             let Some(ino) = files.pop() else { return then() };
@@ -289,7 +290,7 @@ impl Server {
         next(self.writes.clone(), files, Box::new(then));
     }
 
-    /// Calls `then` when everything that was written to the file with this name is stored.
+    /// Calls `then` once all earlier writes to the named file are stored.
     pub fn named_settled(
         self: &Arc<Self>,
         (parent, name): (Ino, Bytes),

@@ -12,7 +12,7 @@ const DEVICE: &str = "/dev/fuse";
 const HELPER: &str = "fusermount3";
 /// Number of the capability that `mount` needs.
 const CAP_SYS_ADMIN: u32 = 21;
-/// The kernel reads this much ahead of a process that reads a file from its beginning to its end.
+/// The kernel's read-ahead for sequential reads, in KiB.
 const READ_AHEAD_KIB: u32 = 1024;
 
 /// Returns whether this process can mount through FUSE. If not, the error says why, and what to do.
@@ -63,14 +63,14 @@ fn helper() -> Option<PathBuf> {
 
 /// Removes the mount that a dead process has left in a directory. Returns whether there was one.
 pub fn clear(directory: &Path) -> Result<bool, Error> {
-    // `stat` could be answered from the kernel's cache.
+    // Use `statfs`, because `stat` could be answered from the kernel's cache.
     match rustix::fs::statfs(directory) {
         Err(Errno::NOTCONN) => detach(directory).map(|()| true),
         _ => Ok(false),
     }
 }
 
-/// Unmounts a directory, also while processes use it.
+/// Unmounts a directory, even while processes use it.
 pub(crate) fn detach(directory: &Path) -> Result<(), Error> {
     let failed = |why| Error::Unmount { directory: directory.to_owned(), why };
     match rustix::mount::unmount(directory, UnmountFlags::DETACH) {
@@ -87,7 +87,8 @@ pub(crate) fn detach(directory: &Path) -> Result<(), Error> {
     Err(failed(io::Error::other(String::from_utf8_lossy(&output.stderr).trim().to_owned())))
 }
 
-/// Lets the kernel read ahead as much as one request may have. Only root may set that; others get 128 KiB.
+/// Raises the kernel's read-ahead to the maximum size of one request. Only root may do this; other users get
+/// 128 KiB.
 pub(crate) fn read_ahead(directory: &Path) {
     let set = |device: String| {
         let file = format!("/sys/class/bdi/{device}/read_ahead_kb");
@@ -100,7 +101,7 @@ pub(crate) fn read_ahead(directory: &Path) {
     }
 }
 
-/// The number of a mount's device, without a request to the mount.
+/// Finds a mount's device number without sending a request to the mount.
 fn device(directory: &Path) -> Option<String> {
     let mounts = std::fs::read_to_string("/proc/self/mountinfo").ok()?;
     // Fields: number, parent, device, root, directory. The last line of a directory is the mount that is on top.
@@ -109,7 +110,8 @@ fn device(directory: &Path) -> Option<String> {
     own.next().map(|fields| fields[2].to_owned())
 }
 
-/// A path as the kernel lists it: spaces and some other bytes are three octal digits after a backslash.
+/// Decodes a path from the kernel's mount list. Spaces and some other bytes are escaped as a backslash and
+/// three octal digits.
 fn unescaped(field: &str) -> PathBuf {
     use std::os::unix::ffi::OsStringExt;
     let mut parts = field.split('\\');

@@ -1,4 +1,4 @@
-//! A thread of the mount, for work that can't be done where it comes up.
+//! The mount's background thread, for work that can't be done on the thread where it arises.
 
 use crate::serve::Server;
 use crate::writes::GATHERED_FOR_MAX;

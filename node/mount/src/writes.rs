@@ -1,14 +1,15 @@
-//! Gathers the writes of each file, because each one that is passed on costs an entry of the replicated log.
+//! Gathers (buffers and merges) the writes of each file, because each write sent to the node costs an entry
+//! of the replicated log.
 //!
-//! A write that follows the one before is added to it, up to [`GATHERED_BYTES_MAX`], and answered at once. The gathered bytes are
-//! passed on when something needs them: the end of the file's use, `fsync`, or any operation that could notice that
-//! they are missing. [`Writes::settled`] does that. A write that failed after it was answered is reported by the next operation
-//! that can return an error.
+//! A write that continues the previous write is merged with it, up to [`GATHERED_BYTES_MAX`], and answered at
+//! once. [`Writes::settled`] flushes the gathered bytes when they are needed: on close, on `fsync`, or before
+//! any operation that could notice that they are missing. If a write fails after it was answered, the next
+//! operation that can return an error reports the failure.
 //!
-//! Several writes of a file are under way at the same time if they are to different places, because a large one takes some
-//! milliseconds to store. They are passed on in their order. If the node also makes them in this order, no other node sees zeros
-//! where bytes are still to come.
-//! Invariant: the last write to a place wins.
+//! A large write takes some milliseconds to store, so writes to different ranges of a file may be in flight
+//! at the same time. They are sent in order. If the node also applies them in that order, no other node sees
+//! zeros where bytes are still to come.
+//! Invariant: where writes overlap, the last write wins.
 
 use crate::Backend;
 use crate::pages::Pages;
@@ -20,17 +21,17 @@ use std::sync::mpsc::Sender;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// Largest write that is passed on.
+/// Maximum size of a write that is sent to the node.
 pub(crate) const GATHERED_BYTES_MAX: usize = 1 << 20;
-/// A process waits while its file has more bytes than this that are not passed on.
+/// A writing process waits while the unsent bytes of its file exceed this limit.
 const QUEUED_BYTES_MAX: usize = 2 * GATHERED_BYTES_MAX;
-/// Bytes of all files that are not passed on. Above this, nothing more is gathered.
+/// Limit on the unsent bytes of all files together. Above it, writes are no longer gathered.
 const ALL_BYTES_MAX: usize = 64 << 20;
-/// Number of gathered writes of a file that are under way at the same time.
+/// Maximum number of gathered writes in flight for one file.
 const UNDER_WAY_MAX: usize = 4;
 /// Gathered bytes are passed on after this time even if nothing needs them.
 pub(crate) const GATHERED_FOR_MAX: Duration = Duration::from_secs(1);
-/// The hash of more bytes takes too long for a thread of the node.
+/// Largest write that is hashed on a thread of the node. A larger write would block that thread for too long.
 const HASHED_AT_ONCE_MAX: usize = 64 << 10;
 
 /// Receives the outcome of a write.
@@ -38,13 +39,13 @@ type Written = Box<dyn FnOnce(Result<(), Errno>) + Send>;
 /// Runs when all earlier writes of a file are done.
 type Later = Box<dyn FnOnce() + Send>;
 
-/// How a write is made, apart from its bytes.
+/// The parameters of a write, without its bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct How {
-    /// The offset; `None`: at the end of the file, wherever that is then.
+    /// The offset; `None` appends at the end of the file as it is when the write is applied.
     pub at: Option<u64>,
     pub keep_mode: bool,
-    /// The node's life in which this descriptor took a lock.
+    /// The node's session in which this descriptor took a lock.
     pub life: Option<u32>,
 }
 
@@ -53,12 +54,12 @@ struct Write {
     bytes: Vec<u8>,
     /// More bytes may be added.
     gathers: bool,
-    /// Who waits for the outcome. Nobody waits for a gathered write.
+    /// Callback for the outcome; `None` for a gathered write, because nobody waits for it.
     then: Option<Written>,
 }
 
 impl Write {
-    /// Where `bytes` begin in this write, if they can be added to it.
+    /// The offset of `bytes` within this write; `None` if they can't be merged into it.
     fn place(&self, how: How, bytes: &[u8]) -> Option<usize> {
         let from = how.at?.checked_sub(self.how.at?)?;
         let from = usize::try_from(from).ok()?;
@@ -66,7 +67,8 @@ impl Write {
         (same && from <= self.bytes.len() && from + bytes.len() <= GATHERED_BYTES_MAX).then_some(from)
     }
 
-    /// The range in the file, if the write has one and may be made at the same time as others.
+    /// The write's range in the file; `None` if it has no fixed offset or must not run concurrently with other
+    /// writes.
     fn range(&self) -> Option<(u64, u64)> {
         let at = self.how.at.filter(|_| self.then.is_none())?;
         Some((at, at + self.bytes.len() as u64))
@@ -85,15 +87,15 @@ enum Job {
     Then(Later),
 }
 
-/// What is to be done for a file, in this order.
+/// The pending jobs of one file, in order.
 #[derive(Default)]
 struct Queue {
     jobs: VecDeque<Job>,
     /// Bytes of all writes in `jobs`.
     bytes: usize,
-    /// The ranges of writes that are passed on and not answered; `None`: nothing else may be made at the same time.
+    /// The ranges of the writes in flight. `None` stands for a write that must run alone.
     under_way: Vec<Option<(u64, u64)>>,
-    /// A gathered write has failed, and nobody knows yet.
+    /// The error of a failed gathered write, until it is reported.
     failed: Option<Errno>,
     /// Writes whose bytes are gathered, but that are answered only when the queue is shorter.
     held: Vec<Written>,
@@ -106,7 +108,7 @@ impl Queue {
         self.jobs.is_empty() && self.under_way.is_empty()
     }
 
-    /// Nothing is added to the last write any more.
+    /// Stops adding bytes to the last write.
     fn close(&mut self) {
         if let Some(Job::Write(last)) = self.jobs.back_mut() {
             last.gathers = false;
@@ -143,7 +145,7 @@ struct Files {
 }
 
 impl Files {
-    /// Takes the next job of a file that may begin now.
+    /// Takes the file's next job, if that job may begin now.
     fn next(&mut self, ino: Ino) -> Option<Job> {
         let queue = self.queues.get_mut(&ino)?;
         if !queue.may_begin() {
@@ -158,7 +160,7 @@ impl Files {
         Some(job)
     }
 
-    /// Processes that need not wait any more.
+    /// Takes the callbacks of the waiting writers, if the queue is short enough again.
     fn take_held(&mut self, ino: Ino) -> Vec<Written> {
         let short = self.queues.get_mut(&ino).filter(|queue| queue.bytes <= QUEUED_BYTES_MAX);
         short.map(|queue| std::mem::take(&mut queue.held)).unwrap_or_default()
@@ -188,7 +190,8 @@ impl Writes {
         self.files.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes bytes. `gather`: the outcome may be reported later than `then` is called.
+    /// Writes bytes. If `gather` is true, `then` may be called before the bytes are stored, and a failure is
+    /// reported later.
     pub fn write(self: &Arc<Self>, ino: Ino, how: How, bytes: &[u8], gather: bool, then: Written) {
         let mut files = self.files();
         let gather = gather && files.bytes <= ALL_BYTES_MAX;
@@ -226,7 +229,7 @@ impl Writes {
         self.run(ino);
     }
 
-    /// Calls `then` when everything that was written to the file before is stored, or has failed.
+    /// Calls `then` once all earlier writes to the file are stored or have failed.
     pub fn settled(self: &Arc<Self>, ino: Ino, then: impl FnOnce() + Send + 'static) {
         let mut files = self.files();
         match files.queues.get_mut(&ino).filter(|queue| !queue.is_settled()) {
@@ -260,7 +263,7 @@ impl Writes {
         failed.map_or(Ok(()), Err)
     }
 
-    /// Passes on what is gathered for long.
+    /// Flushes the writes that have been gathering for too long.
     pub fn pass_on_old(self: &Arc<Self>) {
         let mut files = self.files();
         let is_old = |queue: &Queue| {
@@ -272,7 +275,7 @@ impl Writes {
         old.into_iter().for_each(|ino| self.run(ino));
     }
 
-    /// Does what can be done for a file now. It may hash large writes.
+    /// Starts all of a file's jobs that may begin now. This may include hashing large writes.
     pub fn run(self: &Arc<Self>, ino: Ino) {
         loop {
             let mut files = self.files();
@@ -301,7 +304,7 @@ impl Writes {
         self.backend.ask(request, Box::new(move |answer| writes.done(ino, range, then, answer.map(drop))));
     }
 
-    /// A write was answered. Others may begin now.
+    /// Handles the answer to a write, and starts the jobs that waited for it.
     fn done(
         self: &Arc<Self>,
         ino: Ino,
@@ -315,7 +318,7 @@ impl Writes {
         queue.under_way.swap_remove(place.expect("this write is under way"));
         if let (Err(errno), None) = (outcome, &then) {
             queue.failed = Some(errno);
-            // They have the bytes that are not stored.
+            // The kernel's cached pages contain the bytes that could not be stored.
             self.pages.drop_later(ino);
         }
         let large =
@@ -324,7 +327,7 @@ impl Writes {
         if let Some(then) = then {
             then(outcome);
         }
-        // The thread that receives it ends with the mount. The last writes then run here.
+        // The task thread ends with the mount. After that, the remaining writes run on this thread.
         if !large || self.tasks.send(Task::Write(ino)).is_err() {
             self.run(ino);
         }

@@ -118,13 +118,14 @@ fn only_some_directories_can_be_changed() {
 #[test]
 fn a_hundred_small_writes_cost_few_log_entries() {
     let Some(two) = Two::new("entries", Duration::ZERO) else { return };
-    // The first open file begins the node's life, which is an entry too.
+    // Opening the first file begins the node's session (`life`), which also takes a log entry.
     fs::write(two.path(0, "first"), "x").unwrap();
     let before = two.nodes[0].entries();
     let mut file = File::create_new(two.path(0, "page")).unwrap();
     (0..100).for_each(|line| writeln!(file, "line {line}").unwrap());
     drop(file);
-    // One makes the file and one has its content. Another process that looks at the file, or a long break, splits the content.
+    // One entry creates the file, and one holds its content. The content takes more entries if another process
+    // looks at the file, or if there is a long pause.
     let entries = two.nodes[0].entries() - before;
     assert!((2..=5).contains(&entries), "{entries} entries");
 }
@@ -147,7 +148,7 @@ fn pages_are_dropped_when_an_old_time_hides_a_change() {
         writer.set_modified(time).unwrap();
         assert_eq!(&read(), content);
     }
-    // The answer to a change of the mode has the new time, but does not make the kernel drop pages.
+    // The answer to `chmod` contains the new time, but does not make the kernel drop pages.
     let writer = two.open(0, "page");
     writer.write_all_at(b"ten", 0).unwrap();
     writer.sync_all().unwrap();
@@ -174,7 +175,7 @@ fn a_cache_with_a_time_is_stale_until_the_node_reports_a_change() {
 
 #[test]
 fn appended_lines_of_two_nodes_are_all_there() {
-    // Enough for several pages, because the kernel divides writes there.
+    // Enough lines for several pages, because the kernel splits writes at page boundaries.
     const LINES: usize = 1000;
     let Some(two) = Two::new("append", Duration::ZERO) else { return };
     fs::write(two.path(0, "log"), "").unwrap();
@@ -253,7 +254,7 @@ fn a_process_that_waits_for_a_lock_can_be_killed() {
     waiter.kill().unwrap();
     assert!(!waiter.wait().unwrap().success());
     assert_eq!(two.nodes[1].waiting_locks(), 0);
-    // The lock of a closed descriptor is free.
+    // Closing a descriptor releases its lock.
     drop(holder);
     wait_until("the lock is not released", || two.open(1, "lock").try_lock().is_ok());
 }
@@ -388,8 +389,9 @@ fn change(draws: &mut Draws, file: &File, model: &mut Vec<u8>) -> String {
     }
 }
 
-/// Two nodes change one file in turns, and both read it through descriptors that stay open. Like `fsx`, with two nodes.
-/// `PLAIT_STEPS` sets the number of changes, and `PLAIT_SEED` the first one.
+/// Two nodes change one file in turns, and both read it through descriptors that stay open. Like `fsx`, with
+/// two nodes.
+/// `PLAIT_STEPS` sets the number of changes, and `PLAIT_SEED` sets the random seed.
 #[test]
 fn two_nodes_agree_about_random_changes() {
     let Some(two) = Two::new("random", Duration::ZERO) else { return };
@@ -413,13 +415,13 @@ fn two_nodes_agree_about_random_changes() {
             };
             rustix::fs::futimens(&files[writer], &times).unwrap();
         }
-        // Nothing else confirms what was written through a descriptor that stays open.
+        // The descriptor stays open, so only a sync confirms its writes.
         files[writer].sync_data().unwrap();
         let reader = draws.below(2) as usize;
         if draws.chance(50) {
             files[reader] = two.open(reader, "page");
         }
-        // As the node does when another one has changed a file.
+        // A real node makes this call when another node has changed a file.
         two.mounts[1 - writer].changed(Ino(before.ino()));
         // A process may read without asking for the size first.
         if draws.chance(500) {

@@ -12,12 +12,12 @@ use std::time::Duration;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
-/// Identifies one client's session on this node. The caller chooses it, and uses each only once
-/// until the node restarts.
+/// Identifies one client's session on this node. The caller chooses the id, and must not reuse it until the
+/// node restarts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SessionId(pub u64);
 
-/// Something that has happened, and that the node must be told.
+/// An event that the caller must report to the node.
 #[derive(Debug, Clone)]
 pub enum Input {
     /// The deadline was reached: timers run, and unfinished work continues.
@@ -36,7 +36,7 @@ pub enum Input {
     Down {
         peer: Slot,
     },
-    /// This start of the peer's process has certainly ended: the supervisor that started it has seen its exit.
+    /// The peer's process with this boot epoch has certainly ended: its supervisor has seen it exit.
     Dead {
         peer: Slot,
         epoch: BootEpoch,
@@ -56,15 +56,15 @@ pub enum Input {
         why: String,
     },
     Checkpoint(kv::Answer),
-    /// The storage of files' contents has answered.
+    /// An answer from the storage for file contents.
     Contents(contents::Answer),
     Request {
         ticket: Ticket,
         session: SessionId,
         request: Request,
     },
-    /// Lets the statement that this session runs fail with error 1317, as MySQL's `KILL QUERY` does. A commit that is
-    /// already proposed is not interrupted.
+    /// Makes this session's running statement fail with error 1317, as MySQL's `KILL QUERY` does. A commit that
+    /// is already proposed is not interrupted.
     Interrupt {
         session: SessionId,
     },
@@ -72,7 +72,7 @@ pub enum Input {
     Closed {
         session: SessionId,
     },
-    /// Something from a client of the cache.
+    /// An input from a cache client.
     Cache {
         client: SessionId,
         input: CacheInput,
@@ -82,18 +82,19 @@ pub enum Input {
 /// What a client of the cache can do.
 #[derive(Debug, Clone)]
 pub enum CacheInput {
-    /// It has connected. `address` and `local` are the two ends of its connection.
+    /// The client has connected. `address` and `local` are the two ends of its connection.
     Open { door: plait_cache::Door, address: String, local: String },
-    /// Commands that arrived together. The next ones may follow when these are answered.
+    /// A batch of commands that arrived together. The next batch may follow once this batch is answered.
     Commands(plait_cache::Pipeline),
-    /// It has read its answers up to a [`Then::Drain`](plait_cache::Then::Drain).
+    /// The client has read its answers up to a [`Then::Drain`](plait_cache::Then::Drain).
     Drained,
-    /// It has disconnected.
+    /// The client has disconnected.
     Closed,
 }
 
-/// Something that the caller must do, in the given order. The caller need not wait for a `Persist` before it does the
-/// next one: the node itself holds back whatever depends on a write until it gets `Persisted`.
+/// An action that the caller must perform, in the given order. The caller need not wait for a `Persist`
+/// before it handles the next output. If an output depends on a write, the node holds it back until it gets
+/// `Persisted`.
 #[derive(Debug, Clone)]
 pub enum Output {
     Send {
@@ -111,14 +112,14 @@ pub enum Output {
         ticket: Ticket,
         reply: Reply,
     },
-    /// The session is over, for example because an outcome is unknown. The caller must close the client's connection
-    /// after sending the replies before this.
+    /// The session is over, for example because an outcome is unknown. The caller must send all earlier replies,
+    /// and then close the client's connection.
     Hangup {
         session: SessionId,
     },
     /// Bytes for a client of the cache.
     Cache(plait_cache::Sent),
-    /// Acknowledged writes of the cache were undone. The caller keeps their list for people.
+    /// Acknowledged cache writes were undone. The caller saves the list so that people can inspect it.
     CacheLoss(plait_cache::Loss),
     Event(crate::Event),
     /// The node cannot go on. The caller must end it and then do what `Stop` says.
@@ -149,7 +150,7 @@ pub enum Request {
     Files(plait_files::Request),
     /// A request to the room of counters, which only tests have (see [`Config::tally`]).
     Tally(TallyRequest),
-    /// Begins a checkpoint now, not only when the log has grown. Answered at once with [`Reply::Done`].
+    /// Begins a checkpoint now, without waiting for the log to grow. Answered at once with [`Reply::Done`].
     Checkpoint,
 }
 
@@ -239,13 +240,14 @@ pub struct Config {
     pub slot: Slot,
     /// Identifies the cluster. A joining node needs it too, so that it cannot join another cluster.
     pub cluster: ClusterId,
-    /// Random number of this start. It distinguishes one attempt of an empty node to join from the next one.
+    /// A random number that differs at each start. It distinguishes the join attempts of an empty node.
     pub nonce: u64,
     /// Forced recovery, for when the two other nodes are lost for ever: this node goes on alone with what it has, and
     /// removes the others from the group. They can join again empty. Commits that only they had are lost.
     pub bootstrap: bool,
-    /// A log entry that ended this node's process twice while it was applied. The node does not try it again: when it
-    /// reaches this entry it stays up but takes no part any more, and refuses its clients with the reason.
+    /// A log entry that has crashed this node twice while being applied. The node does not try the entry again.
+    /// On reaching it, the node stays up, but no longer takes part in the cluster, and refuses clients with the
+    /// reason.
     pub avoid: Option<Index>,
     /// How this node serves reads.
     pub reads: Reads,
@@ -278,26 +280,26 @@ pub struct Limits {
     pub election_ticks: [u32; 3],
     /// Heartbeat interval in ticks. Default 3.
     pub heartbeat_ticks: u32,
-    /// Length of a read lease (L), on the clock of the node that holds it. Default 300 ms. It is renewed
-    /// every third of that.
+    /// Length of a read lease (L), on the holder's clock. Default 300 ms. A lease is renewed every L/3.
     pub lease: Duration,
     /// Bound on the difference between the rates of two nodes' clocks (d), per mille. Default 25, which
     /// allows each clock ±1 %.
     pub clock_drift_per_mille: u32,
-    /// How many entries a node may lag behind the leader's applied index and still get a lease. Default 8,192. After a
-    /// refusal it must come within a quarter of that.
+    /// How many entries a node may lag behind the leader's applied index and still get a lease. Default 8,192.
+    /// After a refusal, the lag must fall to a quarter of this limit.
     pub lease_lag_max: u64,
-    /// A follower gets no lease if it always reports an entry as applied later than this after its commit,
-    /// and the other follower is more than four times as fast. So a slow node does not delay everybody's
-    /// writes. Default 20 ms.
+    /// Limit on the time from an entry's commit until a follower reports it as applied. A follower gets no lease
+    /// if it always exceeds this limit and the other follower is more than four times as fast. So a slow node
+    /// does not delay everybody's writes. Default 20 ms.
     pub lease_late_max: Duration,
-    /// How long a node waits until a commit is ordered, before it answers *unknown*, or *no* if it never sent it.
-    /// Default 10 s.
+    /// How long a node waits for a commit to be ordered. It then answers *unknown*, or *no* if the proposal was
+    /// never sent. Default 10 s.
     pub commit_timeout: Duration,
     /// How long a commit that is already ordered may wait to be applied, before it is answered *unknown*. An ALTER
     /// that copies a large table may be ahead of it. Default 10 min.
     pub apply_timeout: Duration,
-    /// How long a reply may wait for its position to become stable, once the leader has applied it. Default 5 s.
+    /// How long a reply may wait for its log position to become stable, after the leader has applied that
+    /// position. Default 5 s.
     pub stable_timeout: Duration,
     /// How long a request waits for a lease or a read index before it is refused. Default 2 s.
     pub lease_timeout: Duration,
@@ -316,16 +318,17 @@ pub struct Limits {
     /// A checkpoint begins when the log has grown by this many bytes since the last one. If the state is large, the
     /// log may grow by twice the state's size, but at most by eight times this value. Default 4 MiB.
     pub checkpoint_log_bytes: u64,
-    /// Bytes of changes of the cache in one operation of the log. More are divided, so that they do not delay SQL. Default
-    /// 64 KiB.
+    /// Maximum bytes of cache changes in one log operation. Larger batches are split, so that they do not delay
+    /// SQL. Default 64 KiB.
     pub cache_batch_bytes: usize,
-    /// Largest write to a file whose bytes travel in the log. The bytes of a larger one are first stored by two nodes, and the log
-    /// has only their name. Default 64 KiB.
+    /// Largest file write whose bytes are carried in the log. The bytes of a larger write are first stored on two
+    /// nodes, and the log holds only their hash. Default 64 KiB.
     pub files_logged_bytes: usize,
     /// Size of one segment file of the log, in bytes. Default 8 MiB.
     pub segment_bytes: u64,
-    /// Maximum size of the log, in bytes, while it keeps entries that another member lacks. That member was heard from
-    /// in the last minute, or receives a snapshot. Beyond this size it will need a snapshot. Default 256 MiB.
+    /// Maximum size of the log, in bytes, while it keeps entries for a lagging member. Entries are kept if the
+    /// member was heard from in the last minute or is receiving a snapshot. Beyond this size, the member will
+    /// need a snapshot. Default 256 MiB.
     pub log_bytes_max: u64,
     /// Size of the newest log entries that are kept in memory, in bytes. Older entries are read back from disk when
     /// another member needs them. Default 32 MiB.
@@ -335,8 +338,8 @@ pub struct Limits {
     /// Maximum work in one go, in units of about one row, before the node looks for more urgent work. Default 1,024.
     pub step_work_max: u32,
     pub sessions_max: usize,
-    /// Maximum size of the rows that all running statements of this node may keep in memory, to sort, group, join or
-    /// change them, in bytes. Default 256 MiB. A statement that would exceed it is refused (1038).
+    /// Maximum bytes of rows that this node's running statements may together keep in memory for sorting,
+    /// grouping, joining or changing. Default 256 MiB. A statement that would exceed the limit is refused (1038).
     pub held_bytes_max: u64,
     pub store: plait_sql::Settings,
 }
@@ -389,13 +392,13 @@ impl Limits {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum State {
-    /// It is not in a majority, or has not started yet.
+    /// The node is not in a majority, or has not started yet.
     Initialized = 0,
-    /// It is empty: it asks to join, or receives a snapshot.
+    /// The node is empty: it is asking to join, or receiving a snapshot.
     Joining = 1,
-    /// It has the state, and catches up with the log.
+    /// The node has the state, and is catching up with the log.
     Joined = 3,
-    /// It serves reads and writes.
+    /// The node serves reads and writes.
     Synced = 4,
 }
 
@@ -403,7 +406,8 @@ pub enum State {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Status {
     pub member: Option<MemberId>,
-    /// Boot epoch of this start; 0 until it is durable, because a restart before that could get the same one.
+    /// Boot epoch of this start. It is 0 until the epoch is durable, because an earlier restart could reuse the
+    /// number.
     pub epoch: BootEpoch,
     pub state: State,
     pub term: u64,
@@ -454,7 +458,7 @@ pub struct CacheStatus {
     /// Index of the last log entry that the cache has applied.
     pub applied: u64,
     pub keys: u64,
-    /// Bytes of memory that they take, about.
+    /// Approximate memory use of the keys and their values, in bytes.
     pub bytes: u64,
     pub clients: u64,
     /// Acknowledged writes to `async` databases that were lost since this node started.

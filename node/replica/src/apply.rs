@@ -47,9 +47,9 @@ impl Replica {
         }
     }
 
-    /// True if the next entry is the one that must not be tried again ([`Config::avoid`](crate::Config)). From then on
-    /// this node takes no part. The other two may be able to apply the entry, and this node could not keep a promise
-    /// about anything after it.
+    /// True if the next entry must not be tried again ([`Config::avoid`](crate::Config)). This node then stops
+    /// taking part in the cluster: the other two may be able to apply the entry, and this node could not keep any
+    /// promise about later entries.
     fn comes_to_refused_entry(&mut self) -> bool {
         if self.refused_entry.is_none()
             && let Some(index) = self.config.avoid

@@ -35,7 +35,7 @@ pub(crate) struct Outcome<'a, V> {
 /// Verdicts of this node's own proposals in an entry. `None`: the duplicate table has forgotten the proposal.
 type Own<V> = Vec<(ProposalId, Option<V>)>;
 
-/// A log entry that a room has applied, and the hash chain of the room there.
+/// A log entry that a room has applied, and the room's hash chain after that entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Done {
     pub index: Index,
@@ -67,7 +67,7 @@ pub(crate) struct ApplyQueue<S: Replicated> {
     waiting: VecDeque<Entry>,
     under_way: Option<UnderWay<S::Verdict>>,
     applied: Index,
-    /// Number of the last operation up to there, of any room.
+    /// Seqno of the last operation up to entry `applied`, counted over all rooms.
     through: Seqno,
     /// Applied entries that were not reported to consensus yet.
     done: VecDeque<Done>,
@@ -178,7 +178,7 @@ pub(crate) trait Queue {
     fn next(&self) -> Option<Index>;
     /// Returns the next applied entry whose work is finished. Each entry is returned once.
     fn finished(&mut self) -> Option<Done>;
-    /// Continues the work that applied entries have begun. Returns true while some is left that can go on at once.
+    /// Continues the background work of applied entries. Returns true if more work is ready to run.
     fn work(&mut self, budget: &mut u32) -> bool;
     /// See [`Replicated::leads`].
     fn leads(&mut self, term: Option<Term>);
@@ -190,8 +190,8 @@ pub(crate) trait Queue {
     fn clear(&mut self);
     /// Pins the state at the end of this entry, as soon as the room reaches it. The room must not be past it.
     fn pin(&mut self, at: Index);
-    /// Returns and removes a pin of this entry. Returns `None` if the room has not reached the entry;
-    /// then it is not pinned.
+    /// Removes and returns a pin of entry `at`. If the room has not reached the entry yet, cancels the request to
+    /// pin it and returns `None`.
     fn unpin(&mut self, at: Index) -> Option<Pin>;
     fn is_pinned(&self, at: Index) -> bool;
     fn state(&self) -> &dyn Checkpointed;
@@ -283,7 +283,7 @@ impl<S: Replicated> Queue for ApplyQueue<S> {
     }
 }
 
-/// Recent log entries of one room: the number of the last operation in each, and the hash chain after it.
+/// Recent log entries of one room. Records the last seqno of each entry, and the hash chain after the entry.
 pub(crate) struct History {
     /// The newest stable entry, and then all later ones.
     ends: VecDeque<(Index, Seqno)>,
@@ -323,7 +323,8 @@ impl History {
         }
     }
 
-    /// Number of the last stable operation, if all entries up to `stable` are stable; 0 if it is no longer remembered.
+    /// Returns the last stable seqno, given that all entries up to `stable` are stable. Returns 0 if the history
+    /// no longer has that seqno.
     pub fn stable_seqno(&mut self, stable: Index) -> Seqno {
         while self.ends.get(1).is_some_and(|(index, _)| *index <= stable) {
             self.ends.pop_front();
@@ -334,7 +335,8 @@ impl History {
         }
     }
 
-    /// The entry that contains an operation. The operation must be applied, and not stable at the last `stable_seqno`.
+    /// Returns the index of the entry that contains an operation. The operation must be applied, and must not
+    /// have been stable when `stable_seqno` was last called.
     pub fn index_of(&self, seqno: Seqno) -> Option<Index> {
         let at = self.ends.partition_point(|(_, end)| *end < seqno);
         self.ends.get(at).map(|(index, _)| *index)

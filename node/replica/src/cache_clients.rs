@@ -1,8 +1,9 @@
-//! Clients of the cache: decides where their commands may run, and moves answers.
+//! Serves clients of the cache: decides where their commands may run, and delivers the answers.
 //!
-//! The node that leads the log is the primary, as soon as every lease of an earlier leader has certainly expired. Its clients'
-//! commands run at once, and their answers wait until the changes are committed. A client of a replica's port reads
-//! this node's copy after the leader has said how far the log is committed, and this node has applied that much.
+//! The Raft leader becomes the primary once all leases of earlier leaders have certainly expired. On the
+//! primary, commands run at once, and their answers wait until the changes are committed. A client of the
+//! replica port reads this node's copy, but only after this node has got the commit index from the leader and
+//! applied the log up to that index.
 
 use crate::api::{CacheInput, CacheMode, CacheStatus, Output, Refusal, Reply, SessionId, Ticket};
 use crate::event::Event;
@@ -12,7 +13,8 @@ use plait_cache::zoo::{self, Bug};
 use plait_cache::{Cache, DATABASES, Door, End, Pipeline, Role, Sent, Server, Then};
 use std::collections::BTreeMap;
 
-/// Largest size of the answers to one request with a ticket, in bytes. Beyond it the outcome is unknown.
+/// Maximum total size of the answers to one request with a ticket, in bytes. Above this size, the outcome of
+/// the request is reported as unknown.
 const ANSWERS_BYTES_MAX: usize = 64 << 20;
 
 /// The cache's clients on this node, and what they wait for.
@@ -55,7 +57,7 @@ impl CacheClients {
         self.working
     }
 
-    /// When a blocked client gives up.
+    /// The time at which the next blocked client times out.
     pub fn deadline(&self) -> Mono {
         self.server.next_time_out().unwrap_or(Mono::MAX)
     }
@@ -77,7 +79,8 @@ impl Replica {
         }
     }
 
-    /// The cache's clients on this node, for what only the host can tell them.
+    /// The cache's server on this node. The host uses it for settings, and to pass in facts that only the host
+    /// knows.
     pub fn cache_server(&mut self) -> &mut Server {
         &mut self.cache_clients.server
     }
@@ -105,7 +108,7 @@ impl Replica {
         clients.server.receive(now.mono, session.0, commands);
     }
 
-    /// Passes an answer on. Those to a request with a ticket are collected until the last one.
+    /// Forwards an answer. For a request with a ticket, collects all answers and sends them as one reply.
     fn answer_cache(&mut self, sent: Sent) {
         let Some(Asked { ticket, bytes }) = self.cache_clients.asked.get_mut(&sent.client) else {
             return self.out.push(Output::Cache(sent));
@@ -157,18 +160,18 @@ impl Replica {
         self.report(now, Room::Cache);
     }
 
-    /// True if this node follows the classic rules, was the primary, and has not heard of a later term.
+    /// True if this node runs in `CacheMode::Classic`, became the primary, and has not seen a later term.
     pub(crate) fn is_classic_primary(&self) -> bool {
         self.config.cache == CacheMode::Classic
             && self.cache_clients.primary_in == Some(self.consensus.term())
     }
 
-    /// The node to which clients of the primary must be sent, as far as this one knows.
+    /// The cache's primary, as far as this node knows. Clients that need the primary must be sent there.
     pub fn cache_primary(&self) -> Option<Slot> {
         if self.is_classic_primary() { Some(self.config.slot) } else { self.consensus.leader() }
     }
 
-    /// True if this node leads, may serve the cache, and is not about to hand the lead over.
+    /// True if this node is the leader, may serve the cache, and is not about to transfer leadership.
     fn serves_cache(&self, now: Now) -> bool {
         let cache = &self.rooms.cache.state;
         let has_lease = self.consensus.leads() && self.consensus.may_read(now, Room::Cache).is_ok();
@@ -182,7 +185,7 @@ impl Replica {
         let term = self.consensus.term();
         if self.serves_cache(now)
             && self.cache_clients.primary_in != Some(term)
-            // Once an entry of its own term is stable, no other node can still believe that it is the primary.
+            // Once an entry of this leader's term is stable, no other node can still consider itself the primary.
             && self.consensus.term_at(self.consensus.stable(Room::Cache)) == Some(term)
         {
             self.cache_clients.primary_in = Some(term);
@@ -222,7 +225,7 @@ impl Replica {
         }
     }
 
-    /// Tells the clients what the log has done to the cache, and reports writes that were undone.
+    /// Tells the clients how applied log entries have changed the cache, and reports writes that were undone.
     fn catch_up_cache(&mut self) {
         for loss in self.cache_clients.server.catch_up(&mut self.rooms.cache.state) {
             if loss.is_certain && loss.writes > 0 {
@@ -236,7 +239,7 @@ impl Replica {
     fn start_cache_reads(&mut self, now: Now, role: Role) {
         let clients = &mut self.cache_clients;
         let arrived = clients.server.take_arrived();
-        // The primary's keys are the newest, and its answers wait for changes that are not committed.
+        // The primary needs no read index: it has the newest keys, and holds answers until changes are committed.
         if role == Role::Primary
             || self.config.cache == CacheMode::Classic
             || zoo::on(Bug::ReplicaReadsAtOnce)
@@ -260,7 +263,7 @@ impl Replica {
         }
     }
 
-    /// Hands out the answers that may leave.
+    /// Sends the answers that no longer have to wait.
     pub(crate) fn release_cache(&mut self) {
         let server = &mut self.cache_clients.server;
         let sent = server.release(&mut self.rooms.cache.state);
@@ -269,7 +272,7 @@ impl Replica {
         sent.into_iter().for_each(|sent| self.answer_cache(sent));
     }
 
-    /// At a tick: refuses commands that this node cannot serve, and gives up the lead if the cache asks for it.
+    /// At a tick: refuses commands that this node cannot serve, and resigns as leader if the cache requests it.
     pub(crate) fn tick_cache(&mut self, now: Now) {
         let (timeout, is_primary) = (self.config.limits.lease_timeout, self.is_primary(now));
         let cache = &mut self.rooms.cache.state;

@@ -1,8 +1,9 @@
 //! Checkpoints: the state at one position of the log, written to disk while apply continues.
 //!
-//! The store keeps old versions of rows until the checkpoint is written, so all its rows are from the same position.
-//! Two checkpoints (*generations*) are kept, each in its own place. A new one overwrites the older one, and is valid
-//! only after it was read back. The log is cut below the *older* one, so nothing is lost if the newest is damaged.
+//! The store keeps old row versions until the checkpoint is written, so all rows in a checkpoint are from the
+//! same position. Two checkpoints (*generations*) are kept, each in its own storage location (*place*). A new
+//! checkpoint overwrites the older one, and is valid only after it was read back. The log is truncated below
+//! the *older* checkpoint, so nothing is lost if the newer one is damaged.
 
 use crate::api::Output;
 use crate::event::Event;
@@ -12,7 +13,7 @@ use crate::rooms::{Mark, Pinned};
 use plait_base::{Bytes, Index, Now, Room, Seqno, SetHash, kv};
 use plait_consensus::zoo::{self, Bug};
 
-/// A valid checkpoint in one of the two places.
+/// A valid checkpoint in one of the two storage locations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Generation {
     pub number: u64,
@@ -23,7 +24,7 @@ pub(crate) struct Generation {
 /// A checkpoint that is being written.
 struct Run {
     made: Generation,
-    /// The place already holds the versions up to this position; 0 if it is written from nothing.
+    /// The storage location already holds the row versions up to this position; 0 if it is written from scratch.
     since: Seqno,
     head: Head,
     rows: SetHash,
@@ -37,28 +38,29 @@ struct Run {
 
 #[derive(Default)]
 pub(crate) struct Checkpoints {
-    /// The valid checkpoints. Even numbers are in the first place, odd ones in the second.
+    /// The valid checkpoint in each storage location. Even numbers use the first location, odd numbers the
+    /// second.
     places: [Option<Generation>; 2],
     newest_number: u64,
-    /// The checkpoint that is being written. Numbers are never reused, and after a failure the place is
-    /// written from nothing.
+    /// The checkpoint that is being written. Checkpoint numbers are never reused. After a failure, the storage
+    /// location is rewritten from scratch.
     run: Option<Run>,
     pub wanted: bool,
     log_bytes_at_last: u64,
-    /// Number of the checkpoint as which a snapshot is being received.
+    /// Checkpoint number under which an incoming snapshot is being stored.
     pub receiving: Option<u64>,
-    /// Position of the next checkpoint, while some room has not applied the log up to it.
+    /// Position of the next checkpoint. Set until every room has applied the log up to that position.
     pub mark: Option<Mark>,
 }
 
 impl Checkpoints {
-    /// At start: a checkpoint that can be opened.
+    /// Records a readable checkpoint found at startup.
     pub fn found(&mut self, number: u64, index: Index, seqno: Seqno) {
         self.newest_number = self.newest_number.max(number);
         self.places[(number % 2) as usize] = Some(Generation { number, index, seqno });
     }
 
-    /// At start: a checkpoint that cannot be opened. Its number must not be used again.
+    /// Records an unreadable checkpoint found at startup, so that its number is not reused.
     pub fn spoilt(&mut self, number: u64) {
         self.newest_number = self.newest_number.max(number);
     }
@@ -74,21 +76,22 @@ impl Checkpoints {
         }
     }
 
-    /// True if the state of this node depends on its newest checkpoint alone, because the log, which begins at
-    /// `first`, does not reach back to an older one. This happens after a snapshot has replaced the log, or if a
-    /// checkpoint was lost.
+    /// True if this node can recover only from its newest checkpoint: the log begins at `first` and does not
+    /// reach back to an older checkpoint. This happens after a snapshot has replaced the log, or if a checkpoint
+    /// was lost.
     fn alone(&self, first: Index) -> bool {
         self.newest().is_some()
             && first > Index::ZERO.next()
             && self.older().is_none_or(|older| older.index.next() < first)
     }
 
-    /// Measures the growth of the log from this size on, because a snapshot has replaced the log.
+    /// Sets the baseline for measuring log growth. Called when a snapshot has replaced the log.
     pub fn measure_from(&mut self, log_bytes: u64) {
         self.log_bytes_at_last = log_bytes;
     }
 
-    /// Number of the next checkpoint: higher than all others, and not in the place of the newest valid one.
+    /// Number of the next checkpoint. It is higher than all earlier numbers, and is chosen so that the newest
+    /// valid checkpoint is not overwritten.
     pub fn next_number(&self) -> u64 {
         let next = self.newest_number + 1;
         match self.newest() {
@@ -97,7 +100,8 @@ impl Checkpoints {
         }
     }
 
-    /// Begins to overwrite the place of this number. Returns the checkpoint that was there, which is no longer valid.
+    /// Begins to overwrite the storage location for checkpoint `number`. Returns the checkpoint that was stored
+    /// there, which is now invalid.
     pub fn begin(&mut self, number: u64) -> Option<Generation> {
         self.newest_number = number;
         self.places[(number % 2) as usize].take()
@@ -122,20 +126,20 @@ impl Checkpoints {
     }
 }
 
-/// While the state depends on one checkpoint alone, the next one is due after this fraction (1/16)
-/// of the usual growth.
+/// While recovery depends on a single checkpoint, the next checkpoint is due after 1/16 of the usual log
+/// growth.
 const ALONE_SOONER: u64 = 16;
 
-/// A checkpoint is read back whole, so it costs as much as the state is large. It is therefore due when the log has
-/// grown by this many times the size of the state, but at the latest after [`LATER_MAX`] times
-/// [`Limits::checkpoint_log_bytes`](crate::Limits). A restart applies that part of the log again.
+/// A checkpoint is due when the log has grown by `STATES` times the size of the state, but at the latest
+/// after [`LATER_MAX`] times [`Limits::checkpoint_log_bytes`](crate::Limits). A restart replays that part of
+/// the log. The interval depends on the size of the state because each checkpoint is read back in full.
 const STATES: u64 = 2;
 const LATER_MAX: u64 = 8;
 
 /// Approximate size of one batch of exported rows, in bytes.
 const BATCH_BYTES: usize = 128 << 10;
 
-/// Stores exported rows of one room in the part of a generation where they belong.
+/// Returns the operation that stores one room's exported rows in the correct part of a checkpoint.
 pub(crate) fn store_rows(
     generation: u64,
     rows: Vec<(Bytes, Option<Bytes>)>,
@@ -164,8 +168,7 @@ impl Replica {
                 bytes if alone => bytes / ALONE_SOONER,
                 bytes => (STATES * self.rooms.hash().bytes()).clamp(bytes, bytes.saturating_mul(LATER_MAX)),
             };
-            // The plain file is written whole each time. That must not happen more often than the log grows by the size
-            // of the file.
+            // Each checkpoint rewrites the whole plain file, so wait until the log has grown by the size of that file.
             let whole = self.rooms.plain_bytes().min(self.config.limits.log_bytes_max / 2);
             let due = self.checkpoints.wanted || grown >= bytes_max.max(whole);
             if self.checkpoints.mark.is_none() {
@@ -214,11 +217,11 @@ impl Replica {
     fn begin_checkpoint(&mut self, Pinned { head, hash }: Pinned) {
         let Head { index, seqno, .. } = head;
         let number = self.checkpoints.next_number();
-        // After a start from a checkpoint, the store does not know which rows were removed before it. So the older
-        // checkpoint cannot be updated, and its place is written from nothing.
+        // A store that was loaded from a checkpoint does not know which rows were removed before that checkpoint. So
+        // the older checkpoint cannot be updated incrementally, and is rewritten from scratch.
         let known_from = self.rooms.exports_since();
-        // If a number was skipped after a failure, an even older checkpoint is in this place. It cannot be updated, so
-        // it is written from nothing too.
+        // If a number was skipped after a failure, this storage location holds an even older checkpoint. That
+        // checkpoint cannot be updated either, so it is rewritten from scratch.
         let over = self.checkpoints.begin(number);
         let over = over.filter(|g| g.seqno >= known_from && g.number + 2 == number);
         let since = over.map_or(Seqno::ZERO, |g| g.seqno);

@@ -1,4 +1,4 @@
-//! Events of a node. Log lines, the simulator's stories, time lines and metrics use the same names for them.
+//! Events of a node. An event has the same name in log lines, simulator stories, timelines and metrics.
 
 use plait_base::{Index, ProposalId, Seqno, Slot, Term};
 use std::borrow::Cow;
@@ -28,7 +28,7 @@ pub enum Event {
         id: ProposalId,
         verdict: Cow<'static, str>,
     },
-    /// A range of AUTO_INCREMENT ids of a table is now reserved for this start of this node.
+    /// A range of a table's AUTO_INCREMENT ids is now reserved for this node, until it restarts.
     IdsReserved {
         table: u32,
         first: i64,
@@ -103,18 +103,17 @@ pub enum Event {
     Diverged {
         index: Index,
     },
-    /// This node has reached a log entry that has ended its process twice before. It takes no part any more.
+    /// This node has reached a log entry that has already crashed it twice, and stops taking part in the cluster.
     EntryRefused {
         index: Index,
     },
-    /// A named lock of this node was released, because its session has ended or an earlier start of
-    /// the process took it.
+    /// A named lock of this node was released, because its session has ended or the node has restarted.
     LockFreed {
         name: String,
-        /// True if an earlier start of the process took the lock.
+        /// True if the lock was taken before the last restart.
         earlier: bool,
     },
-    /// This leader released a named lock of a node that it has not heard from for a long time.
+    /// This leader released a named lock because the holder's node has been silent for a long time.
     LockGivenAway {
         name: String,
         slot: Slot,
@@ -135,7 +134,8 @@ pub enum Event {
     CachePrimary {
         term: Term,
     },
-    /// Contents of files could not be stored on this node's disk. Those that the log has brought are tried again.
+    /// File contents could not be stored on this node's disk. The write is retried for contents that came in the
+    /// log.
     ContentsRefused {
         why: String,
     },

@@ -1,8 +1,9 @@
-//! Serves clients of the files: reads under this node's lease, changes through the log, and locks that wait.
+//! Serves clients of the files: reads under this node's lease, changes through the log, and blocking locks.
 //!
-//! An answer leaves when everything that it shows is stable, as in the other rooms. Contents are not read here: the answer says
-//! in which chunks they are, and the caller reads those (`contents`).
-//! Invariant: a removed file keeps its content while a process of any node has it open. Each node says when it has none.
+//! As in the other rooms, an answer is sent only when all data in it is stable. File contents are not read
+//! here: the answer lists their chunks, and the caller reads the chunks (`contents`).
+//! Invariant: a removed file keeps its content while a process on any node has it open. Each node reports
+//! when it no longer has the file open.
 
 pub(crate) mod contents;
 
@@ -21,27 +22,28 @@ use std::time::Duration;
 
 /// Maximum number of removed files that are reported as closed together.
 const CLOSED_MAX: usize = 1024;
-/// A removed file can still be opened for this long. Linux looks a name up first and then opens the file that it has found, which
-/// another file may have replaced by then.
+/// How long a removed file can still be opened. Linux first looks up a name and then opens the file it found.
+/// Another file may replace that file between the two steps.
 const REMOVED_KEPT: Duration = Duration::from_secs(1);
 
 /// The files' clients on this node, and what they wait for.
 pub(crate) struct FilesClients {
     /// Requests whose change is not applied yet.
     changing: BTreeMap<ProposalId, Changing>,
-    /// Questions that wait for a lease or a read index.
+    /// Queries that wait for a lease or a read index.
     asking: Vec<Asking>,
-    /// Requests for locks that others have.
+    /// Requests that wait for a lock held by another owner.
     locking: Vec<Locking>,
-    /// Number of descriptors of each file that processes of this node have open.
+    /// Number of open descriptors for each file, over all processes on this node.
     open: BTreeMap<Ino, u32>,
-    /// Removed files that this node has not yet reported as closed, and since when they are removed.
+    /// Removed files that this node has not yet reported as closed, each with the time of its removal.
     removed: BTreeMap<Ino, Mono>,
-    /// The life in which this node takes locks and opens files. It begins with the first such request.
+    /// This node's session (`life`), which owns its locks and open files. The first lock or open request begins
+    /// it.
     life: Option<u32>,
-    /// Requests that wait until it has begun.
+    /// Requests that wait for this node's session (`life`) to begin.
     starting: Vec<(Ticket, Request)>,
-    /// A proposal of this node itself is under way.
+    /// True while a proposal from `tidy_files` is under way.
     tidying: bool,
     pub contents: Contents,
 }
@@ -49,7 +51,7 @@ pub(crate) struct FilesClients {
 enum Changing {
     Client(Ticket),
     Lock(Locking),
-    /// The node itself has asked.
+    /// The node itself requested the change, not a client.
     Own,
 }
 
@@ -66,7 +68,8 @@ struct Locking {
     ticket: Ticket,
     ino: Ino,
     lock: Lock,
-    /// If others have the lock, the request waits, and an interrupt names it by this number.
+    /// If set, the request waits while another owner holds the lock. An interrupt identifies the request by this
+    /// number.
     waits: Option<u64>,
     interrupted: bool,
 }
@@ -92,7 +95,7 @@ impl Replica {
         &self.rooms.files.state
     }
 
-    /// The present life of a node; 0 if it has none.
+    /// Number of a node's current session (`life`); 0 if the node has none.
     fn life_of(&self, slot: Slot) -> u32 {
         match self.tree().ask(&Query::Life { slot }).0 {
             Ok(Answer::Life(life)) => life,
@@ -102,7 +105,7 @@ impl Replica {
 
     pub(crate) fn start_files(&mut self, now: Now, ticket: Ticket, request: Request) {
         let needs_life = matches!(request, Request::Open { .. } | Request::Lock { .. });
-        // The leader may have ended this node's life, because it was silent for long.
+        // The leader may have ended this node's session (`life`) after a long silence.
         if needs_life && self.files.life != Some(self.life_of(self.config.slot)) {
             self.files.starting.push((ticket, request));
             return self.tidy_files(now);
@@ -147,7 +150,7 @@ impl Replica {
                     let lock = Lock { slot: self.config.slot, life, ..lock };
                     self.change_files(now, Changing::Client(ticket), Change::Unlock { ino, lock }, None);
                 }
-                // No process can have a lock before the first one was taken.
+                // Without a session (`life`), no process on this node holds a lock, so there is nothing to unlock.
                 None => self.tell(ticket, Reply::Files(Ok(Answer::Done))),
             },
             Request::Fetch { chunks } => self.fetch_for(now, ticket, chunks),
@@ -187,7 +190,7 @@ impl Replica {
         }
     }
 
-    /// Answers the questions that may be answered now, and refuses those that have waited too long.
+    /// Answers the waiting queries that can be served now, and refuses those that have timed out.
     fn ask_again(&mut self, now: Now) {
         if self.files.asking.is_empty() {
             return;
@@ -227,7 +230,7 @@ impl Replica {
         self.change_files(now, Changing::Lock(Locking { lock, ..locking }), change, None);
     }
 
-    /// The process that waits for a lock got a signal.
+    /// Interrupts a lock request, because the waiting process received a signal.
     fn interrupt_lock(&mut self, waits: u64) {
         let named = |locking: &mut Locking| locking.waits == Some(waits);
         for locking in self.files.locking.extract_if(.., named).collect::<Vec<_>>() {
@@ -242,7 +245,7 @@ impl Replica {
         }
     }
 
-    /// Proposes a change. `life`: it is made under a lock of this life.
+    /// Proposes a change. If the change is made under a lock, `life` is the node's session that owns the lock.
     fn change_files(&mut self, now: Now, whose: Changing, change: Change, life: Option<u32>) {
         let life = life.map(|life| (self.config.slot, life));
         let op = Op { time: Time(now.wall.0 * 1000), life, change };
@@ -252,7 +255,7 @@ impl Replica {
         }
     }
 
-    /// Proposes a write whose content two nodes have on disk.
+    /// Proposes a write whose content is already on the disks of two nodes.
     fn propose_stored(&mut self, now: Now, write: contents::Write, chunk: plait_files::Chunk) {
         let contents::Write { ticket, ino, at, keep_mode, life } = write;
         let data = Data { chunk, bytes: None };
@@ -319,7 +322,7 @@ impl Replica {
         self.ask_again(now);
     }
 
-    /// One of this node's changes is applied.
+    /// Called when a change that this node proposed has been applied.
     fn changed(
         &mut self,
         now: Now,
@@ -365,8 +368,10 @@ impl Replica {
         }
     }
 
-    /// At a tick: ends what nobody holds any more. Those are the locks and open files of earlier starts of this node, its removed
-    /// files that are closed now, and, if this node leads, everything of a node that is silent for long.
+    /// At a tick, releases resources that are no longer in use:
+    /// - locks and open files from before this node's last restart,
+    /// - removed files that this node has now closed,
+    /// - on the leader: all locks and open files of a node that has been silent for a long time.
     pub(crate) fn tidy_files(&mut self, now: Now) {
         self.tend_contents(now);
         if self.files.tidying || self.refused_entry.is_some() || self.consensus.leader().is_none() {
@@ -383,11 +388,12 @@ impl Replica {
         }
     }
 
-    /// Begins a life of this node if a request needs one, and ends that of an earlier start.
+    /// Returns the change that begins this node's session (`life`) if a request needs one, or that ends a session
+    /// left over from before a restart.
     fn own_life(&mut self) -> Option<Change> {
         let slot = self.config.slot;
         let life = self.life_of(slot);
-        // If the two differ, the leader has ended this node's life, because it was silent for long.
+        // If the two numbers differ, the leader has ended this node's session (`life`) after a long silence.
         self.files.life = self.files.life.filter(|own| *own == life);
         if self.files.life.is_none() {
             self.files.removed.clear();
@@ -399,7 +405,8 @@ impl Replica {
         }
     }
 
-    /// Removed files that this node had open, or may have had, and that are closed now.
+    /// Returns the change that reports removed files as closed. It lists files that this node may have had open,
+    /// but no longer has open.
     fn closed_files(&mut self, now: Mono) -> Option<Change> {
         let (slot, life) = (self.config.slot, self.files.life?);
         let FilesClients { open, removed, .. } = &self.files;

@@ -1,4 +1,4 @@
-//! The head of a checkpoint or snapshot: everything replicated that is not a row.
+//! The header (`Head`) of a checkpoint or snapshot: all replicated state except the rows.
 
 use plait_base::{Bytes, Index, Reader, Room, Seqno, Term, Writer, codec};
 use plait_consensus::{Members, Verdicts};
@@ -9,17 +9,17 @@ use std::collections::BTreeMap;
 pub struct Head {
     pub index: Index,
     pub term: Term,
-    /// Number of the last operation up to there, counted over all rooms.
+    /// Seqno of the last operation up to entry `index`, counted over all rooms.
     pub seqno: Seqno,
     pub members: Members,
     pub parts: BTreeMap<Room, Part>,
 }
 
-/// One room's part of the head.
+/// One room's part of the checkpoint header.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Part {
     pub verdicts: Verdicts,
-    /// State of the room that is not a row, in the room's own encoding.
+    /// The room's state except for its rows, in the room's own encoding.
     pub head: Bytes,
 }
 

@@ -1,11 +1,10 @@
-//! Releases named locks (`GET_LOCK`) whose holder is gone: a session that ended, an earlier start of a
-//! node, or a dead node.
+//! Releases named locks (`GET_LOCK`) whose holder is gone: the session ended, or its node restarted or died.
 //!
-//! Each node releases the locks of its own slot. The leader also releases those of nodes that it has not heard from
-//! for long. Such a node learns that it lost a lock when it next wants to write under it.
-//! Invariant: safety does not depend on this file. A lock is a row. It is deleted as any session could do it, and
-//! only if it has not changed since it was read. What a holder writes is certified against that row
-//! (`plait_store`, `named`).
+//! Each node releases the locks of its own slot. The leader also releases the locks of nodes that have been
+//! silent for a long time. Such a node learns of the loss when it next tries to write under the lock.
+//! Invariant: safety does not depend on this file. A lock is a row. The row is deleted by an ordinary
+//! transaction, and only if it has not changed since it was read. The holder's writes are certified against
+//! that row (`plait_store`, `named`).
 
 use crate::api::{SessionId, Ticket};
 use crate::event::Event;
@@ -14,7 +13,7 @@ use plait_base::{Mono, Now, Slot};
 use plait_sql::{Isolation, Request, Step, Value};
 use plait_store::{LOCK_COLUMNS, LOCK_TABLE, Lock};
 
-/// The session in which the node itself makes requests, and their ticket. No client has them.
+/// The session id and the ticket for the node's own requests. Neither is ever given to a client.
 pub(crate) const OWN_SESSION: SessionId = SessionId(u64::MAX);
 pub(crate) const OWN_TICKET: Ticket = Ticket(u64::MAX);
 /// Maximum number of locks that are released in one transaction.
@@ -34,7 +33,7 @@ impl Replica {
     /// At a tick: releases the locks whose holder is gone.
     pub(crate) fn tend_locks(&mut self, now: Now) {
         if !self.consensus.leads() {
-            // A follower hears little from the other follower. So only silence that begins after the election counts.
+            // Followers rarely hear from each other, so a new leader measures silence only from its election.
             self.heard = Heard([now.mono; 3]);
         }
         if self.rooms.store.state.named_locks_changed().0 == 0
@@ -64,7 +63,7 @@ impl Replica {
         self.start_request(now, OWN_TICKET, OWN_SESSION, request);
     }
 
-    /// True if this node leads and has not heard from that one for long.
+    /// True if this node is the leader and has not heard from `slot` for a long time.
     pub(crate) fn is_silent(&self, slot: Slot, now: Now) -> bool {
         let silent = now.mono.since(self.heard.0[slot.at()]);
         self.consensus.leads() && silent >= self.config.limits.lock_timeout

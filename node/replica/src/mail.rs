@@ -62,7 +62,7 @@ impl Frame {
         Ok(body)
     }
 
-    /// Reads a frame. `from` is the slot whose connection brought it.
+    /// Decodes a frame that arrived on the connection from node `from`.
     pub fn decode(from: Slot, bytes: &Bytes) -> Result<Frame, codec::Error> {
         let mut r = Reader::new(Frame::sound(bytes)?);
         let format = r.u16()?;

@@ -26,14 +26,14 @@ use std::collections::BTreeSet;
 
 pub use plait_consensus::OpenError;
 
-/// A whole node. The head of the crate describes how it works.
+/// A whole node. The crate documentation describes how it works.
 pub struct Replica {
     pub(crate) config: Config,
     pub(crate) consensus: Consensus,
     pub(crate) rooms: Rooms,
     /// State that the SQL sessions of this node share, and that is not replicated: row locks, reserved ids, plans.
     pub(crate) local: Local,
-    /// The entry of [`Config::avoid`], once this node has reached it.
+    /// The log entry named by [`Config::avoid`]; `None` until this node reaches that entry.
     pub(crate) refused_entry: Option<Index>,
     pub(crate) sessions: Sessions,
     pub(crate) cache_clients: CacheClients,
@@ -43,12 +43,13 @@ pub struct Replica {
     pub(crate) replies: Replies,
     /// The term in which this node leads, as the rooms were last told; `None` if it does not lead.
     leads: Option<Term>,
-    /// Set while this leader waits for the cache before it hands over: the reason, and the end of the wait.
+    /// Set while this leader waits for the cache before it transfers leadership. Holds the reason and the
+    /// deadline.
     resigning: Option<(&'static str, Mono)>,
     pub(crate) checkpoints: Checkpoints,
     pub(crate) prepared: Option<Prepared>,
     pub(crate) incoming: Option<Incoming>,
-    /// A snapshot that was offered while no place for it was free: its sender, index and term.
+    /// Sender, index and term of a snapshot that was offered while no checkpoint location was free.
     pub(crate) offer: Option<(Slot, Index, Term)>,
     pub(crate) counters: Counters,
     pub(crate) heard: Heard,
@@ -158,8 +159,9 @@ impl Replica {
         Ok(replica)
     }
 
-    /// Takes one input. The next [`flush`](Self::flush) returns what follows from it. `now` must be read after the
-    /// input was received. Several inputs may be taken before one flush; they then share frames and a disk write.
+    /// Takes one input. The next [`flush`](Self::flush) returns the resulting outputs. `now` must be read after
+    /// the input was received. Several inputs may be taken before one flush; they then share frames and a disk
+    /// write.
     pub fn take(&mut self, now: Now, input: Input) {
         if self.stopped {
             return;
@@ -209,7 +211,8 @@ impl Replica {
 
     fn tick(&mut self, now: Now) {
         if self.consensus.deadline() <= now.mono {
-            // At a tick, a leader with a slow disk may hand over. Acknowledged writes of the cache must go with its log.
+            // At a tick, a leader with a slow disk may transfer leadership. Acknowledged cache writes must be in its log
+            // by then.
             self.rooms.cache.state.end_wave(now.mono, true);
             self.propose_for_rooms();
         }
@@ -221,7 +224,7 @@ impl Replica {
         self.tidy_files(now);
     }
 
-    /// Works on the inputs so far, within a budget, and returns what must be done.
+    /// Processes the inputs taken so far, within a budget, and appends the outputs to `out`.
     pub fn flush(&mut self, now: Now, out: &mut Vec<Output>) {
         if !self.stopped {
             self.consult(now);
@@ -289,18 +292,19 @@ impl Replica {
         }
     }
 
-    /// The node that leads the log, as far as this one knows.
+    /// The Raft leader, as far as this node knows.
     pub fn leader(&self) -> Option<Slot> {
         self.consensus.leader()
     }
 
-    /// Boot epoch of this start, even if it is not on disk yet. A proof of death must use `Status::epoch` instead.
+    /// The current boot epoch, even if it is not on disk yet. A proof of death must use `Status::epoch` instead.
     pub fn epoch(&self) -> plait_base::BootEpoch {
         self.consensus.epoch()
     }
 
-    /// If this node leads, it runs no further command of the cache, waits until its changes are committed, and asks
-    /// another node to take over. That is over when [`hands_over`](Self::hands_over) returns false.
+    /// Starts a leadership transfer if this node is the leader. The node stops running cache commands, waits
+    /// until the cache's changes are committed, and asks another node to take over. The transfer has ended when
+    /// [`hands_over`](Self::hands_over) returns false.
     pub fn resign(&mut self, now: Now, why: &'static str) {
         if self.consensus.leads() {
             self.resigning.get_or_insert((why, now.mono + plait_cache::OPEN_TIME_MAX));
@@ -318,14 +322,13 @@ impl Replica {
         self.resigning.is_some() || self.consensus.hands_over()
     }
 
-    /// The entry that is being applied. After a panic it is the entry that caused it; `None` if
-    /// none was being applied.
+    /// The entry that is being applied, if any. After a panic, this is the entry that caused the panic.
     pub fn at_work(&self) -> Option<Index> {
         self.rooms.list().find_map(|queue| queue.under_way())
     }
 
-    /// True if this node is probably cut off from the majority ([`Limits::leaderless_max`](crate::Limits)). It then
-    /// refuses at once what it cannot do.
+    /// True if this node is probably cut off from the majority ([`Limits::leaderless_max`](crate::Limits)).
+    /// Requests that the node cannot serve are then refused at once.
     pub fn is_cut_off(&self, now: Now) -> bool {
         self.refused_entry.is_none() && self.consensus.is_cut_off(now)
     }

@@ -1,9 +1,9 @@
-//! Replies that wait: an answer leaves a node only when everything that it depends on is stable.
+//! Held replies: a node sends a reply only when everything that the reply depends on is stable.
 //!
-//! A *yes* waits until its commit is stable. The answer to a read waits until the newest version that it contains is
-//! stable, and a definite *no* waits for the versions that caused it. Each room has its own positions, so a slow room
-//! delays no answers of other rooms.
-//! If the position does not become stable in time, a commit is answered *unknown* and never *no*.
+//! A success reply waits until its commit is stable. The reply to a read waits until the newest version in it
+//! is stable. A definite refusal waits for the versions that caused it. Each room has its own positions, so a
+//! slow room does not delay the replies of other rooms.
+//! If a commit does not become stable in time, its outcome is reported as *unknown*, never as failed.
 
 use crate::api::{Output, Refusal, Reply, SessionId, Ticket};
 use crate::event::Event;
@@ -12,12 +12,12 @@ use crate::node::Replica;
 use plait_base::{Mono, Now, ProposalId, Room, Seqno};
 use std::collections::BTreeMap;
 
-/// A reply that waits for its position.
+/// A reply that waits for a log position to become stable.
 pub(crate) struct Held {
     pub ticket: Ticket,
-    /// The SQL session that asked; `None` if another room was asked.
+    /// The SQL session that made the request; `None` if the request was for another room.
     pub session: Option<SessionId>,
-    /// The commit that a *yes* would confirm.
+    /// The commit that a success reply would confirm.
     pub commit: Option<ProposalId>,
     pub reply: Reply,
     /// True if the session ends with this reply.
@@ -55,7 +55,7 @@ impl Replica {
         self.replies.0.insert((room, depends_on, held.ticket), Waiting { held, deadline, last });
     }
 
-    /// Sends a reply now, and ends its session if that was asked for.
+    /// Sends a reply now, and ends its session if `hangup` is set.
     pub(crate) fn reply(&mut self, held: Held) {
         let Held { ticket, session, reply, hangup, .. } = held;
         if let Some(session) = session {
@@ -86,8 +86,8 @@ impl Replica {
         }
     }
 
-    /// At a tick: gives up replies whose position does not become stable in time. A node that is cut off gives up all
-    /// its replies.
+    /// At a tick: expires held replies whose position did not become stable in time. If the node is cut off, all
+    /// held replies expire.
     pub(crate) fn expire_replies(&mut self, now: Now) {
         let cut_off = self.is_cut_off(now);
         let late = self.replies.0.iter().filter(|(_, waiting)| cut_off || waiting.deadline <= now.mono);
@@ -104,7 +104,8 @@ impl Replica {
         }
     }
 
-    /// True while the leader still applies the entry of this operation, which takes it longer than this node.
+    /// True if this node has applied the entry that contains `seqno`, but the leader has not finished applying
+    /// it.
     fn is_ahead_of_leader(&mut self, room: Room, seqno: Seqno) -> bool {
         let leader = self.consensus.leader_applied(room);
         let index = self.rooms.queue(room).history().index_of(seqno);
@@ -116,8 +117,8 @@ impl Replica {
             self.sessions.drop_rest(session);
         }
         let refusal = if let Some(id) = held.commit {
-            // The commit is applied here, but another node may still serve the state before it. So the
-            // answer cannot be *yes*.
+            // The commit is applied here, but another node may still serve the older state. So the reply cannot report
+            // success.
             self.counters.unknown += 1;
             held.hangup = true;
             Refusal::Unknown { id }

@@ -33,7 +33,7 @@ pub(crate) struct Position {
     pub seqno: Seqno,
 }
 
-/// An entry at whose end the state of every room is pinned, or will be, for a checkpoint or a snapshot.
+/// The entry at which a checkpoint or snapshot is taken. Each room pins its state at the end of this entry.
 #[derive(Debug, Clone)]
 pub(crate) struct Mark {
     pub at: Position,
@@ -61,7 +61,7 @@ impl Rooms {
         self.list_mut().find(|queue| queue.room() == room).expect("consensus knows the rooms of this node")
     }
 
-    /// Numbers the operations of a committed entry, and gives each room those that are for it.
+    /// Numbers the operations of a committed entry, and passes each operation to its room.
     pub fn push(&mut self, index: Index, term: Term, group: Vec<Proposal>) {
         let first = self.last.seqno.next();
         let through = Seqno(self.last.seqno.0 + group.len() as u64);
@@ -94,7 +94,8 @@ impl Rooms {
         self.list_mut().for_each(|queue| drop(queue.unpin(mark.at.index)));
     }
 
-    /// Returns the pinned state once every room has passed the entry and needs no log for anything up to it.
+    /// Returns the pinned state once every room has applied the marked entry and no longer needs the log up to
+    /// that entry.
     pub fn pinned(&mut self, mark: &Mark) -> Option<Pinned> {
         let at = mark.at;
         let ready = |queue: &dyn Queue| {
@@ -143,7 +144,7 @@ impl Rooms {
         self.list().map(|queue| queue.state().exports_since()).max().unwrap_or_default()
     }
 
-    /// Bytes of the rows that each checkpoint writes whole.
+    /// Total size, in bytes, of the rows that every checkpoint rewrites in full.
     pub fn plain_bytes(&self) -> u64 {
         self.cache.state.keyspace().bytes() as u64
     }
@@ -188,7 +189,7 @@ impl Importer {
         }
     }
 
-    /// Returns the rooms, if the imported rows are those that the head describes.
+    /// Returns the rooms, if the imported rows match the checkpoint header `head`.
     pub fn finish(self, head: &Head) -> Result<Rooms, String> {
         let Head { index, term, seqno, .. } = *head;
         let part = |room: Room| {

@@ -1,7 +1,7 @@
-//! SQL sessions: runs them in turn, proposes their commits, and continues them when the verdict is known.
+//! SQL sessions: runs them in turn, proposes their commits, and resumes them when the verdict is known.
 //!
-//! A session that may not read yet waits for a lease, or for the read index, within a bound. Its reply is handed to
-//! `replies`, which sends it when the position that it depends on is stable.
+//! A session that may not read yet waits a limited time for a lease or for the read index. Each reply goes to
+//! `replies`, which holds the reply until the position it depends on is stable.
 
 use crate::api::{Output, Refusal, Reply, SessionId, Ticket};
 use crate::event::Event;
@@ -20,14 +20,14 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 enum Doing {
     Nothing,
     Running,
-    /// The session waits for the verdict of this proposal.
+    /// The session waits for the verdict of its proposal.
     Ordering,
     /// The session waits for a row lock, at most until this time.
     Waiting(Mono),
-    /// The request was refused, because this node has no lease. It starts again when there is one, or at the deadline.
+    /// The request was refused because this node has no lease. It is retried once there is a lease, or at the
+    /// deadline.
     AwaitingLease(Request, Mono),
-    /// The request waits for the read index of this round, and then until that index is applied. It starts
-    /// then, or at the deadline.
+    /// The request waits for the read index of `round`. It starts once that index is applied, or at the deadline.
     AwaitingIndex {
         request: Request,
         round: u64,
@@ -116,7 +116,8 @@ impl Sessions {
         self.clients.values().filter_map(|c| c.session.snapshot()).min()
     }
 
-    /// True if this session has ended, or if it neither has this lock nor runs a request that could take it.
+    /// True if the session cannot be holding `lock`: the session has ended, or it is idle and does not have the
+    /// lock.
     pub fn has_let_go(&self, session: SessionId, lock: &str) -> bool {
         let client = self.clients.get(&session).map(|client| &client.session);
         client.is_none_or(|session| !session.busy() && !session.has_lock(lock))
@@ -294,7 +295,7 @@ impl Replica {
         }
     }
 
-    /// Wakes the sessions that have got the row lock for which they waited.
+    /// Wakes the waiting sessions that have been granted their row lock.
     fn call_waiting(&mut self) {
         for id in self.local.queues.called().into_iter().map(SessionId) {
             self.wake(id);
@@ -376,7 +377,7 @@ impl Replica {
         }
     }
 
-    /// The deadline of a proposal has passed, and its outcome did not arrive.
+    /// Handles a proposal whose outcome did not arrive before its deadline.
     pub(crate) fn unresolved(&mut self, now: Now, id: ProposalId, sent: bool) {
         let refusal = if sent {
             Refusal::Unknown { id }
@@ -428,8 +429,8 @@ impl Replica {
             Some(_) => zoo::on(Bug::AckBeforeStable) || zoo::on(Bug::AckBeforeApply),
             None => zoo::on(Bug::ReadNotHeld),
         };
-        // The answer *unknown* shows no data that may not be stable yet, so it need not wait. And it
-        // must never become a *no*.
+        // An *unknown* reply reveals no unstable data, so it need not wait. It must also never turn into a definite
+        // refusal.
         let unknown = reply.as_ref().is_err_and(|error| error.outcome() == Outcome::Unknown);
         let held = Held { ticket, session: Some(id), commit, reply: Reply::Store(reply), hangup };
         if free || unknown {
@@ -495,7 +496,8 @@ impl Replica {
         }
     }
 
-    /// A snapshot has replaced the state, so every session ends: the snapshot that it reads from no longer exists.
+    /// Ends all sessions after a Raft snapshot has replaced the state, because their read snapshots no longer
+    /// exist.
     pub(crate) fn reset_sessions(&mut self) {
         let ids: Vec<_> = self.sessions.clients.keys().copied().collect();
         for held in self.replies.take_all() {

@@ -1,4 +1,4 @@
-//! The status of a node, under its own names and under Galera's.
+//! The status of a node, both with Plait's field names and with Galera's variable names.
 
 use crate::api::{Config, Counters, State, Status};
 use crate::event::Event;

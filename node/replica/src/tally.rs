@@ -1,9 +1,9 @@
 //! Tally: a room of counters, for tests. It is the smallest room that uses the whole contract with the log.
 //!
-//! Clients of every node add to named counters and read them. Like the primary of a cache, a new leader proposes an
-//! operation of its own, with which its term begins. Like a write to a file, each addition begins work that
-//! continues after `apply`. Until that work is finished, no client gets an answer that depends on it, and no
-//! checkpoint contains it.
+//! Clients of every node add to named counters and read them. Like the primary of a cache, a new leader
+//! begins its term by proposing an operation of its own. Like a write to a file, each addition starts
+//! background work that continues after `apply`. Until that work is finished, no answer or checkpoint
+//! reflects the addition.
 //! Invariant: a counter is the sum of its additions, each counted once.
 
 use plait_base::room::{Checkpointed, Chunk, Place, Replicated};
@@ -19,10 +19,10 @@ pub struct Tally {
     /// The last operation that was applied, and the last one that readers may see.
     newest: Seqno,
     visible: Seqno,
-    /// Number of terms whose leader's own operation was applied.
+    /// Number of terms whose `Begin` operation was applied.
     terms: u64,
     chain: Digest,
-    /// The term whose beginning this node must still propose, as its leader.
+    /// The term for which this node, as leader, must still propose `Begin`.
     begins: Option<Term>,
     /// Entries whose work is not finished, each with the units that are left.
     work: VecDeque<(Index, u32)>,

@@ -1,4 +1,5 @@
-//! Serves clients of the tally: an addition waits until it is applied, and every answer until its position is stable.
+//! Serves clients of the tally. An addition waits until it is applied. Every answer waits until its position
+//! is stable.
 
 use crate::api::{Refusal, Reply, Ticket};
 use crate::apply_queue::Outcome;

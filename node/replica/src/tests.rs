@@ -481,7 +481,7 @@ fn forced_recovery_goes_on_alone_and_the_others_come_back_empty() {
     table.pass(Duration::from_secs(1));
     assert_eq!(table.read(1, 1), Some(7));
     table.script(1, vec![put(2, 8)]).expect("it serves alone");
-    // The removal of the other two is in the log, so the next start needs no forced recovery.
+    // The removal of the other two nodes is in the log, so the next start needs no forced recovery.
     table.bootstrap = false;
     table.nodes.clear();
     table.start(slot(1));
@@ -517,7 +517,7 @@ fn an_entry_that_ended_the_process_twice_is_not_tried_again() {
     assert_eq!((status.refused_entry, status.applied_index), (Some(Index(bad)), bad - 1));
     assert_eq!(status.state, State::Initialized);
     table.script(2, vec![put(2, 2)]).expect("the two others go on");
-    // A build that can apply the entry is started without an entry to avoid.
+    // Simulate an upgrade to a build that can apply the entry: restart without `avoid`.
     table.avoid = None;
     table.start(slot(3));
     table.pass(Duration::from_secs(2));
@@ -528,7 +528,7 @@ fn an_entry_that_ended_the_process_twice_is_not_tried_again() {
 fn by_the_read_index_no_read_is_old_and_no_write_waits_for_a_silent_node() {
     let mut table = Table::that_reads(Reads::Index);
     table.create();
-    // Wait until the leases have expired that a new leader must assume.
+    // A new leader must assume that earlier leases exist. Wait until they have expired.
     table.pass(Duration::from_secs(1));
     for round in 0..9 {
         let (writer, reader) = (round % 3 + 1, (round + 1) % 3 + 1);
@@ -540,7 +540,8 @@ fn by_the_read_index_no_read_is_old_and_no_write_waits_for_a_silent_node() {
     table.cut = Some(follower);
     let before = table.now;
     table.script(writer, vec![put(1, 99)]).expect("a majority is there");
-    // If the leader waited for this follower's disk, the other one writes only at its next tick.
+    // If the leader was waiting for the disk of the cut-off follower, the other follower writes only at its next
+    // tick.
     assert!(table.now.mono.since(before.mono) <= Duration::from_millis(25), "it was answered at once");
     let get = Step::Get { table: "t".to_owned(), key: vec![Value::Int(1)], lock: false };
     match table.script(follower.get(), vec![get]) {

@@ -18,7 +18,8 @@ use plait_base::{Bytes, Index, Lane, Mono, Now, Reader, Seqno, Slot, Term, Write
 pub enum Message {
     /// Asks for the rows of the snapshot at `index` that follow `cursor`. An empty cursor means the first rows.
     Fetch { index: Index, cursor: Bytes },
-    /// The rows after `cursor`, and the next cursor. The last chunk has the snapshot's head instead of a cursor.
+    /// The rows after `cursor`, and the next cursor. The last chunk has the snapshot's header instead of a
+    /// cursor.
     Chunk { index: Index, cursor: Bytes, chunk: Bytes },
     /// The donor no longer has this snapshot.
     Gone { index: Index },
@@ -60,7 +61,7 @@ impl Message {
 /// This node's state at one position, pinned so that others can fetch it.
 pub(crate) struct Prepared {
     pub at: Position,
-    /// The head, encoded; `None` until every room has passed this entry.
+    /// The encoded snapshot header; `None` until every room has applied the snapshot's entry.
     head: Option<Bytes>,
     mark: Mark,
     last_used: Mono,
@@ -86,9 +87,10 @@ enum Then {
     Finish(Bytes),
 }
 
-/// Ticks without a fetch after which a pinned state is released.
+/// A pinned state is released after this number of ticks without a fetch.
 const PINNED_TICKS: u32 = 400;
-/// Ticks of silence after which the receiver asks again, and after which it gives up.
+/// The receiver repeats its request after this number of ticks without an answer. It stops after
+/// `GIVE_UP_TICKS`.
 const FETCH_AGAIN_TICKS: u32 = 20;
 const GIVE_UP_TICKS: u32 = 400;
 
@@ -183,8 +185,8 @@ impl Replica {
             }
             self.drop_incoming("a newer one was offered");
         }
-        // The checkpoint that is being written occupies the only free place. The offer is kept, because the next one
-        // would come late.
+        // A checkpoint is being written to the only free storage location. Keep the offer, because the next offer
+        // would not come soon.
         if self.checkpoints.is_busy() {
             self.offer = Some((from, index, term));
             return;
@@ -214,8 +216,8 @@ impl Replica {
         self.transfer(from, Message::Fetch { index, cursor: Bytes::new() });
     }
 
-    /// The place for a snapshot is free again. Accepts the offer that came meanwhile, unless the log
-    /// has caught up with it.
+    /// Called when a checkpoint location becomes free. Accepts the pending snapshot offer, unless the commit
+    /// index has already reached the snapshot.
     pub(crate) fn take_up_offer(&mut self, now: Now) {
         if let Some((from, index, term)) = self.offer.take().filter(|o| o.1 > self.consensus.commit()) {
             self.snapshot_offered(now, from, index, term);
@@ -307,7 +309,7 @@ impl Replica {
         }
     }
 
-    /// The snapshot has replaced the log. Its state becomes this node's state.
+    /// Makes the snapshot's state this node's state, after the snapshot has replaced the log.
     pub(crate) fn snapshot_installed(&mut self, now: Now, index: Index) {
         let ready = self.incoming.take_if(|i| i.index == index).and_then(|i| i.ready);
         let Some((head, rooms)) = ready else {
@@ -334,7 +336,7 @@ impl Replica {
 
     fn drop_incoming(&mut self, why: &str) {
         let incoming = self.incoming.take().expect("a snapshot is being received");
-        // If a write is under way, the place is free only after its answer.
+        // If a write is under way, the checkpoint location becomes free only when that write is answered.
         if incoming.then.is_none() {
             self.checkpoints.receiving = None;
         }

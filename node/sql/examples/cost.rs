@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 const ROWS: i64 = 100_000;
 const ROUNDS: i64 = 300_000;
 
-/// CPU time of this process, if the system provides it, so that other processes matter little; otherwise elapsed time.
+/// CPU time of this process, which other processes hardly affect. Falls back to elapsed time if unavailable.
 fn cpu(start: Instant) -> Duration {
     let stat = std::fs::read_to_string("/proc/self/schedstat").unwrap_or_default();
     stat.split(' ')

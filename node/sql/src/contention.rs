@@ -1,11 +1,12 @@
-//! Contention: what a node does so that fewer transactions fail when several write the same rows.
+//! Contention: how a node reduces failures when several transactions write the same rows.
 //!
-//! Certification alone decides which transaction commits; nothing here changes its verdict. In the order in which they
-//! help a transaction:
+//! Certification alone decides which transaction commits; nothing here changes its verdict. The mechanisms,
+//! in the order in which they apply to a transaction:
 //! - `row_locks`: transactions of one node wait for each other's rows instead of conflicting.
-//! - `addition`: `UPDATE t SET n = n + 1 WHERE id = 7` by itself is ordered as a statement, which cannot conflict.
+//! - `addition`: a standalone `UPDATE t SET n = n + 1 WHERE id = 7` goes into the log as a statement, so it
+//!   cannot conflict.
 //! - `retry`: a statement is run again after a conflict, in a new transaction or with a newer snapshot.
-//! - `replay`: a transaction that only wrote, and lost at COMMIT, is run once more.
+//! - `replay`: a write-only transaction that failed certification at COMMIT is run again.
 
 pub(crate) mod addition;
 pub(crate) mod replay;

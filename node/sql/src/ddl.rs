@@ -1,7 +1,7 @@
-//! CREATE TABLE: converts a parsed definition to one of the row store.
+//! CREATE TABLE: converts a parsed definition to a table definition of the row store.
 //!
-//! A feature that cannot be stored is refused by its name. Only options without effect on data, such as the engine, are
-//! ignored.
+//! A feature that cannot be stored is refused with an error that names the feature. Only options without
+//! effect on data, such as the engine, are ignored.
 
 pub(crate) mod alter;
 pub(crate) mod written;
@@ -25,12 +25,12 @@ pub fn refuse(code: u16, state: &'static str, message: impl Into<String>) -> Err
     Error::Sql { code, state, message: message.into() }
 }
 
-/// Maximum length of the text types, in characters: MySQL's limits in bytes, divided by four bytes for each character.
+/// Maximum lengths of the text types, in characters. MySQL has the same numbers, but counts bytes.
 pub const TEXT: u32 = 65_535;
 pub const MEDIUMTEXT: u32 = 16_777_215;
 pub const LONGTEXT: u32 = u32::MAX;
 
-/// `CREATE TABLE name LIKE other`; `None` if it has another form.
+/// Converts `CREATE TABLE name LIKE other`; `None` for any other form of CREATE TABLE.
 pub fn like(tree: &ast::CreateTable) -> Result<Option<Alter>, Error> {
     let (ast::CreateTableLikeKind::Parenthesized(like) | ast::CreateTableLikeKind::Plain(like)) =
         match &tree.like {
@@ -75,13 +75,13 @@ pub fn create(tree: ast::CreateTable, vars: &mut Vars, ctx: &Context<'_>) -> Res
     draft.finished()
 }
 
-/// A definition in progress.
+/// A table definition that is being built.
 #[derive(Debug, Default)]
 pub struct Draft {
     pub def: TableDef,
     /// Positions of the new foreign keys, and the name of the index that is created for each.
     foreign: Vec<(usize, Option<String>)>,
-    /// New conditions; they may refer to later columns.
+    /// New CHECK constraints. They may refer to columns that are defined later.
     checks: Vec<(Option<usize>, ast::CheckConstraint)>,
 }
 
@@ -104,7 +104,7 @@ pub struct ColumnSpec {
 }
 
 impl ColumnSpec {
-    /// Returns whether its default is the time of the statement.
+    /// Returns whether the column's default is `CURRENT_TIMESTAMP`.
     pub fn stamped(&self) -> bool {
         self.now
     }
@@ -161,7 +161,7 @@ pub fn column<'o>(
 }
 
 impl Draft {
-    /// Adds the keys and conditions in the definition of the column at position `at`.
+    /// Adds the keys and CHECK constraints that are declared on the column at position `at`.
     pub fn keys_of(&mut self, at: usize, spec: &ColumnSpec, vars: &Vars) -> Result<(), Error> {
         self.def.stamps.retain(|stamp| stamp.column != at);
         if spec.now || spec.on_update {
@@ -178,7 +178,7 @@ impl Draft {
         }
         self.def.checks.retain(|check| check.column != Some(at));
         for check in &spec.checks {
-            // As in MySQL, a condition with a name belongs to the table.
+            // As in MySQL, a named CHECK constraint belongs to the table, not to the column.
             let column = check.name.is_none().then_some(at);
             self.checks.push((column, check.clone()));
         }
@@ -196,7 +196,7 @@ impl Draft {
         Ok(())
     }
 
-    /// Adds a key. Without a name, it gets that of its first column.
+    /// Adds a key. An unnamed key is named after its first column.
     pub fn index(
         &mut self,
         name: Option<&str>,
@@ -304,7 +304,8 @@ impl Draft {
         Ok(())
     }
 
-    /// Completes the new foreign keys: gives them names, and creates an index that finds the children if there is none.
+    /// Names the new foreign keys. Creates an index on the referencing columns of each, unless such an index
+    /// exists.
     fn keys_of_foreign(&mut self) -> Result<(), Error> {
         for (at, index) in std::mem::take(&mut self.foreign) {
             if self.def.foreign[at].name.is_empty() {
@@ -325,7 +326,7 @@ impl Draft {
         Ok(())
     }
 
-    /// Completes the new conditions: gives them names, and converts them to text.
+    /// Names the new CHECK constraints, and converts them to text.
     fn conditions(&mut self) -> Result<(), Error> {
         for (column, tree) in std::mem::take(&mut self.checks) {
             if tree.enforced == Some(false) {
@@ -657,8 +658,8 @@ pub fn options(options: &ast::CreateTableOptions, table: &str, vars: &mut Vars) 
                     "CHARSET" | "CHARACTER SET" | "DEFAULT CHARSET" | "DEFAULT CHARACTER SET" => {
                         charset(value)?
                     }
-                    // Collations were checked before, by `Vars::collation`. The other options concern pages, which do
-                    // not exist here, and sizes.
+                    // `Vars::collation` has already checked the collations. The other options concern sizes and pages; Plait has
+                    // no pages.
                     "COLLATE" | "DEFAULT COLLATE" | "ROW_FORMAT" | "KEY_BLOCK_SIZE" | "STATS_PERSISTENT"
                     | "STATS_AUTO_RECALC" | "STATS_SAMPLE_PAGES" | "MAX_ROWS" | "MIN_ROWS"
                     | "AVG_ROW_LENGTH" | "PACK_KEYS" | "CHECKSUM" | "DELAY_KEY_WRITE" => {}

@@ -167,7 +167,8 @@ fn evaluate(it: &mut Planning<'_>) -> Actions {
     it.constants(compound::query(*tree, &[], &None)?, true)
 }
 
-/// `CREATE TABLE` and `ALTER TABLE`, whose partitions, collations and options the parser does not know.
+/// Plans `CREATE TABLE` and `ALTER TABLE`. Handles partitions, collations and options, which the parser does
+/// not know.
 fn define_table(it: &mut Planning<'_>, words: &[&str]) -> Result<Option<Vec<Action>>, Error> {
     let alters = words[0] == "ALTER";
     if alters && (it.tokens.ends(&["DISABLE", "KEYS"]) || it.tokens.ends(&["ENABLE", "KEYS"])) {
@@ -196,7 +197,7 @@ fn define_table(it: &mut Planning<'_>, words: &[&str]) -> Result<Option<Vec<Acti
     }
 }
 
-/// `CREATE VIEW`, whose query is stored as it was written.
+/// Plans `CREATE VIEW`. The view's query is stored as it was written.
 fn create(it: &mut Planning<'_>, _: &[&str]) -> Result<Option<Vec<Action>>, Error> {
     let behind_as = it.tokens.behind_as();
     match it.parse()? {

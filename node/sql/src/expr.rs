@@ -1,7 +1,8 @@
 //! Expressions: compiled once for a statement, then evaluated for each row.
 //!
-//! Names are replaced by positions, and values that do not change during the statement (`NOW()`, `@@x`) by constants.
-//! Truth has three values: NULL means *unknown*, and a condition selects a row only if it is true.
+//! Names are replaced by positions. Values that do not change during the statement (`NOW()`, `@@x`) are
+//! replaced by constants. The logic is three-valued: NULL means *unknown*, and only a true condition selects
+//! a row.
 //! Not here: names (`compile`), evaluation (`eval`), aggregates (`select::group`).
 
 pub(crate) mod alike;
@@ -81,7 +82,7 @@ pub enum Arith {
     Sub,
     Mul,
     Div,
-    /// `DIV`: without the fraction.
+    /// `DIV`: integer division.
     Whole,
     Rem,
 }
@@ -113,10 +114,10 @@ pub enum Target {
         scale: u8,
     },
     Double,
-    /// An exact number that shows this many digits after the point.
+    /// A decimal, shown with the given number of digits after the point.
     Scale(u8),
     Moment(ColumnType),
-    /// The number that the digits of a date or time form: 20240229.
+    /// A date or time as a number, such as 20240229.
     Digits(ColumnType),
     /// The text that compares correctly with dates or times of this type.
     Compared(ColumnType),
@@ -143,12 +144,12 @@ pub struct Checks {
     pub insert_id: Cell<Option<i64>>,
     /// Size of the texts that were created for the current row, in bytes.
     made_bytes: Cell<u64>,
-    /// Steps of evaluation that are not charged yet, and the number after which the statement must pause.
+    /// Evaluation steps not yet charged to the budget. The statement must pause after `steps_max` steps.
     steps: Cell<u64>,
     steps_max: Cell<u64>,
 }
 
-/// Number of steps that cost as much as reading a row, which is one unit of the budget.
+/// Number of evaluation steps in one unit of the budget. One unit is the cost of reading a row.
 pub const UNIT_STEPS: u64 = 32;
 /// Number of bytes that a function can read or write in the time of one step.
 const STEP_BYTES: u64 = 16;
@@ -158,7 +159,7 @@ const STEP_BYTES: u64 = 16;
 const MADE_BYTES_MAX: u64 = 40 << 20;
 
 impl Checks {
-    /// For a statement that writes.
+    /// Creates the checks for a statement that writes: doubtful values are errors.
     pub fn strict() -> Checks {
         Checks { strict: true, ..Checks::default() }
     }
@@ -308,7 +309,7 @@ impl Expr {
         }
     }
 
-    /// Applies `each` to all parts of the expression; the whole comes last.
+    /// Applies `each` to all subexpressions, and then to the expression itself.
     pub fn change(&mut self, each: &mut dyn FnMut(&mut Expr)) {
         match self {
             Expr::Const(_) | Expr::Column(_) | Expr::Aggregate(_) | Expr::Outer(_) | Expr::Sub(..) => {}
@@ -341,7 +342,7 @@ impl Expr {
         each(self);
     }
 
-    /// Number of parts of the expression.
+    /// Number of nodes in the expression tree.
     pub fn weight(&self) -> usize {
         let mut parts = 0;
         self.visit(&mut |_| parts += 1);
@@ -362,7 +363,7 @@ impl Expr {
         looks
     }
 
-    /// Calls `each` for all parts of the expression; the whole comes first.
+    /// Calls `each` for the expression itself, and then for all subexpressions.
     pub fn visit<'e>(&'e self, each: &mut dyn FnMut(&'e Expr)) {
         each(self);
         match self {

@@ -1,13 +1,13 @@
-//! SQL: sessions, and the way from a statement's text to reads and writes of the row store.
+//! SQL: sessions, and the path from a statement's text to reads and writes of the row store.
 //!
-//! A [`Session`] takes a [`Request`] and is run in slices until it has a [`Reply`]. It reads and writes only through a
-//! transaction of the row store ([`plait_store::Txn`]).
-//! Where MySQL leaves a choice, the answer is that of MySQL 8, with its error numbers.
+//! A [`Session`] takes a [`Request`] and is run in slices until it has a [`Reply`]. It reads and writes only
+//! through a transaction of the row store ([`plait_store::Txn`]).
+//! Where MySQL leaves a choice, Plait follows MySQL 8, including its error numbers.
 //!
-//! The path of a statement: `script` divides the text into statements, and `dispatch` finds the function that plans
-//! each of them. The parser makes trees, and `parse::tree` takes the supported parts out of them. `expr::compile`
-//! replaces names by positions, `select::access` finds the keys to read, and `select`, `statement::insert` and
-//! `statement::change` run.
+//! The path of a statement: `script` splits the text into statements, and `dispatch` finds the function that
+//! plans each statement. The parser builds a syntax tree, and `parse::tree` extracts the supported parts.
+//! `expr::compile` replaces names by positions, and `select::access` finds the keys to read. Then `select`,
+//! `statement::insert` or `statement::change` executes the statement.
 //! Not here: isolation, certification and ids (the row store); the MySQL protocol (`wire`).
 
 mod contention;

@@ -21,8 +21,7 @@ impl Local {
         Local { queues, ids: IdBlocks::new(slot), plans, held }
     }
 
-    /// Sets the maximum size, in bytes, of the rows that all running statements together may keep for sorting, grouping
-    /// and joins.
+    /// Limits the total size, in bytes, of the rows that running statements keep for sorting, grouping and joins.
     pub fn with_held_max(self, bytes: u64) -> Local {
         Local { held: Held::new(bytes), ..self }
     }

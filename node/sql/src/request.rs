@@ -23,8 +23,8 @@ pub enum Request {
         name: String,
         if_exists: bool,
     },
-    /// Runs the text of one statement, or of several with `multi`. If a later statement fails, the reply is
-    /// `Error::After` with the results of those before it.
+    /// Runs one SQL statement, or several if `multi` is set. If a later statement fails, the reply is
+    /// `Error::After` with the results of the earlier statements.
     Sql {
         text: String,
         multi: bool,
@@ -40,8 +40,8 @@ pub enum Request {
     Close(u32),
     /// Requests the next part of an answer ([`Reply::rest`]).
     More,
-    /// A client takes over the session: the open transaction is rolled back, and all settings are reset. It is sent
-    /// after a login and for MySQL's COM_RESET_CONNECTION. A session also works without it.
+    /// A client takes over the session: the open transaction is rolled back, and all settings are reset. This
+    /// request is sent after a login and for MySQL's COM_RESET_CONNECTION. It is optional.
     Attach(Box<Client>),
 }
 
@@ -88,13 +88,14 @@ pub struct Client {
     pub host: String,
     /// The selected database; `None` if there is none. An unknown name is refused with error 1049.
     pub database: Option<String>,
-    /// Name of the one database; if empty, `shop`.
+    /// Name of the only database; if empty, `shop`.
     pub home: String,
     pub connection: u32,
     /// True if found rows are counted instead of changed rows (MySQL's CLIENT_FOUND_ROWS).
     pub found_rows: bool,
-    /// Size of a part of an answer, in bytes of cells. Each further part is requested with [`Request::More`]. The last
-    /// row of a part may exceed the size. 0 means that answers are not divided. See [`PART_BYTES`].
+    /// Long answers are split into parts of this size, counted in bytes of cells. The last row of a part may
+    /// exceed the size. [`Request::More`] fetches the next part. 0 means that answers are not split. See
+    /// [`PART_BYTES`].
     pub part_bytes: usize,
     /// Initial time-outs.
     pub patience: Patience,
@@ -119,14 +120,14 @@ impl Default for Patience {
     }
 }
 
-/// Recommended [`Client::part_bytes`]: 128 KiB. It limits the memory that a client can use by not reading a long
-/// answer.
+/// Recommended [`Client::part_bytes`]: 128 KiB. It limits the server's memory use when a client stops reading
+/// a long answer.
 pub const PART_BYTES: usize = 128 << 10;
 
 /// Maximum number of results in one part of an answer.
 pub const PART_RESULTS: usize = 256;
 
-/// The continuation of a part of an answer.
+/// Says what follows the current part of an answer.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub enum Rest {
     /// The answer is complete.
@@ -134,7 +135,8 @@ pub enum Rest {
     Nothing,
     /// The next part has more results.
     Results,
-    /// The next part has more rows of the last result, without its columns, and then maybe more results.
+    /// The next part continues the rows of the last result, without repeating the columns. More results may
+    /// follow.
     Rows,
 }
 

@@ -1,9 +1,9 @@
 //! Scripts: the statements of one request, planned one after the other.
 //!
-//! Intuition: the text of a frequent statement is recognised without parsing it. [`Script::plan`] tries the ways to
-//! read a text, the fastest first; the last one splits it into tokens, which [`dispatch`] plans.
-//! Invariant: a statement either adds one result or fails, and then the session undoes its writes. It can be
-//! interrupted between two rows and continued later, or begin again in a new transaction.
+//! Intuition: a frequent statement is recognised by its text, without parsing. [`Script::plan`] tries several
+//! ways to read a text, the fastest first. As a last resort it splits the text into tokens for [`dispatch`].
+//! Invariant: a statement either adds one result or fails. If it fails, the session undoes its writes. A
+//! statement can be paused between two rows and resumed later, or restarted in a new transaction.
 
 use crate::dispatch;
 use crate::parse::plans::Plans;
@@ -109,7 +109,7 @@ impl Script {
                 return Ok(Some(vec![action]));
             }
             let statements = self.read(vars)?;
-            // Only MariaDB reads the comment `/*M! … */`. The known ones change settings that do not matter here.
+            // Only MariaDB executes `/*M! … */` comments. Their known uses change settings that do not matter here.
             let only_mariadb = statements.is_empty() && self.sql.trim_start().starts_with("/*M!");
             if statements.is_empty() && !only_mariadb {
                 return Err(Error::Sql { code: 1065, state: "42000", message: "Query was empty".into() });

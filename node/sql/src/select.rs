@@ -37,11 +37,11 @@ use std::sync::Arc;
 /// A planned SELECT, and its progress.
 #[derive(Debug, Clone)]
 pub struct Select {
-    /// The tables; `None` if there is none, which gives one row without columns.
+    /// The tables. `None` if the query has no table; its input is then one row without columns.
     pub(crate) join: Option<Join>,
     /// A scan that passes on each row directly; only for a single table.
     source: Option<Source>,
-    /// The columns of that table that are used.
+    /// For each column of the table that `source` scans: true if the query uses the column.
     wanted: Vec<bool>,
     /// A buffer for the current row's values.
     cells: Vec<Value>,
@@ -108,7 +108,7 @@ impl Select {
         &self.heads
     }
 
-    /// Changes an item.
+    /// Changes an item of the select list.
     pub fn change_item(&mut self, at: usize, change: impl FnOnce(&mut Expr)) {
         change(&mut self.out.items[at]);
         self.out.plain = plain(&self.out.items);
@@ -130,7 +130,7 @@ impl Select {
         self.correlated
     }
 
-    /// Returns whether the scan of its only table returns the requested order.
+    /// Returns whether scanning the query's only table already yields the requested order.
     pub fn ordered_by_key(&self) -> bool {
         match self.join.as_ref().map(|join| &join.levels[..]) {
             Some([Level { from: From::Table(info), .. }]) if self.groups.is_none() => {
@@ -141,7 +141,7 @@ impl Select {
         }
     }
 
-    /// Number of parts of its expressions and subqueries, which is the cost of copying it.
+    /// The cost of copying the query: the number of nodes in its expressions and subqueries.
     pub fn weight(&mut self) -> usize {
         let mut parts = 0;
         self.each_expr(&mut |expr| parts += expr.weight());
@@ -192,7 +192,7 @@ impl Select {
         }
     }
 
-    /// The rows, for a surrounding statement; `None` means that it continues later.
+    /// Returns the rows to an enclosing statement; `None` if the query has paused and must be resumed later.
     pub fn rows(&mut self, env: &mut Env<'_>) -> Result<Option<Vec<Vec<Value>>>, Error> {
         let done = self.slice(env)?;
         Ok(done.then(|| match &mut self.out.rows {
@@ -287,7 +287,7 @@ impl Select {
         Ok(true)
     }
 
-    /// Processes all rows; returns whether it is complete.
+    /// Processes the rows; returns true once all are processed.
     fn walk(&mut self, env: &mut Env<'_>) -> Result<bool, Error> {
         let Select { source, wanted, cells, filter, groups, out, checks, asked, .. } = self;
         if let Some(source) = source {
@@ -396,7 +396,7 @@ impl Select {
         Ok(())
     }
 
-    /// Returns the groups or the sorted rows; returns whether it is complete.
+    /// Moves the groups or the sorted rows to the result; returns true when done.
     fn finish(&mut self, budget: &mut u32) -> Result<bool, Error> {
         if let Some(groups) = &mut self.groups {
             // Without GROUP BY there is one group, even if it has no rows.

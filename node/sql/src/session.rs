@@ -1,9 +1,10 @@
 //! Sessions: an interpreter for a client's requests.
 //!
-//! A session runs until its budget is spent, until an operation must be ordered, or until it has a reply. Its caller
-//! decides what happens in between.
-//! Invariant: a reply names the newest position on which it depends, also if it is an error. The caller holds the reply
-//! back until that position is stable. Nobody sees the writes of a transaction before its operation is applied.
+//! A session runs until its budget is spent, until an operation must be ordered (put into the log), or until
+//! it has a reply. The caller decides what happens between runs.
+//! Invariant: every reply, even an error, names the newest position that it depends on. The caller holds the
+//! reply back until that position is stable. A transaction's writes are invisible to others until its
+//! operation is applied.
 //! Not here: leases, proposals and time-outs (replica).
 
 pub(crate) mod action;
@@ -27,16 +28,16 @@ use plait_base::{BootEpoch, Bytes, ClusterId, Mono, Now, ProposalId, Seqno, Slot
 use plait_store::{Done, Error, Isolation, Op, StepResult, Store, Txn, Verdict, catalogue, op};
 use work::{WaitsFor, Working};
 
-/// How often a statement that is a transaction of its own is retried after a conflict.
+/// Maximum number of retries after a conflict, for a statement that runs in its own transaction.
 pub const RETRIES_MAX: u32 = 4;
 
 /// Information about the node, for a session.
 pub struct Context<'a> {
     pub now: Now,
-    /// True if a new snapshot would be up to date; otherwise the reason.
+    /// `Ok` if a new snapshot would be up to date. Otherwise the error gives the reason.
     pub may_read: Result<(), String>,
-    /// True if a transaction may continue to read from its snapshot. This is allowed during an election, but not on a
-    /// node that is cut off.
+    /// `Ok` if a transaction may continue to read from its snapshot. This is allowed during an election, but not
+    /// on a node that is cut off.
     pub may_go_on: Result<(), String>,
     /// The rows of `SHOW STATUS`.
     pub status: &'a dyn Fn() -> Vec<(String, String)>,
@@ -49,7 +50,8 @@ pub struct Context<'a> {
     pub cluster: ClusterId,
     /// The newest published position.
     pub applied: Seqno,
-    /// True if a proposal was applied or refused; `None` if this node does not remember it.
+    /// Looks up a proposal: true if it was applied, false if it was refused, `None` if this node does not
+    /// remember it.
     pub verdict: &'a dyn Fn(ProposalId) -> Option<bool>,
 }
 
@@ -81,9 +83,9 @@ pub enum Progress {
     Wait(Mono),
     /// This operation must be ordered. Pass its verdict to [`Session::resume`], and run the session again.
     Order(Bytes),
-    /// The request is complete, or a part of its answer is ([`Reply::rest`]); [`Request::More`] continues. `depends_on`
-    /// is the newest position on which the reply depends. With `hangup`, the client's connection must be closed after
-    /// the reply.
+    /// The reply is ready, either in full or in part ([`Reply::rest`]). [`Request::More`] fetches the next part.
+    /// `depends_on` is the newest position on which the reply depends. With `hangup`, the client's connection
+    /// must be closed after the reply.
     Reply { reply: Result<Reply, Error>, depends_on: Seqno, hangup: bool },
 }
 
@@ -123,13 +125,13 @@ pub(crate) enum Plan {
     Sql(Script),
 }
 
-// A session has only one, so its size does not matter.
+// A session has only one `Phase`, so the size of the enum does not matter.
 #[allow(clippy::large_enum_variant)]
 pub(crate) enum Phase {
     /// The next action must be fetched.
     Next,
     Work(Box<Working>),
-    /// Waits for the verdict of a commit, and then continues with the action that caused it.
+    /// Waits for the verdict of a commit, and then continues with the action that caused the commit.
     Commit {
         txn: Box<Txn>,
         log: StatementLog,
@@ -227,7 +229,7 @@ impl Session {
         self.job.take_if(|job| job.told);
     }
 
-    /// Lets the current statement fail when it is run next, unless it waits for a verdict.
+    /// Makes the current statement fail the next time it runs, unless it is waiting for a verdict.
     pub fn interrupt(&mut self) {
         self.job.iter_mut().for_each(|job| job.interrupted = true);
     }
@@ -251,7 +253,8 @@ impl Session {
         own.into_iter().chain(open).min()
     }
 
-    /// Passes in the verdict of an ordered operation. If it is `Ok`, its position must be published on this node.
+    /// Passes in the verdict of an ordered operation. For an `Ok` verdict, the operation's position must already
+    /// be published on this node.
     pub fn resume(&mut self, verdict: Result<Verdict, Error>) {
         let job = self.job.as_mut().expect("a verdict comes for a request");
         assert!(
@@ -665,8 +668,8 @@ impl Job {
         self.depends_on = self.depends_on.max(seqno);
     }
 
-    /// Takes the verdict and returns its two numbers. The reply to a refused operation depends on the newest published
-    /// position.
+    /// Takes the verdict and returns its `first` and `last` fields. If the operation was refused, the reply
+    /// depends on the newest published position.
     fn ruled(&mut self, store: &Store) -> Result<(i64, i64), Error> {
         match self.verdict.take().expect("it was waited for") {
             Ok(Verdict::Done { seqno, first, last }) => {

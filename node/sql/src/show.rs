@@ -29,7 +29,7 @@ pub enum Wanted {
     Where(Box<ast::Expr>),
 }
 
-/// A question about tables, which needs a snapshot.
+/// A query about tables. It needs a snapshot.
 #[derive(Debug)]
 pub enum About {
     Tables {
@@ -40,7 +40,7 @@ pub enum About {
         table: TableRef,
         full: bool,
     },
-    /// With `view`, the name of a table is refused.
+    /// `SHOW CREATE TABLE` or `SHOW CREATE VIEW`. If `view` is set, the name must refer to a view.
     Create {
         table: TableRef,
         view: bool,
@@ -75,7 +75,7 @@ pub fn wanted(filter: Option<ShowStatementFilter>) -> Result<Wanted, Error> {
     })
 }
 
-/// Columns of answers about things that do not exist here.
+/// Result columns of SHOW statements for features that Plait does not have.
 pub const TRIGGERS: &[&str] = &[
     "Trigger",
     "Event",
@@ -119,7 +119,7 @@ pub const ROUTINES: &[&str] = &[
     "collation_connection",
     "Database Collation",
 ];
-/// The first columns of a replica's state. No node is a replica in this sense.
+/// The first columns of MySQL's replica status. No Plait node is a replica in MySQL's sense.
 pub const REPLICAS: &[&str] = &["Slave_IO_State", "Master_Host", "Master_User", "Master_Port"];
 
 /// An answer in progress.
@@ -207,7 +207,7 @@ pub fn warnings(vars: &Vars, errors_only: bool) -> Answer {
     answer
 }
 
-/// Shows only the session itself, because it does not know the others.
+/// Lists only the current session, because a session does not know about other sessions.
 pub fn processes(vars: &Vars, ctx: &Context<'_>) -> Answer {
     let names = ["Id", "User", "Host", "db", "Command", "Time", "State", "Info"];
     let mut answer = Answer::new(&names).ints(&[0, 5]);
@@ -370,7 +370,7 @@ fn table_status(env: &mut Env<'_>) -> Answer {
     answer
 }
 
-/// `SHOW CREATE TABLE` or `SHOW CREATE VIEW`. With `view`, a table is refused.
+/// `SHOW CREATE TABLE` or `SHOW CREATE VIEW`. If `view` is set, `info` must be a view.
 fn create_table(info: &TableInfo, view: bool, env: &Env<'_>) -> Result<Answer, Error> {
     if info.is_view() {
         let names = ["View", "Create View", "character_set_client", "collation_connection"];
@@ -430,7 +430,7 @@ fn indexes(info: &TableInfo, env: &Env<'_>) -> Answer {
     answer
 }
 
-/// MySQL's mark for the use of a column in keys.
+/// The value of MySQL's `Key` field, which shows how a column is used in keys.
 pub fn key_mark(def: &TableDef, at: usize) -> &'static str {
     if def.primary.contains(&at) {
         return "PRI";

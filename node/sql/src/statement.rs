@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 /// A parsed statement. It does not change when the statement restarts.
 #[derive(Debug)]
-// A session has only one, so its size does not matter.
+// A session has only one `Query`, so the size of the enum does not matter.
 #[allow(clippy::large_enum_variant)]
 pub(crate) enum Query {
     Select(SelectTree),

@@ -1,7 +1,8 @@
 //! Additions: an UPDATE that is ordered as a statement and reads its row only when it is applied.
 //!
-//! A transaction reads first and writes later, so two transactions that increment the same column conflict. An addition
-//! says only "add 1". It is added to the value that the row has when it is applied, so it never conflicts.
+//! A transaction reads first and writes later, so two transactions that increment the same column conflict.
+//! An addition says only "add 1". The amount is added to the row's value at apply time, so an addition never
+//! conflicts.
 //! Invariant: the result depends only on the operations before it, and a refused addition changes nothing.
 //! Not here: which statements may be ordered as additions (the SQL crate).
 
@@ -16,7 +17,8 @@ use crate::zoo::Bug;
 use crate::{row, zoo};
 use plait_base::{Bytes, Seqno};
 
-/// Returns whether additions to a column are allowed: an integer column that belongs to no key and generates no ids.
+/// Returns whether a column allows additions. It must be an integer column that is not part of a key and is
+/// not auto-increment.
 pub fn may_add(info: &TableInfo, column: usize) -> bool {
     let def = &info.def;
     let unique = || def.indexes.iter().filter(|index| index.unique).flat_map(|index| &index.parts);
@@ -27,12 +29,12 @@ pub fn may_add(info: &TableInfo, column: usize) -> bool {
         && def.auto_increment != Some(column)
         && !unique().any(|part| part.column == column)
         && !def.foreign.iter().any(|key| key.columns.contains(&column))
-        // A CHECK condition is evaluated for a whole row, which the origin does not know.
+        // A CHECK condition needs the whole row, which the proposing node does not know.
         && def.checks.is_empty()
 }
 
 impl Store {
-    /// Seqno of the row version that the last applied operation added to; `None` if that operation was no addition.
+    /// If the last applied operation was an addition, the seqno of the row version it added to; otherwise `None`.
     pub fn added_over(&self) -> Option<Seqno> {
         self.added_over
     }

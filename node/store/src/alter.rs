@@ -1,11 +1,12 @@
-//! ALTER TABLE in the ordered apply: gives a table another definition, in slices.
+//! Applies ALTER TABLE in log order: replaces a table's definition, one slice of work at a time.
 //!
-//! Most alterations leave the rows as they are. An added or dropped column changes only the definition, which says how
-//! older rows are read (`layout`). New keys and conditions are built or checked row by row. Only an alteration that
-//! changes stored values, the primary key or the auto-increment column copies the rows into another table. That table
-//! takes the old one's name when it is complete.
-//! Invariant: nothing of an alteration is visible before it is complete, and a refused one changes nothing. A
-//! transaction that read the old table cannot commit on the new one, because its schema version or its id differs.
+//! Most alterations leave the rows as they are. An added or dropped column changes only the definition, which
+//! says how older rows are read (`layout`). New keys and conditions are built or checked row by row. Only an
+//! alteration that changes stored values, the primary key or the auto-increment column copies the rows into
+//! another table. When the copy is complete, it takes the old table's name.
+//! Invariant: nothing of an alteration is visible before it is complete, and a refused alteration changes
+//! nothing. A transaction that read the old table cannot commit on the new one, because the schema version or
+//! the table id differs.
 //! Not here: the meaning of an ALTER statement (the SQL crate).
 
 use crate::apply::{PRIMARY, class_of, duplicate, used_id};
@@ -46,13 +47,13 @@ pub(crate) struct Altering {
 enum Way {
     /// The rows stay as they are, and are read under this definition from now on.
     InPlace(Arc<TableInfo>, Vec<Built>),
-    /// Each row is written into this other table.
+    /// Each row is copied into this new table.
     Copy(Box<Table>),
 }
 
 /// A secondary key of the new definition.
 enum Built {
-    /// Unchanged; its position in the old definition.
+    /// An unchanged key, with its position in the old definition.
     Kept(usize),
     New {
         index: Index,
@@ -172,7 +173,7 @@ impl Store {
             if counts_on {
                 info.ids_of = table.info().ids_of;
             }
-            // Used ids are never used again. TRUNCATE starts from 1, because it makes another table.
+            // Ids are never reused, except that TRUNCATE creates a new table and restarts from 1.
             let marks = if cells.is_some() { table.marks() } else { Marks::default() };
             let mut copy = Table::new(info, (seqno, marks));
             if counts_on {
@@ -214,8 +215,8 @@ impl Store {
                 let table = self.tables.get_mut(&id).expect("the alteration began with it");
                 let mut old = std::mem::take(&mut table.indexes);
                 let mut indexes: Vec<Index> = Vec::with_capacity(built.len());
-                // New positions of the indexes that are kept. An index is moved, because copying it would take long; if
-                // two new keys use the same old one, the second copies it.
+                // New positions of the kept indexes. Indexes are moved, because copying is slow. If two new keys use the
+                // same old index, the second key gets a copy.
                 let mut went: Vec<Option<usize>> = vec![None; old.len()];
                 for built in built {
                     let index = match built {
@@ -255,7 +256,7 @@ impl Store {
     }
 }
 
-/// Checks a definition and returns the form in which it is stored. Errors of foreign keys keep their own code.
+/// Checks a definition and returns its stored form. Foreign key errors keep their own error code.
 pub(crate) fn admitted(compile: Compile, def: &TableDef) -> Result<TableDef, Error> {
     catalogue::normal(compile, def).map_err(|error| match error {
         Error::Cells { .. } => error,
@@ -295,7 +296,7 @@ fn rows_stay(old: &TableDef, new: &TableDef, cells: &[Source]) -> bool {
         })
 }
 
-/// Returns whether the ids stay in the same column, or stay hidden.
+/// Returns whether both definitions keep their generated ids in the same column, or both in a hidden key.
 fn same_ids(old: &TableDef, new: &TableDef, cells: &[Source]) -> bool {
     match (old.auto_increment, new.auto_increment) {
         (Some(old), Some(new)) => cells[new] == Source::Column(old),
@@ -318,7 +319,8 @@ fn same(old: &IndexDef, new: &IndexDef, cells: &[Source]) -> bool {
         && old.parts.iter().zip(&new.parts).all(|(old, new)| part(old, new))
 }
 
-/// Refuses a row that fails a condition, with an error that belongs to the ALTER statement.
+/// Refuses a row that fails a CHECK condition. Evaluation errors are reported as errors of the ALTER
+/// statement.
 fn meets(def: &TableDef, checks: &(Vec<Check>, Conditions), row: &[Value]) -> Result<(), Error> {
     checks.1.hold(def, &checks.0, row).map_err(|error| match error {
         failed @ Error::Check { .. } => failed,
@@ -353,7 +355,7 @@ fn fits(place: &[u8], key: &[u8]) -> Result<(), Error> {
     Err(Error::Cells { code: 1071, why })
 }
 
-/// Refuses a new date column that has neither a default nor NULL, if the table has rows.
+/// The error for adding a NOT NULL date column without a default to a table that has rows.
 fn no_zero_date(column: &Column, zero: &Value) -> Error {
     let kind = if column.kind == ColumnType::Date { "date" } else { "datetime" };
     let why = format!("Incorrect {kind} value: '{zero}' for column '{}' at row 1", column.name);

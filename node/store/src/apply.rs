@@ -1,16 +1,17 @@
-//! Apply: certifies one ordered operation, then does all of it or nothing.
+//! Apply: certifies one ordered operation, then applies it atomically.
 //!
-//! Two transactions may change copies of one row at the same time. The log decides which of them was first, and the
-//! seqno of the row's newest version tells the second one that it is too late.
-//! Invariant: a verdict depends only on the operations before it: never on a clock, a node, the order of a map, garbage
-//! collection, or interruptions of the work.
+//! Two transactions may change copies of one row at the same time. The log decides which of them was first,
+//! and the seqno of the row's newest version tells the second transaction that it is too late.
+//! Invariant: a verdict depends only on the operations before it: never on a clock, a node, the order of a
+//! map, garbage collection, or interruptions of the work.
 //! Not here: ordering (consensus), duplicates (replica), retries (sessions).
-//! Source: Pedone, Guerraoui, Schiper, "The Database State Machine Approach", 2003. The shape follows Galera's
-//! certification, without its exception for write-sets of one node.
+//! Source: Pedone, Guerraoui, Schiper, "The Database State Machine Approach", 2003. The design follows
+//! Galera's certification, without its exception for write-sets from the same node.
 //!
-//! The same pass detects corrupt nodes. After certification, an insert of an existing row or an update of a row with
-//! another hash can only come from a node whose state is wrong. All sound nodes refuse it, so the hash chain of the
-//! corrupt node differs from theirs, and it has to leave. A panic here would stop the sound nodes instead.
+//! The same pass detects corrupt nodes. After certification, an insert of an existing row or an update of a
+//! row with a mismatching hash can only come from a node whose state is wrong. All healthy nodes refuse such
+//! a write-set. The corrupt node's hash chain then differs from theirs, and that node has to leave. A panic
+//! here would stop the healthy nodes instead.
 
 use crate::alter::{Altering, admitted};
 use crate::definition::TableDef;
@@ -35,7 +36,7 @@ pub(crate) struct Work {
     at: usize,
     /// Position in the current range; `None` at its start.
     from: Option<Key>,
-    /// Unique index entries that the rows so far would take: table, index, entry.
+    /// Unique index entries claimed by the rows checked so far, as (table, index, entry).
     taken: BTreeSet<(usize, usize, Vec<u8>)>,
     /// State of an ALTER in progress.
     altering: Option<Box<Altering>>,
@@ -53,9 +54,9 @@ enum Stage {
 }
 
 impl Store {
-    /// Applies one ordered operation as `seqno`, which must be the next one. Returns `None` when the budget (about one
-    /// unit for each row) is spent: call again with the same arguments. Readers see nothing of it before
-    /// [`publish`](Store::publish).
+    /// Applies one ordered operation as `seqno`, which must be the next seqno. Returns `None` when the budget
+    /// (about one unit for each row) is spent: call again with the same arguments. Readers do not see the
+    /// operation before [`publish`](Store::publish).
     pub fn apply(&mut self, seqno: Seqno, id: ProposalId, op: &Bytes, budget: &mut u32) -> Option<Verdict> {
         let mut work = match self.work.take() {
             Some(work) => work,
@@ -295,7 +296,8 @@ impl Store {
         }
     }
 
-    /// Raises the id mark of a class, so that a used id is never assigned again, even if a client chose it.
+    /// Raises the high-water mark of the id's class, so that a used id is never assigned again, even if a client
+    /// chose the id.
     fn note_id(&mut self, id: TableId, key: &[u8], row: &[u8], seqno: Seqno) {
         let table = self.tables.get_mut(&id).expect("the write-set was certified against this table");
         let Some(value) = used_id(table.info(), key, row) else { return };
@@ -390,7 +392,7 @@ impl Store {
         };
         let (mut marks, end) = (table.marks(), table.info().last_id());
         let fitting = |above: i64| id_above(slot, above).filter(|first| *first <= end);
-        // If nothing above the requested id fits, lower free ids of the class are used.
+        // If no id above `above` fits the column, lower free ids of the class are used.
         let first = fitting(marks.of(slot).max(above)).or_else(|| fitting(marks.of(slot)));
         let Some(first) = first else {
             return Err(no_more_ids(table.info()));
@@ -403,8 +405,8 @@ impl Store {
         Ok(Verdict::Done { seqno, first, last })
     }
 
-    /// Purges the oldest tombstones while they exceed the limit for age or size. Returns false if the budget ended
-    /// first.
+    /// Purges the oldest tombstones while they exceed the limit for age or size. Returns false if the budget ran
+    /// out first.
     fn purge(&mut self, seqno: Seqno, budget: &mut u32) -> bool {
         loop {
             let Some((at, id, _)) = self.tombstones.first() else { return true };
@@ -482,7 +484,7 @@ fn extra(op: &Op) -> Vec<u8> {
     extra
 }
 
-/// MySQL's error for a table that has no id left.
+/// MySQL's error for a table that has run out of ids.
 fn no_more_ids(info: &TableInfo) -> Error {
     match info.def.auto_increment.map(|at| &info.def.columns[at].name) {
         Some(column) => {
@@ -492,7 +494,7 @@ fn no_more_ids(info: &TableInfo) -> Error {
     }
 }
 
-/// The id that a row uses, if it uses one.
+/// The row's auto-increment or hidden id, if any.
 pub(crate) fn used_id(info: &TableInfo, key: &[u8], row: &[u8]) -> Option<i64> {
     let value = match info.def.auto_increment {
         Some(at) => row::cell(row, at),
@@ -505,7 +507,7 @@ pub(crate) fn used_id(info: &TableInfo, key: &[u8], row: &[u8]) -> Option<i64> {
     }
 }
 
-/// The slot whose class contains an id; the id must be above 0.
+/// The slot that owns the class of `id` (its remainder modulo 3). `id` must be positive.
 pub(crate) fn class_of(id: i64) -> Slot {
     Slot::ALL[(id - 1).rem_euclid(3) as usize]
 }

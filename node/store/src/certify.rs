@@ -90,7 +90,7 @@ impl Store {
         }
     }
 
-    /// A range conflicts if one of its keys does. `None` means that the budget is spent.
+    /// A range conflicts if any key in it conflicts. `None` means that the budget is spent.
     pub(crate) fn certify_range(
         &self,
         set: &WriteSet,
@@ -119,8 +119,8 @@ impl Store {
             return Some(Ok(()));
         }
         if let Some(at) = range.index {
-            // A row that was read in the range and has left it since is certified as a key that was read. So only rows
-            // that are in the range now count here.
+            // Only rows that are in the range now matter here. A row that left the range after it was read is certified
+            // separately, by its key.
             let def = &table.info().def.indexes[at];
             for place in table.indexes[at].entries.range::<[u8], _>((lo, hi)) {
                 if *budget == 0 {
@@ -155,7 +155,7 @@ impl Store {
         Some(Ok(()))
     }
 
-    /// Refuses a write-set after which two rows would have the same values in a unique key.
+    /// Refuses a write-set that would create a duplicate in a unique key.
     pub(crate) fn certify_unique(
         &self,
         set: &WriteSet,
@@ -177,7 +177,7 @@ impl Store {
             if null || before.is_some_and(|before| index::place_of(def, before).0 == place) {
                 continue;
             }
-            // A row that the same write-set moves away does not count.
+            // A row is not a duplicate if the same write-set deletes it or changes its values in this key.
             let moves = |key: &[u8]| {
                 let found =
                     set.rows.binary_search_by(|row| (row.table, row.key.as_ref()).cmp(&(op.table, key)));

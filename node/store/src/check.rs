@@ -1,11 +1,12 @@
 //! CHECK conditions of tables: when they are evaluated, and how a row is refused.
 //!
-//! A condition is kept as SQL text. This crate does not read SQL, so its user passes a function that compiles the text
-//! ([`Compile`]).
-//! Invariant: whether a row meets a condition depends on the row alone: never on a session, a clock or other rows. A
-//! condition whose result is unknown (NULL) counts as met.
-//! A row is checked when it is written, before it is ordered. The table's schema version guarantees that no condition
-//! was added since. Only a new condition is checked against all existing rows, during the ordered apply.
+//! A condition is kept as SQL text. This crate does not parse SQL, so the caller passes a function that
+//! compiles the text ([`Compile`]).
+//! Invariant: whether a row meets a condition depends on the row alone: never on a session, a clock or other
+//! rows. A condition whose result is unknown (NULL) counts as met.
+//! A row is checked when it is written, before it is ordered. The table's schema version guarantees that no
+//! condition was added since. Only a new condition is checked against all existing rows, during the ordered
+//! apply.
 
 use crate::definition::{Check, TableDef};
 use crate::error::Error;
@@ -45,12 +46,12 @@ impl Conditions {
         Conditions(compiled.collect::<Result<_, _>>().expect("an accepted condition compiles"))
     }
 
-    /// Refuses a row that fails a condition. `checks` are those from which the conditions were compiled.
+    /// Refuses a row that fails a condition. `checks` must be the list from which `self` was compiled.
     pub fn hold(&self, def: &TableDef, checks: &[Check], row: &[Value]) -> Result<(), Error> {
         for (condition, check) in self.0.iter().zip(checks) {
             if condition.evaluate(row)? == Some(false) {
                 let table = &def.name;
-                // MariaDB names the condition of a column together with its table.
+                // MariaDB names a column's condition `table.column`.
                 let name = match check.column {
                     Some(_) => format!("{table}.{}", check.name),
                     None => check.name.clone(),

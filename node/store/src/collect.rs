@@ -9,11 +9,11 @@ use crate::table::Body;
 use plait_base::Seqno;
 
 impl Store {
-    /// Drops versions that no snapshot at or above `oldest` can see. Returns whether work is left when the budget
-    /// (about one unit for each row) is spent. `oldest` is the lowest of all open snapshots and exports, or
+    /// Drops versions that no snapshot at or above `oldest` can see. Returns true if the budget (about one unit
+    /// per row) ran out with work left. `oldest` is the lowest seqno of any open snapshot or export, or
     /// [`applied`](Store::applied) if there are none.
     pub fn collect(&mut self, oldest: Seqno, budget: &mut u32) -> bool {
-        // An interrupted operation may still read what would be dropped.
+        // An interrupted operation may still need the data that would be dropped.
         if self.work.is_some() {
             return false;
         }

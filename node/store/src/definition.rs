@@ -8,19 +8,19 @@ use std::sync::Arc;
 /// Type of a column's values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ColumnType {
-    /// A signed integer of this many bits: 8, 16, 24, 32 or 64.
+    /// A signed integer of 8, 16, 24, 32 or 64 bits.
     Int {
         bits: u8,
     },
-    /// Text of at most this many characters.
+    /// Text with a maximum length in characters.
     Text {
         chars_max: u32,
     },
-    /// Bytes, at most this many.
+    /// A byte string with a maximum length.
     Bytes {
         bytes_max: u32,
     },
-    /// An unsigned integer of this many bits: 8, 16, 24, 32 or 64.
+    /// An unsigned integer of 8, 16, 24, 32 or 64 bits.
     UInt {
         bits: u8,
     },
@@ -33,7 +33,7 @@ pub enum ColumnType {
     Double,
     /// A floating-point number of 32 bits.
     Float,
-    /// A date and time, stored as text of fixed length, with `digits` digits of the seconds' fraction.
+    /// A date and time with `digits` digits of fractional seconds, stored as fixed-length text.
     DateTime {
         digits: u8,
     },
@@ -50,14 +50,14 @@ impl Default for ColumnType {
     }
 }
 
-/// Properties of a type that do not change which values a column may hold, or only their rounding and padding.
+/// Details of a column type that do not affect the allowed values, apart from rounding and padding.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub enum Form {
     #[default]
     Plain,
     /// CHAR, which is stored without trailing blanks, or BINARY, which is padded with zero bytes.
     Fixed,
-    /// Display width of an integer. Drivers take `TINYINT(1)` for a boolean.
+    /// Display width of an integer. Drivers treat `TINYINT(1)` as a boolean.
     Width(u8),
     /// TINYTEXT or TINYBLOB, which differ from a VARCHAR of the same length in name and type code.
     Tiny,
@@ -107,7 +107,7 @@ impl Members {
     }
 }
 
-/// A table's definition, as its creator gives it.
+/// A table's definition, as specified when the table is created.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct TableDef {
     pub name: String,
@@ -135,7 +135,7 @@ pub struct TableDef {
 /// A CHECK condition: a row for which it is false is refused. If it is unknown (NULL), the row is accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Check {
-    /// Name of the condition; for a condition of a column, that column's name.
+    /// Name of the condition. A column-level condition has the name of its column.
     pub name: String,
     /// The column whose definition contains the condition, if any. The condition is dropped together with this column.
     pub column: Option<usize>,
@@ -157,14 +157,14 @@ pub struct ForeignKey {
     pub on_update: Referential,
 }
 
-/// The effect on a foreign key's rows when their parent row is deleted or gets other values.
+/// The effect on child rows when their parent row is deleted or its referenced values change.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub enum Referential {
     /// The change is refused, as with `Restrict`; only SHOW CREATE TABLE shows a difference.
     #[default]
     NoAction,
     Restrict,
-    /// The rows are deleted too, or get the new values.
+    /// The child rows are deleted too, or get the parent's new values.
     Cascade,
     SetNull,
 }
@@ -197,11 +197,11 @@ pub struct IndexPart {
     pub column: usize,
     /// Number of leading characters (or bytes) that the key contains; 0 means the whole value.
     pub prefix: u32,
-    /// `DESC`, which is only shown: the entries are always ascending.
+    /// True for `DESC`. It is for display only: index entries are always in ascending order.
     pub desc: bool,
 }
 
-/// Description of a result's column for a client.
+/// Metadata of a result column, as sent to a client.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct ColumnHead {
     pub name: String,

@@ -2,11 +2,12 @@
 
 use plait_base::{Outcome, ProposalId, Seqno};
 
-/// Error of a failed statement. [`Error::outcome`] tells whether the statement may have changed something, and
-/// [`Error::retry`] whether the same transaction may succeed when it is begun again.
+/// Error of a failed statement. [`Error::outcome`] tells whether the statement may have changed something,
+/// and [`Error::retry`] whether the same transaction may succeed when it is retried.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// Another transaction wrote `key` after this one read it. Nothing was written; begin again.
+    /// Another transaction wrote `key` after this transaction read it. Nothing was written; retry the
+    /// transaction.
     #[error(
         "row {key} of {table} was written at seqno {winner}, after this transaction read at {read_at}; begin the transaction again"
     )]
@@ -76,7 +77,7 @@ pub enum Error {
     LockLost { name: String },
     #[error("{why}")]
     Misuse { why: String },
-    /// An error with its own MySQL code that no code here treats specially.
+    /// Any other error with a MySQL error code. It gets no special handling here.
     #[error("{message}")]
     Sql { code: u16, state: &'static str, message: String },
     /// Existing rows or tables do not fit a new definition. `code` is the MySQL code of the underlying error.
@@ -85,8 +86,8 @@ pub enum Error {
     /// A defect in Plait, found while planning or executing; the session is closed.
     #[error("internal error: {why}")]
     Internal { why: String },
-    /// One of several statements in a request failed with `error`. `done` has the results of those before it, which
-    /// remain valid unless the error rolled back their transaction.
+    /// One of several statements in a request failed with `error`. `done` holds the results of the earlier
+    /// statements. They remain valid unless the error rolled back their transaction.
     #[error("{error}")]
     After { done: Vec<crate::StepResult>, error: Box<Error> },
 
@@ -101,13 +102,13 @@ impl Error {
     pub fn outcome(&self) -> Outcome {
         match self {
             Error::Unknown { .. } => Outcome::Unknown,
-            // The outcome of the failed statement; `done` has those of the statements before it.
+            // This is the outcome of the failed statement only; `done` covers the earlier statements.
             Error::After { error, .. } => error.outcome(),
             _ => Outcome::No,
         }
     }
 
-    /// Returns whether the same transaction may succeed when it is begun again, without any change by the user.
+    /// Returns whether the transaction may succeed if it is retried unchanged.
     pub fn retry(&self) -> bool {
         matches!(
             self,
@@ -121,8 +122,8 @@ impl Error {
         )
     }
 
-    /// Text for a MySQL client: MySQL's own words for errors that applications recognise, followed by ours. `database`
-    /// is the name of the database, which MySQL writes before a table's name.
+    /// Error message for a MySQL client. For errors that applications recognise, MySQL's wording comes first,
+    /// followed by Plait's message. `database` is the database name that MySQL puts before a table name.
     pub fn mysql_text(&self, database: &str) -> String {
         match self {
             Error::NoTable { table } => return format!("Table '{database}.{table}' doesn't exist"),

@@ -1,8 +1,8 @@
-//! Export and import: the state at a position as rows of key and value, for checkpoints and for joining nodes.
+//! Export and import: the state at a position as key-value rows, for checkpoints and for joining nodes.
 //!
 //! An export reads the versions of one position, so newer operations can be applied meanwhile.
-//! Invariant: the exported rows at `n` hash to the state digest after `n`. A store that is imported from them and the
-//! head of `n` continues exactly as the exported one.
+//! Invariant: the exported rows at `n` hash to the state digest after `n`. A store imported from these rows
+//! and the header (`Head`) at `n` behaves exactly like the original.
 //! Not here: storage and transport of the rows (replica, host).
 
 use crate::apply::{class_of, used_id};
@@ -25,7 +25,7 @@ struct Filling<'a> {
 }
 
 impl Filling<'_> {
-    /// Returns whether the limits allow another row, and counts that row.
+    /// Returns whether the limits allow another row. If so, charges the row to the budget.
     fn room(&mut self) -> bool {
         if *self.budget == 0 || self.bytes >= self.bytes_max {
             return false;
@@ -41,11 +41,11 @@ impl Filling<'_> {
 }
 
 impl Store {
-    /// Exports the rows of the published position `at` that changed after `since` (0: all rows), starting at `cursor`
-    /// (empty: from the start).
+    /// Exports the rows of the published position `at` that changed after `since` (0: all rows), starting at
+    /// `cursor` (empty: from the start).
     ///
-    /// During an export at `at`, [`collect`](Store::collect) must not be called with more than `at`. `since` must be 0
-    /// or at least [`incremental_from`](Store::incremental_from).
+    /// During an export at `at`, [`collect`](Store::collect) must not be called with a seqno above `at`. `since`
+    /// must be 0 or at least [`incremental_from`](Store::incremental_from).
     pub fn export(
         &self,
         at: Seqno,
@@ -155,8 +155,8 @@ impl Store {
         self.forgotten
     }
 
-    /// Everything in the state that is not a row: position, hash chain, digest of the rows, horizon, settings,
-    /// counters. Must be called while nothing unpublished is pending.
+    /// Encodes the header, which holds all state except the rows: position, hash chain, row digest, horizon,
+    /// settings and counters. Call it only when no operation is in progress or unpublished.
     pub fn head(&self) -> Bytes {
         assert!(self.work.is_none() && self.newest == self.applied, "a head is of a published position");
         let mut w = Writer::with_capacity(160);
@@ -169,7 +169,7 @@ impl Store {
     }
 }
 
-/// Returns whether a table belongs to an export at `since` and not to one at `at`.
+/// Returns whether a table existed at `since` but was dropped at or before `at`.
 fn removed_since(table: &Table, at: Seqno, since: Seqno) -> bool {
     table.info().created <= since && table.dropped.is_some_and(|dropped| dropped > since && dropped <= at)
 }
@@ -179,7 +179,7 @@ fn id_in(cursor: &[u8]) -> TableId {
     TableId(u32::from_be_bytes(id.expect("a cursor comes from an earlier chunk")))
 }
 
-/// The decoded head of a checkpoint or snapshot.
+/// The decoded header of a checkpoint or snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Head {
     pub seqno: Seqno,
@@ -200,7 +200,7 @@ impl Head {
                 FORMAT => {}
                 other => return Err(codec::Error::Format(other)),
             }
-            // An older version is accepted, because the state is already computed.
+            // An older rules version is accepted, because the state is already computed.
             let rules = r.u16()?;
             if rules > RULES {
                 return Err(codec::Error::TooLarge {
@@ -238,7 +238,7 @@ pub struct Importer {
 }
 
 impl Importer {
-    /// `settings` are used only for an empty state. Otherwise the settings in the head replace them.
+    /// `settings` are used only for an empty state. Otherwise the settings in the imported header replace them.
     pub fn new(settings: Settings, map_key: u64, compile: Compile) -> Importer {
         Importer { store: Store::new(settings, map_key, compile), hash: SetHash::default() }
     }
@@ -294,7 +294,7 @@ impl Importer {
         Ok(())
     }
 
-    /// Returns the store if the rows match the head, otherwise the reason.
+    /// Returns the imported store, or an error message if the rows do not match the header `head`.
     pub fn finish(self, head: &[u8]) -> Result<Store, String> {
         let head = Head::decode(head)?;
         let Importer { mut store, hash } = self;
@@ -315,7 +315,8 @@ impl Importer {
         store.horizon = head.horizon;
         store.next_table = head.next_table;
         store.catalogue_changed = head.catalogue_changed;
-        // The import does not show when a row last left an index, so the latest possible position is used.
+        // The imported data does not record when a row was last removed from an index, so assume the latest possible
+        // position.
         let indexes = store.tables.values_mut().flat_map(|table| &mut table.indexes);
         indexes.for_each(|index| index.left = head.seqno);
         store.refer();

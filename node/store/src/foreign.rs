@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// The key whose leading columns find a row.
+/// The key used to look up rows by the values of its leading columns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Path {
     /// All columns of the primary key; at most one row.
@@ -30,7 +30,7 @@ pub enum Path {
     Index(usize),
 }
 
-/// Finds the key whose leading columns are these; `None` if there is none.
+/// Finds a key that begins with `columns`; `None` if there is no such key.
 pub fn path(def: &TableDef, columns: &[usize]) -> Option<Path> {
     if def.primary == columns {
         return Some(Path::Row);
@@ -48,13 +48,13 @@ pub fn path(def: &TableDef, columns: &[usize]) -> Option<Path> {
     unique.or_else(|| def.indexes.iter().position(begins)).map(Path::Index)
 }
 
-/// Positions of the parent's columns to which a foreign key refers; `None` if one does not exist.
+/// Positions of the parent columns that a foreign key refers to; `None` if any of them is missing.
 pub(crate) fn parent_columns(key: &ForeignKey, parent: &TableDef) -> Option<Vec<usize>> {
     let place = |name: &String| parent.columns.iter().position(|c| c.name.eq_ignore_ascii_case(name));
     key.parent_columns.iter().map(place).collect()
 }
 
-/// Name of the parent's key that finds the parent's rows.
+/// Name of the key used to look up rows in the parent table.
 pub fn parent_key<'d>(key: &ForeignKey, parent: &'d TableDef) -> Option<&'d str> {
     Some(match path(parent, &parent_columns(key, parent)?)? {
         Path::Row | Path::Primary => PRIMARY,
@@ -78,7 +78,7 @@ fn quoted(names: impl Iterator<Item = impl AsRef<str>>) -> String {
     names.map(|name| format!("`{}`", name.as_ref().replace('`', "``"))).collect::<Vec<_>>().join(", ")
 }
 
-/// A foreign key as SQL, as MySQL writes it.
+/// Formats a foreign key as SQL, in MySQL's style.
 pub fn shown(def: &TableDef, key: &ForeignKey) -> String {
     let columns = quoted(key.columns.iter().filter_map(|at| def.columns.get(*at)).map(|c| &c.name));
     let action = |when: &str, what: Referential| match what {
@@ -193,7 +193,7 @@ fn fits(def: &TableDef, key: &ForeignKey, parent: &TableDef) -> Result<(), Error
     Ok(())
 }
 
-/// The renamed table and columns of an ALTER.
+/// Describes how an ALTER renames a table and its columns.
 pub(crate) struct Renamed<'a> {
     pub old: &'a TableDef,
     pub new: &'a TableDef,
@@ -202,7 +202,7 @@ pub(crate) struct Renamed<'a> {
 }
 
 impl Renamed<'_> {
-    /// The table's own foreign keys, with references to itself under the new names.
+    /// The altered table's own foreign keys, with self-references updated to the new names.
     pub(crate) fn own(&self) -> Result<Vec<ForeignKey>, Error> {
         let was = |key: &ForeignKey| self.old.foreign.iter().any(|old| old.name == key.name);
         let one = |key: &ForeignKey| match key.parent == self.old.name && was(key) {
@@ -212,7 +212,8 @@ impl Renamed<'_> {
         self.new.foreign.iter().map(one).collect()
     }
 
-    /// A foreign key that refers to the altered table, with the new names. Refused if one of its columns was dropped.
+    /// Updates a foreign key to the new names in the altered parent table. Fails if a referenced column was
+    /// dropped.
     fn followed(&self, child: &str, key: &ForeignKey) -> Result<ForeignKey, Error> {
         let mut key = ForeignKey { parent: self.new.name.clone(), ..key.clone() };
         let Some(cells) = self.cells else { return Ok(key) };
@@ -236,7 +237,7 @@ impl Renamed<'_> {
 }
 
 impl Store {
-    /// Tables whose foreign keys refer to this one, after the newest applied operation.
+    /// Tables whose foreign keys refer to table `name`, as of the newest applied operation.
     pub(crate) fn referrers(&self, name: &str) -> &[TableId] {
         self.referrers.get(name).map_or(&[], Vec::as_slice)
     }
@@ -264,7 +265,7 @@ impl Store {
         self.referrers = referrers;
     }
 
-    /// Definitions of the tables that refer to this one, except `besides`.
+    /// Definitions of the tables that refer to the given table, except `besides`.
     fn children(
         &self,
         name: &str,
@@ -296,7 +297,8 @@ impl Store {
             let old = was.filter(|was| was.def.foreign.iter().any(|old| old.name == key.name));
             if key.parent == def.name {
                 fits(def, key, def)?;
-                // The rows must have parents in the old table too, which is searched while the new keys are built.
+                // While the new keys are built, parents are looked up in the old table. So the foreign key must fit the old
+                // definition too.
                 if let (Some(was), None) = (was, old) {
                     fits(def, key, &was.def)?;
                 }
@@ -304,7 +306,7 @@ impl Store {
             }
             match self.table(&key.parent, seqno) {
                 Some(parent) => fits(def, key, &parent.def)?,
-                // The parent did not exist before either.
+                // The parent table was already missing before this ALTER.
                 None if old.is_some() => {}
                 None => {
                     let why = format!("Failed to open the referenced table '{}'", key.parent);
@@ -315,7 +317,7 @@ impl Store {
         Ok(())
     }
 
-    /// Checks that the existing foreign keys that refer to a new table fit it.
+    /// Checks that a new table fits the existing foreign keys that refer to it.
     pub(crate) fn admit_parent(&self, def: &TableDef, unchecked: bool) -> Result<(), Error> {
         let children = self.children(&def.name, None).filter(|_| !unchecked);
         for (_, child) in children {
@@ -364,8 +366,8 @@ impl Store {
         Err(refuse(1553, why))
     }
 
-    /// Increases the schema version of the parent tables, so that a transaction that wrote them without knowing about
-    /// the new child cannot commit.
+    /// Increases the schema version of the parent tables. A transaction that wrote to a parent without knowing
+    /// about the new child table then cannot commit.
     pub(crate) fn tell_parents(&mut self, seqno: Seqno, def: &TableDef) {
         for key in def.foreign.iter().filter(|key| key.parent != def.name) {
             let Some(info) = self.table(&key.parent, seqno).map(Arc::clone) else { continue };
@@ -444,7 +446,7 @@ impl Store {
 }
 
 impl Renamed<'_> {
-    /// Name of the dropped key that found the parent's rows.
+    /// Name of the dropped key that was used to look up parent rows.
     fn lost(&self, child: &TableInfo, key: &ForeignKey) -> String {
         let before = child.def.foreign.iter().find(|before| before.name == key.name).unwrap_or(key);
         parent_key(before, self.old).unwrap_or(PRIMARY).to_owned()

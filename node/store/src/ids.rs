@@ -1,13 +1,14 @@
 //! Ids: unique numbers that three nodes assign at the same time.
 //!
-//! Each node assigns ids of its own class: those of slot `s` are ≡ s (mod 3). A node reserves a block of ids by an
-//! ordered operation, and then assigns them locally. Ids that are left when the node stops are lost, because a client
-//! may already have received any of them. Therefore blocks start small and double with use: a node never loses more ids
-//! than it has used since its start. Blocks are also small compared with the ids that the column's type has left.
-//! Invariant: each id lies in a block that was reserved by this boot of the node. Blocks of one class never overlap,
-//! and contain no id of the class that was used before the reservation.
-//! Not here: ids without gaps, or ascending ids over all nodes. A node's new ids start above those that it knows to be
-//! in the table, as in a Galera cluster, while the column's type has room.
+//! Each node assigns ids of its own class: the ids of slot `s` are ≡ s (mod 3). A node reserves a block of
+//! ids by an ordered operation, and then assigns them locally. When the node stops, the rest of its block is
+//! lost, because a client may already have received any id in it. Therefore blocks start small and double
+//! with use: a node never loses more ids than it has used since its start. Blocks are also small compared
+//! with the remaining range of the column's type.
+//! Invariant: each id lies in a block that was reserved since the node last started. Blocks of one class
+//! never overlap, and contain no id of the class that was used before the reservation.
+//! Not here: ids without gaps, or ascending ids over all nodes. As long as the column's type has enough ids
+//! left, a node's new ids start above the highest id it has seen in the table, as in a Galera cluster.
 
 use crate::apply::id_above;
 use crate::op::Op;
@@ -19,11 +20,11 @@ use std::collections::{BTreeMap, VecDeque};
 /// Maximum number of blocks that a node keeps for one table. Several exist when sessions reserve at the same time.
 const BLOCKS_MAX: usize = 64;
 
-/// A block has at most one in so many of the ids that the column's type has left for one class.
+/// A block takes at most `1 / PART_OF_LEFT` of a class's remaining ids in the range of the column's type.
 const PART_OF_LEFT: i64 = 64;
 
-/// While a column's type has at least this many ids left, and at least half of them, new ids start above all ids in the
-/// table. After that each class uses its own lower free ids.
+/// New ids start above all ids in the table while at least `ROOM` ids, or at least half of the type's range,
+/// are left. Otherwise each class uses its own lower free ids.
 const ROOM: i64 = 1 << 16;
 
 /// Blocks of ids that this node holds. They are not replicated, and a restart loses them.
@@ -48,7 +49,7 @@ struct Blocks {
 }
 
 impl Blocks {
-    /// Returns the id above which the next id must be.
+    /// Returns the exclusive lower bound for the next id.
     fn above(&self, slot: Slot, table: &Table) -> i64 {
         let (last, all) = (table.info().last_id(), table.known_max());
         let room = last.saturating_sub(all) >= ROOM.min(last / 2);

@@ -1,10 +1,10 @@
-//! Secondary indexes in memory: entries that lead from the values of a key to rows.
+//! Secondary indexes in memory: entries that map key values to rows.
 //!
-//! An index entry names a row, and the reader checks the row itself. So an entry of an old version costs time, but
-//! never gives a wrong answer.
-//! Invariant: every kept version of a row has an entry under its values. An entry without such a version is removed
-//! with the row's last version. An index contains nothing that the rows do not: it is neither hashed nor exported, and
-//! a verdict compares only newest versions of rows.
+//! An index entry names a row, and the reader checks the row itself. So an entry of an old version costs
+//! time, but never gives a wrong answer.
+//! Invariant: every kept version of a row has an entry under its values. An entry without such a version is
+//! removed with the row's last version. An index is derived entirely from the rows: it is neither hashed nor
+//! exported, and a verdict compares only newest versions of rows.
 //! Source: PostgreSQL, whose indexes also refer to versions and know nothing of visibility.
 
 use crate::definition::{IndexDef, TableDef};
@@ -17,14 +17,14 @@ use std::collections::BTreeSet;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Index {
-    /// The values of a row in this key, encoded, followed by the row's primary key.
+    /// Each entry is a row's encoded index values, followed by the row's primary key.
     pub entries: BTreeSet<Key>,
     /// Seqno at which a row was last removed from this index, by a delete or an update. A read that finds nothing
-    /// depends on it.
+    /// depends on this seqno.
     pub left: Seqno,
 }
 
-/// The first `prefix` characters of a text, or bytes; 0 means all.
+/// Truncates text to `prefix` characters, or a byte string to `prefix` bytes; 0 keeps the whole value.
 pub fn prefixed(value: Value, prefix: u32) -> Value {
     match (value, prefix as usize) {
         (value, 0) => value,
@@ -42,7 +42,7 @@ pub fn prefixed(value: Value, prefix: u32) -> Value {
     }
 }
 
-/// Encodes the values of a row in a key; also tells whether one of them is NULL.
+/// Encodes a row's values in the indexed columns (its "place"). Also returns whether any of them is NULL.
 pub(crate) fn place(def: &IndexDef, cell: impl Fn(usize) -> Value) -> (Vec<u8>, bool) {
     let mut out = Vec::with_capacity(def.parts.len() * 12 + 10);
     let mut null = false;
@@ -70,7 +70,7 @@ pub(crate) fn split<'e>(def: &IndexDef, entry: &'e [u8]) -> (&'e [u8], &'e [u8])
     entry.split_at(key::length(entry, def.parts.len()).expect("an entry begins with its index's values"))
 }
 
-/// Returns whether a version contains a row with these values.
+/// Returns whether `version` is a row whose encoded index values equal `place`.
 pub(crate) fn stands(info: &TableInfo, def: &IndexDef, version: Option<&Version>, place: &[u8]) -> bool {
     version.and_then(|version| info.row(version)).is_some_and(|row| place_of(def, &row).0 == place)
 }
@@ -119,8 +119,8 @@ impl Table {
         }
     }
 
-    /// Finds a row, other than those of `except`, whose newest version has these values. Also returns how many entries
-    /// were looked at.
+    /// Finds a row whose newest version has the index values `place`, skipping rows for which `except` is true.
+    /// Also returns the number of entries examined.
     pub fn holder(&self, at: usize, place: &[u8], except: impl Fn(&[u8]) -> bool) -> (Option<&Key>, u32) {
         let def = &self.info().def.indexes[at];
         let end = key::past(place);

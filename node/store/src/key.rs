@@ -126,8 +126,8 @@ pub fn push(out: &mut Vec<u8>, value: &Value) {
     }
 }
 
-/// The text without trailing blanks, as it is compared. MySQL pads the shorter text with blanks instead; the two differ
-/// only for characters below the blank.
+/// Removes trailing blanks for comparison. MySQL pads the shorter text with blanks instead. The results
+/// differ only for characters that sort below the blank.
 #[inline]
 pub fn padded(text: &str) -> &str {
     text.trim_end_matches(' ')
@@ -150,8 +150,8 @@ pub fn push_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     escaped(out, BYTES, bytes);
 }
 
-/// Escapes a zero byte as `00 ff` and ends with `00 01`, which is below every continuation, so that a prefix sorts
-/// first.
+/// Escapes each zero byte as `00 ff` and appends the terminator `00 01`. The terminator sorts below any
+/// further content, so a prefix sorts first.
 fn escaped(out: &mut Vec<u8>, tag: u8, bytes: &[u8]) {
     out.reserve(bytes.len() + 3);
     out.push(tag);
@@ -237,7 +237,7 @@ fn unescaped(r: &mut Reader<'_>) -> Result<Vec<u8>, Error> {
     }
 }
 
-/// The lowest key above this one.
+/// The smallest key greater than `key`.
 pub fn after(key: &[u8]) -> Vec<u8> {
     let mut next = Vec::with_capacity(key.len() + 1);
     next.extend_from_slice(key);
@@ -245,8 +245,8 @@ pub fn after(key: &[u8]) -> Vec<u8> {
     next
 }
 
-/// The lowest bytes above all keys with this prefix. So `k > prefix` is the range from `past(prefix)` on, and `k =
-/// prefix…` is the range `prefix .. past(prefix)`.
+/// The exclusive upper bound of all keys that begin with `prefix`. So `k > prefix` is the range
+/// `past(prefix)..`, and `k = prefix…` is the range `prefix .. past(prefix)`.
 pub fn past(prefix: &[u8]) -> Vec<u8> {
     let mut end = Vec::with_capacity(prefix.len() + 1);
     end.extend_from_slice(prefix);
@@ -254,7 +254,7 @@ pub fn past(prefix: &[u8]) -> Vec<u8> {
     end
 }
 
-/// Turns a prefix into [`past`] of it.
+/// Like [`past`], but modifies `prefix` in place.
 pub fn push_past(prefix: &mut Vec<u8>) {
     prefix.push(PAST);
 }
@@ -284,7 +284,7 @@ mod tests {
             (i64::MAX as u64 + 1..).prop_map(Value::UInt),
             any::<i64>().prop_map(|n| Value::Dec(Decimal::new(n.into(), 3))),
             proptest::num::f64::NORMAL.prop_map(|n| Value::Double(Real::new(n).expect("it is a number"))),
-            // Without trailing blanks, which a key does not contain.
+            // Generates no trailing blanks, because keys do not store them.
             "([\\x00ab ]{0,3}[\\x00ab])?".prop_map(Value::Text),
             proptest::collection::vec(prop_oneof![Just(0_u8), Just(1), Just(0xff), any::<u8>()], 0..4)
                 .prop_map(Value::Bytes),

@@ -1,9 +1,10 @@
-//! Row layouts: how a row that was written before an ALTER is read under the definition that the ALTER made.
+//! Row layouts: how rows written before an ALTER are read under the new definition.
 //!
-//! ADD COLUMN and DROP COLUMN change the definition alone; no row is touched. A row keeps the layout of the definition
-//! under which it was written, and the seqno of its version tells which one that was. Each definition therefore carries
-//! the layouts that came before it, with a source for each of its own columns: a cell of the old row, or the value that
-//! the column had as its default when it was added. A row takes the present layout when it is next written.
+//! ADD COLUMN and DROP COLUMN change the definition alone; no row is touched. A row keeps the layout of the
+//! definition under which it was written, and the seqno of its version identifies that definition. Each
+//! definition therefore carries all earlier layouts. A layout gives a source for each current column: a cell
+//! of the old row, or the column's default at the time the column was added. A row takes the present layout
+//! when it is next written.
 //! Invariant: a row reads the same through an old layout as it would after a copy of the table.
 //! Not here: which alterations may leave the rows as they are (`alter`).
 //! Source: instant ALTER TABLE of InnoDB (MySQL 8.0.29, "row versions").
@@ -17,17 +18,17 @@ use plait_base::Seqno;
 use plait_base::codec::{Error, Reader, Writer};
 use std::borrow::Cow;
 
-/// Maximum number of old layouts of a table. The next ADD or DROP COLUMN copies the rows, after which there are none.
-/// InnoDB has the same limit.
+/// Maximum number of old layouts of a table. At the limit, the next ADD or DROP COLUMN copies the rows, which
+/// removes all old layouts. InnoDB has the same limit.
 pub(crate) const LAYOUTS_MAX: usize = 64;
 
 /// The layout of rows that were written before an ALTER.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Layout {
-    /// Position of the ALTER that replaced this layout. A version before this position has this layout, unless an older
-    /// layout was replaced after that version as well.
+    /// Seqno of the ALTER that replaced this layout. A row version uses the oldest layout whose `until` is above
+    /// the version's seqno.
     pub until: Seqno,
-    /// Number of cells that such a row has.
+    /// Number of cells in a row with this layout.
     pub width: usize,
     /// Source of each column's value, in the order of the definition to which this layout belongs.
     pub columns: Vec<Cell>,
@@ -128,9 +129,9 @@ impl Layout {
 }
 
 impl TableInfo {
-    /// The layout of a version that was written under an earlier definition; `None` if it has the current one.
+    /// The layout of a row version written at `seqno`; `None` if it has the current layout.
     fn layout_at(&self, seqno: Seqno) -> Option<&Layout> {
-        // Nearly all tables have no old layout, and nearly all rows are newer than the last one.
+        // Most tables have no old layout, and most rows were written after the last layout change.
         self.layouts.last().filter(|last| seqno < last.until)?;
         self.layouts.iter().find(|layout| seqno < layout.until)
     }

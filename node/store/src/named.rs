@@ -26,7 +26,7 @@ pub struct Lock {
     pub slot: Slot,
     pub epoch: BootEpoch,
     pub session: u64,
-    /// Position at which the lock was requested. It distinguishes two times when one session held the lock.
+    /// Position at which the lock was requested. It distinguishes repeated acquisitions by the same session.
     pub turn: Seqno,
     /// Answer of `IS_USED_LOCK`.
     pub connection: i64,

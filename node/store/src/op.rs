@@ -18,12 +18,13 @@ use std::sync::Arc;
 /// Version of the encoding, which is the first byte.
 const VERSION: u8 = 2;
 
-/// Version of the rules that compute replicated state from values: casts (`value::convert`), defaults, and the
-/// evaluation of CHECK conditions.
+/// Version of the rules that compute replicated state from values: casts (`value::convert`), defaults, and
+/// the evaluation of CHECK conditions.
 ///
-/// It must be raised whenever one of these rules gives another result, also for a corrected error. Operations that
-/// depend on the rules carry the version, and so does the head of a checkpoint. A build refuses a version that it does
-/// not know, because it would compute another state. See `docs/decisions/0013-rules-version.md`.
+/// Raise the version whenever the result of one of these rules changes, even for a bug fix. Operations that
+/// depend on the rules carry the version, and so does the header of a checkpoint. A build refuses a version
+/// that it does not know, because it would compute a different state. See
+/// `docs/decisions/0013-rules-version.md`.
 pub const RULES: u16 = 1;
 /// Maximum number of columns of a table. InnoDB has the same limit.
 pub const COLUMNS_MAX: usize = 1017;
@@ -35,7 +36,7 @@ pub enum Op {
     Drop(Drop),
     Alter(Alter),
     Add(Add),
-    /// Reserves the next `count` ids of a slot's class, all above `above`.
+    /// Reserves the next `count` ids of a slot's class that are greater than `above`.
     Reserve {
         table: TableId,
         slot: Slot,
@@ -53,11 +54,11 @@ pub struct Drop {
     pub along: Vec<String>,
     /// Ignore references from all tables (`foreign_key_checks = 0`).
     pub unchecked: bool,
-    /// True drops only a view, false only a table.
+    /// If true, only a view may be dropped; if false, only a table.
     pub view: bool,
 }
 
-/// Gives a table another definition. It is refused if the table's schema version has changed.
+/// Replaces a table's definition. The operation is refused if the table's schema version has changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Alter {
     pub table: TableId,
@@ -67,8 +68,8 @@ pub struct Alter {
     pub cells: Option<Vec<Source>>,
 }
 
-/// An addition to columns of one row, which is read when the operation is applied. It depends on no earlier read, so it
-/// cannot conflict.
+/// Adds to columns of one row. The row is read only when the operation is applied. The operation depends on
+/// no earlier read, so it cannot conflict.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Add {
     pub table: TableId,
@@ -191,7 +192,7 @@ impl Op {
         }
     }
 
-    /// The version of the rules that an operation follows, if this build does not know it.
+    /// Returns the operation's rules version if this build does not know that version.
     pub(crate) fn unknown_rules(bytes: &[u8]) -> Option<u16> {
         match bytes {
             [VERSION, 2 | 5, low, high, ..] => Some(u16::from_le_bytes([*low, *high])),

@@ -99,7 +99,7 @@ pub fn view<'a>(rest: &mut &'a [u8]) -> Result<Cell<'a>, codec::Error> {
     Ok(cell)
 }
 
-/// Writes the end positions of the first cells of a stored row into `ends`.
+/// Fills `ends` with the end offsets of the first cells of a stored row.
 #[inline]
 pub fn ends(row: &[u8], ends: &mut [u32]) {
     let mut rest = row;
@@ -179,7 +179,7 @@ pub fn cell(row: &[u8], at: usize) -> Value {
     pull(&mut Reader::new(rest)).expect("a kept row has a cell for each column")
 }
 
-/// Returns whether the bytes are exactly this many valid cells.
+/// Returns whether `row` consists of exactly `columns` valid cells.
 pub fn whole(row: &[u8], columns: usize) -> bool {
     let readable = |cell: &&[u8]| cell[0] != TEXT || Reader::new(&cell[1..]).str("a text cell").is_ok();
     cells(row).is_ok_and(|cells| cells.len() == columns && cells.iter().all(readable))
@@ -205,8 +205,9 @@ pub fn patch<'a>(old: &[u8], changes: impl Iterator<Item = (usize, &'a [u8])>) -
     Some(row)
 }
 
-/// Hash of a row, by which an update or delete detects a corrupt node. It protects against faults, not against
-/// attackers, so it can be fast: each step is reversible, so two rows that differ in one word never have the same hash.
+/// Hashes a row. Updates and deletes carry this hash to detect a corrupt node. It guards against faults, not
+/// attackers, so a fast function is enough. Each step is reversible, so two rows that differ in only one word
+/// never have the same hash.
 pub fn hash(row: &[u8]) -> u64 {
     row.chunks(8).fold(row.len() as u64, |hash, chunk| {
         let mut word = [0; 8];
@@ -271,7 +272,7 @@ pub fn fits(column: &Column, value: &Value) -> Result<(), Error> {
         (ColumnType::Double | ColumnType::Float, Value::Double(_)) => Ok(()),
         (ColumnType::Double | ColumnType::Float, _) => bad("double"),
         (kind, Value::Text(text)) if is_moment(kind) => {
-            // A date in another form would be at the wrong position in an index.
+            // A date in a different format would sort incorrectly in an index.
             match Moment::parse(text, kind).and_then(|moment| moment.kept(kind)) {
                 Some(kept) if kept == *text => Ok(()),
                 _ => bad("datetime"),

@@ -1,6 +1,6 @@
 //! A list of result rows, as encoded cells.
 //!
-//! The cells are copied as a table stores them, so a text that goes from a row to a client is not decoded on the way.
+//! Cells are copied in their stored form, so text reaches the client without being decoded.
 //! Invariant: all rows have the same number of cells.
 
 use crate::row;

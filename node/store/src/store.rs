@@ -1,9 +1,10 @@
-//! The replicated state: tables, versions of rows, id marks, and the hash by which nodes compare their states.
+//! The replicated state: tables, versions of rows, high-water marks of ids, and the hash by which nodes
+//! compare their states.
 //!
-//! The versions are numbered by positions in the log. A reader chooses a position and sees the state after that prefix
-//! of the log, whatever is applied meanwhile.
-//! Invariant: the state after `n` depends only on the operations `1..=n`. Two stores that applied the same operations
-//! have equal hash chains, even if one was exported and imported meanwhile.
+//! The versions are numbered by positions in the log. A reader chooses a position and sees the state after
+//! that prefix of the log, even while later operations are applied.
+//! Invariant: the state after `n` depends only on the operations `1..=n`. Two stores that applied the same
+//! operations have equal hash chains, even if one was exported and imported meanwhile.
 //! Not here: applying (`apply`), reading in a transaction (`txn`), checkpoints (`export`), garbage collection
 //! (`collect`).
 
@@ -25,7 +26,7 @@ pub(crate) const TABLES: u8 = Room::Store.tag(1);
 /// First byte of an exported row.
 pub(crate) const ROWS: u8 = Room::Store.tag(2);
 
-/// Bytes that a tombstone counts in addition to its key.
+/// Overhead counted for each tombstone in addition to its key, in bytes.
 pub(crate) const TOMBSTONE_BYTES: u64 = 16;
 
 pub struct Store {
@@ -37,9 +38,9 @@ pub struct Store {
     /// For each name, the tables that have or had it, oldest first.
     pub(crate) names: Map<String, Vec<TableId>>,
     pub(crate) next_table: u32,
-    /// For each table name, the tables whose foreign keys refer to it, by the newest definitions.
+    /// For each table name, the tables that refer to it by a foreign key, according to the newest definitions.
     pub(crate) referrers: BTreeMap<String, Vec<TableId>>,
-    /// Seqno of the last change of the catalogue. A read that finds no table depends on it.
+    /// Seqno of the last change of the catalogue. A read that finds no table depends on this seqno.
     pub(crate) catalogue_changed: Seqno,
     /// Newest published seqno.
     pub(crate) applied: Seqno,
@@ -49,21 +50,21 @@ pub struct Store {
     pub(crate) state: SetHash,
     /// Oldest snapshot that can still be certified; tombstones before it may be gone.
     pub(crate) horizon: Seqno,
-    /// The remembered tombstones, oldest first. Those of a dropped table are removed with it.
+    /// The retained tombstones, oldest first. Dropping a table removes its tombstones.
     pub(crate) tombstones: BTreeSet<(Seqno, TableId, Key)>,
     /// Size of the remembered tombstones of existing tables, in bytes.
     pub(crate) tombstone_bytes: u64,
-    /// The operation in progress, if the budget ended before it was complete.
+    /// The unfinished operation, if the budget ran out while it was being applied.
     pub(crate) work: Option<Work>,
-    /// Rows that got a new version at this seqno, so that an older one may be collected.
+    /// Rows whose older versions may be collected, each with the seqno of its new version.
     pub(crate) superseded: VecDeque<(Seqno, TableId, Key)>,
-    /// Tombstones that were purged at this seqno; kept for the next incremental checkpoint.
+    /// Purged tombstones, each with the seqno of the purge; kept for the next incremental checkpoint.
     pub(crate) purged: VecDeque<(Seqno, TableId, Key)>,
-    /// Tables that were dropped at this seqno; kept for the next incremental checkpoint.
+    /// Dropped tables, each with the seqno of the drop; kept for the next incremental checkpoint.
     pub(crate) dropped: VecDeque<(Seqno, TableId)>,
     /// An incremental export from before this position may lack removals.
     pub(crate) forgotten: Seqno,
-    /// Seqno of the row version to which the last applied operation added; `None` if it was no addition.
+    /// If the last applied operation was an addition, the seqno of the row version it added to; otherwise `None`.
     pub(crate) added_over: Option<Seqno>,
     /// The slot that wrote each seqno, for the planted bug `SameOriginSkipped`.
     #[cfg(feature = "zoo")]
@@ -121,7 +122,7 @@ impl Store {
         self.chain
     }
 
-    /// Digest of the rows that an export after the newest applied operation contains.
+    /// Digest of all rows in their exported form, as of the newest applied operation.
     pub fn state_digest(&self) -> Digest {
         self.state.digest()
     }
@@ -193,19 +194,20 @@ impl Store {
         self.tables.get(&id).map(|table| table.info().name())
     }
 
-    /// Estimates the lowest id that a table may still assign: above all ids that this node has seen, and above those
-    /// that no node may use any more. `None` if the table has no column for ids.
+    /// Estimates the lowest id that a table may still assign. The estimate is above all ids this node has seen,
+    /// and above the lowest high-water mark of the three classes if that fits the column. `None` if the table has
+    /// no auto-increment column.
     pub fn next_id_about(&self, id: TableId) -> Option<i64> {
         let table = self.tables.get(&id)?;
         let column = &table.info().def.columns[table.info().def.auto_increment?];
         let seen = table.known_max().saturating_add(1);
         let all = table.marks().0.into_iter().min().unwrap_or(0).saturating_add(1).max(seen);
-        // The marks of reserved blocks may be above the column's highest value.
+        // Reserved blocks may push this estimate above the column's maximum value.
         let fits = crate::row::fits(column, &Value::Int(all)).is_ok();
         Some(if fits { all } else { seen })
     }
 
-    /// Seqno of the last change of the catalogue. A read that finds no table depends on it.
+    /// Seqno of the last change of the catalogue. A read that finds no table depends on this seqno.
     pub fn catalogue_changed(&self) -> Seqno {
         self.catalogue_changed
     }

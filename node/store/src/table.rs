@@ -23,11 +23,11 @@ use std::sync::Arc;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TableId(pub u32);
 
-/// A table's definition, with what follows from it. Shared by its readers.
+/// A table's definition and the data derived from it. Shared by all readers of the table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TableInfo {
     pub id: TableId,
-    /// Number of the definition. A write-set is refused if this number has changed before it is applied.
+    /// Version of the definition. A write-set is refused if this version changes before the write-set is applied.
     pub schema_version: u32,
     pub created: Seqno,
     pub def: TableDef,
@@ -36,7 +36,8 @@ pub struct TableInfo {
     /// Columns of the primary key, described like those of a secondary key.
     pub primary: Vec<IndexPart>,
     pub(crate) conditions: Conditions,
-    /// The table whose blocks of ids this one uses: itself, or the table from which an ALTER copied it.
+    /// The table that owns the id blocks: this table itself, or the original if this table is a copy made by
+    /// ALTER.
     pub(crate) ids_of: TableId,
     /// Layouts of rows that were written under earlier definitions, oldest first.
     pub(crate) layouts: Vec<Layout>,
@@ -75,8 +76,8 @@ impl TableInfo {
         }
     }
 
-    /// The next definition of this table from `seqno` on, with the same rows. `sources` says where each new column
-    /// comes from; `None` means that the columns are unchanged.
+    /// Returns the definition that takes effect at `seqno`, for the same stored rows. `sources` says where each
+    /// new column comes from; `None` means that the columns are unchanged.
     pub(crate) fn altered(
         &self,
         seqno: Seqno,
@@ -207,7 +208,8 @@ impl Entry {
     }
 }
 
-/// The highest id of each class that was ever used or reserved. This is the replicated state of the id allocator.
+/// High-water marks: for each class, the highest id ever used or reserved. This is the replicated state of
+/// the id allocator.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Marks(pub [i64; 3]);
 
@@ -216,7 +218,7 @@ impl Marks {
         self.0[slot.at()]
     }
 
-    /// Marks all ids below this one as used.
+    /// Marks all ids below `id` as used.
     pub fn all_below(self, id: i64) -> Marks {
         Marks(self.0.map(|mark| mark.max(id.saturating_sub(1))))
     }
@@ -226,7 +228,7 @@ impl Marks {
     }
 }
 
-/// A table's definition and id marks, as they are from `seqno` on.
+/// A table's definition and the high-water marks of its ids, valid starting at `seqno`.
 #[derive(Debug, Clone)]
 pub(crate) struct TableHead {
     pub seqno: Seqno,
@@ -297,7 +299,7 @@ impl Table {
         self.known.0.into_iter().max().unwrap_or(0)
     }
 
-    /// Sets another definition or other marks, from `seqno` on.
+    /// Sets a new definition or new id marks, valid starting at `head.seqno`.
     pub fn set_head(&mut self, head: TableHead) {
         self.changed = head.seqno;
         match self.heads.last_mut() {

@@ -1,9 +1,9 @@
-//! A transaction in progress: a snapshot, the rows that it would write on top, and what it read.
+//! A transaction in progress: a snapshot, the pending writes on top of it, and the read set.
 //!
-//! At the commit its write-set is proposed. Certification looks only at the keys that were written and read, and at the
-//! snapshot in which they were read.
-//! Invariant: `read_at` of a key is the snapshot in which it was first read or written, never the position at the
-//! commit. A transaction reads its own writes.
+//! At the commit its write-set is proposed. Certification looks only at the keys that were written and read,
+//! and at the snapshot in which they were read.
+//! Invariant: `read_at` of a key is the snapshot in which it was first read or written, never the position at
+//! the commit. A transaction reads its own writes.
 //! Not here: begin, commit and retries (sessions), and the meaning of statements (the SQL crate).
 
 use crate::apply::{PRIMARY, duplicate};
@@ -17,8 +17,8 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Maximum number of keys of one table that are certified one by one. Beyond it, the range that contains them is
-/// certified.
+/// Maximum number of keys per table that are certified individually. Above this limit, the enclosing range is
+/// certified instead.
 const READ_KEYS_MAX: usize = 10_000;
 
 mod encode;
@@ -36,7 +36,8 @@ pub use scan::{Scan, Visitor, Walk};
 pub enum Isolation {
     /// Each statement reads a new snapshot. Written rows are certified against the snapshot of the statement.
     ReadCommitted,
-    /// The first read takes the only snapshot (snapshot isolation). Written rows are certified.
+    /// The first read takes the snapshot for the whole transaction (snapshot isolation). Written rows are
+    /// certified.
     #[default]
     RepeatableRead,
     /// As `RepeatableRead`, and all rows and ranges that were read are certified too.
@@ -51,14 +52,14 @@ pub struct Txn {
     galera: bool,
     snapshot: Option<Seqno>,
     tables: BTreeMap<TableId, Part>,
-    /// Previous content of the keys that the current statement wrote, newest last, to undo it if it fails.
+    /// Undo log for rolling back a failed statement: the previous content of each written key, newest last.
     undo: Vec<(TableId, Vec<u8>, Before)>,
     /// Length of `undo` at the last mark.
     mark: usize,
     /// Savepoints: name, length of `undo`, bytes.
     savepoints: Vec<(String, usize, u64)>,
-    /// Reads that will not be certified. The snapshot may move forward as long as they are unchanged. The second field
-    /// has their number at the last mark.
+    /// Reads that will not be certified. The snapshot may move forward as long as they are unchanged.
+    /// `unlocked_at_mark` holds their count at the last mark.
     unlocked: UnlockedReads,
     unlocked_at_mark: (usize, usize),
     /// Keys that the current statement read under lock.
@@ -73,14 +74,14 @@ pub struct Txn {
     depends_on: Seqno,
     /// True if foreign keys are checked (MySQL's `foreign_key_checks`).
     pub foreign_checks: bool,
-    /// Changes of child rows that are still to be done; the next one is last.
+    /// Stack of pending changes to child rows.
     cascades: Vec<foreign::Cascade>,
-    /// Tables that were changed on the way to the current change, for foreign keys that form a cycle.
+    /// Tables whose changes cascaded to the current change. Used to detect cycles of foreign keys.
     chain: Vec<TableId>,
 }
 
-/// The previous content of a written key: `None` if this transaction had not written it; otherwise a row or its
-/// absence.
+/// The previous content of a written key: `None` if this transaction had not written the key, `Some(None)` if
+/// it had deleted the row, and otherwise the row.
 type Before = Option<Option<Vec<u8>>>;
 
 /// The current row under a key that is about to be written.
@@ -156,7 +157,7 @@ impl Txn {
         self.snapshot
     }
 
-    /// The newest position on which anything read so far depends.
+    /// The highest seqno that the reads so far depend on.
     pub fn depends_on(&self) -> Seqno {
         self.depends_on
     }
@@ -166,9 +167,9 @@ impl Txn {
         self.tables.values().any(|part| part.writes.values().any(Write::changes))
     }
 
-    /// Begins a statement. Takes the snapshot if there is none, and a new one for each statement at `READ COMMITTED`.
-    /// `may_read` and `may_go_on` say whether the node may take a snapshot now, and whether it may read from an old
-    /// one.
+    /// Begins a statement. Takes a snapshot if there is none, and always at `READ COMMITTED`. `may_read` says
+    /// whether the node may take a new snapshot now. `may_go_on` says whether it may keep reading from an old
+    /// snapshot.
     pub fn statement(
         &mut self,
         store: &Store,
@@ -184,9 +185,9 @@ impl Txn {
         Ok(())
     }
 
-    /// Switches to Galera's rules, for teaching. Writes and locking reads use the newest row, whatever the transaction
-    /// read before, and only written rows are certified. So updates are lost and write skew is possible, as in MariaDB
-    /// 10.11 with galera-4 26.4.
+    /// Switches to Galera's rules, for teaching. Writes and locking reads use the newest row, regardless of what
+    /// the transaction read before, and only written rows are certified. So updates are lost and write skew is
+    /// possible, as in MariaDB 10.11 with galera-4 26.4.
     pub fn as_galera(&mut self, on: bool) {
         self.galera = on;
     }
@@ -239,7 +240,7 @@ impl Txn {
         self.locked.clear();
     }
 
-    /// Undoes everything since the mark, including reads. The client must not have received any result of it.
+    /// Undoes all reads and writes since the mark. The client must not have received any of their results.
     pub fn forget(&mut self) {
         self.take_back();
         self.unlocked.truncate(self.unlocked_at_mark);
@@ -256,7 +257,7 @@ impl Txn {
         }
     }
 
-    /// Position whose rows are seen by writes and locking reads.
+    /// The seqno at which writes and locking reads see the rows.
     fn written_at(&self, store: &Store) -> Seqno {
         if self.galera { store.applied() } else { self.at() }
     }
@@ -269,14 +270,13 @@ impl Txn {
         self.depends_on = self.depends_on.max(seqno);
     }
 
-    /// The definition of a table. The commit will fail if it changes.
+    /// Returns a table's definition. The commit will fail if the definition changes.
     pub fn table(&mut self, store: &Store, name: &str) -> Result<Arc<TableInfo>, Error> {
         let at = self.at();
         let Some(info) = store.table(name, at) else {
             self.rest_on(store.catalogue_changed());
             self.unlocked.give_up();
-            // A table that was created after the snapshot exists for everybody else, so the transaction must begin
-            // again.
+            // A table created after the snapshot is visible to other sessions, so this transaction must be retried.
             return Err(match store.table(name, store.applied_unpublished()) {
                 Some(_) => Error::SchemaChanged { table: name.to_owned() },
                 None => Error::NoTable { table: name.to_owned() },
@@ -374,7 +374,7 @@ impl Txn {
         }
     }
 
-    /// Reads the row that a write of this key would replace. It is a conflict if the row was written after the
+    /// Reads the row that a write to `key` would replace. Reports a conflict if the row was written after the
     /// snapshot.
     pub fn get_to_write(
         &mut self,
@@ -427,7 +427,7 @@ impl Txn {
         Error::Conflict { table, key, read_at, winner }
     }
 
-    /// Records a new row, or (`None`) its deletion, in the transaction's own writes.
+    /// Records a row in the transaction's pending writes; `None` records a deletion.
     fn set(
         &mut self,
         store: &Store,
@@ -485,7 +485,8 @@ impl Txn {
         self.set(store, info, key, found, Some(row::encode(values)))
     }
 
-    /// The client learns that the row exists and may rely on it, so the read is certified.
+    /// Builds a duplicate-key error. The error tells the client that the row exists, and the client may rely on
+    /// that, so the read is certified.
     fn duplicate(&mut self, info: &Arc<TableInfo>, index: &str, place: &[u8], key: &[u8]) -> Error {
         self.note_read(info, key);
         duplicate(info, index, place)
@@ -509,8 +510,8 @@ impl Txn {
         Ok(before.is_some())
     }
 
-    /// Replaces the row under `key`, if it exists, by `values`, which may have another key. Returns whether anything
-    /// changed.
+    /// Replaces the row under `key`, if any, with `values`. The new row may have a different key. Returns whether
+    /// anything changed.
     pub fn replace(
         &mut self,
         store: &Store,
@@ -563,7 +564,7 @@ impl Txn {
         Ok(true)
     }
 
-    /// Applies the effects of a changed or deleted row on its children.
+    /// Queues the effects of a changed or deleted row on its children.
     fn changed(
         &mut self,
         store: &Store,
@@ -589,7 +590,8 @@ impl Txn {
         Ok(true)
     }
 
-    /// Replaces a table's `#id` in an error by its name, because the apply does not know the names of dropped tables.
+    /// Replaces `#id` in an error with the table's name. The apply step does not know the names of dropped
+    /// tables.
     pub fn named(&self, error: Error) -> Error {
         if let Error::SchemaChanged { table } = &error {
             let id = table.strip_prefix('#').and_then(|id| id.parse().ok()).map(TableId);

@@ -22,7 +22,7 @@ pub enum Value {
     Int(i64),
     Text(String),
     Bytes(Vec<u8>),
-    /// An integer from 2^63 on.
+    /// An integer of at least 2^63.
     UInt(u64),
     Dec(Decimal),
     Double(Real),
@@ -42,7 +42,7 @@ impl Real {
         self.0
     }
 
-    /// Encodes the number so that the order of the bits is that of the numbers.
+    /// Encodes the number as an integer with the same sort order.
     pub fn sortable(self) -> u64 {
         let bits = self.0.to_bits();
         if bits >> 63 == 1 { !bits } else { bits | 1 << 63 }

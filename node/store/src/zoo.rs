@@ -15,7 +15,7 @@ plait_base::planted_bugs! {
     TombstonesForgotten,
     /// The hash chain reads the written keys in the order of a hash map.
     HashOrder,
-    /// The apply reads the real clock.
+    /// Applying an operation reads the real clock.
     ClockRead,
     /// A unique key is checked when the statement runs, but not during the apply.
     UniqueNotCertified,
@@ -29,10 +29,11 @@ plait_base::planted_bugs! {
     ParentNotCertified,
     /// A session that lost a named lock can still commit, because commits do not depend on the lock.
     LockNotFenced,
-    /// A transaction that is replayed at COMMIT is committed even if its statements return other results.
+    /// A transaction that is replayed at COMMIT is committed even if its statements return different results.
     ReplayBlind,
     /// A row that was written before an ADD or DROP COLUMN is read with the current columns.
     OldRowNewSchema,
-    /// Reserved and used ids leave no mark, so ids of deleted rows are assigned again after a restart.
+    /// Reserved and used ids do not raise the high-water mark, so ids of deleted rows are assigned again after a
+    /// restart.
     IdMarkLost,
 }

@@ -13,7 +13,7 @@ mod tests;
 pub use answer::Answer;
 pub use reply::{Reply, double, general};
 
-/// Largest inline command and largest line with a length, in bytes.
+/// Maximum size of an inline command, or of a line that announces a length, in bytes.
 const LINE_BYTES_MAX: usize = 64 << 10;
 
 /// Largest command with all its arguments, in bytes.
@@ -25,14 +25,15 @@ pub struct Limits {
     /// Largest argument in bytes (`proto-max-bulk-len`).
     pub argument_bytes_max: usize,
     pub arguments_max: usize,
-    /// One call of the parser ends with the command that reaches this many bytes.
+    /// A call to the parser returns once the parsed commands total at least `batch_bytes` bytes.
     pub batch_bytes: usize,
 }
 
 impl Limits {
     pub const DEFAULT: Limits =
         Limits { argument_bytes_max: 512 << 20, arguments_max: i32::MAX as usize, batch_bytes: 256 << 10 };
-    /// For a client that has not logged in. Its commands are read one at a time, because each may be the login.
+    /// Limits for a client that has not logged in. Its commands are read one at a time, because each may be the
+    /// login.
     pub const STRANGER: Limits = Limits { argument_bytes_max: 16384, arguments_max: 10, batch_bytes: 0 };
 }
 
@@ -44,9 +45,9 @@ pub struct Error(pub String);
 /// Commands of one client, in their order. All are ranges of one buffer.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct Commands {
-    /// Start and end of each argument; the first one of a command is its name.
+    /// Start and end offset of each argument. A command's first argument is its name.
     pub arguments: Vec<(u32, u32)>,
-    /// For each command, the number of arguments up to its end.
+    /// For each command, the index in `arguments` just past its last argument.
     pub ends: Vec<u32>,
 }
 
@@ -64,17 +65,17 @@ pub struct Parser {
     at: usize,
     /// The arguments of a command that is not complete yet.
     open: Vec<(u32, u32)>,
-    /// Number of arguments that it still lacks.
+    /// Number of arguments still missing from the incomplete command.
     left: usize,
     /// Length of the argument whose bytes come next.
     next: Option<usize>,
-    /// An error after complete commands, which the next call returns.
+    /// An error found after some complete commands. The next call returns this error.
     failed: Option<Error>,
 }
 
 impl Parser {
-    /// Appends a batch of complete commands in `buffer` to `commands`, and returns how many bytes they take. The caller removes
-    /// these bytes before the next call, and changes no others.
+    /// Parses a batch of complete commands from `buffer`, appends them to `commands`, and returns the number of
+    /// bytes consumed. The caller must remove these bytes before the next call and leave the rest unchanged.
     pub fn parse(
         &mut self,
         buffer: &mut [u8],
@@ -90,7 +91,7 @@ impl Parser {
                 Ok(true) => {}
                 Ok(false) => break,
                 Err(why) if commands.ends.len() == before => return Err(why),
-                // The complete commands come first.
+                // Return the complete commands now, and the error on the next call.
                 Err(why) => {
                     self.failed = Some(why);
                     (self.at, self.left, self.next) = (taken, 0, None);
@@ -117,7 +118,7 @@ impl Parser {
         self.left > 0
     }
 
-    /// Bytes that the buffer needs for the argument that is being read; 0 if unknown.
+    /// Buffer length needed to complete the current argument; 0 if unknown.
     pub fn wanted(&self) -> usize {
         self.next.map_or(0, |length| self.at + length + 2)
     }
@@ -180,7 +181,7 @@ impl Parser {
         Ok(Some(length))
     }
 
-    /// A line without its first byte and its end; `None` if it is not complete.
+    /// Reads a line, without its first byte and its line ending; `None` if the line is incomplete.
     fn line<'a>(&mut self, buffer: &'a [u8], too_big: &str) -> Result<Option<&'a [u8]>, Error> {
         let rest = &buffer[self.at..];
         match rest.iter().take(LINE_BYTES_MAX).position(|byte| *byte == b'\r') {
@@ -193,7 +194,8 @@ impl Parser {
         }
     }
 
-    /// A command as a person types it: words between spaces, quoted if they have some.
+    /// Reads an inline command, as a person types it: words separated by spaces. Words that contain spaces are
+    /// quoted.
     fn inline(&mut self, buffer: &mut [u8]) -> Result<bool, Error> {
         let start = self.at;
         let Some(end) = buffer[start..].iter().position(|byte| *byte == b'\n') else {
@@ -221,8 +223,8 @@ fn number(text: &[u8]) -> Option<i64> {
     std::str::from_utf8(text).ok().filter(|_| plain)?.parse().ok()
 }
 
-/// Divides a line into words and removes their quotes and escapes, in place. `None`: a quote is not closed, or text
-/// follows it at once.
+/// Splits a line into words and removes their quotes and escapes, in place. Returns `None` if a quote is not
+/// closed, or if text directly follows a closing quote.
 fn words(line: &mut [u8]) -> Option<Vec<(usize, usize)>> {
     let mut words = Vec::new();
     let (mut at, mut to) = (0, 0);
@@ -274,7 +276,7 @@ fn words(line: &mut [u8]) -> Option<Vec<(usize, usize)>> {
     }
 }
 
-/// The byte that an escape after a backslash stands for, and the length of the escape.
+/// Decodes the escape sequence after a backslash. Returns the byte and the length of the sequence.
 fn escaped(rest: &[u8]) -> Option<(u8, usize)> {
     let digit = |at: usize| rest.get(at).and_then(|byte| char::from(*byte).to_digit(16));
     if rest.first() == Some(&b'x')

@@ -12,7 +12,7 @@ fn primary(test: &str) -> (Cluster, u16) {
     (cluster, port)
 }
 
-/// Sends bytes, closes this direction, and returns everything that the node answers.
+/// Sends `text`, shuts down the write side of the connection, and returns everything that the node answers.
 fn exchange(port: u16, text: &str) -> String {
     let (mut stream, mut answers) = (TcpStream::connect(at(port)).unwrap(), String::new());
     stream.set_read_timeout(Some(CLIENT_MAX)).unwrap();
@@ -25,7 +25,7 @@ fn exchange(port: u16, text: &str) -> String {
 #[test]
 fn malformed_and_huge_requests_are_answered() {
     let (cluster, port) = primary("cache-malformed");
-    // A new primary would have closed this connection.
+    // A change of primary during the test would close this connection.
     let mut other = connect(port).unwrap();
     for (text, error) in [
         ("*1\r\n$100000\r\n", "unauthenticated bulk length"),
@@ -35,12 +35,12 @@ fn malformed_and_huge_requests_are_answered() {
     ] {
         assert!(exchange(port, text).ends_with(&format!("-ERR Protocol error: {error}\r\n")), "{text:?}");
     }
-    // Both the commands and their answers are more than the kernel's buffers hold.
+    // Both the commands and their answers are too large for the kernel's buffers.
     let echo = format!("ECHO {}\r\n", "x".repeat(1000)).repeat(30_000);
     assert_eq!(exchange(port, &format!("AUTH plait\r\n{echo}")).len(), 5 + 30_000 * 1009);
     let deep = format!("AUTH plait\r\nMULTI\r\n{}EXEC\r\n", "INCR n\r\n".repeat(300_000));
     assert!(exchange(port, &deep).ends_with(":300000\r\n"));
-    // A blocked client that has gone takes no element.
+    // A blocked client that has disconnected does not consume an element.
     assert_eq!(exchange(port, "AUTH plait\r\nBLPOP list 0\r\n"), "+OK\r\n");
     assert_eq!(exchange(port, "AUTH plait\r\nRPUSH list a\r\nLLEN list\r\n"), "+OK\r\n:1\r\n:1\r\n");
     assert_eq!(other.ask(&["GET", "n"]).unwrap().number(), Some(300_000));
@@ -80,7 +80,7 @@ fn silent_connections_make_room_for_clients() {
 fn an_endless_script_stops_no_sql_and_can_be_killed() {
     let (cluster, port) = primary("cache-endless");
     let [mut other, mut endless] = [(); 2].map(|()| connect(port).unwrap());
-    // This is longer than a command waits for a primary.
+    // This threshold is longer than the time that a command waits for a primary.
     other.ask(&["CONFIG", "SET", "busy-reply-threshold", "2500"]).unwrap();
     endless.send(b"EVAL \"redis.call('SET', 'half', 1) while true do end\" 0\r\n").unwrap();
     wait::until("others are told of the script", ANSWER_MAX, || match other.ask(&["PING"]).unwrap() {
@@ -88,7 +88,7 @@ fn an_endless_script_stops_no_sql_and_can_be_killed() {
         answer => Err(answer.to_string()),
     });
     cluster.plait(&["sql", "-e", "CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (1)"]).ok();
-    // An operator logs in only now.
+    // An operator can still log in while the script runs.
     assert_eq!(ask(port, &["SCRIPT", "KILL"]).unwrap(), Answer::Text("OK".into()));
     assert!(endless.read().unwrap().to_string().contains("Script killed by user"));
     assert_eq!(other.ask(&["GET", "half"]).unwrap(), Answer::Nil);

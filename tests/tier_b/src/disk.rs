@@ -32,7 +32,7 @@ impl Medium {
     }
 }
 
-/// A copy of the medium as it was when the node started, which is when the node reads it.
+/// A copy of the node's storage (`Medium`), taken at startup, when the node reads it.
 struct Stored {
     files: Vec<(disk::File, Vec<u8>)>,
     kv: SimKv,
@@ -79,7 +79,7 @@ pub struct SimChunks {
     trace: Trace,
 }
 
-/// Opens what the node's earlier process has left.
+/// Opens the storage left by the node's previous process.
 pub fn open(
     who: &str,
     medium: &Medium,

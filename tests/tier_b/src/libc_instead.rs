@@ -18,7 +18,7 @@ const REALTIME_AT: i64 = 1_700_000_000;
 const MONOTONIC_AT: i64 = 1_000;
 
 thread_local! {
-    /// True while turmoil is asked for the time. It asks tokio, which calls `clock_gettime` again.
+    /// True during a call to turmoil's clock. turmoil calls tokio, which calls `clock_gettime` again.
     static ASKING: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -48,7 +48,7 @@ pub unsafe extern "C" fn getrandom(buffer: *mut libc::c_void, bytes: usize, flag
         // SAFETY: the caller's own arguments are passed on to the kernel.
         return unsafe { libc::syscall(libc::SYS_getrandom, buffer, bytes, flags) as isize };
     }
-    // SAFETY: the caller guarantees that this many bytes may be written there.
+    // SAFETY: the caller guarantees that `buffer` is valid for writing `bytes` bytes.
     let buffer = unsafe { std::slice::from_raw_parts_mut(buffer.cast::<u8>(), bytes) };
     for chunk in buffer.chunks_mut(8) {
         let word = draw::draw(SEED.load(SeqCst), 0, 0, DRAWN.fetch_add(1, SeqCst)).to_le_bytes();
@@ -72,7 +72,7 @@ pub unsafe extern "C" fn clock_gettime(id: libc::clockid_t, to: *mut libc::times
                 tv_sec: base + (ns / 1_000_000_000) as i64,
                 tv_nsec: (ns % 1_000_000_000) as i64,
             };
-            // SAFETY: the caller guarantees that a timespec may be written there.
+            // SAFETY: the caller guarantees that `to` is valid for writing a timespec.
             unsafe { to.write(at) };
             0
         }

@@ -85,7 +85,7 @@ fn config(slot: Slot) -> Config {
     config
 }
 
-/// Adds one node to the simulation as a host. After a crash it starts again from its medium.
+/// Adds one node to the simulation as a host. After a crash the node restarts from its storage (`Medium`).
 fn add_node(
     sim: &mut Sim,
     slot: Slot,

@@ -5,7 +5,8 @@ use std::process::Command;
 /// Number of seeds in this test. `plait-tier-b --seed N` runs any seed.
 const SEEDS: u64 = 10;
 
-/// Number of seeds within which a run with lying disks must be found invalid.
+/// With disks that only pretend to sync, at least one of the first `LYING_SEEDS` seeds must give an invalid
+/// run.
 const LYING_SEEDS: u64 = 20;
 
 fn run(seed: u64, noise: bool) -> (Option<i32>, String) {

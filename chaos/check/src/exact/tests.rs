@@ -1,4 +1,4 @@
-//! The solver compared with the definition: on small histories, every serial order is tried.
+//! Compares the solver with the definition, by trying every serial order on small histories.
 
 use super::*;
 use proptest::prelude::*;
@@ -69,9 +69,9 @@ fn serializable(problem: &Problem, realtime: bool) -> bool {
     place(problem, realtime, &mut (0..problem.txns.len()).collect(), &mut BTreeMap::new())
 }
 
-/// Returns whether begins and commits can be put into one order such that each transaction reads what was committed
-/// when it began, and two transactions that wrote the same key do not overlap. This is the definition of snapshot
-/// isolation.
+/// Checks the definition of snapshot isolation. Returns true if some order of begins and commits satisfies
+/// two rules: each transaction reads the state that was committed when it began, and writers of the same key
+/// do not overlap.
 fn snapshot(problem: &Problem) -> bool {
     fn place(problem: &Problem, begun: &mut Vec<Option<usize>>, done: &mut Vec<usize>) -> bool {
         let n = problem.txns.len();

@@ -1,15 +1,16 @@
-//! Linearizability without a bound on how many operations overlap, decided by the search of Wing and Gong in the form
-//! of Lowe ("Testing for linearizability", 2017).
+//! Decides linearizability for any number of overlapping operations. Uses the search of Wing and Gong, as
+//! adapted by Lowe ("Testing for linearizability", 2017).
 //!
-//! Begins and ends of operations are one list, in the order of time. The search starts at its head and places
-//! operations that have begun and fit the value. When it comes to the end of an operation that is not placed, it takes
-//! back the last step. An operation of unknown outcome has no end, so the order is complete when all others are placed.
-//! A read that fits is placed for good, because it changes nothing. States that were tried are remembered as 128-bit
-//! fingerprints of the set of placed operations, with the value.
+//! The begin and end events of all operations form one list, sorted by time. The search starts at the front
+//! and *places* (linearizes) operations that have begun and fit the register's value. When it reaches the end
+//! event of an unplaced operation, it backtracks. An operation of unknown outcome has no end event, so the
+//! order is complete when all other operations are placed. No alternative is tried for a read that fits,
+//! because a read changes nothing. Each visited state is remembered as a 128-bit fingerprint of the set of
+//! placed operations, together with the value.
 //!
-//! Operations of unknown outcome make the search long, because each may come anywhere or never. Two rules shorten it:
-//! of several that do the same, only the one that began first is tried; and one is placed only if the next operation
-//! depends on its value.
+//! Operations of unknown outcome slow the search down, because each may take effect at any point, or never.
+//! Two rules help. If several such operations have the same effect, only the earliest is tried. And such an
+//! operation is placed only if the next operation depends on its value.
 
 use super::{Done, Kind, Stuck, Verdict, prepare};
 use plait_base::draw;
@@ -32,7 +33,7 @@ impl List {
                 events.push((op.ended_ns, true, 2 * i + 1));
             }
         }
-        // Of a begin and an end at the same instant the begin comes first, so the two operations overlap.
+        // At the same instant, a begin sorts before an end, so the two operations overlap.
         events.sort_unstable();
         // The last index is the head of the list.
         let head = 2 * ops.len();
@@ -63,7 +64,7 @@ impl List {
     }
 }
 
-/// Operations of unknown outcome, grouped by what they do, each group in the order in which they began.
+/// Operations of unknown outcome, grouped by their effect. Each group is sorted by start time.
 struct Unknowns {
     class: Vec<usize>,
     members: Vec<Vec<usize>>,
@@ -90,7 +91,7 @@ impl Unknowns {
         self.class[op] != NONE
     }
 
-    /// True for the first operation of its group that is not placed.
+    /// True if `op` is the first unplaced operation of its group.
     fn is_next(&self, op: usize) -> bool {
         let class = self.class[op];
         self.members[class].get(self.placed[class]) == Some(&op)
@@ -139,7 +140,8 @@ pub fn check(initial: i64, history: &[Done], steps_max: usize) -> Verdict {
             Kind::Swap(from, to) => (from == value).then_some(to),
         });
         match after {
-            // The fingerprint includes whether the last operation is of unknown outcome, since fewer may follow one.
+            // The fingerprint records whether the last operation has an unknown outcome, because in that case fewer
+            // operations may follow.
             Some(Some(after)) if seen.insert((set ^ sign(op), unknowns.is(op), after), ()).is_none() => {
                 let for_good = matches!(ops[op].kind, Kind::Read(_));
                 placed.push(Placed { op, value, for_good });
@@ -156,7 +158,7 @@ pub fn check(initial: i64, history: &[Done], steps_max: usize) -> Verdict {
                 event = list.next[head];
             }
             Some(_) => event = list.next[event],
-            // The end of an operation that is not placed, or of the list: another order must be tried.
+            // The search reached the end of an unplaced operation, or the end of the list. Try another order.
             None => {
                 if placed.len() >= best.0 {
                     best = (placed.len(), value, event);
@@ -186,7 +188,7 @@ pub fn check(initial: i64, history: &[Done], steps_max: usize) -> Verdict {
     }
 }
 
-/// Returns the operations that had begun, and were not placed, where the search got stuck.
+/// Returns the operations that had begun but were still unplaced when the search got stuck.
 fn open(list: &List, head: usize, until: usize, ops: &[Done]) -> Vec<Done> {
     let mut found = Vec::new();
     let mut event = list.next[head];

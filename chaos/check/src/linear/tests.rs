@@ -1,4 +1,4 @@
-//! The solver compared with the definition: on small histories, every order is tried.
+//! Compares the solver with the definition, by trying every order on small histories.
 
 use super::*;
 use proptest::prelude::*;

@@ -1,4 +1,5 @@
-//! A small simulated database that keeps an isolation level or breaks it in one way, and records what its clients see.
+//! A small simulated database that records what its clients see. It either provides an isolation level or
+//! violates the level in one specific way.
 
 use plait_base::Draws;
 use serde_json::{Value, json};
@@ -218,7 +219,7 @@ pub fn mutate(lines: &mut [Value], d: &mut Draws) -> &'static str {
             "a read lacks the first element"
         }
         4 => {
-            // The client that appended one of them gets the answer that it was refused.
+            // Pick an element that was read, and mark the transaction that appended it as refused.
             let element = list[d.below(n as u64) as usize].clone();
             let key = lines[i]["value"][j][1].clone();
             let append = json!(["append", key, element]);
@@ -241,7 +242,8 @@ pub fn mutate(lines: &mut [Value], d: &mut Draws) -> &'static str {
 /// micro-operations.
 type Steps = &'static [(u64, bool, &'static str)];
 
-/// Anomalies that are rare by chance, each as the transactions that cause it. Nothing else uses the keys `A` and `B`.
+/// Anomalies that rarely occur by chance, with the transactions that cause them. Nothing else uses the keys
+/// `A` and `B`.
 pub const PLANTS: &[(&str, Steps)] = &[
     (
         // A long fork: each of two readers sees the write that the other does not.
@@ -319,7 +321,7 @@ pub const PLANTS: &[(&str, Steps)] = &[
     ("future-read", &[(0, false, "r A [1]; append A 1"), (0, true, "")]),
 ];
 
-/// Adds an anomaly to the end of a history. Its processes do nothing else.
+/// Appends an anomaly to a history. The processes involved in the anomaly do nothing else.
 pub fn plant(lines: &mut Vec<Value>, steps: Steps) {
     let mut open: BTreeMap<u64, Value> = BTreeMap::new();
     for (process, ends, mops) in steps {

@@ -6,11 +6,12 @@ use plait_world::world::story::Line;
 use plait_world::zoo::Bug;
 use serde_json::json;
 
-/// Nanoseconds before the violation for which the whole story is shown, and for which the nodes' lines are.
+/// Time windows before the violation, in nanoseconds. Within `FULL_NS` the whole story is shown. Within
+/// `NEAR_NS` the nodes' lines are shown.
 const FULL_NS: u64 = 400_000_000;
 const NEAR_NS: u64 = 4_000_000_000;
 
-/// `again`: the command that repeats the run.
+/// Prints the report of a run. `again` is the command that repeats the run.
 pub fn report(plan: &Plan, report: &Report, again: &str, short: bool, as_json: bool) {
     if as_json {
         let mut value = serde_json::to_value(report).expect("a report is JSON");

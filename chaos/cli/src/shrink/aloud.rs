@@ -25,7 +25,7 @@ pub fn tell(plan: &Plan) -> Result<Vec<String>, OurBug> {
     Ok(lines)
 }
 
-/// True for faults, ends and starts of nodes, elections, and answers to clients.
+/// True for faults, node stops and starts, elections, and answers to clients.
 fn is_told(line: &Line) -> bool {
     let by_node = ["starts", "stops itself", "its process", "its machine", "cannot use"];
     let events = [

@@ -17,7 +17,7 @@ pub fn ddmin<T: Clone, E>(items: &[T], mut test: impl FnMut(&[T]) -> Result<bool
         for part in 0..parts_now {
             let (from, to) = (left.len() * part / parts_now, left.len() * (part + 1) / parts_now);
             if parts_now == 2 || parts_now == left.len() {
-                // With two halves, and with single items, testing a part and testing the rest are the same.
+                // For halves and single items, only the complement is tested. (Each half is the complement of the other.)
             } else if test(&left[from..to])? {
                 smaller = Some((left[from..to].to_vec(), 2));
                 break;

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 /// Times are rounded to multiples of this.
 const ROUND_MS: u64 = 10;
-/// Longest pause between two events of the plan that is kept.
+/// Pauses between two events of the plan are shortened only if they exceed this length.
 const GAP_MS: u64 = 100;
 
 type Step = Result<(), Halt>;
@@ -66,7 +66,7 @@ impl Shrinker {
         .map(drop)
     }
 
-    /// Shortens the period of the load, if the violation comes only after it.
+    /// Shortens the load phase, if the violation occurs after that phase has ended.
     fn span(&mut self) -> Step {
         let mut step_ms = self.plan.span_ms / 2;
         while step_ms > GAP_MS {
@@ -86,7 +86,8 @@ impl Shrinker {
         Ok(())
     }
 
-    /// Removes whole workloads. The audit stays, because all others write to its table, but its clients can be removed.
+    /// Removes whole workloads. The audit workload stays, because all other workloads write to its table. The
+    /// audit's clients can still be removed.
     fn loads(&mut self) -> Step {
         let kinds: Vec<String> = self.plan.loads.iter().map(|load| load.kind.clone()).collect();
         for kind in kinds {

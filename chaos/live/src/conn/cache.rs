@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 
 pub struct Link {
     main: TcpStream,
-    /// The port of the node's own copy, if it has one.
+    /// Connection to the port that serves the node's local replica, if there is such a port.
     replica: Option<TcpStream>,
 }
 

@@ -33,9 +33,11 @@ pub async fn ask(directory: PathBuf, request: String) -> Answer {
     }
 }
 
-/// Returns the text that was read, `1` for a success, and nothing if the name was missing or taken.
+/// Runs a request. Returns the text that was read, `1` for success, or an empty string if the name was not
+/// found or already exists.
 fn run(directory: &Path, request: &str) -> io::Result<String> {
-    // A path through the open directory stays on this mount. Otherwise each name would seem missing after an unmount.
+    // Resolve paths through the open directory, so that they stay on this mount. Otherwise every file would seem
+    // to be missing after an unmount.
     let open = File::open(directory)?;
     let directory = PathBuf::from(format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&open)));
     let words: Vec<&str> = request.split(' ').collect();

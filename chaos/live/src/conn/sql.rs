@@ -1,11 +1,11 @@
-//! A connection over MySQL's text protocol, with a client library that is not ours.
+//! A connection over MySQL's text protocol, using a third-party client library.
 
 use crate::target::{Login, Node};
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Error, IoError, OptsBuilder, Row, Value};
 use plait_load::{Answer, Got};
 
-/// Largest packet, as Plait accepts it. Asking the server for its own bound would cost a round trip.
+/// Maximum packet size that Plait accepts. Asking the server for its limit would cost a round trip.
 const PACKET_BYTES_MAX: usize = 16 << 20;
 /// Time that a server waits for an idle client, in seconds. Without this value, the library would ask the server.
 const IDLE_S: usize = 28_800;
@@ -47,7 +47,7 @@ fn text(value: Value) -> Option<String> {
     match value {
         Value::NULL => None,
         Value::Bytes(bytes) => Some(String::from_utf8_lossy(&bytes).into_owned()),
-        // The text protocol has no other kinds of values. If one arrives anyway, it is written as the library does.
+        // The text protocol has no other kinds of values. If such a value arrives anyway, the library formats it.
         other => Some(other.as_sql(true)),
     }
 }

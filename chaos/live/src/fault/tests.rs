@@ -1,4 +1,4 @@
-//! Tests of the faults from a seed, of plans that are read, and of the commands for each kind of fault.
+//! Tests for generating faults from a seed, for reading plans, and for the commands of each kind of fault.
 
 use super::*;
 use plait_world::plan;

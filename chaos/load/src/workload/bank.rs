@@ -1,7 +1,7 @@
 //! Bank: transfers between accounts. The total of all accounts must always be the same.
 //!
-//! Each transfer also writes a row with its own id in the same transaction. The total alone would not show that a
-//! confirmed transfer is missing. These rows show it, and the balances must be the sums of these rows.
+//! The total alone would not reveal that a confirmed transfer is missing. So each transfer also writes a row
+//! with its own id, in the same transaction. The balances must match the sums of these rows.
 
 use super::{Workload, begin, recreate};
 use crate::audit::Audit;
@@ -104,7 +104,7 @@ impl Workload for Bank {
     }
 }
 
-/// Reads two balances and writes the new ones, as an application does that computes them itself.
+/// Reads two balances, computes the new balances in the client, and writes them, as an application would.
 struct Transfer {
     id: u64,
     from: u64,

@@ -25,7 +25,7 @@ impl Counter {
         self.settings.counters.max(1)
     }
 
-    /// `add`: the row and the number to add. `None`: reads the sum of all rows.
+    /// `add` gives the row and the amount to add. With `None`, the transaction reads the sum of all rows.
     fn txn(&self, begin: Begin, add: Option<(u64, u64)>) -> Txn {
         let rows = self.rows();
         Txn {

@@ -32,9 +32,9 @@ pub trait Workload: Send {
     /// Statements that drop, create and fill the tables. After a failure they can be repeated from the first one.
     fn schema(&self) -> Vec<String>;
     fn next(&mut self, draws: &mut Draws) -> Txn;
-    /// Reads for each node at the end, after all faults are undone and all writes have ended.
+    /// The final reads. They run on each node after all faults are undone and all writes have ended.
     fn last_reads(&self) -> Vec<Txn>;
-    /// A read of the whole state at any time, for the workload's audit. `None`: there is no audit.
+    /// A read of the whole state for the workload's audit. It may run at any time. `None` if there is no audit.
     fn look(&self) -> Option<Txn> {
         None
     }

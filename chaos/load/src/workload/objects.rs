@@ -17,7 +17,7 @@ use crate::txn::{Begin, Do, Got, Script, Txn, number};
 use plait_base::Draws;
 use serde_json::{Value, json};
 
-/// A read of the set is large, so reads are this many times rarer than in other workloads.
+/// A read of the set is large, so the usual share of reads is divided by this factor.
 const SET_READS_FRACTION: u64 = 25;
 /// Lifetime of sessions and locks. None may expire during a run, even on a node whose clock is wrong.
 const SECONDS: u64 = 365 * 86_400;
@@ -44,7 +44,7 @@ pub struct Objects {
 }
 
 impl Objects {
-    /// `None` if no workload of this file has the name.
+    /// Returns `None` if this module has no workload called `name`.
     pub fn new(name: &str, settings: Settings) -> Option<Objects> {
         let name = *CACHE_NAMES.iter().chain(&FILES_NAMES).find(|known| **known == name)?;
         let service = if CACHE_NAMES.contains(&name) { Service::Cache } else { Service::Files };
@@ -85,7 +85,7 @@ impl Objects {
     fn write(&mut self, draws: &mut Draws) -> Txn {
         let (key, n) = self.keys.write(draws);
         let (place, files) = (self.place(key), self.service == Service::Files);
-        // With few tokens, a release often has the right one.
+        // With few distinct tokens, a release often uses the token that holds the lock.
         let token = if files { 1 } else { draws.between(1, 2) };
         self.added += 1;
         let (added, before, heads) = (self.added, n - 1, draws.chance(500));
@@ -186,7 +186,7 @@ impl Script for Request {
             ("read", _, []) => {}
             ("read", Object::Session, [data, copy]) if data == copy => self.value[1] = data.clone(),
             ("read", Object::Register | Object::Lock, [one]) => self.value[1] = one.clone(),
-            // Nobody has written this text, so the judge refuses it.
+            // No client has written this text, so the judge will reject the read.
             ("read", ..) => self.value[1] = format!("a mixture of {}", Value::from(found)).into(),
             _ => {}
         }

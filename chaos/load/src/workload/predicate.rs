@@ -22,7 +22,7 @@ const POINT_PER_MILLE: u64 = 250;
 
 pub struct Predicate {
     settings: Settings,
-    /// Keys in use, each with true if its insert was sent.
+    /// Keys in use. The flag is true if the key's insert was sent.
     active: Vec<(u64, bool)>,
     next: u64,
     values: u64,
@@ -48,7 +48,7 @@ impl Predicate {
         Micro::Between(first * BUCKET, (last + 1) * BUCKET - 1)
     }
 
-    /// Inserts the row of a key. If that was done before, updates or deletes the row.
+    /// Inserts the row of a key. If the insert was already sent, updates or deletes the row instead.
     fn write(&mut self, place: usize, draws: &mut Draws) -> Micro {
         let (key, born) = self.active[place];
         if !born {
@@ -75,8 +75,8 @@ impl Workload for Predicate {
 
     fn next(&mut self, draws: &mut Draws) -> Txn {
         let n = draws.between(1, self.settings.ops_max.max(1));
-        // Inserts are never in one transaction with other writes: a transaction that does not find its row gives up,
-        // and its inserts would be rolled back too.
+        // Inserts never share a transaction with other writes. A transaction gives up if it does not find its row,
+        // which would roll back its inserts too.
         let born = self.active[draws.below(self.active.len() as u64) as usize].1;
         let mut places: Vec<usize> =
             (0..self.active.len()).filter(|place| self.active[*place].1 == born).collect();

@@ -1,4 +1,5 @@
-//! Set: clients insert values into a column with a UNIQUE key. At the end each confirmed one must be there once.
+//! Set: clients insert values into a column with a UNIQUE key. At the end, each confirmed value must be
+//! present exactly once.
 
 use super::{Workload, begin, recreate};
 use crate::settings::Settings;
@@ -7,7 +8,7 @@ use plait_base::Draws;
 use serde_json::Value;
 
 const TABLE: &str = "chaos_elements";
-/// A read returns all values and is large, so reads are this many times rarer than in other workloads.
+/// A read returns all values and is large, so the usual share of reads is divided by this factor.
 const READS_FRACTION: u64 = 25;
 
 pub struct Set {

@@ -1,7 +1,7 @@
-//! Write skew: a transaction reads two registers and writes one of them, depending on the other one.
+//! Write skew: a transaction reads two registers and writes one of them, depending on the value of the other.
 //!
-//! If two such transactions write different registers, only one may commit. At SERIALIZABLE this always holds; below
-//! it, because the reads use FOR UPDATE.
+//! If two such transactions write different registers, only one may commit. SERIALIZABLE always guarantees
+//! this. At lower levels it holds because the reads use FOR UPDATE.
 //! Source: Berenson et al., "A Critique of ANSI SQL Isolation Levels", 1995 (A5B).
 
 use super::{Workload, read_all, recreate};

@@ -1,14 +1,18 @@
 //! A node answers *yes* only after a majority of disks has the entry and the node itself has applied it.
 //!
-//! Why it must hold: it is what *yes* means. An acknowledged write must survive the loss of any one disk. The world
-//! owns the disks, so it need not trust a node. It reads the headers of the log's records from the data that become
-//! durable. For each disk it keeps the (index, term) of every entry that a restart would find there. A later record for
-//! the same index replaces that entry and all entries above it. An identical record (same header and chain) replaces
-//! nothing, because a node writes the end of its log again at each start, to have it synced.
-//! The index of a seqno is the lowest one at which any node was seen to have applied it. Entries are applied whole, so
-//! this is an upper bound. The check only asks for entries up to the answering node's own position.
-//! If the record cannot be exact, it is generous: data that a crash may have kept count as kept. A disk that was
-//! emptied counts with its old content, because it had that when the node answered.
+//! Why it must hold: *yes* means that the write survives the loss of any one disk.
+//!
+//! The simulator owns the disks, so it need not trust the nodes. It reads the headers of log records as they
+//! become durable. For each disk it keeps the (index, term) of every entry that a restart would find there. A
+//! later record for the same index replaces that entry and all entries above it. An identical record (same
+//! header and chain) replaces nothing, because at each start a node rewrites the end of its log to sync it.
+//!
+//! Each seqno is mapped to the lowest applied index at which any node was seen to have it. Entries are
+//! applied whole, so this index is an upper bound. The check only requires entries up to the answering node's
+//! own position.
+//!
+//! When in doubt, the check is lenient: data that may have survived a crash count as kept. A wiped disk
+//! counts with its old content, because it had that content when the node answered.
 
 use plait_base::disk::{File, Op};
 use plait_base::{Bytes, Slot};
@@ -24,7 +28,7 @@ const MARK: u8 = 5;
 #[derive(Debug, Default)]
 pub struct Acks {
     disks: [DiskLog; 3],
-    /// seqno → the lowest applied index at which some node was seen to have it
+    /// seqno → the lowest applied index at which some node was seen to have applied that seqno
     index_of: BTreeMap<u64, u64>,
     pub checked: u64,
 }
@@ -55,7 +59,7 @@ fn records(bytes: &Bytes) -> impl Iterator<Item = Record> + '_ {
             let header: [u8; HEADER_BYTES] =
                 bytes.get(at..at + HEADER_BYTES)?.try_into().expect("its length was asked for");
             if &header[..4] != MAGIC {
-                // This is the head of a segment, or zeros. Records begin at multiples of eight.
+                // Skip a segment header or zeros. Records begin at multiples of eight.
                 at += 8;
                 continue;
             }
@@ -68,7 +72,7 @@ fn records(bytes: &Bytes) -> impl Iterator<Item = Record> + '_ {
     })
 }
 
-/// True if the operation writes a mark and nothing else.
+/// True if the operation writes only a *mark*: a log record which proves that earlier records were on disk.
 pub fn is_mark(op: &Op) -> bool {
     let Op::Write { file: File::Segment(_), bytes, .. } = op else { return false };
     let mut records = records(bytes);
@@ -101,8 +105,8 @@ impl Acks {
         *known = (*known).min(index);
     }
 
-    /// Checks a *yes* of `slot` for the transaction at `seqno`. At that time it has applied
-    /// `applied_seqno` at `applied_index`.
+    /// Checks the *yes* that node `slot` gave for the transaction at `seqno`. `applied_seqno` and `applied_index`
+    /// are the node's position at that time.
     pub fn yes(
         &mut self,
         slot: Slot,
@@ -115,7 +119,7 @@ impl Acks {
                 "{slot} says yes to seqno {seqno} and has itself applied only {applied_seqno}"
             ));
         }
-        // An index at which the seqno is known to be applied, but not above what the node itself has applied.
+        // An index at which the seqno is known to be applied, capped at the node's own applied index.
         let index =
             self.index_of.range(seqno..).next().map_or(applied_index, |(_, i)| (*i).min(applied_index));
         let terms: Vec<Option<u64>> =

@@ -1,9 +1,10 @@
-//! Commit, applied and stable index of a node never decrease within one start of its process, and it applies
+//! A node's commit, applied and stable indexes never decrease while its process runs, and the node applies
 //! only committed entries.
 //!
-//! Why it must hold: a committed entry stays on a majority for ever. A node applies the entries that it knows to be
-//! committed, in order. A stable index that was announced is true in every term. A restart forgets what was not
-//! durable, so each start is checked by itself. A node that installs a snapshot goes forward too.
+//! Why it must hold: a committed entry stays on a majority for ever. A node applies the entries that it knows
+//! to be committed, in order. An announced stable index remains valid in every term. A restart loses state
+//! that was not durable, so each run of the process is checked separately. Installing a snapshot also moves a
+//! node forward.
 
 use super::Look;
 

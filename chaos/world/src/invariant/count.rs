@@ -1,7 +1,8 @@
-//! A counter never shows an old value, never goes back, and never shows too much.
+//! A counter is never stale, never decreases, and is never too high.
 //!
-//! Why it must hold: a read that begins after an increment was acknowledged, or after another read had ended, must
-//! show at least as much, on any node. It cannot show more increments than were begun and not refused before it ended.
+//! Why it must hold: a read on any node must include every increment that was acknowledged, or seen by a
+//! completed read, before the read began. It may include only increments that had begun, and had not been
+//! refused, when the read ended.
 
 #[derive(Debug, Default, Clone)]
 pub struct Count {
@@ -30,7 +31,7 @@ impl Count {
         self.acknowledged.max(self.seen_max)
     }
 
-    /// Checks a read that began when the floor was `floor`, and returned `value`.
+    /// Checks a read that returned `value`. `floor` was the lowest allowed value when the read began.
     pub fn read(&mut self, floor: i64, value: i64) -> Result<(), String> {
         let most = self.begun - self.refused;
         if value < floor {

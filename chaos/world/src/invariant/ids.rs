@@ -1,8 +1,8 @@
-//! AUTO_INCREMENT ids: each id belongs to the class of its node, and no id is ever given twice.
+//! AUTO_INCREMENT ids: each id belongs to the residue class of its node, and no id is ever assigned twice.
 //!
-//! Why it must hold: the node in slot s gives only ids ≡ s (mod 3). It takes them from ranges that are reserved
-//! through the log before the first id is used. It never goes below what it has reserved, not after a crash and
-//! not after a row was deleted. So each id that was acknowledged, or was found in the table, belongs to one
+//! Why it must hold: the node in slot s assigns only ids ≡ s (mod 3). It takes them from ranges that are
+//! reserved through the log before the first id is used. It never returns to lower ids, even after a crash or
+//! after a row was deleted. So each id that was acknowledged, or was found in the table, belongs to one
 //! transaction for ever.
 
 use plait_base::Slot;
@@ -15,7 +15,8 @@ pub struct Ids {
 }
 
 impl Ids {
-    /// Checks an id that transaction `op` got on `slot`, or with which its row was found.
+    /// Checks the id of transaction `op` on `slot`. The id was either returned to the transaction or found in its
+    /// row.
     pub fn seen(&mut self, id: i64, op: u64, slot: Slot) -> Result<(), String> {
         if id <= 0 || id % 3 != i64::from(slot.get()) % 3 {
             return Err(format!(

@@ -1,11 +1,11 @@
 //! A node with a usable lease has applied everything that any client may have been told.
 //!
-//! Why it must hold: the stable index rises to n only when every node whose lease may still run has applied n. A node
-//! that gets a lease later may use it only after it has applied the grant's floor, which is not below any stable
-//! index. So at any instant, however the clocks drift within their bound, a node whose lease has not expired on its
-//! own clock has applied every index that any node considers stable. A paused node is judged by its clock, which runs
-//! on: as long as its lease runs, it may wake up and serve a read.
-//! Left to others: what a client sees of it (`count`, `ledger`, `linear`).
+//! Why it must hold: the stable index rises to n only when every node that may still hold a lease has applied
+//! n. A node that gets a lease later may use it only after applying up to the grant's floor. The floor is at
+//! least as high as any stable index. So while a node's lease is valid on its own clock, the node has applied
+//! every index that any node considers stable. This holds for any clock drift within the bound. A paused node
+//! is checked too, because its clock keeps running: until its lease expires, it may wake up and serve a read.
+//! Checked elsewhere: the effects that clients see (`count`, `ledger`, `linear`).
 
 use super::Look;
 use plait_base::Slot;

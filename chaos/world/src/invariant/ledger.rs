@@ -25,7 +25,7 @@ enum Fate {
 #[derive(Debug, Clone, Copy)]
 struct Entry {
     fate: Fate,
-    /// When the first read that found its row had ended; `u64::MAX` if none has found it.
+    /// End time of the first read that found the transaction's row; `u64::MAX` if no read has found it.
     found_ns: u64,
 }
 
@@ -63,7 +63,7 @@ impl Ledger {
         self.entries.len() as u64 - 1
     }
 
-    /// Begins a transaction with this number. Lower numbers that never began wrote nothing.
+    /// Begins transaction number `op`. Skipped lower numbers count as transactions that wrote nothing.
     pub fn begin_as(&mut self, op: u64) {
         let none = Entry { fate: Fate::ReadOnly, found_ns: u64::MAX };
         let len = self.entries.len().max(op as usize + 1);
@@ -88,8 +88,8 @@ impl Ledger {
         Ok(())
     }
 
-    /// Returns whether a transaction with an unknown outcome was done, and whether one was not done, as far as reads
-    /// show it. The last read of a run covers all transactions.
+    /// Returns two flags about the transactions of unknown outcome: at least one took effect, and at least one
+    /// did not. Both are based on the reads so far. The last read of a run covers all transactions.
     pub fn unknown_fates(&self) -> (bool, bool) {
         let unknown = || self.entries.iter().filter(|e| e.fate == Fate::Unknown);
         (unknown().any(|e| e.found_ns != u64::MAX), unknown().any(|e| e.found_ns == u64::MAX))
@@ -109,7 +109,7 @@ impl Ledger {
         if draws.chance(700) { n - 1 - draws.below(n.min(20)) } else { draws.below(n) }
     }
 
-    /// Checks a read that began at `begun_ns`, covered all numbers in `from..to`, and found these.
+    /// Checks the transaction numbers found by a read that began at `begun_ns` and covered `from..to`.
     pub fn read(
         &mut self,
         from: u64,

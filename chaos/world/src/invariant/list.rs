@@ -1,8 +1,9 @@
-//! A list to which transactions append only grows. Each read is the beginning of every longer one. It shows each
-//! number that was acknowledged before it began, each only once, and none that was refused.
+//! An append-only list only grows: each read is a prefix of every longer read. A read shows every number that
+//! was acknowledged before the read began. It shows no duplicates and no refused numbers.
 //!
-//! Why it must hold: an append reads the list and writes a longer one. If two appends did not see each other, one
-//! number would be lost. And if a node is behind, or has a wrong state, its list is not the beginning of the others.
+//! Why it must hold: an append reads the list and writes a longer list. If two appends did not see each
+//! other, one number would be lost. And if a node is behind, or has a wrong state, its list is not a prefix
+//! of the other lists.
 
 use std::collections::BTreeSet;
 
@@ -38,7 +39,7 @@ impl Lists {
         self.0[key].refused.insert(number);
     }
 
-    /// Checks a list that was read. `seen` is `None` if the value was no list.
+    /// Checks a list that was read. `seen` is `None` if the value was not a list.
     pub fn read(&mut self, key: usize, seen: Option<Vec<u64>>, floor: usize) -> Result<(), String> {
         let list = &mut self.0[key];
         let seen = seen.ok_or("what was read is no list")?;

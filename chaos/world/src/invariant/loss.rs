@@ -1,14 +1,15 @@
-//! Loss: the cache accounts for the confirmed writes that are missing in its `async` databases.
+//! Loss: the cache accounts for the confirmed writes that are missing from its `async` databases.
 //!
-//! Why it must hold: a primary that survives the end of its term knows which of its waves were committed, so the number
-//! that it reports is exact. A primary that is killed can report nothing. But it runs no command while a wave has been
-//! open for [`OPEN_TIME_MAX`], so all writes that it loses were confirmed within that time.
+//! Why it must hold: a primary that survives the end of its term knows which of its *waves* (groups of
+//! changes) were committed, so it reports the exact number of lost writes. A killed primary can report
+//! nothing. But a primary stops running commands once a wave has been uncommitted for [`OPEN_TIME_MAX`], so
+//! all its lost writes were confirmed within a period of that length.
 
 use plait_base::{Slot, Term};
 use plait_replica::cache::{Loss, OPEN_TIME_MAX};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The bound in true time. A node's clock may be 1 % slow.
+/// `OPEN_TIME_MAX` in true time, with a margin because a node's clock may be 1 % slow.
 const SPAN_NS_MAX: u64 = OPEN_TIME_MAX.as_nanos() as u64 * 102 / 100;
 
 #[derive(Debug, Default)]
@@ -20,10 +21,10 @@ struct Primary {
     slot: Slot,
     /// Confirmed writes in their order: the unique element of each, and the time.
     confirmed: Vec<(u64, u64)>,
-    /// Writes without an answer. The node may have sent one that did not arrive.
+    /// Number of unanswered writes. The node may have sent an answer that did not arrive.
     unknown: u64,
     reported: Option<u64>,
-    /// True if its process has ended since.
+    /// True if the primary's process has ended.
     has_ended: bool,
 }
 
@@ -55,7 +56,7 @@ impl Losses {
         }
     }
 
-    /// Compares the reports with the elements that are there at the end.
+    /// Compares the reported losses with the elements that exist at the end of the run.
     pub fn check(&self, there: &BTreeSet<u64>) -> Result<(), String> {
         for (term, Primary { slot, confirmed, unknown, reported, has_ended }) in &self.0 {
             let lost: Vec<u64> =

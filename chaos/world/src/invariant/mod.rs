@@ -1,9 +1,9 @@
-//! Invariants: what must hold in every run. Each has its own file, which explains why it must hold.
+//! Invariants: the properties that must hold in every run. Each invariant has its own file.
 //!
-//! The checks keep a record of what was promised and when, and compare it with what nodes show later. They never ask a
-//! node whether it is correct.
-//! A check fails only if the promise in the head of its file was broken. A check that is too strict destroys trust, so
-//! each one says why it must hold in every run that the world can produce.
+//! The checks record what was promised and when, and compare this record with what nodes show later. They
+//! never rely on a node to judge itself.
+//! A check fails only if the promise at the top of its file was broken. False alarms destroy trust, so each
+//! file explains why its invariant must hold in every run that the simulator can produce.
 
 pub mod ack;
 pub mod busy;
@@ -31,7 +31,7 @@ use std::fmt;
 /// A promise that was broken.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Violation {
-    /// Name of the broken invariant: that of its file, or for example `panic` or `defect`.
+    /// Name of the broken invariant: the name of its source file, or another name such as `panic` or `defect`.
     pub invariant: String,
     pub at_ns: u64,
     pub what: String,
@@ -66,7 +66,7 @@ pub struct Judge {
     pub acks: ack::Acks,
     pub stalls: stall::Stalls,
     pub losses: loss::Losses,
-    /// Contents of writes that were confirmed just now. The world looks for them on the disks.
+    /// Hashes of the file contents whose writes were just confirmed. The simulator checks that they are on disk.
     pub confirmed: Vec<plait_base::Digest>,
 }
 
@@ -105,7 +105,7 @@ impl Judge {
         id: plait_base::ProposalId,
         verdict: &str,
     ) {
-        // Operations of the rooms themselves share one name.
+        // Operations proposed by the rooms themselves have no unique id.
         if id.counter == plait_base::ProposalId::UNNAMED {
             return;
         }

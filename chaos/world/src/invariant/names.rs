@@ -1,9 +1,10 @@
 //! No two starts of a node have the same boot epoch.
 //!
-//! Why it must hold: the id of a proposal consists of its node's boot epoch and a counter that begins at 1 with each
-//! start. If two starts had the same epoch, the second one's proposals would be taken for copies of the first one's,
-//! and answered with their verdicts. The client would get a *yes*, and nothing was done. So a node takes part only
-//! after its new epoch is on its disk, and the others have said that they know no later one.
+//! Why it must hold: a proposal id consists of the node's boot epoch and a counter that begins at 1 with each
+//! start. If two starts had the same epoch, new proposals would be mistaken for duplicates of old proposals,
+//! and would get the old verdicts. The client would get a *yes* although nothing was done. So a node
+//! participates only after its new epoch is on its disk, and the other nodes have confirmed that they know no
+//! later epoch.
 
 use super::Look;
 use plait_base::{BootEpoch, Slot};
@@ -11,7 +12,7 @@ use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
 pub struct Names {
-    /// The start of the process that had each boot epoch first.
+    /// For each node and boot epoch: the number of the process start that first used the epoch.
     lives: BTreeMap<(Slot, BootEpoch), u32>,
 }
 

@@ -1,8 +1,9 @@
 //! Unique keys: no two rows ever have the same value.
 //!
-//! Why it must hold: a node looks for another row with the value when the statement runs, but another node's write may
-//! be ordered before the commit. So every node checks again when it applies the write-set. This check depends only on
-//! the log before it, and refuses the second of two rows with the same value. Every read sees such a state.
+//! Why it must hold: a node checks for a duplicate when the statement runs, but another node's write may be
+//! ordered before the commit. So every node checks again when it applies the write-set. This check depends
+//! only on the preceding log, and refuses the second of two rows with the same value. So no read sees a
+//! duplicate.
 
 use plait_base::Slot;
 use std::collections::BTreeMap;

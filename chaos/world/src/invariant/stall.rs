@@ -1,17 +1,18 @@
-//! Two sound nodes are enough: they answer soon, whatever the third one does.
+//! Two sound (healthy) nodes are enough: they answer promptly, regardless of what the third node does.
 //!
-//! Why it must hold: two nodes that run, are connected and are in sync are a majority. If the third node leads and
-//! falls silent, they elect one of themselves. That takes the longest election time-out, and as long again if the
-//! first vote fails. If the third node had a lease, it expires W later. If the third node does not fall silent but
-//! does not keep up, it gets no new lease after two requests, and W later nobody waits for it. After a restart it gets
-//! none before it keeps up (`consensus::lease`). Each of these happens once, and a node at fault cannot depose a sound
-//! leader (pre-vote, check-quorum).
-//! So if both nodes have been sound for a while, a request to one of them is answered within [`ANSWER_NS_MAX`]. The
-//! answer may be *yes*, *no*, or that this node does not serve now.
-//! A node that was not in sync since its start, or that receives a snapshot, is not sound yet. How long that takes
-//! depends on the size of the state, and `live` checks that it ends.
-//! Not checked: times in which some link between two nodes is bad. A node that reaches only one of the others may
-//! rightly have no leader.
+//! Why it must hold: two nodes that are running, connected and in sync form a majority. If the third node is
+//! the leader and falls silent, they elect a new leader. This takes the longest election time-out, or twice
+//! that if the first vote fails. If the third node had a lease, the lease expires after W (the lease duration
+//! plus a margin for clock drift). If the third node responds but lags, it gets no new lease after two
+//! requests, and after another W no node waits for it. After a restart it gets no lease until it keeps up
+//! (`consensus::lease`). Each of these delays occurs once, and a faulty node cannot depose a sound leader
+//! (pre-vote, check-quorum).
+//! So if both nodes have been sound for a while, each answers a request within [`ANSWER_NS_MAX`]. The answer
+//! may be *yes*, *no*, or that the node is not serving now.
+//! A node is not yet sound if it has not been in sync since its start, or is receiving a snapshot. The time
+//! to catch up depends on the size of the state; `live` checks that the node does catch up.
+//! Not checked: periods in which any link between two nodes is faulty. A node that reaches only one other
+//! node may legitimately have no leader.
 
 use crate::plan::FaultKind;
 use plait_base::Slot;
@@ -20,13 +21,13 @@ use plait_base::Slot;
 /// backlog have settled.
 pub const SETTLED_NS: u64 = 1_500_000_000;
 
-/// Maximum time for the answer to such a request, in nanoseconds. Two rounds of the longest election time-out (16
-/// ticks of 25 ms) are 800 ms, W is 308 ms, and the first lease of a new leader takes another third of L:
-/// together 1.2 s. The rest is for work: a sync of a slow disk under a leader, and the statements of a
-/// transaction in steps of a few rows each.
+/// Maximum time for a sound pair of nodes to answer a request, in nanoseconds. Two rounds of the longest
+/// election time-out (16 ticks of 25 ms) take 800 ms, the wait for an old lease (W) takes 308 ms, and a new
+/// leader's first lease takes another third of the lease duration: 1.2 s in total. The rest allows for work:
+/// a sync of the leader's slow disk, and a transaction's statements, which run in steps of a few rows.
 pub const ANSWER_NS_MAX: u64 = 1_500_000_000;
 
-/// A story mentions a wait of at least this length, in nanoseconds, if it is the longest so far.
+/// Minimum wait, in nanoseconds, that the story of a run mentions. The wait must also be the longest so far.
 pub const TOLD_NS_MIN: u64 = 400_000_000;
 
 #[derive(Debug, Default, Clone, Copy)]
@@ -41,7 +42,7 @@ struct Node {
 #[derive(Debug, Default)]
 pub struct Stalls {
     nodes: [Node; 3],
-    /// Number of requests to a sound pair of nodes that were checked, and the longest wait among them.
+    /// Number of checked requests to a sound pair of nodes, and the longest wait among these requests.
     pub judged: u64,
     pub longest_ns: u64,
 }
@@ -83,7 +84,7 @@ impl Stalls {
         node.runs = runs;
     }
 
-    /// Checks a request that was made on `slot` at `asked_ns`, and that was answered now or still waits.
+    /// Checks a request made on `slot` at `asked_ns`. The request has just been answered or is still waiting.
     pub fn waited(
         &mut self,
         slot: Slot,

@@ -10,11 +10,11 @@ use super::*;
 use crate::workload;
 use plait_base::Draws;
 
-/// Names of the profiles. In `rebuild`, some entries take longer to apply than several leases; half of its
-/// seeds also have faults.
+/// Names of the profiles. In `rebuild`, applying some entries takes longer than several lease periods. Half
+/// of the `rebuild` seeds also have faults.
 pub const PROFILES: [&str; 3] = ["swarm-std", "calm", "rebuild"];
 
-/// Begin and end of each storm, in ms.
+/// Start and end of each storm (a period with faults), in ms.
 const STORMS_MS: [(u64, u64); 3] = [(2500, 8500), (11_000, 17_000), (20_000, 26_500)];
 /// Minimum and maximum number of kinds of faults that a seed enables.
 const KINDS: (u64, u64) = (4, 7);
@@ -26,10 +26,10 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
     let kinds = kinds(seed);
     // A checkpoint can be damaged only after it was written. So with this fault, checkpoints are made more often.
     let often = kinds.contains(&KV_ROT);
-    // If nodes start again and again, or all at once, starts are slow more often. Otherwise no fault
-    // would hit a slow start.
+    // Make slow starts more likely if nodes restart repeatedly or all at once. Otherwise no fault would hit a
+    // slow start.
     let starts = [KILL_ALL, POWER_OFF, CRASH_LOOP].iter().any(|kind| kinds.contains(kind));
-    // A process that dies in a loop has more log to replay, and its deaths are proved less often.
+    // With crash loops, give the process more log to replay, and send proof of its death to its peers less often.
     let loops = kinds.contains(&CRASH_LOOP);
     let faults = match profile {
         "swarm-std" => faults(seed, &kinds),
@@ -41,7 +41,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
     let mut waits = Draws::new(seed, "plan.waits", 0);
     let clock = |slot: u64| {
         let mut d = Draws::new(seed, "plan.clock", slot);
-        // Half of all clocks run at the limit of the promised rate, because a wrong bound shows there.
+        // Half of all clocks run at the maximum allowed drift, where a wrong bound would be exposed.
         let rate_ppm = match d.below(4) {
             0 => 10_000,
             1 => -10_000,
@@ -115,14 +115,14 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
     Some(if profile == "rebuild" { rebuilding(plan) } else { plan })
 }
 
-/// Adds a large table that is copied now and then, a few rows in each step. The time-outs are shorter than a copy, so
-/// it shows if one of them wrongly includes the copy.
+/// Adds a large table that is copied now and then, a few rows per step. A copy takes longer than the
+/// time-outs, which exposes any time-out that wrongly counts the time spent copying.
 fn rebuilding(mut plan: Plan) -> Plan {
     let mut d = Draws::new(plan.seed, "plan.rebuild", 0);
     plan.limits.step_work_max = 4;
     plan.limits.commit_timeout_ms = 700;
     plan.limits.stable_timeout_ms = 600;
-    // If there are faults, the tables must be finished before the first one.
+    // If there are faults, the tables must be ready before the first fault.
     let calm = plan.faults.is_empty();
     plan.step_us = if calm { 2000 } else { 1000 };
     let keys: [u64; 3] = if calm { [6, 8, 10] } else { [2, 3, 4] };
@@ -154,7 +154,7 @@ const RECORDED: &str = "recorded";
 fn loads(seed: u64) -> Vec<LoadPlan> {
     let mut d = Draws::new(seed, "plan.loads", 0);
     let mut kinds = workload::OF_THE_STORE.to_vec();
-    // Each seed has at most one of the workloads that are judged as a whole.
+    // Each seed has at most one workload whose history is judged as a whole.
     kinds.push(RECORDED);
     let wanted = d.between(2, 3) as usize;
     while kinds.len() > wanted {
@@ -164,8 +164,8 @@ fn loads(seed: u64) -> Vec<LoadPlan> {
         *recorded = *d.pick(&plait_load::NAMES[..]);
     }
     let clients_in_all = *d.pick(&[6, 8, 10]) as u32;
-    // A long transaction costs as much as dozens of others. So one client makes all of them, and the other workloads
-    // share the remaining clients.
+    // A long transaction costs as much as dozens of normal ones. So one client runs all long transactions, and
+    // the other workloads share the remaining clients.
     let bulk = u32::from(kinds.contains(&"bulk"));
     let each = (clients_in_all - bulk) / (wanted as u32 - bulk);
     let mut loads: Vec<LoadPlan> = kinds
@@ -277,12 +277,11 @@ pub(super) const MARKED_END: usize = 32;
 /// Faults that strike only when a node reaches some point. They last for at least `WAITING_MS_MIN`.
 const WAITING: [usize; 8] = [TORN, CRASH_ON, POWER_OFF, SYNC_ERROR, KV_ERROR, BAD_ENTRY, FULL, MARKED_END];
 const WAITING_MS_MIN: u64 = 400;
-/// Minimum length of a fault that strikes at a step which nodes rarely reach, such as an election. Also that of the
-/// fault `old_copy`.
+/// Minimum duration of `old_copy`, and of faults that wait for a rare step such as an election.
 const RARE_MS_MIN: u64 = 3000;
 
-/// Minimum length of a crash loop: longer than a request may take. If a process dies only once or twice, that
-/// is the fault `kill`.
+/// Minimum duration of a crash loop: longer than a request may take. The fault `kill` already covers a
+/// process that dies only once or twice.
 const LOOP_MS_MIN: u64 = 2000;
 
 /// The kinds of faults that a seed enables. `throttle` is not among them, because it is one of the
@@ -312,10 +311,10 @@ fn faults(seed: u64, kinds: &[usize]) -> Vec<Fault> {
                 Some(kind) => *kind,
                 None => *d.pick(kinds),
             };
-            // It is worst if several faults hit one node at about the same time.
+            // The hardest case is when several faults hit one node at about the same time.
             let close = d.chance(450) && i > 0;
             let at_ms = match kind {
-                // A node's state is destroyed only while the others are whole, so this happens early in the storm.
+                // A node's state is destroyed only while the other nodes are intact, so these faults come early in the storm.
                 // Later faults then hit the node while it recovers.
                 WIPE | ROT | MISDIRECT | OLD_COPY | MARKED_END => d.between(*from, from + (to - from) / 3),
                 _ if close => (before_ms + d.below(500)).min(*to - 100),
@@ -369,7 +368,7 @@ fn one(kind: usize, d: &mut Draws, victim: Option<u8>) -> FaultKind {
         9 => Crash { node },
         10 => Torn { node },
         11 => {
-            // Most is at risk between a write and its sync, so this point is drawn more often.
+            // The risk is highest between a write and its sync, so this point is drawn more often.
             let point = if d.chance(200) { Point::Persist } else { *d.pick(Point::ALL) };
             let nth_max = if point.is_rare() { 2 } else { 20 };
             CrashOn { node, point, nth: d.between(1, nth_max) as u32, kill: d.chance(300) }

@@ -42,9 +42,9 @@ points! {
     AppendAck => "append_ack", "right after it acknowledged entries";
     /// A candidate has asked for votes.
     VoteAsk => "vote_ask", "right after it asked for votes";
-    /// The node's vote for another one is on disk, and was not sent yet.
+    /// The node's vote for another node is on disk, but has not been sent yet.
     VoteDurable => "vote_durable", "when its vote is on disk and has not left";
-    /// The node has sent its vote for another one.
+    /// The node has sent its vote for another node.
     VoteGrant => "vote_grant", "right after its vote has left";
     /// A candidate has won the election.
     Elected => "elected", "right after it was elected";

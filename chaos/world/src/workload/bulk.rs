@@ -1,4 +1,4 @@
-//! Bulk workload: transactions so long that their statements and their apply are split over several steps.
+//! Bulk workload: transactions so long that executing and applying them takes several steps.
 
 use super::*;
 use crate::invariant::{ledger, whole};

@@ -1,9 +1,9 @@
-//! Cache: clients append numbers to lists of the cache, and read the lists on every node.
+//! Cache: clients append numbers to lists in the cache, and read the lists on every node.
 //!
-//! Each element is written once, so a list shows the exact order of all writes. In a database that confirms writes after their
-//! commit, every two answers must agree on that order, a later answer must not be shorter than an earlier one, and a
-//! transaction must be there whole or not at all. In an `async` database a confirmed element may be missing at the end,
-//! within the rules of the invariant `loss`. A script that fails leaves nothing, and an expired key never comes back.
+//! Each element is written once, so a list shows the exact order of all writes. If a database confirms writes
+//! after their commit, all answers must agree on that order, a list must never become shorter, and
+//! transactions must be atomic. In an `async` database a confirmed element may be missing at the end, as far
+//! as the invariant `loss` allows. A failed script has no effect, and an expired key never comes back.
 
 use super::lists::List;
 use super::*;
@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Number of a database that confirms writes at once.
 const ASYNC_DB: usize = 1;
-/// A database whose keys all expire soon, and the time after which none may be left.
+/// A database whose keys all expire soon. Each key must be gone after `SHORT_NS_MAX`.
 const SHORT_DB: usize = 3;
 const SHORT_NS_MAX: u64 = 1_000_000_000;
 
@@ -27,14 +27,14 @@ pub struct Cache {
     last: Vec<Option<Vec<u64>>>,
     /// Keys that were set to expire, with the time of the answer.
     short: BTreeMap<u64, u64>,
-    /// Elements that a transaction appended to two lists, with the first one.
+    /// Elements that a transaction appended to two lists. Maps each element to the key of the first list.
     both: BTreeMap<u64, usize>,
 }
 
 pub struct Op {
     kind: Kind,
     key: usize,
-    /// Lengths that the answer must show at least, of this list and of the next one.
+    /// Minimum lengths that the answer must show for this list and the next list.
     floors: [usize; 2],
 }
 
@@ -46,7 +46,7 @@ enum Kind {
     AppendAsync,
     /// Sets a key and then its time of expiry.
     SetShort,
-    /// Asks whether such a key exists. If it was found missing before, it must be missing now.
+    /// Asks whether an expiring key exists. If the key was found missing before, it must still be missing.
     ReadShort {
         door: Door,
         key: u64,
@@ -76,7 +76,7 @@ impl Cache {
         (key + 1) % self.lists.len()
     }
 
-    /// `MULTI`, the commands, `EXEC`, in this database.
+    /// Builds a request that runs `commands` between `MULTI` and `EXEC` in database `db`.
     fn request(door: Door, db: usize, commands: &[&[&str]]) -> Request {
         let db = db.to_string();
         let select = ["SELECT", &db];
@@ -97,7 +97,7 @@ impl Cache {
     }
 }
 
-/// The answers of a transaction, which are in the last answer of its request.
+/// Extracts a transaction's results from the answer to `EXEC`, which is the last answer of the request.
 fn of_exec(bytes: &[u8]) -> Vec<Answer> {
     match Answer::all(bytes).expect("a node answers in RESP2").pop() {
         Some(Answer::List(answers)) => answers,
@@ -233,7 +233,7 @@ impl Workload for Cache {
 
     fn last_check(&mut self, _slot: Slot, _results: &[StepResult], _judge: &mut Judge) {}
 
-    /// Reads each list in both databases, at the port of the node's own copy.
+    /// Reads each list in both databases from the node's local replica.
     fn last_requests(&self) -> Vec<Request> {
         let all = (0..self.lists.len()).flat_map(|key| [(0, key), (ASYNC_DB, key)]);
         let lists = all.map(|(db, key)| self.read(Door::Replica, db, [key, self.next_key(key)]));

@@ -1,4 +1,4 @@
-//! Counters in a table, and the values that each may show. All workloads in which clients count use this.
+//! Counters in a table, and the values that each counter may show. Shared by all workloads that use counters.
 
 use super::{Step, column, put};
 use crate::invariant::Judge;

@@ -1,9 +1,9 @@
-//! DDL workload: columns and indexes are added to a table and dropped, while clients count in its rows. No count may
-//! be lost or counted twice.
+//! DDL workload: columns and indexes of a table are added and dropped while clients increment counters in its
+//! rows. No increment may be lost or applied twice.
 //!
-//! A transaction that has read under one table definition must not commit under another. It gets an error, and the
-//! client begins again. An ALTER keeps every row, even if it is written at the same time. Nobody writes the columns
-//! that are added, so each row must have their default value.
+//! A transaction that has read under one table definition must not commit under another. It gets an error,
+//! and the client retries. An ALTER keeps every row, including rows that are written concurrently. No client
+//! writes to the added columns, so they must have their default value in every row.
 
 use super::counts::Counts;
 use super::*;
@@ -22,7 +22,7 @@ pub enum Op {
         key: usize,
         floor: i64,
     },
-    /// Reads a value, then writes it plus one.
+    /// Reads a value, then writes back the value plus one.
     Rewrite {
         key: usize,
         floor: i64,
@@ -53,7 +53,7 @@ const ALTERS: [&str; 11] = [
 /// The value that each added column must have.
 const ADDED: [(&str, Value); 3] = [("tag", Value::Int(7)), ("note", Value::Null), ("spare", Value::Int(-3))];
 
-/// Of 1,000 transactions that write, how many alter the table.
+/// Share of write transactions that alter the table, in thousandths.
 const ALTER_PER_MILLE: u64 = 60;
 
 impl Ddl {
@@ -111,7 +111,7 @@ impl Workload for Ddl {
     fn begun(&mut self, op: &mut Op, _judge: &Judge) {
         match op {
             Op::Read { key, floor } => *floor = self.counts.of(*key).floor(),
-            // A session begins before it reads, so it must see at least this.
+            // A session begins before it reads, so the read must return at least the current floor.
             Op::Rewrite { key, floor, counted } => {
                 *floor = self.counts.of(*key).floor();
                 self.counts.of(*key).begin();
@@ -166,7 +166,7 @@ impl Workload for Ddl {
 
     fn last_check(&mut self, slot: Slot, results: &[StepResult], judge: &mut Judge) {
         for key in 0..self.counts.len() {
-            // The column `n` comes right after `id`, wherever that is.
+            // The position of `id` may vary, but the column `n` always comes right after it.
             let row = ints(results, key).into_iter().next();
             let at = row.as_ref().and_then(|row| row.iter().position(|v| *v == key as i64));
             let value = row.zip(at).and_then(|(row, at)| row.get(at + 1).copied());

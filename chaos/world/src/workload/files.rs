@@ -1,9 +1,11 @@
-//! Files: clients of every node append to logs, overwrite files, change owners, exchange names and use directories as locks.
+//! Files: clients on every node append to logs, overwrite files, change owners, exchange names and use
+//! directories as locks.
 //!
-//! Every change has the number of its transaction: as the content that it writes, or as the owner that it sets. So an answer shows
-//! which changes it contains. Appended records must have one order on all nodes. Owners and contents are registers, which
-//! must be linearizable. Two names that are exchanged must always both be there. Only one client at a time may have
-//! created a directory. Clients also do things in several requests (`scene`): they count under a lock, and use a removed file.
+//! Every change carries its transaction number, as the written content or as the new owner. So an answer
+//! shows which changes it contains. Appended records must have the same order on all nodes. Owners and
+//! contents are registers, which must be linearizable. When two names are exchanged, both must exist at all
+//! times. Only one client at a time may hold a lock directory. Some tasks take several requests (`scene`):
+//! counting under a lock, and using a removed file.
 
 mod scene;
 
@@ -19,7 +21,8 @@ use plait_replica::{Reply, Request};
 use scene::Scene;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Bytes of one record in a log, and of a content that is too long for Raft's log; see `Limits::files_logged_bytes`.
+/// Size of one record in a log file. `CONTENT_BYTES` is the size of a content that is too large for the Raft
+/// log; see `Limits::files_logged_bytes`.
 const RECORD_BYTES: usize = 8;
 const CONTENT_BYTES: usize = 64;
 /// The directories `/var` and `/app/etc`.
@@ -27,8 +30,8 @@ const VAR: Ino = Ino(2);
 const ETC: Ino = Ino(7);
 /// The names that are exchanged, in `/app/etc`.
 const PAIR: [&str; 2] = ["one", "other"];
-/// The files of each key, in `/var`: clients add to the first one wherever it ends, overwrite the second one, and count in the third
-/// one under a lock.
+/// The files of each key, in `/var`. Clients append to `log`, overwrite `blob`, and count in `count` under a
+/// lock.
 const FILES: [&str; 3] = ["log", "blob", "count"];
 const LOG: usize = 0;
 const BLOB: usize = 1;
@@ -37,26 +40,26 @@ const COUNT: usize = 2;
 pub struct Files {
     plan: LoadPlan,
     keys: Vec<Key>,
-    /// The number in each record and content that was written.
+    /// Maps the hash of each written record or content to the transaction number that it contains.
     written: BTreeMap<Digest, u64>,
-    /// Locks that clients could not release, with the number of the key.
+    /// Locks that clients could not release: (node, key, owner).
     left: Vec<(Slot, usize, u64)>,
-    /// The present life of each node, at the end of the run.
+    /// Number of each node's current session (`life`) at the end of the run.
     lives: [u32; 3],
 }
 
-/// What clients know of the objects with one number.
+/// The clients' knowledge of the objects that belong to one key.
 #[derive(Default)]
 struct Key {
-    /// The files that answers have named.
+    /// Inodes of the key's files, once an answer has returned them.
     files: [Option<Ino>; FILES.len()],
     log: List,
     count: List,
-    /// The log's owner is a register.
+    /// Operations on the log file's owner, which is checked as a register.
     owners: Vec<Done>,
-    /// The blob's whole content is a register.
+    /// Operations on the blob's whole content, which is checked as a register.
     contents: Vec<Done>,
-    /// Number of names of the pair that were confirmed.
+    /// For each name in `PAIR`: true once it is known to exist.
     paired: [bool; 2],
     lock: Lock,
 }
@@ -64,21 +67,22 @@ struct Key {
 /// A directory that one client at a time can create.
 #[derive(Default)]
 struct Lock {
-    /// The creation that was confirmed last, and since when; `None`: the directory may have been removed since.
+    /// Transaction number and time of the last confirmed creation. `None` if the directory may have been removed
+    /// since then.
     held: Option<(u64, u64)>,
-    /// Removals that may still take effect, because they have no clear answer.
+    /// Removals that may still take effect, because their outcome is unknown.
     removals: BTreeSet<u64>,
-    /// Time at which the last removal got a clear answer.
+    /// Time at which the last removal got a definite answer.
     removed_ns: u64,
 }
 
 pub struct Op {
     kind: What,
     key: usize,
-    /// Lengths that the log and the count must have at least.
+    /// Minimum lengths of the files `log` and `count`.
     floors: [usize; 2],
     scene: Option<Scene>,
-    /// What was wrong in an answer before the last one.
+    /// Error found in an intermediate answer of this transaction.
     wrong: Option<String>,
 }
 
@@ -100,9 +104,9 @@ enum What {
     ReadCount,
     /// Counts under a lock.
     Count,
-    /// Releases the lock of an earlier transaction, which ended without a clear answer.
+    /// Releases the lock of an earlier transaction that ended without a definite answer.
     Release(u64),
-    /// Uses a file that it has removed.
+    /// Removes an open file and continues to use it.
     UseRemoved,
 }
 
@@ -113,7 +117,7 @@ impl What {
     }
 }
 
-/// The number of a transaction, once for each eight bytes, with the hash of all.
+/// Builds a content by repeating the eight-byte transaction number `n`. Returns its hash and its bytes.
 fn content_of(n: u64, bytes: usize) -> (Digest, Bytes) {
     let bytes: Bytes = n.to_le_bytes().repeat(bytes / RECORD_BYTES).into();
     (name_of(&bytes), bytes)
@@ -156,7 +160,8 @@ impl Files {
         parts.iter().map(number).collect()
     }
 
-    /// The next thing to do with this key, and whether its objects must be made first.
+    /// Chooses the next operation for this key. If a required file is not known yet, the operation creates it or
+    /// looks it up instead.
     fn choose(&self, key: usize, draws: &mut Draws) -> What {
         let Key { files, paired, .. } = &self.keys[key];
         let reads = draws.chance(self.plan.read_per_mille);
@@ -218,7 +223,7 @@ impl Files {
             (What::Exchange, Answer::Attr(_) | Answer::Done) => {}
             (What::ListPair, Answer::List(entries, _)) => return self.check_pair(op.key, entries),
             (What::Lock, Answer::Attr(_)) => {
-                // The directory existed from that confirmation on, and nobody had begun to remove it.
+                // The directory has existed since its last confirmed creation, and no client has begun to remove it.
                 if let Some((other, since)) = key.lock.held.filter(|(_, since)| *since < begun_ns) {
                     return Err(format!(
                         "{n} has created the directory that {other} had created at {since} ns"
@@ -378,7 +383,7 @@ impl Workload for Files {
                 Ok(())
             }
             _ => {
-                // It may take effect at any later time.
+                // The operation may take effect at any later time.
                 let begun = end.begun_ns != u64::MAX;
                 let kind = Did::Write(end.at.op as i64);
                 let done = Done { op: end.at.op, begun_ns: end.begun_ns, ended_ns: u64::MAX, kind };
@@ -402,7 +407,8 @@ impl Workload for Files {
 
     fn last_check(&mut self, _slot: Slot, _results: &[StepResult], _judge: &mut Judge) {}
 
-    /// Reads the nodes' lives, and each log, each count and the locks there. Then fetches all contents.
+    /// Reads each node's session number (`life`), each `log` and `count` file, and the locks on `count`. Then
+    /// fetches all contents.
     fn last_requests(&self) -> Vec<Request> {
         let lives = Slot::ALL.map(|slot| Files::ask(Query::Life { slot }));
         let of_file =

@@ -28,11 +28,11 @@ enum Kind {
     Bump {
         text: bool,
     },
-    /// A transaction in SQL, sent as one request. `lock`: it first reads the row with FOR UPDATE.
+    /// A SQL transaction, sent as one request. If `lock` is true, it first reads the row with FOR UPDATE.
     Tell {
         lock: bool,
     },
-    /// Reads a value, then writes it plus one.
+    /// Reads a value, then writes back the value plus one.
     Rewrite {
         lock: bool,
     },

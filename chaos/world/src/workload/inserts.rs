@@ -19,7 +19,7 @@ pub struct Inserts {
 }
 
 pub enum Op {
-    /// The id that the node returned for the row, in a session; 0 before that.
+    /// In a session, holds the id that the node returned for the row; 0 until the node has answered.
     Insert(i64),
     Delete(i64),
 }
@@ -62,7 +62,7 @@ impl Workload for Inserts {
     fn next(&mut self, at: At, _judge: &Judge, draws: &mut Draws) -> Task<Op> {
         let delete = draws.chance(self.plan.read_per_mille) && !self.there.is_empty();
         let op = if delete {
-            // Mostly the newest row is deleted, because a node that forgets would give its id again.
+            // Usually delete the newest row, because a node that forgets its used ids would reuse that row's id.
             let n = self.there.len();
             let (id, owner) =
                 self.there.remove(if draws.chance(700) { n - 1 } else { draws.below(n as u64) as usize });

@@ -1,24 +1,25 @@
-//! Lists to which clients append unique elements, as far as answers have shown them.
+//! Tracks what answers have revealed about lists of unique, appended elements.
 //!
-//! Every two answers must agree on the order of the elements, and a later answer must not be shorter than an earlier one.
+//! All answers must agree on the order of the elements, and a later answer must not be shorter than an
+//! earlier one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What clients know of one list.
+/// The clients' knowledge of one list.
 #[derive(Default)]
 pub struct List {
     /// The longest content that a client has seen.
     known: Vec<u64>,
-    /// Places of elements that are beyond it.
+    /// Elements beyond the end of `known`, by position.
     placed: BTreeMap<usize, u64>,
-    /// Length that every later answer must have at least.
+    /// Minimum length of the list in every later answer.
     pub floor: usize,
     /// Elements whose write was refused.
     pub refused: BTreeSet<u64>,
 }
 
 impl List {
-    /// A client was told at which place its element is.
+    /// Records that a client was told that its element is at position `at`.
     pub fn place(&mut self, at: usize, element: u64) -> Result<(), String> {
         match self.known.get(at).or(self.placed.get(&at)) {
             Some(other) if *other != element => {
@@ -32,7 +33,7 @@ impl List {
         }
     }
 
-    /// A client has read the list. `floor`: the length that was confirmed when it began.
+    /// Checks a read of the list. `floor` is the confirmed length at the time when the read began.
     pub fn read(&mut self, floor: usize, found: &[u64]) -> Result<(), String> {
         if found.len() < floor {
             return Err(format!("it has {} elements, and {floor} were there before", found.len()));

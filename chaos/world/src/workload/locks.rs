@@ -1,6 +1,6 @@
-//! Locks workload: a client takes a named lock, reads a counter and, in another transaction, writes it plus one. Only
-//! the lock prevents two clients from doing this at the same time. If a lock was given away while its holder's node
-//! was cut off, the old holder must not be able to write any more.
+//! Locks workload: a client takes a named lock, reads a counter, and writes back the value plus one in
+//! another transaction. Only the lock prevents two clients from doing this at the same time. If a lock passed
+//! to another client while its holder's node was cut off, the old holder must no longer be able to write.
 
 use super::counts::Counts;
 use super::*;
@@ -83,7 +83,7 @@ impl Workload for Locks {
             Error::After { error, .. } => matches!(**error, Error::LockLost { .. }),
             error => matches!(error, Error::LockLost { .. }),
         };
-        // If the lock was given away, this error is the correct answer.
+        // If the client has lost the lock, this error is the correct answer.
         if !end.error.is_some_and(lost) {
             defect(end, judge);
         }

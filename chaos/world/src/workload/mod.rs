@@ -31,7 +31,8 @@ use crate::plan::LoadPlan;
 use plait_base::{Draws, Outcome, Slot};
 use plait_sql::{Change, Column, ColumnType, Error, Isolation, Step, StepResult, TableDef, Value};
 
-/// Workloads of the store that only the simulator has. They use its knowledge of each transaction, or lists of steps.
+/// Store workloads that run only in the simulator. They need the simulator's knowledge of each transaction,
+/// or they send lists of steps.
 pub const OF_THE_STORE: [&str; 11] = [
     "transfers",
     "bulk",
@@ -57,8 +58,7 @@ pub fn names() -> Vec<&'static str> {
 pub enum Form {
     /// One request with begin, steps and commit.
     Script(Isolation),
-    /// Steps outside a transaction. They are a transaction of their own, which the node may run
-    /// again after a conflict.
+    /// Steps in autocommit mode. They form an implicit transaction, which the node may retry after a conflict.
     Auto,
     /// SQL text, in one request.
     Text,
@@ -118,12 +118,12 @@ pub enum Next {
 pub struct End<'a> {
     pub at: At,
     pub outcome: Outcome,
-    /// Results of its last request, if that succeeded.
+    /// Results of the transaction's last request, if the request succeeded.
     pub results: &'a [StepResult],
     pub error: Option<&'a Error>,
     /// The answer, if a room other than the store gave it.
     pub reply: Option<&'a plait_replica::Reply>,
-    /// When its first statement reached the node; `u64::MAX` if none did.
+    /// When the transaction's first statement reached the node; `u64::MAX` if no statement did.
     pub begun_ns: u64,
 }
 
@@ -133,8 +133,8 @@ pub trait Workload {
     /// Steps that insert the rows which exist before the first transaction.
     fn rows(&self) -> Vec<Step>;
     fn next(&mut self, at: At, judge: &Judge, draws: &mut Draws) -> Task<Self::Op>;
-    /// Called when the transaction's first statement reaches a node. It sees at least everything that was
-    /// acknowledged before.
+    /// Called when the transaction's first statement reaches a node. The transaction sees at least everything
+    /// acknowledged before this moment.
     fn begun(&mut self, _op: &mut Self::Op, _judge: &Judge) {}
     /// Returns the next step of a transaction. Steps (*stages*) are counted from 0. `last` has the results
     /// of the previous one.
@@ -146,13 +146,13 @@ pub trait Workload {
     fn done(&mut self, op: Self::Op, end: &End, judge: &mut Judge);
     /// The reads that are made on each node at the end of the run.
     fn last_read(&self) -> Vec<Step>;
-    /// Checks the results of those reads.
+    /// Checks the results of `last_read`.
     fn last_check(&mut self, slot: Slot, results: &[StepResult], judge: &mut Judge);
     /// Requests to rooms other than the store, which are made on each node at the end of the run.
     fn last_requests(&self) -> Vec<plait_replica::Request> {
         Vec::new()
     }
-    /// Checks the answer to the `n`-th of those requests.
+    /// Checks the answer to the `n`-th request of `last_requests`.
     fn last_reply(&mut self, _slot: Slot, _n: usize, _reply: &plait_replica::Reply, _judge: &mut Judge) {}
     /// Called when everything was read. Judges the history as a whole.
     fn judged(&mut self, _judge: &mut Judge) {}
@@ -161,9 +161,9 @@ pub trait Workload {
 /// Everything that a running transaction may use.
 pub struct Run<'a> {
     pub at: At,
-    /// True if all its statements are sent as one request.
+    /// True if all statements of the transaction are sent as one request.
     pub script: bool,
-    /// When its first statement reached the node; meaningless before that.
+    /// When the transaction's first statement reached the node. Not valid until then.
     pub begun_ns: u64,
     pub judge: &'a mut Judge,
     pub draws: &'a mut Draws,
@@ -188,7 +188,7 @@ pub trait Load {
     fn done(&mut self, client: usize, end: &End, judge: &mut Judge);
     fn last_read(&self) -> Vec<Step>;
     fn last_check(&mut self, slot: Slot, results: &[StepResult], judge: &mut Judge);
-    /// SQL statements that create its tables, one request each.
+    /// SQL statements that create the workload's tables, one request each.
     fn texts(&self) -> Vec<String> {
         Vec::new()
     }
@@ -345,7 +345,7 @@ fn column(results: &[StepResult], n: usize, column: usize) -> Vec<i64> {
     ints(results, n).into_iter().filter_map(|row| row.get(column).copied()).collect()
 }
 
-/// True for an error that is a defect: no client may get it, whatever fault is in force.
+/// True if the error indicates a defect: no client may get it under any fault.
 pub fn unexpected(error: &Error) -> bool {
     if let Error::After { error, .. } = error {
         return unexpected(error);

@@ -16,10 +16,10 @@ const OPEN_MAX: usize = 4;
 
 pub struct Orders {
     plan: LoadPlan,
-    /// Acknowledged orders that no running transaction cancels.
+    /// Acknowledged orders, except those that a running transaction is cancelling.
     orders: BTreeSet<i64>,
     cancelled: BTreeSet<i64>,
-    /// Acknowledged lines of these orders: the line and its order.
+    /// Acknowledged lines of the orders in `orders`. Maps each line to its order.
     lines: BTreeMap<i64, i64>,
 }
 

@@ -1,15 +1,15 @@
-//! Rebuild workload: a large table is altered again and again in a way that copies every row, while
-//! other clients go on.
+//! Rebuild workload: a large table is altered repeatedly while other clients keep working. Each ALTER copies
+//! every row.
 //!
-//! An entry that takes longer to apply than several leases must cost no node its lease and make no outcome unknown
-//! (`invariant::busy`). Each row must keep its value.
+//! Applying such an entry may take longer than several lease periods. Even so, no node may lose its lease and
+//! no outcome may become unknown (`invariant::busy`). Each row must keep its value.
 
 use super::*;
 
 const TABLE: &str = "stock";
-/// Number of rows for each key of the plan. Copying them takes about as many units of work.
+/// Number of rows for each key of the plan. Copying takes about one unit of work per row.
 const ROWS_A_KEY: u32 = 250;
-/// In each row the column `code` has the value of `id` times this.
+/// In each row, `code` equals `id` multiplied by this factor.
 const CODE: i64 = 7;
 
 pub struct Rebuild {

@@ -68,7 +68,7 @@ impl Recording {
         self.text.push('\n');
     }
 
-    /// Name of the consistency model that its transactions must satisfy.
+    /// Name of the consistency model that the workload's transactions must satisfy.
     fn model(&self) -> &'static str {
         match self.isolation {
             _ if self.workload.service() == Service::Cache => "linearizable",
@@ -133,7 +133,7 @@ fn got(result: Option<&StepResult>) -> Got {
     }
 }
 
-/// The only request of a transaction of the cache.
+/// Builds the single request of a cache transaction.
 fn to_cache(txn: &mut Txn) -> Request {
     let Do::Send(text) = txn.script.step(None) else { unreachable!("it begins with a request") };
     let door = if txn.begin == (Begin::Request { replica: true }) { Door::Replica } else { Door::Primary };
@@ -156,7 +156,7 @@ fn from_cache(reply: &Reply, judge: &mut Judge) -> Got {
     }
 }
 
-/// Adds the database to a statement, because a session of the simulator has none of its own.
+/// Adds the database to a statement, because simulated sessions have no default database.
 fn in_shop(statement: &str) -> String {
     format!("USE shop; {statement}")
 }
@@ -227,7 +227,7 @@ impl Load for Recording {
             && let got = end.reply.map_or_else(|| got(end.results.last()), |reply| from_cache(reply, judge))
             && let Do::Rollback(_) = txn.script.step(Some(&got))
         {
-            // Its only statement found nothing to change.
+            // The transaction's only statement found nothing to change.
             outcome = plait_load::Outcome::No;
         }
         let value = match outcome {

@@ -13,7 +13,7 @@ const SEATS_A_KEY: u32 = 4;
 
 pub struct Seats {
     plan: LoadPlan,
-    /// The seat of each acknowledged row that no running transaction changes, by the row's id.
+    /// Maps the id of each acknowledged row to its seat. Excludes rows that a running transaction is changing.
     there: BTreeMap<i64, i64>,
     /// Ids of rows that were certainly deleted.
     gone: BTreeSet<i64>,

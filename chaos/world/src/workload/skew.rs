@@ -71,7 +71,7 @@ impl Workload for Skew {
             let op = if draws.chance(500) { Op::Look { pair } } else { Op::Peek { hall: pair } };
             return Task { form: Form::Script(Isolation::RepeatableRead), writes: Writes::Nothing, op };
         }
-        // Both ways to have reads certified must be sufficient.
+        // Reads are certified with FOR UPDATE or at SERIALIZABLE. Each of the two must be sufficient alone.
         let (isolation, lock) =
             *draws.pick(&[(Isolation::RepeatableRead, true), (Isolation::Serializable, false)]);
         let op = match draws.below(5) {
@@ -106,7 +106,7 @@ impl Workload for Skew {
                         set(DUTY, &[*pair, *who], "present", Change::To(Value::Int(0))),
                         ledger,
                     ]),
-                    // Somebody has left already. Both are called back, so that the next clients can leave.
+                    // One person is already off duty. Put both back on duty, so that later clients can take one off again.
                     _ => Next::Run(vec![
                         set(DUTY, &[*pair, 0], "present", Change::To(Value::Int(1))),
                         set(DUTY, &[*pair, 1], "present", Change::To(Value::Int(1))),

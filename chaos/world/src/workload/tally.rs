@@ -67,7 +67,7 @@ impl Workload for Tally {
         let began = end.begun_ns != u64::MAX;
         match (end.reply, end.outcome) {
             (Some(Reply::Tally(value)), _) => {
-                // The answer to an addition contains the addition itself.
+                // The value returned by an addition already includes that addition.
                 let floor = op.floor + i64::from(op.adds);
                 self.counts.read(op.key, floor, Some(*value), end.at.slot, judge);
                 if op.adds {

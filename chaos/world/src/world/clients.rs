@@ -27,7 +27,7 @@ pub(super) struct Client {
     local: usize,
     home: Slot,
     at: Slot,
-    /// The client's session, and the start (*life*) of the node's process to which it belongs.
+    /// The client's session, and the start number (`life`) of the node process that owns the session.
     session: Option<(SessionId, u32)>,
     running: Option<Running>,
     draws: Draws,
@@ -70,7 +70,8 @@ pub(super) struct Ask {
     request: Request,
 }
 
-/// Number of the clerk in a ticket. The low 12 bits of a ticket are the number of its client.
+/// Client number of the clerk, which creates the tables and makes the final reads. The low 12 bits of a
+/// ticket hold the client number.
 const CLERK: usize = 0xfff;
 /// Maximum time that a client waits for one answer. After that the outcome is unknown.
 const PATIENCE_NS: u64 = 9_000 * MS;
@@ -330,7 +331,7 @@ impl World {
         }
     }
 
-    /// Checks that a confirmed content is on two disks, if no node has lost its own.
+    /// Checks that each confirmed file content is on two disks, unless a node has lost its disk.
     fn check_contents(&mut self) {
         let lost = self.hosts.iter().any(|host| host.destroyed || host.wiped || host.from_copy);
         for name in std::mem::take(&mut self.judge.confirmed) {
@@ -351,7 +352,7 @@ impl World {
                 let Some(next) = self.loads[client.load].more(client.local, &reply) else {
                     return self.end_request(c, &reply);
                 };
-                // Some clients take their time, for example while they have a lock.
+                // Some clients pause between requests, for example while they hold a lock.
                 let load = &self.plan.loads[client.load];
                 let think_us = if client.draws.chance(500) { load.pause_us } else { load.think_us };
                 let think_ns = client.draws.below(think_us * 2000);
@@ -362,7 +363,7 @@ impl World {
             reply,
             plait_replica::Reply::Store(_) | plait_replica::Reply::Refused(_) | plait_replica::Reply::Done
         ) {
-            // Either the clerk asked, or a client that has stopped waiting.
+            // The request came from the clerk, or from a client that has stopped waiting.
             if c == CLERK {
                 self.clerk_replied(slot, ticket, Ok(Reply::default()), Some(&reply));
             }
@@ -371,7 +372,8 @@ impl World {
         self.replied_sql(slot, ticket, reply.into_sql());
     }
 
-    /// Ends a transaction that a room other than the store has answered, or that the node itself has refused.
+    /// Ends a transaction after an answer from a room other than the store, or after a refusal by the node
+    /// itself.
     fn end_request(&mut self, c: usize, reply: &plait_replica::Reply) {
         match reply {
             plait_replica::Reply::Refused(refusal) => {
@@ -426,7 +428,7 @@ impl World {
         let next = match stage {
             Stage::Whole | Stage::Commit => {
                 if form == Form::Statements && self.clients[c].draws.chance(700) {
-                    // The node itself must release what the session still has.
+                    // The node itself must release everything that the session still holds.
                     self.leave_session(c);
                 }
                 return self.end(c, Outcome::Yes, &reply.results, None);
@@ -465,7 +467,8 @@ impl World {
         self.request(c, Request::Store(request), think_ns);
     }
 
-    /// True if a client waits for the answer to a request that may commit, on a node for which `on` returns true.
+    /// True if a client is waiting for the answer to a request that may commit. Only nodes selected by `on`
+    /// count.
     pub(super) fn write_under_way(&self, on: impl Fn(Slot) -> bool) -> bool {
         self.clients.iter().filter_map(|c| c.running.as_ref()).any(|r| {
             let commits = r.writes && matches!(r.stage, Stage::Whole | Stage::Commit);
@@ -507,7 +510,7 @@ impl World {
         }
     }
 
-    /// Ends the client's session. The node rolls back what was open.
+    /// Ends the client's session. The node rolls back any open transaction.
     fn leave_session(&mut self, c: usize) {
         let slot = self.clients[c].running.as_ref().map_or(self.clients[c].at, |r| r.at.slot);
         if let Some((session, life)) = self.clients[c].session.take()
@@ -582,7 +585,7 @@ impl World {
                 self.marks.set(Mark::MinorityRefusedRead);
             }
         }
-        // Only one node serves the cache's writes. In the simulation nobody passes its clients on.
+        // Only one node serves cache writes, and the simulation does not forward clients to that node.
         let is_elsewhere = self.plan.loads[self.clients[c].load].kind.starts_with("cache");
         if self.plan.faults.is_empty()
             && !is_elsewhere

@@ -17,7 +17,8 @@ pub struct Clock {
     rate_ppm: i64,
     /// Difference between the calendar clock and true time, in microseconds.
     wall_us: i64,
-    /// True if the clock stands still. The lease protocol assumes that no clock does; only a planted bug sets this.
+    /// True if the clock is stopped. The lease protocol assumes that clocks never stop; only a planted bug sets
+    /// this.
     standing: bool,
 }
 
@@ -56,7 +57,7 @@ impl Clock {
         let million = i128::from(MILLION);
         let passed = wanted * million / (million + i128::from(self.rate_ppm));
         let mut due_ns = self.anchor_true_ns.saturating_add(passed as u64).max(from_ns);
-        // Both calculations round, so the exact instant is found with the clock itself.
+        // Both conversions round, so find the exact instant by reading the clock at nearby times.
         while due_ns > from_ns && self.mono_ns(due_ns - 1) >= mono.0 {
             due_ns -= 1;
         }

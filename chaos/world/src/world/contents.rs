@@ -1,7 +1,7 @@
-//! A node's simulated storage of files' contents.
+//! A node's simulated storage for file contents.
 //!
-//! Chunks can be read as soon as they are written. A power loss takes those that were not synced, and the end of the process
-//! alone takes none.
+//! Chunks can be read as soon as they are written. Unsynced chunks are lost on a power loss, but survive if
+//! only the process ends.
 
 use plait_base::contents::{Answer, Contents, Op};
 use plait_base::{Bytes, Digest, SetHash, disk};
@@ -23,7 +23,8 @@ impl SimContents {
         }
     }
 
-    /// Ends an operation. `full`: the disk has no space, so the chunks of a `Keep` are not stored.
+    /// Completes an operation. If `full` is true, the disk has no space, so the chunks of a `Keep` are not
+    /// stored.
     pub fn finish(&mut self, op: Op, full: bool) -> Option<Answer> {
         match op {
             Op::Keep { token, chunks, .. } if full => {
@@ -56,12 +57,12 @@ impl SimContents {
         self.chunks.get(name).is_some_and(|(_, durable)| *durable)
     }
 
-    /// A node opens the storage, which syncs what an earlier process had written.
+    /// Opens the storage. This syncs all chunks written by an earlier process.
     pub fn open(&mut self) {
         self.chunks.values_mut().for_each(|(_, durable)| *durable = true);
     }
 
-    /// The machine has lost its power, and with it what was not synced.
+    /// Simulates a power loss: all unsynced chunks are lost.
     pub fn power_loss(&mut self) {
         self.chunks.retain(|_, (_, durable)| *durable);
     }

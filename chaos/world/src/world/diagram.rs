@@ -17,7 +17,7 @@ pub struct Message {
     pub from_ns: u64,
     /// When the frame arrives; `None` if it was lost.
     pub to_ns: Option<u64>,
-    /// For each message in the frame that is about the log: its kind, and the first and last index.
+    /// For each log-related message in the frame: its kind, and its first and last index.
     pub places: Vec<(Sign, u64, u64)>,
     /// Ids of the write-sets in this frame that are on their way to the leader, and have no index yet.
     pub forwards: Vec<ProposalId>,
@@ -39,7 +39,7 @@ pub struct Op {
     pub seqno: Option<u64>,
 }
 
-/// Maximum number of frames. In a longer run the first ones are dropped.
+/// Maximum number of recorded frames. Above this limit, the oldest frames are dropped.
 const MESSAGES_MAX: usize = 60_000;
 
 #[derive(Debug, Default)]
@@ -52,7 +52,7 @@ pub struct Diagram {
     pub ordered: BTreeMap<u64, (u64, ProposalId)>,
 }
 
-/// Describes a frame. Its kind is that of the message that matters most to a reader.
+/// Describes a frame. The frame is labelled with the kind of its most important message.
 fn about(from: Slot, to: Slot, bytes: &Bytes) -> Message {
     const BY_WEIGHT: [(Sign, &str); 6] = [
         (Sign::VoteAsk, "vote asked for"),
@@ -107,9 +107,11 @@ impl Diagram {
         }
     }
 
-    /// Returns the positions of the frames that took part in ordering this write-set. These are: the proposal on its
-    /// way to the leader; each append that carries it until it is acknowledged; and, for each pair of nodes, the first
-    /// message that confirms it as on disk, and the first that announces it as stable.
+    /// Returns the positions of the frames that helped to order this write-set:
+    /// - the proposal on its way to the leader;
+    /// - each append that carries the write-set, until the write-set is acknowledged;
+    /// - for each pair of nodes, the first message that reports it as durable, and the first that reports it as
+    ///   stable.
     pub fn way(&self, seqno: u64) -> Vec<usize> {
         let Some((place, id)) = self.ordered.get(&seqno) else { return Vec::new() };
         let mut sent = [[false; 3]; 3];

@@ -1,20 +1,21 @@
-//! A node's simulated disk. It may lose whatever was not synced.
+//! A node's simulated disk. It may lose any data that was not synced.
 //!
-//! There is a durable image, and the batches that no sync has covered yet. One sync runs at a time, and covers the
+//! The disk consists of a durable image and the unsynced batches. One sync runs at a time, and covers the
 //! batches that were queued when it began.
-//! After a *kill*, a prefix of the running batch is written, because the kernel survives the process. After a *power
-//! loss*, each unsynced operation is lost, kept, or torn at sectors of 512 bytes, independently of the others. A later
-//! one may survive an earlier one. A write to a file whose creation was lost is lost too.
+//! After a *kill*, a prefix of the running batch is written, because the kernel survives the process. After a
+//! *power loss*, each unsynced operation is independently lost, kept, or torn at sectors of 512 bytes. A
+//! later operation may survive even if an earlier one is lost. If a file's creation is lost, writes to the
+//! file are lost too.
 //! Invariant: an operation whose `Persist` was reported is in the durable image, in order.
-//! Left out: disks that report a sync which did not happen. No protocol survives that on a majority. Only a
-//! planted bug does it.
+//! Not simulated, except as a planted bug: disks that report a sync without doing it. No protocol survives a
+//! majority of such disks.
 
 use plait_base::disk::{Disk, Error, File, Op, Persist, Read};
 use plait_base::{Bytes, Digest, Draws};
 use std::collections::{BTreeMap, VecDeque};
 
 const SECTOR_BYTES: usize = 512;
-/// Number of the newest writes that are never damaged, because damage there could look like a torn tail.
+/// Number of most recent writes that faults never damage, because such damage could look like a torn tail.
 const ROT_DISTANCE_WRITES: usize = 8;
 /// Number of writes that are remembered, so that a fault can damage one of them.
 const ROT_MEMORY_WRITES: usize = 64;
@@ -51,7 +52,8 @@ pub struct SimDisk {
     claimed: Vec<Persist>,
     /// Writes that have reached the image, or may have, since the last call of [`journal`](Self::journal).
     journal: Vec<Op>,
-    /// A file that was written to although it does not exist. Only a node that took a failed write for done does that.
+    /// A file that was written to although it does not exist. This happens only if a node treated a failed write
+    /// as successful.
     pub astray: Option<File>,
 }
 
@@ -93,8 +95,8 @@ impl SimDisk {
         Some((token, self.start()))
     }
 
-    /// The running sync fails: each operation that it covered is on disk or lost. Returns the first
-    /// token that was not done.
+    /// Fails the running sync: each of its operations either reaches the disk or is lost. Returns the token of
+    /// the first failed batch.
     pub fn sync_failed(&mut self, draws: &mut Draws) -> Option<u64> {
         let token = self.syncing.first()?.token;
         let batch = std::mem::take(&mut self.syncing);
@@ -102,8 +104,8 @@ impl SimDisk {
         Some(token)
     }
 
-    /// The disk is full, so only some operations of the running sync are done. Returns the first
-    /// token that was not done.
+    /// Simulates a full disk: only some operations of the running sync are performed. Returns the token of the
+    /// first failed batch.
     pub fn refused(&mut self, draws: &mut Draws) -> Option<u64> {
         let token = self.syncing.first()?.token;
         let ops: Vec<Op> = std::mem::take(&mut self.syncing).into_iter().flat_map(|p| p.ops).collect();
@@ -205,8 +207,8 @@ impl SimDisk {
         }
     }
 
-    /// The process ends, and the kernel continues. A prefix of the running batch is written, and perhaps a part of the
-    /// next write. Batches that were only queued never left the process.
+    /// Simulates a killed process whose kernel keeps running. A prefix of the running batch is written, and
+    /// perhaps part of the next write. Queued batches are lost, because they never left the process.
     pub fn killed(&mut self, draws: &mut Draws) -> Loss {
         for op in std::mem::take(&mut self.claimed).into_iter().flat_map(|persist| persist.ops) {
             self.apply(op);
@@ -251,8 +253,8 @@ impl SimDisk {
         Some((file, place))
     }
 
-    /// Simulates a misdirected write: moves one of the older writes of the log to the position of another one, and
-    /// leaves zeros at its own position. Returns its own position; `None` if there are no two such writes.
+    /// Simulates a misdirected write: moves an older log write to the position of another write, and leaves zeros
+    /// at the original position. Returns the original position; `None` if there is no suitable pair of writes.
     pub fn misdirect(&mut self, draws: &mut Draws) -> Option<(File, u64)> {
         let old = self.written.len().checked_sub(ROT_DISTANCE_WRITES)?;
         let of_log = |(file, _, bytes): &&(File, u64, usize)| *file != File::Identity && *bytes > 0;

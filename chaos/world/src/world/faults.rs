@@ -1,8 +1,9 @@
-//! Faults: begins each fault of the plan at its time, and ends it.
+//! Faults: starts and ends each fault of the plan at the scheduled time.
 //!
-//! A fault is skipped if it cannot strike (the node is already down), or if nobody could survive it (it would destroy
-//! the last whole copy). It then counts as a fault without effect. At any time at most one node's durable state is
-//! destroyed, and only while the two others are whole. So every violation is a bug and not bad luck.
+//! A fault is skipped if it cannot strike (the node is already down), or if no system could survive it (it
+//! would destroy the last intact copy). A skipped fault counts as having no effect. At any time at most one
+//! node's durable state is destroyed, and only while the other two are intact. So every violation is a bug,
+//! not bad luck.
 
 use super::host::Copy;
 use super::net::Rule;
@@ -18,7 +19,7 @@ use plait_replica::{Input, Request, SessionId, State, Ticket};
 /// How long a process is down when it is restarted.
 const START_ANEW_NS: u64 = 10 * MS;
 
-/// Interval at which the world checks whether an older copy can be put back.
+/// Interval between checks whether an older copy of a node's directory can be restored.
 const COPY_LOOK_NS: u64 = 20 * MS;
 
 /// Interval at which a rolling restart checks whether it can continue, and the longest time that
@@ -243,7 +244,7 @@ impl World {
         }
     }
 
-    /// Performs the next step of a fault that has several, as long as it is in force.
+    /// Performs the next step of a multi-step fault, if the fault is still active.
     pub(super) fn relapse(&mut self, fault: usize) {
         if !self.active[fault] {
             return;
@@ -261,8 +262,8 @@ impl World {
         self.after(every_ms.max(1) * MS, Happening::Relapse(fault));
     }
 
-    /// Continues a rolling restart. The next node's turn comes when the previous one is in sync again,
-    /// or has had its time.
+    /// Continues a rolling restart. The next node is restarted when the previous node is in sync again, or when
+    /// the wait for it times out.
     fn roll(&mut self, fault: usize, clean: bool, down_ms: u64) {
         self.after(ROLL_LOOK_NS, Happening::Relapse(fault));
         let now_ns = self.now_ns;
@@ -311,7 +312,7 @@ impl World {
         );
     }
 
-    /// Cuts the power of all machines, if a fault waits for this point. Returns true if it did.
+    /// Cuts the power of all machines if a fault is waiting for the point `here`. Returns true if power was cut.
     pub(super) fn site_off_at(&mut self, here: Point) -> bool {
         let Some((fault, _)) = self.site_off.take_if(|(_, point)| *point == here) else { return false };
         if self.tells(Level::Story) {
@@ -342,8 +343,8 @@ impl World {
         }
     }
 
-    /// True if the durable state of `slot` may be destroyed now: all nodes are whole, and both others know all three
-    /// members as voters, even after a restart.
+    /// True if the durable state of `slot` may be destroyed now: all nodes are intact, and the other two know all
+    /// three members as voters, even after a restart.
     fn survivable(&self, slot: Slot) -> bool {
         let mut members = Vec::new();
         for at in Slot::ALL {
@@ -384,8 +385,8 @@ impl World {
         self.destroy(fault, slot);
     }
 
-    /// The node's log ends with a mark. If a fault waits for this, it damages the record before the mark.
-    /// Returns true if it did.
+    /// Called when the node's log ends with a mark record. If a fault is waiting for this moment, damages the
+    /// record before the mark. Returns true if a record was damaged.
     pub(super) fn rot_marked_end(&mut self, slot: Slot) -> bool {
         let Some(fault) = self.hosts[slot.at()].marked_end.filter(|_| self.survivable(slot)) else {
             return false;
@@ -404,7 +405,7 @@ impl World {
         true
     }
 
-    /// Kills the node and replaces its files by the older copy. Waits until the other nodes are whole.
+    /// Kills the node and replaces its files with the older copy. Postponed until the other nodes are intact.
     fn put_copy_back(&mut self, fault: usize, slot: Slot) {
         if self.host(slot).copy.is_none() {
             // An earlier step has put the copy back already.
@@ -421,7 +422,7 @@ impl World {
         (host.one_generation, host.from_copy) = (one_generation, true);
     }
 
-    /// Kills the node, and notes that its durable state lacks something that it promised.
+    /// Kills the node, and records that it has lost durable state that it had promised to keep.
     fn destroy(&mut self, fault: usize, slot: Slot) {
         let host = self.host(slot);
         host.destroyed = true;
@@ -430,7 +431,7 @@ impl World {
     }
 
     fn kv_rot(&mut self, fault: usize, slot: Slot) {
-        // With two valid checkpoints, the loss of one costs nothing. With fewer, it may cost the node its state.
+        // With two valid checkpoints, losing one is harmless. With fewer, the node may lose its state.
         let host = &self.hosts[slot.at()];
         let whole = if host.one_generation { host.kv.usable().min(1) } else { host.kv.usable() };
         if whole == 0 || whole < 2 && !self.survivable(slot) {
@@ -445,7 +446,8 @@ impl World {
         self.host(slot).kv.rot_newest();
     }
 
-    /// Skips a fault that nobody could survive now. It counts as ended, so its end changes nothing later.
+    /// Skips a fault that no system could survive now. The fault is marked as ended, so its scheduled end does
+    /// nothing.
     fn spare(&mut self, fault: usize, slot: Slot) {
         self.active[fault] = false;
         let (kind, now_ns) = (self.plan.faults[fault].kind.clone(), self.now_ns);

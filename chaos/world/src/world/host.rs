@@ -1,7 +1,7 @@
 //! A host: one node with its process, clock, disk and checkpoints.
 //!
-//! A host only keeps state: whether its process runs, is paused or has ended, and which life it is in. The world
-//! makes all decisions.
+//! A host only keeps state: whether its process runs, is paused or has ended, and how often it was started
+//! (`life`). The world makes all decisions.
 
 use super::clock::Clock;
 use super::contents::SimContents;
@@ -16,7 +16,7 @@ use std::collections::VecDeque;
 pub const INBOX_MAX: usize = 20_000;
 
 pub struct Host {
-    /// Number of starts of the process. An event for one life of a process never reaches another one.
+    /// Number of process starts. Each start begins a new *life*; an event for one life never reaches another.
     pub life: u32,
     pub machine: Option<Box<Replica>>,
     pub clock: Clock,
@@ -30,49 +30,50 @@ pub struct Host {
     pub flush_due: Option<u64>,
     /// True time of the timer that is set; `u64::MAX` if there is none.
     pub timer_ns: u64,
-    /// For each slot: true if this node was told that the connection to it is up.
+    /// For each peer slot: true if this node was told that the connection to that peer is up.
     pub told_up: [bool; 3],
-    /// For each slot: the last life whose end this node was told.
+    /// For each peer slot: the latest process (`life`) that was reported to this node as ended.
     pub heard_down: [u32; 3],
-    /// Faults in force on this host. The first number is the fault, the second its value.
+    /// This field and the following ones hold the host's active faults. A pair is (fault index, parameter).
     pub slow_cpu: Option<(usize, u64)>,
     pub slow_disk: Option<(usize, u64)>,
     pub sync_error: Option<usize>,
     pub kv_error: Option<usize>,
     pub disk_full: Option<usize>,
-    /// The fault, and the log entry that the node must not try.
+    /// The fault, and the log entry that the node must not try to apply.
     pub bad_entry: Option<(usize, Index)>,
     pub crash_on: Option<CrashOn>,
-    /// The fault that waits until the log ends with a mark.
+    /// The fault that is waiting for the log to end with a mark record.
     pub marked_end: Option<usize>,
-    /// The fault that will put back a copy of the directory, and the copy.
+    /// A saved copy of the node's directory, with the fault that will restore it.
     pub copy: Option<(usize, Copy)>,
-    /// True if the node was started from an older copy and was not in sync since.
+    /// True if the node was started from an older copy and has not caught up yet.
     pub from_copy: bool,
     /// Number of faults that keep the process from being started.
     pub held_down: u32,
-    /// True if the node was in sync in this life, and was not sent a snapshot since.
+    /// True if the current process has caught up, and has not been sent a snapshot since then.
     pub caught_up: bool,
-    /// True if the node's durable state was destroyed, and it was not in sync since.
+    /// True if the node's durable state was destroyed and the node has not caught up yet.
     pub destroyed: bool,
-    /// True if the node's log was damaged, or its disk emptied, and it was not in sync since.
+    /// True if the node's log was damaged or its disk wiped, and the node has not caught up yet.
     pub log_damaged: bool,
     pub wiped: bool,
-    /// Table and last id of a range that this life has reserved, if the node has not answered any client since.
-    /// `ids_lost`: the same for a range that was lost when the process ended.
+    /// Table and last id of an id range reserved by the current process, if the node has answered no client since
+    /// then. `ids_lost` holds the same for a range that was lost when the process ended.
     pub ids_untold: Option<(u32, i64)>,
     pub ids_lost: Option<(u32, i64)>,
-    /// True if a fault has given the node a reason to ask for an empty start.
+    /// True if a fault has given the node a reason to request a restart with no data.
     pub may_reseed: bool,
     pub kv_due_ns: u64,
-    /// The donor of the snapshot that the node receives, and whether it writes a checkpoint, according to its events.
+    /// The node that is sending this node a snapshot, and whether this node is writing a checkpoint. Both are
+    /// derived from this node's events.
     pub receives_from: Option<Slot>,
     pub writes_checkpoint: bool,
     /// True if a snapshot has replaced the log and no checkpoint was made since. Then the older generation is useless.
     pub one_generation: bool,
     /// Stable index of the node at the last check.
     pub stable: u64,
-    /// Number of this host's actions so far. It is part of the key of its random draws.
+    /// Number of this host's actions so far. Part of the key for the host's random draws.
     pub counter: u64,
     /// Time on the node's clock when it was paused, for a planted bug.
     pub mono_at_pause: Option<Mono>,
@@ -144,7 +145,7 @@ impl Host {
         self.machine.is_some()
     }
 
-    /// The process has ended: removes everything that it had in memory and in its sockets.
+    /// Discards the memory and socket state of a process that has ended.
     pub fn clear(&mut self) {
         self.machine = None;
         self.inbox.clear();

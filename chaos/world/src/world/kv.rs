@@ -1,8 +1,8 @@
-//! A node's simulated checkpoints: two generations of rows, each in its own place.
+//! A node's simulated checkpoints: two generations of rows, stored separately.
 //!
-//! While one generation is written, the other one is not touched.
-//! Invariant: a generation is valid only after `Finish` has compared the digest of its rows with the given one. A
-//! crash loses every generation that was not finished, and with it the one that it was written over.
+//! While one generation is written, the other is not touched.
+//! Invariant: a generation is valid only after `Finish` has compared the digest of its rows with the expected
+//! digest. A crash loses every unfinished generation, and also the older generation that it was overwriting.
 
 use plait_base::disk;
 use plait_base::kv::{self, Answer, Kv, Op, Plain};
@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 struct Generation {
     rows: BTreeMap<Bytes, Bytes>,
     plain: Vec<Bytes>,
-    /// Written by `Finish`. A generation without a head is not valid.
+    /// The checkpoint's metadata, written by `Finish`. A generation without it is not valid.
     head: Option<Bytes>,
     /// If a fault has damaged the generation: the reason why it cannot be opened any more.
     rotten: Option<String>,
@@ -32,7 +32,8 @@ pub enum Done {
 }
 
 impl SimKv {
-    /// Performs one operation. `fail`: a fault is injected, so the step is not done and the generation is given up.
+    /// Performs one operation. If `fail` is true, an injected fault makes it fail, and the generation is
+    /// abandoned.
     pub fn apply(&mut self, op: Op, fail: bool) -> Done {
         match op {
             Op::Begin { generation, over } => self.begin(generation, over),
@@ -83,7 +84,7 @@ impl SimKv {
                 }
             }
         };
-        // There are two places. A new generation replaces the one whose number has the same parity.
+        // Only two generations are stored. A new generation replaces the one whose number has the same parity.
         self.generations.retain(|g, _| g % 2 != generation % 2);
         self.generations.insert(generation, Generation { rows: base.rows, ..Generation::default() });
         Done::Nothing
@@ -133,7 +134,7 @@ impl SimKv {
         self.generations.clear();
     }
 
-    /// Hash of everything that is finished, to compare two runs of the same plan.
+    /// Hash of all finished generations, to compare two runs of the same plan.
     pub fn digest(&self) -> Digest {
         let mut sum = SetHash::default();
         for (n, generation) in self.generations.iter().filter(|(_, g)| g.head.is_some()) {

@@ -70,7 +70,7 @@ pub struct Counts {
     pub no: u64,
     pub unknown: u64,
     pub reads: u64,
-    /// Transactions with writes that began and ended in calm times, and how many of them ended *yes*.
+    /// Number of write transactions that began and ended in fault-free periods, and how many of them succeeded.
     pub calm: u64,
     pub calm_yes: u64,
     pub frames: u64,
@@ -89,7 +89,7 @@ pub struct Counts {
     pub acks_checked: u64,
     pub leases_seen: u64,
     pub healed_after_ms: u64,
-    /// Number of requests to a pair of sound nodes that were checked, and the longest wait among them.
+    /// Number of requests to a pair of healthy nodes whose waiting time was checked, and the longest such wait.
     pub waits_judged: u64,
     pub longest_wait_ms: u64,
 }
@@ -102,7 +102,7 @@ pub struct Options {
     /// True: record what a diagram of the run needs.
     pub diagram: bool,
     pub bug: Option<WorldBug>,
-    /// True: list each transaction in the form that a plan has.
+    /// If true, each transaction is listed in the format of a plan.
     pub list_ops: bool,
 }
 
@@ -115,8 +115,8 @@ pub struct World {
     hosts: [Host; 3],
     cluster: ClusterId,
     net: Net,
-    /// For each pair of nodes (1·2, 1·3, 2·3): the numbers of the two process starts (*lives*) that are connected;
-    /// `None` if they are not.
+    /// For each pair of nodes (1·2, 1·3, 2·3): the start numbers (`life`) of the two connected processes; `None`
+    /// if the pair is not connected.
     connections: [Option<(u32, u32)>; 3],
     connecting: [bool; 3],
     pub(crate) judge: Judge,
@@ -125,7 +125,7 @@ pub struct World {
     clerk: Clerk,
     tickets: u64,
     sessions: u64,
-    /// Highest seqno that each node has applied in its current life, according to its events.
+    /// Highest seqno that each node has applied since its last start, according to its events.
     ordered: [u64; 3],
     /// For each fault of the plan: true if it had an effect.
     effect: Vec<bool>,
@@ -145,7 +145,7 @@ pub struct World {
     pub(crate) trace: Option<Trace>,
     pub(crate) story: Option<Story>,
     pub(crate) diagram: Option<diagram::Diagram>,
-    /// The transactions that were begun; `None` if they are not listed.
+    /// The transactions started so far; `None` if listing is off.
     pub(crate) made: Option<Vec<OpPlan>>,
     out: Vec<Output>,
 }
@@ -214,7 +214,7 @@ impl World {
         }
     }
 
-    /// Runs the plan until it is finished, a promise is broken, or healing takes too long.
+    /// Runs the plan until it is finished, an invariant is violated, or recovery takes too long.
     pub fn run(&mut self) {
         self.genesis();
         for (i, fault) in self.plan.faults.iter().enumerate() {
@@ -389,7 +389,7 @@ impl World {
     }
 }
 
-/// The time spans in which no fault is in force, and none was for a while.
+/// The time spans in which no fault is active or has recently ended.
 fn calm_spans(plan: &Plan) -> Vec<(u64, u64)> {
     let mut faults: Vec<(u64, u64)> =
         plan.faults.iter().map(|f| (f.at_ms * MS, f.until_ms * MS + CALM_AFTER_NS)).collect();

@@ -22,7 +22,8 @@ pub struct Frame {
     pub spoiled: bool,
     /// Number of the frame in the diagram; `None` if no diagram is made.
     pub drawn: Option<u64>,
-    /// Numbers of the starts (*lives*) of the sending and the receiving process. A frame never reaches another start.
+    /// Start numbers (`life`) of the sending and the receiving process. A frame never reaches a restarted
+    /// process.
     pub lives: (u32, u32),
 }
 
@@ -47,7 +48,7 @@ struct Standing {
     /// of the random draws.
     id: u32,
     rule: Rule,
-    /// For a link with little bandwidth: the time when it has carried all frames so far.
+    /// For a link with limited bandwidth: the time when it finishes transmitting all frames sent so far.
     free_ns: u64,
 }
 
@@ -80,7 +81,7 @@ pub struct Net {
 /// The result of sending a frame.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Fate {
-    /// When the frame arrives, and when its duplicate does; `None`: never.
+    /// Arrival times of the frame and of its duplicate; `None` if that copy never arrives.
     pub due_ns: [Option<u64>; 2],
     /// Up to three faults that had an effect on the frame.
     pub faults: [Option<usize>; 3],

@@ -34,7 +34,7 @@ impl World {
             Output::Read(read) => self.read_later(slot, &read),
             Output::Checkpoint(op) => self.checkpoint_later(slot, op),
             Output::Contents(op) => self.contents_later(slot, op),
-            // It matters to a mount, which a simulated node does not have.
+            // Only a mount needs this output, and a simulated node has no mount.
             Output::ContentChanged(_) => {}
             Output::Reply { ticket, reply } => {
                 self.host(slot).ids_untold = None;
@@ -53,7 +53,7 @@ impl World {
         }
     }
 
-    /// A read returns the data that are durable when it is requested. Later writes are done later.
+    /// A read returns the data that is durable at the time of the request. It does not see later writes.
     fn read_later(&mut self, slot: Slot, read: &disk::Read) {
         self.marks.set(Mark::ReadBack);
         let (found, token) = (self.host(slot).disk.read_range(read), read.token);
@@ -62,7 +62,7 @@ impl World {
         self.after(wait_ns, Happening::ReadDone { slot, life, token, found });
     }
 
-    /// Operations on contents are finished in their order, because all take equally long.
+    /// Operations on file contents finish in order, because they all take the same time.
     fn contents_later(&mut self, slot: Slot, op: contents::Op) {
         let host = self.host(slot);
         host.contents.begin(&op);
@@ -171,7 +171,8 @@ impl World {
 }
 
 impl World {
-    /// A log was cut. If another member still lacks entries below `below`, it will need a snapshot.
+    /// Called after a log was truncated. If another member still lacks entries below `below`, that member will
+    /// need a snapshot.
     fn log_cut(&mut self, slot: Slot, below: Index) {
         let lags = |other: Slot| {
             let look = self.look_at(other);
@@ -183,7 +184,7 @@ impl World {
     }
 }
 
-/// The mark that this event reaches; `None` if there is none.
+/// The coverage mark for this event, if any.
 fn mark(event: &Event) -> Option<Mark> {
     Some(match event {
         Event::Ordered { verdict, .. } if verdict != "done" => Mark::ConflictRefused,

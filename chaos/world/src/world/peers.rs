@@ -1,9 +1,10 @@
-//! Connections between nodes: when they are made, what a node learns when one closes, and which frames may arrive.
+//! Connections between nodes: when they are made, what a node learns when one closes, and which frames may
+//! arrive.
 //!
-//! If a process is killed, its kernel closes its connections, and the other nodes notice that. If a machine loses
-//! power or a link is cut, they notice nothing.
-//! Invariant: a frame arrives only at the life of a process for which its connection was made, and never after that
-//! process was told that the connection is down.
+//! If a process is killed, its kernel closes its connections, and the other nodes notice that. If a machine
+//! loses power or a link is cut, they notice nothing.
+//! Invariant: a frame arrives only at the process instance (`life`) that its connection belongs to, and never
+//! after that process was told that the connection is down.
 
 use super::net::Frame;
 use super::{Happening, MS, World, pair};
@@ -15,7 +16,7 @@ use plait_replica::Input;
 const RETRY_NS: u64 = 40 * MS;
 
 impl World {
-    /// A process has started, so it connects to the others.
+    /// Connects a newly started process to its peers.
     pub(super) fn call_peers(&mut self, slot: Slot) {
         for peer in slot.others() {
             self.call(slot, peer, 0);
@@ -56,8 +57,8 @@ impl World {
         }
     }
 
-    /// The process of `slot` has ended. `click`: its kernel has closed the connections, and the other nodes learn that
-    /// unless their link is cut.
+    /// Called when the process of `slot` has ended. If `click` is true, its kernel has closed the connections,
+    /// which the other nodes notice unless their link is cut.
     pub(super) fn hang_up(&mut self, slot: Slot, click: bool, epoch: BootEpoch) {
         let peer_life = self.hosts[slot.at()].life;
         for at in slot.others() {
@@ -156,8 +157,8 @@ impl World {
         self.input(to, Input::Recv { from, lane, bytes });
     }
 
-    /// One side has closed the connection. A new one is made at once, and both sides learn then that
-    /// the old one was down.
+    /// Handles a connection that one side has closed. The nodes reconnect at once, and both then learn that the
+    /// old connection was down.
     fn drop_connection(&mut self, a: Slot, b: Slot) {
         if self.connections[pair(a, b)].take().is_some() {
             self.call(b, a, 0);

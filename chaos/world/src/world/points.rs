@@ -1,7 +1,7 @@
-//! Lets a fault strike when a node reaches the point of the protocol for which the fault waits.
+//! Triggers a fault when a node reaches a given point in the protocol.
 //!
-//! A point is recognised by the node's output: a frame by its messages, an event by its name. Outputs are examined
-//! only while a fault waits, so other runs do not pay for it.
+//! A point is recognised by the node's output: a frame by its messages, an event by its name. Outputs are
+//! examined only while a fault waits, so other runs do not pay for it.
 
 use super::World;
 use super::process::Death;
@@ -11,7 +11,7 @@ use plait_base::Slot;
 use plait_consensus::{Event as Consensus, Sign};
 use plait_replica::{Event, Frame, Output, TransferMessage};
 
-/// True if a node that returns this output has reached this point.
+/// True if `output` shows that the node has reached `point`.
 fn is_at(point: Point, from: Slot, output: &Output) -> bool {
     match (point, output) {
         (Point::Send, Output::Send { .. })
@@ -41,7 +41,7 @@ fn is_at(point: Point, from: Slot, output: &Output) -> bool {
     }
 }
 
-/// The kind of message that belongs to a point; `None` if it belongs to no message.
+/// The kind of message that signals this point; `None` if no message does.
 fn sign(point: Point) -> Option<Sign> {
     Some(match point {
         Point::Append => Sign::Append,
@@ -55,15 +55,15 @@ fn sign(point: Point) -> Option<Sign> {
 }
 
 impl World {
-    /// The points that this output reaches: one for which a fault of this node waits, and one for
-    /// a fault of all nodes.
+    /// The awaited points that this output reaches. The first is for a fault of this node, the second for a fault
+    /// of all nodes.
     pub(super) fn points_at(&self, slot: Slot, output: &Output) -> [Option<Point>; 2] {
         let waits =
             [self.hosts[slot.at()].crash_on.map(|on| on.point), self.site_off.map(|(_, point)| point)];
         waits.map(|point| point.filter(|point| is_at(*point, slot, output)))
     }
 
-    /// The node has reached this point. Returns true if a fault strikes.
+    /// Called when the node reaches the point `here`. Returns true if a fault strikes.
     pub(super) fn crash_point(&mut self, slot: Slot, here: Point) -> bool {
         if self.site_off_at(here) {
             self.at_point[here as usize] += 1;
@@ -97,7 +97,7 @@ impl World {
 pub struct CrashOn {
     pub fault: usize,
     pub point: Point,
-    /// How many times the node must still reach it.
+    /// How many more times the node must reach the point.
     pub left: u32,
     pub kill: bool,
 }

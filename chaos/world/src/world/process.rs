@@ -19,7 +19,8 @@ const LOOK_AGAIN_NS: u64 = 20 * MS;
 pub(super) enum Death {
     /// Only the process ends. The kernel keeps its page cache and closes the sockets.
     Kill,
-    /// The machine loses power, with its page cache, and closes no sockets. `tear`: writes may be torn.
+    /// The machine loses power: the page cache is lost, and no sockets are closed. If `tear` is true, writes may
+    /// be torn.
     Power { tear: bool },
 }
 
@@ -91,9 +92,9 @@ impl World {
         }
     }
 
-    /// True if both other nodes are whole and connected to this one. A node that starts from an older copy of its
-    /// directory needs them: they remember what it has promised. If the only node that remembers were away, there
-    /// would be two failures at once, and nobody promises to survive that.
+    /// True if both other nodes are intact and connected to this node. A node that starts from an older copy of
+    /// its directory needs them, because they remember what it has promised. If the only node that remembers were
+    /// unreachable, that would be two failures at once, which the cluster is not required to survive.
     fn can_be_told(&self, slot: Slot) -> bool {
         let others = || slot.others();
         others().all(|other| self.hosts[other.at()].caught_up && !self.hosts[other.at()].still())
@@ -142,8 +143,8 @@ impl World {
         }
         self.counts.deaths += 1;
         self.judge.stalls.changed(slot, false, self.now_ns);
-        // The supervisor that proves a death knows the epoch from the node's last status. In the worst case that
-        // status is from just before the death.
+        // When the supervisor reports a death, it takes the epoch from the node's last status. In the worst case
+        // that status is from just before the death.
         let now = self.node_now(slot);
         let epoch = self.hosts[slot.at()].machine.as_ref().map_or(BootEpoch(0), |m| m.status(now).epoch);
         self.mark_death(slot, epoch);
@@ -187,7 +188,7 @@ impl World {
         true
     }
 
-    /// Notes the marks that this death reaches.
+    /// Records the coverage marks reached by the death of this process.
     fn mark_death(&mut self, slot: Slot, epoch: BootEpoch) {
         let host = &self.hosts[slot.at()];
         let status = self.look_at(slot).map(|look| look.status);
@@ -204,7 +205,7 @@ impl World {
         met.into_iter().filter(|(met, _)| *met).for_each(|(_, mark)| self.marks.set(mark));
     }
 
-    /// Gives an input to a node. A paused node takes it when it continues.
+    /// Gives an input to a node. A paused node handles the input when it resumes.
     pub(super) fn input(&mut self, slot: Slot, input: Input) {
         let host = &mut self.hosts[slot.at()];
         if host.machine.is_none() {
@@ -236,7 +237,7 @@ impl World {
     }
 
     /// A node panicked. No plan makes a correct node panic, so this is a violation. A real host would restart the
-    /// node, and would not try an entry again that has caused two panics; the fault `bad_entry` tests that.
+    /// node, and would not retry an entry that has caused two panics; the fault `bad_entry` tests that.
     fn panicked(&mut self, slot: Slot, when: &str) {
         let text = crate::run::last_panic();
         self.hosts[slot.at()].clear();
@@ -252,7 +253,7 @@ impl World {
             return;
         }
         host.counter += 1;
-        // Other inputs that arrive before the flush share it.
+        // The same flush also handles other inputs that arrive in the meantime.
         let step_ns = self.plan.step_us.max(1) * 1000;
         let mut wait_ns =
             step_ns + draw::draw(seed, draw::stream("work"), slot.get().into(), host.counter) % step_ns;
@@ -316,7 +317,8 @@ impl World {
         }
     }
 
-    /// Sets the timer that the node wants. If an earlier one is set already, the deadline is checked when that fires.
+    /// Sets the timer that the node asks for. If an earlier timer is already set, the deadline is checked when
+    /// that timer fires.
     fn set_timer(&mut self, slot: Slot) {
         let now_ns = self.now_ns;
         let host = &mut self.hosts[slot.at()];
@@ -483,7 +485,7 @@ impl World {
         self.input(slot, Input::Checkpoint(answer));
     }
 
-    /// The storage of contents has finished an operation.
+    /// Called when the storage for file contents has finished an operation.
     pub(super) fn contents_done(&mut self, slot: Slot, life: u32, op: contents::Op) {
         let host = &mut self.hosts[slot.at()];
         if host.life != life || !host.runs() {

@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// A heap of (time, sequence, place in `slab`). The events themselves never move.
+/// A heap of (time, sequence number, index in `slab`). The events themselves never move.
 #[derive(Debug)]
 pub struct Queue<E> {
     heap: BinaryHeap<Reverse<(u64, u64, u32)>>,

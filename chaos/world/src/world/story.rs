@@ -1,6 +1,7 @@
 //! Story: the events of a run in words. It is written only on request.
 //!
-//! A run depends only on its plan. So a hunt runs without a story, and a run that failed is repeated with one.
+//! A run depends only on its plan. So a bug hunt writes no story, and a failed run is repeated to get its
+//! story.
 
 use serde::Serialize;
 
@@ -30,7 +31,7 @@ impl std::fmt::Display for Line {
     }
 }
 
-/// Maximum number of lines. In a longer story the first ones are dropped.
+/// Maximum number of lines. A longer story loses its oldest lines.
 const LINES_MAX: usize = 400_000;
 
 #[derive(Debug)]

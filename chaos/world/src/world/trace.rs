@@ -65,7 +65,7 @@ impl Trace {
         }
     }
 
-    /// Adds the disk images at the end of the run, which are no outputs.
+    /// Adds the final disk images to the hash, because they are not outputs.
     pub fn end(&mut self, parts: &[&[u8]]) {
         for part in parts {
             self.hasher.update(&(part.len() as u64).to_le_bytes());

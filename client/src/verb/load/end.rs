@@ -1,7 +1,7 @@
 //! Reads the state and the hash chain of each node after the load has ended.
 //!
-//! Two nodes that agree are enough for a verdict. Nodes that do not run are skipped. A node that runs but does not
-//! serve gets a limited time.
+//! Two nodes that agree are enough for a verdict. Nodes that do not run are skipped. If a node runs but does
+//! not serve, the wait for it is limited.
 
 use super::connection::Connection;
 use super::history::History;
@@ -14,13 +14,14 @@ use plait_load::{Outcome, Workload};
 use serde_json::Value as Json;
 use std::time::{Duration, Instant};
 
-/// Time that two nodes have to reach the same position and to answer.
+/// Timeout for two nodes to reach the same position and answer.
 const SETTLE_MAX: Duration = Duration::from_secs(30);
 /// Additional time for the third node.
 const THIRD_MAX: Duration = Duration::from_secs(5);
 const ASK_MAX: Duration = Duration::from_secs(1);
 const LOOK_EVERY: Duration = Duration::from_millis(20);
-/// Number of reads, if the nodes differ while transactions without an answer may still be applied.
+/// Maximum number of reads. The nodes are read again if they differ and unanswered transactions may still be
+/// applied.
 const LOOKS_MAX: u32 = 3;
 
 #[derive(Default)]
@@ -39,7 +40,8 @@ impl End {
     }
 }
 
-/// Reads every node. `first`: client that reads n1 in the history. `open`: some transactions got no answer.
+/// Reads every node. `first` is the history's client number for the read of n1. `open` is true if some
+/// transactions got no answer.
 pub(super) async fn look(
     place: &Place,
     work: &dyn Workload,
@@ -120,8 +122,8 @@ async fn read(
     }
 }
 
-/// Waits until all nodes that serve, two at least, are at the same position. Returns whether their hash chains are
-/// equal there.
+/// Waits until all serving nodes (at least two) are at the same position. Returns whether their hash chains
+/// are equal at that position.
 async fn settle(place: &Place, waiting: &impl Fn(&str)) -> Option<bool> {
     let deadline = Instant::now() + SETTLE_MAX;
     loop {

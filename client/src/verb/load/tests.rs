@@ -9,7 +9,7 @@ fn tally(yes: u64, no: u64, unknown: u64) -> Tally {
     tally
 }
 
-/// Audit of a counter to which 1 was added, with so many confirmed and so many unanswered additions.
+/// Audit of a counter after `yes` confirmed and `unknown` unanswered increments by 1.
 fn counted(yes: u64, unknown: u64) -> Box<dyn Audit> {
     let mut audit =
         plait_load::make("counter", &Settings::default()).expect("known").audit().expect("it has one");

@@ -1,4 +1,5 @@
-//! The clients of a workload. Each one uses one node, and another one while its own does not serve.
+//! The clients of a workload. Each client is assigned to a node, and uses another node while that node does
+//! not serve.
 
 use super::connection::Connection;
 use super::history::History;
@@ -13,7 +14,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::Instant;
 
-/// Time during which a node gets no requests after it did not serve.
+/// How long a node is avoided after it has failed to serve.
 const AVOID: Duration = Duration::from_millis(100);
 /// Pause between two reads of the whole state on each node.
 const READ_EVERY: Duration = Duration::from_millis(50);
@@ -192,7 +193,8 @@ async fn join<F: Future<Output = ()>>(futures: Vec<F>) {
 }
 
 impl Shared<'_> {
-    /// Returns the node to ask: the client's own, or the next one that is not avoided now. `None`: there is none.
+    /// Returns the client's assigned node, or else the next node that is not being avoided. `None` if all nodes
+    /// are being avoided.
     fn node(&self, client: usize) -> Option<usize> {
         let now = Instant::now();
         let free = |node: &usize| self.avoid[*node].get().is_none_or(|until| until <= now);
@@ -220,7 +222,7 @@ impl Shared<'_> {
 async fn worker(shared: &Shared<'_>, client: usize) {
     let clients = f64::from(shared.args.clients);
     let every = shared.args.rate.map(|rate| Duration::from_secs_f64(clients / f64::from(rate)));
-    // With a rate, the clients begin at different times within the first interval.
+    // With a rate limit, the clients begin at different times within the first interval.
     let first = every.map_or(Duration::ZERO, |every| every.mul_f64(client as f64 / clients));
     let mut due = shared.began + first;
     let mut open: Option<(usize, Connection)> = None;

@@ -1,4 +1,4 @@
-//! Checks over the nodes' protocols that they serve.
+//! Checks that the nodes serve, using their own protocols.
 
 use super::LOG_LINES;
 use crate::cli::Ctx;
@@ -30,8 +30,8 @@ pub async fn serves(block: Block, slot: Slot) -> Result<(), String> {
     }
 }
 
-/// Waits for all three nodes. Returns those that serve and, if only two do, the failure of the third. Fails if fewer
-/// than two serve.
+/// Waits for all three nodes. Returns the serving nodes and, if only two serve, the failure of the third.
+/// Fails if fewer than two serve.
 pub async fn majority(
     ctx: &Ctx,
     cluster: &Cluster,
@@ -39,7 +39,7 @@ pub async fn majority(
     deadline: Instant,
 ) -> Res<(Vec<Slot>, Option<Fail>)> {
     let (mut serving, mut out) = (Vec::new(), Vec::new());
-    // A node can't serve while the two others are down. In that case this does not wait for it.
+    // A node can't serve while the other two are down, so in that case there is no point in waiting for it.
     let ended = ended_for_good(ctx, cluster.block(), deadline).await?;
     for slot in Slot::ALL {
         let step = ctx.say.step_since("node", format!("{slot} serves"), since);
@@ -85,7 +85,8 @@ async fn ended_for_good(ctx: &Ctx, block: Block, deadline: Instant) -> Res<Vec<S
     }
 }
 
-/// Waits until one node serves. If it ends, or the deadline passes, the failure has the last lines of its log.
+/// Waits until one node serves. If the node exits or the deadline passes, the error includes the last lines
+/// of the node's log.
 pub async fn node(ctx: &Ctx, block: Block, slot: Slot, deadline: Instant, waiting: impl Fn(&str)) -> Res<()> {
     let began = Instant::now();
     loop {
@@ -209,7 +210,7 @@ pub async fn proof(
     Ok(())
 }
 
-/// Creates the table of the check. With `IF NOT EXISTS` it can be repeated when its outcome is unknown.
+/// Creates the table for the check. `IF NOT EXISTS` makes a retry after an unknown outcome safe.
 async fn make_table(client: &Client, deadline: Instant) -> Result<(), crate::Error> {
     let text =
         format!("CREATE TABLE IF NOT EXISTS {TABLE} (slot INT PRIMARY KEY, token VARCHAR(64) NOT NULL)");

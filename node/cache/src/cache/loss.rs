@@ -1,7 +1,8 @@
 //! Accounts for acknowledged writes to `async` databases that a primary had to undo.
 //!
-//! Such writes are *undecided* at first, because the next leader may have them in its log and commit them. When an entry
-//! of a later term is applied, the number of the last batch that counted says which of them are lost.
+//! Such writes are *undecided* at first, because the next leader may have them in its log and commit them.
+//! When an entry of a later term is applied, the number of the last accepted batch shows which writes are
+//! lost.
 
 use super::{Cache, Wave};
 use crate::batch::Effect;
@@ -19,7 +20,7 @@ pub(super) struct Undecided {
     effects: Bytes,
 }
 
-/// Acknowledged writes of one term that were undone. Its text lists the changes, one on each line.
+/// The acknowledged writes of one term that were undone. When displayed, it lists one change per line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Loss {
     pub term: Term,
@@ -52,7 +53,7 @@ impl fmt::Display for Loss {
                     writeln!(f, "db {} \"{old}\" rename to db {} \"{new}\"", from.0, to.0)?;
                 }
                 Effect::Flush { db } => writeln!(f, "db {db} flush")?,
-                // These are never acknowledged early, or change no key.
+                // These effects are either never acknowledged before their commit, or change no key.
                 Effect::Swap { .. } | Effect::Setting { .. } | Effect::Publish(_) => {}
             }
         }
@@ -61,10 +62,11 @@ impl fmt::Display for Loss {
 }
 
 impl Cache {
-    /// Notes that a client is now told of writes in this wave. Does nothing if the wave is committed.
+    /// Records that writes of this wave are being acknowledged to a client. Does nothing if the wave is
+    /// committed.
     pub(crate) fn acknowledged(&mut self, wave: u64, writes: u64) {
         let Some(lead) = self.lead.as_mut().filter(|_| wave > self.settled) else { return };
-        // Open waves have consecutive numbers, and the gathered one follows them.
+        // Uncommitted waves have consecutive numbers, and the wave being gathered comes last.
         let open = lead.open.get_mut((wave - self.settled - 1) as usize);
         open.unwrap_or(&mut lead.gathered).acknowledged += writes;
     }

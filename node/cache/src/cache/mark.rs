@@ -1,13 +1,14 @@
-//! A mark is a point in the wave that is being gathered. A command can return to it, which undoes all later changes.
+//! A mark is a savepoint in the wave that is being gathered. A command can roll back to a mark, which undoes
+//! all later changes.
 //!
-//! Scripts need this, because a script that fails must leave nothing behind. A command that takes long can also keep its wave
-//! open, so that no part of its changes is committed alone.
+//! Scripts need this, because a script that fails must leave nothing behind. A long-running command can also
+//! keep its wave open, so that no part of its changes is committed alone.
 
 use super::Cache;
 use crate::batch::Effect;
 use crate::value::Blob;
 
-/// A point in a wave. It is valid until the wave ends.
+/// A savepoint in a wave. It is valid until the wave ends.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Mark {
     wave: u64,
@@ -17,7 +18,7 @@ pub(crate) struct Mark {
 }
 
 impl Cache {
-    /// The present point; `None` on a replica, where commands change nothing.
+    /// Marks the current point in the wave. `None` on a replica, where commands change nothing.
     pub(crate) fn mark(&self) -> Option<Mark> {
         let lead = self.lead.as_ref()?;
         let (effects, gathered) = (lead.effects.0.len(), &lead.gathered);
@@ -36,7 +37,7 @@ impl Cache {
         self.lead.as_ref().map_or(0, |lead| lead.effects.0.len() - mark.effects)
     }
 
-    /// Undoes all changes since a mark, and forgets the messages.
+    /// Undoes all changes since `mark`, and discards the messages published since then.
     pub(crate) fn return_to(&mut self, mark: &Mark) {
         assert_eq!(self.wave, mark.wave, "the wave of the mark is still open");
         let wave = self.wave;

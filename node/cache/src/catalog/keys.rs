@@ -1,13 +1,14 @@
 //! Where the keys of a command are among its arguments, and what the command does with them.
 //!
-//! `COMMAND` shows this, key patterns of ACL users depend on it, and so does `CLIENT TRACKING`.
-//! Most commands have one range of keys, which their row describes. The tables here have the others.
+//! This information is used by `COMMAND`, by the key patterns of ACL users, and by `CLIENT TRACKING`. Most
+//! commands have one range of keys, which their row describes. The tables here describe the other commands.
 
 use crate::args::{Args, is, maybe_int};
 use crate::command::{Row, flag};
 use access::*;
 
-/// Bits that say what a command does with a key. Exactly one of the first four is set, and any of the others.
+/// Bits that say what a command does with a key. Exactly one of the first four is set; the others may be
+/// combined freely.
 pub(crate) mod access {
     /// The command only reads the key.
     pub const RO: u16 = 1;
@@ -22,7 +23,7 @@ pub(crate) mod access {
     pub const UPDATE: u16 = 1 << 5;
     pub const INSERT: u16 = 1 << 6;
     pub const DELETE: u16 = 1 << 7;
-    /// The argument is the name of a channel. It is only shown like a key.
+    /// The argument is a channel name, although it is listed like a key.
     pub const NOT_KEY: u16 = 1 << 8;
     /// Other arguments decide what happens to the key.
     pub const VARIABLE: u16 = 1 << 9;
@@ -35,13 +36,13 @@ pub(crate) mod access {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Begin {
     At(usize),
-    /// After this word. The search for the word begins at this argument, or goes backwards from the end if the number
-    /// is negative.
+    /// The keys begin after this keyword. The number is the argument index at which the search for the keyword
+    /// starts; if it is negative, the search goes backwards from the end.
     After(&'static str, i32),
     Unknown,
 }
 
-/// Selects the keys among the arguments from there on.
+/// Selects the keys among the arguments, starting at the position given by `Begin`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Find {
     /// Every `step`-th argument up to `last`, which counts from the first key, or from the end if it is negative. If
@@ -67,7 +68,7 @@ pub(crate) struct Spec {
 /// A key that a command names.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Key {
-    /// Number of the argument.
+    /// Index of the argument.
     pub at: usize,
     pub access: u16,
 }
@@ -97,8 +98,8 @@ const fn unknown(access: u16) -> Spec {
     Spec { begin: Begin::Unknown, find: Find::Unknown, access }
 }
 
-/// Commands with one range of keys and an unusual access. Usually, commands that read have `RO | ACCESS`, and commands
-/// that write `RW | UPDATE`.
+/// Commands with one range of keys and non-default access bits. The default is `RO | ACCESS` for reads and
+/// `RW | UPDATE` for writes.
 const ACCESSES: &[(u16, &str)] = &[
     (
         RO,
@@ -174,8 +175,8 @@ pub(super) fn specs(name: &str, row: &Row) -> Vec<Spec> {
     vec![Spec { begin: Begin::At(first as usize), find, access }]
 }
 
-/// Returns the keys among the arguments of a command, but not those that are known only when it runs. Returns none if
-/// the arguments are wrong, because the command itself reports that.
+/// Returns the keys among a command's arguments, except keys that are known only at run time. Returns no keys
+/// if the arguments are invalid, because the command itself reports that error.
 pub(crate) fn find_keys(row: &'static Row, args: Args) -> Vec<Key> {
     let specs = &super::of(row).keys;
     if specs.iter().any(|spec| spec.access & VARIABLE != 0 || matches!(spec.begin, Begin::Unknown)) {
@@ -188,7 +189,7 @@ pub(crate) fn find_keys(row: &'static Row, args: Args) -> Vec<Key> {
             Begin::After(word, from) => position(args, word, from).map(|at| at + 1),
             Begin::Unknown => None,
         };
-        // An optional word is missing.
+        // An optional keyword is absent.
         let Some(first) = first else { continue };
         let Some((first, last, step)) = spec.find.range(args, first) else { return Vec::new() };
         keys.extend((first..=last).step_by(step).map(|at| Key { at, access: spec.access }));
@@ -205,7 +206,7 @@ fn position(args: Args, word: &str, from: i32) -> Option<usize> {
 }
 
 impl Find {
-    /// The first key, the last one and their distance; `None`: the arguments are wrong.
+    /// Positions of the first and the last key, and the step between keys. `None` if the arguments are invalid.
     fn range(self, args: Args, first: usize) -> Option<(usize, usize, usize)> {
         let (first, last, step) = match self {
             Find::Range { last: last @ 0.., step, .. } => (first, first + last as usize, step),
@@ -225,7 +226,7 @@ impl Find {
     }
 }
 
-/// Finds the keys of commands whose other arguments decide what happens to them.
+/// Finds the keys of commands whose key access depends on other arguments.
 fn depending_keys(row: &Row, args: Args) -> Vec<Key> {
     let first = |access| Key { at: 1, access };
     match row.name {

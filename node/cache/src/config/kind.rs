@@ -18,7 +18,8 @@ pub enum Kind {
     Word(&'static [&'static str]),
     /// One or more of these words.
     Words(&'static [&'static str]),
-    /// Checks a value, given the present one, and returns it in the form in which it is kept.
+    /// A function that takes the new and the current value, checks the new value, and returns it in canonical
+    /// form.
     Other(fn(&str, &str) -> Result<String, &'static str>),
     /// Only the present value is accepted. The text is the error for any other value.
     Same(&'static str),
@@ -28,7 +29,7 @@ pub enum Kind {
 type Why = Cow<'static, str>;
 
 impl Kind {
-    /// Checks a value, and returns it in the form in which it is kept and shown. `now`: the present value.
+    /// Checks a value and returns the canonical form, which is stored and shown. `now` is the current value.
     pub fn check(self, value: &[u8], now: &str) -> Result<String, Why> {
         let text = std::str::from_utf8(value).map_err(|_| "argument must be UTF-8 text")?;
         match self {
@@ -74,7 +75,8 @@ fn one_of(words: &'static [&'static str], text: &str) -> Result<&'static str, Wh
     found.ok_or_else(|| format!("argument(s) must be one of the following: {}", words.join(", ")).into())
 }
 
-/// A number of bytes with an optional unit: `k` is 1000, `kb` is 1024, and so on. Too large ones become the largest.
+/// Parses a number of bytes with an optional unit: `k` is 1000, `kb` is 1024, and so on. Saturates at
+/// `i64::MAX`.
 fn bytes(text: &str) -> Option<i64> {
     let (digits, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
     let unit = match unit.to_ascii_lowercase().as_str() {
@@ -121,7 +123,7 @@ pub(super) fn notifications(text: &str, _: &str) -> Result<String, &'static str>
     Ok(kept)
 }
 
-/// Pairs of seconds and changes.
+/// Checks `save`: pairs of a time in seconds and a number of changes.
 pub(super) fn save(text: &str, _: &str) -> Result<String, &'static str> {
     const WHY: &str = "Invalid save parameters";
     if text.is_empty() {
@@ -136,7 +138,7 @@ pub(super) fn save(text: &str, _: &str) -> Result<String, &'static str> {
     Ok(text.to_owned())
 }
 
-/// Numbers from 0 to 100.
+/// Checks a list of percentiles: numbers from 0 to 100.
 pub(super) fn percentiles(text: &str, _: &str) -> Result<String, &'static str> {
     if text.is_empty() {
         return Ok(String::new());
@@ -152,7 +154,8 @@ pub(super) fn percentiles(text: &str, _: &str) -> Result<String, &'static str> {
     Ok(kept.join(" "))
 }
 
-/// For each class of clients the hard bound, the soft bound and its seconds. Classes that are not named keep theirs.
+/// Checks the output limits of each client class: hard limit, soft limit, and the soft limit's duration in
+/// seconds. Omitted classes keep their current limits.
 pub(super) fn output_limits(text: &str, now: &str) -> Result<String, &'static str> {
     let mut limits: Vec<String> = now.split(' ').map(str::to_owned).collect();
     let words: Vec<&str> = text.split(' ').filter(|word| !word.is_empty()).collect();

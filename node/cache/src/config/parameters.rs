@@ -128,7 +128,7 @@ pub static PARAMETERS: &[Parameter] = &[
     row("daemonize", "no", YesNo).fixed(),
     row("hz", "10", Number(0, INT)),
     row("dynamic-hz", "yes", YesNo),
-    // Files. The log of the cluster is on disk instead.
+    // Persistence. The cluster's log on disk replaces Redis's files.
     row("save", "", Other(kind::save)),
     row("rdbcompression", "yes", YesNo),
     row("rdb-key-save-delay", "0", Number(-INT - 1, INT)).hidden(),
@@ -140,7 +140,7 @@ pub static PARAMETERS: &[Parameter] = &[
     row("auto-aof-rewrite-percentage", "100", Number(0, INT)),
     row("auto-aof-rewrite-min-size", "67108864", Bytes(0, LONG)),
     row("aof-use-rdb-preamble", "yes", YesNo),
-    // Replication. The log of the cluster does this too.
+    // Replication. The cluster's log replaces Redis's mechanism.
     row("repl-ack", "quorum 1:async 2:async", Other(kind::acknowledgement)),
     row("replicaof", "", Text).or("slaveof").fixed(),
     row("replica-read-only", "yes", YesNo).or("slave-read-only"),

@@ -57,7 +57,7 @@ fn bit_offset(cx: &Cx, argument: &[u8], width: Option<u32>) -> Result<usize, Fai
     known.ok_or(Fail::new("ERR bit offset is not an integer or out of range"))
 }
 
-/// The bit's place in its byte.
+/// Mask that selects bit `at` within its byte.
 fn mask(at: usize) -> u8 {
     0x80 >> (at % 8)
 }
@@ -87,7 +87,7 @@ fn get_bit(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Number of bits in a unit of a range.
+/// Parses the unit of a range (`BYTE` or `BIT`) and returns its size in bits.
 fn unit(word: Option<&[u8]>) -> Result<usize, Fail> {
     match word {
         None => Ok(8),
@@ -97,7 +97,7 @@ fn unit(word: Option<&[u8]>) -> Result<usize, Fail> {
     }
 }
 
-/// The bits from the unit `start` to the unit `end`, both included.
+/// Converts the inclusive range from `start` to `end`, given in units of `unit` bits, to bit positions.
 fn bit_range(start: i64, end: i64, unit: usize, bytes: &[u8]) -> Range<usize> {
     let units = range(start, end, bytes.len() * 8 / unit);
     units.start * unit..units.end * unit
@@ -154,7 +154,7 @@ fn position(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let first = -((bytes.len() * 8 / unit) as i64);
     let bits = bit_range(start.max(first), end.unwrap_or(-1).max(first), unit, bytes);
     let found = find_bit(bytes, bits.clone(), is_on);
-    // If the range has no end, zeros follow the string.
+    // If the range has no end, the string is treated as padded with zeros.
     let behind = Some(bits.end).filter(|_| !is_on && end.is_none() && !bits.is_empty());
     out.int(found.or(behind).map_or(-1, |at| at as i64));
     Ok(())
@@ -179,7 +179,7 @@ fn find_bit(bytes: &[u8], bits: Range<usize>, is_on: bool) -> Option<usize> {
     Some(at * 8 + byte.leading_zeros() as usize).filter(|at| *at < bits.end)
 }
 
-/// Combines the bytes of two strings. A shorter one counts as if zeros followed.
+/// Combines the bytes of two strings. The shorter string is padded with zeros.
 fn combine(bytes: &mut Vec<u8>, other: &[u8], how: impl Fn(u8, u8) -> u8) {
     bytes.resize(bytes.len().max(other.len()), 0);
     let (both, rest) = bytes.split_at_mut(other.len());

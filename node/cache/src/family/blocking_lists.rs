@@ -1,4 +1,4 @@
-//! The commands of lists that wait for an item.
+//! List commands that block until an item is available.
 
 use super::lists::{End, sources, take, transfer};
 use crate::args::{Args, until};
@@ -48,7 +48,8 @@ fn blmpop(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     take_or_wait(cx, args, keys, end, Some(n), &args[1], out)
 }
 
-/// Takes items from the first of these lists that exists, or waits for one. `n` as in [`take`].
+/// Takes items from the first of these lists that exists, or blocks until one exists. `n` has the same
+/// meaning as in [`take`].
 fn take_or_wait(
     cx: &mut Cx,
     args: Args,

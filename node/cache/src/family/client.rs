@@ -168,7 +168,7 @@ impl Class {
     }
 }
 
-/// All clients in the order of their ids, with the one that runs this command.
+/// All clients, sorted by id, including the client that runs this command.
 fn clients<'a>(cx: &'a Cx) -> impl Iterator<Item = &'a Client> {
     let (own, all) = (cx.client.id, &cx.server.clients);
     let before = all.range(..own).map(|(_, client)| &**client);

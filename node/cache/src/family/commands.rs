@@ -1,4 +1,4 @@
-//! `COMMAND` describes the commands. All of it is made from the table.
+//! `COMMAND` describes the commands. All its output is generated from the command table.
 
 use crate::args::{Args, is};
 use crate::catalog::{self, Begin, CATEGORIES, Find, Spec, access, category, find_keys};
@@ -44,7 +44,7 @@ pub(super) const ROWS: &[Row] = &[row("command", all, -1, 0)
         ),
     ])];
 
-/// Names of the properties that Redis shows too. Other properties of Redis have no meaning here.
+/// Names of the flags that Redis also shows. Redis's other flags have no meaning here.
 const FLAGS: &[(u32, &str)] = &[
     (WRITE, "write"),
     (READ, "readonly"),
@@ -122,7 +122,8 @@ fn write_access(access: u16, out: &mut Reply) {
 }
 
 fn write_spec(spec: &Spec, out: &mut Reply) {
-    /// Writes one half of the description of a search for keys: its kind and its numbers.
+    /// Writes one half of a key specification (`begin_search` or `find_keys`): its kind and its numeric
+    /// parameters.
     fn write_half(kind: &str, numbers: &[(&str, i64)], out: &mut Reply) {
         out.map(2);
         out.bulk(b"type");

@@ -116,7 +116,7 @@ fn set(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
 }
 
 fn reset_stat(cx: &mut Cx, _: Args, out: &mut Reply) -> Done {
-    // Lost writes must not be forgotten.
+    // The count of lost writes survives the reset.
     cx.server.stats = Stats { lost: cx.server.stats.lost, ..Stats::default() };
     cx.server.measures.reset();
     cx.cache.keyspace.freed_later = 0;

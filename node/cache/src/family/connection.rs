@@ -78,7 +78,7 @@ fn select(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// The number of a database.
+/// Parses a database number.
 pub(crate) fn database(argument: &[u8]) -> Result<usize, Fail> {
     let n = i32::try_from(int(argument)?)
         .map_err(|_| Fail::new("ERR value is out of range, value must between -2147483648 and 2147483647"))?;
@@ -138,7 +138,7 @@ fn hello(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
 pub(super) const BAD_NAME: Fail =
     Fail::new("ERR Client names cannot contain spaces, newlines or special characters.");
 
-/// A name that `CLIENT LIST` can show, or nothing if it has other characters.
+/// Returns the name if `CLIENT LIST` can show it, which requires printable ASCII without spaces.
 pub(super) fn plain(name: &[u8]) -> Option<&[u8]> {
     name.iter().all(u8::is_ascii_graphic).then_some(name)
 }

@@ -1,4 +1,5 @@
-//! `DEBUG`, as far as test suites need it. It is refused unless `enable-debug-command` allows it.
+//! The parts of `DEBUG` that test suites need. The command is refused unless `enable-debug-command` allows
+//! it.
 
 use crate::args::{Args, float, int, is};
 use crate::command::{Cx, Row, flag::*, row};

@@ -1,4 +1,4 @@
-//! `DUMP` and `RESTORE`, with which keys move to another server and back.
+//! `DUMP` and `RESTORE`, which move keys to and from other servers.
 
 use crate::args::{Args, int, is};
 use crate::command::{Cx, Row, flag::*, row};
@@ -95,7 +95,8 @@ fn restore(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Takes over what the other server knows about the use of the key, if the eviction policy needs it.
+/// Restores the key's idle time or use counter from the other server, if the eviction policy needs that
+/// value.
 fn note_use(cx: &mut Cx, key: &[u8], options: &Options) {
     let (number, now) = (cx.db(), cx.now / 1000);
     let counts = cx.server.config.eviction.order == Order::Rare;

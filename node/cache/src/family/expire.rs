@@ -50,11 +50,12 @@ pub(super) const ROWS: &[Row] = &[
     row("persist", persist, 2, WRITE | FAST).key().doc("2.2.0", "O(1)", "Lets a key never expire."),
 ];
 
-/// Milliseconds of the unit in which a command counts.
+/// A time unit of commands, in milliseconds.
 const SECOND: i64 = 1000;
 const MILLISECOND: i64 = 1;
 
-/// Converts a time to ms since 1970. `since`: 0 if it is counted from 1970, and the present time for a time to live.
+/// Converts a time to ms since 1970. `since` is 0 for an absolute time, and the current time for a time to
+/// live.
 pub(crate) fn moment(n: i64, unit: i64, since: u64) -> Option<i64> {
     n.checked_mul(unit)?.checked_add_unsigned(since)
 }
@@ -81,12 +82,12 @@ fn expire_at_ms(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     set_time(cx, args, out, MILLISECOND, 0)
 }
 
-/// Under which conditions a key gets a new time.
+/// Conditions for giving a key a new expiry time.
 #[derive(Debug, Default)]
 struct Conditions {
-    /// `NX`: only if it never expires.
+    /// `NX`: only if the key has no expiry time.
     is_new: bool,
-    /// `XX`: only if it expires.
+    /// `XX`: only if the key has an expiry time.
     is_known: bool,
     /// `GT` and `LT`: only if the new time is later, or earlier.
     is_later: bool,

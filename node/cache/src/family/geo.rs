@@ -1,4 +1,5 @@
-//! Places on the earth. They are members of a sorted set whose scores are the codes of [`places`].
+//! Geospatial commands. Each location is a member of a sorted set, with its code (see [`places`]) as the
+//! score.
 
 mod places;
 
@@ -91,7 +92,7 @@ fn geoadd(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// The place of a member.
+/// The coordinates of a member.
 fn find(sorted: Option<&Sorted>, member: &[u8]) -> Option<Place> {
     sorted?.score(member).map(Place::of)
 }
@@ -172,17 +173,18 @@ enum Order {
 /// What a command searches, and what it does with the result.
 #[derive(Debug, Default)]
 struct Query<'a> {
-    /// `None`: the key of the member around which is searched is missing, so the result is empty.
+    /// Centre of the search. `None` if the centre is given as a member of a missing key; the result is then
+    /// empty.
     center: Option<Place>,
-    /// The area with its lengths in metres, and metres in the client's unit.
+    /// The search area, with lengths in metres, and the length of the client's unit in metres.
     area: Option<(Area, f64)>,
     with_distance: bool,
     with_code: bool,
     with_place: bool,
     order: Option<Order>,
-    /// Most members that are wanted; 0: all.
+    /// Maximum number of members to return; 0: no limit.
     count: usize,
-    /// True if any members will do, not only the nearest ones.
+    /// True if any members in the area may be returned, not only the nearest ones.
     any: bool,
     store: Option<&'a [u8]>,
     /// True if the stored scores are distances.
@@ -212,7 +214,7 @@ fn rectangle(width: &[u8], height: &[u8], unit: &[u8]) -> Result<(Area, f64), Fa
     Ok((Area::Rectangle { width: width * unit, height: height * unit }, unit))
 }
 
-/// The place of the member around which is searched; `None` if the key is missing.
+/// The coordinates of the member at the centre of the search; `None` if the key is missing.
 fn center(sorted: Option<&Sorted>, member: &[u8]) -> Result<Option<Place>, Fail> {
     let place = find(sorted, member);
     if sorted.is_some() && place.is_none() {
@@ -253,7 +255,7 @@ impl<'a> Query<'a> {
         Ok(query)
     }
 
-    /// Reads the options, which may stand in any order. `command`: the word with which the client called it.
+    /// Reads the options, which may come in any order. `command` is the command name as the client sent it.
     fn read_options(&mut self, args: Args<'a>, kind: Kind, sorted: Option<&Sorted>, command: &[u8]) -> Done {
         let is_search = !matches!(kind, Kind::Radius { .. });
         let may_store = matches!(kind, Kind::Radius { may_store: true, .. });

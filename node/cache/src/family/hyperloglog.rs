@@ -1,4 +1,4 @@
-//! HyperLogLogs: strings that count different elements.
+//! HyperLogLogs: strings that estimate the number of distinct elements.
 
 mod sketch;
 
@@ -164,7 +164,7 @@ fn debug(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Counts random elements in both encodings. The estimates must be equal and good.
+/// Counts random elements in both encodings. The two estimates must be equal and close to the true count.
 fn self_test(cx: &mut Cx, _: Args, out: &mut Reply) -> Done {
     let start = cx.draws().next_u64();
     let (mut sparse, mut dense) = (EMPTY.to_vec(), Sketch::new(EMPTY)?.dense(&[0; REGISTERS]));

@@ -110,7 +110,7 @@ fn server(cx: &mut Cx, out: &mut String) -> Result {
 
 fn clients(cx: &mut Cx, out: &mut String) -> Result {
     let (tracking, ..) = cx.server.tracking.sizes();
-    // The client that asks is not in the list, so it is added.
+    // The calling client is not in the list of clients, so it is counted separately.
     lines!(out,
         "connected_clients": cx.server.clients.len() + 1,
         "cluster_connections": 0,
@@ -275,7 +275,7 @@ fn role(cx: &mut Cx, _: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Microseconds since 1970. The cache's own time counts if the wall clock is behind it.
+/// Microseconds since 1970, by the wall clock or the cache's clock, whichever is later.
 fn micros(cx: &Cx) -> u64 {
     (cx.now * 1000).max(cx.server.at.wall.0 as u64)
 }

@@ -97,7 +97,7 @@ pub(super) const ROWS: &[Row] = &[
 
 const SAME_KEY: Fail = Fail::new("ERR source and destination objects are the same");
 
-/// Also `UNLINK`: the memory of a removed value is freed when the removal is committed, never by the command.
+/// `DEL` and `UNLINK`. A removed value is freed when the removal is committed, never by the command itself.
 fn del(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let mut removed = 0;
     for key in args.skip(1).iter() {
@@ -139,7 +139,7 @@ fn keys(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Looks from a random position on for a key that has not expired.
+/// Searches for a key that has not expired, starting at a random position.
 fn random_key(cx: &mut Cx, _: Args, out: &mut Reply) -> Done {
     let number = cx.db();
     cx.looks_at_all(number);
@@ -237,7 +237,7 @@ fn check_flush(args: Args) -> Done {
 
 fn flush(cx: &mut Cx, number: usize) {
     cx.looks_at_all(number);
-    // Redis informs the clients that keep copies even if the database was empty.
+    // Redis notifies tracking clients (`CLIENT TRACKING`) even if the database was empty.
     cx.cache.keyspace.changed.note_all();
     if !cx.cache.keyspace().db(number).is_empty() {
         cx.cache.set_time(cx.now);

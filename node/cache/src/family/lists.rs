@@ -116,7 +116,7 @@ impl End {
     }
 }
 
-/// Adds items at an end of a list with this length. The last of them becomes the outermost.
+/// Adds items at one end of a list of the given length. The last item added becomes the outermost.
 fn add<'a>(
     cx: &mut Cx,
     key: &[u8],
@@ -132,7 +132,7 @@ fn add<'a>(
     cx.notify('l', event, key);
 }
 
-/// Removes the first `n` items, from an end, of a list with this length.
+/// Removes `n` items from one end of a list that has `length` items.
 fn remove(cx: &mut Cx, key: &[u8], end: End, n: usize, length: usize) {
     let items = end.first(n, length);
     remove_range(cx, key, items, length);
@@ -196,8 +196,9 @@ fn pop(cx: &mut Cx, args: Args, end: End, name: &str, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Removes items from an end of a list and writes them, the outermost first. `n`: number of items; `None`: one, which
-/// is not written as an array. `named`: the key is written before them. Returns false if there is no list.
+/// Pops `n` items from one end of a list and writes them, the outermost first. If `n` is `None`, pops one
+/// item and writes it without an array. If `named`, writes the key first. Returns false if the list does not
+/// exist.
 pub(super) fn take(
     cx: &mut Cx,
     key: &[u8],
@@ -294,7 +295,8 @@ fn lset(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Positions of the items that are equal to a value, in the order from this end. `among`: number of items to compare.
+/// Positions of the items that equal `value`, searching from the end `from`. At most `among` items are
+/// compared.
 fn find(list: &List, value: &[u8], from: End, among: usize) -> impl Iterator<Item = usize> {
     let length = list.len();
     let nth = move |n| if from == End::Left { n } else { length - 1 - n };
@@ -348,8 +350,8 @@ fn lrem(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// `LTRIM` copies the items that stay if it removes at least this many times as many. The memory of the old list is
-/// then freed in small steps.
+/// `LTRIM` copies the remaining items to a new list if the ratio of removed to remaining items is at least
+/// this value. The old list is then freed in small steps.
 const COPY_RATIO: usize = 16;
 
 fn ltrim(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
@@ -427,8 +429,8 @@ fn rpoplpush(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Moves an item from an end of a list to an end of another one, or of the same, and writes it. Returns false if there is
-/// no such list.
+/// Pops an item from one list, pushes it onto another (or the same) list, and writes it as the answer.
+/// Returns false if the source list does not exist.
 pub(super) fn transfer(
     cx: &mut Cx,
     from: &[u8],

@@ -88,7 +88,7 @@ pub(super) const ROWS: &[Row] = &[
         ]),
 ];
 
-/// The three kinds of names to which clients listen.
+/// The three kinds of subscription.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Channel,
@@ -97,7 +97,7 @@ enum Kind {
 }
 
 impl Kind {
-    /// The listeners of all names, and the names to which this client listens.
+    /// For this kind of subscription: the table of all subscribers, and this client's subscriptions.
     fn tables<'a>(self, cx: &'a mut Cx) -> (&'a mut Listeners, &'a mut BTreeSet<Blob>) {
         match self {
             Kind::Channel => (&mut cx.server.channels, &mut cx.client.channels),
@@ -106,7 +106,7 @@ impl Kind {
         }
     }
 
-    /// Confirms a change, with the number of names to which the client still listens.
+    /// Confirms a change of subscriptions, and tells the client how many it has now.
     fn confirm(self, cx: &Cx, word: &str, name: Option<&[u8]>, out: &mut Reply) {
         let count = match self {
             Kind::Shard => cx.client.shard_channels.len(),

@@ -1,4 +1,4 @@
-//! Commands about the cluster: `WAIT` and `FAILOVER`, and those of Redis whose work the log does here.
+//! Cluster commands: `WAIT`, `FAILOVER`, and the Redis commands whose job is done by the log in Plait.
 
 use crate::args::{Args, int, is, maybe_int};
 use crate::client::{Need, Nil};

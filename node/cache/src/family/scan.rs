@@ -1,8 +1,9 @@
-//! `SCAN` and its like, which walk through many elements in several calls.
+//! `SCAN` and related commands, which iterate over many elements in several calls.
 //!
-//! A cursor is the number of positions that are left in a dense list. The walk goes from the end of the list to its start.
-//! When an element is removed, the last one takes its position. That one was returned already, or the removed one was not
-//! reached yet either, so an element that exists all the time is never missed.
+//! A scan goes through a dense list from its end to its start. The cursor is the number of positions left.
+//! When an element is removed, the last element takes its position. That is a move towards the start, so an
+//! unvisited element never moves into the visited part. An element that exists during the whole scan is
+//! therefore never missed.
 
 use crate::args::{Args, int, is};
 use crate::command::{Cx, Row, flag::*, row};

@@ -1,7 +1,7 @@
-//! Scripts: `EVAL` and its relatives, and `SCRIPT`.
+//! Scripts: `EVAL` and related commands, and `SCRIPT`.
 //!
-//! `SCRIPT LOAD` makes a script a replicated setting, so the next primary knows it too. A script that came with `EVAL` is known
-//! to the node that ran it.
+//! `SCRIPT LOAD` stores a script as a replicated setting, so the next primary knows it too. A script sent
+//! with `EVAL` is known only to the node that ran it.
 
 use crate::args::{Args, is};
 use crate::command::{Cx, Row, flag::*, row};
@@ -92,12 +92,12 @@ fn run(
     cx.run_script(run, declared, reads_only, args, out)
 }
 
-/// A SHA1 sum in lower case; `None`: it has another length.
+/// Converts a SHA1 sum to lower case; `None` if the text has the wrong length.
 fn sha(text: &[u8]) -> Option<String> {
     Some(String::from_utf8_lossy(text).to_ascii_lowercase()).filter(|_| text.len() == 40)
 }
 
-/// What a known script declares. It is compiled if that is needed.
+/// Returns the declared flags of a known script, and compiles the script if necessary.
 fn known(cx: &mut Cx, name: &str) -> Result<Option<Declared>, Fail> {
     let setting = [scripts::PREFIX, name.as_bytes()].concat();
     match cx.cache.keyspace().setting(&setting) {

@@ -234,7 +234,7 @@ fn smismember(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// The sets at these keys; `None` where there is none.
+/// The sets at these keys, with `None` for each missing key.
 fn sets<'a>(cx: &'a mut Cx, keys: Args) -> Result<Vec<Option<&'a Members>>, Fail> {
     let sets = cx.values(keys).into_iter().map(|value| match value {
         None => Ok(None),
@@ -246,7 +246,7 @@ fn sets<'a>(cx: &'a mut Cx, keys: Args) -> Result<Vec<Option<&'a Members>>, Fail
 
 type Combine = for<'a> fn(Vec<Option<&'a Members>>) -> Vec<&'a Blob>;
 
-/// The members that are in all sets. It looks for those of the smallest one in the others.
+/// The members that are in all sets. Each member of the smallest set is looked up in the other sets.
 fn common(sets: Vec<Option<&Members>>) -> impl Iterator<Item = &Blob> {
     let mut sets: Vec<&Members> = sets.into_iter().collect::<Option<_>>().unwrap_or_default();
     sets.sort_by_key(|set| set.len());

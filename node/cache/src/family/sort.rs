@@ -33,11 +33,12 @@ struct Options<'a> {
     by_text: bool,
     /// First element and number of elements.
     limit: Option<(i64, i64)>,
-    /// Pattern of the keys by whose values the elements are sorted.
+    /// The `BY` pattern. It names the keys that hold the values to sort by.
     by: Option<&'a [u8]>,
     /// True if the pattern of BY has no star. All elements would then have the same key, so they keep their own order.
     keeps_order: bool,
-    /// Patterns of what is returned for each element; none: the element.
+    /// The `GET` patterns, which select the values to return for each element. If empty, the element itself is
+    /// returned.
     get: Vec<&'a [u8]>,
     store: Option<&'a [u8]>,
 }
@@ -113,7 +114,7 @@ struct Lookup<'a> {
 }
 
 impl<'a> Lookup<'a> {
-    /// The element takes the place of the first star. `a*->b` means the field b of a hash.
+    /// Looks up `pattern`, with its first `*` replaced by `element`. `a*->b` means the field `b` of a hash.
     fn find(&self, pattern: &[u8], element: &'a [u8]) -> Option<&'a [u8]> {
         if pattern == b"#" {
             return Some(element);
@@ -135,7 +136,7 @@ impl<'a> Lookup<'a> {
     }
 }
 
-/// The elements in their own order.
+/// The elements in the order in which they are stored.
 fn elements(value: &Value, range: Range<usize>) -> Vec<&[u8]> {
     match value {
         Value::List(items) => items.range(range).map(|item| &item[..]).collect(),
@@ -147,7 +148,8 @@ fn elements(value: &Value, range: Range<usize>) -> Vec<&[u8]> {
     }
 }
 
-/// Reads a number as C does: spaces before it are allowed, an empty text is 0, and digits never mean infinity.
+/// Parses a number as C does: leading spaces are allowed, and an empty text is 0. A number that overflows to
+/// infinity is refused.
 fn number(text: &[u8]) -> Option<f64> {
     if text.is_empty() {
         return Some(0.0);
@@ -189,7 +191,7 @@ fn sorted<'a>(value: &'a Value, options: &Options, lookup: &Lookup<'a>) -> Resul
     Ok(chosen.into_iter().map(|sortable| sortable.element).collect())
 }
 
-/// The values of elements name the keys of `BY` and `GET`, so only a user who may read every key may use them.
+/// `BY` and `GET` build key names from the elements, so these options require permission to read every key.
 fn check_rights(cx: &Cx, args: Args, options: &Options) -> Done {
     let by = options.by.is_some_and(|pattern| pattern.contains(&b'*'));
     let Some(user) = cx.client.user.as_ref().filter(|user| !user.is_unrestricted) else { return Ok(()) };
@@ -200,7 +202,7 @@ fn check_rights(cx: &Cx, args: Args, options: &Options) -> Done {
     Err(Fail::from(format!("ERR {option} option of SORT denied due to insufficient ACL permissions.")))
 }
 
-/// The elements in their own order, or from the last to the first.
+/// The elements in their stored order, or in the reverse order.
 fn unsorted<'a>(value: &'a Value, options: &Options) -> Vec<&'a [u8]> {
     let range = options.range(value.len());
     if !options.descending {

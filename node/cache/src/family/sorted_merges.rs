@@ -96,7 +96,7 @@ impl<'a> Source<'a> {
     }
 }
 
-/// What a command makes of the sets.
+/// How a command combines the sets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Merge {
     Union,
@@ -104,7 +104,7 @@ enum Merge {
     Difference,
 }
 
-/// What the caller wants of the result.
+/// How the caller uses the result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Use {
     Answer,
@@ -115,9 +115,9 @@ enum Use {
 /// The sets and options of a command.
 #[derive(Debug)]
 struct Query<'a> {
-    /// The sets with the factors of their scores.
+    /// The input sets, each with the weight that multiplies its scores.
     sources: Vec<(Source<'a>, f64)>,
-    /// Makes one score of two.
+    /// Combines two scores into one.
     aggregate: fn(f64, f64) -> f64,
     with_scores: bool,
     /// Maximum number of members to count.
@@ -139,7 +139,7 @@ fn aggregate(word: &[u8]) -> Result<fn(f64, f64) -> f64, Fail> {
 }
 
 impl<'a> Query<'a> {
-    /// Reads `numkeys key [key …]` and the options behind them. `name`: that of the command.
+    /// Reads `numkeys key [key …]` and the options that follow. `name` is the name of the command.
     fn read(cx: &'a mut Cx, args: Args, merge: Merge, usage: Use, name: &str) -> Result<Query<'a>, Fail> {
         let n = int(&args[0])?;
         if n < 1 {

@@ -1,4 +1,4 @@
-//! The commands that take members off an end of a sorted set, and those that wait for one.
+//! Commands that pop members from a sorted set, and their blocking variants.
 
 use super::sorted_sets::{remove, write};
 use crate::args::{Args, count, is, sources, until};
@@ -9,7 +9,7 @@ use plait_wire::resp::Reply;
 
 /// Complexity of the commands that may take several members.
 const SEVERAL: &str = "O(M*log(N)), M: number of removed members, N: size of the sorted set";
-/// Complexity of those that look at several keys.
+/// Complexity of the commands that look at several keys.
 const FROM_SEVERAL: &str =
     "O(K)+O(M*log(N)), K: number of keys, M: number of removed members, N: size of the sorted set";
 
@@ -76,7 +76,7 @@ enum Form {
     KeyAndPairs,
 }
 
-/// What a command takes: up to `n` members from one end.
+/// A request to pop up to `n` members from one end.
 #[derive(Debug, Clone, Copy)]
 struct Wish {
     end: End,
@@ -191,7 +191,7 @@ fn bzmpop(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     take_or_wait(cx, args, keys, Wish { end, n, form: Form::KeyAndPairs }, &args[1], out)
 }
 
-/// Takes members from the first of these keys that exists, or waits for one.
+/// Pops members from the first of `keys` that exists. If none exists, the client waits.
 fn take_or_wait(cx: &mut Cx, args: Args, keys: Args, wish: Wish, timeout: &[u8], out: &mut Reply) -> Done {
     let until = until(timeout, cx.now)?;
     let woken_by = cx.client.woken_by.clone();

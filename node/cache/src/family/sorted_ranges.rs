@@ -1,7 +1,7 @@
-//! Ranges of sorted sets, by ranks, scores or names.
+//! Ranges of sorted sets, by rank, score or name.
 //!
-//! A range goes from one place between two members to another. So the ends of all kinds of ranges become two ranks, and
-//! everything else is the same for them.
+//! Each bound of a range lies between two members. So every kind of range is converted to a pair of ranks,
+//! and the rest of the code is shared.
 
 use super::sorted_sets::{remove, store, write};
 use crate::args::{Args, any_float, int, is, range};
@@ -13,7 +13,7 @@ use std::ops::Range;
 
 /// Complexity of the commands that return a range.
 const RETURNS: &str = "O(log(N)+M), N: size of the sorted set, M: number of returned members";
-/// Complexity of those that remove one.
+/// Complexity of the commands that remove a range.
 const REMOVES: &str = "O(log(N)+M), N: size of the sorted set, M: number of removed members";
 
 pub(super) const ROWS: &[Row] = &[
@@ -69,7 +69,7 @@ pub(super) const ROWS: &[Row] = &[
     ),
 ];
 
-/// A place between two members, given by a score or a name.
+/// A bound of a range: a position between two members, given by a score or a name.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Cut<T> {
     First,
@@ -98,17 +98,17 @@ pub(super) enum Span<'a> {
     Names(Cut<&'a [u8]>, Cut<&'a [u8]>),
 }
 
-/// Reads an end of a range of scores, such as `5` or `(5` if the number is not included.
+/// Parses a bound of a score range, such as `5` (inclusive) or `(5` (exclusive).
 fn score_cut(argument: &[u8], is_lower: bool) -> Result<Cut<f64>, Fail> {
     let inner = argument.strip_prefix(b"(");
     let text = inner.unwrap_or(argument);
-    // Unlike a score, this number may follow spaces and may be very large, and an empty text is 0.
+    // Unlike a score, this number may have leading spaces and may be very large. An empty text means 0.
     let number = if text.is_empty() { Some(0.0) } else { any_float(text.trim_ascii_start()) };
     let number = number.ok_or(Fail::new("ERR min or max is not a float"))?;
     Ok(if inner.is_some() == is_lower { Cut::After(number) } else { Cut::Before(number) })
 }
 
-/// Reads an end of a range of names: `-`, `+`, `[name`, or `(name` if the name is not included.
+/// Parses a bound of a name range: `-`, `+`, `[name` (inclusive) or `(name` (exclusive).
 fn name_cut(argument: &[u8], is_lower: bool) -> Result<Cut<&[u8]>, Fail> {
     Ok(match argument {
         b"-" => Cut::First,
@@ -133,7 +133,7 @@ impl<'a> Span<'a> {
         Ok(Span::Names(name_cut(min, true)?, name_cut(max, false)?))
     }
 
-    /// The ranks of its members.
+    /// The ranks of the members in this span.
     pub(super) fn ranks(self, sorted: &Sorted) -> Range<usize> {
         match self {
             Span::Ranks(first, last) => range(first, last, sorted.len()),
@@ -164,7 +164,7 @@ struct Query<'a> {
     /// True if the result goes from the last member to the first one.
     reverse: bool,
     with_scores: bool,
-    /// Number of members to skip at the beginning; `None`: all.
+    /// Number of members to skip at the beginning. `None` (a negative offset) skips all members.
     offset: Option<usize>,
     /// Maximum number of members; `None`: no maximum.
     limit: Option<usize>,
@@ -304,7 +304,7 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
-        /// The result is the same as if each member was looked at.
+        /// A range gives the same result as filtering the members one by one.
         #[test]
         fn a_range_is_a_filter(
             members in prop::collection::vec((0_i32..99, 0_i32..9), 0..40),

@@ -1,5 +1,5 @@
-//! Sorted sets: members with scores. Ranges are in `sorted_ranges`, the commands that take members off an end in `sorted_pops`,
-//! those that combine several sets in `sorted_merges`, and `ZSCAN` is in `scan`.
+//! Sorted sets: members with scores. Ranges are in `sorted_ranges`, pop commands are in `sorted_pops`,
+//! commands that combine several sets are in `sorted_merges`, and `ZSCAN` is in `scan`.
 
 use super::sorted_ranges::Span;
 use crate::args::{Args, float, is};
@@ -124,7 +124,8 @@ fn zadd(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Sets the scores of members as far as the rules allow it. Returns how many are new, and how many have another score now.
+/// Sets the scores of members where the rules allow it. Returns the number of new members and the number of
+/// changed scores.
 pub(super) fn add<'a>(
     cx: &mut Cx,
     key: &[u8],
@@ -222,7 +223,7 @@ pub(super) fn remove(cx: &mut Cx, key: &[u8], ranks: Range<usize>, event: &str) 
     Ok(())
 }
 
-/// Makes a sorted set of the result of a command, and answers with its size. Without members the key is removed.
+/// Stores `result` at `key` and answers with its size. An empty result removes the key.
 pub(super) fn store(cx: &mut Cx, key: &[u8], result: Sorted, event: &str, out: &mut Reply) {
     out.int(result.len() as i64);
     if !result.is_empty() {
@@ -233,7 +234,8 @@ pub(super) fn store(cx: &mut Cx, key: &[u8], result: Sorted, event: &str, out: &
     }
 }
 
-/// Writes `n` members. With their scores they are one list of names and scores, and in RESP3 a list of pairs.
+/// Writes `n` members. With scores, the answer is a flat list of names and scores in RESP2, and a list of
+/// pairs in RESP3.
 pub(super) fn write<'a>(
     out: &mut Reply,
     n: usize,

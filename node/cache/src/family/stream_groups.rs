@@ -70,7 +70,7 @@ pub(super) const ROWS: &[Row] = &[
     ),
 ];
 
-/// The ranks of a range's members.
+/// Returns the stream at `key` and its group `name`. Fails with `NOGROUP` if either is missing.
 fn group<'a>(cx: &'a mut Cx, key: &[u8], name: &[u8]) -> Result<(&'a Stream, &'a Group), Fail> {
     let stream = cx.stream(key)?;
     let found = stream.and_then(|stream| Some((stream, stream.groups.get(name)?)));
@@ -252,7 +252,8 @@ fn xreadgroup(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Fails if the group of `XREADGROUP` doesn't exist. A client that has waited gets another error than one that has not.
+/// Fails if the group of `XREADGROUP` doesn't exist. The error depends on whether the client was blocked
+/// before.
 fn check_group(cx: &mut Cx, key: &[u8], read: &Read) -> Done {
     let (name, _) = read.group.expect("XREADGROUP has a group");
     let has_waited = read.woken_by.is_some();
@@ -293,7 +294,7 @@ fn deliver(cx: &mut Cx, key: &[u8], read: &Read, out: &mut Reply) -> bool {
     true
 }
 
-/// Gives a consumer once more what is pending for it, if anything is.
+/// Delivers a consumer's pending entries again, if it has any.
 fn deliver_again(cx: &mut Cx, key: &[u8], read: &Read, after: Id, out: &mut Reply) {
     let (name, consumer) = read.group.expect("XREADGROUP has a group");
     let now = cx.now;

@@ -172,7 +172,7 @@ fn xread(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     }
     let found = streams.iter().filter(|(_, _, has_more)| *has_more).count();
     if found == 0 {
-        // `$` means the last id at this time, so the waiting command gets that id instead.
+        // `$` means the stream's last id right now, so the blocked command gets that id instead of `$`.
         let ids: Vec<String> = streams.iter().map(|(_, after, _)| after.to_string()).collect();
         let words: Vec<&[u8]> = read.head().iter().chain(ids.iter().map(|id| id.as_bytes())).collect();
         let mut command = Pipeline::of(&words);

@@ -190,8 +190,8 @@ impl<'a> Options<'a> {
     }
 }
 
-/// Sets a string, and sends the notifications. `expiry`: new time of expiry in ms since 1970. Without it, the time of
-/// expiry is `kept` (0: never).
+/// Sets a string and sends the notifications. `expiry` is the new expiry time in ms since 1970. If it is
+/// `None`, the value of `kept` is used (0: never expires).
 fn put(cx: &mut Cx, key: &[u8], value: &[u8], expiry: Option<u64>, kept: u64) {
     cx.put(key, Value::Bytes(value.to_vec()), expiry.unwrap_or(kept));
     cx.notify('$', "set", key);
@@ -323,8 +323,8 @@ fn set_range(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// The elements from `start` to `end`, both included, of a string with `length` elements. Negative numbers count from its end.
-/// Numbers beyond a border mean the element at that border.
+/// The range from `start` to `end`, inclusive, in a string with `length` elements. Negative positions count
+/// from the end. Positions outside the string are clamped to its first or last element.
 pub(super) fn range(start: i64, end: i64, length: usize) -> Range<usize> {
     if start < 0 && end < 0 && start > end {
         return 0..0;

@@ -1,13 +1,13 @@
-//! Answers of commands as Lua values, and values of scripts as answers.
+//! Converts answers of commands to Lua values, and results of scripts to answers.
 
 use super::call::NESTING_MAX;
 use mlua::{Lua, LuaString, Result, Table, Value};
 use plait_wire::resp::Reply;
 
-/// Name of the field that marks errors which are counted already.
+/// Name of the field that marks an error as already counted in the error statistics.
 pub(super) const COUNTED: &str = "ignore_error_stats_update";
 
-/// Names of the fields with which scripts choose a type of the protocol. They are created once.
+/// Names of the table fields that scripts use to select a RESP type. These strings are created only once.
 pub(super) struct Names {
     ok: LuaString,
     err: LuaString,
@@ -57,7 +57,7 @@ impl<'a> Reader<'a> {
         line
     }
 
-    /// A line with a number. Answers come from this node, so it has the right form.
+    /// Reads a line with a number. Answers come from this node, so the line is well-formed.
     fn number<T: std::str::FromStr>(&mut self) -> T {
         let line = std::str::from_utf8(self.line()).ok();
         line.and_then(|line| line.parse().ok()).expect("it is a number")
@@ -144,7 +144,7 @@ pub(super) struct Writer<'a> {
     pub out: Reply,
     /// True if the script has asked for RESP3. Its booleans then stay booleans.
     pub three: bool,
-    /// Codes of errors that are not counted.
+    /// Codes of the errors that the error statistics do not include yet.
     pub errors: Vec<String>,
 }
 
@@ -212,8 +212,8 @@ impl Writer<'_> {
         self.all(Reply::array, items, |writer, item| writer.value(&item, depth + 1))
     }
 
-    /// Writes a collection, and before it the number of its elements. Lua can hold only a few thousand values at once, so
-    /// they are counted on the way.
+    /// Writes a collection, preceded by its length. Lua can hold only a few thousand values at once, so the
+    /// elements are counted while they are written.
     fn all<T>(
         &mut self,
         head: fn(&mut Reply, usize),

@@ -42,7 +42,7 @@ pub(super) fn library(lua: &Lua) -> Result<Table> {
     Ok(library)
 }
 
-/// The lowest 32 bits of a number, rounded to the nearest whole one.
+/// Rounds argument `n` to the nearest integer and returns its lowest 32 bits.
 fn bits(lua: &Lua, call: &Call, n: usize) -> Result<u32> {
     if let Some(Value::Integer(n)) = call.get(n) {
         return Ok(*n as u32);

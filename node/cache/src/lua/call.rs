@@ -1,12 +1,12 @@
-//! Functions of the host that scripts call: how they read their arguments, and how their errors look in a script.
+//! Host functions that scripts call: how they read their arguments, and how their errors look in a script.
 //!
-//! A script must see the errors of Redis's own libraries: plain texts that begin with the place of the call, and for functions
-//! in `redis` tables with a field `err`.
+//! A script must see the same errors as in Redis. Library functions raise plain text that begins with the
+//! source location of the call. Functions in `redis` raise a table with a field `err`.
 
 use mlua::{Error, IntoLuaMulti, Lua, LuaString, MultiValue, Result, Table, Value};
 use std::fmt;
 
-/// Deepest nesting of tables that the host's functions follow, because each level takes a part of the stack.
+/// Maximum nesting depth of tables in host functions. It is limited because each level uses stack space.
 pub(super) const NESTING_MAX: usize = 2000;
 
 /// An error that a script can catch.
@@ -15,7 +15,7 @@ pub(super) struct Raised {
     pub text: String,
     /// True if the script sees a table with the text in its field `err`.
     pub is_table: bool,
-    /// True if the error is the answer of a command. It was then counted already.
+    /// True if the error is the answer of a command, so the error statistics already include it.
     pub is_counted: bool,
 }
 
@@ -32,12 +32,13 @@ pub(super) fn refuse(why: impl fmt::Display) -> Error {
     Error::external(Raised { text: format!("ERR {why}"), is_table: true, is_counted: false })
 }
 
-/// An error in the words of a library.
+/// Fails with a plain-text error, as library functions do.
 pub(super) fn fail<T>(why: impl fmt::Display) -> Result<T> {
     Err(Error::runtime(why))
 }
 
-/// The place of a script at this level of the stack, as `user_script:1: `. Empty if it is not in a script.
+/// The source location at this stack level, such as `user_script:1: `. Empty if that level is not in a
+/// script.
 fn place(lua: &Lua, level: usize) -> String {
     let place =
         lua.inspect_stack(level, |at| Some((at.source().short_src?.into_owned(), at.current_line()?)));
@@ -55,7 +56,7 @@ pub(super) fn add<R: IntoLuaMulti>(
     table.raw_set(name, function)
 }
 
-/// Adds the place of the call to a plain error.
+/// Adds the source location of the call to a plain error.
 pub(super) fn located<R>(lua: &Lua, result: Result<R>) -> Result<R> {
     result.map_err(|why| match why {
         Error::RuntimeError(text) => {
@@ -77,7 +78,7 @@ impl Call {
         self.args.len()
     }
 
-    /// An argument by its number, from 1 on.
+    /// Argument `n`, counting from 1.
     pub fn get(&self, n: usize) -> Option<&Value> {
         self.args.get(n - 1)
     }

@@ -1,4 +1,4 @@
-//! The library `cjson`: texts in JSON from Lua values, and back.
+//! The library `cjson`: converts Lua values to JSON, and back.
 
 use super::call::{Call, NESTING_MAX, add, fail, type_name};
 use mlua::{Lua, LuaString, Result, Table, Value};
@@ -10,11 +10,11 @@ use std::rc::Rc;
 /// Largest text that `encode` makes, in bytes.
 const TEXT_BYTES_MAX: usize = 512 << 20;
 
-/// What scripts can change. Each script begins with the defaults.
+/// Settings that scripts can change. Each script begins with the defaults.
 #[derive(Debug, Clone)]
 pub(super) struct Settings {
-    /// True if a sparse table becomes an object; otherwise it is an error. In a sparse table most of the numbers from 1
-    /// on are missing.
+    /// True if a sparse table is encoded as an object; false if it causes an error. A table is sparse if most of
+    /// the keys between 1 and its largest key are missing.
     sparse_converts: bool,
     /// A table is sparse if its largest key is more than `sparse_ratio` times the number of keys, and more than
     /// `sparse_safe`.
@@ -24,7 +24,7 @@ pub(super) struct Settings {
     decode_depth: i64,
     precision: i64,
     keeps_buffer: bool,
-    /// What becomes of infinite numbers and NaN: an error, their names, or `null`.
+    /// How infinity and NaN are encoded: as an error, by name, or as `null`.
     encode_invalid: &'static str,
     decode_invalid: bool,
 }
@@ -73,7 +73,7 @@ pub(super) fn library(lua: &Lua, settings: Rc<RefCell<Settings>>) -> Result<Tabl
     Ok(json)
 }
 
-/// The functions that change settings. Without an argument they only return them.
+/// Adds the functions that change settings. Called without an argument, they only return the current values.
 fn add_settings(lua: &Lua, json: &Table, settings: &Rc<RefCell<Settings>>) -> Result<()> {
     let own = settings.clone();
     add(lua, json, "encode_sparse_array", move |lua, call| {
@@ -161,7 +161,7 @@ fn option(lua: &Lua, call: &Call, options: &[&'static str]) -> Result<&'static s
     found.copied().ok_or_else(|| call.bad(1, format!("invalid option '{}'", given.to_string_lossy())))
 }
 
-/// True if a table is an array: all its keys are whole numbers from 1 on. Returns the largest one.
+/// If the table is an array (all keys are positive integers), returns its largest key and the number of keys.
 fn array_length(table: &Table) -> Result<Option<(i64, i64)>> {
     let (mut max, mut count) = (0, 0);
     for pair in table.pairs::<Value, Value>() {
@@ -276,7 +276,7 @@ fn quote(text: &[u8], out: &mut Vec<u8>) {
     out.push(b'"');
 }
 
-/// The smallest parts of a text.
+/// A token of a JSON text.
 enum Token {
     Sign(u8),
     Text(Vec<u8>),
@@ -288,7 +288,7 @@ enum Token {
 }
 
 impl Token {
-    /// Its name in error messages.
+    /// The token's name in error messages.
     fn name(&self) -> &'static str {
         match self {
             Token::Sign(b'{') => "T_OBJ_BEGIN",
@@ -477,7 +477,7 @@ impl Decoder<'_> {
     }
 }
 
-/// One letter from an escape such as `\u00e9`, or from two of them that belong together.
+/// Decodes one character from an escape such as `\u00e9`, or from a surrogate pair of two escapes.
 fn unicode(text: &[u8]) -> Option<(usize, char)> {
     let unit = |at: usize| -> Option<u32> {
         let digits = text.get(at..at + 6)?.strip_prefix(b"\\u")?;

@@ -3,7 +3,7 @@
 use super::call::{Call, NESTING_MAX, add, fail};
 use mlua::{Error, Lua, MultiValue, Result, Table, Value};
 
-/// Tables deeper than this are packed as nil, so that a table which contains itself has an end.
+/// Tables nested deeper than this are packed as nil, so that packing a cyclic table terminates.
 const DEPTH_MAX: usize = 16;
 
 pub(super) fn library(lua: &Lua) -> Result<Table> {
@@ -27,7 +27,8 @@ pub(super) fn library(lua: &Lua) -> Result<Table> {
     Ok(library)
 }
 
-/// The first byte of a value with a length: `short + length` if that is small, otherwise one of `long` with more bytes.
+/// Writes the type and length of a value. A small length is added to the type byte from `short`. A larger
+/// length follows a type byte from `long`, in 1, 2 or 4 bytes.
 fn head(out: &mut Vec<u8>, length: usize, short: (u8, usize), long: [Option<u8>; 3]) {
     let (base, small) = short;
     let [one, two, four] = long;
@@ -101,7 +102,7 @@ fn pack_int(n: i64, out: &mut Vec<u8>) {
     }
 }
 
-/// A table is an array if its keys are the numbers from 1 on, without a gap.
+/// Packs a table. It is packed as an array if its keys are 1, 2, 3 and so on, without a gap.
 fn pack_table(table: &Table, depth: usize, out: &mut Vec<u8>) -> Result<()> {
     let (mut count, mut max) = (0, Some(0));
     for pair in table.pairs::<Value, Value>() {
@@ -123,8 +124,8 @@ fn pack_table(table: &Table, depth: usize, out: &mut Vec<u8>) -> Result<()> {
     })
 }
 
-/// Unpacks up to `limit` values from `offset` on, and returns where the next one begins; -1: at the end. If both are 0 it
-/// returns all values and nothing else.
+/// Unpacks up to `limit` values, starting at `offset`. Returns the offset of the next value (-1 at the end),
+/// followed by the values. If `limit` and `offset` are both 0, returns all values and no offset.
 fn unpack(lua: &Lua, call: &Call, limit: i64, offset: i64) -> Result<MultiValue> {
     let text = call.string(lua, 1)?;
     let text = text.as_bytes();
@@ -165,7 +166,7 @@ impl<'a> Input<'a> {
         Ok(self.take(N)?.try_into().expect("it has this length"))
     }
 
-    /// Reads an unsigned number with this many bytes.
+    /// Reads an unsigned number that is `bytes` bytes long.
     fn length(&mut self, bytes: usize) -> Result<usize> {
         Ok(self.take(bytes)?.iter().fold(0, |n, byte| n << 8 | usize::from(*byte)))
     }

@@ -10,11 +10,11 @@ use sha1::{Digest, Sha1};
 use std::cell::Cell;
 use std::rc::Rc;
 
-/// The version of Redis whose commands these are.
+/// The Redis version whose commands this cache implements.
 const VERSION: &str = "7.0.15";
 const VERSION_NUMBER: u32 = 0x0007_000f;
 
-/// Levels of the log, and constants that choose the nodes to which changes go.
+/// Log levels, and the constants that select which nodes receive changes.
 const NUMBERS: [(&str, i64); 9] = [
     ("LOG_DEBUG", 0),
     ("LOG_VERBOSE", 1),
@@ -73,7 +73,7 @@ pub(super) fn library<'a>(
         if call.len() != 1 {
             return Err(refuse("redis.set_repl() requires two arguments."));
         }
-        // Every change goes to all nodes, whatever the script asks for.
+        // Every change goes to all nodes, regardless of the script's request.
         match call.int(lua, 1).unwrap_or(0) {
             0..=3 => Ok(()),
             _ => Err(refuse("Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")),
@@ -169,7 +169,8 @@ fn single(lua: &Lua, call: &Call, field: &str) -> Result<Table> {
     Ok(table)
 }
 
-/// The text of an error with its code, which is its first word. A single word is no code.
+/// Makes an error text begin with an error code. The first word is the code; a one-word text gets the code
+/// `ERR`.
 fn with_code(text: &[u8]) -> Vec<u8> {
     let text = text.strip_prefix(b"-").unwrap_or(text);
     let end = text.iter().position(|byte| *byte == b' ');

@@ -38,7 +38,7 @@ struct Format<'a> {
 struct Item {
     kind: u8,
     size: usize,
-    /// Bytes before it that align it.
+    /// Number of padding bytes before the value, for alignment.
     gap: usize,
 }
 
@@ -99,7 +99,7 @@ impl<'a> Format<'a> {
         Ok(None)
     }
 
-    /// Brings bytes from the order of this machine's numbers, the smallest first, into that of the format, and back.
+    /// Converts between little-endian order and the byte order of the format, in either direction.
     fn order<'b>(&self, bytes: &'b mut [u8]) -> &'b [u8] {
         if self.is_big {
             bytes.reverse();
@@ -125,7 +125,7 @@ fn pack(lua: &Lua, call: Call) -> Result<Value> {
                 let text = call.string(lua, arg)?;
                 let text = text.as_bytes();
                 let size = if size == 0 { text.len() } else { size };
-                // The original library reports the number of the next argument here, and so does this one.
+                // Like the original library, this error reports the number of the next argument.
                 let too_short = || call.bad(arg + 1, "string too short");
                 out.extend_from_slice(text.get(..size).ok_or_else(too_short)?);
                 if kind == b's' {
@@ -134,7 +134,7 @@ fn pack(lua: &Lua, call: Call) -> Result<Value> {
             }
             _ => {
                 let n = call.number(lua, arg)?;
-                // Numbers beyond 63 bits exist without a sign only.
+                // Numbers that need more than 63 bits fit only into an unsigned integer.
                 let bits = if n < 0.0 { n as i64 as u64 } else { n as u64 };
                 let mut bytes = [0; INT_BYTES_MAX];
                 bytes[..8].copy_from_slice(&bits.to_le_bytes());

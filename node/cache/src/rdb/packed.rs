@@ -30,7 +30,7 @@ impl<'a> Input<'a> {
         self.array().map(|bytes| u32::from_le_bytes(bytes) as usize)
     }
 
-    /// A signed number of `N` bytes, the lowest first.
+    /// Reads a signed little-endian integer of `N` bytes.
     pub fn integer<const N: usize>(&mut self) -> Option<i64> {
         let bytes: [u8; N] = self.array()?;
         let sign = if bytes[N - 1] >= 128 { -1_i64 } else { 0 };
@@ -68,7 +68,7 @@ enum Form {
     Zipmap,
 }
 
-/// The elements of a compact collection that are left.
+/// The unread elements of a compact collection.
 #[derive(Debug)]
 pub struct Packed<'a> {
     rest: Input<'a>,
@@ -190,7 +190,7 @@ impl<'a> Packed<'a> {
 /// Bytes of a listpack before its first element: its length, and the number of elements.
 const LISTPACK_HEADER: usize = 6;
 
-/// Number of bytes after an element that tell its length, for readers that come from the end.
+/// Size in bytes of the length field that follows an element. The field allows reading backwards.
 fn back_length(length: usize) -> usize {
     match length {
         ..128 => 1,
@@ -274,9 +274,9 @@ pub fn intset(bytes: &[u8]) -> Option<Vec<i64>> {
     std::iter::repeat_with(next).take(count).collect()
 }
 
-/// A string that was compressed with LZF. `length`: number of bytes that come out.
+/// Decompresses an LZF string. `length` is the decompressed size in bytes.
 pub fn decompress(mut input: Input, length: usize) -> Option<Vec<u8>> {
-    // Three bytes become 264 at most.
+    // Three input bytes expand to at most 264 bytes.
     let mut out = Vec::with_capacity(length.min(88 * input.0.len()));
     while let Some(head) = input.byte() {
         if head < 32 {
@@ -288,7 +288,7 @@ pub fn decompress(mut input: Input, length: usize) -> Option<Vec<u8>> {
             }
             let back = (usize::from(head & 31) << 8 | usize::from(input.byte()?)) + 1;
             let from = out.len().checked_sub(back)?;
-            // The copy may overlap its own end.
+            // The source of the copy may overlap the bytes that it appends.
             (from..from + count).for_each(|at| out.push(out[at]));
         }
         if out.len() > length {

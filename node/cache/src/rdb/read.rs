@@ -8,12 +8,12 @@ use crate::stream::{Entries, Group, Id, Info, Name, Parts, Pending, Stream};
 use crate::value::{Blob, Fields, Members, Value};
 use std::collections::{BTreeMap, VecDeque};
 
-/// Bytes that may come out of the compressed parts of a value. So a small dump cannot fill the memory.
+/// Maximum total size of the decompressed parts of a value, so that a small dump cannot fill the memory.
 const EXPANDED_BYTES_MAX: usize = 1 << 30;
 
 struct Source<'a> {
     input: Input<'a>,
-    /// Bytes that may still come out of compressed parts; see [`EXPANDED_BYTES_MAX`].
+    /// Remaining budget of decompressed bytes; see [`EXPANDED_BYTES_MAX`].
     room: usize,
 }
 
@@ -62,7 +62,7 @@ pub fn libraries(bytes: &[u8]) -> Option<Vec<Vec<u8>>> {
     Some(codes)
 }
 
-/// Elements are unique. A second one of the same name is an error.
+/// Builds a set. A duplicate member is an error.
 fn set(members: impl Iterator<Item = Option<Blob>>) -> Option<Value> {
     let mut set = Members::default();
     for member in members {
@@ -164,14 +164,14 @@ impl Source<'_> {
         self.string().map(Vec::into_boxed_slice)
     }
 
-    /// Reads a number, and then this many items. It ends at the first item that is missing, so the number needs no
+    /// Reads a count, followed by the items. Reading stops at the first missing item, so the count needs no
     /// check.
     fn many<T, C: FromIterator<T>>(&mut self, mut read: impl FnMut(&mut Self) -> Option<T>) -> Option<C> {
         let count = self.size()?;
         (0..count).map(|_| read(self)).collect()
     }
 
-    /// A list as several compact ones. Long items stand alone.
+    /// Reads a list that is stored as several compact lists. A long item is stored as a node of its own.
     fn nodes(&mut self, kind: u8) -> Option<VecDeque<Blob>> {
         let mut list = VecDeque::new();
         for _ in 0..self.length()? {
@@ -254,7 +254,8 @@ impl Source<'_> {
         Some(stream)
     }
 
-    /// Reads some entries. The names of the fields of the first one come first, and most entries have the same.
+    /// Reads the stream entries of one listpack. The listpack begins with the field names of its first entry,
+    /// which most entries share.
     fn entries(
         &mut self,
         first: Id,
@@ -299,7 +300,7 @@ impl Source<'_> {
     fn group(&mut self, kind: u8) -> Option<Group> {
         let last = self.id()?;
         let read = if kind == kind::STREAM { Some(self.length()?).filter(|n| *n != u64::MAX) } else { None };
-        // These are the pending entries of the group. The consumers that have them follow.
+        // The group's pending entries come first, followed by the consumers that own them.
         let mut delivered: BTreeMap<Id, (u64, u64)> =
             self.many(|source| Some((source.raw_id()?, (source.time()?, source.length()?))))?;
         let mut group = Group::new(last, read);

@@ -1,4 +1,5 @@
-//! Dumps come back as they were, and damaged ones do no harm. `scripts/dump.txt` shows what dumps of real servers contain.
+//! Values survive a dump and restore, and damaged dumps do no harm. `scripts/dump.txt` shows what dumps of
+//! real servers contain.
 
 use super::*;
 use crate::sorted::Sorted;
@@ -6,7 +7,7 @@ use crate::value::Blob;
 use plait_base::Writer;
 use proptest::prelude::*;
 
-/// Values of real servers, without versions and checksums. Together they have every form.
+/// Dumps from real servers, without version and checksum. Together they cover every encoding.
 const REAL: &[&[u8]] = &[
     b"\x09\x10\x02\x02f1\x02\x00v1\x02f2\x02\x00v2\xff",
     b"\x0d\x1b\x1b\x00\x00\x00\x16\x00\x00\x00\x04\x00\x00\x02f1\x04\x02v1\x04\x02f2\x04\x02v2\xff",
@@ -73,7 +74,7 @@ proptest! {
         prop_assert_eq!(encoded(&back), encoded(&value));
     }
 
-    /// Whatever is read from damaged bytes is a value that can be written again.
+    /// If damaged bytes can be read at all, the resulting value can be written again.
     #[test]
     fn damaged_values_do_no_harm(
         which in 0..REAL.len(),

@@ -1,11 +1,12 @@
-//! Writes values in the plain forms. Only streams have no other form than the compact one.
+//! Writes values in the plain encodings. Streams are the exception, because they have only a compact
+//! encoding.
 
 use super::kind;
 use super::packed::Listpack;
 use crate::stream::{Group, Id, Stream};
 use crate::value::Value;
 
-/// Largest number of entries and of their bytes in one listpack of a stream.
+/// Limits for one listpack of a stream: the number of entries, and their size in bytes.
 const NODE_ENTRIES_MAX: usize = 100;
 const NODE_BYTES_MAX: usize = 4096;
 
@@ -32,8 +33,7 @@ pub fn value(value: &Value) -> Vec<u8> {
         }
         Value::Sorted(sorted) => {
             out.kind(kind::SORTED).length(sorted.len() as u64);
-            // A server that reads this inserts the members in this order. It finds the place of a smaller member at
-            // once.
+            // Descending order loads faster: the reading server inserts each member at the front, without a search.
             for (member, score) in sorted.iter().rev() {
                 out.string(member);
                 out.0.extend_from_slice(&score.to_le_bytes());

@@ -12,7 +12,7 @@ use crate::users::{Context, DEFAULT, Denied, Entry, PREFIX, User};
 use std::sync::Arc;
 
 impl Server {
-    /// Number of replicas that were heard of lately.
+    /// Number of replicas that have answered recently.
     pub(crate) fn good_replicas(&self) -> usize {
         let is_good = |peer: &&Peer| peer.silent <= self.config.replica_silence_max;
         self.facts.replicas.iter().filter(is_good).count()
@@ -28,7 +28,7 @@ impl Server {
         }
     }
 
-    /// Checks whether the user of a client may run this command, and notes it if not.
+    /// Checks whether the client's user may run this command, and logs a refusal.
     pub(super) fn permit(&mut self, client: &Client, row: &'static Row, args: Args) -> Result<(), Fail> {
         let Some(user) = client.user.as_ref().filter(|user| !user.is_unrestricted) else { return Ok(()) };
         let Err(why) = user.check(row, args) else { return Ok(()) };
@@ -50,8 +50,8 @@ impl Server {
         self.users.log.add(entry, self.config.number("acllog-max-len") as usize);
     }
 
-    /// Takes over the users if the settings have changed. Clients whose user has gone are disconnected, and those that listen to
-    /// a channel that their user may not use any more.
+    /// Reloads the users if the settings have changed. A client is disconnected if its user was removed, or if it
+    /// subscribes to a channel that is now forbidden for its user.
     pub(super) fn refresh_users(&mut self, cache: &mut Cache) {
         if !self.users.refresh(cache.keyspace(), &self.config) {
             return;
@@ -117,7 +117,7 @@ fn refusal(context: Context, why: Denied, name: &str) -> Fail {
 }
 
 impl Cx<'_> {
-    /// Logs the client in. `args` is the command that asks for it.
+    /// Logs the client in. `args` is the command that requests the login.
     pub(crate) fn log_in(&mut self, name: &[u8], password: &[u8], args: Args) -> Result<(), Fail> {
         match self.server.users.login(name, password) {
             Some(user) => self.client.user = Some(Arc::clone(user)),
@@ -129,7 +129,7 @@ impl Cx<'_> {
         Ok(())
     }
 
-    /// After a change of `requirepass`: it replaces the passwords of the user `default`.
+    /// Replaces the passwords of the user `default` after `requirepass` has changed.
     pub(crate) fn set_default_password(&mut self, password: &str) {
         let name = [PREFIX, DEFAULT].concat();
         // If the user has no setting of its own, its rules follow from the configuration.
@@ -141,7 +141,7 @@ impl Cx<'_> {
         self.write_setting(&name, Some(&user.describe()));
     }
 
-    /// After a change of users: they are valid at once, also for this client.
+    /// Applies changes of users at once to all clients, including this one.
     pub(crate) fn refresh_users(&mut self) {
         self.server.refresh(self.cache);
         if !self.server.renew(self.client) {

@@ -1,12 +1,14 @@
-//! The cache's clock, by which keys expire.
+//! The cache's clock, which decides when keys expire.
 //!
-//! It starts at the wall time and then follows the monotonic clock. If the wall clock jumps, it runs a tenth faster or
-//! slower until the two agree. So a wrong wall clock neither removes all sessions at once nor keeps them for ever.
-//! Invariant: it never goes back, and is never behind a committed change of an earlier primary.
+//! It starts at the wall time and then follows the monotonic clock. If the wall clock jumps, the cache's
+//! clock runs 10 % faster or slower until the two agree. So a wrong wall clock neither removes all sessions
+//! at once nor keeps them for ever.
+//! Invariant: the cache's clock never goes back, and is never behind a committed change of an earlier
+//! primary.
 
 use plait_base::{Mono, Now};
 
-/// The clock is corrected by at most the time that has passed, divided by this.
+/// A correction of the clock is at most the elapsed time divided by `SLEW`.
 const SLEW: u64 = 10;
 
 /// The last reading in ns since 1970, and when it was taken.

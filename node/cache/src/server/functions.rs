@@ -1,4 +1,4 @@
-//! Libraries of functions. Their code is a replicated setting, from which each node makes the functions when it needs them.
+//! Libraries of functions. Their code is a replicated setting, which each node loads on demand.
 
 use super::Server;
 use super::scripts::{Declared, words};
@@ -8,7 +8,7 @@ use crate::lua::{self, Job, Registered};
 use crate::value::Blob;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Beginning of the names of the settings that contain libraries. The library's name follows.
+/// Name prefix of the settings that store libraries. The library's name follows.
 pub(crate) const PREFIX: &[u8] = b"function:";
 
 #[derive(Debug, Default)]
@@ -56,7 +56,7 @@ fn metadata(code: &[u8]) -> Result<(String, usize), Fail> {
 }
 
 impl Server {
-    /// The libraries by their names. If a script runs they may be older than the settings.
+    /// The libraries, by name. While a script is running, they may be older than the settings.
     pub(crate) fn libraries(&mut self, cache: &Cache) -> &BTreeMap<String, Library> {
         let version = Some(cache.keyspace().settings_version);
         if self.scripts.libraries.version != version && !self.scripts.is_waiting() {
@@ -112,7 +112,8 @@ impl Server {
         Ok(name)
     }
 
-    /// Checks the codes of a dump, and returns them with their names. `flushes`: all present libraries will be removed.
+    /// Checks the code of each library in a dump, and returns it with the library's name. `flushes`: all existing
+    /// libraries will be removed.
     pub(crate) fn check_dump<'a>(
         &mut self,
         cache: &Cache,
@@ -157,7 +158,7 @@ impl Server {
         Ok(())
     }
 
-    /// The library of a function, its own name, and what it declares.
+    /// Looks up a function. Returns the name of its library, its registered name and its declared flags.
     pub(crate) fn function(&mut self, cache: &Cache, name: &[u8]) -> Option<(String, String, Declared)> {
         self.libraries(cache).iter().find_map(|(library, found)| {
             let is_it = |function: &&Registered| function.name.as_bytes().eq_ignore_ascii_case(name);

@@ -1,6 +1,6 @@
-//! `CLIENT PAUSE`: for a while, the commands of all clients wait, or those that may write.
+//! `CLIENT PAUSE`: for a while, the server holds back either all commands or only those that may write.
 //!
-//! Keys neither expire nor are evicted meanwhile, so nothing changes. A pause belongs to one node.
+//! No key expires or is evicted meanwhile, so nothing changes. A pause is local to one node.
 
 use super::Server;
 use super::scripts::declaration;
@@ -13,7 +13,7 @@ use plait_base::Mono;
 
 #[derive(Debug, Default)]
 pub(crate) struct Pause {
-    /// When it ends; `None`: nobody waits.
+    /// When the pause ends; `None` if there is no pause.
     until: Option<Mono>,
     /// True if all commands wait, not only those that may write.
     all: bool,
@@ -29,7 +29,7 @@ impl Server {
         pause.all |= all;
     }
 
-    /// True if no key may expire or be evicted, also because a script has not ended.
+    /// True if no key may expire or be evicted, because of a pause or an unfinished script.
     pub(crate) fn is_paused(&self) -> bool {
         self.pause.until.is_some() || self.scripts.is_waiting()
     }
@@ -52,7 +52,7 @@ impl Server {
         }
     }
 
-    /// True if the client must wait with this command. A command that will be refused need not wait.
+    /// True if the pause holds back this command. A command that will be refused is not held back.
     pub(super) fn holds_back(&mut self, cache: &Cache, client: &mut Client, args: Args) -> bool {
         if self.pause.until.is_none() || client.user.is_none() || client.monitors {
             return false;
@@ -69,7 +69,7 @@ impl Server {
         waits
     }
 
-    /// True if a command may change something. A script may declare that it doesn't.
+    /// True if a command may change something. A script can declare itself read-only.
     pub(super) fn may_write(&mut self, cache: &Cache, row: &Row, args: Args) -> bool {
         let declared = match row.name {
             _ if !row.has(flag::MAY_WRITE) => return row.has(flag::WRITE),

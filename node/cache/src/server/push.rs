@@ -1,4 +1,5 @@
-//! Messages that answer no command: those of channels, keys that changed (`CLIENT TRACKING`), and commands (`MONITOR`).
+//! Push messages, which answer no command: channel messages, key invalidations (`CLIENT TRACKING`), and the
+//! output of `MONITOR`.
 
 use super::{Listeners, Server};
 use crate::args::Args;
@@ -14,7 +15,7 @@ use crate::value::Blob;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-/// Channel at which a client of RESP2 gets the messages that another one redirects to it.
+/// The channel on which a RESP2 client receives invalidations redirected from another client.
 const INVALIDATE: &[u8] = b"__redis__:invalidate";
 
 impl Server {
@@ -29,7 +30,7 @@ impl Server {
         }
     }
 
-    /// The client doesn't want to know any more which keys change.
+    /// Stops notifying the client of changed keys.
     pub(crate) fn stop_tracking(&mut self, cache: &mut Cache, client: &mut Client) {
         if client.tracking.take().is_some() {
             self.tracking.end(client.id);
@@ -37,7 +38,8 @@ impl Server {
         }
     }
 
-    /// Clients of this node that get a message of this channel, with the pattern that it matches. One may come several times.
+    /// The clients of this node that receive messages of `channel`, each with its matching pattern, if any. A
+    /// client may appear several times.
     fn receivers(&self, channel: &[u8], sharded: bool) -> Vec<(u64, Option<Blob>)> {
         let listeners = if sharded { &self.shard_channels } else { &self.channels };
         let mut ids: Vec<(u64, Option<Blob>)> =
@@ -49,7 +51,7 @@ impl Server {
         ids
     }
 
-    /// Number of messages that the clients of this node get if one is sent to this channel.
+    /// Number of deliveries to clients of this node for one message on `channel`.
     pub(crate) fn count_receivers(&self, channel: &[u8], sharded: bool) -> usize {
         if sharded {
             return self.shard_channels.get(channel).map_or(0, BTreeSet::len);
@@ -80,7 +82,7 @@ impl Server {
         }
     }
 
-    /// Tells the clients that keep copies of keys which ones have changed. `running`: the client whose command has just run; it
+    /// Tells the tracking clients which keys have changed. `running` is the client whose command has just run; it
     /// isn't in the list of clients.
     pub(super) fn invalidate(&mut self, cache: &mut Cache, running: Option<&mut Client>) {
         if self.tracking.is_empty() {
@@ -91,7 +93,7 @@ impl Server {
         self.send_invalid(cache, running, &invalid);
     }
 
-    /// Keeps the table of keys that clients have read within its bound.
+    /// Keeps the table of tracked keys within its size limit.
     pub(super) fn shrink_tracking(&mut self, cache: &mut Cache) {
         if self.tracking.has_no_keys() {
             return;
@@ -129,7 +131,7 @@ impl Server {
         }
     }
 
-    /// Handles the end of the client that received the messages for client `id`.
+    /// Handles the case that client `id` redirects its invalidations to a client that has disconnected.
     fn redirection_is_broken(&mut self, cache: &mut Cache, running: &mut Option<&mut Client>, id: u64) {
         let client = find(&mut self.clients, running, id).expect("it was found a moment ago");
         let Client { tracking: Some(tracks), out, .. } = client else { return };
@@ -175,7 +177,7 @@ fn write_invalid(client: &mut Client, is_redirected: bool, keys: Option<&[&[u8]]
     }
 }
 
-/// A client, whether it is in the list or runs a command.
+/// Finds a client, which is either in the list or the one that is running a command.
 fn find<'a>(
     clients: &'a mut BTreeMap<u64, Box<Client>>,
     running: &'a mut Option<&mut Client>,
@@ -209,7 +211,7 @@ impl Cx<'_> {
         }
     }
 
-    /// Notes the keys that the client has read, if it keeps copies.
+    /// Records the keys that the client has read, if it has tracking switched on.
     fn remember_keys(&mut self, row: &'static Row, args: Args) {
         let Some(tracks) = &mut self.client.tracking else { return };
         // If a script has read any key, all keys that it declares are noted.

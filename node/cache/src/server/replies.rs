@@ -1,8 +1,9 @@
-//! Decides when answers leave, and how connections end.
+//! Decides when answers are sent, and how connections end.
 //!
-//! An answer leaves when everything that it shows is committed. In `async` databases it leaves at once. Answers of one
-//! client keep their order, so it also waits for those before it.
-//! Invariant: a command that may have taken effect is never answered with an error. Its connection is closed instead.
+//! An answer is sent once everything that it shows is committed. In `async` databases it is sent at once. The
+//! answers to one client keep their order, so each also waits for the earlier answers.
+//! Invariant: a command that may have taken effect is never answered with an error. Its connection is closed
+//! instead.
 
 use super::Server;
 use crate::cache::{Cache, Loss, News};
@@ -26,12 +27,12 @@ pub struct Sent {
     pub then: Then,
 }
 
-/// What follows after the bytes for a client.
+/// The state of a client's connection after the bytes are sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Then {
     /// More answers follow.
     Busy,
-    /// Every command that it sent is answered, so the next ones may be passed on.
+    /// All of the client's commands are answered, so further commands may be passed to the server.
     Idle,
     /// A command waits for something that may never happen, such as an element of a list.
     Blocked,
@@ -44,16 +45,17 @@ pub enum Then {
 /// Why a connection ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum End {
-    /// The client or a command has ended it.
+    /// The client or a command has closed the connection.
     Done,
     /// This node is not the primary. Commands without an answer were not run.
     Refused,
-    /// Commands without an answer may have been made or not.
+    /// Commands without an answer may or may not have taken effect.
     Lost,
 }
 
 impl Server {
-    /// Returns a client to the list after it has run, and hands out its answers if they may leave.
+    /// Puts a client back into the list after its commands have run, and releases its answers if they may be
+    /// sent.
     pub(super) fn put_back(&mut self, cache: &mut Cache, mut client: Box<Client>) {
         let id = client.id;
         if client.blocked.is_none() && client.input.left() > 0 && !client.closes && !client.is_paused {
@@ -67,7 +69,7 @@ impl Server {
         self.hand_out(cache, id);
     }
 
-    /// Lets a client's commands go on, because it has read the answers up to a [`Then::Drain`].
+    /// Resumes a client's commands after the client has read the answers up to a [`Then::Drain`].
     pub fn drained(&mut self, id: u64) {
         let Some(client) = self.clients.get_mut(&id) else { return };
         client.unread = 0;
@@ -77,7 +79,7 @@ impl Server {
         }
     }
 
-    /// Hands out the answers of a client, or notes for which wave they wait.
+    /// Releases a client's answers, or records the wave that they must wait for.
     pub(crate) fn hand_out(&mut self, cache: &mut Cache, id: u64) {
         let Some(client) = self.clients.get_mut(&id) else { return };
         if client.out.is_too_large() {
@@ -112,13 +114,14 @@ impl Server {
         }
     }
 
-    /// Takes the news of the cache: ends the connections whose answers were undone, and keeps committed messages for
-    /// [`release`](Self::release). Must be called after the log was applied, before further commands run.
+    /// Handles recent events of the cache: closes connections whose answers show undone changes, and queues
+    /// committed messages for [`release`](Self::release). Must be called after the log was applied, before
+    /// further commands run.
     pub fn catch_up(&mut self, cache: &mut Cache) -> Vec<Loss> {
         let News { messages, undone, losses } = cache.take_news();
         self.stats.lost += losses.iter().filter(|loss| loss.is_certain).map(|loss| loss.writes).sum::<u64>();
         if undone && !zoo::on(Bug::UndoneShown) {
-            // This includes clients that have only read what was undone.
+            // This includes clients that have only read the undone changes.
             self.close_all(cache, |client| client.door == Door::Primary || client.depends_on > 0);
         }
         self.local_messages.extend(messages);
@@ -164,7 +167,7 @@ impl Server {
         }
     }
 
-    /// Disconnects all clients, because other keys are about to replace the present ones.
+    /// Disconnects all clients, because the whole keyspace is about to be replaced.
     pub fn close_everyone(&mut self, cache: &mut Cache) {
         self.close_all(cache, |_| true);
         self.settings_version = None;
@@ -180,7 +183,7 @@ impl Server {
     }
 
     fn close_all(&mut self, cache: &mut Cache, which: impl Fn(&Client) -> bool) {
-        // A client would take the error for the answer to an earlier command, if that answer has not left.
+        // If an earlier answer is still unsent, the client would mistake the error for that answer.
         let is_told = |client: &Client| client.blocked.is_some() && client.out.bytes.is_empty();
         let chosen = self.clients.values().filter(|client| which(client));
         for (id, is_told) in chosen.map(|client| (client.id, is_told(client))).collect::<Vec<_>>() {
@@ -188,7 +191,7 @@ impl Server {
         }
     }
 
-    /// Ends the connection of a client that runs no command. Answers that have not left are lost.
+    /// Closes the connection of a client that is not running a command. Unsent answers are lost.
     pub(crate) fn disconnect(&mut self, cache: &mut Cache, id: u64) {
         self.end(cache, id, None, End::Lost);
     }

@@ -1,9 +1,11 @@
 //! Runs scripts and functions as commands.
 //!
-//! Nobody sees a part of a script's changes: no other command runs before its end, and its wave stays open. If it fails, what
-//! it has changed is undone. A script that needs long goes on at the next call of [`Server::run`], so other work of the node
-//! is not delayed. After `busy-reply-threshold` other clients are told so, and may end it with `SCRIPT KILL`.
-//! A replica applies no wave until then. After that, the next wave ends the script and its connection.
+//! A script is atomic: no other command runs until it ends, and its wave of changes stays open. If the script
+//! fails, its changes are undone. A long script resumes at the next call of [`Server::run`], so other work of
+//! the node is not delayed. After `busy-reply-threshold`, other clients get a `BUSY` error and may stop the
+//! script with `SCRIPT KILL`.
+//! A replica applies no wave before that threshold. After the threshold, the next wave aborts the script and
+//! closes its connection.
 
 use super::{Role, Server};
 use crate::args::{Args, Pipeline};
@@ -22,12 +24,12 @@ use plait_wire::resp::Reply;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-/// Units of the budget (one is about one command) that a script uses between two pauses.
+/// Budget units that a script uses between two pauses. One unit is about one command.
 const PAUSE_COST: u32 = 20;
-/// A script runs at full speed for this long. After that it gets one part in [`SHARES`] of the node's time.
+/// How long a script runs at full speed. Afterwards it gets 1/[`SHARES`] of the node's time.
 const FULL_SPEED: Duration = Duration::from_millis(20);
 const SHARES: u32 = 6;
-/// Pauses after which a library must be loaded, which is 5 million instructions.
+/// Maximum number of pauses while a library loads. This equals 5 million instructions.
 const LOAD_PAUSES_MAX: u32 = 500;
 /// Bytes of changes that one script may make.
 const CHANGES_BYTES_MAX: usize = 256 << 20;
@@ -36,7 +38,7 @@ const COMPILED_MAX: usize = 10_000;
 /// Lines of `redis.log` that are kept for the host.
 const LOG_LINES_MAX: usize = 1000;
 
-/// Beginning of the names of the settings that contain scripts. The SHA1 sum follows.
+/// Name prefix of the settings that store scripts. The SHA1 sum follows.
 pub(crate) const PREFIX: &[u8] = b"script:";
 
 const NOT_BUSY: Fail = Fail::new("NOTBUSY No scripts in execution right now.");
@@ -48,15 +50,15 @@ pub(crate) const NO_SCRIPT: Fail = Fail::new("NOSCRIPT No matching script. Pleas
 
 #[derive(Debug, Default)]
 pub(crate) struct Scripts {
-    /// The interpreter, once it was needed. It must stay in the thread of the server.
+    /// The interpreter, created on first use. It must stay on the server's thread.
     machine: Option<Fragile<Machine>>,
-    /// What the compiled scripts declare, by their SHA1 sums.
+    /// The declared flags of the compiled scripts, by SHA1 sum.
     compiled: BTreeMap<String, Compiled>,
     pub(super) libraries: super::functions::Libraries,
     waiting: Option<Box<Waiting>>,
-    /// The client of the waiting script, if it has gone.
+    /// The client of the suspended script, if that client has disconnected.
     gone: Option<Box<Client>>,
-    /// What is left of the budget of this round.
+    /// Remaining budget of this round.
     pub(super) budget: u32,
     log: Vec<(u8, String)>,
 }
@@ -68,7 +70,7 @@ struct Compiled {
     is_own: bool,
 }
 
-/// What a script or function declares about itself.
+/// The flags that a script or function declares.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Declared {
     /// True if nothing was declared. Each command is then checked when it is called.
@@ -97,30 +99,30 @@ pub(super) struct Running {
     ignores_memory: bool,
     /// The next message to the interpreter.
     next: Tell,
-    /// Error with which the script must end; `None`: it may go on.
+    /// The error that must stop the script; `None` if the script may continue.
     stop: Option<&'static str>,
-    /// Point to which the keys return if the script fails; `None` on a replica.
+    /// Savepoint for rolling back the keys if the script fails; `None` on a replica.
     mark: Option<Mark>,
     wrote: [u64; 2],
     /// Database and context of the client before the script.
     db: usize,
     context: Context,
     since: Mono,
-    /// Time for which the interpreter has run it.
+    /// Time that the interpreter has spent on this script.
     worked: Duration,
 }
 
-/// A script or transaction that goes on in a later round.
+/// A suspended script or transaction, which resumes in a later round.
 #[derive(Debug)]
 pub(super) struct Waiting {
     /// The script, with the command that called it. `None`: a transaction has paused between two commands.
     script: Option<(Running, Pipeline)>,
     client: u64,
-    /// [`Cache::generation`] of the keys that it has seen.
+    /// [`Cache::generation`] of the keys that the script or transaction has seen.
     generation: u64,
     now: u64,
     wrote: [u64; 2],
-    /// Answers of the transaction around the script so far, and the commands that follow.
+    /// The answers that the enclosing transaction has produced so far, and its remaining commands.
     pub(super) before: Vec<u8>,
     pub(super) rest: VecDeque<Pipeline>,
     /// Commands that contain the script, the innermost first. They are measured when the script has ended.
@@ -143,7 +145,7 @@ impl Scripts {
         self.waiting.as_ref()?.script.as_ref()
     }
 
-    /// When the waiting script or transaction may go on; `None`: there is none.
+    /// When the suspended script or transaction may resume; `None` if nothing is suspended.
     pub(super) fn due(&self) -> Option<Mono> {
         let due = |(script, _): &(Running, Pipeline)| {
             script.since + script.worked.saturating_sub(FULL_SPEED) * SHARES
@@ -156,19 +158,19 @@ impl Scripts {
         self.machine.as_ref().map_or(0, |machine| machine.get().memory())
     }
 
-    /// The script of this client, if it waits.
+    /// This client's suspended script, if any.
     pub(super) fn of(&mut self, client: u64) -> Option<&mut Waiting> {
         self.waiting.as_deref_mut().filter(|waiting| waiting.client == client)
     }
 
-    /// Keeps the client of the waiting script until that has ended.
+    /// Keeps a disconnected client until its suspended script has ended.
     pub(super) fn keep(&mut self, client: Box<Client>) {
         if self.of(client.id).is_some() {
             self.gone = Some(client);
         }
     }
 
-    /// Lets the interpreter do something that asks for no command.
+    /// Runs an interpreter job that calls no commands.
     pub(super) fn work(&mut self, job: Job) -> lua::Done {
         let machine = self.machine.get_or_insert_with(|| Fragile::new(Machine::new())).get_mut();
         let (mut tell, mut pauses) = (Tell::Begin(job), 0);
@@ -196,12 +198,12 @@ impl Scripts {
         }
     }
 
-    /// What a script declares that is no setting.
+    /// The declared flags of a script that was sent with `EVAL` and is not in the replicated settings.
     pub fn own(&self, name: &str) -> Option<Declared> {
         self.compiled.get(name).filter(|script| script.is_own).map(|script| script.declared)
     }
 
-    /// Compiles a script if that is needed, and returns what it declares.
+    /// Compiles a script if necessary, and returns its declared flags.
     pub fn compile(&mut self, name: &str, code: &[u8], is_own: bool) -> Result<Declared, Fail> {
         if let Some(known) = self.compiled.get_mut(name) {
             known.is_own &= is_own;
@@ -226,7 +228,8 @@ fn note(log: &mut Vec<(u8, String)>, level: u8, text: String) {
     }
 }
 
-/// Reads the first line of a script, such as `#!lua flags=no-writes`, and returns its length.
+/// Parses the first line of a script, such as `#!lua flags=no-writes`. Returns the flags and the line's
+/// length.
 pub(super) fn declaration(code: &[u8]) -> Result<(Declared, usize), Fail> {
     if !code.starts_with(b"#!") {
         return Ok((Declared::default(), 0));
@@ -268,7 +271,7 @@ impl Server {
         own + cache.keyspace().settings(PREFIX).count()
     }
 
-    /// What the script with this SHA1 sum declares, if it is known.
+    /// The declared flags of the script with this SHA1 sum; `None` if the script is unknown.
     pub(super) fn declared_by_known(&self, cache: &Cache, sum: &[u8]) -> Option<Declared> {
         let sum = String::from_utf8_lossy(sum).to_ascii_lowercase();
         match cache.keyspace().setting(&[PREFIX, sum.as_bytes()].concat()) {
@@ -297,7 +300,7 @@ impl Server {
         Ok(())
     }
 
-    /// The function that takes too long: its name, its command, and since how many milliseconds it runs.
+    /// The function that takes too long: its name, its command, and its running time in milliseconds.
     pub(crate) fn slow_function(&self) -> Result<Option<(&str, Pipeline, u64)>, Fail> {
         let Some((script, command)) = self.scripts.running() else { return Ok(None) };
         if !script.is_function {
@@ -306,7 +309,7 @@ impl Server {
         Ok(Some((&script.name, command.clone(), self.at.mono.since(script.since).as_millis() as u64)))
     }
 
-    /// The waiting script goes on, and then the transaction around it. It gets at most a half of the budget.
+    /// Resumes the suspended script and then the enclosing transaction, using at most half of the budget.
     pub(super) fn go_on_with_script(&mut self, cache: &mut Cache, budget: &mut u32) {
         let is_due = self.scripts.due().is_some_and(|due| due <= self.at.mono);
         let Some(waiting) = self.scripts.waiting.take_if(|_| is_due) else { return };
@@ -342,8 +345,7 @@ impl Server {
         }
     }
 
-    /// Goes on with the waiting script, and then with the transaction around it. `args`: the whole command of the
-    /// client.
+    /// Resumes the suspended script and then the enclosing transaction. `args` is the client's whole command.
     fn finish(&mut self, cache: &mut Cache, client: &mut Client, waiting: Waiting, args: Args) {
         let Waiting { script, now, wrote, before, rest, mut measures, .. } = waiting;
         let (id, role, three) = (client.id, client.role(), client.out.three);
@@ -385,15 +387,15 @@ impl Server {
 }
 
 impl Cx<'_> {
-    /// Removes all replicated settings whose names begin like this.
+    /// Removes all replicated settings whose names begin with `prefix`.
     pub(crate) fn remove_settings(&mut self, prefix: &[u8]) {
         let names: Vec<_> =
             self.cache.keyspace().settings(prefix).map(|(name, _)| [prefix, name].concat()).collect();
         names.iter().for_each(|name| self.write_setting(name, None));
     }
 
-    /// Runs a script, and writes its answer. `args`: the command that calls it. `reads_only`: that command may not
-    /// write.
+    /// Runs a script and writes its answer. `args` is the calling command. `reads_only` is true if that command
+    /// is read-only.
     pub(crate) fn run_script(
         &mut self,
         run: Run,
@@ -504,7 +506,7 @@ impl Cx<'_> {
         }
     }
 
-    /// Lets the running script or transaction go on in a later round. Its wave stays open until then.
+    /// Suspends the running script or transaction until a later round. Its wave stays open meanwhile.
     pub(super) fn suspend(&mut self, script: Option<(Running, Pipeline)>) {
         self.cache.hold_wave(true);
         self.server.scripts.waiting = Some(Box::new(Waiting {

@@ -1,6 +1,7 @@
-//! Transactions: the commands between `MULTI` and `EXEC` are queued, and then run without any other between them.
+//! Transactions: the commands between `MULTI` and `EXEC` are queued, and then run with no other command in
+//! between.
 //!
-//! A long transaction pauses as a long script does, so that the node can do its other work.
+//! Like a long script, a long transaction pauses so that the node can do other work.
 
 use super::Server;
 use crate::args::{Args, Pipeline};
@@ -12,7 +13,7 @@ use crate::users::Context;
 use plait_wire::resp::Reply;
 use std::collections::VecDeque;
 
-/// Bytes of memory that a queued command takes in addition to its arguments, about.
+/// Approximate memory use of a queued command without its arguments, in bytes.
 const COMMAND_BYTES: usize = 200;
 
 impl Server {

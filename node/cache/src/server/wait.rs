@@ -14,11 +14,11 @@ type Key = (usize, Blob);
 
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
-    /// Blocked clients, by the key and what they need of it. The client that has waited longest comes first.
+    /// Blocked clients, by key and by what they wait for. The client that has waited longest comes first.
     blocked: BTreeMap<(Key, Need), BTreeSet<(u64, u64)>>,
     /// Blocked clients by the time at which they give up.
     until: BTreeSet<(Mono, u64)>,
-    /// Clients that wait for followers (`WAIT`), with the number that each needs.
+    /// Clients blocked in `WAIT`, each with the number of followers that it needs.
     for_followers: BTreeMap<u64, i64>,
     turns: u64,
     watched: BTreeMap<Key, BTreeSet<u64>>,
@@ -30,7 +30,8 @@ impl Server {
         self.clients.values().filter(|client| client.blocked.is_some() || client.is_paused).count()
     }
 
-    /// Notes the keys for which a client waits. `kept`: it has waited before, and keeps its turn and its time.
+    /// Records the keys that a client waits for. If the client was blocked before, `kept` holds its queue
+    /// position and deadline, which stay the same.
     pub(super) fn block(
         &mut self,
         cache: &mut Cache,
@@ -55,7 +56,7 @@ impl Server {
         self.waiting.until.extend(blocked.until.map(|until| (until, client.id)));
     }
 
-    /// The client waits no longer. Returns what it waited for.
+    /// Unblocks the client and returns what it was waiting for.
     pub(crate) fn unblock(
         &mut self,
         cache: &mut Cache,
@@ -101,8 +102,8 @@ impl Server {
         client.dirty = false;
     }
 
-    /// Tells the clients that watch a key that it has changed, and returns the changed keys. `running` is not in the list of
-    /// clients, because it runs a command.
+    /// Notifies the watchers of each changed key, and returns the changed keys. The client `running` is not in
+    /// the list of clients, because it is running a command.
     pub(crate) fn note_touched(&mut self, cache: &mut Cache, mut running: Option<&mut Client>) -> Touched {
         let touched = std::mem::take(&mut cache.keyspace.touched);
         for place in &touched {
@@ -120,8 +121,8 @@ impl Server {
         touched
     }
 
-    /// After a command: runs the blocked commands whose keys have changed, those that wait longest first. They may change
-    /// further keys. `running`: the client of the command.
+    /// After a command of the client `running`: retries the blocked commands whose keys have changed, oldest
+    /// first. These commands may change further keys.
     pub(super) fn wake(&mut self, cache: &mut Cache, mut running: Option<&mut Client>, now: u64) {
         while !cache.keyspace.touched.is_empty() && !self.scripts.is_waiting() {
             for place in self.note_touched(cache, running.as_deref_mut()) {
@@ -133,8 +134,8 @@ impl Server {
         }
     }
 
-    /// Runs the commands that need the same of a key, one after the other. If one of them gets nothing, the commands
-    /// after it would get nothing either.
+    /// Retries, in order, the commands that wait for the same key with the same `Need`. If one command gets
+    /// nothing, the later commands would get nothing either.
     fn serve(&mut self, cache: &mut Cache, now: u64, wanted: (Key, Need)) {
         let ((db, key), need) = &wanted;
         let may_be_met = |cache: &Cache| match need {
@@ -143,7 +144,7 @@ impl Server {
             }
             Need::Group(_) | Need::Followers(_) => true,
         };
-        // Readers of a stream take nothing away, and each may wait for another entry. So all of them are tried.
+        // Readers of a stream remove nothing, and each may wait for a different entry. So all readers are tried.
         let all_read = *need == Need::Value("stream");
         let mut last = 0;
         while may_be_met(cache) {
@@ -157,7 +158,7 @@ impl Server {
         }
     }
 
-    /// Returns false if the client goes on waiting.
+    /// Retries a blocked command. Returns false if the client stays blocked.
     fn try_again(&mut self, cache: &mut Cache, now: u64, id: u64, key: &Blob) -> bool {
         let Some(mut client) = self.clients.remove(&id) else { return true };
         if let Some(mut blocked) = self.unblock(cache, &mut client) {
@@ -185,7 +186,7 @@ impl Server {
         })
     }
 
-    /// Answers the blocked clients whose time is over, or whose writes enough followers have.
+    /// Answers the blocked clients that have timed out, or whose writes have reached enough followers.
     pub(super) fn time_out(&mut self, cache: &mut Cache) {
         let is_met = |(id, wanted): &(&u64, &i64)| self.followers_with(cache, &self.clients[id]) >= **wanted;
         for id in self.waiting.for_followers.iter().filter(is_met).map(|(id, _)| *id).collect::<Vec<_>>() {
@@ -202,7 +203,7 @@ impl Server {
         self.waiting.until.len()
     }
 
-    /// Ends the waiting of a client as if its time were over, or with an error. Returns false if it doesn't wait.
+    /// Unblocks a client as if it had timed out, or with an error. Returns false if the client is not blocked.
     pub(crate) fn unblock_one(&mut self, cache: &mut Cache, id: u64, error: Option<&str>) -> bool {
         if self.clients.get(&id).is_none_or(|client| client.blocked.is_none()) {
             return false;

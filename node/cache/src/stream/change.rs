@@ -4,10 +4,10 @@ use super::{Entries, Group, GroupChange, Id, Info, Parts, Stream};
 use crate::value::Blob;
 use plait_base::{Reader, Writer, codec};
 
-/// A change of a stream. Its inverse is one too.
+/// A change of a stream. Its inverse is also a `StreamChange`.
 #[derive(Debug, Clone)]
 pub enum StreamChange {
-    /// Adds an entry, or removes it, and sets the facts that change with it.
+    /// Adds or removes an entry, and sets the stream's `Info`.
     Entry {
         id: Id,
         parts: Option<Parts>,
@@ -15,7 +15,7 @@ pub enum StreamChange {
         begins: bool,
         info: Info,
     },
-    /// Removes so many of the oldest entries.
+    /// Removes the given number of entries, oldest first.
     Trim(usize),
     /// Puts the oldest entries back.
     Untrim(Entries),
@@ -33,7 +33,7 @@ pub enum StreamChange {
 }
 
 impl StreamChange {
-    /// Bytes of memory that the change brings into a stream.
+    /// Memory that the change adds to a stream, in bytes.
     pub(crate) fn weight(&self) -> usize {
         match self {
             StreamChange::Entry { parts: Some(parts), .. } => parts.size(),
@@ -53,7 +53,8 @@ impl StreamChange {
         }
     }
 
-    /// Returns the inverse. The group must exist, because the command has checked it.
+    /// Applies the change and returns its inverse. A group that it modifies must exist; the command has checked
+    /// that.
     pub(crate) fn apply(self, stream: &mut Stream) -> StreamChange {
         match self {
             StreamChange::Entry { id, parts, begins, info } => {

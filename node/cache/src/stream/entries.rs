@@ -1,8 +1,8 @@
-//! Entries of a stream, packed.
+//! Packed storage for the entries of a stream.
 //!
-//! About a hundred entries share one *node*, which keeps them in one piece of memory. So an entry takes little more than its
-//! content, and old entries can be removed node by node. An entry whose fields have the same names as those of the first one
-//! in its node keeps only the values.
+//! About a hundred entries share one *node*, which stores them in one buffer. So an entry takes little more
+//! memory than its content, and old entries can be removed node by node. If an entry has the same field names
+//! as the first entry of its node, only its values are stored.
 
 use super::Id;
 use crate::value::Blob;
@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Place;
 use std::ops::Range;
 
-/// Size of a node where `stream-node-max-entries` and `stream-node-max-bytes` are not known.
+/// Default size limits of a node, used where `stream-node-max-entries` and `stream-node-max-bytes` are
+/// unknown.
 const NODE: NodeMax = NodeMax { entries: 100, bytes: 4096 };
 const PACKED: &str = "entries are packed by this module";
 
@@ -33,7 +34,7 @@ impl Parts {
         std::iter::from_fn(move || (r.left() > 0).then(|| r.bytes().expect(PACKED)))
     }
 
-    /// Bytes of memory that the entry takes at most, about.
+    /// Approximate upper bound on the entry's memory use, in bytes.
     pub fn size(&self) -> usize {
         16 + self.0.len()
     }
@@ -52,7 +53,7 @@ impl Parts {
     }
 }
 
-/// An entry as it is kept.
+/// An entry in its stored form.
 #[derive(Debug, Clone)]
 pub struct Entry<'a> {
     pub id: Id,
@@ -80,7 +81,7 @@ impl<'a> Entry<'a> {
     }
 }
 
-/// Largest number of entries in a node and of their bytes; 0: any number.
+/// Limits of a node: the number of entries, and their size in bytes. 0 means no limit.
 #[derive(Debug, Clone, Copy)]
 pub struct NodeMax {
     pub entries: usize,
@@ -90,22 +91,22 @@ pub struct NodeMax {
 /// Which entries stay when a stream is trimmed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Keep {
-    /// So many of the newest.
+    /// Keep the given number of newest entries.
     Newest(usize),
-    /// Those from this id on.
+    /// Keep the entries with this id or a larger one.
     From(Id),
 }
 
 #[derive(Debug, Clone, Default)]
 pub struct Entries {
-    /// By the id of the entry with which each node began. No node is empty.
+    /// The nodes, each keyed by the id of its original first entry. No node is empty.
     nodes: BTreeMap<Id, Node>,
     len: usize,
 }
 
 #[derive(Debug, Clone, Default)]
 struct Node {
-    /// Names of the fields of its first entry.
+    /// Field names of the node's first entry.
     names: Vec<Blob>,
     /// The entries one after the other, each with its length before it.
     bytes: Vec<u8>,
@@ -117,7 +118,7 @@ struct Node {
 }
 
 impl Node {
-    /// The entries, with their places in `bytes`.
+    /// The entries, each with its range in `bytes`.
     fn iter(&self, start: Id) -> impl Iterator<Item = (Range<usize>, Entry<'_>)> + Clone {
         let mut r = Reader::new(&self.bytes);
         std::iter::from_fn(move || {
@@ -173,7 +174,7 @@ impl Node {
         Some(parts)
     }
 
-    /// Cuts off the first `count` entries. The node has more.
+    /// Splits off the first `count` entries. The node must have more than `count` entries.
     fn cut(&mut self, start: Id, count: usize) -> Node {
         let (mut end, mut last, mut size) = (0, Id::default(), 0);
         for (place, entry) in self.iter(start).take(count) {
@@ -208,7 +209,7 @@ impl Entries {
         self.nodes.len()
     }
 
-    /// Bytes of memory that the entries take at most, about.
+    /// Approximate upper bound on the memory use of the entries, in bytes.
     pub fn size(&self) -> usize {
         self.nodes.values().map(|node| node.size).sum()
     }
@@ -226,7 +227,7 @@ impl Entries {
         self.range(Id::default(), Id::MAX)
     }
 
-    /// The entries with larger ids than this one.
+    /// The entries whose ids are greater than `id`.
     pub fn after(&self, id: Id) -> impl Iterator<Item = Entry<'_>> + Clone {
         let first = self.nodes.range(..=id).next_back().map_or(id, |(start, _)| *start);
         let nodes = self.nodes.range(first..).filter(move |(_, node)| node.last > id);
@@ -275,8 +276,8 @@ impl Entries {
         Some(removed)
     }
 
-    /// Number of the oldest entries that trimming removes. With `limit` it removes only whole nodes, and at most so many
-    /// entries (0: any number).
+    /// Number of old entries that trimming removes. If `limit` is set, trimming removes only whole nodes, and at
+    /// most `limit` entries (0: no limit).
     pub fn surplus(&self, keep: Keep, limit: Option<usize>) -> usize {
         let mut surplus = 0;
         for (start, node) in &self.nodes {

@@ -5,7 +5,7 @@ use plait_base::{Reader, Writer, codec};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Name of a consumer. Each of its pending entries refers to it.
+/// Name of a consumer, shared by all its pending entries.
 pub type Name = Arc<[u8]>;
 
 #[derive(Debug, Default, Clone)]
@@ -30,9 +30,9 @@ pub struct Pending {
 
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct Consumer {
-    /// Time at which it last got or claimed entries, in ms since 1970.
+    /// When the consumer last received or claimed entries, in ms since 1970.
     pub seen: u64,
-    /// The ids of its pending entries.
+    /// The ids of the consumer's pending entries.
     pub pending: BTreeSet<Id>,
 }
 
@@ -41,13 +41,14 @@ pub struct Consumer {
 pub enum GroupChange {
     /// Sets `last` and `read`.
     Position { last: Id, read: Option<u64> },
-    /// Sets when a consumer was seen, and creates it if it is missing. `None` removes it with its pending entries.
+    /// Sets when a consumer was last seen, and creates the consumer if needed. `None` removes the consumer and
+    /// its pending entries.
     Consumer { name: Name, seen: Option<u64> },
-    /// The consumer must exist.
+    /// Sets or removes a pending entry. Its consumer must exist.
     Pending { id: Id, pending: Option<Pending> },
 }
 
-/// Bytes of memory that a group, a consumer or a pending entry takes, about.
+/// Approximate memory use of a group, a consumer and a pending entry, in bytes.
 const GROUP_BYTES: usize = 200;
 const CONSUMER_BYTES: usize = 100;
 const PENDING_BYTES: usize = 100;
@@ -65,7 +66,7 @@ impl Group {
         &self.consumers
     }
 
-    /// The name of a consumer, in the form that its pending entries share if it exists.
+    /// Returns the shared `Name` of an existing consumer, or a new `Name` if there is no such consumer.
     pub fn name(&self, consumer: &[u8]) -> Name {
         self.consumers.get_key_value(consumer).map_or_else(|| consumer.into(), |(name, _)| name.clone())
     }
@@ -74,7 +75,8 @@ impl Group {
         GROUP_BYTES + self.consumers.len() * CONSUMER_BYTES + self.pending.len() * PENDING_BYTES
     }
 
-    /// Makes a change, and adds to `undo` what undoes it, to be made in reverse order.
+    /// Applies a change and appends its inverse to `undo`. The changes in `undo` must be applied in reverse
+    /// order.
     pub fn apply(&mut self, change: GroupChange, undo: &mut Vec<GroupChange>) {
         match change {
             GroupChange::Position { last, read } => {
@@ -99,7 +101,7 @@ impl Group {
         }
     }
 
-    /// Notes when a consumer was seen, and returns the time before. A missing consumer is created.
+    /// Sets when a consumer was last seen, and returns the previous value. A missing consumer is created.
     pub fn set_seen(&mut self, consumer: &Name, seen: u64) -> Option<u64> {
         if let Some(known) = self.consumers.get_mut(consumer) {
             return Some(std::mem::replace(&mut known.seen, seen));
@@ -108,7 +110,7 @@ impl Group {
         None
     }
 
-    /// Sets what is noted about a pending entry, and returns what it was. The consumer must exist.
+    /// Sets the `Pending` record of an entry, and returns the previous record. The consumer must exist.
     pub fn set_pending(&mut self, id: Id, new: Option<Pending>) -> Option<Pending> {
         let old = self.pending.remove(&id);
         if let Some(old) = &old {
@@ -173,7 +175,7 @@ impl Pending {
 }
 
 impl GroupChange {
-    /// Bytes of memory that it brings into a group.
+    /// Memory that the change adds to a group, in bytes.
     pub(super) fn weight(&self) -> usize {
         match self {
             GroupChange::Consumer { seen: Some(_), .. } => CONSUMER_BYTES,
@@ -182,7 +184,8 @@ impl GroupChange {
         }
     }
 
-    /// Encodes changes that are made together. Entries that are delivered at once differ in their ids only.
+    /// Encodes a list of changes. Entries delivered together differ only in their ids, so the rest is not
+    /// repeated.
     pub(super) fn encode_all(changes: &[GroupChange], w: &mut Writer) {
         w.varint(changes.len() as u64);
         let mut before: Option<&Pending> = None;

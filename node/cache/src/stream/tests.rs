@@ -1,4 +1,4 @@
-//! Streams against simple models.
+//! Tests that compare streams with simple models.
 
 use super::{Entries, Group, GroupChange, Id, Info, Keep, NodeMax, Parts, Pending, Stream, StreamChange};
 use plait_base::{Reader, Writer};
@@ -36,7 +36,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 }
 
 proptest! {
-    /// However they are packed, entries behave like a map.
+    /// Entries behave like a map, no matter how they are packed.
     #[test]
     fn entries_are_a_map(steps in steps(), from in 0..60_u64, to in 0..60_u64) {
         let (mut entries, mut model, mut last) = (Entries::default(), BTreeMap::new(), 0);
@@ -78,7 +78,7 @@ proptest! {
         prop_assert!(entries.surplus(Keep::From(id(from)), Some(0)) <= older);
     }
 
-    /// Undoing all changes gives the stream back, and each change survives its way through the log.
+    /// Undoing all changes restores the stream, and each change survives encoding and decoding for the log.
     #[test]
     fn changes_have_inverses(choices in prop::collection::vec((0..9_u8, 0..12_u64), 0..40)) {
         let mut stream = Stream::default();

@@ -11,8 +11,8 @@ fn send(pair: &mut Pair, command: &str) -> Vec<u8> {
     pair.send(1, Pipeline::of(&words)).into_iter().flat_map(|sent| sent.bytes).collect()
 }
 
-/// Sets keys, prepares every tenth of them, and then lets half of the memory be evicted. Returns how many keys are left of
-/// the prepared ones, and of the others.
+/// Sets keys, calls `prepare` on every tenth key, and then evicts half of the data. Returns how many prepared
+/// keys and how many other keys remain.
 fn evict(policy: &str, mut prepare: impl FnMut(&mut Pair, usize)) -> (usize, usize) {
     let mut pair = Pair::new();
     pair.open(1);

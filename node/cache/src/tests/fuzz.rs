@@ -9,7 +9,7 @@ use plait_base::Draws;
 use plait_base::room::Replicated;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// Values at the borders of what commands accept.
+/// Boundary values for command arguments.
 const BORDERS: &str = " 0 1 -1 2 -2 63 64 65 -2147483649 4294967296 4611686018427387904 9223372036854775807 \
     -9223372036854775807 -9223372036854775808 18446744073709551615 18446744073709551615-18446744073709551615 0-0 \
     inf -inf nan 1e308 -1e308 1e-320 -0 0.5 ( [ (1 + - * $ > # ~ % @ | \u{e9} \0";
@@ -40,7 +40,7 @@ fn mutate(words: &mut Words, script: &[Words], draws: &mut Draws) {
 /// Runs one mutation of a script. The changes of its last commands are undone. `last` is the command that is running.
 fn run(script: &[Words], draws: &mut Draws, last: &mut String) {
     let (mut pair, mut client) = (Pair::new(), 1);
-    // Valid offsets in strings would make values of hundreds of megabytes.
+    // Without this limit, valid string offsets would create values of hundreds of megabytes.
     pair.server.config.give("proto-max-bulk-len", "1mb").expect("there is this parameter");
     pair.open(client);
     let committed = draws.below(script.len() as u64) as usize;

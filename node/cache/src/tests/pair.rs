@@ -36,13 +36,13 @@ impl Pair {
         self.server.open(now, client, Door::Primary, "127.0.0.1:1".to_owned(), "127.0.0.1:2".to_owned());
     }
 
-    /// Passes commands on and lets everything happen that follows from them.
+    /// Sends commands to the server and processes all their effects.
     pub fn send(&mut self, client: u64, commands: Pipeline) -> Vec<Sent> {
         self.server.receive(self.now().mono, client, commands);
         self.go_on()
     }
 
-    /// Runs what can run, commits it on both nodes, and returns the answers.
+    /// Runs all ready commands, commits their changes on both nodes, and returns the answers.
     pub fn go_on(&mut self) -> Vec<Sent> {
         let (now, mut sent) = (self.now(), Vec::new());
         loop {

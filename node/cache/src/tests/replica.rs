@@ -96,7 +96,7 @@ fn it_knows_the_users_and_can_change_none() {
     assert_eq!(ask(&mut pair, &mut server, "AUTH ann secret"), "+OK\r\n");
     assert_eq!(ask(&mut pair, &mut server, "GET a"), "$1\r\n1\r\n");
     assert!(ask(&mut pair, &mut server, "GET b").starts_with("-NOPERM "));
-    // Rights that are taken away are gone here too, and so are the clients of a user that is removed.
+    // Revoked rights are revoked on the replica too, and the clients of a removed user are disconnected.
     pair.send(1, words("ACL SETUSER ann -get"));
     assert!(ask(&mut pair, &mut server, "GET a").starts_with("-NOPERM "));
     pair.send(1, words("ACL DELUSER ann"));

@@ -1,4 +1,4 @@
-//! When answers leave, and what clients are told when the primary loses its role.
+//! Tests of when answers are sent, and of what clients are told when the primary loses its role.
 
 use super::Pair;
 use super::long_scripts::pair;
@@ -8,7 +8,7 @@ use crate::{End, Role, Sent, Then};
 use plait_base::room::{Place, Replicated};
 use plait_base::{BootEpoch, Index, ProposalId, Room, Seqno, Slot, Term};
 
-/// Runs commands without committing them, and returns the answers that leave.
+/// Runs commands without committing them, and returns the answers that are sent.
 fn uncommitted(pair: &mut Pair, client: u64, commands: &str) -> Vec<Sent> {
     pair.server.receive(pair.now().mono, client, words(commands));
     pair.work(1000);

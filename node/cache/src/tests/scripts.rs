@@ -1,7 +1,8 @@
 //! Runs the command scripts.
 //!
-//! `> SET a b` sends a command of the first client, `b> GET a` one of client b. The lines below are the answer. What other
-//! clients get at the same moment follows with their names, as `b: "x"`. `sleep 100` lets 100 ms pass.
+//! `> SET a b` sends a command from the first client, and `b> GET a` sends a command from client b. The lines
+//! below it are the answer. Output for other clients at the same moment follows with their names, as in
+//! `b: "x"`. `sleep 100` lets 100 ms pass.
 
 use super::pair::Pair;
 use super::undo::words;
@@ -89,7 +90,7 @@ fn run(script: &str) -> String {
             }
             continue;
         };
-        // The client's own answer first, then those of the others by their names.
+        // The client's own answer comes first, then the other clients' answers, ordered by client name.
         sent.sort_by_key(|sent| (sent.client != name as u64, sent.client));
         for sent in sent {
             let from = char::from_u32(sent.client as u32).expect("it is a letter");

@@ -1,4 +1,4 @@
-//! Changes that were not committed leave no trace, whatever they were. When they are committed, what would have undone them
+//! Uncommitted changes of any kind can be undone without a trace. Once changes are committed, their undo data
 //! is freed in small steps.
 
 use super::Pair;
@@ -46,7 +46,7 @@ proptest! {
             pair.server.receive(now.mono, 1, words(command));
             pair.server.run(&mut pair.primary, now, Role::Primary, &mut 1000);
         }
-        // An export has the committed keys even now, and goes on while they change back.
+        // Even now an export contains the committed keys, and it continues while the changes are undone.
         prop_assert_eq!(&Pair::rows(&mut pair.primary, 1001, 50), &expected);
         pair.primary.leads(None);
         prop_assert_eq!(&Pair::rows(&mut pair.primary, 1001, 50), &expected);

@@ -11,11 +11,11 @@ const TWO_ARGUMENTS: &str = "Allowing first-arg of a subcommand is not supported
 
 #[derive(Debug, Clone)]
 pub(super) struct Commands {
-    /// For each command and subcommand, by its number in the table.
+    /// True for each allowed command or subcommand, indexed by its number in the command table.
     allowed: Vec<bool>,
-    /// True if the rules began with all commands. Commands that a later version adds are then allowed too.
+    /// True if the rules began by allowing all commands. Commands added in a later version are then allowed too.
     began_with_all: bool,
-    /// Commands that are allowed with these first arguments only, by number.
+    /// Commands that are allowed only with certain first arguments. Maps the command's number to those arguments.
     first_arguments: BTreeMap<usize, Vec<String>>,
 }
 
@@ -62,7 +62,8 @@ impl Commands {
             .for_each(|row| self.set(row, allowed));
     }
 
-    /// Follows a rule: `@category`, `command`, `command|subcommand`, or `command|argument` if the command has no subcommands.
+    /// Applies a rule: `@category`, `command`, `command|subcommand`, or `command|argument` if the command has no
+    /// subcommands.
     pub fn change(&mut self, name: &str, allowed: bool) -> Result<(), &'static str> {
         if let Some(name) = name.strip_prefix('@') {
             self.set_category(category(name.as_bytes()).ok_or(UNKNOWN_NAME)?, allowed);
@@ -88,8 +89,8 @@ impl Commands {
         }
     }
 
-    /// The rules that make this set from nothing: first all commands or none, then the categories that say most with the
-    /// fewest exceptions, then single commands.
+    /// Describes this set as rules. The first rule allows all commands or none. Then come the categories that
+    /// cover the most commands with the fewest exceptions, and finally single commands.
     pub fn describe(&self) -> String {
         let adds = !self.began_with_all;
         let sign = if adds { '+' } else { '-' };
@@ -118,8 +119,9 @@ impl Commands {
         rules
     }
 
-    /// The category that brings the fewest wrong commands, and among these the most right ones. It must bring more right than
-    /// wrong ones. `adds`: those are right that this set has; otherwise those that it lacks.
+    /// Chooses the category with the fewest wrong commands; on a tie, the one with the most right commands. It
+    /// must have more right than wrong commands. If `adds`, a command is right when this set contains it;
+    /// otherwise, when this set lacks it.
     fn best_category(&self, unused: &[usize], adds: bool) -> Option<usize> {
         let count = |at: usize| {
             let members =

@@ -1,4 +1,4 @@
-//! The log of what was refused because of missing rights (`ACL LOG`). It belongs to one node.
+//! The log of requests that were refused for lack of permission (`ACL LOG`). It is local to one node.
 
 use crate::value::Blob;
 use plait_base::Mono;
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// Within this time, equal events are counted in one entry.
 const SAME_TIME_MAX: Duration = Duration::from_secs(60);
-/// Number of entries, from the newest on, that may be the same event.
+/// Number of recent entries that are searched for an equal event.
 const SAME_ENTRIES_MAX: usize = 10;
 
 /// Where a command was called.
@@ -28,14 +28,14 @@ pub(crate) struct Entry {
     /// Name of what was refused.
     pub object: Blob,
     pub user: Blob,
-    /// When it happened last, and by which client.
+    /// When the event last happened, and which client caused it.
     pub at: Mono,
     pub client: String,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Log {
-    /// The newest one first.
+    /// The entries, newest first.
     pub entries: VecDeque<Entry>,
 }
 

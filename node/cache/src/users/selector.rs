@@ -1,4 +1,5 @@
-//! A selector: commands, and the keys and channels that they may use. A command is allowed if one selector allows all of it.
+//! A selector: a set of commands, and the keys and channels that they may use. A command is allowed if a
+//! single selector allows the command together with all its keys and channels.
 
 use super::commands::Commands;
 use super::user::{SYNTAX, UNKNOWN_NAME};
@@ -13,9 +14,10 @@ const KEYS_ARE_ALL: &str = "Adding a pattern after the * pattern (or the 'allkey
 const CHANNELS_ARE_ALL: &str = "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does \
                                 not have any effect. Try 'resetchannels' to start with an empty list of channels";
 
-/// The part of a command that is not allowed. The number is the position of the key or channel in the command, whose
-/// name has position 0.
-/// The variants are in the order of the checks. So the greatest one comes from the selector that allowed most.
+/// The part of a command that is not allowed. The number is the position of the key or channel among the
+/// arguments; the command name has position 0.
+/// The variants are in the order of the checks, so the greatest value comes from the selector that passed the
+/// most checks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Denied {
     Command,
@@ -161,7 +163,7 @@ impl Selector {
         }
     }
 
-    /// All rules that make this selector from a new one.
+    /// The rules that rebuild this selector from a new selector.
     pub fn describe(&self) -> Vec<u8> {
         let reset: &[u8] = if matches!(self.channels, Channels::All) { b"" } else { b"resetchannels" };
         let parts = [
@@ -203,7 +205,7 @@ impl KeyPattern {
     }
 }
 
-/// Spaces would make the text of the user ambiguous.
+/// Refuses text with spaces, which would make the user's rule text ambiguous.
 pub(crate) fn without_spaces(text: &[u8]) -> Result<Blob, &'static str> {
     let is_plain = |byte: &u8| !byte.is_ascii_whitespace() && !matches!(byte, 0 | 11);
     if text.iter().all(is_plain) { Ok(text.into()) } else { Err(SYNTAX) }

@@ -1,4 +1,4 @@
-//! The text of a user makes the same user again, whatever its rules are.
+//! For any rules, parsing the text form of a user gives the same user again.
 
 use super::User;
 use crate::catalog::CATEGORIES;

@@ -19,22 +19,24 @@ const NO_HASH: &str =
 #[derive(Debug, Clone)]
 pub(crate) struct User {
     pub name: Blob,
-    /// The setting from which it was read.
+    /// The text of the setting that this user was parsed from.
     pub text: Blob,
     /// True if the user may do everything, so that nothing needs to be checked.
     pub is_unrestricted: bool,
     is_on: bool,
     /// True if every password is accepted.
     needs_no_password: bool,
-    /// True if `RESTORE` must check the data that this user sends; `None`: no rule says it. This cache always checks.
+    /// True if `RESTORE` must check the data from this user; `None` if no rule sets this. This cache always
+    /// checks.
     sanitizes: Option<bool>,
     passwords: Vec<Password>,
-    /// The first one is the user's own, the others were given in parentheses. A command needs one that allows all of it.
+    /// The user's root selector, followed by the selectors given in parentheses. A single selector must allow the
+    /// whole command.
     selectors: Vec<Selector>,
 }
 
 impl User {
-    /// A new user, who may do nothing. `all_channels`: except that it may use each channel.
+    /// Creates a user without any rights, except for the use of all channels if `all_channels` is true.
     pub fn new(name: &[u8], all_channels: bool) -> User {
         User {
             name: name.into(),
@@ -68,7 +70,7 @@ impl User {
         User { text: text.into(), is_unrestricted, ..user }
     }
 
-    /// Follows one rule of `ACL SETUSER`. `all_channels`: new selectors begin with the right to use each channel.
+    /// Applies one rule of `ACL SETUSER`. If `all_channels`, new selectors start with access to all channels.
     pub fn change(&mut self, rule: &[u8], all_channels: bool) -> Result<(), &'static str> {
         let word = |word| is(rule, word);
         match rule {
@@ -110,7 +112,7 @@ impl User {
         Ok(())
     }
 
-    /// Replaces all passwords by this one. An empty one means that none is needed.
+    /// Replaces all passwords with `password`. If it is empty, the user needs no password.
     pub fn set_password(&mut self, password: &str) {
         self.needs_no_password = password.is_empty();
         self.passwords = Vec::from_iter((!password.is_empty()).then(|| Sha256::digest(password).into()));
@@ -119,7 +121,7 @@ impl User {
     /// True if a client may log in with this password.
     pub fn accepts(&self, password: &[u8]) -> bool {
         let given: Password = Sha256::digest(password).into();
-        // The comparison takes the same time, however much of the password is right.
+        // The comparison takes constant time, no matter how much of the password is right.
         let same = |known: &Password| known.iter().zip(given).fold(0, |all, (a, b)| all | (a ^ b)) == 0;
         self.is_on && (self.needs_no_password || self.passwords.iter().any(same))
     }
@@ -133,7 +135,8 @@ impl User {
         !self.needs_no_password
     }
 
-    /// Checks whether the user may run this command. If no selector allows it, the one that comes closest says why.
+    /// Checks whether the user may run this command. If no selector allows it, the error comes from the selector
+    /// that passed the most checks.
     pub fn check(&self, row: &'static Row, args: Args) -> Result<(), Denied> {
         let mut why = Denied::Command;
         for selector in &self.selectors {
@@ -150,7 +153,7 @@ impl User {
         self.selectors.iter().any(|selector| selector.reads_all() && selector.check(row, args).is_ok())
     }
 
-    /// True if the user may listen to this channel. A pattern must be one that a rule names.
+    /// True if the user may subscribe to this channel. A pattern is allowed only if a rule names that pattern.
     pub fn may_listen(&self, channel: &[u8], is_pattern: bool) -> bool {
         self.selectors.iter().any(|selector| selector.allows_channel(channel, is_pattern))
     }
@@ -170,12 +173,12 @@ impl User {
         self.passwords.iter().map(hex)
     }
 
-    /// What the user may do: first its own selector, then the additional ones.
+    /// The user's root selector, and the additional selectors.
     pub fn selectors(&self) -> (&Selector, &[Selector]) {
         self.selectors.split_first().expect("each user has one")
     }
 
-    /// The rules that make this user from a new one, as `ACL LIST` shows them.
+    /// The rules that rebuild this user from a new user, as `ACL LIST` shows them.
     pub fn describe(&self) -> Vec<u8> {
         let mut text = self.flags().join(" ").into_bytes();
         for password in self.passwords() {
@@ -218,7 +221,8 @@ fn password(rule: &[u8]) -> Result<Password, &'static str> {
     if rest.len() == 64 { bytes.try_into().map_err(|_| NO_HASH) } else { Err(NO_HASH) }
 }
 
-/// Joins the words of each selector in parentheses. The error is the number of the word that opens one without an end.
+/// Joins the words of each selector in parentheses into one rule. If a parenthesis is never closed, the error
+/// is the index of the word that opens it.
 pub(crate) fn join_selectors(words: &[&[u8]]) -> Result<Vec<Blob>, usize> {
     let (mut rules, mut open): (Vec<Blob>, Option<(usize, Vec<u8>)>) = (Vec::new(), None);
     for (at, word) in words.iter().enumerate() {

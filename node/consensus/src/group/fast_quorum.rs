@@ -1,10 +1,12 @@
-//! Fast quorum: commits wait for the leader's disk and one follower's. The other follower may defer its syncs.
+//! Fast quorum: commits wait for the disks of the leader and of one follower. The other follower may defer
+//! its syncs.
 //!
-//! Three disks are written, and two are a majority. The third node writes what it has gathered at its next tick, with
-//! one sync for many groups. It applies committed entries before that, because two other disks have them. Invariant: a
-//! follower acknowledges entries only after its own disk has them, so the choice of the follower influences nothing
-//! but time. Before a node takes part in an election it writes its vote, and with it everything that it has deferred,
-//! so no leader counts an entry that its own disk lacks.
+//! Three disks are written, and two are a majority. The third node writes its deferred entries at its next
+//! tick, with one sync for many groups. It applies committed entries before writing them, because two other
+//! disks have them.
+//! Invariant: a follower acknowledges entries only after its own disk has them, so the choice of the follower
+//! affects only timing. Before a node takes part in an election, it writes its vote together with all
+//! deferred entries. So a leader never counts an entry that is missing from its own disk.
 //! Source: docs/decisions/0009-hurry.md.
 
 use super::Member;
@@ -12,14 +14,15 @@ use plait_base::{Index, Slot};
 use raft::{StateRole, eraftpb};
 use std::cmp::Reverse;
 
-/// Priority of an append whose receiver may defer the sync. Raft uses that field only for votes.
+/// This value in the `priority` field of an append lets the receiver defer the sync. Raft itself uses that
+/// field only for votes.
 const DEFERRABLE: i64 = -1;
 /// Ticks during which neither follower may defer its syncs: after an election, or after the chosen follower was late.
 const PAUSE_TICKS: u32 = 8;
-/// Bytes that a follower defers at most before it writes them.
+/// Maximum number of bytes that a follower defers before it writes them.
 pub(super) const DEFERRED_BYTES_MAX: usize = 256 << 10;
 
-/// The leader's choice of the follower for which it waits.
+/// The leader's choice of which follower to wait for.
 #[derive(Debug)]
 pub(super) struct FastQuorum {
     /// `None`: the leader waits for whichever follower is faster, and neither may defer its syncs.
@@ -59,8 +62,9 @@ pub(super) fn may_defer(message: &eraftpb::Message) -> bool {
 }
 
 impl Member {
-    /// Leader, at a tick: checks that the chosen follower has what was committed at the last tick. If it has not,
-    /// neither follower may defer its syncs for a while. Then the one that has more of the log is chosen.
+    /// Leader, at a tick: checks that the chosen follower has all entries that were committed at the last tick.
+    /// If not, neither follower may defer its syncs for a while. After that pause, the follower with the longer
+    /// log is chosen.
     pub(super) fn tick_fast_quorum(&mut self) {
         let group = &mut self.group;
         if group.raw.raft.state != StateRole::Leader {

@@ -1,9 +1,10 @@
-//! Refuses messages that no sound node sends.
+//! Refuses messages that a correct node would never send.
 //!
-//! raft-rs trusts its peers and panics on a message that contradicts its log. Such a message can come from a defect of
-//! another build, from damage that a checksum missed, or from an attacker. So each message is checked first.
+//! raft-rs trusts its peers and panics on a message that contradicts its log. Such a message can come from a
+//! bug in another build, from damage that a checksum missed, or from an attacker. So each message is checked
+//! first.
 //! Invariant: a refused message changes nothing. It counts as lost, which Raft tolerates anyway.
-//! Left to others: which nodes may connect, and false messages that a sound node could have sent as well.
+//! Left to others: which nodes may connect, and false messages that look like those of a correct node.
 
 use super::Group;
 use crate::message::Message;
@@ -12,8 +13,8 @@ use plait_base::{Index, MemberId, Slot, Term};
 use raft::StateRole;
 use raft::eraftpb::{ConfChange, EntryType, Message as RaftMessage, MessageType, Snapshot};
 
-/// Largest distance of a term or an index to this node's own. With 1,000 entries per second it takes 34 years to get
-/// that far. A larger one is refused, because terms and indexes never decrease again.
+/// How far a term or an index may be ahead of this node's own. At 1,000 entries per second, it takes 34 years
+/// to get that far. Values further ahead are refused, because terms and indexes never decrease again.
 pub(super) const AHEAD_MAX: u64 = 1 << 40;
 /// Largest term or index that is accepted at all, so that adding to it cannot overflow.
 const NUMBER_MAX: u64 = 1 << 62;
@@ -31,7 +32,7 @@ fn near(number: u64, here: u64, why: &'static str) -> Verdict {
 }
 
 impl Group {
-    /// Checks that a sound node in this slot can have sent this message.
+    /// Checks that a correct node in slot `from` could have sent this message.
     pub(super) fn admits(&self, from: Slot, message: &Message) -> Verdict {
         let (term, index) = match message {
             Message::Raft(message) => return self.admits_raft(from, message),

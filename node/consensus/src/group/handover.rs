@@ -1,9 +1,11 @@
-//! A leader hands its leadership over if its disk is slower than another node's, or if it is about to end.
+//! A leader transfers its leadership if its disk is slower than another node's, or if it is about to shut
+//! down.
 //!
-//! A leader applies an entry only when its own disk has it, and every client waits for that. So a slow disk costs most
-//! on the leader, and least on a follower.
-//! A disk is slow if two syncs in a row, or one very long one, delay entries that another node already has.
-//! Invariant: this is Raft's own leadership transfer, so only speed depends on it. The new leader waits for its
+//! A leader applies an entry only when the entry is on its own disk, and every client waits for that. So a
+//! slow disk does more harm on the leader than on a follower.
+//! A disk counts as slow if its syncs delay entries that another node already has: either two slow syncs in a
+//! row, or one very slow sync.
+//! Invariant: this is Raft's own leadership transfer, so it affects only speed. The new leader waits for its
 //! predecessor's leases, as after any election.
 
 use super::Member;
@@ -20,7 +22,7 @@ const VERY_SLOW_TICKS: u32 = 16;
 pub(super) struct Syncs {
     /// Ticks since the oldest unfinished write began.
     ticks: u32,
-    /// True if the write before it was slow.
+    /// True if the last completed write was slow.
     was_slow: bool,
 }
 
@@ -56,8 +58,8 @@ impl Member {
         }
     }
 
-    /// Leader: asks the follower that has most of the log, and more than `beyond`, to become leader. Returns
-    /// false if there is none.
+    /// Leader: asks the follower with the longest log to become leader. That log must extend past `beyond`.
+    /// Returns false if there is no such follower.
     pub fn hand_over(&mut self, beyond: Index, why: &'static str) -> bool {
         if !self.leads() {
             return false;
@@ -75,7 +77,8 @@ impl Member {
         let others = group.members.voters.iter().filter(|member| member.slot != me);
         let best = others.filter_map(|member| Some((fitness(member)?, *member))).max();
         let Some((_, to)) = best else { return false };
-        // The next leader gets the whole log first. Operations of the rooms themselves would be lost outside of it.
+        // The next leader gets the whole log first. The rooms' own operations would be lost if they stayed in the
+        // queue.
         self.form_groups(usize::MAX);
         let group = &mut self.group;
         group.raw.transfer_leader(to.raft());

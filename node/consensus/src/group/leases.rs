@@ -31,7 +31,7 @@ impl Member {
         }
     }
 
-    /// The end of this node's lease; `None` without a usable one.
+    /// When this node's lease expires; `None` if it has no usable lease.
     pub fn lease_until(&self, now: Now, room: Room) -> Option<Mono> {
         let group = &self.group;
         let state = group.room(room);
@@ -43,8 +43,8 @@ impl Member {
         self.group.room(room).stable.known()
     }
 
-    /// The index that the leader has applied, as far as this node knows; `None` if it knows of no leader. Nothing
-    /// above it can be stable yet.
+    /// The leader's applied index, as far as this node knows; `None` if no leader is known. No higher index can
+    /// be stable yet.
     pub fn leader_applied(&self, room: Room) -> Option<Index> {
         let leader = self.leader()?;
         Some(self.group.room(room).stable.applied_by(leader))
@@ -106,7 +106,8 @@ impl Member {
         }
     }
 
-    /// True if this node serves reads of the room under a lease. Of a room with a primary, only the leader does.
+    /// True if this node serves reads of the room under a lease. In a room with a primary, only the leader uses a
+    /// lease.
     pub(super) fn wants_lease(&self, room: Room) -> bool {
         if room.has_primary() { self.leads() } else { self.config.reads == Reads::Lease }
     }
@@ -140,9 +141,10 @@ impl Member {
         }
     }
 
-    /// Leader: begins a heartbeat round for the requests that wait. They are granted only after a majority has
-    /// answered, in this term, a heartbeat that was sent after they arrived. Raft's read index is exactly such a
-    /// round. Raft refuses it before an entry of this term is committed.
+    /// Leader: begins a heartbeat round for the waiting lease requests. A request is granted only after a
+    /// majority has answered a heartbeat in this term, and that heartbeat must have been sent after the request
+    /// arrived. Raft's read index is exactly such a round. Raft refuses the round until an entry of this term is
+    /// committed.
     fn begin_round(&mut self, now: Now, room: Room) {
         let group = &mut self.group;
         let own_term = group.raw.raft.commit_to_current_term();
@@ -235,8 +237,8 @@ impl Member {
         }
     }
 
-    /// Leader: computes the stable index. If all three nodes have applied it, each learns that from the reports of the
-    /// other two. Otherwise the leader announces it at once.
+    /// Leader: computes the stable index. If all three nodes have applied up to that index, each node learns it
+    /// from the reports of the other two. Otherwise the leader announces the index at once.
     fn raise_stable(&mut self, now: Now, room: Room) {
         let (me, lengths) = (self.config.slot, self.config.lengths);
         let group = &mut self.group;
@@ -262,7 +264,8 @@ impl Member {
         }
     }
 
-    /// Leader: repeats the stable index at the tick after it rose and with each heartbeat, for nodes that missed it.
+    /// Leader: resends the stable index for nodes that missed it: at the first tick after an increase, and with
+    /// each heartbeat.
     pub(super) fn repeat_stable(&mut self, beats: bool) {
         let me = self.config.slot;
         for at in 0..self.config.rooms.len() {
@@ -298,8 +301,8 @@ impl Member {
         }
     }
 
-    /// Reports to the other nodes what was applied since the last report, in each room that it concerned. Nobody waits for it
-    /// in a room with a primary, so there it is done `at_tick` only.
+    /// Reports this node's progress to the other nodes, for each room affected since the last report. In a room
+    /// with a primary nobody waits for the report, so it is sent only if `at_tick` is true.
     pub(super) fn tell_applied(&mut self, at_tick: bool) {
         let group = &mut self.group;
         for state in &mut group.rooms {

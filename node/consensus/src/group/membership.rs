@@ -13,7 +13,7 @@ use raft::eraftpb::{ConfChange, ConfChangeType, ConfState};
 use raft::{SnapshotStatus, StateRole};
 use std::collections::BTreeMap;
 
-/// Entries that a learner may lag when it becomes a voter.
+/// Maximum lag, in entries, at which a learner can be promoted to voter.
 const PROMOTE_LAG_MAX: u64 = 256;
 
 impl Member {
@@ -78,7 +78,7 @@ impl Member {
             .raw
             .apply_conf_change(change)
             .unwrap_or_else(|why| panic!("a committed change of members is one that can be made: {why}"));
-        // A snapshot must name the member that receives it, so one from before this change is useless.
+        // A snapshot must list its receiver as a member, so a snapshot from before this change is useless.
         group.raw.mut_store().prepared = None;
         let removed_itself = change.get_change_type() == ConfChangeType::RemoveNode && member == group.member;
         self.event(event);
@@ -90,8 +90,8 @@ impl Member {
         self.observe(now);
     }
 
-    /// Writes the commit index to disk. Without it the next start would begin with the old members, and could wait for
-    /// ever for one that was removed.
+    /// Writes the commit index to disk. Otherwise the node would restart with the old membership, and could wait
+    /// for ever for a removed member.
     fn note_commit(&mut self) {
         let group = &mut self.group;
         let hard = hard_state(&group.raw);
@@ -102,7 +102,7 @@ impl Member {
         self.group.noted_at = token;
     }
 
-    /// Leader, at a tick: makes a learner that has caught up a voter.
+    /// Leader, at a tick: promotes a learner to voter once it has caught up.
     pub(super) fn tick_members(&mut self) {
         let group = &self.group;
         if group.raw.raft.state != StateRole::Leader {
@@ -144,7 +144,7 @@ impl Member {
         self.group.snapshots.insert(slot, now.mono);
     }
 
-    /// The transfer to this node has failed. Raft may offer another snapshot.
+    /// Reports that the snapshot transfer to `slot` has failed. Raft may offer another snapshot.
     pub fn snapshot_lost(&mut self, slot: Slot) {
         let group = &mut self.group;
         group.snapshots.remove(&slot);
@@ -158,8 +158,8 @@ impl Member {
         self.group.raw.store().snapshot_wanted.get()
     }
 
-    /// The caller has pinned the state at this entry, so that it can be offered as a snapshot;
-    /// `None`: it has released it.
+    /// Reports that the caller has pinned the state at entry `at`, so that it can be offered as a snapshot.
+    /// `None` means that the caller has released the state.
     pub fn snapshot_prepared(&mut self, at: Option<Index>) {
         let group = &mut self.group;
         let conf = conf_state(&group.members.voters, &group.members.learners);
@@ -168,7 +168,7 @@ impl Member {
         log.prepared = at.and_then(|index| Some(Prepared { index, term: log.term_at(index)?, conf }));
     }
 
-    /// After a snapshot was installed: takes over its members and the hash chains of its rooms.
+    /// Adopts the members and the rooms' hash chains from a snapshot that was just installed.
     pub fn state_installed(&mut self, members: crate::Members, chains: &BTreeMap<Room, u64>) {
         let group = &mut self.group;
         group.members = members;

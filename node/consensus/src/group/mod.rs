@@ -46,7 +46,7 @@ pub struct Config {
     pub cluster: ClusterId,
     /// The rooms whose operations the log carries, the store first.
     pub rooms: Vec<Room>,
-    /// Identifies this start if the node is empty and asks to join; not 0.
+    /// Identifies this process when an empty node asks to join. Must not be 0.
     pub nonce: u64,
     /// Forced recovery: the other two nodes are lost for ever, and this one goes on alone.
     pub bootstrap: bool,
@@ -63,7 +63,7 @@ pub struct Config {
     pub proposals_max: usize,
     pub entry_bytes_max: usize,
     pub segment_bytes: u64,
-    /// Size of the log, in bytes, above which no entries are kept for other members.
+    /// Above this log size in bytes, old entries are no longer kept for other members.
     pub log_bytes_max: u64,
     /// Size of the entries that are kept in memory, in bytes. Older ones are read back from disk.
     pub log_memory_bytes: u64,
@@ -87,7 +87,8 @@ pub enum Effect {
         term: Term,
         group: Vec<Proposal>,
     },
-    /// The deadline of this node's proposal has passed. If it was never `sent`, the outcome is *no*, else *unknown*.
+    /// The deadline of this node's proposal has passed. The outcome is *no* if the proposal was never `sent`, and
+    /// *unknown* otherwise.
     Unresolved {
         id: ProposalId,
         sent: bool,
@@ -99,7 +100,7 @@ pub enum Effect {
         round: u64,
         index: Index,
     },
-    /// Another node has applied everything up to `index` in this room, whose state has this hash chain there.
+    /// Another node has applied everything up to `index` in this room, and reports the hash chain at that index.
     PeerApplied {
         slot: Slot,
         room: Room,
@@ -116,22 +117,22 @@ pub enum Effect {
     SnapshotInstalled {
         index: Index,
     },
-    /// This node cannot go on with what is on its disk, and must be started empty.
+    /// The data on this node's disk is unusable, so the node must be restarted empty.
     Reseed {
         why: String,
     },
     Event(Event),
 }
 
-/// Maximum size of the proposals that wait for their entry at the leader, in bytes. Further ones are dropped, and
-/// their origins send them again.
+/// Maximum size of the leader's proposal queue, in bytes. Further proposals are dropped, and the proposing
+/// nodes send them again.
 const QUEUE_BYTES_MAX: usize = 64 << 20;
 /// Maximum size of appends that may share a frame with small reports, in bytes.
 const SHARED_FRAME_BYTES_MAX: usize = 16 << 10;
 /// Ticks of silence after which the receiver of a snapshot counts as lost.
 const SNAPSHOT_SILENCE_TICKS: u32 = 80;
 
-/// A write that is under way, and what waits for it.
+/// A disk write in progress, and the work that waits for it.
 struct InFlight {
     token: u64,
     /// Raft term that becomes durable with this write.
@@ -144,7 +145,7 @@ struct InFlight {
     installed: Option<Index>,
 }
 
-/// The last record of the log that a `Persist` makes durable, and the last one that others may rely on.
+/// The last log record that a `Persist` makes durable, and the last record that other nodes may rely on.
 struct Written {
     token: u64,
     sequence: u64,
@@ -173,7 +174,7 @@ struct Group {
     /// Changes of the members that are committed and not applied yet.
     changes: BTreeMap<Index, raft::eraftpb::ConfChange>,
     origin: Origin,
-    /// The first tick at which this node knew of no leader; `None` while it knows one.
+    /// The first tick at which no leader was known; `None` while a leader is known.
     leaderless_since: Option<Mono>,
     queue: Queue,
     /// Every room has applied the log up to this index.
@@ -183,9 +184,10 @@ struct Group {
     witnesses: Witnesses,
     /// Last record of this node's log that is on disk.
     confirmed: u64,
-    /// Last record on which others may rely, in the log that was found at this start.
+    /// The last record that other nodes may rely on, in the log as it was found at startup.
     found: u64,
-    /// The inquiry about this node's log. Until it ends, the node takes no part.
+    /// The startup check that asks the other nodes about this node's log. Until it ends, the node takes no part
+    /// in the group.
     inquiry: Option<witness::Inquiry>,
     marks: witness::Marks,
     /// What is known of the other members' logs, by slot.
@@ -197,9 +199,9 @@ struct Group {
     /// Number of heartbeat rounds that leases have waited for.
     rounds: u64,
     snapshots: BTreeMap<Slot, Mono>,
-    /// Forced recovery: members that an entry must still remove.
+    /// Forced recovery: lost members that must still be removed through a log entry.
     lost: Vec<MemberId>,
-    /// Once this token is durable, the next start knows the current members.
+    /// Once the write with this token is durable, a restart will find the current members.
     noted_at: u64,
     offered: Option<raft::eraftpb::Message>,
 }
@@ -208,8 +210,8 @@ struct RoomState {
     room: Room,
     /// This room has applied the log up to this index, on this node.
     applied: Index,
-    /// The last applied entry that concerned this room, and the hash chain there. The other nodes get it at once. They
-    /// learn of later entries with the next request for a lease.
+    /// The last applied entry that concerned this room, and the hash chain at that entry. Both are reported to
+    /// the other nodes at once. Later entries are reported with the next lease request.
     concerned: Index,
     chain: u64,
     told: Index,
@@ -224,7 +226,7 @@ struct RoomState {
     waited: bool,
     /// The leader's table of leases; `None` on the other nodes.
     grants: Option<Grants>,
-    /// Requests that wait for the current heartbeat round, and those for the next one.
+    /// Lease requests that wait for the current heartbeat round, and requests that wait for the next round.
     in_round: Vec<(Slot, crate::lease::Ask)>,
     next_round: Vec<(Slot, crate::lease::Ask)>,
     round: Option<u64>,
@@ -237,9 +239,9 @@ pub(crate) struct Member {
     group: Group,
     /// Token of the last `Persist`. The first one has token 1.
     token: u64,
-    /// The node takes part once this token is durable.
+    /// The node takes part in the group once the write with this token is durable.
     started_at: u64,
-    /// Once this token is durable, the identity file must note that the log exists.
+    /// Once the write with this token is durable, the identity file must record that the log exists.
     note_at: Option<u64>,
     durable: u64,
     /// Token of the last read.
@@ -254,8 +256,8 @@ pub(crate) struct Member {
 }
 
 impl Member {
-    /// True once this start is on disk and the other nodes know of nothing that is missing in its log. Before that
-    /// the node takes no part.
+    /// True once this boot is recorded on disk and the other nodes know of no record that this node's log lacks.
+    /// Until then the node takes no part in the group.
     fn started(&self) -> bool {
         self.group.inquiry.is_none() && self.durable >= self.started_at
     }
@@ -300,7 +302,7 @@ impl Member {
             _ => {}
         }
         let group = &mut self.group;
-        // A removed member may not know it yet. A member that this node does not know may be newer.
+        // A removed member may not know of its removal yet. An unknown member may be a newer incarnation.
         if member
             .is_some_and(|m| group.members.in_slot(from).is_some_and(|now| now.incarnation > m.incarnation))
         {
@@ -390,8 +392,9 @@ impl Member {
         }
     }
 
-    /// A peer closed its connection, so it has probably ended. If it was the leader, this node may vote for another
-    /// one at once. It is no proof, so no lease is shortened.
+    /// Handles a peer that closed its connection and has probably ended. If the peer was the leader, this node
+    /// may vote for a new leader at once. A closed connection does not prove that the peer is dead, so no lease
+    /// is shortened.
     pub fn peer_down(&mut self, peer: Slot) {
         let ticks = self.config.election_ticks.iter().min().copied().unwrap_or(1) as usize;
         let group = &mut self.group;
@@ -477,7 +480,7 @@ impl Member {
         }
     }
 
-    /// Puts a leader's reports into the same envelope as its appends to that peer, unless those are large. The peer
+    /// Puts the leader's reports and appends for a peer into one envelope, unless the appends are large. The peer
     /// needs the appends before it can use the reports.
     fn share_frames(&mut self) {
         let small = |list: &Vec<Message>| {

@@ -1,10 +1,10 @@
 //! Old log entries: how long they are kept, and how they are read back from disk.
 //!
-//! A member that was away needs the entries that it missed. While the others still have them, the log alone brings it
-//! up to date. Once they are cut it needs a snapshot, which costs as much as the whole state is large. So a node keeps
-//! old entries as long as a member that was heard from in the last minute lacks them, up to
-//! [`Config::log_bytes_max`](super::Config).
-//! Only the newest entries are in memory (see [`Log`](crate::log::Log)). Reading is asynchronous like writing.
+//! A member that was away needs the entries that it missed. While the other nodes still have these entries,
+//! the member catches up from the log. Once they are cut, it needs a snapshot, whose cost grows with the size
+//! of the whole state. So a node keeps the old entries that a member lacks, up to
+//! [`Config::log_bytes_max`](super::Config), if it has heard from that member in the last minute.
+//! Only the newest entries are in memory (see [`Log`](crate::log::Log)). Reads are asynchronous, like writes.
 
 use super::{Effect, Member, hard_state};
 use crate::event::Event;

@@ -1,4 +1,4 @@
-//! The start of a node: with a new log, with the log that it finds, or empty.
+//! Starts a node: with a new log, with its existing log, or as an empty node that must join.
 
 use super::fast_quorum::FastQuorum;
 use super::handover::Syncs;
@@ -43,7 +43,8 @@ pub enum OpenError {
     /// person has to look at it.
     #[error("{0}")]
     Refused(String),
-    /// The log or the checkpoints are damaged or incomplete. If the other nodes are up, this one must start empty.
+    /// The log or the checkpoints are damaged or incomplete. If the other nodes are up, this node must start
+    /// empty.
     #[error("{0}")]
     Damaged(String),
 }
@@ -61,7 +62,7 @@ pub fn identity(cluster: ClusterId, member: MemberId, started: bool) -> Bytes {
 enum NoIdentity {
     /// The file has a format that this build does not know.
     Foreign(String),
-    /// The file is incomplete or damaged. The log names the member too, if there is one.
+    /// The file is incomplete or damaged. If a log exists, the member id can be read from the log instead.
     Unreadable,
 }
 
@@ -89,8 +90,8 @@ fn read_identity(bytes: &[u8]) -> Result<(ClusterId, MemberId, bool), NoIdentity
     }
 }
 
-/// True if the checksum fits with this build's format. Then the number in the file is damaged, and the file is not from
-/// another build.
+/// True if the checksum matches after the file's format number is replaced with this build's. In that case
+/// the format number is damaged, and the file is not from another build.
 fn is_of_format(bytes: &[u8]) -> bool {
     let Some((summed, crc)) = bytes.split_last_chunk::<4>() else { return false };
     let mut summed = summed.to_vec();
@@ -120,8 +121,8 @@ impl Consensus {
             },
             false => None,
         };
-        // The identity is written again only when the log is on disk. So if it is damaged, the log names the member,
-        // and if there is no log, this node has never taken part.
+        // The identity file is rewritten only after the log is on disk. So if the file is damaged, the log gives the
+        // member id. If there is no log, this node has never taken part.
         let by_log = || recovered.as_ref().map(|found| (config.cluster, found.member, false));
         let Some((cluster, member, started)) = known.or_else(by_log) else {
             return match boot.checkpoint {
@@ -167,8 +168,8 @@ struct Start<'a> {
 }
 
 impl Member {
-    /// The first start of a member: creates the log, and after that notes in the identity file that it exists.
-    /// `ops` are done before.
+    /// The first start of a member: performs `ops`, creates the log, and then records in the identity file that
+    /// the log exists.
     pub(crate) fn create(config: Config, now: Mono, member: MemberId, mut ops: Vec<Op>) -> Member {
         let mut wal = Wal::create(config.cluster, member, config.segment_bytes, &mut ops);
         let epoch = BootEpoch::new(member.incarnation, 1, config.nonce);
@@ -201,7 +202,7 @@ impl Member {
         self.started_at = self.persist(identity_ops(self.config.cluster, self.group.member, true));
     }
 
-    /// A later start of a member, from the log that was found.
+    /// Restarts a member from its existing log.
     fn resume(
         config: Config,
         now: Mono,
@@ -329,8 +330,9 @@ impl Member {
     }
 }
 
-/// Compares the log with the checkpoint. Returns the checkpoint if the log must begin there: the node ended between
-/// storing a snapshot and resetting its log, or the end of its log was never committed.
+/// Compares the log with the checkpoint. Returns the checkpoint if the log must be reset to begin there. This
+/// happens if the node stopped between storing a snapshot and resetting its log, or if the log's tail was
+/// never committed.
 fn log_replaced_by<'a>(
     checkpoint: Option<&'a Image>,
     base: (Index, Term),

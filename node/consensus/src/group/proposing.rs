@@ -1,4 +1,4 @@
-//! The way of proposals: from their origin to the leader, and there into entries of the log.
+//! The path of proposals: from the proposing node (their origin) to the leader, and then into log entries.
 
 use super::Member;
 use crate::message::Message;
@@ -6,9 +6,10 @@ use crate::proposals::{Proposal, Refusal};
 use plait_base::{Bytes, Lane, MemberId, Now, ProposalId, Room, Term};
 use raft::StateRole;
 
-/// Groups that the leader writes at the same time. Further proposals then gather for the next group.
+/// Maximum number of proposal groups that the leader writes at once. Further proposals queue for the next
+/// group.
 pub(super) const GROUPS_IN_FLIGHT_MAX: usize = 2;
-/// Ticks without a receipt after which a proposal is sent again; more if much is under way.
+/// Ticks to wait for a receipt before a proposal is resent. The wait is longer if a lot of data is in flight.
 const PATIENCE_TICKS: u32 = 20;
 
 impl Member {
@@ -66,7 +67,7 @@ impl Member {
         }
     }
 
-    /// Leader: packs queued proposals into entries, until this many are on their way to its disk.
+    /// Leader: packs queued proposals into entries, until `in_flight_max` groups are on their way to its disk.
     pub(super) fn form_groups(&mut self, in_flight_max: usize) {
         if !self.leads() {
             return;
@@ -81,7 +82,7 @@ impl Member {
             let list = group.queue.group(self.config.entry_bytes_max);
             let packed = crate::proposals::pack(&list);
             if group.raw.propose(Vec::new(), packed).is_err() {
-                // Too many bytes are uncommitted. This group is the next one when there are fewer.
+                // Too many bytes are uncommitted. This group is proposed first once there is space again.
                 group.queue.put_back(list);
                 break;
             }

@@ -1,12 +1,12 @@
-//! Reads without a lease: through a read index, or local ones.
+//! Reads without a lease: read-index reads and local reads.
 //!
-//! With a read index, a node asks the leader how far the log is applied, and answers the read once it has applied as
-//! much itself. A local read asks nobody and may return an old state.
+//! With a read index, a node asks the leader for its applied index, and answers the read once it has applied
+//! up to that index itself. A local read asks nobody and may return an old state.
 //! Invariants:
-//! - A round answers only those requests that came before it began. Its result is an index that a leader had applied
-//!   while a majority still followed it ([`Member::readable`]).
-//! - A write is still acknowledged only after every lease that may run. So nodes of different modes can be mixed, and
-//!   each keeps the promise of its own mode.
+//! - A round answers only the requests that arrived before it began. Its result is an index that a leader had
+//!   applied while a majority still followed that leader ([`Member::readable`]).
+//! - The acknowledgement of a write still waits for every node whose lease may be valid. So nodes with
+//!   different modes can be mixed, and each keeps the guarantee of its own mode.
 //!
 //! Source: Ongaro, "Consensus: Bridging Theory and Practice", §6.4.
 
@@ -56,7 +56,8 @@ pub(super) struct Rounds {
     caught_up: CaughtUp,
 }
 
-/// Progress of this node towards the index that the leader had applied when this node found it.
+/// This node's progress in catching up. The target is the leader's applied index at the time when this node
+/// found the leader.
 #[derive(Debug, Clone, Copy, Default)]
 enum CaughtUp {
     #[default]
@@ -73,12 +74,13 @@ impl Rounds {
     }
 }
 
-/// Length of the context that identifies a round of this start of this node. Contexts of leases have 8 bytes.
+/// Length of the context that identifies a round, together with its node and boot epoch. Lease contexts have
+/// 8 bytes.
 const CONTEXT_BYTES: usize = 17;
 
 impl Member {
-    /// Asks for a read index and returns the number of the round. [`Effect::ReadIndex`] for this room, with this
-    /// number or a later one, is the answer. It may never come, so the caller needs a deadline.
+    /// Requests a read index and returns the round number. The answer is an [`Effect::ReadIndex`] for this room
+    /// with this or a later number. The answer may never come, so the caller needs a deadline.
     pub fn ask_read_index(&mut self, room: Room) -> Option<u64> {
         self.started().then(|| self.group.room_mut(room).reads.next())
     }
@@ -93,7 +95,8 @@ impl Member {
         }
     }
 
-    /// Begins the next round of each room if a request waits for it and none is under way, or if that one was lost.
+    /// Begins the next round in each room if the current round was lost, or if a request is waiting and no round
+    /// is in progress.
     pub(super) fn poll_reads(&mut self, now: Now) {
         let patience = self.config.tick * PATIENCE_TICKS;
         let group = &mut self.group;
@@ -124,10 +127,12 @@ impl Member {
         }
     }
 
-    /// Leader: returns the index that a node must have applied to answer a read which arrived when `committed` was the
-    /// commit index. Entries that this leader has not applied are not stable, so no client was told of them; entries
-    /// that became stable under an earlier leader precede the first entry of this one's term. So a read need not wait
-    /// for the end of a long apply. `context` names the room.
+    /// Leader: returns the index that a node must have applied to answer a read. `committed` is the commit index
+    /// at the time when the read arrived, and `context` names the room.
+    ///
+    /// Entries that this leader has not applied are not stable, so no client has been told of them. Entries that
+    /// became stable under an earlier leader precede the first entry of the current term. So a read need not wait
+    /// for the end of a long apply.
     pub(super) fn readable(&self, committed: u64, context: &[u8]) -> u64 {
         let Some(room) = Room::of_key(context).filter(|_| context.len() == CONTEXT_BYTES) else {
             return committed;

@@ -1,4 +1,5 @@
-//! Does what Raft wants: sends its messages, writes its entries, passes on what is committed, and reports what changed.
+//! Handles Raft's `Ready`: sends messages, writes entries, passes on committed entries, and reports state
+//! changes.
 
 use super::fast_quorum::{self, DEFERRED_BYTES_MAX};
 use super::{Effect, InFlight, Member, hard_state, witness};
@@ -12,7 +13,7 @@ use plait_base::{Bytes, Index, Lane, MemberId, Now, Slot, Term, disk};
 use raft::eraftpb::{self, EntryType, MessageType};
 use raft::{RawNode, StateRole};
 
-/// Raft's state when it was last compared, to notice changes.
+/// The last observed state of Raft, kept to detect changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Observed {
     term: u64,
@@ -63,7 +64,7 @@ impl Member {
             && message.term >= group.raw.raft.term
             && snapshot.index > group.raw.raft.raft_log.committed
         {
-            // The message only offers a snapshot. Raft gets it once the rows are here.
+            // The message only offers a snapshot. It is passed to Raft once the snapshot's rows have arrived.
             let (index, term) = (Index(snapshot.index), Term(snapshot.term));
             if let Some(from) = MemberId::from_raft(message.from) {
                 group.offered = Some(message);
@@ -76,8 +77,8 @@ impl Member {
         let _ = group.raw.step(message);
     }
 
-    /// The rows of the offered snapshot are on disk. Returns whether Raft installs it; it does not if the log has as
-    /// much by now, or if the offer is from an earlier term.
+    /// Reports that the rows of the offered snapshot are on disk. Returns true if Raft installs the snapshot.
+    /// Raft ignores it if the log has caught up meanwhile, or if the offer is from an earlier term.
     #[must_use]
     pub fn snapshot_ready(&mut self, now: Now, index: Index) -> bool {
         let group = &mut self.group;
@@ -200,8 +201,8 @@ impl Member {
         let group = &mut self.group;
         let last = entries.last().map(|entry| Index(entry.index));
         group.raw.advance_append_async(ready);
-        // A follower may apply committed entries before its own disk has them, because two other disks do. Raft allows
-        // that only if it is told that they are persisted. The acknowledgement still waits for the disk.
+        // A follower may apply committed entries before its own disk has them, because two other disks have them.
+        // Raft allows this only for entries reported as persisted. The acknowledgement still waits for the disk.
         let installs = installed.is_some() || group.in_flight.iter().any(|w| w.installed.is_some());
         let number = if follows && !installs {
             group.raw.on_persist_ready(number);
@@ -269,8 +270,8 @@ impl Member {
         self.effects.push(Effect::Committed { index, term: Term(entry.term), group: list });
     }
 
-    /// Defers a write until the next one that cannot wait, until the next tick, or until there are many bytes. Returns
-    /// the token that it will have.
+    /// Defers a write until the next urgent write, the next tick, or until `DEFERRED_BYTES_MAX` is reached.
+    /// Returns the token that the write will have.
     fn defer(&mut self, ops: Vec<disk::Op>, messages: &mut Vec<eraftpb::Message>) -> u64 {
         if zoo::on(Bug::HeldAcknowledged) {
             std::mem::take(messages).into_iter().for_each(|m| self.send_raft(m));

@@ -1,4 +1,5 @@
-//! Tests of a whole group: three nodes on one [`Table`]. Its stories are scripts, see [`scripts`].
+//! Tests of a whole group: three nodes in one test environment, the [`Table`]. Scenarios are written as
+//! scripts; see [`scripts`].
 
 use super::*;
 use crate::Consensus;
@@ -49,7 +50,7 @@ fn a_raft_message_survives_its_codec() {
     m.entries.push(e);
     m.reject = true;
     m.reject_hint = 3;
-    // A request for a read index is an entry without a term and an index.
+    // A read-index request is an entry with neither a term nor an index.
     let mut question = raft::eraftpb::Message::default();
     question.set_msg_type(raft::eraftpb::MessageType::MsgReadIndex);
     (question.from, question.to) = (257, 258);

@@ -1,12 +1,13 @@
-//! Before a starting node takes part, it asks the others what they know of its log.
+//! Before a starting node takes part in the group, it asks the other nodes what they know of its log.
 //!
-//! A node cannot see by itself that its directory is an older copy, but the others can. Each message says which record
-//! of its log the sender has on disk, so a node that relies on a vote or an acknowledgement remembers the record
-//! behind it. If a node starts with a log that ends before that record, it has forgotten promises. It must not vote,
-//! acknowledge or propose as this member again, and joins as its next incarnation.
-//! Invariant: a node sends no promise before it has asked the others.
-//! Limit: if one of the others does not answer, the word of one is enough after [`ONE_WITNESS_TICKS`]. So the promises
-//! of an older copy are lost only if the one node that knew of them is down as well.
+//! A node cannot detect that its own directory is an older copy, but the other nodes can. Each message names
+//! the last log record on the sender's disk. So a node that relies on a promise (a vote or an
+//! acknowledgement) remembers the record that stores the promise. If a node starts with a log that ends
+//! before that record, it has forgotten promises. It must not vote, acknowledge or propose as this member
+//! again, and rejoins as its next incarnation.
+//! Invariant: a node sends no promise before it has asked the other nodes.
+//! Limit: if one node does not answer, a single answer is enough after [`ONE_WITNESS_TICKS`]. So forgotten
+//! promises go unnoticed only if the only node that knew of them is down as well.
 //! Source: docs/decisions/0011-witnesses.md.
 
 use super::{Effect, Member};
@@ -18,7 +19,8 @@ use plait_base::{BootEpoch, Lane, Slot};
 
 /// Ticks after which the answer of one node is enough.
 const ONE_WITNESS_TICKS: u32 = 12;
-/// Ticks between marks of a node that writes all the time.
+/// Ticks between two marks on a node that writes continuously. A mark is a log record that proves that
+/// earlier records were on disk.
 const MARK_TICKS_MAX: u32 = 40;
 
 /// The inquiry that is under way.
@@ -36,7 +38,7 @@ pub(super) struct Marks {
     ticks: u32,
 }
 
-/// True if a planted bug is switched on that would stay hidden if nodes learned what the others know of their logs.
+/// True if an enabled planted bug would be masked by nodes learning what the others know of their logs.
 pub(super) fn covers_up() -> bool {
     cuts_too_much() || forgets_itself()
 }
@@ -50,8 +52,8 @@ fn cuts_too_much() -> bool {
 }
 
 impl Member {
-    /// Asks the others whether they know of a record behind `found`, the last one in this node's log that they may
-    /// rely on. `cut`: a torn tail was cut off.
+    /// Asks the other nodes whether they know of a record after `found`. `found` is the last record in this
+    /// node's log that they may rely on. `cut` is true if a torn tail was cut off.
     pub(super) fn begin_inquiry(&mut self, found: u64, cut: bool) {
         let deaf = forgets_itself() || cut && cuts_too_much();
         let alone = self.config.bootstrap || deaf;
@@ -92,8 +94,8 @@ impl Member {
         self.send_inquiries();
     }
 
-    /// Tells another node what this one knows of its log: because it asked, or because it takes part
-    /// although it lacks records.
+    /// Tells the node `from` what this node knows of its log. Either `from` has asked, or it is taking part
+    /// although its log lacks records.
     pub(super) fn answer_inquiry(&mut self, from: Slot, epoch: BootEpoch) {
         let group = &self.group;
         let mut known = group.witnesses.of(from);
@@ -112,7 +114,7 @@ impl Member {
         }
         let (member, found) = (group.member, group.found);
         let newer = known.epoch.incarnation() > member.incarnation;
-        // A record of this start itself is no contradiction.
+        // A record from the current boot epoch is not a contradiction.
         let same = known.epoch.incarnation() == member.incarnation && known.epoch != epoch;
         if newer || same && (known.record > found || known.epoch > epoch) {
             let what = if newer {
@@ -160,8 +162,9 @@ impl Member {
         }
     }
 
-    /// Remembers what another node confirms. Returns false if it confirms less than before: then the message is a late
-    /// one of an earlier start, or the sender runs on an older copy of its directory.
+    /// Remembers the record that another node confirms. Returns false if the node confirms less than before. Then
+    /// either the message is a delayed one from an earlier boot, or the sender runs on an older copy of its
+    /// directory.
     pub(super) fn witness(&mut self, from: Slot, confirmed: Witnessed) -> bool {
         if confirmed == Witnessed::default() {
             return true;

@@ -1,9 +1,10 @@
 //! Apply lag: how late each follower applies committed entries, as the leader sees it.
 //!
-//! Writes wait for every node with a lease, so a node that is always late delays everybody. A follower is judged by
-//! its shortest recent delay. So a short pause costs it no lease, but a slow disk or a distant node does.
-//! It is compared only with the other follower. If both are late, the network is slow, and neither gets a
-//! disadvantage. If there is only one follower, it is needed, however slow it is.
+//! Writes wait for every node with a lease, so a node that is always late delays everybody. A follower is
+//! judged by its shortest recent delay. So it keeps its lease after a short pause, but loses the lease if it
+//! has a slow disk or is far away.
+//! A follower is compared only with the other follower. If both are late, the network is slow, and neither is
+//! penalised. A sole follower is needed, no matter how slow it is.
 
 use plait_base::{Index, Mono, Slot};
 use std::collections::VecDeque;
@@ -11,14 +12,14 @@ use std::time::Duration;
 
 /// Maximum number of commits that are remembered until both followers have applied them. The oldest are dropped.
 const COMMITS_MAX: usize = 4096;
-/// A late follower is slow if it takes more than this many times as long as the other one.
+/// A late follower counts as slow if its delay is more than `SLOWER` times the other follower's delay.
 const SLOWER: u32 = 4;
 
 #[derive(Debug, Clone)]
 pub struct Lateness {
     /// Length of a measuring window. The current window and the one before it count.
     span: Duration,
-    /// Indexes that were committed, and when the leader saw it.
+    /// Committed indexes, each with the time when the leader saw the commit.
     commits: VecDeque<(Index, Mono)>,
     applied: [Index; 3],
     windows: [Window; 3],
@@ -89,7 +90,7 @@ impl Lateness {
         late.zip(usual).is_some_and(|(late, usual)| late > late_max && late > usual * SLOWER)
     }
 
-    /// Forgets the delays of a node that was restarted, because they were those of its last process.
+    /// Forgets the delays of a restarted node, because they belong to its previous process.
     pub fn started(&mut self, now: Mono, slot: Slot) {
         self.windows[slot.at()] = Window { since: now, best: None, before: None };
         self.applied[slot.at()] = self.commits.back().map_or(Index::ZERO, |(commit, _)| *commit);

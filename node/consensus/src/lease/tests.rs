@@ -60,8 +60,8 @@ fn slot(n: u8) -> Slot {
     Slot::new(n).expect("a slot")
 }
 
-/// Commits ten entries. Each follower reports every entry so many milliseconds after its commit, and then both ask for
-/// a lease. Returns which of them count as slow.
+/// Commits ten entries. Each follower reports every entry with its delay from `late_ms`, and then both ask
+/// for a lease. Returns which followers count as slow.
 fn round(grants: &mut Grants, lengths: &Lengths, begin_ms: u64, first: u64, late_ms: [u64; 2]) -> [bool; 2] {
     let at = |ms: u64| Mono(0) + Duration::from_millis(begin_ms + ms);
     let mut reports = Vec::new();
@@ -94,7 +94,7 @@ fn one_quick_answer_clears_a_follower_and_silence_does_not() {
         grants.committed(at(ms), Index(index));
         grants.report(at(ms + 1), slot(1), slot(2), Index(index));
     }
-    // This follower stood still for 80 ms, and now catches up.
+    // This follower was paused for 80 ms, and now catches up.
     grants.report(at(80), slot(1), slot(3), Index(1));
     grants.report(at(92), slot(1), slot(3), Index(2));
     assert!(!grants.is_slow(at(100), slot(1), slot(3), &lengths));
@@ -129,7 +129,7 @@ fn the_only_follower_is_never_slow() {
 fn an_entry_that_takes_the_leader_long_costs_no_follower_its_lease() {
     let (mut grants, lengths) = table();
     let at = |ms: u64| Mono(0) + Duration::from_millis(ms);
-    // The leader and both followers are busy with entry 11 for two seconds, while others are committed behind it.
+    // The leader and both followers are busy with entry 11 for two seconds, while later entries are committed.
     let mut keeps_up = |ms: u64, applied: u64, leader: u64, commit: u64| {
         grants.committed(at(ms), Index(commit));
         grants.leader_applied(at(ms), Index(leader), Index(commit), &lengths);
@@ -140,7 +140,7 @@ fn an_entry_that_takes_the_leader_long_costs_no_follower_its_lease() {
     for ask in 0..=20 {
         assert!(keeps_up(ask * 100, 10, 10, 11 + ask));
     }
-    // The leader has applied the entry. The follower may take as long again, but not longer.
+    // The leader has applied the entry. The follower gets as much extra time as the leader needed, but no more.
     for ask in 21..=40 {
         assert!(keeps_up(ask * 100, 10, 31, 31), "{ask}");
     }

@@ -3,7 +3,7 @@
 use super::record::{Content, HEAD_BYTES, Head, Header, NoHead, Seed};
 use plait_base::MemberId;
 
-/// Describes a segment line by line: its head, its records, and its end. A damaged segment is described as
+/// Describes a segment line by line: its header, its records, and its end. A damaged segment is described as
 /// far as it can be read.
 pub fn describe(bytes: &[u8]) -> impl Iterator<Item = String> + '_ {
     let (line, head) = head_line(bytes);
@@ -47,7 +47,7 @@ struct Records<'a> {
     at: usize,
     /// Sequence number and checksum of the previous record; `None` if they are not known.
     before: Option<(u64, u32)>,
-    /// The lines about the end, once it was reached.
+    /// The lines that describe the end of the segment; `None` until the end is reached.
     end: Option<std::vec::IntoIter<String>>,
 }
 

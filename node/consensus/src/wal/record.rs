@@ -32,7 +32,7 @@ const BOOT: u8 = 3;
 const BASE: u8 = 4;
 const MARK: u8 = 5;
 
-/// Start value of the checksums of a cluster's headers.
+/// Initial value for the header checksums of one cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Seed(u32);
 
@@ -46,7 +46,7 @@ impl Seed {
     }
 }
 
-/// The head of a segment.
+/// The header at the start of a segment file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Head {
     pub(super) file: u32,
@@ -58,7 +58,7 @@ pub(super) struct Head {
     pub(super) reused: bool,
 }
 
-/// Why the head of a file cannot be used.
+/// Why the header of a segment file cannot be used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum NoHead {
     /// Another build wrote the file, in this format.
@@ -102,7 +102,7 @@ impl Head {
             return Err(NoHead::Bad("the head was not written whole"));
         }
         if format != plait_base::FORMAT {
-            // If the checksum fits with this build's format, the number itself is damaged.
+            // If the checksum matches with this build's format number inserted, only the format number is damaged.
             summed[8..10].copy_from_slice(&plait_base::FORMAT.to_le_bytes());
             let flipped = crc32c::crc32c(&summed) == sum;
             return Err(if flipped {
@@ -117,7 +117,7 @@ impl Head {
         Head::fields(&summed).map_err(|_| NoHead::Bad("the head names no member"))
     }
 
-    /// The fields of the head. The checksum is not verified.
+    /// Decodes the fields of the segment header without verifying the checksum.
     pub(super) fn fields(summed: &[u8]) -> Result<Head, codec::Error> {
         let mut r = Reader::new(summed);
         r.raw(10)?;
@@ -138,8 +138,8 @@ pub(super) enum Body<'a> {
     Boot {
         epoch: BootEpoch,
     },
-    /// Proves that the records up to this one's `durable` were on disk. It also stores what is known
-    /// of the others' logs.
+    /// Proves that the log was on disk up to the `durable` in this record's header. Also stores what is known
+    /// about the other nodes' logs.
     Mark {
         witnesses: &'a Witnesses,
     },
@@ -284,7 +284,8 @@ impl Header {
         Header::read_part(seed, file, at, at as u64)
     }
 
-    /// Reads the header at `offset` in a part of a file. `at` is its position in the file itself.
+    /// Reads the header at `offset` in `part`, a slice of a file. `at` is the header's position in the whole
+    /// file.
     pub(super) fn read_part(seed: Seed, part: &[u8], offset: usize, at: u64) -> Result<Header, &'static str> {
         let Some(bytes) = part.get(offset..offset.saturating_add(HEADER_BYTES)) else {
             return Err("no room for a record's header");
@@ -299,7 +300,7 @@ impl Header {
             .ok_or(Header::BAD_SUM)
     }
 
-    /// Finds all intact headers from `from` on, whether or not they belong to the log.
+    /// Finds all intact headers at or after `from`, whether or not they belong to the log.
     pub(super) fn all(seed: Seed, file: &[u8], from: usize) -> impl Iterator<Item = (usize, Header)> + '_ {
         let from = from.next_multiple_of(ALIGN).min(file.len());
         let magic = MAGIC.to_le_bytes();
@@ -337,7 +338,7 @@ impl Header {
         bytes(self.length as usize) as usize
     }
 
-    /// Reads the content of the record at this position of a file, or of a part of it.
+    /// Reads the content of the record at position `at` in `file`, which may be a whole file or a slice of one.
     pub(super) fn content(&self, file: &[u8], at: usize) -> Result<Content, &'static str> {
         let padded = file
             .get(at + HEADER_BYTES..at + self.bytes())

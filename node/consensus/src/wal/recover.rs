@@ -1,11 +1,11 @@
 //! Reads the log at start, and distinguishes a torn tail from damage.
 //!
-//! Each segment is read by itself. Segments that continue one another form a run. Recovery takes the newest run that
-//! needs nothing before it, up to its last complete group. If any record header proves that more than this was on
-//! disk, the log is damaged.
+//! Each segment is read separately. Consecutive segments form a *run*. Recovery uses the newest run that
+//! needs no earlier records, up to its last complete group. If any record header proves that later records
+//! were on disk, the log is damaged.
 //!
-//! Invariant: recovery changes nothing itself. It returns the operations that are needed, and a crash in the middle of
-//! them does not change what the next recovery returns.
+//! Invariant: recovery changes nothing itself, but returns the necessary disk operations. A crash during
+//! these operations does not change the result of the next recovery.
 
 use super::record::{Content, HEAD_BYTES, Head, Header, NoHead, Seed};
 use super::state::{Kept, State};
@@ -24,19 +24,20 @@ pub struct Recovered {
     pub hard: HardState,
     /// Index and term before the first entry.
     pub base: (Index, Term),
-    /// The membership that the last [`Wal::reset`] was given; empty if there was none.
+    /// The membership passed to the last [`Wal::reset`]; empty if the log was never reset.
     pub conf: Bytes,
     pub entries: Vec<LogEntry>,
     /// The location of each entry.
     pub locations: Vec<Location>,
     /// The end that was cut off, if the last process ended in the middle of a write.
     pub cut_tail: Option<TornTail>,
-    /// Operations that must be on disk, and reported through [`Wal::synced`], before anyone relies on what was read.
-    /// They write those bytes again that may have come from the system's cache, and overwrite a torn tail with zeros.
+    /// Operations that must be on disk, and reported through [`Wal::synced`], before anyone relies on the
+    /// recovered log. They rewrite bytes that may exist only in the page cache, and overwrite a torn tail with
+    /// zeros.
     pub ops: Vec<Op>,
 }
 
-/// An incomplete write behind the last complete group.
+/// An incomplete write after the last complete group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TornTail {
     pub file: File,
@@ -112,7 +113,7 @@ impl Scan {
         scan
     }
 
-    /// Sequence number, checksum and life of the last record.
+    /// Sequence number, checksum and `life` (how often the log had been opened) of the last record.
     fn last(&self) -> (u64, u32, u32) {
         self.records.last().map_or((self.head.first_sequence - 1, self.head.link, self.head.life), |found| {
             (found.header.sequence, found.header.sum, found.header.life)
@@ -156,7 +157,7 @@ impl Marks {
 }
 
 impl Wal {
-    /// Reads the log. `None` if there is none, or only one whose creation never became durable.
+    /// Reads the log. Returns `None` if there is no log, or if its creation never became durable.
     pub fn recover(
         disk: &dyn Disk,
         cluster: ClusterId,
@@ -240,7 +241,8 @@ struct Run {
     from: u64,
 }
 
-/// Takes the newest run out of `scans` in which a record says that nothing before the run is needed.
+/// Removes and returns the newest self-contained run in `scans`. A run is self-contained if one of its
+/// records says that nothing before the run is needed.
 fn newest_run(scans: &mut Vec<Scan>) -> Option<Run> {
     scans.sort_by_key(|scan| (scan.head.first_sequence, scan.head.life, scan.file));
     for start in (0..scans.len()).rev() {
@@ -262,7 +264,7 @@ fn newest_run(scans: &mut Vec<Scan>) -> Option<Run> {
                 .map(|record| (place, record + 1))
         });
         let Some((mut last, mut whole)) = closed else { continue };
-        // The log continues in a segment that begins directly behind the last complete group.
+        // The log continues in a segment that begins directly after the last complete group.
         if whole == scans[chain[last]].records.len() && last + 1 < chain.len() {
             (last, whole) = (last + 1, 0);
         }
@@ -281,7 +283,7 @@ fn newest_run(scans: &mut Vec<Scan>) -> Option<Run> {
         let mut run: Vec<Scan> =
             chain.iter().map(|scan| taken[*scan].take().expect("a chain has no circle")).collect();
         scans.extend(taken.into_iter().flatten());
-        // Segments behind the last complete group are not part of the run.
+        // Segments after the last complete group are not part of the run.
         scans.extend(run.drain(last + 1..));
         return Some(Run { scans: run, whole, from });
     }
@@ -401,7 +403,7 @@ impl Run {
         Recovered { base: wal.base(), wal, member, epoch, hard, conf, entries, locations, cut_tail, ops }
     }
 
-    /// True if a write was under way behind the last complete group. Old bytes in a reused segment do not count.
+    /// True if an unfinished write follows the last complete group. Old bytes in a reused segment do not count.
     fn torn(&self, marks: &Marks, used: usize) -> bool {
         let tail = self.scans.last().expect("a run has a segment");
         let fresh = !tail.head.reused && tail.bytes[used..].iter().any(|byte| *byte != 0);
@@ -409,7 +411,7 @@ impl Run {
     }
 }
 
-/// Writes those records of a segment again that are not known to be on disk.
+/// Rewrites the segment's records that are not known to be on disk.
 fn rewrite(scan: &Scan, records: &[Found], used: usize, durable: u64) -> Option<Op> {
     let from = if scan.head.first_sequence > durable {
         Some(0)

@@ -1,16 +1,16 @@
-//! The newest records of the other nodes' logs that a node knows of.
+//! Tracks the newest known record of each other node's log.
 //!
-//! Each message of a node says which record is the last one on its disk. So a node that relies on a vote or an
-//! acknowledgement knows the record behind it, and remembers the highest one. If the sender later starts with a log
-//! that ends before that record, its directory is an older copy or its log lost its end.
+//! Each message names the last record on its sender's disk. So a node that relies on a vote or an
+//! acknowledgement knows which record backs it, and remembers the highest such record. If the sender later
+//! starts with a log that ends before that record, its directory is an older copy or its log was truncated.
 
 use plait_base::{BootEpoch, Reader, Slot, Writer, codec};
 use std::fmt;
 
-/// The newest record of another node that this node knows of; all zero if it knows of none.
+/// The newest known record of another node's log; all zero if none is known.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub struct Witnessed {
-    /// Boot epoch of the other node's newest start that took part.
+    /// Newest boot epoch in which the other node took part in the group.
     pub epoch: BootEpoch,
     /// The last record that the other node confirmed, counted within its incarnation.
     pub record: u64,
@@ -35,7 +35,7 @@ impl Witnessed {
     }
 }
 
-/// The newest record of each slot's log that this node knows of. The entry of its own slot stays empty.
+/// The newest known record of each slot's log. The element for this node's own slot stays empty.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub struct Witnesses([Witnessed; 3]);
 

@@ -88,7 +88,7 @@ fn lock() -> impl Strategy<Value = Lock> {
     )
 }
 
-/// All changes, also those that the model does not know. Bounds are so low that they are reached.
+/// All changes, including those that the model does not support. Limits are low enough to be reached.
 pub fn of_everything() -> impl Strategy<Value = Change> {
     let xattr = || {
         select(vec!["user.a", "user.b", "security.capability"])
@@ -116,7 +116,8 @@ pub fn of_everything() -> impl Strategy<Value = Change> {
     ]
 }
 
-/// Replaces the drawn numbers by inodes: mostly of the kind that the change needs, sometimes by any, or by one that does not exist.
+/// Replaces the random numbers with inodes. Most are of the kind that the change needs; some are of any kind,
+/// or do not exist.
 pub fn aim(change: &mut Change, tree: &Tree) {
     let all: Vec<(Ino, bool)> =
         tree.tables.inodes.range(..).map(|(ino, inode)| (*ino, inode.is_directory())).collect();

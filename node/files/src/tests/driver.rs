@@ -1,4 +1,4 @@
-//! A tree that is driven like a node drives it: by encoded operations, in log entries, with small budgets.
+//! Drives a tree as a node does: with encoded operations, in log entries, and with small budgets.
 
 use crate::op::{Change, Data, Op};
 use crate::{Answer, Chunk, Errno, Ino, Query, Time, Tree};
@@ -25,7 +25,7 @@ impl Driver {
         self.apply_in_steps(op, |_| {})
     }
 
-    /// The same. `between` sees the tree after each call that used up its budget.
+    /// Like `apply`, but calls `between` after each step that used up its budget.
     pub fn apply_in_steps(&mut self, op: &Op, mut between: impl FnMut(&mut Tree)) -> Result<Answer, Errno> {
         self.seqno += 1;
         let id =
@@ -44,7 +44,7 @@ impl Driver {
         verdict
     }
 
-    /// Applies one change as a log entry of its own. Each takes a second.
+    /// Applies one change as a separate log entry. Each entry advances the clock by one second.
     pub fn change(&mut self, change: Change) -> Result<Answer, Errno> {
         let time = Time((self.seqno as i64 + 1) * 1_000_000_000);
         let answer = self.apply(&Op { time, life: None, change });
@@ -75,7 +75,7 @@ impl Driver {
         })
     }
 
-    /// The directory that has, or would have, this path, and the last name.
+    /// Splits a path, which need not exist, into its parent directory and its last component.
     pub fn parent(&self, path: &str) -> Result<(Ino, Bytes), Errno> {
         let (parent, name) = path.rsplit_once('/').unwrap_or(("", path));
         Ok((self.at(parent)?, Bytes::copy_from_slice(name.as_bytes())))

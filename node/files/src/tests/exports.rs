@@ -9,7 +9,7 @@ use plait_base::{Bytes, Seqno, SetHash, Slot};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
-/// All questions about the first inodes.
+/// All queries about the first inodes.
 fn questions() -> Vec<Query> {
     let mut all = vec![Query::Space];
     all.extend(Slot::ALL.map(|slot| Query::Life { slot }));
@@ -74,7 +74,8 @@ proptest! {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
-    /// A reply waits until the change that it shows is stable, so each answer must name a position that is late enough.
+    /// A reply waits until the newest change that it reflects is stable. So the position returned with an answer
+    /// must not be older than that change.
     #[test]
     fn an_answer_names_the_newest_change_that_it_shows(
         changes in proptest::collection::vec((changes::of_everything(), any::<bool>()), 1..60),
@@ -105,7 +106,7 @@ type Rows = BTreeMap<Bytes, Bytes>;
 /// A checkpoint that is being written while the tree changes.
 struct Run {
     at: Seqno,
-    /// It continues the rows of an earlier one.
+    /// Position of the earlier checkpoint on which this checkpoint builds.
     since: Seqno,
     rows: Rows,
     cursor: Vec<u8>,
@@ -139,7 +140,7 @@ struct Node {
     driver: Driver,
     /// The operations, and whether each was the last one of its entry.
     log: Vec<(Op, bool)>,
-    /// Written checkpoints. A new one continues the older of the last two, as on the disk.
+    /// Finished checkpoints. A new checkpoint builds on the older of the last two, as on disk.
     written: Vec<(Seqno, Rows)>,
     run: Option<Run>,
 }
@@ -202,7 +203,7 @@ impl Node {
         assert_eq!(other.tree.chain(), self.driver.tree.chain());
         assert_eq!(seen(&other.tree), seen(&self.driver.tree));
         self.written.push((run.at, run.rows));
-        // The next checkpoint continues the older of the last two.
+        // The next checkpoint builds on the older of the last two.
         if let Some((older, _)) = self.written.iter().rev().nth(1) {
             self.driver.tree.forget_removed(*older);
         }

@@ -10,7 +10,7 @@ use plait_base::Bytes;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
-/// `None`: a directory.
+/// The content of a file; `None` for a directory.
 type Content = Option<Vec<u8>>;
 
 struct Model {
@@ -83,7 +83,7 @@ impl Model {
         }
     }
 
-    /// The inode with a name, in a directory that can be changed.
+    /// Looks up a name in a writable directory.
     fn named(&self, place: &(Ino, Bytes)) -> Done<Ino> {
         self.directory(place.0)?;
         self.writable(place.0)?;
@@ -94,7 +94,7 @@ impl Model {
         if [1, 3, 6].contains(&parent.0) { Err(Errno::ReadOnly) } else { Ok(()) }
     }
 
-    /// A place for a new name.
+    /// Checks that this name can be created.
     fn free(&self, place: &(Ino, Bytes)) -> Done<()> {
         self.directory(place.0)?;
         if self.names.contains_key(place) { Err(Errno::Exists) } else { self.writable(place.0) }

@@ -1,8 +1,10 @@
-//! Runs the stories in `scripts/`. Each line is a log entry with one change, or a question; its answer is indented below.
+//! Runs the scripts in `scripts/`. Each line is a query or a log entry with one change; its answer is
+//! indented below.
 //!
-//! A word that begins with `#` is an inode by its number, as a process has it that opened the file before. The clock goes on by a
-//! second with each entry. Operations are applied in the smallest possible steps.
-//! If `PLAIT_GOLDEN` is `write` in the environment, the answers in the files are replaced by the current ones.
+//! A word that begins with `#` names an inode by number, as if a process had opened the file earlier. Each
+//! entry advances the clock by one second. Operations are applied in the smallest possible steps.
+//! If `PLAIT_GOLDEN` is `write` in the environment, the answers in the files are replaced by the current
+//! ones.
 
 use super::driver::{Driver, data};
 use super::plant;
@@ -308,7 +310,7 @@ fn show(answer: &Asked, times: bool) -> String {
         Ok(Answer::Attr(found)) => attr(found, times),
         Ok(Answer::Target(target)) => text(target),
         Ok(Answer::List(entries, _)) => {
-            // Their order is that of a hash, which says nothing to a reader.
+            // The entries come in hash order, which means nothing to a reader.
             let mut names: Vec<String> = entries.iter().map(|entry| text(&entry.name)).collect();
             names.sort();
             names.join(" ")

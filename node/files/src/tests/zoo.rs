@@ -1,6 +1,6 @@
 //! Planted bugs: each of them must make a test of this crate fail.
 //!
-//! A bug is on in a whole process, so this test starts the test binary once for each bug.
+//! A bug is enabled for a whole process, so this test starts the test binary once for each bug.
 
 use crate::zoo::{Bug, set};
 use std::process::Command;

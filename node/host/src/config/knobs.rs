@@ -16,7 +16,7 @@ pub struct Knob {
 /// Sets a key's field from text. The error says what the text must be.
 type Set = Box<dyn Fn(&mut Config, &str) -> Result<(), String> + Send + Sync>;
 
-/// The two keys of a door: its address, and its largest number of connections.
+/// The two configuration keys of a door: its address and its connection limit.
 fn of_door(door: &'static Door) -> [Knob; 2] {
     let (name, listen) = (door.name, format!("listen.{}", door.name).leak());
     let bound: &str = format!("host.{}_connections_max", door.name).leak();

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// A kind of value that a key can have. `read` accepts everything that `show` writes.
 pub trait Setting: Sized {
-    /// The kind in words, for an error.
+    /// Description of this kind of value, for error messages.
     const KIND: &'static str;
     fn show(&self) -> String;
     /// `None` if the text is not of this kind.
@@ -39,7 +39,7 @@ macro_rules! integer {
 
 integer!(u32, u64, usize);
 
-/// Writes a number of bytes with the largest unit that leaves it whole, as in `64MiB`.
+/// Formats a byte count in the largest unit that divides it exactly, as in `64MiB`.
 pub(super) fn bytes(number: &str) -> String {
     let whole = |shift: u32| {
         number.parse::<u64>().ok().filter(|n| *n != 0 && n % (1 << shift) == 0).map(|n| n >> shift)

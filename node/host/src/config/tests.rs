@@ -132,7 +132,7 @@ fn the_doors_leave_descriptors_for_the_log() {
     }
 }
 
-/// This does not compile when the machine gets a new limit, until that limit has a key here.
+/// When the machine gets a new limit, this test fails to compile until the limit has a key here.
 #[test]
 fn every_limit_has_a_key() {
     let Limits {

@@ -124,7 +124,7 @@ impl Place {
         self.tree(generation).with_extension("head")
     }
 
-    /// Reads the head file of the directory with this parity. `None`: it holds no valid generation.
+    /// Reads the head file of the directory with this parity. `None` if the directory holds no valid generation.
     fn read_head(&self, parity: u64) -> Result<Option<Head>, String> {
         let path = self.head(parity);
         let bytes = match fs::read(&path) {
@@ -313,7 +313,7 @@ impl Worker {
         }
     }
 
-    /// Empties the directory. If it can't be opened, it is moved aside, so that somebody can examine it.
+    /// Empties the directory. If sled can't open it, it is moved aside for later inspection.
     fn clear(&self, path: &Path) -> io::Result<()> {
         if !path.exists() {
             return Ok(());
@@ -366,7 +366,7 @@ impl Worker {
         self.place.sync_dir()
     }
 
-    /// Keeps the write rate: sleeps if a batch was written too fast. Stops early when the storage is closed.
+    /// Limits the write rate: sleeps if a batch was written too fast. Stops early when the storage is closed.
     fn pace(&self, bytes: usize, begin: Instant) {
         if self.place.bounds.bytes_per_s == 0 {
             return;

@@ -1,10 +1,10 @@
-//! Stores the contents of files: immutable chunks, in large files that are only appended to.
+//! Stores file contents as immutable chunks in large append-only files, called *packs*.
 //!
-//! Such a file is called a pack. Each of its records has a chunk's length, its name (the hash of its bytes) and its bytes. An
-//! index in memory says where each chunk is. A chunk is compared with its name each time it is read. When less than half of a
-//! pack is still in use, the rest is copied to the newest pack, and the file is removed.
-//! Invariant: a chunk is reported as kept only when it is synced. Only the newest pack has bytes that are not synced, so only
-//! its end can be torn after a power loss.
+//! Each record of a pack holds a chunk's length, its name (the hash of its bytes) and its bytes. An in-memory
+//! index locates each chunk. The hash is verified each time a chunk is read. When less than half of a pack is
+//! still in use, its live chunks are copied to the newest pack, and the old pack is removed.
+//! Invariant: a chunk is reported as kept only when it is synced. Only the newest pack has unsynced bytes, so
+//! a power loss can tear only the end of that pack.
 
 use super::{Done, ReadContents, Report};
 use bytes::Bytes;
@@ -21,19 +21,21 @@ use std::time::{Duration, Instant};
 
 /// A pack that has reached this size gets no more chunks.
 const PACK_BYTES: u64 = 64 << 20;
-/// A chunk that nobody waits for is synced after this time at the latest, or when this many bytes wait.
+/// If nobody waits for a chunk, it is synced after this time at the latest, or when `UNSYNCED_BYTES_MAX` is
+/// reached.
 const SYNC_AFTER: Duration = Duration::from_millis(200);
 const UNSYNCED_BYTES_MAX: u64 = 16 << 20;
-/// Smaller chunks are copied together, so that they need one write.
+/// Chunks up to this size are copied into one buffer, so that they need only one write.
 const COPIED_BYTES_MAX: usize = 64 << 10;
-/// Parts of a large chunk are often read one after the other, so this many of the last chunks are kept in memory.
+/// Number of recently read chunks kept in memory. The parts of a large chunk are often read one after the
+/// other.
 const RECENT_MAX: usize = 4;
 const RECENT_BYTES_MIN: usize = 128 << 10;
 const STACK_BYTES: usize = 256 << 10;
 
 /// A record begins with the length, the name, and a checksum of both.
 const HEADER_BYTES: usize = 4 + 32 + 4;
-/// A longer chunk is a sign of damage.
+/// Maximum size of a chunk. A larger length means that the pack is damaged.
 const CHUNK_BYTES_MAX: u32 = 64 << 20;
 
 fn header(name: &Digest, bytes: &[u8]) -> [u8; HEADER_BYTES] {
@@ -46,7 +48,7 @@ fn header(name: &Digest, bytes: &[u8]) -> [u8; HEADER_BYTES] {
     header
 }
 
-/// The name and the length in a header; `None`: it is damaged, or the file ends here.
+/// Reads a chunk's name and length from a header; `None` if the header is damaged or the file ends here.
 fn parse(header: &[u8; HEADER_BYTES]) -> Option<(Digest, u32)> {
     let number = |at: usize| u32::from_le_bytes(header[at..at + 4].try_into().expect("four bytes"));
     let length = number(0);
@@ -185,7 +187,8 @@ impl Packs {
     }
 }
 
-/// Reads the headers of a pack into the index. The newest pack is read whole, and cut off behind its last whole chunk.
+/// Reads the headers of a pack into the index. The newest pack is read in full, and truncated after its last
+/// complete chunk.
 fn load(dir: &Path, number: u32, newest: bool, index: &mut Index) -> io::Result<()> {
     let file = fs::OpenOptions::new().read(true).write(true).open(dir.join(number.to_string()))?;
     let length = file.metadata()?.len();
@@ -273,7 +276,7 @@ impl Drop for Packs {
 }
 
 impl Shared {
-    /// The whole chunk; `None`: it is not here. `Err`: it is damaged.
+    /// Reads a whole chunk. Returns `None` if the chunk is missing, and `Err` if it is damaged.
     fn find(&self, name: &Digest) -> Result<Option<Bytes>, ()> {
         let (file, place) = {
             let index = self.index.read().expect(HELD);
@@ -290,7 +293,7 @@ impl Shared {
         }
     }
 
-    /// The same. A damaged chunk is removed from the index and reported.
+    /// Like `find`, but removes a damaged chunk from the index and reports it.
     fn find_or_lose(&self, name: &Digest, report: &Report) -> Option<Bytes> {
         self.find(name).unwrap_or_else(|()| {
             self.index.write().expect(HELD).remove(name);
@@ -337,12 +340,12 @@ struct Worker {
     dir: PathBuf,
     shared: Arc<Shared>,
     report: Report,
-    /// The pack that gets new chunks; 0: there is none yet. Up to `synced` bytes of it are on the disk.
+    /// The pack that receives new chunks; 0 if there is none yet. Its first `synced` bytes are on disk.
     newest: u32,
     synced: u64,
-    /// Chunks behind that.
+    /// Chunks in the newest pack that are not synced yet.
     unsynced: Vec<Digest>,
-    /// Operations that are answered after the next sync, and since when the oldest one waits.
+    /// Operations to answer after the next sync, and the time when the oldest began to wait.
     waiting: Vec<u64>,
     since: Option<Instant>,
     hurry: bool,
@@ -439,7 +442,7 @@ impl Worker {
         index.packs.get(&self.newest).map_or(0, |pack| pack.bytes - self.synced)
     }
 
-    /// Writes the chunks that are not here yet to the newest pack.
+    /// Appends the chunks to the newest pack, except those that are already stored.
     fn keep(&mut self, chunks: &[(Digest, Bytes)]) -> io::Result<()> {
         let new: Vec<&(Digest, Bytes)> = {
             let index = self.shared.index.read().expect(HELD);
@@ -476,7 +479,7 @@ impl Worker {
         Ok(())
     }
 
-    /// The newest pack, and its end. Begins another one if it is full.
+    /// Returns the newest pack and its end offset. Starts a new pack first if the current pack is full.
     fn room(&mut self) -> io::Result<(u32, Arc<fs::File>, u64)> {
         if let Some(pack) = self.shared.index.read().expect(HELD).packs.get(&self.newest)
             && pack.bytes < PACK_BYTES
@@ -523,7 +526,7 @@ impl Worker {
         }
     }
 
-    /// Removes packs that are mostly unused, after their last chunks were copied to the newest pack.
+    /// Copies the live chunks of mostly unused packs to the newest pack, and then removes those packs.
     fn tidy(&mut self) -> io::Result<()> {
         loop {
             let found = {
@@ -538,11 +541,11 @@ impl Worker {
             };
             let (number, left) = found;
             for name in left {
-                // A damaged one is reported, and fetched from another node.
+                // A damaged chunk is reported, and fetched from another node.
                 if let Some(bytes) = self.shared.find_or_lose(&name, &self.report) {
                     let mut index = self.shared.index.write().expect(HELD);
                     index.remove(&name);
-                    // It can be read while it is moved.
+                    // The chunk stays readable while it is moved.
                     index.coming.insert(name, bytes.clone());
                     drop(index);
                     self.keep(&[(name, bytes)])?;

@@ -1,11 +1,13 @@
-//! One file of the log, written with direct I/O (past the page cache) where that is possible.
+//! One file of the log, written with direct I/O (bypassing the page cache) where possible.
 //!
-//! Intuition: the log is written once and in order, and each write is synced. With the page cache, each write is
-//! first copied to memory, which costs a third of a sync's time. So whole blocks go directly to the device.
-//! The last block of the log is kept in memory: the next write extends it and need not read it.
-//! Invariant: bytes around a write keep their values. Their values are known only where this process has made them:
-//! zeros, or the block that is kept. For anything else (a log found at start, a tail that is overwritten), and where
-//! the file system refuses direct I/O, the file uses the page cache from then on.
+//! Intuition: the log is written once and in order, and each write is synced. With the page cache, each write
+//! is first copied to memory, which costs a third of a sync's time. So whole blocks go directly to the
+//! device.
+//! The last block of the log is kept in memory, so the next write can extend it without reading it.
+//! Invariant: the bytes around a write keep their values. This process knows those values only if it wrote
+//! them itself: the initial zeros, or the block kept in memory. In all other cases (a log found at start, an
+//! overwritten tail), and if the file system refuses direct I/O, the file switches permanently to the page
+//! cache.
 
 use plait_base::Bytes;
 use std::fs;
@@ -29,7 +31,7 @@ struct Direct {
     kept_at: u64,
     /// From this offset on, the file holds only zeros.
     zeros_from: u64,
-    /// Blocks of the present write, with room to align them.
+    /// Buffer for the blocks of the current write, with extra space for alignment.
     buffer: Vec<u8>,
 }
 

@@ -191,10 +191,10 @@ impl disk::Disk for Stored {
     }
 }
 
-/// Queued work that the thread takes at once.
+/// Queued work that the thread takes as one batch.
 struct Work {
     persists: Vec<Persist>,
-    /// These are done first: they were submitted before the persists or do not depend on them.
+    /// Reads are done first: they were submitted before the persists or do not depend on them.
     reads: Vec<disk::Read>,
     /// Seed of a power cut that must happen now.
     power_off: Option<u64>,
@@ -217,7 +217,7 @@ struct Worker {
 /// The file that is made in advance.
 #[derive(Default)]
 struct Spare {
-    /// Size of the latest segment, which the next one is expected to have too. 0: there was none yet.
+    /// Size of the latest segment, and so the expected size of the next; 0 if there was no segment yet.
     wanted_bytes: u64,
     filled_bytes: u64,
     file: Option<fs::File>,
@@ -243,7 +243,8 @@ impl Run {
     }
 }
 
-/// Files that a group of changes has touched and must sync. `names`: the directory too.
+/// Files that a group of changes has touched and must sync. If `names` is true, the directory needs a sync
+/// too.
 #[derive(Default)]
 struct Touched {
     files: BTreeSet<File>,

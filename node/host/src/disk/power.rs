@@ -29,7 +29,7 @@ fn survivor(draws: &mut Draws, op: Op) -> Vec<Op> {
     }
 }
 
-/// Splits a write at the borders of sectors.
+/// Splits a write at sector boundaries.
 fn sectors(at: u64, bytes: &Bytes) -> Vec<(u64, Bytes)> {
     let mut parts = Vec::new();
     let mut done = 0;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 const RENEW_EVERY: Duration = Duration::from_secs(1);
 
-/// What a real process can measure about itself. A simulated node has none, so that its runs stay equal.
+/// Lets a real process measure itself. A simulated node has no probe, so that its runs stay deterministic.
 #[derive(Clone, Copy)]
 pub struct Probe {
     pub stopwatch: fn() -> Mono,
@@ -37,7 +37,7 @@ pub fn of_this_process(facts: &mut Facts) {
 }
 
 impl Drive {
-    /// Renews the facts about once a second, and when another node leads.
+    /// Refreshes the facts about once a second, and when the leader changes.
     pub(super) fn renew_facts(&mut self, now: Now) {
         let Some(probe) = self.parts.probe else { return };
         let (me, leader) = (self.parts.slot, self.parts.replica.leader());

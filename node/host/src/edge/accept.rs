@@ -1,5 +1,5 @@
-//! Accepts connections, with bounds: on their number, on the time until a new one sends its first byte, and on the time
-//! until it has proved its identity.
+//! Accepts connections. Limits their number, the time until a client sends its first byte, and the time until
+//! it has authenticated.
 
 use crate::net::Net;
 use std::future::Future;
@@ -48,7 +48,8 @@ impl<N: Net> Door<N> {
         Door { unknown_max: Some(unknown_max), ..self }
     }
 
-    /// Waits for a free place and then for the next connection. Until then clients wait in the kernel's queue.
+    /// Waits until the connection limit allows another connection, and accepts it. Meanwhile clients wait in the
+    /// kernel's queue.
     pub async fn next(&self) -> (Conn<N::Stream>, SocketAddr) {
         let permit = self.room.clone().acquire_owned().await.expect("the semaphore is never closed");
         let (inner, from) = self.accept().await;
@@ -57,7 +58,7 @@ impl<N: Net> Door<N> {
         (Conn { inner, first: Some(Box::pin(sleep(self.silence_max))), unknown, place }, from)
     }
 
-    /// Waits for the next connection, even if there is no free place.
+    /// Waits for the next connection, even if the connection limit is reached.
     pub async fn accept(&self) -> (N::Stream, SocketAddr) {
         loop {
             match self.net.accept(&self.listener).await {
@@ -85,7 +86,7 @@ impl<N: Net> Door<N> {
     }
 }
 
-/// The place that a connection takes, and whether its client is known.
+/// A connection's permit under the connection limit, and whether its client has authenticated.
 #[derive(Debug, Default)]
 pub struct Place {
     permit: Mutex<Option<OwnedSemaphorePermit>>,
@@ -100,7 +101,8 @@ impl Place {
         self.known.store(true, Relaxed);
     }
 
-    /// Notes that the connection comes from another node. It may stay, and its place becomes free.
+    /// Notes that the connection comes from another node. It may stay open, and no longer counts towards the
+    /// limit.
     pub fn is_a_peers(&self) {
         self.is_known();
         self.permit.lock().expect("nothing panics with a place locked").take();
@@ -120,7 +122,7 @@ impl Place {
     }
 }
 
-/// A connection. It must send its first byte in time, and its place becomes free when it ends.
+/// A connection. It must send its first byte in time, and it releases its permit (`Place`) when it ends.
 pub struct Conn<S> {
     inner: S,
     first: Option<Pin<Box<Sleep>>>,

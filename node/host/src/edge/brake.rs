@@ -15,7 +15,7 @@ const WRONG_AT_ONCE: u32 = 20;
 /// Longest wait of a new connection.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// The brake of one door.
+/// Throttles password attempts at one door.
 #[derive(Default)]
 pub struct Brake(Mutex<Guesses>);
 

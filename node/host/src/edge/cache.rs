@@ -1,8 +1,8 @@
-//! Serves Redis clients. One port leads to the cache's primary, on whichever node that is; another one reads the copy of
-//! this node.
+//! Serves Redis clients. One port leads to the cache's primary, wherever it runs; another port reads this
+//! node's copy.
 //!
-//! This file accepts connections and passes them on to the primary. [`talk`] serves those that stay on this node, and
-//! [`api`] serves programs over gRPC.
+//! This file accepts connections and forwards them to the primary. [`talk`] serves the connections that stay
+//! on this node, and [`api`] serves programs over gRPC.
 
 pub mod api;
 mod talk;
@@ -26,12 +26,13 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-/// Bytes of commands that are kept for all clients of one port which send without reading their answers.
+/// Maximum bytes of commands buffered per port, in total, for clients that send without reading their
+/// answers.
 const UNREAD_INPUT_BYTES_MAX: usize = 256 << 20;
 /// How long a new connection waits until a primary is known, and how long connecting to it may take.
 const PRIMARY_WAIT_MAX: Duration = Duration::from_secs(5);
 const CONNECT_MAX: Duration = Duration::from_millis(500);
-/// How long the door waits until it can write a refusal.
+/// Time-out for writing a refusal to a client.
 const LAST_WORDS_MAX: Duration = Duration::from_millis(100);
 const TOO_MANY: &[u8] = b"-ERR max number of clients reached\r\n";
 const NO_PRIMARY: &[u8] = b"-MASTERDOWN no node is the primary now; ask `plait status`\r\n";
@@ -69,7 +70,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, t
     });
 }
 
-/// Tells a client that there is no place for it.
+/// Tells a client that the connection limit is reached.
 async fn refuse(mut stream: impl AsyncWrite + Unpin) {
     let _ = timeout(LAST_WORDS_MAX, stream.write_all(TOO_MANY)).await;
 }
@@ -86,7 +87,7 @@ fn name(kind: cache::Door) -> &'static str {
 struct Port {
     doors: Doors,
     me: Slot,
-    /// Address of each node's port that leads to the primary.
+    /// For each node, the address of the port that leads to the primary.
     primaries: [String; 3],
     local: String,
     kind: cache::Door,
@@ -122,7 +123,8 @@ impl Port {
         if primary == self.me {
             return talk::serve(self, stream, from, place).await;
         }
-        // The primary checks the login. The connection to it needs a file descriptor, and so a second place.
+        // The primary checks the login. The connection to the primary needs its own file descriptor, so it takes a
+        // second permit (`Place`).
         place.log_in();
         let Some(_second) = self.enter().filter(Place::log_in) else {
             refuse(stream).await;

@@ -147,7 +147,7 @@ impl Reader {
                     }
                 }
                 Ok(None) => break,
-                // The connection is gone, or the bytes are no message, so nobody waits for an answer.
+                // The connection is gone or sent an invalid message, so nobody waits for an answer.
                 Err(_) => {
                     self.shared.state().gone = true;
                     break;
@@ -233,7 +233,7 @@ impl Reader {
     }
 }
 
-/// Bit in an answer's lane: this door made the answer itself, so it does not free a session.
+/// Flag in an answer's `lane`: the door itself refused the request, so this answer does not free a session.
 const REFUSED: u32 = 1 << 31;
 
 /// The answers of one stream.
@@ -274,7 +274,7 @@ impl Stream for Replies {
                     return Poll::Ready(Some(Ok(translate::reply(id, reply.into_sql()))));
                 }
                 Answer::Hangup { session } => {
-                    // The next request of that number begins a new session.
+                    // The next request with the same session number begins a new session.
                     self.shared.state().sessions.retain(|_, kept| kept.id != session);
                 }
             }

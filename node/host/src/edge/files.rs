@@ -39,7 +39,7 @@ impl std::fmt::Debug for Call {
     }
 }
 
-/// The node itself may refuse a request. A process sees that as an error of the file system.
+/// Converts a reply. If the node itself refused the request, the process sees a file system error.
 fn answer(reply: Reply) -> Result<Answer, Errno> {
     match reply {
         Reply::Files(answer) => answer,
@@ -82,7 +82,7 @@ impl Files {
         scrubbed.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
     }
 
-    /// Reads the parts of a file, one after the other. Returns the chunks that are not here.
+    /// Reads and concatenates the parts of a file. The error lists the chunks that this node could not read.
     fn read_parts(&self, parts: &[Part]) -> Result<Bytes, Vec<Chunk>> {
         let mut bytes = Vec::with_capacity(parts.iter().map(|part| part.bytes as usize).sum());
         let mut missing = Vec::new();
@@ -99,7 +99,8 @@ impl Files {
         if missing.is_empty() { Ok(bytes.into()) } else { Err(missing) }
     }
 
-    /// Reads the parts, and fetches from other nodes what is missing here. `again`: that was done once already.
+    /// Reads the parts, and fetches missing chunks from other nodes. `again` is true if a fetch was already
+    /// tried.
     fn read_or_fetch(self, parts: Vec<Part>, again: bool, then: Then<Bytes>) {
         match self.read_parts(&parts) {
             Ok(bytes) => then(Ok(bytes)),
@@ -144,7 +145,7 @@ impl Backend for Files {
     }
 }
 
-/// The node is ending and takes no requests any more.
+/// Refuses a request because the node is stopping.
 fn refuse(asked: Asked) {
     if let Asked::Files { call, .. } = asked {
         call.answer(Reply::Files(Err(Errno::NotConnected)));

@@ -1,7 +1,7 @@
-//! Login over gRPC: each call's metadata has the user and password of a SQL user.
+//! Login over gRPC: each call's metadata holds the name and password of a SQL user.
 //!
-//! After a wrong password everything on that connection is ignored. So each guess needs a new connection, and `Brake`
-//! slows those down.
+//! After a wrong password, all further input on that connection is ignored. So each guess needs a new
+//! connection, and `Brake` delays new connections.
 
 use super::accept::Place;
 use super::brake::Brake;
@@ -47,7 +47,7 @@ impl Users {
         Ok(())
     }
 
-    /// Checks a password. This takes as long for a user that does not exist.
+    /// Checks a password. The check takes the same time whether or not the user exists.
     fn is_right(&self, user: &str, password: &str) -> bool {
         let stored = self.stored.get(user);
         let nobody = Some(([0; 20], [0; 32]));

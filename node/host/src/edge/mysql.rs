@@ -36,9 +36,9 @@ const VERSION: &str = "8.0.42-plait";
 /// Largest buffer that is kept for the next reply.
 const KEPT_BYTES_MAX: usize = 4 << 10;
 const SCRATCH_BYTES: usize = 32 << 10;
-/// Estimated size of a row beside its cells, in bytes.
+/// Estimated overhead of a row in addition to its cells, in bytes.
 const ROW_BYTES: usize = 8;
-/// Time that a refused client has to read the reason, and number of clients that are refused at the same time.
+/// How long a refused client may take to read the error, and how many refusals may be in progress at once.
 const LAST_WORDS_MAX: Duration = Duration::from_secs(1);
 pub const REFUSALS_MAX: usize = 64;
 /// Bytes of an answer that a client must take within `net_write_timeout`.
@@ -93,7 +93,8 @@ impl MysqlDoor {
     /// Accepts connections until it is dropped. If there are too many, the next one gets error 1040.
     pub async fn serve<N: Net>(self, door: Door<N>) {
         let shared = Arc::new(self);
-        // Numbers begin at the slot and grow by three, so no two nodes use the same one. `IS_USED_LOCK` needs that.
+        // Connection ids start at the slot number and increase by three. So they are unique across nodes, as
+        // `IS_USED_LOCK` requires.
         let first = u32::from(shared.slot.get());
         let mut next = first;
         let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
@@ -102,7 +103,7 @@ impl MysqlDoor {
             let number = next;
             next = next.checked_add(3).unwrap_or(first);
             let Some(place) = shared.places.enter(number, shared.doors.session()) else {
-                // When many come at once, some are closed without a reason, to save open files.
+                // If many connections arrive at once, some are closed without an error message, to save file descriptors.
                 let Ok(permit) = refusals.clone().try_acquire_owned() else { continue };
                 let mut out = Vec::new();
                 Connection::refuse(1040, &shared.too_many(), &mut out);
@@ -150,7 +151,7 @@ struct Talk<S> {
     to: mpsc::UnboundedSender<Answer>,
     answers: mpsc::UnboundedReceiver<Answer>,
     logged_in: bool,
-    /// True while a prepared statement is under way, whose rows are binary.
+    /// True while a prepared statement runs. Its rows are sent in the binary format.
     binary: bool,
     /// Columns of a result that is written in parts.
     open: Option<Vec<ColumnKind>>,
@@ -161,8 +162,8 @@ struct Talk<S> {
     silence: Silence,
 }
 
-/// Notices that a client has been silent for too long. The clock is read eight times within the longest silence and
-/// not at each statement, so the client is disconnected up to a quarter of that time late.
+/// Detects that a client has been idle for too long. The clock is read eight times per time-out period, not
+/// at each statement. So the disconnect may be late by up to a quarter of the time-out.
 struct Silence {
     alarm: Pin<Box<Sleep>>,
     max: Duration,
@@ -396,7 +397,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
         self.found_rows = login.found_rows;
         let answer = self.attach(login.database).await?;
         self.logged_in = answer.is_ok();
-        // A client that may not log in is disconnected, as on a node that is cut off.
+        // The client is disconnected if its login is refused, for example because the node is cut off.
         self.over |= answer.is_err();
         self.tell(answer, None);
         Ok(())
@@ -416,7 +417,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
         self.ask(store::Request::Attach(Box::new(client))).await
     }
 
-    /// Sends a request to the machine and writes its answer. Each part follows when the client has taken the last one.
+    /// Sends a request to the machine and writes the answer. Each part is sent after the client has read the
+    /// previous part.
     async fn answer(&mut self, request: store::Request, schema: Option<&str>) -> io::Result<()> {
         let mut answer = self.ask(request).await?;
         loop {
@@ -443,7 +445,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 biased;
                 answer = self.answers.recv() => match answer {
                     Some(Answer::Reply { reply, .. }) => {
-                        // The end of the session follows its last reply at once.
+                        // If the session has ended, its `Hangup` comes directly after the last reply.
                         self.over = matches!(self.answers.try_recv(), Ok(Answer::Hangup { .. }));
                         return Ok(reply.into_sql());
                     }
@@ -531,7 +533,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
         }
     }
 
-    /// Carries out `KILL`. The door does it itself, because it knows the connections.
+    /// Executes `KILL`. The door handles this statement itself, because it knows the connections.
     async fn kill(&mut self, kill: Kill) {
         let killed = match kill.query {
             true => self.shared.places.session(kill.number),
@@ -549,7 +551,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
         }
     }
 
-    /// Answers the question that the `mariadb` client asks about each table, for its completion of names.
+    /// Answers `COM_FIELD_LIST`, which the `mariadb` client sends for each table to complete names.
     async fn field_list(&mut self, table: String, pattern: &str) -> io::Result<()> {
         let text = format!("SELECT * FROM `{}` LIMIT 0", table.replace('`', "``"));
         match self.ask(store::Request::Sql { text, multi: false }).await? {
@@ -653,8 +655,8 @@ fn cell(cell: store::Cell<'_>) -> Cell<'_> {
     }
 }
 
-/// Compares a name with a pattern, as LIKE does, ignoring case. An empty pattern fits all names. The cost is at most
-/// the pattern's length times the name's.
+/// Matches a name against a LIKE pattern, ignoring case. An empty pattern matches all names. The cost is at
+/// most the product of the two lengths.
 fn like(pattern: &str, name: &str) -> bool {
     let lower = |text: &str| text.to_lowercase().chars().collect::<Vec<_>>();
     let (pattern, name) = (lower(pattern), lower(name));

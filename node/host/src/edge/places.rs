@@ -1,9 +1,11 @@
-//! Places for connections: many for clients, few for strangers. A stranger is a connection that has not logged in.
+//! Connection limits. Each connection holds a permit, called a *place*. There are many places for clients,
+//! and few for *strangers*: connections that have not logged in.
 //!
-//! A connection that sends nothing still costs a file descriptor. Thousands of them must not shut out everybody else,
-//! so when all places for strangers are taken, the oldest stranger is disconnected and the new one gets its place.
-//! Invariant: there are never more than `clients_max` clients. The number of strangers may exceed its bound by one
-//! until the disconnected stranger has ended.
+//! A connection that sends nothing still costs a file descriptor. Thousands of such connections must not shut
+//! out everybody else. So when all places for strangers are taken, a new connection replaces the oldest
+//! stranger.
+//! Invariant: there are never more than `clients_max` clients. The number of strangers may exceed its bound
+//! by one until the disconnected stranger has ended.
 //! Not here: how long a login may take (`mysql`), users and passwords.
 
 use plait_replica::SessionId;
@@ -11,7 +13,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::Notify;
 
-/// All places of one door.
+/// All connection permits (places) of one door.
 #[derive(Debug)]
 pub struct Places {
     clients_max: usize,
@@ -23,7 +25,7 @@ pub struct Places {
 
 #[derive(Debug, Default)]
 struct Inside {
-    /// For each connection, by its number, the means to end it.
+    /// The session of each connection and the signal that ends it, by connection number.
     ends: HashMap<u32, (SessionId, Arc<Notify>)>,
     /// Connections that have not logged in, the oldest first.
     strangers: VecDeque<u32>,
@@ -35,7 +37,7 @@ impl Inside {
     }
 }
 
-/// The place of one connection. It becomes free when this is dropped.
+/// The permit of one connection. Dropping it frees the place.
 #[derive(Debug)]
 pub struct Place {
     places: Arc<Places>,
@@ -50,7 +52,7 @@ impl Places {
         Arc::new(Places { clients_max, strangers_max, all_max: usize::MAX, inside: Mutex::default() })
     }
 
-    /// Makes places of which strangers may use all that clients do not need.
+    /// Creates one shared pool of places: strangers may use every place that no client holds.
     pub fn shared(all_max: usize) -> Arc<Places> {
         Arc::new(Places { clients_max: all_max, strangers_max: all_max, all_max, inside: Mutex::default() })
     }
@@ -100,7 +102,7 @@ impl Place {
     pub fn log_in(&self) -> bool {
         let mut inside = self.places.inside();
         let Some(at) = inside.strangers.iter().position(|number| *number == self.number) else {
-            // It has logged in before, or it was disconnected a moment ago.
+            // The connection has already logged in, or was disconnected a moment ago.
             return true;
         };
         if inside.clients() >= self.places.clients_max {

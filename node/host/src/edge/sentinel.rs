@@ -1,8 +1,9 @@
-//! Answers the questions that Redis clients ask a Sentinel: which node is the primary, and which are the replicas.
+//! Answers the Sentinel queries of Redis clients: which node is the primary, and which are the replicas.
 //!
-//! The answers come from the log's leader, as far as this node knows it. So no two nodes of a majority can disagree, and a
-//! node that is cut off names no primary. There is one service, [`SERVICE`].
-//! This port shows only addresses and changes nothing, so it needs no password; many clients could not send one.
+//! The primary is the Raft leader, as far as this node knows. So no two nodes of a majority can disagree, and
+//! a node that is cut off names no primary. There is one service, [`SERVICE`].
+//! This port shows only addresses and changes nothing, so it needs no password; many clients could not send
+//! one.
 
 use super::Shared;
 use super::accept::Door;
@@ -42,7 +43,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
         listen: shared.config.listen.doors["sentinel"].clone(),
         answer_timeout: shared.config.host.answer_timeout,
     });
-    // Nobody logs in here, so at the bound the oldest connection makes room.
+    // Nobody logs in at this port, so at the limit a new connection replaces the oldest one.
     let places = Places::shared(shared.config.host.connections_max["sentinel"]);
     tasks.spawn(async move {
         loop {
@@ -67,7 +68,8 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
 struct Sentinel {
     doors: Doors,
     me: Slot,
-    /// Addresses of each node's port for the primary, and of the one for its own copy.
+    /// Two addresses for each node: the port that leads to the primary, and the port that reads the node's own
+    /// copy.
     primaries: [String; 3],
     replicas: [String; 3],
     listen: String,
@@ -172,7 +174,7 @@ impl Sentinel {
         }
     }
 
-    /// The nodes that this one reaches, with itself.
+    /// The nodes that this node can reach, including itself.
     async fn reached(&self) -> Vec<Slot> {
         let account = ask(&self.doors, self.answer_timeout, Control::Account).await;
         let is_up = |slot: &Slot| {
@@ -237,7 +239,7 @@ impl Sentinel {
         }
     }
 
-    /// Address of another node's port like this one. The ports of a door follow each other.
+    /// Address of another node's Sentinel port. The nodes use consecutive port numbers for each door.
     fn neighbour(&self, slot: Slot) -> String {
         let (host, port) = parts(&self.listen);
         let own: u16 = port.parse().unwrap_or_default();

@@ -73,7 +73,7 @@ impl Checkpoints for NoCheckpoints {
     fn close(&mut self) {}
 }
 
-/// Runs a node on such a disk until it ends. If `stop` is true, the node is told at once to stop.
+/// Runs a node on a test `Disk` until it ends. If `stop` is true, the node is told at once to stop.
 async fn end_of(identity: Vec<u8>, answer: fn(u64) -> Done, stop: bool) -> Exit {
     let mut config = Config { cluster: CLUSTER, ..Config::default() };
     config.listen.peers = "127.0.0.1:0".into();

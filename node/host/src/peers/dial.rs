@@ -90,7 +90,7 @@ pub async fn dial<N: Net>(
     address: &str,
     bounds: impl FnOnce(Endpoint) -> Endpoint,
 ) -> Result<Channel, tonic::transport::Error> {
-    // `net` connects to the address. HTTP/2 requires a URI, whose name has no meaning here.
+    // `net` connects to the address. HTTP/2 requires a URI, but its host name has no meaning here.
     let (endpoint, address) = match (address.strip_prefix(HTTPS), keys) {
         (Some(address), Some(keys)) => (keys.call(to)?, address),
         _ => (Endpoint::from_static("http://peer"), address),

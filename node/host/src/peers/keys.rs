@@ -14,7 +14,7 @@ use tonic::transport::{
 };
 use webpki::EndEntityCert;
 
-/// This node's certificate, and the authority that must have signed the others'.
+/// This node's certificate, and the authority that must have signed the other nodes' certificates.
 pub struct Keys {
     authority: Certificate,
     identity: Identity,

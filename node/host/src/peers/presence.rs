@@ -34,7 +34,8 @@ struct Peer {
 }
 
 impl Presence {
-    /// Also returns a receiver that is notified of changes. One notification may stand for several changes.
+    /// Creates the tracker, and a receiver that is notified of changes. One notification may stand for several
+    /// changes.
     pub fn new(cuts: Arc<crate::shim::Cuts>) -> (Arc<Presence>, mpsc::Receiver<()>) {
         let (nudge, nudges) = mpsc::channel(1);
         (Arc::new(Presence { peers: Mutex::default(), nudge, cuts }), nudges)

@@ -48,7 +48,7 @@ impl Peer for PeerDoor {
                 if let Some(place) = caller.place {
                     place.is_a_peers();
                 }
-                // Dropped also when the connection dies and this call is cancelled.
+                // The guard is dropped even if the connection dies and this call is cancelled.
                 let _open = self.presence.opened(from, Way::In, lane);
                 self.carry_from(from, lane, &mut frames).await
             }
@@ -111,7 +111,7 @@ impl PeerDoor {
                 Err(status) => return format!("a frame can't be read: {}", status.message()),
             };
             if let Err(why) = plait_replica::Frame::sound(&bytes) {
-                // More may be damaged. A new connection starts from a known state.
+                // Later frames may be damaged too. A new connection starts from a known state.
                 return format!("a frame {why}");
             }
             // If this node is behind, the sender's queue fills and drops its oldest frames.

@@ -30,7 +30,7 @@ pub struct Bench {
     sets: Vec<String>,
 }
 
-/// Waits for a condition. If it does not come true in time, the test fails with its name.
+/// Waits for a condition. On a time-out, the test fails with `what` in its message.
 pub fn until<T>(what: &str, mut holds: impl FnMut() -> Option<T>) -> T {
     plait_tests::wait::until(what, WAIT_MAX, || holds().ok_or_else(|| "not yet".to_owned()))
 }
@@ -159,7 +159,7 @@ impl Bench {
         self.dir.join(format!("n{n}.{door}"))
     }
 
-    /// Opens a connection to such a socket.
+    /// Connects to the socket of a node's door `peers` or `admin`.
     pub fn channel(&self, n: usize, door: &str) -> Channel {
         let endpoint = Endpoint::from_static("http://node").timeout(Duration::from_secs(20));
         self.runtime.block_on(local::channel(endpoint, &self.socket(n, door))).unwrap()
@@ -198,7 +198,7 @@ impl Bench {
         self.runtime.block_on(client.transact(logged_in(script))).map(tonic::Response::into_inner)
     }
 
-    /// Runs a transaction until it is confirmed. Fails the test if it is refused and may not be retried.
+    /// Retries a transaction until it is confirmed. An error that allows no retry fails the test.
     pub fn yes(&self, n: usize, steps: Vec<client::step::Kind>) -> client::Reply {
         until("a transaction is answered with yes", || {
             let reply = self.transact(n, steps.clone()).ok()?;

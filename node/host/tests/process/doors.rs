@@ -85,7 +85,7 @@ fn programs() {
     assert_ne!(stream.done(6, 1, Kind::Commit(client::Commit {})).seqno, 0);
     stream.done(7, 2, Kind::Rollback(client::Rollback {}));
 
-    // A session has one request at a time. One that comes too early is refused and changes nothing.
+    // A session runs one request at a time. A request that arrives too early is refused and changes nothing.
     let many = (0..200).map(|n| put(1000 + n, n)).collect();
     stream.ask(8, 1, run(many));
     stream.ask(9, 1, run(vec![put(3, 30)]));
@@ -287,7 +287,8 @@ fn mysql_clients() {
     send(&mut stream, 0, &[0xfa]);
     assert_eq!(error_code(&packet(&mut stream)), 1047);
 
-    // One client more than the bound is refused with error 1040. When a place is free again, the next client gets in.
+    // A client above the connection limit is refused with error 1040. After a client leaves, the next one can
+    // connect.
     let (second, _) = login(&bench, "plait");
     let (_third, _) = login(&bench, "plait");
     let (_, refused) = login(&bench, "plait");
@@ -302,7 +303,7 @@ fn mysql_clients() {
     send(&mut stream, 0, &[0x0e]);
     assert_eq!(packet(&mut stream)[0], 0);
 
-    // When the node is stopped in order, an idle client is disconnected.
+    // A graceful shutdown of the node disconnects an idle client.
     bench.signal(1, "TERM");
     assert_eq!(stream.read(&mut [0; 16]).unwrap(), 0);
     assert_eq!(bench.ended(1).code(), Some(0));

@@ -73,7 +73,7 @@ fn hostile_peers_harm_nobody() {
         let said = carry(&bench, frames);
         assert!(said.contains(why), "{why}: {said}");
     }
-    // Sends a valid greeting, and then bytes without meaning, or messages that break off.
+    // Sends a valid greeting, followed by garbage or truncated messages.
     let mut garbage = vec![hello(|_| ())];
     for n in 0..2000_u32 {
         let digest = plait_base::Digest::of(&[&n.to_le_bytes()]).0;
@@ -92,7 +92,7 @@ fn hostile_peers_harm_nobody() {
     assert!(log.contains("a greeting was refused") && !log.contains("panicked"), "{log}");
 }
 
-/// Clients that take every place of the gRPC door do not keep out the other nodes.
+/// Other nodes can connect even if clients have used up the connection limit of the gRPC door.
 #[test]
 fn a_full_door_lets_peers_in() {
     let mut bench = Bench::new("full");
@@ -183,13 +183,13 @@ fn a_damaged_node_is_replaced_only_when_the_others_can() {
     flip(&bench.data(3), 700);
     let before = files(&bench.data(3));
 
-    // As long as the other nodes are down, it changes no file.
+    // While the other nodes are down, n3 changes no file.
     bench.start(3);
     assert_eq!(bench.ended(3).code(), Some(6), "{}", bench.log(3));
     assert!(bench.log(3).contains("Every file is as it was"), "{}", bench.log(3));
     assert_eq!(files(&bench.data(3)), before);
 
-    // When the others serve, it moves its files aside, and joins as a new member at its next start.
+    // Once the others serve, n3 moves its files aside, and joins as a new member at its next start.
     bench.start(1);
     bench.start(2);
     bench.ready(1);

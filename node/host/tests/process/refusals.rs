@@ -1,4 +1,5 @@
-//! Tests of starts that a node refuses: with a clear reason, the right exit code, and no change on disk.
+//! Tests of cases where a node refuses to start. It must give a clear reason and the right exit code, and
+//! change nothing on disk.
 
 use crate::bench::{Bench, NODE};
 use std::fs;

@@ -8,7 +8,7 @@ use std::sync::mpsc::channel;
 
 const FILE: Ino = Ino(8);
 
-/// A write that was passed on, and what waits for its answer.
+/// A write that was sent to the node, with the callback for its answer.
 type Passed = (Option<u64>, Bytes, Then<Answer>);
 
 #[derive(Default)]
@@ -39,7 +39,7 @@ impl Node {
 
 fn writes() -> (Arc<Node>, Arc<Writes>) {
     let node = Arc::new(Node::default());
-    // Without a thread for large writes they are hashed at once.
+    // There is no task thread, so large writes are hashed at once.
     let writes = Writes::new(node.clone(), Arc::new(Pages::new().0), channel().0);
     (node, writes)
 }
@@ -79,7 +79,7 @@ fn small_writes_become_one() {
 #[test]
 fn only_writes_to_different_places_are_under_way_together() {
     let (node, writes) = writes();
-    // Each of these does not continue the one before.
+    // None of these writes continues the previous write.
     for offset in [0, 1000, 500, 2000, 3000] {
         write(&writes, offset, 600).unwrap();
     }

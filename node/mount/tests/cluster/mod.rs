@@ -1,5 +1,5 @@
-//! A replicated tree without replication: nodes in one process that share it, each with its own life, open files and
-//! waiting locks.
+//! A fake cluster without replication: nodes in one process share one tree. Each node has its own session
+//! (`life`), open files and waiting lock requests.
 
 use plait_base::room::{Place, Replicated};
 use plait_base::{BootEpoch, Bytes, Digest, Index, ProposalId, Room, Seqno, Slot, Term, contents};
@@ -79,7 +79,7 @@ impl Shared {
         answer
     }
 
-    /// The life of a node, which begins with its first lock or open file.
+    /// The node's session (`life`), which begins with its first lock or open file.
     fn life(&mut self, slot: Slot) -> u32 {
         if let Some(life) = self.lives[slot.at()] {
             return life;
@@ -90,7 +90,7 @@ impl Shared {
         *self.lives[slot.at()].insert(life)
     }
 
-    /// Does what the nodes do when operations were applied. Returns the requests that are answered by it.
+    /// Does the work that real nodes do after applying operations. Returns the requests that can now be answered.
     fn tend(&mut self) -> Vec<(Then<Answer>, Result<Answer, Errno>)> {
         let mut answered = Vec::new();
         loop {

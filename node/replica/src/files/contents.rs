@@ -1,11 +1,12 @@
-//! Contents of files on their way: to this node's disk, to the other nodes, and back if a chunk is missing here.
+//! Transfers file contents: writes them to this node's disk, sends them to peers, and fetches missing chunks.
 //!
-//! A small write carries its bytes in the log. A large one is first stored by this node and another one, and then only its
-//! chunk's name is proposed. So a large file does not delay the log, and the loss of any one node loses no confirmed write.
+//! A small write carries its bytes in the log. A large write is first stored on this node and on one peer,
+//! and then only the name of its chunk is proposed. So a large file does not delay the log, and confirmed
+//! writes survive the loss of any one node.
 //! Invariants:
-//! - A name is proposed only when two nodes have its chunk on disk.
-//! - A chunk is removed only when the tree has not referred to it for [`UNUSED_MAX`]. That is longer than any proposal can be
-//!   under way.
+//! - A chunk's name is proposed only when two nodes have the chunk on disk.
+//! - A chunk is removed only when the tree has not referred to it for [`UNUSED_MAX`]. No proposal can be
+//!   under way for that long.
 //!
 //! Not here: how chunks are stored (`plait_base::contents`).
 
@@ -20,10 +21,10 @@ use plait_files::{Chunk, Errno, Ino};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// How long a chunk stays without a reference, and how often this is checked.
+/// How long an unreferenced chunk is kept. `SWEEP` is the interval between checks.
 const UNUSED_MAX: Duration = Duration::from_secs(60);
 const SWEEP: Duration = Duration::from_secs(1);
-/// How long a chunk that the tree refers to may be on its way here, before this node asks for it.
+/// How long this node waits for a referenced chunk to arrive before it requests the chunk.
 const PATIENCE: Duration = Duration::from_millis(100);
 /// After this time without an answer, a message about a chunk is sent again.
 const SEND_AGAIN: Duration = Duration::from_millis(500);
@@ -45,7 +46,7 @@ pub enum Message {
     Fetch {
         name: Digest,
     },
-    /// `None`: the sender does not have it.
+    /// The answer to `Fetch`. It contains `None` if the sender does not have the chunk.
     Fetched {
         name: Digest,
         bytes: Option<Bytes>,
@@ -103,14 +104,14 @@ struct Storing {
     write: Write,
     name: Digest,
     bytes: Bytes,
-    /// It is on this node's disk, and on another one's.
+    /// True once the chunk is on this node's disk (`here`), or on another node's disk (`there`).
     here: bool,
     there: bool,
     sent: Mono,
     deadline: Mono,
 }
 
-/// What a write to the disk was for.
+/// The purpose of a disk write.
 enum Keeping {
     /// Chunks that came in the log, up to this entry.
     Logged {
@@ -119,14 +120,14 @@ enum Keeping {
     },
     /// A chunk of a client of this node.
     Own(Digest),
-    /// A chunk that another node wants to have stored, or that this node has fetched.
+    /// A chunk that another node asked this node to store (`Sent`), or that this node fetched (`Fetched`).
     Sent(Slot, Digest),
     Fetched(Digest),
 }
 
 #[derive(Clone, Copy)]
 struct Missing {
-    /// When it is asked for next, and whom.
+    /// When to request the chunk next. `from` is the node to ask.
     due: Mono,
     from: Slot,
     asked: bool,
@@ -149,7 +150,7 @@ pub(crate) struct Contents {
     storing: Vec<Storing>,
     missing: BTreeMap<Digest, Missing>,
     waiting: Vec<Waiting>,
-    /// Chunks without a reference, and since when.
+    /// Unreferenced chunks, each with the time at which it became unreferenced.
     unused: BTreeMap<Digest, Mono>,
     next_sweep: Mono,
     /// The last entry whose contents went to the disk.
@@ -176,7 +177,7 @@ impl Contents {
         }
     }
 
-    /// Number of chunks that this node should have and does not.
+    /// Number of chunks that are missing on this node.
     pub fn missing(&self) -> usize {
         self.missing.len()
     }
@@ -193,7 +194,7 @@ impl Contents {
         self.here.contains(name) || self.is_on_its_way(name)
     }
 
-    /// Somebody is about to refer to this chunk, so it must not be removed soon.
+    /// Delays the removal of a chunk that is about to be referenced.
     fn use_soon(&mut self, now: Now, name: &Digest) {
         if let Some(since) = self.unused.get_mut(name) {
             *since = now.mono;
@@ -214,7 +215,7 @@ impl Replica {
         self.out.push(Output::Contents(Op::Keep { token: contents.token, chunks, hurry }));
     }
 
-    /// Stores the content of a large write here and on the other nodes. The write is proposed when two have it.
+    /// Stores the content of a large write on all nodes. The write is proposed once two nodes have stored it.
     pub(super) fn store_write(&mut self, now: Now, write: Write, name: Digest, bytes: Bytes) {
         let deadline = now.mono + self.config.limits.commit_timeout;
         let here = self.files.contents.here.contains(&name);
@@ -274,7 +275,7 @@ impl Replica {
         contents.missing.insert(name, Missing { due: now.mono + PATIENCE, from, asked: false });
     }
 
-    /// The storage has answered.
+    /// Handles an answer from the chunk storage.
     pub(crate) fn contents_answered(&mut self, now: Now, answer: Answer) {
         match answer {
             Answer::Kept { token } => {
@@ -330,7 +331,7 @@ impl Replica {
         self.fetch_missing(now);
     }
 
-    /// Answers the clients whose chunks are here now, or are not part of any file any more.
+    /// Answers the clients whose chunks have arrived, or no longer belong to any file.
     fn answer_waiting(&mut self) {
         let contents = &mut self.files.contents;
         let (here, tree) = (&contents.here, &self.rooms.files.state);
@@ -343,7 +344,7 @@ impl Replica {
         }
     }
 
-    /// Tells the tree up to which entry the contents that came in the log are on disk.
+    /// Gives the tree the index up to which all file contents carried in the log are on disk.
     fn logged_contents_kept(&mut self) {
         let contents = &self.files.contents;
         let under_way = contents.keeping.values().filter_map(|keeping| match keeping {
@@ -351,7 +352,7 @@ impl Replica {
             _ => None,
         });
         let first = under_way.chain(contents.again.iter().map(|(through, _)| *through)).min();
-        // A later operation for the storage has contents of later entries only.
+        // Contents are written in log order: a later storage operation only has contents of later entries.
         let through = first.map_or(contents.logged_through, |first| Index(first.0 - 1));
         self.rooms.files.state.kept(through);
     }
@@ -365,13 +366,13 @@ impl Replica {
                     self.tell(storing.write.ticket, Reply::Files(Err(Errno::NoSpace)));
                 }
             }
-            // The other node hears nothing, and takes the third one's answer.
+            // The sender gets no answer from this node, and relies on the answer of the third node.
             Keeping::Sent(_, name) | Keeping::Fetched(name) => self.lost_chunk(now, name),
         }
         self.event(Event::ContentsRefused { why });
     }
 
-    /// What operations of the log have changed about contents.
+    /// Handles the chunks that applied operations have carried in the log, referenced, or dropped.
     pub(super) fn hear_contents(
         &mut self,
         now: Now,
@@ -404,7 +405,7 @@ impl Replica {
         self.files.contents.missing.entry(name).or_insert(Missing { due, from, asked: false });
     }
 
-    /// A chunk that should be here could not be read.
+    /// Handles a chunk that should be on this node but could not be read.
     fn lost_chunk(&mut self, now: Now, name: Digest) {
         self.files.contents.here.remove(&name);
         if self.rooms.files.state.refers_to(&name) {
@@ -417,7 +418,7 @@ impl Replica {
         let deadline = now.mono + self.config.limits.commit_timeout;
         let chunks: Vec<Digest> = chunks.into_iter().map(|chunk| chunk.name).collect();
         for name in &chunks {
-            // The client has found it missing or damaged, whatever this node remembers.
+            // The client found the chunk missing or damaged. This overrides the node's own records.
             if !self.files.contents.is_on_its_way(name) {
                 self.lost_chunk(now, *name);
             }
@@ -441,7 +442,7 @@ impl Replica {
                 continue;
             }
             if missing.asked {
-                // It did not answer.
+                // The peer did not answer, so ask the other peer.
                 let me = self.config.slot;
                 missing.from = me.others().find(|slot| *slot != missing.from).expect("there are three slots");
             }
@@ -454,7 +455,7 @@ impl Replica {
         }
     }
 
-    /// At a tick: sends again what got no answer, gives up what took too long, and removes chunks that nobody needs.
+    /// At a tick: resends unanswered messages, fails requests that have timed out, and removes unused chunks.
     pub(super) fn tend_contents(&mut self, now: Now) {
         let cut_off = self.is_cut_off(now);
         let late = |storing: &mut Storing| cut_off || storing.deadline <= now.mono;
@@ -504,7 +505,7 @@ impl Replica {
         }
     }
 
-    /// Finds out which chunks are missing and which are not needed, when the tree was loaded or replaced.
+    /// Finds the missing and the unused chunks. Called after the tree was loaded or replaced.
     pub(crate) fn compare_contents(&mut self, now: Mono) {
         let tree = &self.rooms.files.state;
         let contents = &mut self.files.contents;

@@ -1,8 +1,8 @@
-//! Detects an UPDATE that can be ordered as a statement: one that adds constants to columns of one row, found by its
-//! key.
+//! Detects an UPDATE that can go into the log as a statement instead of a write-set. Such an UPDATE selects
+//! one row by its key and only adds constants to columns.
 //!
-//! `UPDATE t SET n = n + 1 WHERE id = 7` reads its row only when it is applied, so it cannot conflict. This makes
-//! frequently updated counters fast.
+//! `UPDATE t SET n = n + 1 WHERE id = 7` reads its row only when it is applied, so it cannot conflict. This
+//! makes frequently updated counters fast.
 
 use crate::expr::function::UNSIGNED;
 use crate::expr::{Arith, Comparison, Expr};
@@ -14,7 +14,7 @@ use plait_store::op::Add;
 use plait_store::value::convert::now;
 use plait_store::{ColumnType, Datum, Done, StepResult, TableInfo, Value, key, row};
 
-/// The addition that a planned UPDATE consists of; `None` if it does anything else.
+/// Converts a planned UPDATE to an addition; `None` if the UPDATE does anything other than add constants.
 pub fn addition(
     info: &TableInfo,
     filter: Option<&Expr>,
@@ -57,8 +57,8 @@ pub fn addition(
     })
 }
 
-/// The assigned sum. For an unsigned column the parser's tree has a range check around it. The check is skipped here,
-/// because apply checks the column's range too.
+/// Returns the operator and operands of an assigned sum. For an unsigned column, the sum is wrapped in a
+/// range check. That check is skipped here, because apply also checks the column's range.
 fn sum(value: &Assigned) -> Option<(Arith, &[Expr; 2])> {
     let Assigned::Of(expr) = value else { return None };
     let mut expr = expr;
@@ -73,7 +73,7 @@ fn sum(value: &Assigned) -> Option<(Arith, &[Expr; 2])> {
     }
 }
 
-/// The key that a condition selects, if it consists of `column = integer` for each column of the primary key.
+/// The key that `filter` selects, if the filter consists of `column = integer` for each primary key column.
 fn point(info: &TableInfo, filter: &Expr) -> Option<Vec<u8>> {
     let parts: &[Expr] = match filter {
         Expr::And(parts) => parts,

@@ -1,10 +1,11 @@
-//! Replay: runs a transaction again that conflicted at COMMIT, if the client cannot notice it.
+//! Replay: reruns a transaction after a conflict at COMMIT, if the client cannot notice the difference.
 //!
-//! A client that only wrote, and received "1 row affected" each time, cannot know when its statements were executed. So
-//! after a conflict its statements are run again on the newest state. If each returns the same answer as before, the
-//! COMMIT succeeds. (Galera replays only transactions that were certified and then aborted locally.)
-//! Invariant: the log refused the first write-set, so nothing is written twice. A transaction is replayed only if all
-//! its answers are recorded, and none of them contained rows or generated ids.
+//! A client that only wrote, and received "1 row affected" each time, cannot know when its statements were
+//! executed. So after a conflict its statements are run again on the newest state. If each returns the same
+//! answer as before, the COMMIT succeeds. (Galera replays only transactions that were certified and then
+//! aborted locally.)
+//! Invariant: the first write-set was refused, so nothing is written twice. A transaction is replayed only if
+//! all its answers are recorded, and none of them contained rows or generated ids.
 
 use crate::session::action::{Action, Work};
 use crate::session::vars::Vars;
@@ -16,7 +17,7 @@ use std::sync::Arc;
 
 /// Maximum number of recorded statements.
 const STATEMENTS_MAX: usize = 64;
-/// Maximum size of their texts and parameters, in bytes.
+/// Maximum size of the texts and parameters of the recorded statements, in bytes.
 const BYTES_MAX: usize = 64 << 10;
 /// Maximum number of replays for one COMMIT.
 const REPLAYS_MAX: u32 = 4;
@@ -55,7 +56,7 @@ pub(crate) struct Replay {
     tries_left: u32,
     /// Action that follows the commit.
     then: Option<Action>,
-    /// Number of the request's results before the replay.
+    /// Number of results that the request had before the replay.
     results: usize,
     row_count: i64,
 }
@@ -151,8 +152,8 @@ impl Session {
         self.act(job, Action::Work(Work::Sql(Box::new(statement))), store, ctx)
     }
 
-    /// Handles a failed statement of a replay: starts from the beginning after another conflict. `Err` is the error for
-    /// the client.
+    /// Handles a statement that failed during a replay. After another conflict, the replay restarts. `Err` is the
+    /// error for the client.
     pub(crate) fn replay_failed(&mut self, job: &mut Job, error: Error) -> Result<(), Error> {
         let Some(replay) = &mut job.replay else { return Err(error) };
         job.results.truncate(replay.results);

@@ -1,10 +1,10 @@
-//! Retries: a statement that conflicts is run again, if the client cannot notice it.
+//! Retries: a statement that conflicts is run again, if the client cannot notice the difference.
 //!
 //! - A statement that is a transaction of its own is run again in a new transaction.
-//! - A statement of an open transaction is run again if the transaction's snapshot can move past the conflicting write
-//!   (`plait_store::Txn::extend`). Otherwise the transaction must begin again.
-//! - A statement that wrote a row whose lock another transaction of this node holds is undone, and run again when it
-//!   has the lock (`row_locks`).
+//! - A statement of an open transaction is run again if the transaction's snapshot can move past the
+//!   conflicting write (`plait_store::Txn::extend`). Otherwise the transaction must begin again.
+//! - If a statement wrote a row that is locked by another transaction of this node, the statement is undone.
+//!   It runs again once it has the lock (`row_locks`).
 
 use super::row_locks::{HELD_MAX, RowLock};
 use crate::local::Local;
@@ -17,8 +17,8 @@ use std::ops::ControlFlow;
 type Waited = ControlFlow<Flow, Box<Working>>;
 
 impl Session {
-    /// Handles a failed statement: retries it after a conflict if that is possible. Otherwise undoes its writes, or
-    /// ends the whole transaction if only a new one can succeed.
+    /// Handles a failed statement. After a conflict, retries the statement if possible. Otherwise undoes its
+    /// writes, or ends the whole transaction if only a new transaction can succeed.
     pub(crate) fn failed(
         &mut self,
         job: &mut Job,
@@ -45,7 +45,7 @@ impl Session {
         } else if let (Error::Conflict { winner, .. }, Some(txn)) = (&error, &mut self.txn)
             && working.tries_left > 0
         {
-            // The transaction may not have read the changed row before.
+            // A retry can still succeed if the transaction has not read the changed row before.
             working.tries_left -= 1;
             txn.forget();
             let waits_for = WaitsFor::Position(*winner, Some(error));
@@ -60,7 +60,7 @@ impl Session {
         Flow::Fail(error)
     }
 
-    /// Restarts a statement, in a new transaction if it is one of its own.
+    /// Restarts a statement. A statement that runs in its own transaction gets a new transaction.
     pub(crate) fn again(&mut self, job: &mut Job, mut working: Box<Working>, waits_for: WaitsFor) -> Flow {
         working.own = working.own.map(|own| Txn::new(own.isolation()));
         working.work.restart();
@@ -118,7 +118,7 @@ impl Session {
         self.again(job, working, WaitsFor::RowLock(ctx.now.mono))
     }
 
-    /// Continues if the statement has the row lock for which it has waited since `since`.
+    /// Resumes the statement if it has been granted its row lock. `since` is the start of the wait.
     pub(crate) fn waited_for_row_lock(
         &mut self,
         job: &mut Job,

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 type Place = (TableId, Key);
 
-/// Maximum number of locks of one transaction, and of rows for which one statement requests locks. Default 4,096.
+/// Maximum number of locks that one transaction holds, or that one statement requests. Default 4,096.
 /// Conflicts on further rows are found at the commit.
 pub(crate) const HELD_MAX: usize = 4_096;
 
@@ -31,7 +31,7 @@ pub struct RowLockTable {
     called: Vec<u64>,
 }
 
-/// An event on any node for which a session waits.
+/// An event that a session waits for. It may originate on any node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Awaited {
     /// A named lock is taken or released after this position.
@@ -56,7 +56,7 @@ pub(crate) enum RowLock {
 }
 
 impl RowLockTable {
-    /// Requests a lock for a session that does not wait for another one.
+    /// Requests a lock. The session must not already be waiting for another lock.
     pub(crate) fn ask(&mut self, me: u64, table: TableId, key: &[u8]) -> RowLock {
         let place = (table, Key::from(key));
         let Some(line) = self.lines.get_mut(&place) else {
@@ -138,7 +138,7 @@ impl RowLockTable {
         }
     }
 
-    /// Returns the sessions that can continue since the last call.
+    /// Returns the sessions that have been woken since the last call.
     pub fn called(&mut self) -> Vec<u64> {
         std::mem::take(&mut self.called)
     }

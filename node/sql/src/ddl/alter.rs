@@ -1,8 +1,8 @@
-//! ALTER TABLE, CREATE and DROP INDEX, TRUNCATE, RENAME TABLE: from a statement and the current definition to the new
-//! one.
+//! ALTER TABLE, CREATE and DROP INDEX, TRUNCATE, RENAME TABLE: computes a table's new definition from the
+//! statement and the current definition.
 //!
-//! The changes of a statement are applied to a draft in sequence, together with the source of each column's cells. The
-//! result is one ordered operation.
+//! The changes of a statement are applied to a draft in sequence. The draft also tracks where each column's
+//! cells come from. The result is one operation for the log.
 
 use crate::ddl;
 use crate::ddl::{ColumnSpec, Draft, Options, column, comment_of, default, refuse};
@@ -41,7 +41,7 @@ enum What {
     Truncate,
     Rename(TableRef),
     View(Box<View>),
-    /// Creates an empty table with this one's definition.
+    /// Creates an empty table with the same definition as this table.
     Like {
         name: TableRef,
         if_not_exists: bool,
@@ -102,7 +102,7 @@ impl Alter {
         Alter { table: view.name.clone(), what: What::View(Box::new(view)) }
     }
 
-    /// The operation to order; `None` if there is nothing to do.
+    /// Returns the operation to propose; `None` if there is nothing to do.
     pub fn planned(
         &self,
         txn: &mut Txn,
@@ -206,7 +206,7 @@ impl Altered {
         Ok(())
     }
 
-    /// Renames the table, and the foreign keys whose names MySQL derived from its name.
+    /// Renames the table. As in MySQL, foreign keys that were named after the table are renamed too.
     fn rename(&mut self, name: &str) {
         let def = &mut self.draft.def;
         let prefix = format!("{}_ibfk_", def.name);
@@ -224,7 +224,8 @@ impl Altered {
         Ok(())
     }
 
-    /// Drops a key, a foreign key or a condition. A condition in the definition of a column can only be changed there.
+    /// Drops a key, a foreign key or a CHECK constraint. A CHECK that is declared on a column can only be changed
+    /// by redefining the column.
     fn drop_constraint(&mut self, name: &str) -> Result<(), Error> {
         if self.index(name).is_some() {
             return self.drop_index(name);

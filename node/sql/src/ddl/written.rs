@@ -1,6 +1,6 @@
-//! Definitions as SQL, as MySQL writes them: types, literals, SHOW CREATE TABLE.
+//! Formats definitions as SQL, in MySQL's style: types, literals, SHOW CREATE TABLE.
 //!
-//! The text can be parsed to the same definition again, which dumps depend on.
+//! Parsing the output gives the same definition again. Dumps rely on this.
 
 use crate::ddl::{LONGTEXT, MEDIUMTEXT, TEXT, long};
 use plait_store::{Column, ColumnType, Form, IndexPart, TableDef, Value, foreign};
@@ -65,7 +65,7 @@ pub fn quoted(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
-/// A text as a literal on one line.
+/// Formats a text as a single-line SQL literal.
 pub fn text(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     out.push('\'');

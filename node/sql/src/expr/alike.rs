@@ -1,8 +1,8 @@
-//! Converts the sides of an operator to a common type, as MySQL decides it from their types before it reads a value.
+//! Converts operands to a common type. As in MySQL, the choice depends on their types, not on their values.
 //!
-//! A date is stored as text, an ENUM as the name of its member, and `0x10` as bytes. In arithmetic each of them is a
-//! number, and a text that is compared with a date is a date. This is decided when the statement is planned, because
-//! the values alone do not show it.
+//! A date is stored as text, an ENUM as the name of its member, and `0x10` as bytes. In arithmetic, all three
+//! are treated as numbers. A text that is compared with a date is treated as a date. The conversion is chosen
+//! when the statement is planned, because the stored values do not show their SQL type.
 //! Invariant: the conversion depends only on types, so it is the same on each node.
 
 use crate::expr::compile::Compiler;
@@ -18,7 +18,7 @@ pub fn is_number(kind: ColumnType) -> bool {
     matches!(kind, Int { .. } | UInt { .. } | Decimal { .. } | Double | Float)
 }
 
-/// Converts to a number: a date to its digits, an ENUM or SET to the number of its members.
+/// Converts to a number: a date to its digits, an ENUM to the index of its member, and a SET to its bit mask.
 pub fn as_number(expr: Expr, kind: ColumnType, members: Option<&Members>) -> Expr {
     match (expr, members) {
         (Expr::Call(function, mut args), _) if std::ptr::eq(function, &raw const BITS) => args.remove(1),
@@ -131,11 +131,11 @@ impl Compiler<'_> {
         if is_number(column.kind) { self.number(expr) } else { expr }
     }
 
-    /// Converts the sides of a comparison: to dates or times if one of them is one, otherwise to numbers if one is a
-    /// number.
+    /// Converts the operands of a comparison. If any operand is a date or time, all become dates or times.
+    /// Otherwise, if any operand is a number, all become numbers.
     pub(crate) fn alike(&self, parts: &mut [Expr]) {
         let kinds = self.kinds();
-        // An unconverted column can be found by a key. Of two columns, the one that is joined last stays unconverted.
+        // An index lookup needs an unconverted column. Of two columns, the one joined last stays unconverted.
         let place = |part: &Expr| if let Expr::Column(at) = part { Some(*at) } else { None };
         let moments = parts.iter().filter(|part| is_moment(kinds.of(part)));
         let first = |part: &&Expr| (has_date(kinds.of(part)), place(part));
@@ -201,7 +201,8 @@ impl Compiler<'_> {
         }
     }
 
-    /// Converts the possible values of an expression to its result type, so that equal values are equal in all rows.
+    /// Converts all possible results of an expression to its result type, so that equal values have the same
+    /// representation in all rows.
     pub(crate) fn united<'e>(&self, values: impl Iterator<Item = &'e mut Expr>) {
         let kinds = self.kinds();
         let values: Vec<&mut Expr> = values.collect();
@@ -222,7 +223,7 @@ impl Compiler<'_> {
             };
             let inner = std::mem::replace(value, Expr::Const(Datum::Null));
             *value = Expr::Cast(target, Box::new(inner));
-            // A constant date must keep its type, which its text alone does not have.
+            // Do not fold a constant date: it would become plain text and lose its type.
             if !is_moment(kind)
                 && let Some(datum) = value_of(value)
             {

@@ -92,7 +92,7 @@ impl Compiler<'_> {
             Takes::Comparable => {
                 self.as_moments(&mut args);
                 let widest = self.kinds().widest(args.iter());
-                // Texts among numbers are compared as numbers.
+                // If the arguments mix texts and numbers, all are compared as numbers.
                 if !matches!(widest, ColumnType::Text { .. } | ColumnType::Bytes { .. }) {
                     self.united(args.iter_mut());
                 }

@@ -1,4 +1,4 @@
-//! CHECK conditions: from the text in a definition to a compiled condition, and back to the text that is shown.
+//! CHECK constraints: compiles the text stored in a table definition, and formats a condition for display.
 //!
 //! Not here: when conditions are evaluated (`plait_store::check`).
 

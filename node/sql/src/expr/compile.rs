@@ -25,7 +25,7 @@ use std::sync::Arc;
 #[derive(Debug, Clone, Copy)]
 pub struct Columns<'a> {
     pub database: &'a str,
-    /// Name or alias of the table; if empty, each column has its own.
+    /// Name or alias of the table. If empty, each column's own `table` field is used.
     pub table: &'a str,
     pub heads: &'a [ColumnHead],
 }
@@ -82,15 +82,15 @@ pub struct Compiler<'a> {
     pub tables: Option<Tables<'a>>,
     /// As [`Place::list`].
     pub list: Option<List<'a>>,
-    /// Queries that WITH gave a name.
+    /// The named queries of WITH clauses.
     pub scope: Option<&'a Scope>,
     /// Columns of the outer query.
     pub outer: Option<Columns<'a>>,
-    /// Subqueries and other findings, shared by the expressions of one query.
+    /// Subqueries and other information collected from all expressions of one query.
     pub gathered: Option<&'a RefCell<Gathered>>,
-    /// Columns that USING merged with an earlier one.
+    /// Columns that USING merged with a column of an earlier table.
     pub merged: &'a [usize],
-    /// Columns whose texts are compared without regard to case; those of information_schema.
+    /// Columns that are compared case-insensitively. Only information_schema has such columns.
     pub caseless: &'a [usize],
     /// Position of the new row's first cell, for `VALUES(column)` in `ON DUPLICATE KEY UPDATE`.
     pub new_row: Option<usize>,
@@ -102,7 +102,7 @@ pub type List<'a> = &'a dyn Fn() -> Vec<Listed>;
 /// Finds a table's definition.
 pub type Tables<'a> = &'a dyn Fn(&TableRef) -> Result<Arc<TableInfo>, Error>;
 
-/// Findings that the expressions of one query share.
+/// Information collected from all expressions of one query.
 #[derive(Debug, Default)]
 pub struct Gathered {
     pub subs: Vec<Sub>,
@@ -167,8 +167,8 @@ impl<'a> Compiler<'a> {
         Ok(compiled.eval(Row::EMPTY, &Checks::strict())?.into_owned())
     }
 
-    /// Compiles a part of an expression. This function only calls others, because its stack frame exists once for each
-    /// level of the recursion.
+    /// Compiles a subexpression. This function only calls other functions, to keep its stack frame small: there
+    /// is one frame for each level of recursion.
     pub(crate) fn part(&mut self, tree: &Ast, depth: usize) -> Result<Expr, Error> {
         if depth > EXPR_DEPTH_MAX {
             let (got, max) = (depth as u64, EXPR_DEPTH_MAX as u64);
@@ -241,7 +241,7 @@ impl<'a> Compiler<'a> {
             return unsupported(typed.to_string());
         };
         let kind = match kind {
-            // The type has as many digits as the text.
+            // The type gets as many fractional digits as the literal has.
             ColumnType::DateTime { .. } => {
                 let digits = text.split_once('.').map_or(0, |(_, fraction)| fraction.trim_end().len().min(6));
                 ColumnType::DateTime { digits: digits as u8 }
@@ -414,8 +414,8 @@ impl<'a> Compiler<'a> {
         tree.map(|tree| self.part(tree, depth).map(Box::new)).transpose()
     }
 
-    /// A subquery without a table, such as `(SELECT 1/3)`. As in MariaDB, it is replaced by its expression, which keeps
-    /// the digits that are not shown.
+    /// Compiles a subquery without a table, such as `(SELECT 1/3)`. As in MariaDB, the subquery is replaced by
+    /// its expression, so the result keeps its hidden digits.
     fn bare(&mut self, query: &ast::Query, depth: usize) -> Result<Option<Expr>, Error> {
         let no_table = matches!(&*query.body, ast::SetExpr::Select(select) if select.from.is_empty());
         if !no_table || self.clause == check::CLAUSE {
@@ -507,7 +507,7 @@ impl<'a> Compiler<'a> {
             _ => None,
         };
         let column = match self.columns.map(|columns| columns.meant(texts, self.merged, self.clause)) {
-            // If the column is ambiguous, the alias of a selected one is meant.
+            // If the column name is ambiguous, use the select-list alias of that name.
             Some(Err(_)) if alias.is_some() => None,
             Some(column) => column?,
             None => None,
@@ -528,7 +528,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Compiles the expression of an alias, in which aliases are not visible.
+    /// Compiles the expression that an alias stands for. Aliases are not visible inside that expression.
     fn alias(&mut self, tree: &Ast, depth: usize) -> Result<Expr, Error> {
         let aliases = std::mem::take(&mut self.aliases);
         let compiled = self.part(tree, depth + 1);
@@ -558,8 +558,8 @@ impl<'a> Compiler<'a> {
         Ok(Expr::Const(datum))
     }
 
-    /// An operator with two sides. The parser nests a chain of operators to the left, which is followed without
-    /// recursion. Its length counts as depth, because the evaluation is recursive.
+    /// Compiles a binary operator. The parser builds a chain of operators as a left-deep tree, which this
+    /// function walks in a loop. The length of the chain still counts as depth, because evaluation is recursive.
     fn binary(&mut self, tree: &Ast, depth: usize) -> Result<Expr, Error> {
         let mut chain = Vec::new();
         let mut rest = tree;
@@ -607,7 +607,7 @@ impl<'a> Compiler<'a> {
         };
         let count = self.part(value, depth + 1)?;
         let kind = self.kinds().of(&at);
-        // A constant text has as many digits as are written; any other text may have all six.
+        // A constant text has as many fractional digits as were written. Any other text may have up to six.
         let written = match value_of(&at) {
             _ if is_moment(kind) => kind,
             None => ColumnType::DateTime { digits: 6 },

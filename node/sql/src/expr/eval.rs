@@ -1,7 +1,8 @@
 //! Evaluates an expression for one row.
 //!
-//! The evaluation is recursive. [`Expr::eval`] only calls other functions, because its stack frame exists once for each
-//! level, and there are up to [`EXPR_DEPTH_MAX`](crate::parse::text::EXPR_DEPTH_MAX) levels.
+//! The evaluation is recursive, with up to [`EXPR_DEPTH_MAX`](crate::parse::text::EXPR_DEPTH_MAX) levels.
+//! Each level has a stack frame of [`Expr::eval`], so that function stays small and only calls other
+//! functions.
 
 use crate::expr::function::{Function, TEXT_BYTES_MAX, letters, too_long};
 use crate::expr::{Arith, Bits, Checks, Comparison, Expr, Row, Target, out_of_range, truncated};
@@ -203,7 +204,7 @@ fn borrow<'a>(datum: &'a Datum<'static>) -> Datum<'a> {
     }
 }
 
-/// AND (`ends` is false) or OR (`ends` is true). The first part whose value is `ends` decides.
+/// Evaluates AND (`ends` is false) or OR (`ends` is true). Stops at the first operand that equals `ends`.
 fn fold<'a>(parts: &'a [Expr], ends: bool, row: Row<'a>, checks: &Checks) -> Result<Datum<'a>, Error> {
     let mut unknown = false;
     for part in parts {
@@ -459,7 +460,7 @@ fn decimal<'a>(digits: u8, scale: u8, datum: &Datum<'_>, checks: &Checks) -> Eva
             if fit == Fit::Part {
                 checks.doubt(1292, "22007", || truncated("DECIMAL", datum))?;
             }
-            // A number that does not fit is above all allowed digits.
+            // If the number does not fit a decimal, use a value that exceeds every allowed precision.
             let most = if n < 0.0 { i128::MIN + 1 } else { i128::MAX };
             Decimal::of_double(n, scale).unwrap_or(Decimal::new(most, 0))
         }
@@ -484,17 +485,18 @@ fn readable(bytes: &[u8]) -> String {
     text
 }
 
-/// Returns whether a text matches a pattern: `%` stands for any characters, `_` for one. The escape character (`\` by
-/// default) makes the next character literal. The search never returns to a `%` after a later one matched.
+/// Returns whether a text matches a pattern: `%` matches any number of characters, and `_` matches one. The
+/// escape character (`\` by default) makes the next character literal. The search only backtracks to the
+/// latest `%`.
 pub fn like(text: &str, pattern: &str, escape: Option<char>) -> bool {
     steps_of_like(text, pattern, escape).0 == Some(true)
 }
 
-/// Maximum number of comparisons for one LIKE. A text that repeats the beginning of the pattern can need as many as the
-/// product of both lengths. More is refused with `TooLarge`.
+/// Maximum number of comparisons for one LIKE; more is refused with `TooLarge`. If the text repeats the
+/// beginning of the pattern, the number can reach the text length times the pattern length.
 const LIKE_STEPS_MAX: usize = 64 << 20;
 
-/// As [`like`]; also returns the number of comparisons. `None` means that it gave up.
+/// As [`like`], but also returns the number of comparisons. `None` means that the limit was exceeded.
 fn steps_of_like(text: &str, pattern: &str, escape: Option<char>) -> (Option<bool>, usize) {
     let mut steps = 0;
     let escape = escape.unwrap_or('\\');

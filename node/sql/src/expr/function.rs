@@ -1,6 +1,6 @@
-//! The functions of SQL, as one table: a row is a function, with its name, its arguments, its result and its evaluator.
+//! The table of SQL functions. Each row has a function's name, arguments, result type and evaluator.
 //!
-//! A new function is a row in one of the lists that form the table, and the lines that evaluate it.
+//! To add a function, add a row to one of the lists that form the table, and write its evaluator.
 //! Not here: operators (`operator`), and how a call is compiled (`call`).
 
 mod choices;
@@ -34,7 +34,7 @@ static TABLE: [&[Function]; 7] = [
 
 /// A function: one row of the table. A name has several rows if its evaluator depends on the number of arguments.
 pub struct Function {
-    /// In upper case; calls are found without regard to case.
+    /// The name in upper case. Lookup is case-insensitive.
     pub name: &'static str,
     pub args_min: usize,
     pub args_max: usize,
@@ -102,7 +102,7 @@ pub enum Takes {
     Comparable,
 }
 
-/// Effect of binary arguments on a function of texts.
+/// How a string function treats binary arguments.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Binary {
     /// No effect: the result is a text.
@@ -139,7 +139,7 @@ const fn once(
     other(name, args_min, args_max, Evaluator::Statement(call))
 }
 
-/// A function with another evaluator.
+/// A function with the given evaluator.
 pub const fn other(name: &'static str, args_min: usize, args_max: usize, evaluator: Evaluator) -> Function {
     Function {
         name,
@@ -174,7 +174,7 @@ impl Function {
             Binary::Kept if binary => return Ok(args[0].clone()),
             _ => return call(args, checks),
         }
-        // Each byte becomes the character with its number, and back.
+        // Map each byte to the character with the same code, call the function, and map the result back to bytes.
         let letters: Vec<Datum> = args.iter().map(letters).collect();
         Ok(match call(&letters, checks)? {
             Datum::Text(text) => Datum::Bytes(text.chars().map(|letter| letter as u8).collect()),
@@ -222,8 +222,8 @@ pub fn letters(arg: &Datum) -> Datum<'static> {
     }
 }
 
-/// Checks that the result of arithmetic with an unsigned integer is one too. The second argument is the expression for
-/// the error message.
+/// Checks that arithmetic with an unsigned integer has an unsigned result. The second argument is the
+/// expression to show in the error message.
 pub static UNSIGNED: Function = row("UNSIGNED", 2, 2, Yields::First, |args, _| {
     let fits = match &args[0] {
         Datum::Int(n) => *n >= 0,
@@ -236,10 +236,12 @@ pub static UNSIGNED: Function = row("UNSIGNED", 2, 2, Yields::First, |args, _| {
     Err(out_of_range("BIGINT UNSIGNED", &args[1].to_text().unwrap_or_default()))
 });
 
-/// A literal such as `0x10` or `b'101'`, which is bytes or a number, depending on its use. The arguments are both.
+/// A literal such as `0x10` or `b'101'`, which is bytes or a number, depending on its use. The first argument
+/// is the bytes, and the second is the number.
 pub static BITS: Function = row("BITS", 2, 2, Yields::Same, |args, _| Ok(args[0].clone()));
 
-/// The number of an ENUM's member, from 1. The other arguments are the names of all members.
+/// The 1-based index of an ENUM value. The first argument is the value; the others are the names of all
+/// members.
 pub static MEMBER: Function = row("MEMBER", 1, ANY, Yields::Int, |args, checks| {
     if args[0].is_null() { Ok(Datum::Null) } else { texts::field(args, checks) }
 });

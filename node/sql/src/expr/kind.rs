@@ -167,7 +167,7 @@ fn of_datum(datum: &Datum) -> ColumnType {
     match datum {
         Datum::Null => ColumnType::Text { chars_max: 0 },
         Datum::Int(_) => BIGINT,
-        // An integer from 2^63 on.
+        // An integer of 2^63 or more.
         Datum::Dec(n) if n.scale() == 0 && u64::try_from(n.units()).is_ok_and(|n| n > i64::MAX as u64) => {
             ColumnType::UInt { bits: 64 }
         }
@@ -199,7 +199,7 @@ fn width(kind: ColumnType) -> u32 {
     }
 }
 
-/// The narrowest type for the values of both.
+/// The narrowest type that can hold the values of both `a` and `b`.
 pub fn wider(a: ColumnType, b: ColumnType) -> ColumnType {
     use ColumnType::*;
     match (a, b) {

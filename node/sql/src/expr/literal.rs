@@ -27,7 +27,7 @@ pub fn literal(value: &ast::Value) -> Result<Expr, Error> {
     })
 }
 
-/// Bytes that can also be used as a number, which is formed by the last eight.
+/// A byte string that can also be used as a number. The last eight bytes form the number.
 fn bits(bytes: Vec<u8>) -> Expr {
     let number = bytes.iter().fold(0_u64, |number, byte| number << 8 | u64::from(*byte));
     Expr::Call(
@@ -46,7 +46,8 @@ fn bit_literal(bits: &str) -> Option<Vec<u8>> {
     (0..width).step_by(8).map(|at| u8::from_str_radix(&padded[at..at + 8], 2).ok()).collect()
 }
 
-/// An integer if it fits 64 bits, a decimal if it has a point or is larger, a double if it has an exponent.
+/// Parses a numeric literal: as an integer if it fits 64 bits, as a decimal if it has a point or is larger,
+/// and as a double if it has an exponent.
 fn number(digits: &str) -> Result<Datum<'static>, Error> {
     if let Ok(n) = digits.parse::<i64>() {
         return Ok(Datum::Int(n));

@@ -1,4 +1,5 @@
-//! Operators: from the parser's to those that can be evaluated. Constant operands are folded if this changes nothing.
+//! Converts the parser's operators to expressions. Constant operands are folded if the behaviour stays the
+//! same.
 
 use crate::expr::compile::unsupported;
 use crate::expr::{Arith, Bits, Checks, Comparison, Expr, Row, Target};
@@ -50,7 +51,7 @@ pub fn negated(not: bool, inner: Expr) -> Expr {
     if not { Expr::Not(Box::new(inner)) } else { inner }
 }
 
-/// Evaluates an expression of constants, unless its result could depend on the moment of evaluation.
+/// Folds an expression of constants, unless evaluating it early could change the outcome.
 pub fn folded(expr: Expr) -> Expr {
     let foldable = match &expr {
         Expr::Negate(inner) => {

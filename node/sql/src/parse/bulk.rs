@@ -13,7 +13,7 @@ use plait_store::Error;
 use sqlparser::ast::{Expr as Ast, Statement as Tree};
 use std::ops::Range;
 
-/// Minimum size of a text that is cut, in bytes.
+/// An INSERT is split only if its text has at least this size, in bytes.
 const LONG_BYTES: usize = 32 << 10;
 /// Approximate size of the rows that are parsed at a time, in bytes.
 const PIECE_BYTES: usize = 8 << 10;
@@ -30,8 +30,8 @@ pub struct Bulk {
     rows: usize,
 }
 
-/// Cuts an INSERT between its rows. Returns the statement with its first row alone, and all rows; `None` means that it
-/// must be parsed as a whole.
+/// Splits an INSERT between its rows. Returns the statement shortened to its first row, and the text of all
+/// rows. `None` means that the statement must be parsed as a whole.
 pub fn cut(sql: &str) -> Option<(String, Bulk)> {
     let begins = |word: &str| sql.get(..word.len()).is_some_and(|first| first.eq_ignore_ascii_case(word));
     if sql.len() < LONG_BYTES || !(begins("INSERT") || begins("REPLACE")) {
@@ -83,8 +83,8 @@ pub fn cut(sql: &str) -> Option<(String, Bulk)> {
     Some((short, Bulk { sql: sql.to_owned(), pieces, rows }))
 }
 
-/// Skips everything up to the VALUES of an INSERT, which is outside of parentheses. Returns the position after that
-/// word.
+/// Skips to the VALUES keyword of an INSERT, ignoring anything in parentheses. Returns the position after the
+/// keyword.
 fn before_rows(sql: &str, tokens: &mut Lexer<'_>) -> Option<usize> {
     let mut depth = 0_usize;
     loop {

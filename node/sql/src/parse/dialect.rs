@@ -28,7 +28,7 @@ const AND: u8 = 10;
 const NOT: u8 = 15;
 const IS: u8 = 17;
 const EQUAL: u8 = 18;
-/// Precedence of BETWEEN and IN. `POSITION(a IN b)` needs it for IN.
+/// Precedence of BETWEEN and IN. IN must have this precedence so that `POSITION(a IN b)` can be parsed.
 const BETWEEN: u8 = 19;
 const LIKE: u8 = 20;
 const BIT_OR: u8 = 21;
@@ -37,7 +37,7 @@ const SHIFT: u8 = 25;
 const PLUS: u8 = 30;
 const TIMES: u8 = 40;
 const BIT_XOR: u8 = 45;
-/// `||` with PIPES_AS_CONCAT. Without it, the tokens contain OR instead.
+/// Precedence of `||` with PIPES_AS_CONCAT. Without that mode, `||` has already been replaced by OR.
 const CONCAT: u8 = 47;
 /// A sign, or `~`.
 const SIGN: u8 = 50;
@@ -54,8 +54,9 @@ impl Dialect for MySql {
         self.0.dialect()
     }
 
-    /// The parser asks for the precedence of a prefix operator by the name of another one: `*` for `-`, and `+` for
-    /// `~`. Binary operators are handled by [`get_next_precedence`](Dialect::get_next_precedence).
+    /// Returns the precedence of prefix operators. The parser requests it under the name of another operator: `*`
+    /// stands for unary `-`, and `+` stands for `~`. Binary operators are handled by
+    /// [`get_next_precedence`](Dialect::get_next_precedence).
     fn prec_value(&self, what: Precedence) -> u8 {
         match what {
             Precedence::Period => 100,

@@ -1,7 +1,7 @@
-//! A fast lexer for texts that are not parsed: it finds tokens without copying them.
+//! A fast lexer that finds tokens without parsing the text or copying it.
 //!
-//! It serves the cache of plans, which replaces values by placeholders, and long INSERTs, which are cut between their
-//! rows. Both give up if they are not sure, and the statement is parsed as a whole.
+//! The plan cache uses it to replace values by placeholders, and `bulk` uses it to split long INSERTs between
+//! rows. In unclear cases both give up, and the statement is parsed as a whole.
 //! Not here: the parser's own tokens (`text`).
 
 /// A part of a text.

@@ -1,11 +1,10 @@
-//! A cache of parsed statements, found by their text without its values.
+//! A cache of parsed statements. The key is the statement's text without its values.
 //!
-//! Many programs write the values into the text of a statement. Then the texts differ, but most of them differ only in
-//! their values. So each value is replaced by `?`, as in a prepared statement, and the cache is searched for the
-//! result.
-//! Invariant: a value is replaced only where this does not change the meaning. It stays in a select list, where it
-//! gives the column its name. It also stays where it is a position (`ORDER BY 2`) or a number of rows (`LIMIT 3`). If
-//! the meaning is not certain, the text is parsed as it is, without the cache.
+//! Many programs write values directly into their statements, so most texts differ only in their values. Each
+//! value is therefore replaced by `?`, as in a prepared statement, and the resulting text is looked up.
+//! Invariant: a value is replaced only where the meaning stays the same. Values in a select list are kept,
+//! because they give the columns their names. Positions (`ORDER BY 2`) and row counts (`LIMIT 3`) are kept
+//! too. If the meaning is not certain, the original text is parsed without the cache.
 
 use crate::expr::function::cluster_names;
 use crate::parse::lexer::{Kind, Lexer, Token, of_word};
@@ -106,7 +105,7 @@ fn blanked(sql: &str) -> Option<Blanked> {
     let first = tokens.next().filter(|first| first.start == 0 && is_one_of(of(*first), CACHED))?;
     let selects = of(first).eq_ignore_ascii_case("SELECT");
     let (mut text, mut values, mut copied) = (String::with_capacity(sql.len()), Vec::new(), 0);
-    // True where a literal is certainly only a value.
+    // True in those parts of the statement where a literal can safely be replaced by `?`.
     let mut open = !selects;
     let mut last = first;
     for token in tokens {
@@ -120,7 +119,7 @@ fn blanked(sql: &str) -> Option<Blanked> {
         }
         last = token;
         let value = match token.kind {
-            // A prefix such as `x'1F'` belongs to the text, and a backslash depends on the session.
+            // A prefix, as in `x'1F'`, is part of the literal. The meaning of a backslash depends on the session.
             Kind::Text { escaped, .. } if escaped || of_word(before(token)) => return None,
             Kind::Text { .. } | Kind::Number if !open => continue,
             Kind::Text { doubled, .. } => {

@@ -39,7 +39,7 @@ pub struct Modes {
     pub pipes_concat: bool,
 }
 
-/// The modes of stored texts, in which OR was written out.
+/// The modes for parsing stored SQL. In stored SQL, a logical OR is always written `OR`, never `||`.
 const KEPT: Modes = Modes { ansi_quotes: false, pipes_concat: true };
 
 /// Splits a request into its statements, without empty ones.
@@ -177,8 +177,8 @@ impl Tokens {
         self.tokens[0].span.start
     }
 
-    /// The text after the first AS outside of parentheses, written so that it has the same meaning in any sql_mode.
-    /// Also returns whether it contains a variable or a `?`.
+    /// Returns the text after the first AS outside parentheses, rewritten to mean the same in any sql_mode. Also
+    /// returns whether that text contains a variable or a `?`.
     pub fn behind_as(&self) -> Option<(String, bool)> {
         let mut depth = 0_usize;
         let at = self.tokens.iter().position(|token| {
@@ -228,8 +228,9 @@ impl Tokens {
         (0..self.tokens.len()).any(|from| words.iter().enumerate().all(|(at, text)| self.is(from + at, text)))
     }
 
-    /// Removes the table options from an ALTER TABLE, because the parser knows few of them there, and returns them as
-    /// options of a CREATE TABLE. `CONVERT TO CHARACTER SET` is treated as an option, and FORCE is dropped.
+    /// Removes the table options from an ALTER TABLE and returns them as options of a CREATE TABLE, because the
+    /// parser knows few options in ALTER TABLE. `CONVERT TO CHARACTER SET` is treated as an option, and FORCE is
+    /// dropped.
     pub fn cut_options(&mut self) -> Option<Tokens> {
         const OPTIONS: &[&str] = &[
             "AUTO_INCREMENT",
@@ -464,7 +465,7 @@ impl Tokens {
         None
     }
 
-    /// Refuses a statement whose tree would be too deep. A chain of operators is as deep as it is long, and parentheses
+    /// Refuses a statement whose tree would be too deep. Each operator in a chain adds one level, and parentheses
     /// add to the depth of the chain that contains them.
     fn check_depth(&self) -> Result<(), Error> {
         #[derive(Default)]
@@ -549,7 +550,8 @@ impl Tokens {
         Ok(tree)
     }
 
-    /// Returns whether the items of a SELECT are only columns, whose names are known without the text.
+    /// Returns whether the select list has only columns. If so, the result's column names do not need the SQL
+    /// text.
     pub fn lists_columns(&self) -> bool {
         let list = self.tokens.iter().skip(1).take_while(|token| !is(Some(token), "FROM"));
         let mut list = list.peekable();

@@ -1,7 +1,8 @@
 //! The supported parts of the parser's trees.
 //!
-//! The parser accepts many dialects, and features that are not supported here. None of them may be ignored silently. So
-//! the supported parts are taken out of a tree, and the rest is compared with an empty tree.
+//! The parser accepts many dialects and features that Plait does not support. These features must never be
+//! ignored silently. So the supported parts are moved out of a tree, and the remainder is compared with an
+//! empty tree.
 
 use crate::expr::compile::{names, unsupported};
 use crate::parse::bulk::Bulk;
@@ -20,7 +21,7 @@ pub struct TableRef {
     /// The database before the dot, if there is one. The session checks it.
     pub database: Option<String>,
     pub name: String,
-    /// The qualifier of its columns: the alias, or else the name.
+    /// The name that qualifies the table's columns: its alias if it has one, otherwise its name.
     pub alias: String,
 }
 
@@ -43,7 +44,7 @@ pub enum Item {
 pub enum Factor {
     Table(TableRef),
     Derived {
-        /// The queries of a UNION, each with whether duplicates are removed after it. A single query is a list of one.
+        /// The queries of a UNION, or a single query. The flag is true if duplicates are removed after that query.
         parts: Vec<(SelectTree, bool)>,
         alias: String,
         /// New names for the columns; if empty, they keep their names.
@@ -78,11 +79,11 @@ pub struct SelectTree {
     pub offset: Option<Ast>,
     pub distinct: bool,
     pub lock: bool,
-    /// Queries that WITH gave a name.
+    /// The named queries of WITH clauses.
     pub scope: Scope,
 }
 
-/// The treatment of a row whose key exists.
+/// What to do with a new row whose key already exists.
 #[derive(Debug)]
 pub enum OnDuplicate {
     Fail,
@@ -97,7 +98,7 @@ pub struct InsertTree {
     /// Columns to which the values belong; if empty, all columns in the table's order.
     pub columns: Vec<String>,
     pub rows: Vec<Vec<Ast>>,
-    /// All rows of a long INSERT; then `rows` has only the first one.
+    /// All rows of a long INSERT. If this is set, `rows` has only the first row.
     pub bulk: Option<Bulk>,
     /// The query that gives the rows, if it is not a list of values.
     pub source: Option<Box<SelectTree>>,
@@ -127,7 +128,7 @@ pub fn few_columns(count: usize) -> Result<(), Error> {
     Err(Error::Sql { code: 1117, state: "HY000", message })
 }
 
-/// Parses a minimal statement, to compare the rest of a tree with.
+/// Parses a minimal statement. It is compared with the remainder of a tree to detect unsupported parts.
 fn blank(sql: &str) -> Tree {
     let mut trees = Parser::parse_sql(&MySqlDialect {}, sql).expect("our own text is SQL");
     trees.remove(0)
@@ -317,7 +318,7 @@ pub fn bounds(clause: Option<ast::LimitClause>) -> Result<(Option<Ast>, Option<A
     }
 }
 
-/// Converts a SELECT. `texts` are the items as they were written, if they are needed.
+/// Converts a SELECT. `texts` has the original text of each select-list item, if needed for column names.
 pub fn select(mut query: ast::Query, texts: &[&str], scope: &Scope) -> Result<SelectTree, Error> {
     let order = order(query.order_by.take())?;
     let (limit, offset) = bounds(query.limit_clause.take())?;
@@ -382,7 +383,7 @@ pub fn select(mut query: ast::Query, texts: &[&str], scope: &Scope) -> Result<Se
                     Ast::CompoundIdentifier(parts) if !parts[0].value.starts_with('@') => {
                         parts.last().map_or_else(String::new, |part| part.value.clone())
                     }
-                    // The name of a text literal is the text without quotes.
+                    // A column that selects a string literal is named after the string, without the quotes.
                     Ast::Value(value) => match &value.value {
                         ast::Value::SingleQuotedString(text) | ast::Value::DoubleQuotedString(text) => {
                             text.clone()

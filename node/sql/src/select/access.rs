@@ -9,7 +9,8 @@ use crate::expr::{Comparison, Expr};
 use plait_store::index::prefixed;
 use plait_store::{ColumnType, Datum, IndexPart, Moment, Real, TableInfo, Value, is_moment, key};
 
-/// Maximum number of spans of one statement. A longer `IN` list scans the range that contains them.
+/// Maximum number of spans of one statement. For a longer `IN` list, a range that covers all its values is
+/// scanned.
 const SPANS_MAX: usize = 10_000;
 
 /// A part of a key's range. The spans of an access are sorted and do not overlap.
@@ -21,7 +22,7 @@ pub enum Span {
     Range(Vec<u8>, Option<Vec<u8>>),
 }
 
-/// The key and its spans in which a statement looks for its rows.
+/// An access path: the key that a statement uses to find its rows, and the spans of that key to scan.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Access {
     /// Position of the secondary key; `None` means the primary key.
@@ -30,7 +31,7 @@ pub struct Access {
     pub sure: Sure,
 }
 
-/// The conditions that are true for all rows in the spans, as a bit for each of the first 64.
+/// Bit set of the conditions that hold for all rows in the spans. Only the first 64 conditions are tracked.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub struct Sure(u64);
 
@@ -47,7 +48,7 @@ impl Sure {
 /// The quality of a key: number of columns with fixed values, and whether the next column is bounded.
 type Rank = (usize, bool);
 
-/// The narrowest access to the rows that `filter` selects. If two are equal, the primary key is preferred, because it
+/// The narrowest access path to the rows that `filter` selects. In a tie the primary key wins, because it
 /// leads directly to the rows.
 pub fn access(info: &TableInfo, filter: Option<&Expr>) -> Access {
     let whole = Access { index: None, spans: vec![Span::Range(Vec::new(), None)], sure: Sure::default() };
@@ -86,10 +87,11 @@ pub fn access(info: &TableInfo, filter: Option<&Expr>) -> Access {
     best.1
 }
 
-/// The spans of a key that contain all selected rows, and the conditions that are true for all rows in them.
+/// Returns the spans of `key` that cover all selected rows, and the conditions that hold for every row in
+/// those spans.
 fn spans(info: &TableInfo, key: &[IndexPart], parts: &[Expr]) -> (Rank, Vec<Span>, Sure) {
     let mut sure = Sure::default();
-    // The beginnings of the selected keys, encoded, sorted and unique.
+    // Prefixes of the selected keys: encoded, sorted and unique.
     let mut prefixes = vec![Vec::with_capacity(10 * key.len())];
     for (depth, part) in key.iter().enumerate() {
         let kind = info.def.columns[part.column].kind;
@@ -164,7 +166,8 @@ fn bounds_of(condition: &Expr) -> Option<usize> {
     }
 }
 
-/// Returns whether a condition compares integers with one of these operators. Then the bounds express it completely.
+/// Returns whether a condition compares integers with an operator in `which`. If so, the key bounds express
+/// the condition exactly.
 fn of_integer(condition: &Expr, which: &[Comparison]) -> bool {
     let whole = |part: &Expr| matches!(part, Expr::Column(_) | Expr::Const(Datum::Int(_)));
     match condition {
@@ -177,7 +180,7 @@ fn of_integer(condition: &Expr, which: &[Comparison]) -> bool {
 /// A constant, as a value of a key column.
 enum Meant {
     Exactly(Value),
-    /// No value of the column is equal to the constant; this is the nearest one below it.
+    /// The column cannot represent the constant exactly. Holds the nearest column value below the constant.
     Above(Value),
     /// NULL: no comparison with it is true.
     Nothing,
@@ -218,7 +221,7 @@ fn meant(kind: ColumnType, datum: &Datum) -> Meant {
             let number = datum.to_number().and_then(|(number, _)| Real::new(number.to_f64()));
             number.map_or(Meant::Unclear, |n| Meant::Exactly(Value::Double(n)))
         }
-        // Constants that are compared with dates were already converted to their form.
+        // A constant that is compared with a date column was already converted to the column's format.
         (kind, Datum::Text(text)) if is_moment(kind) && Moment::parse(text, kind).is_some() => {
             Meant::Exactly(Value::Text(text.clone().into_owned()))
         }
@@ -280,7 +283,7 @@ fn equals(part: &Expr, column: usize, kind: ColumnType) -> Option<Vec<Value>> {
     Some(values)
 }
 
-/// Lower and upper bound of a column, each with whether it is inclusive.
+/// Lower and upper bound of a column. Each bound has a flag that is true if the bound is inclusive.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 struct Bounds {
     low: Option<(Value, bool)>,
@@ -377,7 +380,8 @@ impl Bounds {
         }
     }
 
-    /// The keys that begin with `prefix` and continue within the bounds; `None` if there are none.
+    /// The span of keys that begin with `prefix` and whose next column is within the bounds; `None` if it is
+    /// empty.
     fn span(&self, prefix: &[u8]) -> Option<Span> {
         if self.none {
             return None;

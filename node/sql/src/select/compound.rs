@@ -18,7 +18,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::mem;
 use std::sync::Arc;
 
-/// The queries that WITH gave a name, the last one first.
+/// The named queries of WITH clauses, in reverse order of definition.
 pub type Scope = Option<Arc<Named>>;
 
 #[derive(Debug)]
@@ -30,7 +30,7 @@ pub struct Named {
     before: Scope,
 }
 
-/// The query that WITH gave this name, with the names of its columns and the names that are visible in it.
+/// Looks up a WITH query by name. Returns the query, its column names, and the scope that it sees.
 pub fn named<'s>(scope: &'s Scope, name: &str) -> Option<(&'s ast::Query, &'s [String], &'s Scope)> {
     let mut at = scope;
     while let Some(named) = at {
@@ -50,7 +50,8 @@ pub fn column_names(alias: &ast::TableAlias) -> Result<Vec<String>, Error> {
     Ok(alias.columns.iter().map(|column| column.name.value.clone()).collect())
 }
 
-/// Converts any query to a SELECT. `texts` are the items of its first SELECT as they were written, if they are needed.
+/// Converts any query to a SELECT. `texts` has the original text of each item in the first select list, if
+/// needed for column names.
 pub fn query(mut query: ast::Query, texts: &[&str], scope: &Scope) -> Result<SelectTree, Error> {
     let mut scope = scope.clone();
     if let Some(with) = query.with.take() {
@@ -93,9 +94,9 @@ pub fn query(mut query: ast::Query, texts: &[&str], scope: &Scope) -> Result<Sel
     })
 }
 
-/// The queries of a UNION, each with whether duplicates are removed after it.
+/// The queries of a UNION. The flag is true if duplicates are removed after that query.
 fn parts(body: SetExpr, texts: &[&str], scope: &Scope) -> Result<Vec<(SelectTree, bool)>, Error> {
-    // The parser nests a chain to the left, which is followed without recursion.
+    // The parser builds a chain of UNIONs as a left-deep tree. Walk it without recursion.
     let mut rest = body;
     let mut behind = Vec::new();
     let first = loop {
@@ -135,7 +136,7 @@ fn part(body: SetExpr, texts: &[&str], scope: &Scope) -> Result<SelectTree, Erro
 pub struct Union {
     selects: Vec<Select>,
     heads: Vec<ColumnHead>,
-    /// Duplicates are removed from the results of this many queries, from the first one on.
+    /// Duplicates are removed from the results of the first `once` queries.
     once: usize,
     seen: BTreeSet<Vec<u8>>,
     /// Position of the current query.

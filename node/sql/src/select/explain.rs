@@ -1,8 +1,8 @@
-//! EXPLAIN: for each table of a statement, the key that finds its rows, and their number.
+//! EXPLAIN: shows, for each table of a statement, which key is used and how many rows it finds.
 //!
-//! It shows the access that the statement would use now. The keys in the spans are counted up to a limit, not
-//! estimated. If the access depends on a previous row, as in a join, the number is NULL. Subqueries do not run, so
-//! conditions on their results are ignored.
+//! The output shows the access path that the statement would use now. The keys in the spans are counted up to
+//! a limit, not estimated. If the access path depends on a previous row, as in a join, the count is NULL.
+//! Subqueries do not run, so conditions on their results are ignored.
 
 use crate::select::Select;
 use crate::select::access::{Access, Span, access};
@@ -71,7 +71,7 @@ fn kind(info: &TableInfo, found: &Access, joined: bool) -> &'static str {
     }
 }
 
-/// Returns whether a range contains exactly the rows with the same values.
+/// Returns whether a span covers exactly the keys with one given prefix, as in an equality lookup.
 fn one_place(span: &Span) -> bool {
     matches!(span, Span::Range(from, Some(to)) if to.strip_prefix(&from[..]).is_some_and(|end| end == [0xff]))
 }

@@ -97,7 +97,7 @@ pub(crate) fn note_column(wanted: &mut Vec<bool>, part: &Expr) {
     }
 }
 
-/// Returns whether the items are different columns and nothing else.
+/// Returns whether every item is a plain column and no column appears twice.
 pub(crate) fn plain(items: &[Expr]) -> bool {
     if let [only] = items {
         return matches!(only, Expr::Column(_));
@@ -111,8 +111,8 @@ pub(crate) fn in_key_order(order: &[(Expr, Direction)], info: &TableInfo, index:
     if order.is_empty() {
         return true;
     }
-    // The key may contain only the beginning of a column. Such a column does not determine the order of the following
-    // ones. The columns of the key are followed by those of the primary key.
+    // A key may store only a prefix of a column. That column and the later ones then give no usable order. The
+    // columns of a secondary key are followed by the primary key columns.
     let parts = index.map_or(&[][..], |at| &info.def.indexes[at].parts);
     let sharp = parts.iter().take_while(|part| part.prefix == 0).map(|part| part.column);
     let all_sharp = parts.iter().all(|part| part.prefix == 0);
@@ -124,7 +124,7 @@ pub(crate) fn in_key_order(order: &[(Expr, Direction)], info: &TableInfo, index:
         })
 }
 
-/// Replaces each part of an expression that is a key of the group by NULL.
+/// Replaces each subexpression that is a GROUP BY key with NULL.
 fn without(expr: &Expr, keys: &[Expr]) -> Expr {
     let keys: Vec<String> = keys.iter().map(|key| format!("{key:?}")).collect();
     let mut expr = expr.clone();
@@ -147,7 +147,7 @@ pub(crate) fn full_group_by<'e>(
         keys.iter().filter_map(|key| if let Expr::Column(at) = key { Some(*at) } else { None }).collect();
     let keyed = |column: usize| columns.contains(&column);
     let texts: BTreeSet<String> = keys.iter().map(|key| format!("{key:?}")).collect();
-    // If a group has the primary key of a table, it contains one row of it.
+    // If GROUP BY includes a table's primary key, each group contains only one row of that table.
     let one_row = |column: usize| {
         levels.iter().any(|level| match &level.from {
             From::Table(info) if (level.offset..level.offset + level.width).contains(&column) => {
@@ -186,8 +186,8 @@ pub(crate) fn full_group_by<'e>(
     Ok(())
 }
 
-/// The tables of a query, each with its position in a row, and all their columns. If there is only one table, and it
-/// has no alias, the columns of its definition are used without copying them.
+/// Returns the tables of a query, each with its offset in the joined row, and all their columns. For a single
+/// table without an alias, the columns of the table definition are used without copying.
 #[allow(clippy::type_complexity)]
 pub(crate) fn tables(
     tree: &SelectTree,
@@ -257,7 +257,7 @@ pub(crate) fn caseless(levels: &[Level], heads: &[ColumnHead]) -> Vec<usize> {
 pub(crate) struct Merged {
     /// Positions of the columns that USING merges with a column of an earlier table. `SELECT *` does not show them.
     pub(crate) later: Vec<usize>,
-    /// The condition that the merged columns are equal, with the position of the table to which it belongs.
+    /// The equality conditions for the merged columns, each with the position of its table.
     pub(crate) on: Vec<(usize, Expr)>,
 }
 

@@ -43,7 +43,7 @@ pub struct Tally {
     seen: BTreeSet<Vec<u8>>,
 }
 
-/// Number of digits that an average has in addition to its values'.
+/// Number of extra fractional digits in an average, compared with its input values.
 const AVG_DIGITS: u8 = 4;
 
 impl Tally {
@@ -51,7 +51,7 @@ impl Tally {
         Tally { rows: 0, sum: None, best: None, seen: BTreeSet::new() }
     }
 
-    /// Adds a row. Returns by how many bytes the memory has grown.
+    /// Adds a row. Returns the increase in memory use, in bytes.
     pub fn add(&mut self, aggregate: &Aggregate, row: Row<'_>, checks: &Checks) -> Result<u64, Error> {
         if aggregate.what == What::Rows {
             self.rows += 1;

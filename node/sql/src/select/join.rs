@@ -1,12 +1,12 @@
-//! Produces the rows of a SELECT: those of one table, or of several by nested loops.
+//! Produces the rows of a SELECT, by scanning one table or joining several with nested loops.
 //!
-//! The last table is scanned for the rows that fit the current combination; at its end, the table before it moves to
-//! its next row. A LEFT JOIN without a fitting row returns NULLs once.
-//! Invariant: the join can be interrupted between any two rows. Each condition is evaluated at the first table at which
-//! all its columns are known.
-//! Not here: a cost-based optimizer. Tables are joined in the order in which they are written. The only exception: a
-//! table that has an equality condition with the previous tables is joined before one that has none ([`Join::order`]).
-//! The narrowest key of each table is chosen again for every previous row.
+//! The last table is scanned for rows that match the current rows of the earlier tables. When that scan ends,
+//! the previous table moves to its next row. A LEFT JOIN without a matching row returns NULLs once.
+//! Invariant: the join can be interrupted between any two rows. Each condition is evaluated as soon as all
+//! its columns are known.
+//! Not here: a cost-based optimizer. Tables are joined in the order written, with one exception: tables that
+//! have an equality condition with the earlier tables come before tables that have none ([`Join::order`]).
+//! The narrowest key of each table is chosen again for every row of the earlier tables.
 
 use crate::expr::{Checks, Comparison, Expr, Row};
 use crate::select::access::{Access, access};
@@ -36,10 +36,10 @@ pub enum From {
 #[derive(Debug, Clone)]
 pub struct Level {
     pub from: From,
-    /// Position and number of its columns in a row.
+    /// Offset of this table's columns in the joined row. `width` is the number of columns.
     pub offset: usize,
     pub width: usize,
-    /// True for a LEFT JOIN: if no row fits, the previous tables' row stays, with NULLs.
+    /// True for a LEFT JOIN: if no row matches, the row of the earlier tables is kept and padded with NULLs.
     pub outer: bool,
     /// The ON condition.
     pub on: Option<Expr>,
@@ -51,7 +51,8 @@ pub struct Level {
     buffer: VecDeque<Vec<Value>>,
     ended: bool,
     matched: bool,
-    /// Number of parts of the conditions, which are copied for every previous row; `None` if not counted yet.
+    /// Number of expression nodes in the conditions; `None` if not counted yet. The conditions are copied for
+    /// every row of the earlier tables.
     weight: Option<usize>,
 }
 
@@ -88,7 +89,7 @@ impl Level {
         })
     }
 
-    /// Returns whether there is a condition for its rows.
+    /// Returns whether any condition filters this table's rows.
     pub fn asks_row(&self) -> bool {
         self.on.is_some() || self.post.is_some()
     }
@@ -100,7 +101,7 @@ impl Level {
         self.source = Some(Source::new(Arc::clone(info), self.access(info, before), lock));
     }
 
-    /// The access to the rows that fit the previous tables' row.
+    /// The access path to the rows that match `before`, the current row of the earlier tables.
     pub fn access(&self, info: &TableInfo, before: &[Value]) -> Access {
         let keys: Vec<Expr> = self.keys().map(|key| bound(key, before, self.offset)).collect();
         access(info, (!keys.is_empty()).then_some(Expr::And(keys)).as_ref())
@@ -173,11 +174,11 @@ impl Join {
         Join { levels, row: Vec::new(), depth: 0, begun: false, lock }
     }
 
-    /// The order in which to join the tables, as their current positions.
+    /// Returns the join order, as a list of the tables' current positions.
     ///
-    /// `FROM a, b, c WHERE a.x = c.x AND b.y = c.y` joins a, c, b; otherwise each row of a would be combined with each
-    /// row of b. A table that has an equality condition with the previous tables or with constants is joined before one
-    /// that has none. Otherwise the order stays.
+    /// Tables that have an equality condition with earlier tables or with constants come before tables that have
+    /// none. Apart from that, the order is unchanged. For example, `FROM a, b, c WHERE a.x = c.x AND b.y = c.y`
+    /// joins `a`, `c`, `b`, which avoids combining every row of `a` with every row of `b`.
     pub fn order<'e>(&self, conditions: impl Iterator<Item = &'e Expr>) -> Vec<usize> {
         // The tables that each equality connects.
         let mut ties: Vec<BTreeSet<usize>> = Vec::new();
@@ -222,8 +223,8 @@ impl Join {
         places
     }
 
-    /// Distributes conditions to the first table at which all their columns are known. Those with subqueries are
-    /// returned separately, and are evaluated last.
+    /// Assigns each condition to the first table at which all the condition's columns are known. Conditions with
+    /// subqueries are returned separately, and are evaluated last.
     pub fn spread(&self, parts: Vec<Expr>) -> (Vec<Vec<Expr>>, Vec<Expr>) {
         let mut rest = Vec::new();
         let mut posts: Vec<Vec<Expr>> = self.levels.iter().map(|_| Vec::new()).collect();

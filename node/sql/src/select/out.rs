@@ -22,7 +22,7 @@ pub(crate) struct Groups {
     pub(crate) having: Option<Expr>,
     /// The groups by their encoded keys: the first row, and the state of each aggregate.
     pub(crate) found: BTreeMap<Vec<u8>, (Vec<Value>, Vec<Tally>)>,
-    /// True if all rows are in their groups, which are now being returned.
+    /// True once all rows are grouped and the groups are being returned.
     pub(crate) closed: bool,
     pub(crate) kept: Kept,
 }
@@ -31,7 +31,7 @@ pub(crate) struct Groups {
 #[derive(Debug, Clone)]
 pub(crate) struct Out {
     pub(crate) items: Vec<Expr>,
-    /// True if the items are different columns, so that their values can be moved out of the row.
+    /// True if the items are plain columns without repeats, so their values can be moved out of the row.
     pub(crate) plain: bool,
     pub(crate) order: Vec<(Expr, Direction)>,
     pub(crate) seen: Option<BTreeSet<Vec<u8>>>,
@@ -39,16 +39,16 @@ pub(crate) struct Out {
     pub(crate) limit: u64,
     /// The result's rows.
     pub(crate) rows: Made,
-    /// Size of a part of the answer, in bytes (0: the answer is not divided), and number of rows that were already
+    /// Size of each part of the answer, in bytes; 0 if the answer is not split. `told` counts the rows already
     /// sent.
     pub(crate) part_bytes: usize,
     pub(crate) told: u64,
     /// The rows, if they must be sorted.
     pub(crate) sorted: Sorted,
     pub(crate) kept: Kept,
-    /// Rows are returned without being decoded, except for these cells.
+    /// If set, rows are returned without being decoded. Says which cells to return and which to sort by.
     pub(crate) raw: Option<Raw>,
-    /// Number of digits after the point with which an item is shown, if its column determines it.
+    /// For each item, the number of fractional digits to show, if the item's column fixes that number.
     pub(crate) scales: Vec<Option<u8>>,
     /// Buffers for a key and for cells, reused for each row.
     pub(crate) key: Vec<u8>,
@@ -62,7 +62,7 @@ pub(crate) enum Made {
     Packed(RowList),
 }
 
-/// The items and the order of a result that is not decoded; both consist of columns.
+/// The select list and ORDER BY of a result whose rows are not decoded. Both contain only plain columns.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Raw {
     items: Vec<usize>,
@@ -87,7 +87,7 @@ impl Raw {
         Some(Raw { items, order, ends: vec![0; width] })
     }
 
-    /// Returns whether the order contains all items, so that equal rows are neighbours.
+    /// Returns whether ORDER BY includes all selected items, so that equal rows are adjacent.
     fn ordered_by_all(&self) -> bool {
         let ordered = |at| self.order.iter().any(|(by, _)| by == at);
         self.items.iter().all(ordered) && self.order.iter().all(|(at, _)| self.items.contains(at))
@@ -154,7 +154,7 @@ pub(crate) fn take(
         return Ok(ControlFlow::Continue(()));
     }
     let Some(groups) = groups else {
-        // The order may refer to a subquery.
+        // ORDER BY may refer to a subquery.
         let plain = out.plain && subs.is_empty();
         return if plain { out.take_plain(cells, checks) } else { out.take(row, checks) };
     };
@@ -217,13 +217,13 @@ impl Out {
         if self.full() || self.fills_part() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
 
-    /// Returns rows without decoding them, if the items and the order allow it.
+    /// Switches to returning rows without decoding them, if the select list and ORDER BY allow it.
     pub(crate) fn as_kept(&mut self, heads: &[ColumnHead]) {
         if !matches!(self.rows, Made::Packed(_)) {
             return;
         }
         self.raw = Raw::of(self, heads);
-        // If the order contains all items, duplicates are neighbours, and sorting removes them.
+        // If ORDER BY includes all selected items, duplicates are adjacent, and sorting removes them.
         if self.seen.is_some() && self.raw.as_ref().is_some_and(Raw::ordered_by_all) {
             self.seen = None;
             self.sorted.once = true;
@@ -410,7 +410,8 @@ impl Out {
     }
 }
 
-/// Appends an encoded cell as [`Datum::push_sortable`] appends its value.
+/// Appends an encoded cell to a sort key, in the format that [`Datum::push_sortable`] uses for the cell's
+/// value.
 fn push_cell_sortable(out: &mut Vec<u8>, mut cell: &[u8]) {
     match row::view(&mut cell).expect("a kept row was whole when it was applied") {
         Cell::Text(text) => key::push_text_bytes(out, text),

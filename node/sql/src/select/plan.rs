@@ -141,7 +141,7 @@ impl Select {
 }
 
 impl Plan<'_> {
-    // A compiler is large, so this function is inlined; otherwise its result would be copied.
+    // Inlined to avoid copying the returned `Compiler`, which is large.
     #[inline(always)]
     fn compiler(&self, clause: &'static str) -> Compiler<'_> {
         let Place { vars, ctx, tables, list, outer } = self.place;
@@ -157,7 +157,7 @@ impl Plan<'_> {
         }
     }
 
-    /// Compiles ON, USING and WHERE. Returns the conditions that are evaluated when a row of all tables is complete.
+    /// Compiles ON, USING and WHERE. Returns the conditions to evaluate on the complete joined row.
     fn conditions(&self, levels: &mut [Level]) -> Result<Option<Expr>, Error> {
         for (level, joined) in levels.iter_mut().zip(&self.tree.from) {
             if let Some(tree) = &joined.on {

@@ -96,7 +96,7 @@ impl Default for Held {
 }
 
 impl Held {
-    /// An account with this limit.
+    /// Creates a memory account with a limit of `max` bytes.
     pub fn new(max: u64) -> Held {
         Held(Arc::new((AtomicU64::new(0), max)))
     }
@@ -123,12 +123,12 @@ impl Held {
 #[derive(Debug, Default)]
 pub struct Kept {
     bytes: u64,
-    /// The part that was added to the node's account.
+    /// Bytes already charged to the node's memory account.
     told: u64,
     held: Held,
 }
 
-/// Number of bytes after which the memory use of the node is updated.
+/// The node's memory account is updated in steps of this size, in bytes.
 const TELL_BYTES: u64 = 64 << 10;
 
 impl Clone for Kept {

@@ -1,10 +1,9 @@
 //! Sorts rows.
 //!
-//! Few rows are collected in a buffer and sorted at the end. Many rows are inserted into a tree as they come, so that
-//! no long step is left for the end.
-//! Invariant: rows are returned in the order of their keys, and rows with equal keys in the order in which they came.
-//! With `once`, only the first row of each key is returned. The result does not depend on whether the buffer or the
-//! tree is used.
+//! A small result is collected in a buffer and sorted at the end. The rows of a large result are inserted
+//! into a tree as they arrive, so that no long step is left for the end.
+//! Invariant: rows are returned in key order, and rows with equal keys in arrival order. With `once`, only
+//! the first row of each key is returned. The buffer and the tree give the same result.
 
 use crate::select::rows::Kept;
 use plait_store::Error;
@@ -12,15 +11,16 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::mem;
 
-/// Maximum number of rows in the buffer, and maximum size of their keys and cells in bytes. Beyond it, the tree is
-/// used.
+/// Maximum number of rows in the buffer, and maximum size of their keys and cells in bytes. Above either
+/// limit, the tree is used.
 const BUFFER_MAX: usize = 1024;
 const HAND_BYTES_MAX: usize = 256 << 10;
 
-/// Number of rows, and of bytes at most, for which memory is reserved when a second row comes.
+/// When a second row arrives, memory is reserved for this number of rows. This is also the maximum number of
+/// bytes reserved for each key and for each row.
 const SECOND: usize = 64;
 
-/// A row in the buffer: the positions at which its key and its cells begin. They end where the next row's begin.
+/// A row in the buffer: the byte ranges of its key and of its cells.
 #[derive(Debug, Clone, Copy)]
 struct Row {
     /// The first bytes of the key, which usually decide the order.
@@ -38,9 +38,9 @@ pub(crate) struct Sorted {
     buffer: Vec<Row>,
     keys: Vec<u8>,
     rows: Vec<u8>,
-    /// The buffer is sorted, and this many of its rows were returned.
+    /// Number of rows already returned from the buffer; `None` until the buffer is sorted.
     returned: Option<usize>,
-    /// The rows, by key and number.
+    /// The rows, by key and arrival order.
     tree: BTreeMap<(Vec<u8>, u64), Vec<u8>>,
     count: u64,
     /// The row of the tree that was returned last.
@@ -83,7 +83,7 @@ impl Sorted {
 
     fn place(&mut self, key: Vec<u8>, row: Vec<u8>, kept: &mut Kept) -> Result<(), Error> {
         self.count += 1;
-        // With `once`, all rows with the same key replace each other.
+        // With `once`, rows with the same key share one entry, so only the first row is kept.
         let number = if self.once { 0 } else { self.count };
         if let Entry::Vacant(vacant) = self.tree.entry((key, number)) {
             kept.packed(row.len())?;
@@ -171,7 +171,7 @@ mod tests {
     proptest! {
         #[test]
         fn a_hand_and_a_deck_come_out_alike(
-            // Keys end like those of texts, so that no key is the beginning of another.
+            // Keys get the same terminator as text keys, so that no key is a prefix of another.
             keys in proptest::collection::vec("[a-c]{0,12}".prop_map(|text| [text.as_bytes(), &[0, 1]].concat()), 0..40),
             times in prop_oneof![Just(1_usize), Just(60)],
             once: bool,

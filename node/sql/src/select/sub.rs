@@ -42,12 +42,12 @@ pub enum Answered {
 #[derive(Debug, Clone, Default)]
 pub struct List {
     values: Vec<Datum<'static>>,
-    /// The encoded values, and whether one is NULL, if encoded values can be compared.
+    /// The encoded values, if they are all integers (the flag is true) or all texts (the flag is false).
     sorted: Option<(bool, BTreeSet<Vec<u8>>)>,
     null: bool,
 }
 
-/// Maximum length of a list that is replaced by constants, by which keys can be found.
+/// A list up to this length is replaced by constants, which can be used for key lookups.
 const CONSTANTS_MAX: usize = 256;
 
 impl List {
@@ -66,8 +66,8 @@ impl List {
         list
     }
 
-    /// Returns whether the list contains a value; `None` means unknown, because the list contains NULL. `Err` returns
-    /// the values, which must be compared one by one.
+    /// Returns whether the list contains `sought`; `None` means unknown because of a NULL. `Err` holds the list's
+    /// values, which the caller must compare one by one.
     pub fn has(&self, sought: &Datum) -> Result<Option<bool>, &[Datum<'static>]> {
         if self.values.is_empty() && !self.null {
             return Ok(Some(false));
@@ -153,8 +153,8 @@ impl Asked {
         Ok(true)
     }
 
-    /// Runs the other subqueries for a row; returns whether they are complete. Otherwise it must be called again for
-    /// the same row.
+    /// Runs the correlated subqueries for a row. Returns false if they are not complete; the caller must then
+    /// call again with the same row.
     pub fn ask(&mut self, env: &mut Env<'_>, cells: &[Value]) -> Result<bool, Error> {
         while let Some(sub) = self.subs.get(self.at) {
             if sub.correlated {
@@ -187,7 +187,7 @@ impl Asked {
     }
 }
 
-/// Replaces subqueries by results that are the same for all rows.
+/// Replaces uncorrelated subqueries by their results, which are the same for all rows.
 pub fn settle(expr: &mut Expr, answers: &[Answered]) {
     expr.change(&mut |part| {
         let settled = match part {

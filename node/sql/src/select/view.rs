@@ -1,9 +1,9 @@
-//! Views: stored queries that replace their names.
+//! Views: stored queries. A view's name in a statement is replaced by its query.
 //!
-//! A view is a table in the catalogue that has a query and no rows. Its columns are fixed when it is created. If the
-//! tables of its query do not fit any more, using it is error 1356.
-//! Invariant: the query is planned for each statement, in the snapshot of that statement. The nesting of views is
-//! limited, so a view that refers to itself is refused.
+//! A view is a table in the catalogue that has a query and no rows. Its columns are fixed when it is created.
+//! If the underlying tables no longer match the query, using the view fails with error 1356.
+//! Invariant: the query is planned for each statement, in the snapshot of that statement. The nesting of
+//! views is limited, so a view that refers to itself is refused.
 //! Not here: writing through a view (refused with 1288 and 1471).
 
 use crate::ddl::refuse;
@@ -35,7 +35,7 @@ pub struct View {
 }
 
 impl View {
-    /// `query` is the text of the view's query, and whether it contains variables or `?`.
+    /// `query` holds the text of the view's query, and a flag that is true if the text contains variables or `?`.
     pub fn new(tree: ast::CreateView, query: (String, bool)) -> Result<View, Error> {
         let plain =
             !tree.or_alter && !tree.materialized && !tree.secure && !tree.temporary && !tree.copy_grants;
@@ -69,8 +69,8 @@ impl View {
         catalogue::normal(compile, &TableDef { name, columns, query, ..TableDef::default() })
     }
 
-    /// The operation that creates the view; `None` if it exists already. `there` is the table or view that has its
-    /// name.
+    /// Returns the operation that creates the view; `None` if the view already exists. `there` is the existing
+    /// table or view of the same name.
     pub fn op(
         &self,
         def: TableDef,

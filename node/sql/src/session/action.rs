@@ -16,8 +16,8 @@ use std::collections::VecDeque;
 
 /// One action of a request.
 pub(crate) enum Action {
-    /// Begins a transaction; `None` means at the session's isolation level. An open one is committed first, as in
-    /// MySQL.
+    /// Begins a transaction. `None` selects the session's isolation level. As in MySQL, an open transaction is
+    /// committed first.
     Begin(Option<Isolation>),
     Commit,
     Rollback,
@@ -68,7 +68,7 @@ impl Drops {
 }
 
 /// Work that reads or writes through a transaction, and can be interrupted.
-// A session has only one, so its size does not matter.
+// A session has only one `Work`, so the size of the enum does not matter.
 #[allow(clippy::large_enum_variant)]
 pub(crate) enum Work {
     Steps(Steps),
@@ -96,7 +96,7 @@ pub(crate) enum Turn {
 
 /// The environment of running work.
 pub(crate) struct Env<'a> {
-    /// True if the work is a whole transaction, so that it may be ordered as a statement.
+    /// True if the work is a whole transaction, so it may go into the log as a statement instead of a write-set.
     pub alone: bool,
     pub txn: &'a mut Txn,
     pub store: &'a Store,
@@ -118,12 +118,12 @@ impl Env<'_> {
         self.txn.statement(self.store, &self.ctx.may_read, &self.ctx.may_go_on)
     }
 
-    /// Applies the effects of the last change on other tables. Must return `true` before the next change.
+    /// Cascades the last change to other tables. Must have returned `true` before the next change is made.
     pub fn cascade(&mut self) -> Result<bool, Error> {
         self.txn.cascade(self.store, self.budget)
     }
 
-    /// Gives back the last id, because the row for which it was taken will be started again.
+    /// Gives back the last id taken, because the insert of its row will restart.
     pub fn give_back(&mut self, info: &TableInfo, id: i64) {
         self.local.ids.give_back(self.store, info.id, id);
     }
@@ -147,8 +147,7 @@ impl Work {
         }
     }
 
-    /// The result of an operation that replaced the work. `found` is the number of rows found, `changed` of rows
-    /// changed.
+    /// Builds the result when the work went into the log as one operation. `found` and `changed` are row counts.
     pub(crate) fn ordered(&mut self, found: u64, changed: u64, vars: &mut Vars) -> StepResult {
         match self {
             Work::Steps(_) => StepResult::Done(Done { affected: changed, ..Done::default() }),

@@ -1,6 +1,7 @@
-//! Lock functions (`GET_LOCK` and its family) and the wait for a position: the session's side.
+//! The session's side of lock functions (such as `GET_LOCK`), and of waiting for a log position.
 //!
-//! Not here: the locks' rows (`plait_store::named`), and the release of locks whose session or node is gone (replica).
+//! Not here: the locks' rows (`plait_store::named`), and the release of locks whose session or node is gone
+//! (replica).
 
 use crate::contention::row_locks::Awaited;
 use crate::expr::function::cluster::Asking;
@@ -65,8 +66,7 @@ impl Held {
         self.0.contains_key(name)
     }
 
-    /// The error if the cluster released a lock that this session still counts as its own; `None` if there is no such
-    /// lock.
+    /// Returns an error if the cluster has released a lock that this session believes it still holds.
     pub fn lost(&self, store: &Store) -> Option<Error> {
         if self.0.is_empty() || zoo::on(Bug::LockNotFenced) {
             return None;
@@ -75,7 +75,7 @@ impl Held {
         lost.map(|(name, _)| Error::LockLost { name: name.clone() })
     }
 
-    /// Makes a transaction's commit depend on the locks that the session held when it read.
+    /// Makes the commit of `txn` fail if the session has lost a lock that it held during the transaction's reads.
     pub fn stand_behind(&self, txn: &mut Txn, store: &Store) -> Result<(), Error> {
         if self.0.is_empty() || !txn.has_writes() || zoo::on(Bug::LockNotFenced) {
             return Ok(());
@@ -101,9 +101,9 @@ pub(crate) struct Named {
 /// The result of a call, which is reported after its writes are committed.
 enum Found {
     Nothing,
-    /// The lock was free and is taken.
+    /// The lock was free, and the session has taken it.
     Took(Lock),
-    /// The session held the lock before.
+    /// The session already held the lock.
     Again,
     Gave(Vec<String>),
     /// The session took the lock several times, and released it once.

@@ -27,7 +27,7 @@ pub(crate) fn plain(sql: &str, vars: &mut Vars) -> Option<Action> {
     Some(action)
 }
 
-/// `SAVEPOINT a`, `ROLLBACK TO a`, `RELEASE SAVEPOINT a`; `None`: it is another statement.
+/// Recognises `SAVEPOINT a`, `ROLLBACK TO a` and `RELEASE SAVEPOINT a`; `None` for any other statement.
 pub(crate) fn savepoint(tokens: &Tokens) -> Option<Action> {
     type Form = (&'static [&'static str], fn(String) -> Savepoint);
     let forms: [Form; 6] = [
@@ -43,9 +43,9 @@ pub(crate) fn savepoint(tokens: &Tokens) -> Option<Action> {
     Some(Action::Savepoint(what(tokens.name(words.len())?.to_ascii_lowercase())))
 }
 
-/// `LOCK TABLES`: a transaction with one snapshot, so that reads see one state of the tables. Writers are not blocked:
-/// if two change the same row, the later one is refused at its commit. A lock for writing causes a warning that says
-/// so.
+/// `LOCK TABLES`: begins a transaction with one snapshot, so that reads see one state of the tables. Writers
+/// are not blocked: if two transactions change the same row, the later commit is refused. Requesting a write
+/// lock gives a warning about this.
 pub(crate) fn lock_tables(tokens: &Tokens, vars: &mut Vars) -> Vec<Action> {
     vars.warnings.clear();
     if tokens.count("WRITE") > 0 {
@@ -60,7 +60,7 @@ pub(crate) fn lock_tables(tokens: &Tokens, vars: &mut Vars) -> Vec<Action> {
     vec![Action::Begin(Some(Isolation::RepeatableRead)), query(Query::Snapshot)]
 }
 
-/// `UNLOCK TABLES`: ends the transaction of LOCK TABLES, but no other one.
+/// `UNLOCK TABLES`: ends the open transaction, but only if LOCK TABLES began it.
 pub(crate) fn unlock_tables(vars: &mut Vars) -> Vec<Action> {
     vars.warnings.clear();
     vec![if std::mem::take(&mut vars.locked) { Action::Commit } else { done() }]
@@ -152,7 +152,7 @@ pub(crate) fn set(
         assign(&names(&variable)?, &value, vars, ctx)?;
     }
     vars.row_count = 0;
-    // Turning autocommit on commits the transaction that was open because it was off.
+    // Switching autocommit from off to on commits the open transaction.
     Ok(vec![if vars.autocommit && !had_autocommit { Action::Commit } else { done() }])
 }
 

@@ -63,7 +63,7 @@ impl Steps {
         Turn::Done(Ok(()))
     }
 
-    /// The addition that replaces all steps, if there is only one step and it only adds.
+    /// Converts the steps to an addition, if there is only one step and that step only adds.
     fn addition(&self, env: &mut Env<'_>) -> Result<Option<Add>, Error> {
         let (true, [Step::Update { table, key, set }]) = (env.alone, &self.steps[..]) else {
             return Ok(None);

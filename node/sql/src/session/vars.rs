@@ -1,7 +1,8 @@
 //! The state of a session between statements, and its variables.
 //!
-//! Some variables are set by many clients without a need; their values are stored and returned. If only one value of a
-//! variable is supported, no other is accepted, so that a client does not believe that it changed something.
+//! Many clients set variables that have no effect here. Their values are only stored and returned. If Plait
+//! supports only one value of a variable, other values are refused, so that a client does not believe that it
+//! changed something.
 
 use crate::expr::function::cluster::Asks;
 use crate::expr::{WARNINGS_MAX, Warning};
@@ -34,8 +35,8 @@ pub const VERSION: &str = "8.0.42-plait";
 const COLLATION: &str = "utf8mb4_bin";
 const SQL_MODE: &str = "ONLY_FULL_GROUP_BY,STRICT_TRANS_TABLES,NO_ZERO_IN_DATE,NO_ZERO_DATE,\
                         ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION";
-/// SQL modes that would change the meaning of a text; they are refused. Modes that are less strict are accepted and
-/// returned, but what they would allow remains an error.
+/// SQL modes that are refused, because they would change the meaning of SQL text. Modes that only relax
+/// checks are accepted and reported back, but the checks stay strict.
 const OTHER_GRAMMARS: &[&str] = &["NO_BACKSLASH_ESCAPES", "HIGH_NOT_PRECEDENCE", "ORACLE"];
 
 /// Maximum number of user variables (`@x`) in a session, and maximum size of their values, in bytes.
@@ -45,7 +46,7 @@ const USER_VAR_BYTES_MAX: usize = 64 << 10;
 /// The variables and other state of a session.
 #[derive(Debug)]
 pub struct Vars {
-    /// Slot of the node, which determines the class of its ids.
+    /// Slot of the node. It determines which ids the node generates (their remainder modulo 3).
     slot: Slot,
     /// True if a statement outside a transaction commits by itself; otherwise it opens a transaction.
     pub autocommit: bool,
@@ -54,7 +55,7 @@ pub struct Vars {
     /// Isolation level of only the next transaction.
     pub next_isolation: Option<Isolation>,
     pub client: Client,
-    /// Name of the one database.
+    /// Name of the only database.
     pub home: String,
     /// The selected database; `None` if none was selected.
     pub database: Option<String>,
@@ -74,13 +75,13 @@ pub struct Vars {
     pub prepared_statements: PreparedStatements,
     /// The statement that was just prepared, for the reply.
     pub prepared: Option<Prepared>,
-    /// Values of the current statement's `?`.
+    /// Values for the `?` placeholders of the current statement.
     pub params: Vec<Datum<'static>>,
     /// Number of rows that the last statement changed; -1 after a read.
     pub row_count: i64,
     /// Named locks of the session.
     pub locks: named::Held,
-    /// The treatment of lock functions in the statement that is being planned.
+    /// How lock functions are handled in the statement that is being planned.
     pub asks: Asks,
     /// Position of the last commit.
     pub last_written: Option<Seqno>,
@@ -320,7 +321,7 @@ impl Vars {
         format!("{}@{}", self.client.user, self.client.host)
     }
 
-    /// Refuses the name of any other database.
+    /// Returns an error unless `name` is the only database (`home`).
     pub fn is_home(&self, name: &str) -> Result<(), Error> {
         if name == self.home {
             return Ok(());
@@ -329,7 +330,7 @@ impl Vars {
         Err(Error::Sql { code: 1049, state: "42000", message })
     }
 
-    /// Name of a table in the one database.
+    /// Returns the name of a table, which must be in the only database.
     pub fn table<'t>(&self, table: &'t TableRef) -> Result<&'t str, Error> {
         if table.name == plait_store::LOCK_TABLE {
             return Err(Error::NoTable { table: table.name.clone() });
@@ -354,7 +355,7 @@ impl Vars {
         Ok(())
     }
 
-    /// Returns whether a group's row may contain only values that are the same for the whole group.
+    /// Returns whether ONLY_FULL_GROUP_BY is on: a selected value must then be the same for all rows of a group.
     pub fn full_group_by(&self) -> bool {
         match self.set.get("sql_mode") {
             Some(Value::Text(mode)) => mode.to_ascii_uppercase().contains("ONLY_FULL_GROUP_BY"),
@@ -369,8 +370,8 @@ impl Vars {
         }
     }
 
-    /// Returns whether 0 in an AUTO_INCREMENT column is an ordinary value, as dumps need it. Otherwise it requests a
-    /// new id.
+    /// Returns whether 0 in an AUTO_INCREMENT column is an ordinary value, as dumps require. Otherwise 0 requests
+    /// a new id.
     pub fn zero_is_an_id(&self) -> bool {
         match self.set.get("sql_mode") {
             Some(Value::Text(modes)) => modes.split(',').any(|mode| mode.trim() == "NO_AUTO_VALUE_ON_ZERO"),
@@ -540,8 +541,8 @@ impl Vars {
         Ok(kept as u32)
     }
 
-    /// Accepts the name of a collation, with a note if it is not binary. Dumps of other servers name one for each
-    /// table.
+    /// Accepts the name of a collation, and adds a note if the collation is not binary. Dumps from other servers
+    /// specify a collation for each table.
     pub fn collation(&mut self, name: &str) -> Result<(), Error> {
         let lower = name.to_ascii_lowercase();
         if lower.ends_with("_bin") || lower == "binary" {

@@ -18,9 +18,9 @@ pub(crate) struct Working {
     pub(crate) own: Option<Txn>,
     /// True if an addition may be ordered instead of a write-set; false after an addition was refused.
     pub(crate) as_statement: bool,
-    /// How often it may still be retried after a conflict.
+    /// Number of retries left after a conflict.
     pub(crate) tries_left: u32,
-    /// Number of the request's results before this statement.
+    /// Number of results that the request had before this statement.
     pub(crate) results_before: usize,
     pub(crate) waits_for: WaitsFor,
 }
@@ -30,16 +30,16 @@ pub(crate) enum WaitsFor {
     Nothing,
     /// A block of ids for this table, requested at this time.
     Ids(TableId, Mono),
-    /// The verdict of its own transaction.
+    /// The verdict of the statement's own transaction.
     Commit,
     /// The verdict of the operation that replaces the statement's writes.
     Operation,
-    /// The verdict of the creation of a table that it needs.
+    /// The verdict on creating a table that the statement needs.
     Table,
-    /// The publication of the conflicting write at this position. If the statement's transaction was open before, the
-    /// error ends that transaction unless its snapshot can move past the position.
+    /// The publication of the conflicting write at this position. The error is set if the statement runs in an
+    /// open transaction. That transaction fails with the error unless its snapshot can move past the position.
     Position(Seqno, Option<Error>),
-    /// A row lock, since this time.
+    /// A row lock. Holds the time at which the wait began.
     RowLock(Mono),
 }
 
@@ -126,7 +126,7 @@ impl Session {
                     job.results.push(result);
                     Flow::Continue
                 }
-                // The statement runs again without an addition, and then reports the error for the row that it reads.
+                // Rerun the statement as an ordinary update, so that it reads the row and reports the error for that row.
                 Err(Error::OutOfRange { .. }) => {
                     let mut working = working;
                     working.as_statement = false;
@@ -179,7 +179,7 @@ impl Session {
         }
     }
 
-    /// The statement's operation was refused: names the table in the error, and handles it.
+    /// Handles the refusal of the statement's operation, after adding the table's name to the error.
     fn refused(&mut self, job: &mut Job, working: Box<Working>, error: Error, store: &Store) -> Flow {
         let error = match &working.own {
             Some(txn) => txn.named(error),
@@ -223,7 +223,8 @@ impl Session {
         turn
     }
 
-    /// The statement ran to its end: takes its row locks, and commits it if it is a transaction of its own.
+    /// Called when the statement has run to its end. Takes its row locks, and commits if the statement runs in
+    /// its own transaction.
     fn ran(
         &mut self,
         job: &mut Job,
@@ -259,7 +260,8 @@ impl Session {
         }
     }
 
-    /// The statement is complete and its own transaction committed, at `seqno` if it wrote.
+    /// Called when the statement is complete and its own transaction has committed. `seqno` is the position of
+    /// the commit, if the statement wrote anything.
     fn finished(
         &mut self,
         job: &mut Job,

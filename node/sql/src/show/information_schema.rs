@@ -1,8 +1,8 @@
 //! `information_schema`: descriptions of the tables, for tools. The rows are created for each query.
 //!
-//! Each table of the schema is a row of [`TABLES`]: its name, its columns, and the function that creates its rows. It
-//! has the columns that known tools use, under MySQL's names. Tables about things that do not exist here (triggers,
-//! routines) are empty.
+//! [`TABLES`] lists each table of the schema with its name, its columns, and the function that creates its
+//! rows. The tables have the columns that known tools use, under MySQL's names. Tables for features that
+//! Plait does not have (triggers, routines) are empty.
 
 use crate::ddl::written::{default_shown, extra, type_of};
 use crate::select::view;
@@ -336,7 +336,7 @@ fn check_constraints(tables: &[Listed], vars: &Vars) -> Vec<Vec<Value>> {
     rows
 }
 
-/// The columns of unique keys, and those of foreign keys with the columns to which they refer.
+/// Lists the columns of unique keys and foreign keys. For foreign keys, also lists the referenced columns.
 fn key_columns(tables: &[Listed], vars: &Vars) -> Vec<Vec<Value>> {
     let home = || text(&*vars.home);
     let mut rows = Vec::new();

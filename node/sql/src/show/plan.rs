@@ -29,7 +29,7 @@ fn asked(about: About, wanted: Wanted) -> Action {
     query(Query::Show(Show { about, wanted }))
 }
 
-/// The forms that the parser does not know; `None`: it is none of them.
+/// Plans the forms of SHOW that the parser does not know; `None` for all other forms.
 fn by_words(it: &mut Planning<'_>) -> Result<Option<Action>, Error> {
     let words = it.tokens.words(1);
     let words: Vec<&str> = words.iter().map(String::as_str).collect();

@@ -21,7 +21,7 @@ use std::sync::Arc;
 /// The rows to change.
 #[derive(Debug)]
 struct Found {
-    /// Key, values and results of subqueries of each row, by sort key and number.
+    /// Each row's key, values and subquery results, ordered by sort key and then by arrival.
     #[allow(clippy::type_complexity)]
     rows: BTreeMap<(Vec<u8>, u64), (Vec<u8>, Vec<Value>, Vec<Answered>)>,
     /// Number of rows found so far.

@@ -22,21 +22,22 @@ const CELL_BYTES: usize = 32;
 #[derive(Debug)]
 pub struct Insert {
     pub(crate) info: Arc<TableInfo>,
-    /// Position in the table of each value of a row.
+    /// For each value of an inserted row, the position of its column in the table.
     columns: Vec<usize>,
     /// Assignments of ON DUPLICATE KEY UPDATE.
     on_duplicate: Option<Vec<(usize, Assigned)>>,
-    /// The query that gives the rows, until it has run, and then its rows.
+    /// The query of `INSERT … SELECT`, until it has run. Its rows are then in `given`.
     pub(crate) select: Option<Box<Select>>,
     given: Vec<Vec<Value>>,
     /// Position of the next row.
     at: usize,
-    /// For a long INSERT: the rows that were parsed last, the number of rows before them, and the next group.
+    /// The most recently parsed rows of a long INSERT. `passed` counts the rows before them, and `next_piece` is
+    /// the next group to parse.
     piece: Vec<Vec<Ast>>,
     passed: usize,
     next_piece: usize,
     done: Done,
-    /// The given id of the last row that was inserted or changed; 0 if it was generated.
+    /// The explicit id of the last inserted or changed row; 0 if the id was generated.
     explicit: i64,
     checks: Checks,
     duplicates: u64,
@@ -54,7 +55,7 @@ pub fn is_default(tree: &Ast) -> bool {
     matches!(tree, Ast::Identifier(ident) if ident.quote_style.is_none() && ident.value.eq_ignore_ascii_case("DEFAULT"))
 }
 
-/// Position of a column in a list of names.
+/// Position of the named column in the table. `clause` is used in the error for an unknown name.
 pub fn place_of(info: &TableInfo, name: &str, clause: &str) -> Result<usize, Error> {
     info.column(name).ok_or_else(|| Error::NoColumn { column: name.into(), place: clause.into() })
 }
@@ -240,8 +241,8 @@ impl Insert {
         Ok(row)
     }
 
-    /// REPLACE: deletes the rows with the same values in a unique key, and writes the new one. Returns false if the
-    /// budget ended while children of a deleted row were changed; then the row must be started again.
+    /// REPLACE: deletes the rows that collide with the new row in a unique key, and writes the new row. Returns
+    /// false if the budget ran out while a deletion cascaded to child rows; the caller must then retry the row.
     fn replace(
         &mut self,
         env: &mut Env<'_>,
@@ -376,8 +377,8 @@ impl Insert {
         Ok(true)
     }
 
-    /// `ON DUPLICATE KEY UPDATE`: counts 2 for a changed row and 0 for an unchanged one, or 1 if the client counts
-    /// found rows.
+    /// Updates the existing row for `ON DUPLICATE KEY UPDATE`. A changed row counts as 2 affected rows. An
+    /// unchanged row counts as 0, or as 1 if the client counts found rows.
     fn update_there(
         &mut self,
         env: &mut Env<'_>,
@@ -430,7 +431,7 @@ pub fn stamped(
     }
 }
 
-/// The value of an assignment, for the row with the previous assignments.
+/// Evaluates an assignment on a row that already includes the earlier assignments.
 pub fn assigned(
     info: &TableInfo,
     at: usize,

@@ -23,7 +23,8 @@ use std::sync::Arc;
 
 /// Maximum number of prepared statements in a session; more are refused with error 1461.
 pub const PREPARED_MAX: usize = 4096;
-/// Maximum size of their texts, in bytes. Default 16 MiB; more is refused with error 1461.
+/// Maximum total size of the prepared statements' texts, in bytes. Default 16 MiB; more is refused with error
+/// 1461.
 pub const PREPARED_BYTES_MAX: usize = 16 << 20;
 
 /// A prepared statement.
@@ -209,7 +210,7 @@ pub(crate) fn prepare(
         if tokens.begins(&["SELECT"]) && !tokens.lists_columns() { tokens.items(sql) } else { Vec::new() };
     let tables =
         ["SELECT", "INSERT", "REPLACE", "UPDATE", "DELETE", "WITH"].iter().any(|word| tokens.begins(&[word]));
-    // The parser does not know these statements, or only partly. All others must at least be parsed without an error.
+    // The parser supports these statements only partly or not at all. All other statements must at least parse.
     let beside =
         ["SHOW", "START", "SET", "LOCK", "UNLOCK", "FLUSH", "KILL"].iter().any(|word| tokens.begins(&[word]));
     let asks = cluster_names().any(|name| tokens.count(name) > 0);

@@ -34,7 +34,7 @@ fn family() -> (Cluster, [Session; 3]) {
 
 const LEVELS: [&str; 3] = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"];
 
-/// The child is written first and then the parent is deleted, and the reverse.
+/// Tests both orders: the child is written before the parent is deleted, and after.
 #[test]
 fn of_two_that_would_leave_an_orphan_the_second_is_refused() {
     plant();
@@ -69,8 +69,8 @@ fn of_two_that_would_leave_an_orphan_the_second_is_refused() {
     }
 }
 
-/// Transactions that only refer to a parent do not conflict with one that changes its other columns, nor with each
-/// other.
+/// Transactions that only refer to a parent row do not conflict with each other, nor with a transaction that
+/// changes the parent's unreferenced columns.
 #[test]
 fn a_parent_that_only_changes_holds_nobody_up() {
     let (mut cluster, [mut a, mut b, mut c]) = family();
@@ -83,7 +83,7 @@ fn a_parent_that_only_changes_holds_nobody_up() {
     for session in [&mut c, &mut b, &mut a] {
         done(&mut cluster, session, "COMMIT");
     }
-    // A parent that was deleted and inserted again exists too.
+    // A parent that was deleted and inserted again still satisfies the foreign key.
     done(&mut cluster, &mut a, "BEGIN");
     done(&mut cluster, &mut a, "INSERT INTO c VALUES (3, 2, NULL)");
     done(&mut cluster, &mut b, "DELETE FROM p WHERE id = 2");

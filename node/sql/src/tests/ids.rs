@@ -92,7 +92,7 @@ fn ids_end_with_an_error_and_not_with_a_duplicate() {
     let mut cluster = Cluster::with(&[numbered("t")]);
     let mut session = cluster.session(1);
     cluster.run(&mut session, vec![insert("t", i64::MAX - 3, 0)]).expect("it is free");
-    // i64::MAX is the last id of slot 1's class.
+    // i64::MAX is the last id that slot 1 can generate.
     assert_eq!(i64::MAX % 3, 1);
     assert_eq!(insert_id(&mut cluster, 1, "t"), i64::MAX);
     let error = cluster.run(&mut session, vec![insert_new("t", 0)]).expect_err("there are no more");
@@ -164,7 +164,7 @@ proptest! {
                 }
                 Deed::Restart(node) => cluster.nodes[usize::from(node) - 1].local = Local::new(slot(node)),
                 Deed::Reimport(node) => reimport(&mut cluster.nodes[usize::from(node) - 1]),
-                // The rows stay as they are twice, and are copied the third time.
+                // The first two alterations leave the stored rows unchanged. The third copies them.
                 Deed::Alter => {
                     wide = !wide;
                     let kind = if wide { "INT" } else { "BIGINT" };

@@ -21,7 +21,8 @@ fn table() -> (Cluster, [Session; 3]) {
     (cluster, sessions)
 }
 
-/// Two nodes insert the same unique value. The later one conflicts, and after the retry reports the duplicate entry.
+/// Two nodes insert the same unique value. The later insert conflicts, and a retry reports the duplicate
+/// entry.
 #[test]
 fn the_second_of_a_unique_value_loses() {
     let (mut cluster, [mut a, mut b, mut c]) = table();
@@ -34,7 +35,7 @@ fn the_second_of_a_unique_value_loses() {
     assert!(matches!(lost, Err(Error::Conflict { .. })), "{lost:?}");
     let told = sql(&mut cluster, &mut c, "INSERT INTO t VALUES (3, 7, 0)");
     assert_eq!(told, Err(Error::DuplicateKey { table: "t".into(), index: "u".into(), key: "7".into() }));
-    // A client may rely on the reported row, so it is certified.
+    // A client may rely on the row that a duplicate-key error reports, so the read of that row is certified.
     done(&mut cluster, &mut c, "BEGIN");
     assert!(sql(&mut cluster, &mut c, "INSERT INTO t VALUES (3, 7, 0)").is_err());
     done(&mut cluster, &mut c, "INSERT INTO t VALUES (3, 8, 0)");
@@ -42,7 +43,7 @@ fn the_second_of_a_unique_value_loses() {
     assert!(matches!(sql(&mut cluster, &mut c, "COMMIT"), Err(Error::Conflict { .. })));
 }
 
-/// The apply refuses two rows with the same unique values, whatever a node proposes.
+/// Apply refuses two rows with the same unique values, even if a node proposes them.
 #[test]
 fn apply_checks_unique_values_again() {
     plant();
@@ -154,8 +155,8 @@ fn statement() -> impl Strategy<Value = String> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 
-    /// After any sequence of operations, collections and imports on three nodes, the nodes agree, unique values are
-    /// unique, and each key finds the same rows as a full scan, also within transactions.
+    /// After any sequence of operations, garbage collections and imports, the three nodes agree and unique keys
+    /// have no duplicates. Each key finds the same rows as a full scan, even within transactions.
     #[test]
     fn an_index_says_what_the_rows_say(
         script in proptest::collection::vec((0..3_usize, statement()), 1..60),

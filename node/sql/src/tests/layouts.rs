@@ -43,7 +43,7 @@ struct Copied {
 }
 
 impl Copied {
-    /// Returns the SQL statement for a deed, and applies the deed to the model; `None` if there is nothing to do.
+    /// Applies the change `deed` to the model, and returns it as SQL; `None` if there is nothing to do.
     fn statement(&mut self, deed: &Deed) -> Option<String> {
         let width = self.columns.len();
         Some(match deed {

@@ -22,7 +22,7 @@ impl Three {
         Three { cluster, sessions, now: Now::default() }
     }
 
-    /// Continues until there is a reply, or the time until which the session waits.
+    /// Runs the session until it replies or waits. `Err` holds the deadline of the wait.
     fn go_on(&mut self, n: usize) -> Result<Answer, Mono> {
         loop {
             let session = &mut self.sessions[n - 1];
@@ -59,14 +59,14 @@ impl Three {
         self.sql(n, text).expect("it does not wait").reply
     }
 
-    /// The sessions of a node that newer operations wake.
+    /// Returns the sessions of node `n` that newly applied operations have woken.
     fn called(&mut self, n: usize) -> Vec<u64> {
         let node = &mut self.cluster.nodes[n - 1];
         node.local.queues.applied(&node.store);
         node.local.queues.called()
     }
 
-    /// Releases a lock as the other nodes do when its holder's node is cut off.
+    /// Releases a lock in the way the other nodes would if the holder's node were cut off.
     fn give_away(&mut self, name: &str) {
         let mut session = self.cluster.session(3);
         let key = vec![Value::Text(name.to_owned())];
@@ -110,7 +110,7 @@ fn who_waits_is_called_when_it_is_given_back_and_gives_up_in_time() {
     let until = three.sql(2, "SELECT GET_LOCK('a', 2)").err().expect("it waits");
     assert_eq!(until, Mono(0) + Duration::from_secs(2));
     assert_eq!(three.called(2), [] as [u64; 0]);
-    // An unrelated operation does not wake it.
+    // An unrelated operation does not wake the waiting session.
     three.run(1, "UPDATE t SET v = 11 WHERE id = 1").expect("nobody else writes");
     assert_eq!(three.called(2), [] as [u64; 0]);
     assert_eq!(three.value(1, "SELECT RELEASE_LOCK('a')"), Value::Int(1));
@@ -133,7 +133,7 @@ fn a_lock_outlives_transactions_and_stands_beside_them() {
     three.run(1, "ROLLBACK").expect("it can");
     assert_eq!(three.value(2, "SELECT IS_FREE_LOCK('a')"), Value::Int(0));
     assert_eq!(three.value(2, "SELECT v FROM t WHERE id = 1"), Value::Int(10));
-    // A transaction that began before the lock was taken does not depend on it.
+    // A transaction that began before the lock was taken does not depend on the lock.
     three.run(1, "BEGIN").expect("it can");
     three.value(1, "SELECT v FROM t WHERE id = 1");
     assert_eq!(three.value(1, "SELECT GET_LOCK('b', 0)"), Value::Int(1));

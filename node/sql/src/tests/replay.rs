@@ -8,8 +8,8 @@ fn sql(cluster: &mut Cluster, session: &mut Session, text: &str) -> Result<Reply
     cluster.ask(session, Request::Sql { text: text.to_owned(), multi: false }).reply
 }
 
-/// Runs `begun` in a transaction on one node, and commits `between` on another one. Returns the reply to the first
-/// one's COMMIT, the rows of the table after it, and the number of replays.
+/// Runs `begun` in a transaction on one node, and commits `between` on another node. Returns the reply to the
+/// first transaction's COMMIT, the table's rows afterwards, and the number of replays.
 fn race(begun: &[&str], between: &str) -> (Result<Reply, Error>, Vec<(i64, i64)>, u64) {
     let mut cluster = Cluster::with(&[pairs("t")]);
     let (mut one, mut two) = (cluster.session(1), cluster.session(2));
@@ -38,7 +38,7 @@ fn who_lost_is_done_once_more() {
 #[test]
 fn who_would_be_answered_otherwise_is_refused() {
     plant();
-    // Without the comparison of answers, five units would be given that were never taken.
+    // If the replay did not compare answers, `GIVE` would add five units that `TAKE` never subtracted.
     let (reply, rows, replays) = race(&[TAKE, GIVE], "UPDATE t SET v = 1 WHERE id = 1");
     assert!(matches!(reply, Err(Error::Conflict { .. })), "{reply:?}");
     assert_eq!((rows, replays), (vec![(1, 1), (2, 20)], 0));

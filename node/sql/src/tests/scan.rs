@@ -10,7 +10,7 @@ use std::ops::ControlFlow;
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 
-    /// A scan merges the store's rows with the transaction's own writes, for any size of its slices.
+    /// A scan merges the store's rows with the transaction's own writes, for any slice size.
     #[test]
     fn a_walk_sees_the_snapshot_with_the_own_writes_over_it(
         before in proptest::collection::vec((0..12_i64, proptest::option::of(0..9_i64)), 0..20),
@@ -78,8 +78,8 @@ proptest! {
     }
 }
 
-/// If a transaction reads more keys than are certified one by one, the range that contains them is certified, and
-/// nothing outside of it.
+/// If a transaction reads too many keys to certify individually, the enclosing range is certified instead.
+/// Keys outside that range are not certified.
 #[test]
 fn many_reads_are_certified_as_a_span() {
     for (outside, id) in [(false, 5_001), (true, 30_000)] {

@@ -27,7 +27,7 @@ struct Node {
     proposals: u64,
     /// Budget of one slice.
     slice: u32,
-    /// Size of a part of an answer, in bytes; 0 means that answers are not divided.
+    /// Size in bytes of the parts into which an answer is split; 0 disables splitting.
     part_bytes: usize,
     may_read: Result<(), String>,
     /// Number of slices that statements needed.
@@ -213,7 +213,7 @@ fn cell(value: &Value) -> String {
     }
 }
 
-/// The script with its current output.
+/// Runs a script and returns its text with the actual output filled in.
 fn played(script: &str, slice: u32, part_bytes: usize) -> String {
     let mut node = Node { part_bytes, ..Node::new(slice) };
     let mut out = String::new();
@@ -235,7 +235,7 @@ fn played(script: &str, slice: u32, part_bytes: usize) -> String {
                 let _ = writeln!(out, "{line}");
                 out += &node.told(name, text);
             }
-            // A comment, or the empty line before it, belongs to the script.
+            // Comments and empty lines are part of the script, not of its output.
             None if !begun || line.is_empty() || line.starts_with('#') => {
                 let _ = writeln!(out, "{line}");
             }
@@ -381,7 +381,7 @@ proptest! {
         prop_assert_eq!(by_key, all);
     }
 
-    /// Also with secondary keys, prefixes and NULLs, a condition selects the same rows by key and by a full scan.
+    /// Key access and a full scan select the same rows, even with secondary keys, prefixes and NULLs.
     #[test]
     fn access_by_a_secondary_key_changes_no_answer(condition in condition()) {
         let mut node = two_keys();
@@ -393,7 +393,7 @@ proptest! {
         prop_assert_eq!(by_key, all);
     }
 
-    /// ORDER BY with LIMIT returns a part of the complete order.
+    /// ORDER BY with LIMIT returns the corresponding part of the fully sorted result.
     #[test]
     fn a_limit_is_a_window(limit in 0_usize..9, offset in 0_usize..45, order in 0_usize..4) {
         let mut node = two_keys();
@@ -428,7 +428,7 @@ proptest! {
     }
 }
 
-/// A token of SQL, so that random texts are often valid.
+/// Generates an SQL token. Random text built from tokens is often valid SQL.
 fn word() -> impl Strategy<Value = String> {
     const WORDS: &[&str] = &[
         "SELECT",
@@ -549,7 +549,7 @@ fn depth_is_bounded() {
     }
 }
 
-/// The total size of the texts that a row creates is limited.
+/// The total size of the strings computed for one row is limited.
 #[test]
 fn what_a_row_makes_is_bounded() {
     let mut node = two_keys();
@@ -566,7 +566,8 @@ fn what_a_row_makes_is_bounded() {
     );
 }
 
-/// A reply depends at least on the newest row that it shows, or on the operation that removed a missing row.
+/// A reply depends at least on the newest row it returns or, for a missing row, on the operation that deleted
+/// the row.
 #[test]
 fn a_reply_names_what_it_rests_on() {
     let mut node = two_keys();

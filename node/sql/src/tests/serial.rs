@@ -1,8 +1,9 @@
 //! Isolation: random transactions on three nodes with different lag.
 //!
-//! Afterwards, the reads of each transaction are compared with what they should have returned. At `Serializable`, and
-//! for locking reads, this is a serial run of all committed transactions in the order of their seqnos. At
-//! `RepeatableRead` it is the state at one position, and no written row may have changed since.
+//! Afterwards, the reads of each transaction are compared with what they should have returned. At
+//! `Serializable`, and for locking reads, the reference is a serial run of all committed transactions in the
+//! order of their seqnos. At `RepeatableRead` the reference is the state at one seqno, and rows that the
+//! transaction writes must be unchanged since that seqno.
 
 use crate::tests::kit::*;
 use crate::*;
@@ -220,7 +221,8 @@ proptest! {
                         prop_assert_eq!(seen, &look(read, &state), "serially, at {}", n);
                     }
                 }
-                // The transaction decided in its snapshot what to write; a row that did not exist is not deleted.
+                // The transaction chose its writes based on its snapshot. Deleting a row that did not exist there has no
+                // effect.
                 let since = client.snapshot.expect("it read or wrote").0 as usize;
                 let mut after = states[since].clone();
                 write(&client.plan, &client.seen, &mut after);

@@ -1,4 +1,4 @@
-//! Sessions: short stories from a client's point of view.
+//! Sessions: short scenarios from a client's point of view.
 
 use crate::tests::kit::*;
 use crate::*;
@@ -18,7 +18,7 @@ fn bank() -> (Cluster, Session, Session) {
     (cluster, a, b)
 }
 
-/// Runs a request up to its first operation.
+/// Runs a request until it proposes its first operation.
 fn until_order(cluster: &mut Cluster, session: &mut Session, request: Request) -> plait_base::Bytes {
     session.start(request).expect("nothing is under way");
     match cluster.nodes[session.slot().at()].run(session) {
@@ -79,7 +79,7 @@ fn read_committed_sees_each_statement_anew_and_still_loses_no_update() {
     let reply = cluster.run(&mut a, vec![add("t", 1, 1), get("t", 1)]).expect("it sees the new row");
     assert_eq!(pairs_of(&reply.results[1]), [(1, 51)]);
     assert_eq!(a.snapshot(), None);
-    // Another row is written meanwhile, in a later snapshot than the first one.
+    // Session `b` writes another row after `a` has taken its first snapshot.
     cluster.run(&mut b, vec![update("t", 2, 60)]).expect("nobody is in its way");
     cluster.run(&mut a, vec![add("t", 2, 1)]).expect("it sees the new row");
     cluster.commit(&mut a).expect("each row was read when it was newest");
@@ -261,7 +261,7 @@ fn a_reply_names_the_newest_position_it_rests_on() {
     assert_eq!(rests_on(&mut cluster, get("t", 2)), Seqno(5));
     let answer = cluster.ask(&mut a, Request::CreateTable(pairs("t").into()));
     assert_eq!(answer.depends_on, Seqno(6), "a commit rests on itself");
-    // A refused definition depends on its own position.
+    // The reply to a refused CREATE TABLE depends on the seqno of that operation.
     let answer = cluster.ask(&mut a, Request::CreateTable(pairs("t").into()));
     assert_eq!(answer.reply, Err(Error::TableExists { table: "t".into() }));
     assert_eq!(answer.depends_on, Seqno(7));
@@ -306,7 +306,8 @@ fn an_unknown_outcome_is_told_as_unknown_and_ends_the_session() {
     let answer = cluster.finish(&mut a);
     assert_eq!(answer.reply, Err(unknown.clone()));
     assert!(answer.hangup);
-    // For ids the outcome is known: the row was not inserted, whether or not the ids were reserved.
+    // If only an id reservation has an unknown outcome, the statement's outcome is known: the row was not
+    // inserted.
     let mut cluster = Cluster::with(&[numbered("n")]);
     let mut b = cluster.session(1);
     until_order(&mut cluster, &mut b, Request::Run(vec![insert_new("n", 1)]));
@@ -527,7 +528,7 @@ fn a_session_has_a_bound_of_prepared_statements() {
         panic!("a select gives rows")
     };
     assert_eq!(rows.rows.values(), [vec![Value::Int(4)]]);
-    // The open transaction continues, and none is begun if there was none.
+    // The statement neither ends an open transaction nor begins a new one.
     assert!(!s.in_transaction());
     cluster.ask(&mut s, Request::Close(made.number)).reply.expect("nothing to say");
     assert_eq!(cluster.ask(&mut s, execute(made.number, 3)).reply.unwrap_err().code().0, 1243);

@@ -1,6 +1,6 @@
 //! Each planted bug must make one of the tests fail.
 //!
-//! A bug is on in a whole process, so this test starts the test binary once for each bug.
+//! A bug is enabled for a whole process, so this test starts the test binary once for each bug.
 
 use plait_store::zoo::{Bug, set};
 use std::process::Command;

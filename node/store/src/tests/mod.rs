@@ -8,7 +8,7 @@ use crate::{Check, Column, ColumnType, Error, TableDef, check::Condition};
 use plait_base::{BootEpoch, ProposalId, Slot};
 use std::sync::Arc;
 
-/// Turns on the planted bug for which this process was started, if there is one.
+/// Enables the planted bug selected for this process, if any.
 fn plant() {
     #[cfg(feature = "zoo")]
     zoo::plant();
@@ -39,7 +39,7 @@ fn pairs(name: &str) -> TableDef {
     }
 }
 
-/// Compiles no condition: no table here has one.
+/// A stub for compiling CHECK conditions; the tables in these tests have none.
 fn no_checks(_: &TableDef, check: &Check) -> Result<Arc<dyn Condition>, Error> {
     Err(Error::Unsupported { what: check.condition.clone() })
 }

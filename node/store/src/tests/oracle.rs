@@ -18,7 +18,7 @@ fn settings() -> Settings {
     Settings { tombstone_seqnos_max: WINDOW, ..Settings::default() }
 }
 
-/// A generated transaction. Positions are given as distances from the newest one.
+/// A generated transaction. Its positions are counted backwards from the newest seqno.
 #[derive(Debug, Clone)]
 struct Draft {
     writes: BTreeMap<i64, (u64, bool)>,
@@ -45,9 +45,9 @@ fn draft() -> impl Strategy<Value = Draft> {
 
 /// The model, which keeps the complete history.
 struct Oracle {
-    /// The state after each seqno, from the creation of the table on.
+    /// The state after each seqno, starting with the creation of the table.
     states: Vec<BTreeMap<i64, i64>>,
-    /// Committed write-sets: seqno and the written keys, each with whether it was deleted.
+    /// Committed write-sets: the seqno and the written keys. A key maps to true if it was deleted.
     history: Vec<(u64, BTreeMap<i64, bool>)>,
     forgotten: Vec<(u64, i64)>,
     horizon: u64,
@@ -121,7 +121,7 @@ fn key_of(id: i64) -> Bytes {
     key::encode(&[Value::Int(id)]).into()
 }
 
-/// The operation of a draft, with the rows that the model had at the time of the read, and the keys that it writes.
+/// Builds a draft's operation from the model's rows at the time of the read. Also returns the written keys.
 fn operation(draft: &Draft, oracle: &Oracle, at: impl Fn(u64) -> u64) -> (Bytes, BTreeMap<i64, bool>) {
     let mut set = WriteSet { tables: vec![(TableId(1), 1)], ..WriteSet::default() };
     let mut wrote = BTreeMap::new();
@@ -300,7 +300,7 @@ fn one_row(change: RowChange, read_at: u64) -> Bytes {
     Op::WriteSet(set).encode()
 }
 
-/// A corrupt node proposes an update of a row that differs from the other nodes' row.
+/// A corrupt node proposes an update, but its copy of the row differs from the copy on the other nodes.
 #[test]
 fn a_row_with_another_hash_is_refused_without_harm() {
     let mut store = Store::new(settings(), 1, no_checks);
@@ -354,7 +354,7 @@ fn tombstones_beyond_their_bytes_are_forgotten_oldest_first() {
             assert_eq!(apply(&mut store, n, &op, 9), Verdict::done(Seqno(n)));
         }
     }
-    // Deletes at 3, 5, 7, 9, 11; three of 9 + 16 bytes are kept.
+    // Rows were deleted at seqnos 3, 5, 7, 9 and 11. Three tombstones of 9 + 16 bytes each are kept.
     assert_eq!(store.horizon(), Seqno(5));
     let late = set(1, 4, RowChange::Insert(row::encode(&[1.into(), 1.into()]).into()));
     assert_eq!(
@@ -365,7 +365,7 @@ fn tombstones_beyond_their_bytes_are_forgotten_oldest_first() {
     assert_eq!(apply(&mut store, n + 2, &fresh, 9), Verdict::done(Seqno(n + 2)));
 }
 
-/// A build with other rules would compute another state from such an operation.
+/// An operation with an unknown rules version is refused, because this build would compute a different state.
 #[test]
 fn an_operation_with_other_rules_is_refused_by_name() {
     let mut store = Store::new(settings(), 1, no_checks);

@@ -1,6 +1,6 @@
-//! Planted bugs that the properties of this crate must detect. The SQL crate's tests detect the others.
+//! Planted bugs that the property tests of this crate must detect. The SQL crate's tests detect the others.
 //!
-//! A bug is on in a whole process, so this test starts the test binary once for each bug.
+//! A bug is enabled for a whole process, so this test starts the test binary once for each bug.
 
 use crate::zoo::{Bug, set};
 use std::process::Command;

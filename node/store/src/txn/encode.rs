@@ -35,7 +35,7 @@ impl Txn {
                             .collect(),
                     },
                     (Some(base), None) => RowChange::Delete { before: row::hash(base) },
-                    // The row was changed back, so it must be unchanged.
+                    // The transaction restored the row's original state, so the key is certified as a read.
                     (None, None) | (Some(_), Some(_)) => {
                         set.reads.push(ReadKey { table, key, read_at, held: false });
                         continue;
@@ -81,7 +81,8 @@ impl Txn {
 }
 
 impl Part {
-    /// Replaces the single reads of this table by one range for each key, with the earliest snapshot of them.
+    /// Merges this table's read keys and ranges into one enclosing range per index. Each range gets the earliest
+    /// snapshot of the merged reads.
     pub(super) fn coarsen(&mut self) {
         let mut spans = BTreeMap::new();
         let keys = self.reads.iter().map(|(key, at)| Range {

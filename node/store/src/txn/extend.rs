@@ -1,7 +1,7 @@
 //! Snapshot extension: moves a transaction's snapshot forward if everything that it read is unchanged.
 //!
-//! So a transaction can continue although a row that it had not read yet was written meanwhile. If a row that it read
-//! was written, it must begin again, so no update is lost.
+//! This lets a transaction continue after a concurrent write to a row that it has not read yet. If it has
+//! already read the row, the transaction must be retried, so no update is lost.
 //! Source: Riegel, Felber, Fetzer, "A Lazy Snapshot Algorithm with Eager Validation", 2006.
 
 use crate::op::{ReadKey, ReadRange, WriteSet};
@@ -12,7 +12,7 @@ use crate::zoo;
 use crate::zoo::Bug;
 use plait_base::{Bytes, Seqno, Slot};
 
-/// Maximum number of tracked keys and ranges. A transaction that read more keeps its snapshot.
+/// Maximum number of tracked keys and ranges. A transaction that reads more cannot extend its snapshot.
 const KEYS_MAX: usize = 256;
 const RANGES_MAX: usize = 32;
 /// Maximum number of keys that are checked in ranges for one extension.
@@ -27,7 +27,7 @@ type Range = (TableId, Option<usize>, Vec<u8>, Option<Vec<u8>>);
 pub(super) struct UnlockedReads {
     keys: Vec<(TableId, Vec<u8>)>,
     ranges: Vec<Range>,
-    /// True if more was read than is tracked, so that the snapshot cannot move.
+    /// True if some reads are not tracked. The snapshot then cannot be extended.
     lost_count: bool,
 }
 
@@ -47,7 +47,7 @@ impl UnlockedReads {
         if let Some((.., last)) =
             self.ranges.last_mut().filter(|last| (last.0, last.1, &last.2) == (table, index, &from))
         {
-            // The same walk was interrupted and continued.
+            // This continues an interrupted scan, so extend its range.
             *last = last.take().zip(to).map(|(a, b)| a.max(b));
         } else if self.ranges.len() < RANGES_MAX {
             self.ranges.push((table, index, from, to));
@@ -60,7 +60,8 @@ impl UnlockedReads {
         self.keys.last().is_some_and(|last| last.0 == table && last.1 == key)
     }
 
-    /// Forgets a key that was read last and is now written by the same statement, because the write is certified.
+    /// Stops tracking `key` if it was the last key read. The same statement now writes the key, and that write is
+    /// certified.
     pub fn written(&mut self, table: TableId, key: &[u8]) {
         if self.is_last(table, key) {
             self.keys.pop();
@@ -101,7 +102,7 @@ impl Txn {
         let place = |set: &mut WriteSet, id: TableId| {
             let table = store.tables.get(&id).filter(|table| table.dropped.is_none())?;
             let version = table.info().schema_version;
-            // A transaction that saw the columns before an ALTER must not see those after it.
+            // A transaction that saw a table's columns before an ALTER must not see the altered columns.
             table.head_at(at).filter(|then| then.info.schema_version == version)?;
             Some(set.tables.iter().position(|table| *table == (id, version)).unwrap_or_else(|| {
                 set.tables.push((id, version));

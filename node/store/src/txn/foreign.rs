@@ -1,10 +1,11 @@
-//! Foreign keys in a transaction: a child row needs its parent, and a deleted or changed parent affects its children.
+//! Foreign keys in a transaction: a child row needs its parent, and a deleted or changed parent affects its
+//! children.
 //!
-//! Invariant: when the write-set is applied, each written row has its parent. A parent that was found is *held*:
-//! certification checks that it still exists, even if it changed. A deleted parent has no other children than those
-//! that the write-set changes, because the range in which they would be is certified as under `FOR UPDATE`.
-//! The effects of a change are applied after it, in slices. The caller runs [`Txn::cascade`] until it is complete,
-//! before the next change.
+//! Invariant: when the write-set is applied, each written row has its parent. A parent that was found is
+//! *held*: certification checks that it still exists, even if it changed. The write-set covers all children
+//! of a deleted parent, because the key range of the children is certified as under `FOR UPDATE`. Cascades
+//! are applied in slices, after the change that causes them. The caller runs [`Txn::cascade`] until it is
+//! complete, before the next change.
 //! Not here: references between table definitions (`crate::foreign`).
 
 use crate::definition::{ForeignKey, Referential};
@@ -33,7 +34,7 @@ pub(super) struct Cascade {
     scan: Scan,
     /// The parent's new values; `None` if it is deleted.
     new: Option<Vec<Value>>,
-    /// Tables that were changed on the way to this cascade.
+    /// Tables whose changes led to this cascade.
     chain: Vec<TableId>,
 }
 
@@ -96,8 +97,8 @@ impl Txn {
         Ok(found)
     }
 
-    /// Returns whether a row exists now, even if it is newer than the snapshot. If so, it must still exist at the
-    /// commit.
+    /// Returns whether a row exists now, even if it is newer than the snapshot. If the row exists, certification
+    /// checks that it still exists at the commit.
     fn hold(&mut self, store: &Store, info: &Arc<TableInfo>, key: &[u8]) -> bool {
         if let Some(write) = self.tables.get(&info.id).and_then(|part| part.writes.get(key)) {
             return write.now.is_some();
@@ -158,7 +159,7 @@ impl Txn {
         Ok(())
     }
 
-    /// Applies the effects of the changes so far; returns false if the budget ended before it was complete.
+    /// Applies the pending cascades; returns false if the budget ran out first.
     pub fn cascade(&mut self, store: &Store, budget: &mut u32) -> Result<bool, Error> {
         while let Some(mut one) = self.cascades.pop() {
             if *budget == 0 {
@@ -177,13 +178,13 @@ impl Txn {
         Ok(true)
     }
 
-    /// Changes the next children; returns whether they were the last.
+    /// Changes the next batch of child rows; returns true if none are left.
     fn batch(&mut self, store: &Store, one: &mut Cascade, budget: &mut u32) -> Result<bool, Error> {
         let child = Arc::clone(&one.child);
         let key = &child.def.foreign[one.key];
         let action = match one.new {
             None => key.on_delete,
-            // A table that was already changed on the way to this one is not changed again.
+            // An update must not cascade back to a table that is already in the chain.
             Some(_) if one.chain.contains(&child.id) => Referential::Restrict,
             Some(_) => key.on_update,
         };
@@ -229,7 +230,7 @@ impl Txn {
         Ok(walk != Walk::Yield)
     }
 
-    /// The definition of a table that refers to one that this transaction changes.
+    /// The definition of a child table whose parent this transaction changes.
     fn table_of(&mut self, store: &Store, id: TableId) -> Result<Arc<TableInfo>, Error> {
         let (at, table) = (self.at(), &store.tables[&id]);
         let then = table.head_at(at).filter(|_| table.exists_at(at));
@@ -247,7 +248,7 @@ impl Txn {
     }
 }
 
-/// A certified scan of the rows with these values.
+/// A certified scan of the rows whose encoded key values equal `place`.
 fn scan(info: &Arc<TableInfo>, path: Path, place: &[u8]) -> Scan {
     let (info, from, to) = (Arc::clone(info), place.to_vec(), Some(key::past(place)));
     let scan = match path {

@@ -1,10 +1,10 @@
-//! Secondary keys in a transaction: the store's index entries, except those of rows that the transaction wrote, and the
-//! transaction's own entries.
+//! Secondary keys in a transaction. The transaction uses its own index entries for rows that it wrote, and
+//! the store's entries for all other rows.
 //!
-//! Invariant: a row is seen under an entry if and only if the row version that this transaction reads has the entry's
-//! values.
-//! A read under lock, or at `SERIALIZABLE`, is certified twice: the rows by their keys, because each may change or
-//! leave the range, and the range, because new rows may enter it.
+//! Invariant: a row is seen under an entry if and only if the row version that this transaction reads has the
+//! entry's values.
+//! A read under lock, or at `SERIALIZABLE`, is certified twice. Each row is certified by its key, because it
+//! may change or leave the range. The range is certified because new rows may enter it.
 
 use crate::error::Error;
 use crate::index::stands;
@@ -37,7 +37,7 @@ enum Seen<'s> {
     Row(&'s [u8], Cow<'s, [u8]>),
     /// No row that the reader can see.
     Nobody,
-    /// A row that is or was under this entry was written after the snapshot.
+    /// The row was written after the snapshot, and it matches this entry either now or in the snapshot.
     Lost(&'s [u8], &'s Entry),
 }
 
@@ -98,7 +98,7 @@ impl Txn {
                 (true, Some(write)) => {
                     write.now.as_deref().map_or(Seen::Nobody, |row| Seen::Row(key, row.into()))
                 }
-                // Rows that this transaction wrote are found by its own entries.
+                // Rows written by this transaction are found through the transaction's own index entries.
                 (false, Some(_)) => Seen::Nobody,
                 _ => match table.rows.get(key) {
                     None => Seen::Nobody,
@@ -161,8 +161,8 @@ impl Txn {
         Ok(ended)
     }
 
-    /// Finds rows, other than `except`, that have the values of `values` in a unique key. Returns their keys and
-    /// indexes, in the order of the indexes.
+    /// Finds rows, other than `except`, that collide with `values` in a unique key. Returns the index position
+    /// and primary key of each, sorted by index position.
     pub fn rivals(
         &mut self,
         store: &Store,
@@ -219,7 +219,7 @@ impl Txn {
         Ok(rivals)
     }
 
-    /// Refuses values that another row has in a unique key.
+    /// Refuses values that would duplicate another row in a unique key.
     pub(super) fn unique(
         &mut self,
         store: &Store,

@@ -22,7 +22,7 @@ impl Txn {
         Ok(())
     }
 
-    /// Undoes all writes since a savepoint, which remains; later ones are removed.
+    /// Undoes all writes since a savepoint. Keeps that savepoint and removes all later ones.
     pub fn back_to(&mut self, name: &str) -> Result<(), Error> {
         let at = self.savepoints.iter().position(|(other, ..)| other == name);
         let at = at.ok_or_else(|| Txn::no_savepoint(name))?;

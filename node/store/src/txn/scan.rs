@@ -16,8 +16,8 @@ use std::collections::btree_map;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
-/// Maximum number of ranges of one table that are certified one by one. Beyond it, the range that contains them is
-/// certified.
+/// Maximum number of ranges per table that are certified individually. Above this limit, the enclosing range
+/// is certified instead.
 const READ_RANGES_MAX: usize = 1_000;
 
 /// Position in a range of keys, kept between two slices of work.
@@ -192,7 +192,7 @@ impl Txn {
             && (last.index, last.read_at, last.foreign) == (index, read_at, foreign)
             && last.from == range.from
         {
-            // The same scan was interrupted and continued.
+            // This continues an interrupted scan, so extend its range.
             last.to = last.to.take().zip(range.to).map(|(a, b)| a.max(b));
             return;
         }
@@ -219,7 +219,7 @@ struct Merged<'a> {
 impl<'a> Merged<'a> {
     #[allow(clippy::type_complexity)]
     fn next(&mut self) -> Option<(&'a [u8], Option<&'a Entry>, Option<&'a Write>)> {
-        // Usually the transaction wrote nothing in this range, or nothing more.
+        // Usually the transaction has no writes in the rest of this range.
         if self.write.is_none() {
             let (key, entry) = self.row.take()?;
             self.row = self.rows.as_mut().and_then(Iterator::next);

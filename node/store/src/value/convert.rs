@@ -53,7 +53,7 @@ pub fn into_column(column: &Column, datum: Datum) -> Result<Value, Error> {
                 _ => number.to_f64(),
             };
             let n = match column.kind {
-                // The shortest decimal that reads as the same 32-bit number.
+                // Uses the shortest decimal that parses back to the same 32-bit float.
                 ColumnType::Float => {
                     let short = n as f32;
                     if short.is_infinite() {
@@ -83,8 +83,9 @@ pub fn into_column(column: &Column, datum: Datum) -> Result<Value, Error> {
     })
 }
 
-/// Rounds a number to `scale` digits after the point; `None` if it has more than `digits` digits. Like MySQL, it
-/// calculates in floating point and leaves the integer part alone, which could otherwise change in its last digits.
+/// Rounds a number to `scale` digits after the point; `None` if it has more than `digits` digits. Like MySQL,
+/// this function calculates in floating point and rounds only the fraction. Otherwise the last digits of the
+/// integer part could change.
 fn scaled(n: f64, digits: u8, scale: u8) -> Option<f64> {
     let unit = 10_f64.powi(scale.into());
     let rounded = n.floor() + ((n - n.floor()) * unit).round_ties_even() / unit;
@@ -108,7 +109,8 @@ fn fixed(column: &Column, datum: &Datum) -> Result<Value, Error> {
     })
 }
 
-/// Converts to a member of an ENUM, by its text or its number, or to members of a SET, by their texts or their bits.
+/// Converts a value to an ENUM member (given by name or number) or to SET members (given by names or a bit
+/// mask).
 fn member(column: &Column, datum: &Datum) -> Result<Value, Error> {
     let members = column.members.as_ref().expect("the caller looked");
     let text = datum.to_text().unwrap_or_default();
@@ -170,7 +172,7 @@ pub fn now(kind: ColumnType, wall: Wall) -> String {
     Moment::of_micros(wall.0 - rest).kept(kind).unwrap_or_default()
 }
 
-/// The value of a column for which an INSERT gives no value, or `DEFAULT`.
+/// The value that a column gets when an INSERT omits it or specifies `DEFAULT`.
 pub fn default_of(column: &Column, auto_increment: bool) -> Result<Value, Error> {
     match &column.default {
         Some(value) => Ok(value.clone()),

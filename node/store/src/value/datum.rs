@@ -1,8 +1,8 @@
 //! The value of an expression, and MySQL's conversions between types.
 //!
-//! An expression may have types that no column has. If a text is used as a number, the number at its beginning counts.
-//! Collation: text is compared by its bytes (`utf8mb4_bin`). Case matters, trailing blanks do not. Keys have the same
-//! order, so a comparison and a key lookup find the same rows.
+//! An expression may have types that no column has. If a text is used as a number, its numeric prefix is
+//! used. Collation: text is compared by its bytes (`utf8mb4_bin`). Case matters, trailing blanks do not. Keys
+//! have the same order, so a comparison and a key lookup find the same rows.
 
 use crate::key::padded;
 use crate::value::{Decimal, Real, Value};
@@ -31,7 +31,7 @@ pub enum Number {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fit {
     Whole,
-    /// Only a part of the value was read: something follows it, or it contains no number or date at all.
+    /// The text has extra characters after the number or date, or contains no number or date at all.
     Part,
 }
 
@@ -135,8 +135,8 @@ impl<'a> Datum<'a> {
         }
     }
 
-    /// Converts to a number, and tells whether the whole value was one; `None` for NULL. Text becomes a floating-point
-    /// number.
+    /// Converts to a number, and reports whether the whole value was numeric; `None` for NULL. Text becomes a
+    /// floating-point number.
     pub fn to_number(&self) -> Option<(Number, Fit)> {
         Some(match self {
             Datum::Null => return None,
@@ -154,8 +154,8 @@ impl<'a> Datum<'a> {
         })
     }
 
-    /// Compares as MySQL does: numbers as numbers, text as text, and text with a number as numbers. `None` if one value
-    /// is NULL. [`Fit::Part`] means that a text was not a number where one was needed.
+    /// Compares as MySQL does: numbers as numbers, text as text, and text with a number as numbers. `None` if one
+    /// value is NULL. [`Fit::Part`] means that a text was used as a number but was not fully numeric.
     #[inline]
     pub fn compare(&self, other: &Datum) -> Option<(Ordering, Fit)> {
         use Datum::{Bytes, Int, Null, Text};
@@ -178,7 +178,7 @@ impl<'a> Datum<'a> {
         })
     }
 
-    /// The exact number, if the value is one or a text that contains only one.
+    /// Returns the exact number for an integer, a decimal, or a text that contains only such a number.
     pub fn exact(&self) -> Option<Decimal> {
         match self {
             Datum::Int(n) => Some(Decimal::from(*n)),
@@ -200,7 +200,7 @@ impl<'a> Datum<'a> {
         }
     }
 
-    /// Appends bytes that sort as the values of one type do, for sorting and grouping.
+    /// Appends an encoding for sorting and grouping. For values of the same type, byte order matches value order.
     #[inline]
     pub fn push_sortable(&self, out: &mut Vec<u8>) {
         match self {
@@ -303,8 +303,8 @@ pub fn leading_number(text: &str) -> (f64, Fit) {
     (n, if rest.is_empty() { Fit::Whole } else { Fit::Part })
 }
 
-/// Formats a floating-point number as MySQL does: the shortest digits that read as the same number, with an exponent if
-/// the number has more than 15 places before or after the point.
+/// Formats a floating-point number as MySQL does: with the fewest digits that parse back to the same number.
+/// Uses an exponent if the number has more than 15 places before or after the point.
 pub fn double(n: f64) -> String {
     if n == 0.0 {
         return if n.is_sign_negative() { "-0".into() } else { "0".into() };

@@ -2,7 +2,7 @@
 //!
 //! Source: Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms".
 
-/// Year, month and day of a day.
+/// Converts days since 1970-01-01 to (year, month, day).
 pub fn civil(days: i64) -> (i64, i64, i64) {
     // The count starts at 0000-03-01, so that a leap day is the last day of its year.
     let days = days + 719_468;
@@ -16,7 +16,7 @@ pub fn civil(days: i64) -> (i64, i64, i64) {
     (year + era * 400 + i64::from(month <= 2), month, day)
 }
 
-/// The day of a date.
+/// Converts a date to days since 1970-01-01.
 pub fn days(year: i64, month: i64, day: i64) -> i64 {
     let year = if month <= 2 { year - 1 } else { year };
     let era = year.div_euclid(400);

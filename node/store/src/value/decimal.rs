@@ -11,18 +11,19 @@ use std::hash::{Hash, Hasher};
 
 /// Maximum number of digits after the point. MySQL has the same limit.
 pub const SCALE_MAX: u8 = 30;
-/// Number of digits that a quotient shows in addition to its dividend's.
+/// A quotient shows `QUOTIENT_DIGITS` more digits after the point than its dividend.
 const QUOTIENT_DIGITS: u8 = 4;
-/// Number of digits in one of MySQL's words.
+/// Number of decimal digits that MySQL stores in one word.
 const GROUP: u8 = 9;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Decimal {
-    /// The units, low half first. An `i128` would need an alignment of 16 bytes, and make every cell and expression
-    /// half as large again.
+    /// The units, low half first. An `i128` would need an alignment of 16 bytes, and make every cell and
+    /// expression 50% larger.
     halves: [u64; 2],
     scale: u8,
-    /// Number of digits after the point that are shown, at most `scale`. The others only improve later results.
+    /// Number of digits after the point that are shown, at most `scale`. The hidden digits only make later
+    /// calculations more precise.
     shown: u8,
 }
 
@@ -80,8 +81,8 @@ impl Decimal {
         if self.scale > scale { Decimal { shown: scale, ..self } } else { self.round(scale) }
     }
 
-    /// The shortest decimal that reads as this double, rounded to `scale` digits after the point, half away from zero.
-    /// `None` if it does not fit.
+    /// The shortest decimal that parses back to `n`, rounded to `scale` digits after the point, half away from
+    /// zero. `None` if it does not fit.
     pub fn of_double(n: f64, scale: u8) -> Option<Decimal> {
         let text = format!("{n:e}");
         let (digits, exponent) = text.split_once('e')?;
@@ -147,7 +148,8 @@ impl Decimal {
         Some((up(self)?, up(other)?, scale))
     }
 
-    /// Applies `of` to both numbers; if the result does not fit, to their shown digits.
+    /// Applies `of` to both numbers. If the result overflows, retries with the numbers rounded to their shown
+    /// digits.
     fn with(self, other: Decimal, of: impl Fn(Decimal, Decimal) -> Option<Decimal>) -> Option<Decimal> {
         of(self, other).or_else(|| of(self.shown(), other.shown()))
     }
@@ -280,7 +282,7 @@ impl Decimal {
         self.whole_shown().to_string().parse().unwrap_or(f64::NAN)
     }
 
-    /// Encodes the number in 32 bytes whose order is the order of the numbers.
+    /// Encodes the number as 32 bytes with the same sort order.
     pub fn sortable(self) -> [u8; 32] {
         let whole = self.floor();
         let by = power(self.scale).expect("a scale of 30 has a power of ten");

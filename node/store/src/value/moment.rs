@@ -1,6 +1,6 @@
-//! Dates and times: parsing them as MySQL does, and the text in which columns store them.
+//! Dates and times: parsing them as MySQL does, and the text format in which they are stored.
 //!
-//! A date that is written with all its digits sorts as text in the order of time, so columns store text.
+//! Zero-padded dates sort chronologically when compared as text, so columns store text.
 //! Invariant: all values of one column have the same length, so they sort by time.
 //! Not here: negative TIME values, or those above 24 hours, and time zones other than UTC.
 
@@ -47,7 +47,7 @@ fn fit(rest: &[u8]) -> Fit {
     if rest.trim_ascii().is_empty() { Fit::Whole } else { Fit::Part }
 }
 
-/// The century of a two-digit year, which is from 1970 to 2069.
+/// The century to add to a two-digit year. Such years stand for 1970 to 2069.
 fn century(year: i64) -> i64 {
     if year < 70 { 2000 } else { 1900 }
 }
@@ -105,7 +105,7 @@ impl Moment {
         Some((Moment { date: Some(date), clock, micros }, fit(rest)))
     }
 
-    /// Parses a time of day (`12:34:56.5`, `12:34`, `123456`), or takes that of a date with a time.
+    /// Parses a time of day (`12:34:56.5`, `12:34`, `123456`), or extracts the time from a date-time.
     fn read_clock(text: &str) -> Option<(Moment, Fit)> {
         let mut rest = text.trim_ascii().as_bytes();
         let run = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
@@ -127,7 +127,7 @@ impl Moment {
         Some((Moment { date: None, clock: Some(clock?), micros: fraction(&mut rest) }, fit(rest)))
     }
 
-    /// The date whose digits form a number: 20240229, 240229, 20240229123456.
+    /// Reads a number as a date: 20240229, 240229, 20240229123456.
     fn of_digits(n: i128, micros: i64) -> Option<Moment> {
         let n = i64::try_from(n).ok().filter(|n| *n > 0)?;
         let (day, clock) = if n > 99_991_231 { (n / 1_000_000, Some(n % 1_000_000)) } else { (n, None) };
@@ -143,7 +143,7 @@ impl Moment {
         Some(Moment { date: Some(date), clock, micros: if clock.is_some() { micros } else { 0 } })
     }
 
-    /// Converts a value to a date or time of this type, and tells whether the whole value was one.
+    /// Converts a value to a date or time of type `kind`, and reports whether the whole value was parsed.
     pub fn of(datum: &Datum, kind: ColumnType) -> Option<(Moment, Fit)> {
         let n = match datum {
             Datum::Null => return None,
@@ -169,12 +169,12 @@ impl Moment {
         Moment::of_digits(whole, micros.min(999_999)).map(|moment| (moment, Fit::Whole))
     }
 
-    /// Parses a text that contains nothing else.
+    /// Parses a text that contains only a date or time.
     pub fn parse(text: &str, kind: ColumnType) -> Option<Moment> {
         Moment::of(&Datum::text(text), kind).filter(|(_, fit)| *fit == Fit::Whole).map(|(moment, _)| moment)
     }
 
-    /// The number that the digits form, such as 20240229123456, with the fraction of the second.
+    /// The date or time as a number, such as 20240229123456, including fractional seconds.
     pub fn digits(&self) -> Decimal {
         let clock = self.clock.map(|(hour, minute, second)| (hour * 100 + minute) * 100 + second);
         let whole = match (self.date.map(|(year, month, day)| (year * 100 + month) * 100 + day), clock) {
@@ -214,7 +214,8 @@ impl Moment {
         format!("{clock}.{:.width$}", format!("{:06}", self.micros), width = usize::from(digits.min(6)))
     }
 
-    /// The text that a column of this type stores, rounded to its digits; `None` if a part is missing.
+    /// The stored text for a column of type `kind`, rounded to the column's precision; `None` if a required date
+    /// or time part is missing.
     pub fn kept(&self, kind: ColumnType) -> Option<String> {
         let rounded = |digits: u8| {
             let step = 10_i64.pow(6 - u32::from(digits.min(6)));
@@ -234,8 +235,8 @@ impl Moment {
         }
     }
 
-    /// Text for a comparison with stored values of this type: it sorts among them by time. No digit is rounded away.
-    /// `None` if a part is missing.
+    /// Returns text that compares chronologically with stored values of type `kind`, without rounding. `None` if
+    /// a required date or time part is missing.
     pub fn compared(&self, kind: ColumnType) -> Option<String> {
         let shown = match kind {
             ColumnType::DateTime { digits } | ColumnType::Timestamp { digits } => digits.min(6),
@@ -253,7 +254,7 @@ impl Moment {
     }
 }
 
-/// An invalid date is compared as this text, which is below all dates.
+/// Stands in for an invalid date in comparisons. It sorts before all valid dates.
 pub const NONE: &str = "0000-00-00";
 
 /// Returns whether a column of this type stores dates or times.

@@ -1,18 +1,20 @@
-//! `mysql_native_password` and `caching_sha2_password`: the client proves that it knows a password, and the server
-//! stores only hashes.
+//! `mysql_native_password` and `caching_sha2_password`: the client proves that it knows a password, and the
+//! server stores only hashes.
 //!
-//! The server stores `SHA1(SHA1(password))`. The client sends `SHA1(password) XOR SHA1(salt ‖ SHA1(SHA1(password)))`.
-//! The server computes the second operand from the stored hash and removes it. The SHA-1 hash of the rest must be the
-//! stored hash. This is weak, because SHA-1 is, and the stored hashes have no salt. It is supported because every
-//! client knows it.
+//! The server stores `SHA1(SHA1(password))`. The client sends
+//! `SHA1(password) XOR SHA1(salt ‖ SHA1(SHA1(password)))`. The server computes the second operand from the
+//! stored hash and removes it by XOR. The SHA-1 hash of the result must equal the stored hash. This method is
+//! weak, because SHA-1 is weak and the stored hashes have no salt. It is supported because every client knows
+//! it.
 
 use sha1::{Digest, Sha1};
 
 /// Name of the native plugin in the protocol.
 pub const NATIVE: &str = "mysql_native_password";
 
-/// The other supported plugin, but only its fast authentication. The server stores `SHA256(SHA256(password))` of each
-/// user from the beginning. So full authentication, in which the client must send its password, is never needed.
+/// Name of the SHA-256 plugin. Only its fast authentication is supported. The server stores
+/// `SHA256(SHA256(password))` of each user from the beginning. So full authentication, in which the client
+/// must send its password, is never needed.
 pub const SHA2: &str = "caching_sha2_password";
 
 /// Size of a connection's salt, the random challenge to the client, in bytes.
@@ -28,7 +30,7 @@ pub fn stored(password: &str) -> Stored {
     (!password.is_empty()).then(|| (sha1(&[&sha1(&[password])]), sha2(&[&sha2(&[password])])))
 }
 
-/// Returns whether this password has the stored hashes `kept`. The comparison has no branch on the bytes, so its
+/// Returns whether `password` matches the stored hashes `kept`. The comparison runs in constant time, so its
 /// duration reveals nothing.
 pub fn is(password: &str, kept: &Stored) -> bool {
     match (stored(password), kept) {
@@ -39,7 +41,7 @@ pub fn is(password: &str, kept: &Stored) -> bool {
     }
 }
 
-/// The native plugin's answer of a client to a salt. A server needs it only in tests.
+/// Computes a client's response to `salt` for the native plugin. The server needs this only in tests.
 pub fn scramble(password: &str, salt: &[u8; SALT_BYTES]) -> Vec<u8> {
     let Some((kept, _)) = stored(password) else { return Vec::new() };
     let once = sha1(&[password.as_bytes()]);
@@ -69,7 +71,7 @@ pub fn proves(answer: &[u8], salt: &[u8; SALT_BYTES], kept: &Stored) -> bool {
     sha1(&[&once]).iter().zip(kept).fold(0, |differ, (a, b)| differ | (a ^ b)) == 0
 }
 
-/// The SHA-256 plugin's answer of a client to a salt.
+/// Computes a client's response to `salt` for the SHA-256 plugin.
 pub fn scramble_sha2(password: &str, salt: &[u8; SALT_BYTES]) -> Vec<u8> {
     let Some((_, kept)) = stored(password) else { return Vec::new() };
     let once = sha2(&[password.as_bytes()]);

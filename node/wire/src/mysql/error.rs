@@ -1,8 +1,8 @@
 //! Errors that end a connection.
 
 /// An error after which the connection cannot continue, because the client does not follow the protocol. When
-/// [`Connection::next`](super::Connection::next) returns one, the ERR packet for the client is already in the output.
-/// Write the output, then close the socket.
+/// [`Connection::next`](super::Connection::next) returns this error, the ERR packet for the client is already
+/// in the output. Write the output, then close the socket.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("got a packet of {got} bytes, and max_allowed_packet is {max}; send less at once, or raise it")]

@@ -1,7 +1,7 @@
 //! Constants of the protocol, under MySQL's names. Source: MySQL's `include/mysql_com.h`, as documented in "MySQL
 //! Server Doxygen, Client/Server Protocol".
 
-/// Capabilities of client and server. A connection uses those that both have.
+/// Capability flags. A connection uses the capabilities that both client and server support.
 pub mod cap {
     pub const LONG_PASSWORD: u32 = 1;
     /// Affected rows are the rows that were found, not only those that were changed.
@@ -13,7 +13,7 @@ pub mod cap {
     pub const INTERACTIVE: u32 = 1 << 10;
     pub const SSL: u32 = 1 << 11;
     pub const TRANSACTIONS: u32 = 1 << 13;
-    /// The client can answer a salt of 20 bytes. Since 5.7 the name is "reserved 2"; all clients send it.
+    /// The client supports a 20-byte salt. Since MySQL 5.7 this flag is named "reserved 2"; all clients set it.
     pub const SECURE_CONNECTION: u32 = 1 << 15;
     pub const MULTI_STATEMENTS: u32 = 1 << 16;
     pub const MULTI_RESULTS: u32 = 1 << 17;

@@ -68,7 +68,8 @@ fn copied(out: &mut String, body: &[u8], at: usize, end: usize) -> Result<usize,
     Ok(end)
 }
 
-/// Copies a comment. Invalid bytes are replaced, because only hints in a comment have a meaning, and these are text.
+/// Copies a comment, replacing invalid UTF-8. This is harmless: only hints matter in a comment, and hints are
+/// valid text.
 fn comment(out: &mut String, body: &[u8], at: usize, opening: usize, closing: &[u8]) -> usize {
     let found = body[at + opening..].windows(closing.len()).position(|bytes| bytes == closing);
     let end = found.map_or(body.len(), |n| at + opening + n + closing.len());

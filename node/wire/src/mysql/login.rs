@@ -1,4 +1,4 @@
-//! The server's greeting, and the client's login: after it has connected, and when it changes its user.
+//! The server's greeting and the client's login, both on a new connection and on a change of user.
 
 use super::auth::{self, SALT_BYTES, Stored};
 use super::error::Error;
@@ -16,7 +16,7 @@ pub struct Login {
     pub user: String,
     /// The requested database; `None` if the client named none.
     pub database: Option<String>,
-    /// The client's connection attributes (`_client_name`, `program_name`, …), in its order.
+    /// The client's connection attributes (`_client_name`, `program_name`, …), in the order sent.
     pub attributes: Vec<(String, String)>,
     /// Number of the client's character set and collation.
     pub charset: u8,
@@ -73,7 +73,7 @@ impl Greeting<'_> {
     }
 }
 
-/// A login as in the client's packet, and the plugin that computed its answer.
+/// A parsed login packet, with the plugin that computed the client's authentication response.
 pub struct Asked {
     pub caps: u32,
     pub login: Login,
@@ -82,13 +82,13 @@ pub struct Asked {
 }
 
 impl Asked {
-    /// Returns whether the answer can be from the SHA-256 plugin.
+    /// Returns whether the authentication response may come from the SHA-256 plugin.
     pub fn sha2(&self) -> bool {
         self.plugin.as_ref().is_some_and(|name| name == auth::SHA2.as_bytes())
             && self.login.answer.len() == 32
     }
 
-    /// Returns whether the answer can be from the native plugin.
+    /// Returns whether the authentication response may come from the native plugin.
     pub fn native(&self) -> bool {
         self.plugin.as_ref().is_none_or(|name| name == auth::NATIVE.as_bytes())
             && matches!(self.login.answer.len(), 0 | SALT_BYTES)
@@ -97,7 +97,7 @@ impl Asked {
 
 /// Parses the first packet of a client.
 pub fn response(packet: &Packet, salt: &[u8; SALT_BYTES]) -> Result<Asked, Error> {
-    // The first byte is the lowest of the capabilities.
+    // The first byte is the low byte of the capability flags.
     let low = packet.head.ok_or(Error::Handshake { why: "it is empty" })?;
     let mut fields = Fields(&packet.body);
     let cut = || Error::Handshake { why: "it ends too soon" };

@@ -1,14 +1,15 @@
-//! The server side of the MySQL client/server protocol: handshake 10, two methods of authentication ([`auth`]), the
-//! text protocol and prepared statements.
+//! The server side of the MySQL client/server protocol: handshake 10, two methods of authentication
+//! ([`auth`]), the text protocol and prepared statements.
 //!
-//! The client sends a command, and the server answers with one or more packets, whose numbers continue those of the
-//! command. Only then is the next command processed, even if it arrived long before (pipelining). [`Connection`] keeps
-//! this order; it knows nothing of users or SQL.
-//! Invariant: at most one command is open, and each answer belongs to the open command. Whatever bytes arrive, memory
+//! The client sends a command, and the server answers with one or more packets, which continue the command's
+//! sequence numbers. The next command is processed only after that answer, even if it arrived long before
+//! (pipelining). [`Connection`] keeps this order; it knows nothing of users or SQL.
+//! Invariant: at most one command is open, and each answer belongs to the open command. For any input, memory
 //! is limited to one packet of `packet_bytes_max` and the bytes of one `feed`, if the caller obeys
 //! [`Connection::wants`].
 //! Not here: sockets, time-outs, users, sessions (the host).
-//! Source: MySQL Server Doxygen, "Client/Server Protocol"; MariaDB Knowledge Base, "Clients & Utilities, Protocol".
+//! Source: MySQL Server Doxygen, "Client/Server Protocol"; MariaDB Knowledge Base, "Clients & Utilities,
+//! Protocol".
 //!
 //! ```
 //! use plait_wire::mysql::{Cell, Column, ColumnKind, Command, Connection, Event, Hello, Okay, auth};
@@ -80,7 +81,7 @@ pub struct Hello<'a> {
 /// Maximum size of a packet from a client that is not logged in yet, in bytes.
 pub const LOGIN_BYTES_MAX: usize = 128 << 10;
 
-/// A request of the client. Answer it before you ask for the next one, unless it has no answer.
+/// A client request. If it needs an answer, answer it before you fetch the next request.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Event {
     /// Answer with [`Connection::ok`], [`Connection::deny`], or [`Connection::err`] (such as 1049, unknown database).
@@ -89,8 +90,9 @@ pub enum Event {
     Command(Command),
 }
 
-/// A command. Those that do not need the host are answered within [`Connection::next`] and are not returned: COM_PING,
-/// COM_SET_OPTION, COM_STMT_RESET, COM_STMT_SEND_LONG_DATA, and unknown ones (1047).
+/// A client command. Commands that do not need the host are answered within [`Connection::next`] and are not
+/// returned: COM_PING, COM_SET_OPTION, COM_STMT_RESET, COM_STMT_SEND_LONG_DATA, and unknown commands (error
+/// 1047).
 #[derive(Debug, Clone, PartialEq)]
 pub enum Command {
     /// SQL text: one statement, or several if [`Connection::multi_statements`].
@@ -99,7 +101,7 @@ pub enum Command {
     InitDb(String),
     /// Requests the columns of a table whose names match the pattern (empty: all). Answer with [`Connection::fields`].
     FieldList { table: String, pattern: String },
-    /// Requests a line of statistics for people. Answer with [`Connection::text`].
+    /// Requests a human-readable line of statistics. Answer with [`Connection::text`].
     Statistics,
     /// Rolls back, and resets all settings of the session. Answer with [`Connection::ok`].
     ResetConnection,
@@ -113,12 +115,12 @@ pub enum Command {
     Quit,
 }
 
-/// The state of a connection: the next packet that is expected, or the answer that is missing.
+/// The state of a connection: which packet or answer it is waiting for.
 #[derive(Debug)]
 enum Phase {
     /// The greeting was sent, and the client's first packet is expected.
     Greeted,
-    /// The client was asked for an answer of the native plugin.
+    /// The client was asked to authenticate with the native plugin instead.
     Switching(Box<Asked>),
     /// A login waits for the answer of the host.
     Entering,
@@ -140,7 +142,7 @@ pub struct Connection {
     /// Bytes that arrived before the login was decided.
     held: Vec<u8>,
     let_in: bool,
-    /// The error that ends the connection after the packets before it are processed.
+    /// An error that ends the connection once all earlier packets are processed.
     broken: Option<Error>,
     /// Sequence number of the next packet in either direction.
     seq: u8,
@@ -194,7 +196,7 @@ impl Connection {
         packet::end(out, at, &mut 0);
     }
 
-    /// Accepts received bytes, divided anywhere. Does nothing if the connection is closed or broken.
+    /// Accepts received bytes in chunks of any size. Does nothing if the connection is closed or broken.
     pub fn feed(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() && self.broken.is_none() && !self.closed() {
             // The maximum size of the next packet depends on the login, which is not decided yet.
@@ -214,8 +216,8 @@ impl Connection {
         self.broken.is_none() && self.waiting.is_empty() && self.held.is_empty() && !self.closed()
     }
 
-    /// Returns whether no packet is incomplete and no answer is missing. Then the connection can be closed without
-    /// loss, because it is idle or for a shutdown.
+    /// Returns true if there is no partial packet and no unanswered command. An idle time-out or a shutdown can
+    /// then close the connection without loss.
     pub fn idle(&self) -> bool {
         matches!(self.phase, Phase::Ready)
             && self.waiting.is_empty()
@@ -248,8 +250,8 @@ impl Connection {
         self.status |= if autocommit { status::AUTOCOMMIT } else { 0 };
     }
 
-    /// Returns the next request of the client, if it is complete and the previous one was answered. Always send the
-    /// bytes in `out`, even after `None`: they may be the answer to a ping. Nothing follows an error.
+    /// Returns the next request of the client, if it is complete and the previous one was answered. Always send
+    /// the bytes in `out`, even after `None`: they may be the answer to a ping. No more events follow an error.
     pub fn next(&mut self, out: &mut Vec<u8>) -> Option<Result<Event, Error>> {
         loop {
             if matches!(self.phase, Phase::Entering | Phase::Answering | Phase::Closed) {
@@ -308,8 +310,8 @@ impl Connection {
         }
     }
 
-    /// Passes a login to the host if a supported plugin computed its answer. Otherwise asks the client to use the
-    /// native plugin.
+    /// Passes a login to the host if the client used a supported plugin. Otherwise asks the client to switch to
+    /// the native plugin.
     fn enter(&mut self, asked: Asked, out: &mut Vec<u8>) -> Option<Event> {
         if asked.sha2() {
             self.sha2 = true;
@@ -453,7 +455,7 @@ impl Connection {
         }
     }
 
-    /// COM_SET_OPTION only turns several statements in one query on (0) or off (1).
+    /// Handles COM_SET_OPTION, which only turns multi-statement queries on (0) or off (1).
     fn set_option(&mut self, body: &[u8], out: &mut Vec<u8>) {
         match Fields(body).u16() {
             Some(option @ (0 | 1)) => {
@@ -473,7 +475,8 @@ impl Connection {
         self.okay(0, okay, more, out);
     }
 
-    /// Reports an error. This is also allowed between rows, and ends the answer. After a login it ends the connection.
+    /// Reports an error, which ends the answer. It may also be sent between rows. An error in reply to a login
+    /// ends the connection.
     pub fn err(&mut self, code: u16, state: &str, message: &str, out: &mut Vec<u8>) {
         self.due();
         self.packet(out, |out| err(out, code, state, message));
@@ -518,7 +521,7 @@ impl Connection {
         self.packet(out, |out| prepared::row(out, kinds, cells));
     }
 
-    /// Answers [`Command::Prepare`] with the statement's number, its number of `?`, and the columns of its result.
+    /// Answers [`Command::Prepare`] with the statement's id, its parameter count, and the columns of its result.
     pub fn prepared(&mut self, number: u32, params: u16, columns: &[Column], out: &mut Vec<u8>) {
         self.due();
         self.statements.add(number, params);
@@ -597,7 +600,8 @@ impl Connection {
         self.turn_over(more);
     }
 
-    /// Ends rows or a list: with EOF, or with an OK for clients that expect one instead.
+    /// Ends a list of rows or columns with an EOF packet, or with an OK packet if the client expects that
+    /// instead.
     fn end(&mut self, warnings: u16, more: bool, out: &mut Vec<u8>) {
         if self.caps & cap::DEPRECATE_EOF != 0 {
             return self.okay(0xfe, &Okay { warnings, ..Okay::default() }, more, out);

@@ -29,7 +29,7 @@ enum At {
     Part { left: usize, last: bool },
 }
 
-/// Assembles packets from received bytes, which may be divided anywhere.
+/// Assembles packets from bytes that arrive in chunks of any size.
 #[derive(Debug)]
 pub struct Packets {
     bytes_max: usize,
@@ -70,7 +70,7 @@ impl Packets {
                         now = after;
                     }
                     if *left == 0 && *last && packet.body.is_empty() {
-                        // Most packets arrive at once, so exactly the needed memory is reserved.
+                        // Most packets arrive in one piece, so reserve exactly the memory needed.
                         packet.body.reserve_exact(now.len());
                     }
                     packet.body.extend_from_slice(now);

@@ -1,8 +1,8 @@
-//! Prepared statements in the protocol: the values of COM_STMT_EXECUTE, and binary rows.
+//! Prepared statements in the protocol: the parameters of COM_STMT_EXECUTE, and binary rows.
 //!
-//! Invariant: a connection stores only the numbers of its statements, the types of their values as they were last sent,
-//! and values that are sent in pieces. All these values together have at most `packet_bytes_max` bytes.
-//! Not here: cursors. A client that requests one gets all rows at once, as the protocol allows.
+//! Invariant: a connection stores only its statement ids, the most recently sent parameter types, and values
+//! that are sent in pieces. All these values together have at most `packet_bytes_max` bytes.
+//! Not here: cursors. A client that requests a cursor gets all rows at once, as the protocol allows.
 
 use super::error::Error;
 use super::flag::kind;
@@ -169,7 +169,7 @@ fn value(kind: u8, unsigned: bool, fields: &mut Fields<'_>) -> Result<Result<Par
         }
         kind::FLOAT => {
             let n = f32::from_bits(fields.u32().ok_or_else(cut)?);
-            // The shortest decimal that reads as the same 32-bit number: 0.1 and not 0.10000000149.
+            // Uses the shortest decimal that parses back to the same 32-bit float: 0.1, not 0.10000000149.
             Param::Double(n.to_string().parse().unwrap_or(f64::from(n)))
         }
         kind::DOUBLE => Param::Double(f64::from_bits(fields.u64().ok_or_else(cut)?)),
@@ -267,7 +267,7 @@ fn value_out(out: &mut Vec<u8>, kind: ColumnKind, cell: Cell<'_>) {
     }
 }
 
-/// The numbers in the text of a date or time. The last one is the number of microseconds.
+/// Splits the text of a date or time into its numeric fields. The last element holds the microseconds.
 fn numbers(text: &str) -> [u32; 7] {
     let mut numbers = [0; 7];
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));

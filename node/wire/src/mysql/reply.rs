@@ -8,7 +8,7 @@ pub struct Okay<'a> {
     pub affected: u64,
     pub insert_id: u64,
     pub warnings: u16,
-    /// Message for people, such as "Rows matched: 1  Changed: 1  Warnings: 0".
+    /// Human-readable message, such as "Rows matched: 1  Changed: 1  Warnings: 0".
     pub info: &'a str,
     /// Position of the commit, as `uuid:seqno`. It is sent only to clients that track the session state.
     pub gtid: Option<&'a str>,
@@ -36,21 +36,21 @@ pub enum ColumnKind {
         unsigned: bool,
         width: u8,
     },
-    /// Text of at most this many characters.
+    /// Text with a maximum length in characters.
     Text {
         chars_max: u32,
     },
-    /// Bytes, at most this many.
+    /// A byte string with a maximum length.
     Bytes {
         bytes_max: u32,
     },
     TinyText,
     TinyBlob,
-    /// CHAR with this many characters.
+    /// CHAR, with its length in characters.
     Char {
         chars: u32,
     },
-    /// BINARY with this many bytes.
+    /// BINARY, with its length in bytes.
     Binary {
         bytes: u32,
     },
@@ -61,7 +61,7 @@ pub enum ColumnKind {
     },
     /// A floating point number of 64 bits.
     Double,
-    /// A date and time, with this many digits of the seconds' fraction.
+    /// A date and time with `digits` digits of fractional seconds.
     DateTime {
         digits: u8,
     },
@@ -109,7 +109,7 @@ impl ColumnKind {
                 let flags = column::NUM | column::BINARY;
                 (kind::NEWDECIMAL, u32::from(digits) + point + 1, scale, flags, charset::BINARY)
             }
-            // 31 decimals mean that the number of digits after the point is not fixed.
+            // A `decimals` value of 31 means that the number of digits after the point is not fixed.
             ColumnKind::Double => (kind::DOUBLE, 23, 31, column::NUM | column::BINARY, charset::BINARY),
             // A client shows as many digits as are announced here.
             ColumnKind::DateTime { digits } => {

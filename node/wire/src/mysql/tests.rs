@@ -382,7 +382,8 @@ fn a_packet_longer_than_one_part_comes_and_goes_whole() {
     }
 }
 
-/// Events and output of a connection that receives these bytes in pieces of these lengths.
+/// Feeds `bytes` to a connection in chunks whose lengths are given by `pieces`. Returns the events and the
+/// output.
 fn talk(bytes: &[u8], pieces: &[usize]) -> (Vec<String>, Vec<u8>) {
     let (mut conn, mut out) = greeted();
     let mut seen = Vec::new();

@@ -18,7 +18,8 @@ pub enum Answer {
 }
 
 impl Answer {
-    /// Takes one answer from the beginning of `bytes`. `None`: it is not complete yet, and nothing was taken.
+    /// Takes one answer from the front of `bytes`. Returns `None` and consumes nothing if the answer is
+    /// incomplete.
     pub fn read(bytes: &mut &[u8]) -> Result<Option<Answer>, Error> {
         Ok(Answer::nested(bytes, 0)?.map(|(answer, rest)| {
             *bytes = rest;
@@ -62,7 +63,7 @@ impl Answer {
         Ok(Some((answer, rest)))
     }
 
-    /// The answer as a number, also if it was sent as a string.
+    /// The answer as a number, even if it was sent as a string.
     pub fn number(&self) -> Option<i64> {
         match self {
             Answer::Integer(n) => Some(*n),

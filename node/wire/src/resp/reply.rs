@@ -2,10 +2,12 @@
 
 use std::io::Write;
 
-/// Size beyond which no further value is added to the answers. A short command can ask for a large value many times.
+/// Once a reply exceeds this size, no more values are added. The limit is needed because a short command can
+/// request a large value many times.
 const BYTES_MAX: usize = 1 << 30;
 
-/// The answers to one or more commands, as bytes. In RESP2 each type of RESP3 has the form that older clients know.
+/// The encoded answers to one or more commands. In RESP2, each RESP3 type is written in a form that older
+/// clients understand.
 #[derive(Debug, Default, Clone)]
 pub struct Reply {
     pub bytes: Vec<u8>,
@@ -63,7 +65,7 @@ impl Reply {
     fn clean_line(&mut self, kind: u8, text: &[u8]) {
         let start = self.bytes.len() + 1;
         self.line(kind, text);
-        // A line end inside would end the answer.
+        // A line break inside the text would end the answer early.
         let end = self.bytes.len() - 2;
         self.bytes[start..end]
             .iter_mut()
@@ -105,12 +107,12 @@ impl Reply {
         self.bulk(&text[..length]);
     }
 
-    /// The missing value of a command that answers with a string or a number.
+    /// Writes null for a command that normally returns a string or a number.
     pub fn nil(&mut self) {
         self.bytes.extend_from_slice(if self.three { b"_\r\n" } else { b"$-1\r\n" });
     }
 
-    /// The missing value of a command that answers with a list.
+    /// Writes null for a command that normally returns a list.
     pub fn nil_array(&mut self) {
         self.bytes.extend_from_slice(if self.three { b"_\r\n" } else { b"*-1\r\n" });
     }
@@ -122,12 +124,12 @@ impl Reply {
         }
     }
 
-    /// `n` answers follow.
+    /// Begins an array of `n` elements.
     pub fn array(&mut self, n: usize) {
         self.head(b'*', n as i64);
     }
 
-    /// `n` pairs of answers follow. In RESP2 it is an array of twice as many.
+    /// Begins a map of `n` pairs. In RESP2 this is an array of `2 * n` elements.
     pub fn map(&mut self, n: usize) {
         match self.three {
             true => self.head(b'%', n as i64),
@@ -135,12 +137,12 @@ impl Reply {
         }
     }
 
-    /// `n` different answers follow, in any order.
+    /// Begins an unordered set of `n` distinct elements.
     pub fn set(&mut self, n: usize) {
         self.head(if self.three { b'~' } else { b'*' }, n as i64);
     }
 
-    /// A message that answers no command, with `n` parts.
+    /// Begins a push message of `n` elements. A push message is not the answer to a command.
     pub fn push(&mut self, n: usize) {
         self.head(if self.three { b'>' } else { b'*' }, n as i64);
     }
@@ -149,7 +151,7 @@ impl Reply {
         self.number(&double(n));
     }
 
-    /// A number with 17 decimal places and without zeros at the end.
+    /// Writes a number with 17 decimal places, omitting trailing zeros.
     pub fn decimal(&mut self, n: f64) {
         let text = format!("{n:.17}");
         self.number(match text.trim_end_matches('0').trim_end_matches('.') {
@@ -183,7 +185,7 @@ impl Reply {
         }
     }
 
-    /// Text for people. `format` has three letters, such as `txt`.
+    /// Writes human-readable text. `format` has three letters, such as `txt`.
     pub fn verbatim(&mut self, format: &str, text: &[u8]) {
         if !self.three {
             return self.bulk(text);
@@ -196,16 +198,16 @@ impl Reply {
     }
 }
 
-/// A number with 17 significant digits and without zeros at the end, as C's `%.17g`.
+/// Formats a number with 17 significant digits and no trailing zeros, like C's `%.17g`.
 pub fn double(n: f64) -> String {
-    // Most scores are integers, and for them there is a faster way.
+    // Fast path: most scores are integers.
     if n.trunc() == n && n != 0.0 && n.abs() < 1e15 {
         return (n as i64).to_string();
     }
     general(n, 17)
 }
 
-/// The same with another number of significant digits.
+/// Formats a number with `digits_max` significant digits and no trailing zeros.
 pub fn general(n: f64, digits_max: usize) -> String {
     if n.is_nan() {
         return "nan".to_owned();

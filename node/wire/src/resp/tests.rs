@@ -1,4 +1,4 @@
-//! The parser reads the same commands however their bytes are divided, and no bytes make it panic.
+//! The parser reads the same commands no matter how the input is split, and no input makes it panic.
 
 use super::*;
 use proptest::prelude::*;

@@ -1,4 +1,4 @@
-//! Tests of the record of the disks, with records as the log writes them.
+//! Tests the tracking of disk contents, using records in the log's real format.
 
 use super::*;
 

@@ -1,4 +1,5 @@
-//! What one client does with one file in several requests: it counts under a lock, or uses a file that it has removed.
+//! Scenes: sequences of requests from one client on one file. The client either counts under a lock, or uses
+//! a file after removing it.
 
 use plait_base::{Bytes, Digest};
 use plait_replica::Request;
@@ -14,14 +15,14 @@ pub struct Scene {
     n: u64,
     slot: plait_base::Slot,
     ino: Ino,
-    /// Life of the node in which it took the lock, or opened the file.
+    /// The node's session (`life`) in which the client took the lock or opened the file.
     life: u32,
     asked: Asked,
-    /// What the client writes, with its hash.
+    /// The content that the client writes, with its hash.
     content: (Digest, Bytes),
-    /// Where the file ended after this client had counted.
+    /// End of the file after this client had appended its number.
     pub counted: Option<u64>,
-    /// The lock may still be there.
+    /// True if the lock may still be held.
     pub locked: bool,
 }
 
@@ -58,15 +59,16 @@ impl Scene {
         Scene { n, slot, ino, life: 0, asked, content, counted: None, locked: false }
     }
 
-    /// Adds a number at the end of a file, which the client finds out under a lock. Without the lock, two clients would write to
-    /// the same place.
+    /// Locks a file, finds its end, and writes a number there. Without the lock, two clients could write at the
+    /// same offset.
     pub fn count(n: u64, slot: plait_base::Slot, ino: Ino, content: (Digest, Bytes)) -> (Scene, Request) {
         let mut scene = Scene::new(n, slot, ino, content, Asked::Lock);
         scene.locked = true;
         (scene, Request::Files(Ask::Lock { ino, lock: lock(n, slot), ticket: None }))
     }
 
-    /// Writes a file of its own, renames and removes it, and reads it while it is still open. The content has two numbers.
+    /// Writes a private file, renames and removes it, and reads it while it is still open. The content consists
+    /// of two numbers.
     pub fn removed(n: u64, slot: plait_base::Slot, content: (Digest, Bytes)) -> (Scene, Request) {
         let scene = Scene::new(n, slot, Ino::ROOT, content, Asked::Create);
         let (kind, mode, umask, uid, gid, device, target) = (Kind::File, 0o600, 0, 0, 0, 0, Bytes::new());
@@ -93,12 +95,13 @@ impl Scene {
         Request::Files(Ask::Write { ino: self.ino, at: Some(at), name, bytes, keep_mode: false, life })
     }
 
-    /// Takes the answer to the last request and returns the next one; `None`: the client is done. `Err`: the answer is wrong.
+    /// Takes the answer to the last request. Returns the next request, `None` if the client is done, or `Err` if
+    /// the answer is wrong.
     pub fn next(&mut self, answer: &Result<Answer, Errno>) -> Result<Option<Request>, String> {
         let ino = self.ino;
         let life = Ask::Ask(Query::Life { slot: self.slot });
         let (asked, request) = match (self.asked, answer) {
-            // Another client has the lock, or this node's life has ended, and the lock with it.
+            // Another client holds the lock, or this node's session (`life`) has ended, which releases the lock.
             (Asked::Lock, Err(Errno::Again | Errno::Io)) | (Asked::Count, Err(Errno::Io)) => {
                 self.locked = false;
                 return Ok(None);
@@ -147,7 +150,7 @@ impl Scene {
             (Asked::Read, Ok(Answer::Parts(size, parts))) if self.is_content(*size, parts) => {
                 (Asked::Close, Request::Files(Ask::Close { ino }))
             }
-            // The file may only be gone if the life has ended in which it was opened.
+            // The file may be gone only if the session (`life`) that opened it has ended.
             (Asked::Read, Err(Errno::NotFound)) => (Asked::LifeAfter, Request::Files(life)),
             (Asked::LifeAfter, Ok(Answer::Life(life))) if *life != self.life || *life == 0 => {
                 (Asked::Close, Request::Files(Ask::Close { ino }))
@@ -160,7 +163,7 @@ impl Scene {
         Ok(Some(request))
     }
 
-    /// The first number is a hole, the second one is there.
+    /// True if the file has a hole instead of the first number, followed by the second number.
     fn is_content(&self, size: u64, parts: &[Part]) -> bool {
         match parts {
             [hole, rest] => {

@@ -1,8 +1,8 @@
-//! The clerk: a special client that makes the tables at first. At the end it writes on each node, and then reads
-//! everything on each node.
+//! The clerk: a special client that creates the tables at the start of a run. At the end it writes on each
+//! node, and then reads everything on each node.
 //!
-//! Its requests travel like those of any client. If it cannot finish them within a bound after the last fault, the
-//! cluster has not become available again as promised.
+//! Its requests travel like those of any client. If it cannot finish them within a time limit after the last
+//! fault, the cluster has not become available again as promised.
 
 use super::super::{Happening, MS, World};
 use super::{Ask, CLERK};
@@ -11,7 +11,7 @@ use plait_base::{Outcome, Slot};
 use plait_replica::{Request, SessionId, State, Ticket};
 use plait_sql::{self as store, Error, Isolation, Reply};
 
-/// The client that makes the tables at first and reads everything at the end.
+/// The client that creates the tables at the start and reads everything at the end.
 pub(in crate::world) struct Clerk {
     stage: usize,
     session: Option<(SessionId, Slot, u32)>,
@@ -54,8 +54,8 @@ impl World {
         requests
     }
 
-    /// The final requests on each node, each with its workload and its number there. The first one reads for all
-    /// workloads that read in steps.
+    /// The final requests for each node. Each comes with its workload and its index within that workload. The
+    /// first request combines the reads of all workloads that use lists of steps.
     fn last_requests(&self) -> Vec<(Request, Option<(usize, usize)>)> {
         let steps = self.loads.iter().flat_map(|load| load.last_read()).collect();
         let script = store::Request::Script { isolation: Isolation::RepeatableRead, steps };
@@ -206,8 +206,8 @@ impl World {
         self.clerk.stage = 0;
     }
 
-    /// Starts the clerk's final requests once all clients are idle and all nodes are whole. This must
-    /// happen within a bound.
+    /// Starts the clerk's final requests once all clients are idle and all nodes are in sync. This must happen
+    /// within a time limit.
     pub(in crate::world) fn settle(&mut self, looks: &[Option<Look>; 3]) {
         if self.now_ns > self.ended_ns + live::HEAL_NS_MAX {
             let why = self.what_hangs(looks);

@@ -79,7 +79,8 @@ fn rot_spares_the_newest_writes() {
 }
 
 proptest! {
-    /// A write that was reported survives every crash. In any other write, each byte is the old or the new one.
+    /// A write that was reported as durable survives every crash. In any other write, each byte has either its
+    /// old or its new value.
     #[test]
     fn reported_bytes_survive(
         seed: u64, kill: bool, synced in 0_usize..12,

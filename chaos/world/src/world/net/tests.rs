@@ -1,4 +1,5 @@
-//! Tests of the links: lanes keep their order, and a rule does what it says without changing the draws of another one.
+//! Tests of the links: lanes keep their order, and each rule has its intended effect without changing the
+//! random draws of other rules.
 
 use super::*;
 use proptest::prelude::*;

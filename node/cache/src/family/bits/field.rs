@@ -34,7 +34,7 @@ impl Overflow {
     }
 }
 
-/// Bits of the number in which a field and its neighbours are changed.
+/// Width of the *window*: the integer that holds a field and its neighbouring bits during a change.
 const WINDOW_BITS: u32 = u128::BITS;
 
 impl Field {
@@ -51,8 +51,8 @@ impl Field {
         ))
     }
 
-    /// Reads the bytes from the one with bit `at` on as one number. Also returns the position of the field's lowest bit
-    /// in it.
+    /// Reads bytes as one integer, starting with the byte that contains bit `at`. Also returns the position of
+    /// the field's lowest bit in that integer.
     fn window(self, bytes: &[u8], at: usize) -> (u128, u32) {
         let mut window = [0; WINDOW_BITS as usize / 8];
         let rest = bytes.get(at / 8..).unwrap_or_default();
@@ -72,13 +72,13 @@ impl Field {
         bits as i128 - if is_negative { 1 << self.width } else { 0 }
     }
 
-    /// The integer at bit `at`. Behind the end of the string are zeros.
+    /// The integer at bit `at`. Bits past the end of the string read as zero.
     pub fn get(self, bytes: &[u8], at: usize) -> i128 {
         let (window, shift) = self.window(bytes, at);
         self.number(window >> shift)
     }
 
-    /// The bytes that contain the integer, after it was set. The first of them contains bit `at`.
+    /// Returns the bytes that cover the field, with the field set to `number`. The first byte contains bit `at`.
     pub fn set(self, bytes: &[u8], at: usize, number: i128) -> Blob {
         let (window, shift) = self.window(bytes, at);
         let new = window & !(self.mask() << shift) | (number as u128 & self.mask()) << shift;
@@ -91,7 +91,7 @@ impl Field {
         if self.signed { argument.into() } else { (argument as u64).into() }
     }
 
-    /// The number that is stored if this one does not fit; `None`: nothing is stored.
+    /// The value to store for `number`, applying `overflow` if it does not fit. `None`: nothing is stored.
     pub fn fit(self, number: i128, overflow: Overflow) -> Option<i128> {
         let max = (self.mask() >> u32::from(self.signed)) as i128;
         let min = if self.signed { -max - 1 } else { 0 };

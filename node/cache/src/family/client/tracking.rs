@@ -1,4 +1,4 @@
-//! `CLIENT TRACKING` and what belongs to it.
+//! `CLIENT TRACKING` and related subcommands.
 
 use super::on_or_off;
 use crate::args::{Args, int, is};
@@ -157,7 +157,7 @@ pub(super) fn caching(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// The client that gets the messages; 0: this one; -1: nobody.
+/// Id of the client that gets the invalidation messages; 0: the calling client; -1: nobody.
 fn redirect(cx: &Cx) -> i64 {
     cx.client.tracking.as_ref().map_or(-1, |tracks| tracks.redirect as i64)
 }

@@ -1,13 +1,15 @@
-//! Places on the earth, their codes, and the search for the members of an area.
+//! Places on the earth, their codes (geohashes), and the search for the members in an area.
 //!
-//! A code has 52 bits, so it is exact as a score. They halve the longitude and the latitude in turn. So places whose codes
-//! have the same first bits lie in one cell of a grid, and all codes of a cell follow each other in the sorted set.
-//! A search looks at the cell of its centre and at the eight around it. The grid is chosen so that these contain the area.
-//! Codes, cells and their order are those of Redis, so clients see the same scores and the same order.
+//! A code has 52 bits, so a score can hold it exactly. The bits alternately halve the range of the longitude
+//! and of the latitude. So codes with a common prefix lie in one cell of a grid, and are adjacent in the
+//! sorted set.
+//! A search covers the cell of its centre and the eight cells around it. The grid is chosen so that these
+//! nine cells contain the area.
+//! Codes, cells and their order match Redis, so clients see the same scores and the same order.
 
 use crate::sorted::Sorted;
 
-/// Times that the longitude and the latitude are halved for a code.
+/// Bits per coordinate in a code. Each bit halves the range of the longitude or the latitude.
 const BITS: u32 = 26;
 /// Metres.
 const EARTH_RADIUS: f64 = 6_372_797.560856;
@@ -15,7 +17,7 @@ const EARTH_RADIUS: f64 = 6_372_797.560856;
 const HALF_MAP: f64 = 20_037_726.37;
 const GEOHASH_DIGITS: &[u8; 32] = b"0123456789bcdefghjkmnpqrstuvwxyz";
 
-/// Degrees that are divided into equal parts.
+/// A range of degrees that is divided into equal parts.
 #[derive(Debug, Clone, Copy)]
 struct Scale {
     min: f64,
@@ -49,7 +51,7 @@ impl Scale {
     }
 }
 
-/// Puts the bits of two numbers next to each other. `odd` has the higher bit of each pair.
+/// Interleaves the bits of two numbers. `odd` supplies the higher bit of each pair.
 fn interleave(odd: u32, even: u32) -> u64 {
     let spread = |n: u32| {
         let steps = [
@@ -103,7 +105,7 @@ impl Place {
         Cell::of(self, BITS).codes().0
     }
 
-    /// The code in the form that is common elsewhere. It divides all latitudes, also those beyond the map.
+    /// The standard geohash text. It covers all latitudes, including those beyond the map.
     pub fn geohash(self) -> [u8; 11] {
         let code = interleave(LONGITUDES.part(self.longitude, BITS), ALL_LATITUDES.part(self.latitude, BITS));
         let mut text = [b'0'; 11];
@@ -140,7 +142,7 @@ impl Cell {
         Cell { x: LONGITUDES.part(place.longitude, bits), y: LATITUDES.part(place.latitude, bits), bits }
     }
 
-    /// The cell that is this many columns and rows away. After the last column or row comes the first one.
+    /// The cell that is `east` columns and `north` rows away. Columns and rows wrap around.
     fn beside(self, (east, north): (i32, i32)) -> Cell {
         let go = |part: u32, by: i32| match by {
             0 => part,
@@ -170,7 +172,7 @@ struct Borders {
     north: f64,
 }
 
-/// The cells at which a search looks, in this order: columns to the east and rows to the north.
+/// The cells that a search visits, in order. Each is an offset: columns to the east, rows to the north.
 const CELLS: [(i32, i32); 9] = [(0, 0), (0, 1), (0, -1), (1, 0), (-1, 0), (1, 1), (-1, 1), (1, -1), (-1, -1)];
 
 /// An area around a centre. Lengths are in metres.
@@ -230,7 +232,7 @@ impl Area {
         (doublings as u32).saturating_sub(margin).clamp(1, BITS)
     }
 
-    /// The cells that can have places of the area.
+    /// The cells that may overlap the area.
     fn cells(self, center: Place) -> Vec<Cell> {
         let (area, mut cell) = (self.borders(center), Cell::of(center, self.bits(center)));
         let [north, south, east, west] = [1, 2, 3, 4].map(|at| cell.beside(CELLS[at]).borders());

@@ -16,11 +16,11 @@ use std::collections::BTreeMap;
 
 pub const REGISTERS: usize = 1 << INDEX_BITS;
 const INDEX_BITS: u32 = 14;
-/// Ranks of 64-bit hashes are not higher than this.
+/// Highest possible rank of a 64-bit hash.
 const RANK_MAX: usize = (64 - INDEX_BITS) as usize + 1;
 const REGISTER_BITS: usize = 6;
 const REGISTER_MAX: u8 = (1 << REGISTER_BITS) - 1;
-/// A higher rank needs the dense encoding.
+/// Highest rank that the sparse encoding can store.
 const SPARSE_RANK_MAX: u8 = 32;
 
 pub const HEADER_BYTES: usize = 16;
@@ -28,7 +28,7 @@ const DENSE_BYTES: usize = HEADER_BYTES + REGISTERS * REGISTER_BITS / 8;
 const MAGIC: &[u8] = b"HYLL";
 const DENSE: u8 = 0;
 const SPARSE: u8 = 1;
-/// Place of the last estimate in the header, and the byte and the bit that say that it is out of date.
+/// Offset of the cached estimate in the header, and the byte and bit that mark the estimate as stale.
 pub const ESTIMATE_AT: usize = 8;
 const STALE_AT: usize = 15;
 const STALE: u8 = 0x80;
@@ -37,7 +37,7 @@ const NOT_A_SKETCH: Fail = Fail::new("WRONGTYPE Key is not a valid HyperLogLog s
 const CORRUPTED: Fail = Fail::new("INVALIDOBJ Corrupted HLL object detected");
 
 pub type Registers = [u8; REGISTERS];
-/// Ranks by the numbers of their registers.
+/// Maps register numbers to ranks.
 pub type Ranks = BTreeMap<usize, u8>;
 
 /// MurmurHash64A of Austin Appleby.
@@ -111,7 +111,7 @@ impl<'a> Sketch<'a> {
         Some(u64::from_le_bytes(*estimate)).filter(|_| self.bytes[STALE_AT] & STALE == 0)
     }
 
-    /// Runs of sparse registers, as their value and their number.
+    /// The runs of the sparse encoding, each as a register value and a run length.
     pub fn runs(self) -> impl Iterator<Item = (u8, usize)> {
         let mut bytes = self.bytes[HEADER_BYTES..].iter();
         std::iter::from_fn(move || {
@@ -125,7 +125,7 @@ impl<'a> Sketch<'a> {
         })
     }
 
-    /// Raises registers to the values of this one.
+    /// Raises each of `registers` to at least the value of the same register in this sketch.
     pub fn merge_into(self, registers: &mut Registers) -> Result<(), Fail> {
         let raise = |known: &mut u8, value: u8| *known = value.max(*known);
         if self.is_dense() {
@@ -142,8 +142,8 @@ impl<'a> Sketch<'a> {
         if rest.is_empty() { Ok(()) } else { Err(CORRUPTED) }
     }
 
-    /// The string after registers were raised to these ranks; `None`: none was lower. If it needs more than `sparse_max` bytes, it
-    /// becomes dense.
+    /// Returns the string with its registers raised to `ranks`, or `None` if no register changes. The result is
+    /// dense if the sparse encoding would need more than `sparse_max` bytes.
     pub fn raised(self, ranks: &Ranks, sparse_max: usize) -> Result<Option<Vec<u8>>, Fail> {
         if self.is_dense() {
             return Ok(self.raised_dense(ranks));
@@ -173,7 +173,7 @@ impl<'a> Sketch<'a> {
         Some(bytes)
     }
 
-    /// Goes through the runs once, whatever the number of ranks is.
+    /// Applies all `ranks` in a single pass over the runs.
     fn raised_runs(self, ranks: &Ranks) -> Result<Option<Runs>, Fail> {
         let (mut runs, mut at, mut has_changed) = (Runs::new(self), 0, false);
         let mut ranks = ranks.iter().peekable();
@@ -206,7 +206,7 @@ impl<'a> Sketch<'a> {
         bytes
     }
 
-    /// The header for changed registers.
+    /// The header to use after registers have changed: it marks the cached estimate as stale.
     fn stale_header(self, encoding: u8) -> Vec<u8> {
         let mut header = self.bytes[..HEADER_BYTES].to_vec();
         header[MAGIC.len()] = encoding;
@@ -251,14 +251,14 @@ impl Runs {
         }
     }
 
-    /// The whole string, if it has at most so many bytes and the sparse encoding can express it.
+    /// Returns the whole string, if it has at most `bytes_max` bytes and every rank fits the sparse encoding.
     fn finish(mut self, bytes_max: usize) -> Option<Vec<u8>> {
         self.end_run();
         Some(self.bytes).filter(|bytes| self.fits && bytes.len() <= bytes_max)
     }
 }
 
-/// The number of different elements that have led to these registers.
+/// Estimates the number of distinct elements from the registers.
 pub fn estimate(registers: &Registers) -> u64 {
     let mut numbers = [0_u32; 1 << REGISTER_BITS];
     registers.iter().for_each(|value| numbers[usize::from(*value)] += 1);

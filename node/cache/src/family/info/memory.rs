@@ -26,7 +26,7 @@ pub(super) const ROW: Row =
         row("help", help, 2, 0).doc("4.0.0", "O(1)", "Says what the subcommands do."),
     ]);
 
-/// Bytes in a form that people like to read, such as `1.50M`.
+/// Formats a byte count in human-readable form, such as `1.50M`.
 fn human(bytes: u64) -> String {
     let units = ["K", "M", "G", "T", "P"];
     let power = (bytes.max(1).ilog2() / 10).min(5);
@@ -36,14 +36,14 @@ fn human(bytes: u64) -> String {
     }
 }
 
-/// What is known about the use of memory, in bytes.
+/// Memory statistics, in bytes.
 struct Use {
     total: u64,
     /// Everything but the contents of the keys.
     overhead: u64,
-    /// The largest sum since the counters were reset.
+    /// Highest `total` since the counters were reset.
     peak: u64,
-    /// The whole process.
+    /// Resident memory of the whole process.
     resident: u64,
 }
 

@@ -29,7 +29,7 @@ pub(super) const ROW: Row = row("slowlog", help, -2, 0)
         row("help", help, 2, 0).doc("6.2.0", "O(1)", "Says what the subcommands do."),
     ]);
 
-/// Number of entries that are shown if nobody says how many.
+/// Default number of entries to show.
 const SHOWN: i64 = 10;
 
 fn get(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {

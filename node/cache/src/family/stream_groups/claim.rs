@@ -26,7 +26,7 @@ enum Claim {
     Claimed,
     /// The stream doesn't have the entry any more.
     Gone,
-    /// The entry is not pending, or not for long enough.
+    /// The entry is not pending, or has not been idle for long enough.
     Refused,
 }
 
@@ -36,8 +36,8 @@ impl<'a> Claims<'a> {
         Claims { stream, group, consumer, now, changed, claimed: Vec::new(), just_id: false }
     }
 
-    /// Claims an entry that was delivered at least `idle` ms ago. `set` may change what is noted about it. With `force` it need
-    /// not be pending.
+    /// Claims an entry that was delivered at least `idle` ms ago. `set` may change the entry's `Pending` record.
+    /// With `force`, the entry need not be pending.
     fn claim(&mut self, id: Id, idle: u64, force: bool, set: impl FnOnce(&mut Pending)) -> Claim {
         let before = self.changed.get(&id).map_or_else(|| self.group.pending().get(&id), Option::as_ref);
         let Some(entry) = self.stream.entries.get(id) else {
@@ -152,7 +152,7 @@ pub fn xclaim(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
 
 /// Largest `COUNT` of `XAUTOCLAIM`.
 const COUNT_MAX: i64 = i64::MAX / 16;
-/// `XAUTOCLAIM` looks at this many pending entries for each one that it may claim.
+/// Number of pending entries that `XAUTOCLAIM` examines for each entry that it may claim.
 const LOOKS: usize = 10;
 
 pub fn xautoclaim(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {

@@ -13,7 +13,7 @@ fn number(digits: &[u8]) -> Option<u64> {
     std::str::from_utf8(digits).ok()?.parse().ok()
 }
 
-/// An id such as `5-1`. `second` stands for a missing second number.
+/// Parses an id such as `5-1`. `second` is the default for a missing second number.
 pub fn id(argument: &[u8], second: u64) -> Result<Id, Fail> {
     let mut parts = argument.splitn(2, |byte| *byte == b'-').map(number);
     let ms = parts.next().flatten().ok_or(NO_ID)?;
@@ -56,7 +56,7 @@ pub fn ids(arguments: Args) -> Result<Vec<Id>, Fail> {
 /// The id that `XADD` asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NewId {
-    /// The present time, or what follows the last id.
+    /// An id from the current time, or the successor of the last id.
     Auto,
     /// The next id with this time.
     At(u64),
@@ -96,7 +96,7 @@ impl NewId {
 pub struct Options<'a> {
     /// `None`: nothing is trimmed.
     pub keep: Option<Keep>,
-    /// Remove only whole nodes, with at most this many entries (0: any number).
+    /// If set, only whole nodes are removed, and this is the maximum number of entries to remove (0: no limit).
     pub limit: Option<usize>,
     /// True if a missing stream is created.
     pub creates: bool,
@@ -167,7 +167,7 @@ fn count(argument: &[u8], negative: &'static str) -> Result<usize, Fail> {
     usize::try_from(int(argument)?).map_err(|_| Fail::new(negative))
 }
 
-/// The limit of `~` without `LIMIT`, so that trimming doesn't take long.
+/// Default `LIMIT` for approximate trimming (`~`), so that trimming doesn't take long.
 fn usual_limit(cx: &Cx) -> usize {
     match cx.server.config.stream_node.entries.saturating_mul(100) {
         0 => 10_000,

@@ -8,7 +8,7 @@ use crate::stream::{Group, Stream};
 use crate::table::help;
 use plait_wire::resp::Reply;
 
-/// Number of entries, and of pending entries of each group and consumer, that `FULL` shows.
+/// Default limit of `FULL`. It applies to the entries, and to the pending entries of each group and consumer.
 const COUNT: usize = 10;
 
 pub const XINFO: Row =
@@ -51,7 +51,7 @@ fn consumers(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// There is a stream, but not this group.
+/// The error for a stream that exists but has no such group.
 pub fn no_group(key: &[u8], group: &[u8]) -> Fail {
     let (key, group) = (String::from_utf8_lossy(key), String::from_utf8_lossy(group));
     Fail::from(format!("NOGROUP No such consumer group '{group}' for key name '{key}'"))
@@ -116,7 +116,7 @@ fn stream(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// The subcommand exists, but not with these arguments.
+/// The error for a known subcommand with wrong arguments.
 pub fn wrong_subcommand(args: Args) -> Fail {
     let (name, sub) = (String::from_utf8_lossy(&args[0]).to_uppercase(), String::from_utf8_lossy(&args[1]));
     Fail::from(format!("ERR unknown subcommand or wrong number of arguments for '{sub}'. Try {name} HELP."))

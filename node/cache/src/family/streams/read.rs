@@ -8,13 +8,13 @@ use crate::users::Context;
 use crate::value::Blob;
 use plait_wire::resp::Reply;
 
-/// Largest number of entries of each stream after waiting, if the client has given none.
+/// Maximum number of entries per stream for a read that was blocked, if the client gave no `COUNT`.
 const COUNT_AFTER_WAITING: usize = 1000;
 
 /// The arguments of `XREAD` and `XREADGROUP`.
 pub struct Read<'a> {
     args: Args<'a>,
-    /// Time in ms since 1970 until which it waits; 0: for ever; `None`: it doesn't wait.
+    /// Deadline of a blocking read, in ms since 1970; 0: no deadline; `None`: the read doesn't block.
     until: Option<u64>,
     /// Largest number of entries of each stream.
     pub count: usize,
@@ -24,7 +24,7 @@ pub struct Read<'a> {
     pub no_ack: bool,
     /// Number of streams.
     len: usize,
-    /// Key whose change has ended the waiting; `None`: the command has not waited.
+    /// The key whose change woke the blocked command; `None` if the command was not blocked.
     pub woken_by: Option<Blob>,
 }
 
@@ -91,7 +91,7 @@ impl<'a> Read<'a> {
         Ok(read)
     }
 
-    /// The keys, each with the argument that says after which id it is read.
+    /// The keys, each with its id argument. Reading starts after that id.
     pub fn streams(&self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> + use<'a> {
         let rest = self.args.skip(self.args.len() - 2 * self.len);
         rest.take(self.len).iter().zip(rest.skip(self.len).iter())
@@ -117,7 +117,7 @@ impl<'a> Read<'a> {
     }
 }
 
-/// The end of a time-out in milliseconds.
+/// Parses a time-out in milliseconds and returns the deadline.
 fn until(cx: &Cx, argument: &[u8]) -> Result<u64, Fail> {
     let ms = maybe_int(argument).ok_or(Fail::new("ERR timeout is not an integer or out of range"))?;
     match u64::try_from(ms) {

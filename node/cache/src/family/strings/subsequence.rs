@@ -1,8 +1,8 @@
 //! `LCS`: the longest common subsequence of two strings, by dynamic programming.
 //!
-//! For each pair of places, the longest subsequence of what is before them is one longer than at the previous pair if the
-//! bytes there are equal, and otherwise the longer one of its two neighbours. One bit for each pair says which neighbour it
-//! was, so the way back needs no table of lengths.
+//! The length is computed for each pair of prefixes. If both prefixes end with the same byte, it is one more
+//! than the length without that byte. Otherwise one prefix drops its last byte, whichever gives the greater
+//! length. One bit per pair records this choice, so backtracking needs no table of lengths.
 
 use crate::args::{Args, int, is};
 use crate::command::Cx;
@@ -52,7 +52,8 @@ pub fn lcs(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     };
     let (a, b) = (string(&args[1])?, string(&args[2])?);
     let shown = Shown::read(args.skip(3))?;
-    // Redis uses a table with four bytes for each pair of places. This limit is the same, because clients know it.
+    // Redis uses a table with four bytes per pair of positions. The same limit applies here, because clients know
+    // it.
     if (a.len() + 1).saturating_mul(b.len() + 1).saturating_mul(4) > cx.server.config.string_max {
         return Err(Fail::new(
             "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len",
@@ -90,7 +91,7 @@ pub fn lcs(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
 /// A part that both strings contain.
 #[derive(Debug, PartialEq, Eq)]
 struct Part {
-    /// Where it begins in either string.
+    /// Start of the part in each of the two strings.
     a: usize,
     b: usize,
     length: usize,
@@ -120,11 +121,11 @@ fn longest_common(a: &[u8], b: &[u8]) -> Vec<Part> {
     parts
 }
 
-/// Returns one bit for each pair of places. It is set if the subsequence is longer without the byte of `a` than without
-/// the byte of `b`.
+/// Returns one bit for each pair of positions. The bit is set if dropping the byte of `a` gives a longer
+/// subsequence than dropping the byte of `b`.
 fn directions(a: &[u8], b: &[u8]) -> Vec<u64> {
     let mut skips_a = vec![0; (a.len() * b.len()).div_ceil(64)];
-    // Length of the longest subsequence of the bytes of `a` so far and of each beginning of `b`.
+    // For each prefix of `b`: the length of its longest common subsequence with the bytes of `a` seen so far.
     let mut lengths = vec![0_u32; b.len() + 1];
     let mut pair = 0;
     for byte in a {

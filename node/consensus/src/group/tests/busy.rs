@@ -7,7 +7,7 @@ fn may_all_read(table: &Table) -> bool {
     table.nodes.keys().all(|slot| table.may_read(*slot).is_ok())
 }
 
-/// A group that has begun to apply an entry that takes long.
+/// A group that has begun to apply a slow entry.
 fn busy_table() -> Table {
     let mut table = Table::running();
     table.busy.extend(Slot::ALL);
@@ -42,7 +42,7 @@ fn a_long_apply_costs_nobody_a_lease_and_makes_no_outcome_unknown() {
 fn a_node_that_lost_its_lease_by_a_hiccup_need_not_wait_for_the_end_of_a_long_apply() {
     let mut table = busy_table();
     table.pass(Duration::from_millis(400));
-    // One node stands still for longer than half a lease.
+    // One node is paused for longer than half a lease.
     let mut away = table.nodes.remove(&slot(3)).expect("it is up");
     table.pass(Duration::from_millis(200));
     away.tick(table.now);

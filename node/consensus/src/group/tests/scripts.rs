@@ -147,7 +147,7 @@ fn duration(text: &str) -> Duration {
     }
 }
 
-/// Plays a script, and returns it with the output that it has now.
+/// Runs a script, and returns its text with the actual output filled in.
 fn play(script: &str) -> String {
     let mut play = Play { table: Table::laid(), copies: BTreeMap::new() };
     let mut out = String::new();

@@ -1,4 +1,4 @@
-//! Messages that no sound node sends, and one that raft-rs put together wrongly.
+//! Messages that a correct node would never send, and one message that raft-rs built incorrectly.
 
 use super::*;
 use plait_base::Room;
@@ -36,9 +36,8 @@ fn said(table: &mut Table, by: Slot, to: Slot) -> Vec<Message> {
     messages
 }
 
-/// A leader learns in one step that a follower is alive and that it lacks an earlier entry. If raft-rs
-/// batched appends, it would put the missing entries into an empty append that it had ready, behind the wrong
-/// position of the log.
+/// A leader learns in one step that a follower is alive and lacks an earlier entry. With batched appends,
+/// raft-rs would add the missing entries to a pending empty append, which names the wrong log position.
 #[test]
 fn entries_follow_the_place_that_their_append_names() {
     let mut table = Table::running();
@@ -84,7 +83,7 @@ fn a_term_that_is_impossibly_far_ahead_is_refused() {
     assert_eq!(table.log.iter().filter(refused).count(), 3);
 }
 
-/// Numbers near a limit: of the log, of what is accepted, and of what can be encoded.
+/// Numbers near the limits of the log, of the accepted range, and of the encoding.
 fn number() -> impl Strategy<Value = u64> {
     let edge = prop_oneof![Just(1 << 40), Just(1 << 62), Just(u64::MAX - 4)];
     prop_oneof![6 => 0..12_u64, 1 => (edge, 0..4_u64).prop_map(|(edge, n)| edge + n)]
@@ -132,7 +131,7 @@ fn snapshot() -> impl Strategy<Value = Snapshot> {
     })
 }
 
-/// Any message that can be encoded. In half of them the entries follow one another, as in real messages.
+/// Any message that can be encoded. Half of the messages have consecutive entries, as real messages do.
 fn raft_any() -> impl Strategy<Value = RaftMessage> {
     let numbers = prop::array::uniform7(number());
     let flags = (any::<bool>(), any::<bool>(), any::<bool>());
@@ -194,7 +193,7 @@ fn message() -> impl Strategy<Value = Message> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 300, ..ProptestConfig::default() })]
 
-    /// No message ends a node's process, or leaves something on its disk that ends the next process.
+    /// No message crashes a node, or leaves data on its disk that crashes it after a restart.
     #[test]
     fn no_message_ends_a_node(strange in prop::collection::vec((any_slot(), message()), 1..12)) {
         let mut table = Table::running();

@@ -9,7 +9,7 @@ use plait_base::disk::{Disk, Error, File, Op};
 use plait_base::{Reader, Room, Wall, Writer, codec};
 use std::collections::BTreeSet;
 
-/// A disk in memory. It performs each operation whole.
+/// An in-memory disk. Each operation is atomic.
 #[derive(Default, Clone, PartialEq)]
 pub struct Shelf(pub BTreeMap<File, Vec<u8>>);
 
@@ -76,7 +76,7 @@ pub fn config(slot: Slot) -> Config {
 /// The state that a node has at one position of the log.
 #[derive(Default, Clone)]
 pub struct State {
-    /// The operations, in their order and without copies.
+    /// The operations, in order and without duplicates.
     pub ops: Vec<Bytes>,
     verdicts: Verdicts,
     last: (Index, Term),
@@ -120,10 +120,10 @@ pub enum Happening {
     /// A node read old entries back from its disk, for a follower that lacks them.
     Read(Slot),
     Applied(Slot, Bytes),
-    /// A second copy of a proposal was recognised by its name and changed nothing.
+    /// A duplicate proposal was recognised by its id and changed nothing.
     CopyIgnored(Slot, Bytes),
     Answered(Slot, Bytes, Answer),
-    /// A node was told that it cannot go on with what is on its disk.
+    /// A node was told that the data on its disk is unusable.
     Reseeded(Slot, String),
 }
 
@@ -134,7 +134,7 @@ pub struct Table {
     saved: BTreeMap<Slot, Saved>,
     /// States that leaders offer as snapshots.
     pinned: BTreeMap<Slot, Saved>,
-    /// Boot epoch of the last process of each node that has ended.
+    /// For each node, the boot epoch of its most recently ended process.
     pub ended: BTreeMap<Slot, BootEpoch>,
     /// The text of each proposal, for the log of the test.
     texts: BTreeMap<ProposalId, Bytes>,
@@ -152,7 +152,8 @@ pub struct Table {
     pub cut: BTreeSet<(Slot, Slot)>,
     /// Nodes that are stuck while they apply their next entry.
     pub busy: BTreeSet<Slot>,
-    /// True if nodes were sent messages that no sound node sends. They may then do what a sound group never does.
+    /// True if nodes received messages that a correct node would never send. The group may then behave
+    /// incorrectly.
     pub strange: bool,
     pub queue: VecDeque<(Slot, Index, Term, Vec<Proposal>)>,
     pub now: Now,

@@ -7,12 +7,12 @@ use super::*;
 use plait_base::Draws;
 use proptest::prelude::*;
 
-/// A log in use, and every value to which a crash may return it.
+/// A log in use, and all states that it may have after a crash.
 struct Life {
     draws: Draws,
     disk: TornDisk,
     wal: Wal,
-    /// Value of the log after each operation since the last one that is certainly durable. The first value is certain.
+    /// State of the log after each operation. The first element is the newest state that is certainly durable.
     values: Vec<Model>,
     /// For each outstanding `Persist`: the number of unsynced operations up to its end, the position in `values`, and
     /// the last record that the log had written.
@@ -41,8 +41,7 @@ impl Life {
         self.outstanding.push((self.disk.unsynced(), self.values.len() - 1, self.wal.written()));
     }
 
-    /// Makes some of the outstanding writes durable. `tell`: this is reported to the log,
-    /// otherwise it learns it later.
+    /// Makes some of the outstanding writes durable. If `tell` is true, the log is told now, otherwise later.
     fn sync_some(&mut self, tell: bool) {
         let n = self.draws.below(self.outstanding.len() as u64 + 1) as usize;
         let Some((ops, value, written)) = self.outstanding.get(n.wrapping_sub(1)).copied() else { return };

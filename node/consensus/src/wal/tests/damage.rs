@@ -25,7 +25,7 @@ fn long_log(seed: u64) -> Synced {
     log
 }
 
-/// The bytes of all heads and records whose loss a later record would show.
+/// Byte ranges of the segment headers and records whose durability is proven by a later record.
 fn proven_ranges(log: &Synced) -> Vec<(File, usize, usize)> {
     let last = log.wal.segments.len() - 1;
     let tail_record = record::HEADER_BYTES + 8;
@@ -33,7 +33,8 @@ fn proven_ranges(log: &Synced) -> Vec<(File, usize, usize)> {
         let end = s.used as usize - if i == last { tail_record } else { 0 };
         [(File::Segment(s.file), 0, 60), (File::Segment(s.file), HEAD_BYTES, end)]
     };
-    // If the last segment has only one record, nothing proves that its head and this record were on disk.
+    // If the last segment has only one record, nothing proves that the segment header and this record were on
+    // disk.
     let ranges = log.wal.segments.iter().enumerate().flat_map(range);
     let bare = log.wal.segments[last].first_sequence == log.wal.sequence;
     ranges.filter(|(file, _, _)| !(bare && *file == File::Segment(log.wal.segments[last].file))).collect()
@@ -116,7 +117,8 @@ fn another_clusters_log_is_refused() {
     assert_eq!(found.err(), Some(refused));
 }
 
-/// A client may store the bytes of a log as data. They are not taken for records, whether torn or not.
+/// A client may store the bytes of a log as data. Such bytes are never mistaken for records, even after a
+/// torn write.
 #[test]
 fn a_log_within_an_entry_is_data() {
     let mut inner = Synced::new();

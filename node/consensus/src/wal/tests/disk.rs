@@ -59,7 +59,7 @@ impl TornDisk {
     pub(in super::super) fn crash(&mut self, mut fate: impl FnMut() -> Fate, swap: bool) {
         let mut ops = std::mem::take(&mut self.unsynced);
         if swap {
-            // Creations stay where they are; a write cannot reach a file before it exists.
+            // File creations are not reordered, because a write cannot reach a file before the file exists.
             let writes: Vec<usize> = (0..ops.len()).filter(|i| matches!(ops[*i], Op::Write { .. })).collect();
             for (a, b) in writes.iter().zip(writes.iter().rev()).take(writes.len() / 2) {
                 ops.swap(*a, *b);

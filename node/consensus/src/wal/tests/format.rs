@@ -1,5 +1,5 @@
-//! Format 6, byte by byte. The files of these tests were written once, and every later build must
-//! be able to read them.
+//! Format 7, byte by byte. The files of these tests were written once, and every later build must be able to
+//! read them.
 
 use super::model::Model;
 use super::*;
@@ -13,7 +13,7 @@ fn epoch(starts: u32) -> BootEpoch {
     BootEpoch::new(member().incarnation, starts, 7)
 }
 
-/// A log with each kind of record, a group in two segments, a second life, and a file that is used again.
+/// A log with every kind of record, a group that spans two segments, a reopening, and a reused file.
 fn story() -> (Synced, Model) {
     let mut log = Synced::new();
     let mut value = Model::new();

@@ -12,7 +12,7 @@ pub(super) struct Model {
 }
 
 impl std::fmt::Debug for Model {
-    /// Short enough to compare by eye.
+    /// Keeps the output short enough to compare by eye.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let HardState { term, vote, commit } = self.hard;
         write!(f, "epoch {} hard {term},{vote},{commit} base {},{}:", self.epoch, self.base.0, self.base.1)?;

@@ -1,4 +1,5 @@
-//! The head file, which makes a generation valid: its number, its digest, and data of the machine beside the rows.
+//! The head file, which makes a generation valid. It holds the generation's number and digest, and the
+//! machine's data that is not stored in rows.
 
 use plait_base::kv::Plain;
 use plait_base::{Bytes, Digest, FORMAT, Reader, Writer};

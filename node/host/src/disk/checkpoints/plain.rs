@@ -1,11 +1,11 @@
-//! The plain file of a generation: blocks of rows, each after its length.
+//! The plain file of a generation: blocks of rows, each prefixed with its length.
 
 use plait_base::kv::Plain;
 use std::fs::File;
 use std::io::{self, BufReader, Read, Write};
 use std::path::Path;
 
-/// A longer block is a sign of damage.
+/// Maximum size of a block. A larger length means that the file is damaged.
 const BLOCK_BYTES_MAX: u32 = 1 << 30;
 
 pub struct PlainFile(File);

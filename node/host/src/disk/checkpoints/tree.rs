@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// Longest wait for sled's file lock. Its own threads release it shortly after the handle is dropped.
+/// Longest wait for sled's file lock. sled's threads release the lock shortly after the handle is dropped.
 const LOCK_WAIT_MAX: Duration = Duration::from_secs(5);
 const LOCK_LOOK: Duration = Duration::from_millis(2);
 

@@ -1,4 +1,5 @@
-//! Tests of the contents' storage: what is kept over a restart and a power loss, damage, and the space of dropped chunks.
+//! Tests of the chunk store: what survives a restart or a power loss, damage, and freeing the space of
+//! dropped chunks.
 
 use super::super::Contents as _;
 use super::*;

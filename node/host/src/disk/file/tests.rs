@@ -53,7 +53,7 @@ fn a_range_is_read_while_the_log_is_written() {
     let (mut disk, mut done) = open(&dir, Mode::default());
     let read = |token, at, bytes| disk::Read { token, file: SEGMENT, at, bytes };
     for round in 1..4 {
-        // Each round writes past the cache, and reads through it.
+        // Each round writes with direct I/O, and reads through the page cache.
         let text: &'static [u8] = [b"one".as_slice(), b"two", b"six"][round as usize - 1];
         let mut ops = vec![Op::Create { file: SEGMENT, bytes: 8192 }];
         ops.truncate(usize::from(round == 1));

@@ -1,8 +1,8 @@
 //! Moves bytes between the socket of one Redis client, the parser and the machine.
 //!
-//! The complete commands that have arrived go to the machine together. The next ones follow when their answers are
-//! written, so a client that does not read gets no further answers. Messages for a subscriber come without a command;
-//! if too many of them wait, the subscriber is disconnected.
+//! All complete commands received so far go to the machine as one batch. The next batch follows only after
+//! the answers are written, so a client that does not read gets no further answers. A subscriber receives
+//! messages without sending a command; if too many messages are queued, it is disconnected.
 
 use super::Port;
 use crate::edge::places::Place;
@@ -20,16 +20,16 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, Wr
 use tokio::sync::{Notify, SemaphorePermit, mpsc};
 use tokio::time::{Instant, sleep, sleep_until};
 
-/// Free bytes in the buffer before each read, at least.
+/// Minimum free space in the buffer before each read, in bytes.
 const READ_BYTES: usize = 16 << 10;
-/// Bytes of further commands that are read while others run. Beyond it they wait in the kernel's buffer.
+/// Maximum bytes read ahead while earlier commands run. Further input waits in the kernel's buffer.
 const AHEAD_BYTES: usize = 1 << 20;
-/// How long a client may neither read its answers nor send anything.
+/// Time-out for a client that neither reads its answers nor sends anything.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a client may take to log in. A person may type the password into `redis-cli`.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The machine's way to one client.
+/// The channel from the machine to one client.
 #[derive(Debug)]
 pub struct Outbox {
     to: mpsc::UnboundedSender<Sent>,
@@ -39,7 +39,8 @@ pub struct Outbox {
 }
 
 impl Outbox {
-    /// Passes bytes on. If more than `bytes_max` wait already (0: no bound), ends the connection and returns false.
+    /// Queues bytes for the client. If more than `bytes_max` are already queued (0: no limit), ends the
+    /// connection and returns false.
     pub fn send(&self, sent: Sent, bytes_max: usize) -> bool {
         let waiting = self.waiting.fetch_add(size_of::<Sent>() + sent.bytes.len(), Relaxed);
         if bytes_max > 0 && waiting > bytes_max {
@@ -93,7 +94,7 @@ struct Talk<'a, S> {
     room: Vec<SemaphorePermit<'a>>,
     /// True if the client will send nothing more. Its commands still run.
     has_ended: bool,
-    /// `None`: the client has logged in.
+    /// Deadline for the login; `None` once the client has logged in.
     login_by: Option<Instant>,
 }
 
@@ -174,7 +175,7 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
         self.port.doors.asked.send(asked).await.map_err(over)
     }
 
-    /// Writes these bytes, together with messages that wait behind them. Returns what follows.
+    /// Writes `sent` and the messages queued after it. Returns what the connection must do next.
     async fn answer(&mut self, mut sent: Sent) -> io::Result<Then> {
         let mut parts = 1;
         while sent.then == Then::Busy
@@ -198,7 +199,8 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
         Ok(sent.then)
     }
 
-    /// Reads while it waits, because many clients send a whole pipeline before they read the first answer.
+    /// Writes `bytes`, and keeps reading while the write is blocked: many clients send a whole pipeline before
+    /// they read the first answer.
     async fn write(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
             let may_read = !self.has_ended && self.login_by.is_none() && self.has_room();

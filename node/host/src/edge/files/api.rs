@@ -1,7 +1,7 @@
-//! Serves the shared files to programs over gRPC (`plait.files.v1`), by their paths.
+//! Serves the shared files to programs over gRPC (`plait.files.v1`), by path.
 //!
-//! A file that is written anew gets a temporary name first, so a reader never sees half of it, and a broken connection changes
-//! nothing.
+//! A file that is created or replaced is first written under a temporary name. So a reader never sees a
+//! half-written file, and a broken connection changes nothing.
 
 use super::Files;
 use crate::edge::login::Users;
@@ -17,13 +17,13 @@ use tokio_stream::Stream;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Response, Status, Streaming};
 
-/// Bytes of content that one message has, and that one write gives to the log or to the other nodes.
+/// Bytes of content per gRPC message, and per write to the log or to the other nodes.
 const PIECE_BYTES: usize = 1 << 20;
-/// Entries that are asked for together.
+/// Number of directory entries fetched per query.
 const PAGE_ENTRIES: usize = 1000;
 const FILE_MODE: u16 = 0o644;
 const DIRECTORY_MODE: u16 = 0o755;
-/// Temporary names begin with this. They end with a random number.
+/// Prefix of temporary file names, which end with a random number.
 const TEMPORARY: &str = ".plait-";
 
 type Streamed<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
@@ -31,7 +31,7 @@ type Streamed<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 /// Serves `plait.files.v1.Files`.
 pub struct FilesApi {
     pub files: Files,
-    /// Who may use it. `None`: everybody who can reach the socket.
+    /// The users who may call this service. `None`: everybody who can reach the socket.
     pub users: Option<Users>,
 }
 
@@ -69,19 +69,19 @@ fn entry(name: &[u8], attr: &Attr, target: String) -> wire::Entry {
     }
 }
 
-/// The names of a path.
+/// The components of a path.
 fn names(path: &str) -> impl DoubleEndedIterator<Item = &str> {
     path.split('/').filter(|name| !name.is_empty() && *name != ".")
 }
 
-/// Splits a path into its directory and its last name.
+/// Splits a path into its directory and its last component.
 fn parent(path: &str) -> Result<(String, String), Status> {
     let mut names: Vec<&str> = names(path).collect();
     let last = names.pop().ok_or_else(|| failed("/", Errno::Busy))?;
     Ok((names.join("/"), last.to_owned()))
 }
 
-/// What the caller's process would be on the mount: the user that runs this node.
+/// Builds a `Create` change. The user that runs this node stands in for the caller, and owns the new inode.
 fn create(parent: Ino, name: &str, kind: Kind, mode: u16) -> Change {
     let (uid, gid) = crate::sys::user();
     let (name, target) = (Bytes::copy_from_slice(name.as_bytes()), Bytes::new());
@@ -240,7 +240,7 @@ impl Api for FilesApi {
         self.admit(&request).await?;
         let wire::ReadRequest { path, mut at, bytes_max } = request.into_inner();
         let ino = self.files.find(&path).await?.ino;
-        // The first piece is read before the answer begins, so that an error comes as such.
+        // Read the first piece before the response begins, so that an error fails the call itself.
         let files = self.files.clone();
         let mut left = if bytes_max == 0 { u64::MAX } else { bytes_max };
         let mut piece =
@@ -327,7 +327,7 @@ impl Api for FilesApi {
             let found = match self.files.attr(query.clone()).await {
                 Err(Errno::NotFound) if parents => {
                     match self.files.create(above, name, Kind::Directory, DIRECTORY_MODE).await {
-                        // Another client has made it meanwhile.
+                        // Another client has created the directory in the meantime.
                         Err(Errno::Exists) => self.files.attr(query).await,
                         made => made,
                     }
@@ -362,7 +362,7 @@ impl Api for FilesApi {
         self.admit(&request).await?;
         let wire::RenameRequest { from, to } = request.into_inner();
         let ((old, name), (mut new, mut new_name)) = (parent(&from)?, parent(&to)?);
-        // As `mv` does: a directory as the target gets the file.
+        // As with `mv`, if the target is a directory, the file is moved into it.
         if let Ok(target) = self.files.find(&to).await
             && target.kind == Kind::Directory
         {

@@ -7,7 +7,7 @@ use plait_replica::tree::Ino;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// The mount of this node, or the reason why there is none. It ends when this is dropped.
+/// The mount of this node, or the reason why there is none. Dropping this value unmounts the files.
 pub struct Mounted(Result<Mount, String>);
 
 impl Mounted {
@@ -31,7 +31,7 @@ impl Mounted {
         self.0.as_ref().map(|mount| mount.directory().to_owned()).map_err(Clone::clone)
     }
 
-    /// Another node has changed the content of a file that processes of this node have open.
+    /// Tells the mount that another node has changed the content of a file that is open on this node.
     pub fn changed(&self, ino: Ino) {
         if let Ok(mount) = &self.0 {
             mount.changed(ino);

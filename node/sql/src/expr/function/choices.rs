@@ -12,7 +12,7 @@ pub static FUNCTIONS: &[Function] = &[
     row("IFNULL", 2, 2, Yields::Widest, coalesce).takes(Takes::OneType),
     row("ISNULL", 1, 1, Yields::Int, |a, _| Ok(Datum::truth(a[0].is_null()))),
     row("LEAST", 2, ANY, Yields::Widest, |a, c| extreme(a, c, Ordering::Less)).takes(Takes::Comparable),
-    // The value of any row in the group is allowed. This one is the first row's.
+    // The value may come from any row of the group. Plait uses the first row.
     other("ANY_VALUE", 1, 1, Rewritten(|_, mut args| Ok(args.remove(0)))),
     other(
         "IF",
@@ -56,7 +56,7 @@ fn extreme<'a>(args: &[Datum<'a>], checks: &Checks, wins: Ordering) -> Result<Da
             Some(_) => {}
         }
     }
-    // Texts among numbers are compared as numbers, and the result is a number too.
+    // If the arguments mix texts and numbers, all are compared as numbers, and the result is a number.
     let numbers = args.iter().any(|arg| matches!(arg, Datum::Int(_) | Datum::Dec(_) | Datum::Double(_)));
     if numbers && args.iter().any(|arg| matches!(arg, Datum::Text(_) | Datum::Bytes(_))) {
         return Ok(best.to_number().map_or(Datum::Null, |(number, _)| Datum::Double(number.to_f64())));

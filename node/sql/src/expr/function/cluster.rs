@@ -1,7 +1,8 @@
 //! Functions that the cluster evaluates: named locks, and waiting for a position.
 //!
-//! The statement is planned twice. The first time records the call; when its result is known, the second time uses it
-//! as a constant. Therefore these functions are only allowed in a SELECT without tables and in DO.
+//! The statement is planned twice. The first pass records the call. Once the result is known, the second pass
+//! uses that result as a constant. Therefore these functions are only allowed in a SELECT without tables and
+//! in DO.
 
 use super::Evaluator::Cluster;
 use super::{Function, Once, other};
@@ -17,7 +18,7 @@ use plait_store::{Datum, Done, Error, StepResult};
 use std::cell::RefCell;
 use std::time::Duration;
 
-/// The treatment of these functions in the statement that is being planned.
+/// How cluster functions are handled in the statement that is being planned.
 #[derive(Debug)]
 pub enum Asks {
     Refused,
@@ -55,7 +56,7 @@ impl Asking {
         Asking { tree, only_done }
     }
 
-    /// The result of the statement, for a known result of the function.
+    /// Computes the statement's result, once the function's result is known.
     pub fn answer(
         &self,
         answer: Option<i64>,
@@ -89,8 +90,7 @@ pub static FUNCTIONS: &[Function] = &[
     other("WSREP_SYNC_WAIT_UPTO_GTID", 1, 2, Cluster(wait_for_position)),
 ];
 
-/// The value of a call in the statement that is planned. While the statement is planned the first time, it is NULL, and
-/// the call is recorded.
+/// Returns the value of a call during planning. The first pass records the call and returns NULL.
 pub fn value(call: &Once<'_>, ask: fn(&Once<'_>) -> Result<Ask, Error>) -> Result<Datum<'static>, Error> {
     match &call.vars.asks {
         Asks::Refused => unsupported(format!("{} in a statement on tables", call.name)),

@@ -13,9 +13,9 @@ use sqlparser::ast::{Expr as Ast, FunctionArg, FunctionArgExpr};
 const DATE_TIME: ColumnType = ColumnType::DateTime { digits: 0 };
 const MICROS: i64 = 1_000_000;
 
-/// `date + INTERVAL n unit`. The arguments are the date, the number, the unit, the sign, and the number of digits that
-/// the result has after the point of its seconds. If that is NULL, the date is a text, and the result has as many as it
-/// needs.
+/// `date + INTERVAL n unit`. The arguments are the date, the number, the unit, the sign, and the result's
+/// number of fractional-second digits. If the last argument is NULL, the date is a text, and the result has
+/// as many digits as it needs.
 pub static SHIFT: Function = row("interval", 5, 5, Yields::Shifted, shift);
 /// As [`SHIFT`], for a time of day.
 pub static SHIFT_CLOCK: Function = row("interval", 5, 5, Yields::Shifted, |args, checks| {
@@ -127,7 +127,7 @@ fn now(call: &Once<'_>, kind: ColumnType) -> Result<Expr, Error> {
     Ok(Expr::moment(kind, convert::now(kind, call.ctx.now.wall)))
 }
 
-/// The date and time of the statement, with as many digits of the second's fraction as the argument says.
+/// The date and time of the statement. The argument gives the number of fractional-second digits.
 fn now_with_digits(call: &Once<'_>) -> Result<Expr, Error> {
     match call.args.first().map(Expr::constant) {
         None => now(call, DATE_TIME),
@@ -188,7 +188,8 @@ fn difference(
     Ok(Expr::Call(&TIMESTAMP_DIFF, args))
 }
 
-/// Converts an argument to a date or time; `None` for NULL, and with a warning for an invalid value.
+/// Converts an argument to a date or time. Returns `None` for NULL. An invalid value gives `None` and a
+/// warning.
 fn moment(arg: &Datum, kind: ColumnType, checks: &Checks) -> Result<Option<Moment>, Error> {
     if arg.is_null() {
         return Ok(None);
@@ -340,7 +341,7 @@ fn timestamp_diff<'a>(args: &[Datum<'a>], checks: &Checks) -> Result<Datum<'a>, 
     }
     let (Some(from), Some(to)) = (a.date, b.date) else { return Ok(Datum::Null) };
     let mut all = (to.0 - from.0) * 12 + to.1 - from.1;
-    // A month is complete when its day and time are reached.
+    // The last month counts only if the end has reached the day and time of the start.
     let rest = |m: &Moment, day: i64| day * 86_400 * MICROS + m.micros().rem_euclid(86_400 * MICROS);
     let (begin, end) = (rest(&a, from.2), rest(&b, to.2));
     if all > 0 && end < begin {
@@ -376,8 +377,8 @@ fn weekday((year, month, day): (i64, i64, i64)) -> usize {
 const MONDAY_FIRST: i64 = 1;
 /// This mode has no week 0: days before the first week belong to the last week of the previous year.
 const WEEK_YEAR: i64 = 2;
-/// The first week of a year is the first one that begins in it. Without this bit, it is the first one with more than
-/// three days in the year.
+/// With this bit, week 1 is the first week that begins in the year. Without it, week 1 is the first week with
+/// more than three days in the year.
 const FIRST_WEEKDAY: i64 = 4;
 
 /// The mode that the second argument of `WEEK()` selects.
@@ -386,7 +387,8 @@ fn week_mode(mode: i64) -> i64 {
     if mode & MONDAY_FIRST == 0 { mode ^ FIRST_WEEKDAY } else { mode }
 }
 
-/// The week of a day, and the year to which it belongs. Follows `calc_week` in MariaDB's `sql_time.cc`.
+/// The week number of a date, and the year that the week belongs to. Follows `calc_week` in MariaDB's
+/// `sql_time.cc`.
 fn week((year, month, day): (i64, i64, i64), way: i64) -> (i64, i64) {
     let year_days = |year: i64| days(year + 1, 1, 1) - days(year, 1, 1);
     let starts_late = |first: i64| if way & FIRST_WEEKDAY == 0 { first >= 4 } else { first != 0 };

@@ -95,7 +95,7 @@ fn truncate<'a>(args: &[Datum<'a>], checks: &Checks) -> Result<Datum<'a>, Error>
     let (n, by) = (n.to_f64(), 10_f64.powi(places.clamp(-400, 400) as i32));
     Ok(Datum::Double(match (n * by).trunc() / by {
         cut if cut.is_finite() => cut,
-        // More digits than a double has, or so few that the result is 0.
+        // `places` is out of range for a double: a positive value keeps `n`, and a negative value gives 0.
         _ if places > 0 => n,
         _ => 0.0,
     }))

@@ -1,4 +1,4 @@
-//! Functions of the session, and of its place in the replicated log.
+//! Functions that report on the session, and on its position in the replicated log.
 
 use super::{Function, Once, Yields, int, once, row};
 use crate::expr::{Checks, Expr, Row};

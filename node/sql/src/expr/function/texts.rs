@@ -56,7 +56,7 @@ pub static FUNCTIONS: &[Function] = &[
         .binary(Binary::Kept),
 ];
 
-/// Position of the first value among the others, from 1; 0 if it is not among them.
+/// The 1-based position of the first argument among the other arguments; 0 if it is not found.
 pub fn field<'a>(args: &[Datum<'a>], checks: &Checks) -> Result<Datum<'a>, Error> {
     for (at, other) in args.iter().enumerate().skip(1) {
         if !args[0].is_null() && checks.compare(&args[0], other)? == Some(Ordering::Equal) {

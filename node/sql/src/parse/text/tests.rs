@@ -35,7 +35,7 @@ fn depth_is_bounded_before_the_stack_is() {
     assert!(too_deep(format!("SELECT {}1{}", "(".repeat(40), format!("{})", "+1".repeat(30)).repeat(40))));
     // The parser does not report the reason in this case.
     assert!(parse(format!("SELECT {}1", "NOT ".repeat(500))).is_err());
-    // The parser does not parse nested expressions twice at each level.
+    // The parser must not take exponential time by parsing nested expressions twice at each level.
     let nests =
         [("(", ")"), ("NOT ", ""), ("f(", ")"), ("CASE WHEN 1 THEN ", " END"), ("-", ""), ("1 IN (", ")")];
     for (open, close) in nests {

@@ -89,7 +89,8 @@ fn many_answers_to_one_request_come_in_parts() {
     assert_eq!((done.len(), error.code().0), (20, 1054));
 }
 
-/// The rows that all statements of a node keep have a common limit, and are subtracted when they are dropped.
+/// All statements on a node share one limit for buffered rows. Dropped rows no longer count towards the
+/// limit.
 #[test]
 fn statements_share_the_room_for_sorting() {
     let mut node = node(2000, 1000);
@@ -170,7 +171,7 @@ fn a_text_that_a_function_makes_is_bounded() {
     );
 }
 
-/// A long INSERT is parsed a few rows at a time, with the same result.
+/// A long INSERT is parsed a few rows at a time, which does not change its result.
 #[test]
 fn a_long_insert_is_read_in_pieces() {
     let mut node = node(1, 1);
@@ -186,7 +187,7 @@ fn a_long_insert_is_read_in_pieces() {
     let update = " ON DUPLICATE KEY UPDATE x = VALUES(x) + 1";
     let told = node.told("s", &format!("INSERT INTO t (id, x, s) VALUES {}{update}", values(2000, 5000)));
     assert_eq!(told, "ok affected=4000 Records: 3000  Duplicates: 1000  Warnings: 0\n");
-    // An error in a late row undoes all rows.
+    // An error in a later row rolls back the whole INSERT.
     for (row, code) in [("(9999, 1)", 1136), ("(9999, 1, )", 1064), ("(4, 4, 'there')", 1062)] {
         let told = node.sql("s", &format!("INSERT INTO t VALUES {},{row}", values(6000, 9000)));
         assert_eq!(told.unwrap_err().code().0, code, "{row}");

@@ -1,13 +1,13 @@
-//! Rows that are returned without being decoded are the same as decoded ones, in the same order.
+//! A query returns the same rows in the same order, whether or not the rows are decoded.
 //!
-//! Each query runs on the table and on a derived table with the same rows, whose cells are always decoded. The range
-//! contains rows of another session, and rows that this session wrote, changed and deleted.
+//! Each query runs on the table and on a derived table with the same rows, whose cells are always decoded.
+//! The range contains rows of another session, and rows that this session wrote, changed and deleted.
 
 use crate::tests::scripts::{Node, rows};
 use plait_store::StepResult;
 use proptest::prelude::*;
 
-/// Similar texts: with other case, accents, blanks, and zero bytes.
+/// Similar strings that differ in case, accents, spaces and zero bytes.
 const TEXTS: &[&str] =
     &["a", "A", "a ", "a  ", " a", "", " ", "é", "e", "É", "éa", "日本", "ab", "aB", "b", "a\u{1}", "a!"];
 
@@ -15,7 +15,7 @@ fn text(n: i64) -> &'static str {
     TEXTS[n.rem_euclid(TEXTS.len() as i64) as usize]
 }
 
-/// Rows with the ids 0 to 59, some of them uncommitted writes of this session.
+/// Creates a node with rows 0 to 59. Some rows are uncommitted writes of the querying session.
 fn node(slice: u32) -> Node {
     let mut node = Node::new(slice);
     rows(
@@ -91,7 +91,7 @@ proptest! {
     }
 }
 
-/// Many rows are sorted by another method than few, with the same result for any size of the slices.
+/// Large and small results use different sorting methods. Both give the same order, for any slice size.
 #[test]
 fn many_rows_are_sorted_as_few_are() {
     let mut all = Vec::new();

@@ -1,8 +1,9 @@
-//! The statements that clients and tools send when they start, recorded from the real ones.
+//! The statements that clients and tools send when they start, recorded from the real programs.
 //!
-//! The file is `tests/fixtures/starts`. `== NAME` begins a client in a session of its own, `> STATEMENT` is a statement
-//! (`prepare>`: one to prepare; `fields>`: a table whose columns are requested), and `= COLUMN | …` are the columns
-//! that the client needs. `tests/it/clients/record.py` recorded them; the columns are those of MariaDB 10.11.
+//! The file is `tests/fixtures/starts`. `== NAME` begins a client in a session of its own, `> STATEMENT` is a
+//! statement (`prepare>`: a statement to prepare; `fields>`: a table whose columns are requested), and
+//! `= COLUMN | …` are the columns that the client needs. `tests/it/clients/record.py` recorded the
+//! statements; the columns are those of MariaDB 10.11.
 
 use crate::request::Request;
 use crate::tests::scripts::Node;
