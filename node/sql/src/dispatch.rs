@@ -171,7 +171,11 @@ fn evaluate(it: &mut Planning<'_>) -> Actions {
 /// not know.
 fn define_table(it: &mut Planning<'_>, words: &[&str]) -> Result<Option<Vec<Action>>, Error> {
     let alters = words[0] == "ALTER";
-    if alters && (it.tokens.ends(&["DISABLE", "KEYS"]) || it.tokens.ends(&["ENABLE", "KEYS"])) {
+    // These two clauses have no effect, as in InnoDB. Other clauses may come before them.
+    if alters
+        && (it.tokens.cut_end(&["DISABLE", "KEYS"]) || it.tokens.cut_end(&["ENABLE", "KEYS"]))
+        && !it.tokens.cut_last_comma()
+    {
         it.vars.warnings.clear();
         return Ok(Some(vec![Action::Commit]));
     }

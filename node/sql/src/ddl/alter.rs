@@ -140,7 +140,7 @@ impl Alter {
                 let goes = |change: &&Change| matches!(change, Change::DropForeignKey { .. });
                 let (first, then): (Vec<_>, Vec<_>) = changes.iter().partition(goes);
                 for change in first.into_iter().chain(then) {
-                    draft.change(change, vars, ctx)?;
+                    draft.change(change, &info.def, vars, ctx)?;
                 }
             }
             What::AddIndex(tree) => {
@@ -173,7 +173,9 @@ impl Alter {
         if def.auto_increment.is_some() {
             def.ids_from = ids_from;
         }
-        if def == info.def {
+        // A column that is dropped and added again leaves the definition equal, but loses its values.
+        let keeps_values = cells.iter().enumerate().all(|(at, source)| *source == Source::Column(at));
+        if def == info.def && keeps_values {
             return Ok(None);
         }
         def.unchecked = !vars.foreign_checks();
@@ -276,7 +278,13 @@ impl Altered {
         self.column(name).ok_or_else(unknown)
     }
 
-    fn change(&mut self, change: &Change, vars: &Vars, ctx: &Context<'_>) -> Result<(), Error> {
+    fn change(
+        &mut self,
+        change: &Change,
+        old: &TableDef,
+        vars: &Vars,
+        ctx: &Context<'_>,
+    ) -> Result<(), Error> {
         match change {
             Change::AddConstraint { constraint, .. } => self.draft.constraint(constraint, vars),
             Change::AddColumn { if_not_exists, column_def: def, column_position, .. } => {
@@ -310,7 +318,10 @@ impl Altered {
                 self.redefine(&old_name.value, spec, column_position.as_ref(), vars)
             }
             Change::RenameColumn { old_column_name, new_column_name } => {
-                let at = self.known(&old_column_name.value)?;
+                // The name refers to the table before this statement, so two columns can exchange their names.
+                let name = &old_column_name.value;
+                let had_name = |source: &Source| matches!(source, Source::Column(at) if old.columns[*at].name.eq_ignore_ascii_case(name));
+                let at = self.cells.iter().position(had_name).map_or_else(|| self.known(name), Ok)?;
                 self.draft.def.columns[at].name.clone_from(&new_column_name.value);
                 Ok(())
             }

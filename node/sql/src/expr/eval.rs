@@ -406,15 +406,17 @@ fn cast<'a>(target: Target, datum: &'a Datum<'a>, checks: &Checks) -> Result<Dat
                 None => Datum::Text(text),
             }
         }
-        Target::Bytes { bytes_max } => {
-            let bytes = datum.to_bytes().unwrap_or_default();
-            match bytes_max.map(|max| max as usize).filter(|max| bytes.len() > *max) {
-                Some(max) => {
-                    cut(&format!("BINARY({max})"))?;
-                    Datum::Bytes(bytes[..max].to_vec().into())
-                }
-                None => Datum::Bytes(bytes),
+        Target::Bytes { bytes_max: None } => Datum::Bytes(datum.to_bytes().unwrap_or_default()),
+        Target::Bytes { bytes_max: Some(length) } if length as usize > TEXT_BYTES_MAX => {
+            too_long("cast_as_binary", checks)
+        }
+        Target::Bytes { bytes_max: Some(length) } => {
+            let mut bytes = datum.to_bytes().unwrap_or_default().into_owned();
+            if bytes.len() > length as usize {
+                cut(&format!("BINARY({length})"))?;
             }
+            bytes.resize(length as usize, 0);
+            Datum::Bytes(bytes.into())
         }
         Target::Decimal { digits, scale } => decimal(digits, scale, datum, checks)?,
         Target::Double => checks.number(datum)?.map_or(Datum::Null, |n| Datum::Double(n.to_f64())),
@@ -440,7 +442,10 @@ fn integer<'a>(signed: bool, datum: &Datum<'_>, checks: &Checks) -> Evaluated<'a
     if fit == Fit::Part || (text && exact.is_none_or(|n| n.as_whole().is_none())) {
         cut()?;
     }
-    Ok(if signed {
+    Ok(if signed && text && whole > 0 {
+        // A text is read as an unsigned number, whose bits are then taken as signed.
+        Datum::Int(u64::try_from(whole).unwrap_or(u64::MAX) as i64)
+    } else if signed {
         Datum::Int(whole.clamp(i64::MIN.into(), i64::MAX.into()) as i64)
     } else if whole < 0 && !text && !matches!(number, Number::Int(_)) && !matches!(datum, Datum::Int(_)) {
         cut()?;

@@ -110,7 +110,7 @@ pub fn target(data_type: &ast::DataType) -> Result<Target, Error> {
             let digits = digits.unwrap_or(0).min(6) as u8;
             Target::Moment(ColumnType::DateTime { digits })
         }
-        T::Double(_) | T::Real | T::Float(_) | T::DoublePrecision => Target::Double,
+        T::Double(ast::ExactNumberInfo::None) | T::Real | T::Float(_) | T::DoublePrecision => Target::Double,
         other => return unsupported(format!("CAST to {other}")),
     })
 }

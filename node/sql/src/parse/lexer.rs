@@ -4,6 +4,8 @@
 //! rows. In unclear cases both give up, and the statement is parsed as a whole.
 //! Not here: the parser's own tokens (`text`).
 
+use std::borrow::Cow;
+
 /// A part of a text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Token {
@@ -43,6 +45,33 @@ pub struct Lexer<'s> {
 /// Returns whether a byte can be part of a name, a keyword or a number.
 pub fn of_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$') || byte >= 0x80
+}
+
+/// Removes the backslash of `\a` and `\f` in quoted texts. MySQL reads them as letters, but the parser would read
+/// control characters, as C does. Spaces after the text keep all other tokens in their columns.
+pub fn without_c_escapes(sql: &str) -> Cow<'_, str> {
+    if !sql.contains("\\a") && !sql.contains("\\f") {
+        return sql.into();
+    }
+    let (mut result, mut copied) = (String::with_capacity(sql.len()), 0);
+    for token in Lexer::new(sql).filter(|token| matches!(token.kind, Kind::Text { .. } | Kind::DoubleQuoted))
+    {
+        result.push_str(&sql[copied..token.start]);
+        let (mut is_escaped, mut removed_in_line) = (false, 0);
+        for c in sql[token.start..token.end].chars() {
+            if is_escaped && matches!(c, 'a' | 'f') {
+                result.pop();
+                removed_in_line += 1;
+            } else if c == '\n' {
+                removed_in_line = 0;
+            }
+            result.push(c);
+            is_escaped = !is_escaped && c == '\\';
+        }
+        result.extend(std::iter::repeat_n(' ', removed_in_line));
+        copied = token.end;
+    }
+    (result + &sql[copied..]).into()
 }
 
 impl<'s> Lexer<'s> {

@@ -6,6 +6,7 @@
 
 use crate::ddl::written::text as literal;
 use crate::parse::dialect::MySql;
+use crate::parse::lexer::without_c_escapes;
 use plait_store::Error;
 use sqlparser::ast::{Expr, Query, Statement as Ast};
 use sqlparser::keywords::Keyword;
@@ -44,7 +45,7 @@ const KEPT: Modes = Modes { ansi_quotes: false, pipes_concat: true };
 
 /// Splits a request into its statements, without empty ones.
 pub fn statements(sql: &str, modes: Modes) -> Result<Vec<Tokens>, Error> {
-    let tokens = Tokenizer::new(&DIALECT, sql).tokenize_with_location();
+    let tokens = Tokenizer::new(&DIALECT, &without_c_escapes(sql)).tokenize_with_location();
     let tokens = tokens.map_err(|error| Error::Syntax { why: error.to_string() })?;
     let mut list = vec![Tokens::default()];
     for token in tokens {
@@ -130,10 +131,9 @@ impl Tokens {
         self.params
     }
 
-    /// Returns whether the statement ends with these words.
-    pub fn ends(&self, words: &[&str]) -> bool {
-        let from = self.tokens.len().checked_sub(words.len());
-        from.is_some_and(|from| words.iter().enumerate().all(|(at, text)| self.is(from + at, text)))
+    /// Removes a comma at the end. Returns false if there is none.
+    pub fn cut_last_comma(&mut self) -> bool {
+        self.tokens.pop_if(|token| token.token == Token::Comma).is_some()
     }
 
     pub fn is_comma(&self, at: usize) -> bool {

@@ -276,9 +276,20 @@ impl Plan<'_> {
             order.push((by_member(expr, self.heads), *direction));
         }
         last.clause = "having clause";
-        let having = self.tree.having.as_ref().map(|tree| last.condition(tree)).transpose()?;
         let mut by = self.compiler("group statement");
-        by.aliases = mem::take(&mut last.aliases);
+        // In HAVING, a column of GROUP BY hides an alias of the same name.
+        let mut is_grouped = |alias: &str| {
+            let is_named =
+                |tree: &&Ast| matches!(tree, Ast::Identifier(name) if name.value.eq_ignore_ascii_case(alias));
+            self.tree
+                .group
+                .iter()
+                .find(is_named)
+                .is_some_and(|tree| matches!(by.compile(tree), Ok(Expr::Column(_))))
+        };
+        let visible = last.aliases.iter().filter(|(alias, _)| !is_grouped(alias)).cloned().collect();
+        by.aliases = mem::replace(&mut last.aliases, visible);
+        let having = self.tree.having.as_ref().map(|tree| last.condition(tree)).transpose()?;
         for tree in &self.tree.group {
             keys.push(match position(tree) {
                 Some(place) => picked(items, place, "group statement")?,

@@ -283,6 +283,7 @@ scripts!(
     binaries,
     blanks,
     checks,
+    clauses,
     clients,
     comments,
     conversions,
