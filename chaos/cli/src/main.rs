@@ -21,6 +21,9 @@ mod shrink;
 mod twin;
 mod zoo_table;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> std::process::ExitCode {
     cli::main()
 }

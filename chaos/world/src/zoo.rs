@@ -112,7 +112,6 @@ impl Bug {
                 | O::GrantsTooSoon
                 | O::FloorIsApplied
                 | O::FloorIsStable => &["lease"],
-                O::ReplicaGoesBack => &["cache", HISTORY],
                 O::GrantsToLaggards => &["stall"],
                 O::LeaseByCommit => &["busy"],
                 // This node votes although it has forgotten its promises. So there are two leaders, or Raft finds that
@@ -164,7 +163,11 @@ impl Bug {
 
     /// The profile whose plans can show this bug. For most bugs it is `asked`.
     pub fn profile(self, asked: &str) -> &str {
-        if matches!(self, Bug::Order(order::Bug::LeaseByCommit)) { "rebuild" } else { asked }
+        match self {
+            Bug::Order(order::Bug::LeaseByCommit) => "rebuild",
+            Bug::Cache(cache::Bug::LossNotCounted) | Bug::Files(files::Bug::EndedLockWrites) => "failover",
+            _ => asked,
+        }
     }
 
     /// True if only a comparison of two runs of the same plan can show this bug.

@@ -11,8 +11,9 @@ use crate::workload;
 use plait_base::Draws;
 
 /// Names of the profiles. In `rebuild`, applying some entries takes longer than several lease periods. Half
-/// of the `rebuild` seeds also have faults.
-pub const PROFILES: [&str; 3] = ["swarm-std", "calm", "rebuild"];
+/// of the `rebuild` seeds also have faults. In `failover`, the cache and the files are busy, and nodes lose their
+/// roles without dying.
+pub const PROFILES: [&str; 4] = ["swarm-std", "calm", "rebuild", "failover"];
 
 /// Start and end of each storm (a period with faults), in ms.
 const STORMS_MS: [(u64, u64); 3] = [(2500, 8500), (11_000, 17_000), (20_000, 26_500)];
@@ -34,6 +35,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
     let faults = match profile {
         "swarm-std" => faults(seed, &kinds),
         "rebuild" if seed.is_multiple_of(2) => faults(seed, &kinds),
+        "failover" => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW_CPU]),
         "calm" | "rebuild" => Vec::new(),
         _ => return None,
     };
@@ -112,7 +114,27 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         ops: None,
         faults,
     };
-    Some(if profile == "rebuild" { rebuilding(plan) } else { plan })
+    Some(match profile {
+        "rebuild" => rebuilding(plan),
+        "failover" => failing_over(plan),
+        _ => plan,
+    })
+}
+
+/// Uses so many clients of the cache and the files that most faults interrupt one of them.
+fn failing_over(mut plan: Plan) -> Plan {
+    let audit = plan.loads.pop().expect("each plan has an audit");
+    let like = |kind: &str, clients: u32, keys: u32| LoadPlan {
+        kind: kind.to_owned(),
+        clients,
+        keys,
+        pause_us: 40_000,
+        read_per_mille: 400,
+        ..audit.clone()
+    };
+    plan.loads = vec![like("register", 1, 2), like("cache", 9, 8), like("files", 6, 1)];
+    plan.loads.push(audit);
+    plan
 }
 
 /// Adds a large table that is copied now and then, a few rows per step. A copy takes longer than the
@@ -205,7 +227,7 @@ fn loads(seed: u64) -> Vec<LoadPlan> {
             kind: "tally".to_owned(),
             clients: 2,
             keys: *d.pick(&[1, 4]) as u32,
-            pause_us: 60_000,
+            pause_us: 150_000,
             think_us: 1000,
             script_per_mille: 1000,
             read_per_mille: *d.pick(&[200, 500]),
@@ -219,7 +241,7 @@ fn loads(seed: u64) -> Vec<LoadPlan> {
             kind: if d.chance(500) { "cache" } else { *d.pick(&plait_load::CACHE_NAMES) }.to_owned(),
             clients: 3,
             keys: *d.pick(&[2, 4]) as u32,
-            pause_us: 40_000,
+            pause_us: 80_000,
             think_us: 1000,
             script_per_mille: 1000,
             read_per_mille: *d.pick(&[300, 500]),
@@ -233,7 +255,7 @@ fn loads(seed: u64) -> Vec<LoadPlan> {
             kind: "files".to_owned(),
             clients: 3,
             keys: *d.pick(&[1, 3]) as u32,
-            pause_us: 40_000,
+            pause_us: 150_000,
             think_us: 1000,
             script_per_mille: 1000,
             read_per_mille: *d.pick(&[300, 500]),
@@ -256,10 +278,14 @@ fn loads(seed: u64) -> Vec<LoadPlan> {
 }
 
 /// Positions in [`FaultKind::NAMES`] of the kinds that need special treatment.
+const PARTITION: usize = 0;
+const ONE_WAY: usize = 2;
 pub(super) const TORN: usize = 10;
 pub(super) const CRASH_ON: usize = 11;
 pub(super) const KILL_ALL: usize = 12;
 pub(super) const POWER_OFF: usize = 13;
+const PAUSE: usize = 14;
+const SLOW_CPU: usize = 15;
 pub(super) const SYNC_ERROR: usize = 16;
 pub(super) const WIPE: usize = 18;
 pub(super) const ROT: usize = 19;

@@ -19,7 +19,7 @@ pub struct Inserts {
 }
 
 pub enum Op {
-    /// In a session, holds the id that the node returned for the row; 0 until the node has answered.
+    /// Inserts a row. The value is the id that the node returned; 0 until the node has answered.
     Insert(i64),
     Delete(i64),
 }

@@ -1,4 +1,4 @@
-//! Seats workload: rows take values of a unique key, change them, and release them.
+//! Seats workload: rows claim a value of a unique column, switch to another one, and release it.
 
 use super::*;
 use crate::invariant::ledger;

@@ -71,7 +71,7 @@ impl Workload for Skew {
             let op = if draws.chance(500) { Op::Look { pair } } else { Op::Peek { hall: pair } };
             return Task { form: Form::Script(Isolation::RepeatableRead), writes: Writes::Nothing, op };
         }
-        // Reads are certified with FOR UPDATE or at SERIALIZABLE. Each of the two must be sufficient alone.
+        // Both FOR UPDATE and SERIALIZABLE certify reads. Each must prevent write skew on its own.
         let (isolation, lock) =
             *draws.pick(&[(Isolation::RepeatableRead, true), (Isolation::Serializable, false)]);
         let op = match draws.below(5) {
