@@ -92,12 +92,14 @@ impl Event {
             "leader_changed" if fact("leader") == "none" => "knows no leader".into(),
             "leader_changed" => format!("follows {} (term {})", fact("leader"), fact("term")),
             "handed_over" => format!("asks {} to lead: {}", fact("to"), fact("why")),
-            "lease_usable" => "may serve reads by itself".into(),
-            "lease_lost" => format!("may no longer serve reads by itself: {}", fact("why")),
+            "lease_usable" => format!("may read the {} by itself", fact("room")),
+            "lease_lost" => format!("may no longer read the {} by itself: {}", fact("room"), fact("why")),
             "lease_refused" => {
                 format!("gives {} no permission to read: it is {} entries behind", fact("slot"), fact("lag"))
             }
-            "predecessor_awaited" => "waits until old permissions to read have expired".into(),
+            "predecessor_awaited" => {
+                format!("waits until old permissions to read the {} have expired", fact("room"))
+            }
             "death_proved" => format!("no longer waits for {}: its process is proved dead", fact("slot")),
             "death_reported" => format!("is told that the process of {} has ended", fact("peer")),
             "peer_up" => format!("reaches {}", fact("peer")),

@@ -194,7 +194,12 @@ fn the_tools_of_redis_work() {
         .ok()
         .out
     };
-    let stranger = run(Command::new("redis-cli").args(["-p", &port, "GET", "n"]), CLIENT_MAX).ok().out;
+    let stranger = run(
+        Command::new("redis-cli").args(["-p", &port, "GET", "n"]).env_remove("REDISCLI_AUTH"),
+        CLIENT_MAX,
+    )
+    .ok()
+    .out;
     assert!(stranger.contains("NOAUTH"), "{stranger}");
     assert_eq!(cli(&["--raw", "EVAL", "return redis.call('INCRBY', 'n', ARGV[1])", "0", "41"]).trim(), "41");
     assert_eq!(cli(&["--raw", "INCR", "n"]).trim(), "42");

@@ -204,7 +204,7 @@ fn nothing_acknowledged_is_lost_with_the_power() {
 /// noticed within three rounds: as an invalid verdict, as a damaged log, or as a cluster that does not start.
 #[test]
 fn a_sync_that_does_nothing_is_seen() {
-    // The files are synced before the bug is switched on, as with a mount option that is changed later.
+    // The first start has a working sync, so that the initial files are durable. Only later syncs do nothing.
     let mut cluster = Cluster::up("nosync");
     cluster.down();
     cluster.plant("NoSync");

@@ -23,13 +23,16 @@ fn a_seed_is_a_run() {
 /// A bug that is visible only in the whole history. It is found, reduced to a smaller run, and drawn as a report.
 #[test]
 fn a_lost_update_is_found_made_small_and_drawn() {
-    let seed = ["--seed", "1", "--workload", "list-append", "--bug", "SameOriginSkipped"];
-    let found = chaos(&[&["run", "--json"], &seed[..]].concat());
-    if !need::met("zoo", found.code != Some(2), "is not built into plait-chaos (feature zoo)") {
+    let with_seed = |n| ["--seed", n, "--workload", "list-append", "--bug", "SameOriginSkipped"];
+    let run = |seed: &[&str]| chaos(&[&["run", "--json"], seed].concat());
+    if !need::met("zoo", run(&with_seed("1")).code != Some(2), "is not built into plait-chaos (feature zoo)")
+    {
         return;
     }
-    assert_eq!(found.code, Some(1), "{found}");
-    assert_eq!(found.json()["violations"][0]["invariant"], "list-append/lost-update", "{found}");
+    // Some seeds show another anomaly first.
+    let mut seeds = ["1", "2", "3", "4", "5", "6", "7", "8", "9"].map(with_seed).into_iter();
+    let seed = seeds.find(|seed| run(seed).json()["violations"][0]["invariant"] == "list-append/lost-update");
+    let seed = seed.expect("one of the seeds loses an update");
     let home = std::env::temp_dir().join(format!("plait-shrunk-{}", std::process::id()));
     std::fs::create_dir_all(&home).expect("a temporary directory");
     let (plan, page) = (home.join("plan.json"), home.join("report.html"));

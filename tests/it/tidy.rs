@@ -353,7 +353,9 @@ fn unsafe_code_gives_its_reason() {
         for (i, line) in lines.iter().enumerate() {
             let code = line.split("//").next().unwrap_or_default();
             if (code.contains("unsafe {") || code.contains("unsafe impl") || code.contains("unsafe fn"))
-                && !lines[i.saturating_sub(6)..=i].iter().any(|before| before.contains("SAFETY"))
+                && !lines[i.saturating_sub(6)..=i]
+                    .iter()
+                    .any(|before| before.contains("SAFETY") || before.contains("# Safety"))
             {
                 found.push(format!("{}:{}: {}", source.path, i + 1, line.trim()));
             }

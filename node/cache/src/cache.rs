@@ -36,6 +36,8 @@ pub const OPEN_BYTES_MAX: usize = 16 << 20;
 /// If a wave waits longer than this for its commit, the primary runs no commands. So a killed primary loses
 /// at most the `async` writes made within this time span.
 pub const OPEN_TIME_MAX: Duration = Duration::from_secs(1);
+/// Maximum space that is reserved for a new wave's changes, and for their inverses.
+const RESERVED_BYTES_MAX: usize = 1 << 20;
 /// Number of committed waves whose log entries are remembered, for `WAIT`.
 const ENTRIES_MAX: usize = 1024;
 /// The last batch number is remembered for this number of recent terms.
@@ -307,6 +309,9 @@ impl Cache {
             from = to;
         }
         let ended = std::mem::take(&mut lead.gathered);
+        // The next wave will probably have a similar size. Reserving that space avoids copying while it grows.
+        lead.effects.0.reserve(effects.len().min(RESERVED_BYTES_MAX));
+        lead.gathered.undo.reserve(ended.undo.len().min(RESERVED_BYTES_MAX / size_of::<Undo>()));
         lead.open_bytes += effects.len();
         let since = due - GATHER_MAX;
         lead.open.push_back(Wave { number: wave, last: lead.number, effects, since, ..ended });
@@ -423,7 +428,10 @@ impl Cache {
 fn make(keyspace: &mut Keyspace, effect: Effect, time: u64) -> Option<Message> {
     let wave = 0;
     let undo = match effect {
-        Effect::Key { db, key, change } => keyspace.change(db, key, change, wave, (time / 1000) as u32),
+        Effect::Key { db, key, change } => {
+            keyspace.change_committed(db, key, change, (time / 1000) as u32);
+            return None;
+        }
         Effect::Rename { from, to } => keyspace.rename(from, to, wave),
         Effect::Flush { db } => keyspace.flush(db, wave),
         Effect::Swap { a, b } => keyspace.swap(a, b, wave),

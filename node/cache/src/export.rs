@@ -239,7 +239,7 @@ impl Keyspace {
                     let place = usize::from(*place);
                     let before = match was {
                         Was::Absent => None,
-                        Was::Whole(entry) => Some((**entry).clone()),
+                        Was::Whole(entry) => Some(entry.clone()),
                         Was::Near(change) => {
                             let now = export.take(place, key, &self.dbs[place]);
                             let mut entry = now.expect("an element changed, so the key was there");

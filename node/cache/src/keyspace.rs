@@ -84,7 +84,7 @@ pub enum Undo {
 #[derive(Debug)]
 pub enum Was {
     Absent,
-    Whole(Box<Entry>),
+    Whole(Entry),
     /// Apply this change to restore the key.
     Near(Change),
 }
@@ -226,11 +226,11 @@ impl Db {
                 if old.uses != USES_AT_FIRST {
                     self.keys.get_mut(key).expect("it was just put there").uses = old.uses;
                 }
-                Was::Whole(Box::new(old))
+                Was::Whole(old)
             }
             Change::Delete => {
                 self.removed = wave;
-                Was::Whole(Box::new(self.take(key).expect("the command has found the key")))
+                Was::Whole(self.take(key).expect("the command has found the key"))
             }
             Change::Expires(at) => {
                 let entry = self.keys.get_mut(key).expect("the command has found the key");
@@ -275,7 +275,7 @@ impl Db {
                 let mut entry = self.take(key).expect("it is there");
                 let _ = inverse.apply(&mut entry.value);
                 entry.size += went;
-                Was::Whole(Box::new(entry))
+                Was::Whole(entry)
             }
             () => Was::Near(inverse),
         }
@@ -284,7 +284,7 @@ impl Db {
     fn undo(&mut self, key: &[u8], was: Was, wave: u64) {
         match was {
             Was::Absent => drop(self.take(key)),
-            Was::Whole(entry) => drop(self.put(key, *entry)),
+            Was::Whole(entry) => drop(self.put(key, entry)),
             Was::Near(change) => drop(self.change(key, change, wave, 0)),
         }
     }
@@ -397,6 +397,14 @@ impl Keyspace {
         let place = self.before_change(number, key, change.is_noticed());
         let was = self.dbs[usize::from(place)].change(key, change, wave, now);
         Undo::Key { place, key: key.into(), was }
+    }
+
+    /// Like [`change`](Self::change), for a committed change, which needs no inverse.
+    pub(crate) fn change_committed(&mut self, number: usize, key: &[u8], change: Change, now: u32) {
+        let place = self.before_change(number, key, change.is_noticed());
+        if let Was::Whole(old) = self.dbs[usize::from(place)].change(key, change, 0, now) {
+            self.drop_entry(key, old);
+        }
     }
 
     /// Must be called before a key changes. If `noticed`, records the key for the clients that wait for it, watch
@@ -515,16 +523,19 @@ impl Keyspace {
                 self.freed_later += db.len() as u64;
                 self.garbage.push(db);
             }
-            Undo::Key { was: Was::Whole(old), key, .. }
-            | Undo::Rename { old: Some(old), to: (_, key), .. }
-                if old.value.is_large() =>
-            {
-                self.freed_later += 1;
-                let mut db = Db::default();
-                db.put(&key, *old);
-                self.garbage.push(Arc::new(db));
-            }
+            Undo::Key { was: Was::Whole(old), key, .. } => self.drop_entry(&key, old),
+            Undo::Rename { old: Some(old), to: (_, key), .. } => self.drop_entry(&key, *old),
             _ => {}
+        }
+    }
+
+    /// Frees a small entry at once, and a large one in later steps.
+    fn drop_entry(&mut self, key: &[u8], entry: Entry) {
+        if entry.value.is_large() {
+            self.freed_later += 1;
+            let mut db = Db::default();
+            db.put(key, entry);
+            self.garbage.push(Arc::new(db));
         }
     }
 

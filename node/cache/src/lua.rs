@@ -59,7 +59,7 @@ pub(crate) enum Ask {
         level: u8,
         text: String,
     },
-    /// The script has run for some time.
+    /// The script has used up its time slice and can be resumed.
     Pause,
     Done(Done),
 }

@@ -37,6 +37,9 @@ use plait_wire::resp::Reply;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+/// Space that is reserved for each answer of a pipeline, in bytes.
+const SHORT_ANSWER_BYTES: usize = 16;
+
 /// Role of this node in the cache.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
@@ -286,6 +289,7 @@ impl Server {
     fn run_client(&mut self, cache: &mut Cache, client: &mut Client, time: u64, budget: &mut u32) {
         let role = client.role();
         let mut input = std::mem::take(&mut client.input);
+        client.out.bytes.reserve(input.left().min(*budget as usize) * SHORT_ANSWER_BYTES);
         while *budget > 0
             && client.blocked.is_none()
             && !client.closes

@@ -8,10 +8,11 @@ use indexmap::IndexMap;
 use plait_wire::resp::Reply;
 use std::sync::LazyLock;
 
-type Table = IndexMap<&'static str, &'static Row, foldhash::fast::FixedState>;
+type Table = IndexMap<&'static [u8], &'static Row, foldhash::fast::FixedState>;
 
-static TABLE: LazyLock<Table> =
-    LazyLock::new(|| family::ALL.iter().flat_map(|(_, rows)| *rows).map(|row| (row.name, row)).collect());
+static TABLE: LazyLock<Table> = LazyLock::new(|| {
+    family::ALL.iter().flat_map(|(_, rows)| *rows).map(|row| (row.name.as_bytes(), row)).collect()
+});
 
 /// Maps the address of each command's or subcommand's row to its full name, such as `config|get`.
 static NUMBERS: LazyLock<IndexMap<usize, String, foldhash::fast::FixedState>> = LazyLock::new(|| {
@@ -68,9 +69,8 @@ pub(crate) fn everything() -> impl Iterator<Item = &'static Row> {
 pub fn get(name: &[u8]) -> Option<&'static Row> {
     let mut lower = [0; NAME_BYTES_MAX];
     let lower = lower.get_mut(..name.len())?;
-    lower.copy_from_slice(name);
-    lower.make_ascii_lowercase();
-    TABLE.get(std::str::from_utf8(lower).ok()?).copied()
+    lower.iter_mut().zip(name).for_each(|(to, byte)| *to = byte.to_ascii_lowercase());
+    TABLE.get(&*lower).copied()
 }
 
 /// Finds the command that these arguments call, or its subcommand if it has any.

@@ -47,7 +47,7 @@ pub enum Value {
     List(VecDeque<Blob>),
     Hash(Fields),
     Set(Members),
-    Sorted(Sorted),
+    Sorted(Box<Sorted>),
     Stream(Box<Stream>),
 }
 
@@ -202,7 +202,7 @@ impl Value {
                     let member = r.bytes()?;
                     sorted.set(member, f64::from_bits(r.u64()?));
                 }
-                Value::Sorted(sorted)
+                Value::Sorted(Box::new(sorted))
             }
             6 => Value::Stream(Box::new(Stream::decode(r)?)),
             tag => return Err(codec::Error::Tag { what: "a value's type", tag: tag.into() }),

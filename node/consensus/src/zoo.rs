@@ -68,6 +68,4 @@ plait_base::planted_bugs! {
     FrameNotChecked,
     /// A failed write, as on a full disk, is treated as done.
     FailedWriteTaken,
-    /// A replica of the cache waits only for the leader's applied index, although the other replica has shown more.
-    ReplicaGoesBack,
 }

@@ -113,8 +113,8 @@ pub struct Cache {
     /// Addresses of two ports of each node: one that leads to the primary, and one that reads the node's own copy.
     pub primaries: [String; 3],
     pub replicas: [String; 3],
-    /// True if clients must log in as the user `default`, with this password. `CONFIG SET requirepass` and ACL can
-    /// change it later.
+    /// True if clients must log in as the user `default` with `password`. `CONFIG SET requirepass` and ACL can
+    /// change the password later.
     pub auth: bool,
     pub password: String,
     /// True if the cache follows the rules of Redis with Sentinel, for lessons.

@@ -28,6 +28,8 @@ pub(crate) struct CacheClients {
     asked: BTreeMap<u64, Asked>,
     /// True if commands are ready and only wait for the next step.
     working: bool,
+    /// True after a tick. Without clients, the server runs only then, to expire keys and keep its clock.
+    ticked: bool,
 }
 
 /// A client whose commands come as requests with a ticket.
@@ -50,7 +52,14 @@ impl CacheClients {
         if mode == CacheMode::Classic {
             server.config.give("repl-ack", "async").expect("this is a value of the parameter");
         }
-        CacheClients { server, primary_in: None, reading: Vec::new(), asked: BTreeMap::new(), working: false }
+        CacheClients {
+            server,
+            primary_in: None,
+            reading: Vec::new(),
+            asked: BTreeMap::new(),
+            working: false,
+            ticked: false,
+        }
     }
 
     pub fn has_work(&self) -> bool {
@@ -209,6 +218,9 @@ impl Replica {
     pub(crate) fn run_cache(&mut self, now: Now) {
         let role = if self.is_primary(now) { Role::Primary } else { Role::Replica };
         self.catch_up_cache();
+        if !std::mem::take(&mut self.cache_clients.ticked) && self.cache_clients.server.clients() == 0 {
+            return;
+        }
         self.start_cache_reads(now, role);
         let (server, cache) = (&mut self.cache_clients.server, &mut self.rooms.cache.state);
         for (stored, slot) in server.followers.iter_mut().zip(self.config.slot.others()) {
@@ -286,6 +298,7 @@ impl Replica {
         if !is_primary {
             clients.server.refuse(cache, before);
         }
+        clients.ticked = true;
         clients.server.close_idle(cache, now.mono);
         for reading in clients.reading.extract_if(.., |reading| reading.deadline <= now.mono) {
             reading.clients.into_iter().for_each(|id| clients.server.refuse_one(cache, id));

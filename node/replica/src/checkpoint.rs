@@ -158,22 +158,27 @@ pub(crate) fn store_rows(
 }
 
 impl Replica {
+    fn is_checkpoint_due(&self) -> bool {
+        let grown = self.consensus.log_appended_bytes().saturating_sub(self.checkpoints.log_bytes_at_last);
+        let alone = self.checkpoints.alone(self.consensus.first_index());
+        if self.checkpoints.wanted || !alone && grown < self.config.limits.checkpoint_log_bytes {
+            return self.checkpoints.wanted;
+        }
+        let bytes_max = match self.config.limits.checkpoint_log_bytes {
+            bytes if alone => bytes / ALONE_SOONER,
+            bytes => (STATES * self.rooms.hash().bytes()).clamp(bytes, bytes.saturating_mul(LATER_MAX)),
+        };
+        // Each checkpoint rewrites the whole plain file, so wait until the log has grown by the size of that file.
+        let whole = self.rooms.plain_bytes().min(self.config.limits.log_bytes_max / 2);
+        grown >= bytes_max.max(whole)
+    }
+
     /// Begins a checkpoint if the log has grown enough, and continues the one that is being written.
     pub(crate) fn tend_checkpoint(&mut self) {
         if self.checkpoints.run.is_none() {
-            let grown =
-                self.consensus.log_appended_bytes().saturating_sub(self.checkpoints.log_bytes_at_last);
-            let alone = self.checkpoints.alone(self.consensus.first_index());
-            let bytes_max = match self.config.limits.checkpoint_log_bytes {
-                bytes if alone => bytes / ALONE_SOONER,
-                bytes => (STATES * self.rooms.hash().bytes()).clamp(bytes, bytes.saturating_mul(LATER_MAX)),
-            };
-            // Each checkpoint rewrites the whole plain file, so wait until the log has grown by the size of that file.
-            let whole = self.rooms.plain_bytes().min(self.config.limits.log_bytes_max / 2);
-            let due = self.checkpoints.wanted || grown >= bytes_max.max(whole);
             if self.checkpoints.mark.is_none() {
                 let news = self.checkpoints.newest().is_none_or(|g| g.index < self.rooms.last.index);
-                if !due || self.checkpoints.is_busy() || self.consensus.is_changing() {
+                if !self.is_checkpoint_due() || self.checkpoints.is_busy() || self.consensus.is_changing() {
                     return;
                 }
                 let Some(members) = self.consensus.members() else { return };

@@ -217,6 +217,12 @@ impl Replica {
             self.propose_for_rooms();
         }
         self.consensus.tick(now);
+        self.collecting = true;
+        for queue in self.rooms.list_mut() {
+            // This also forgets the entries before the stable one. A node without clients would keep them for ever.
+            let stable = self.consensus.stable(queue.room());
+            queue.history().stable_seqno(stable);
+        }
         self.expire_replies(now);
         self.tend_locks(now);
         self.tick_transfers(now);
@@ -236,7 +242,9 @@ impl Replica {
             self.go_on_resigning(now);
             self.tend_checkpoint();
             self.prepare_snapshot(now);
-            self.collect();
+            if self.collecting {
+                self.collect();
+            }
             self.consult(now);
             self.release();
             self.release_cache();
@@ -281,6 +289,7 @@ impl Replica {
                     self.acknowledge_unapplied(&group);
                 }
                 self.rooms.push(index, term, group);
+                self.collecting = true;
             }
             Effect::Unresolved { id, sent } => self.unresolved(now, id, sent),
             Effect::ReadIndex { room, round, index } => self.read_index_known(room, round, index),

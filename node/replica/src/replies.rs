@@ -75,9 +75,12 @@ impl Replica {
         if self.replies.0.is_empty() {
             return;
         }
-        for room in self.config.rooms() {
-            let stable = self.stable_seqno(room);
+        for room in Room::ALL {
             let first = (room, Seqno::ZERO, Ticket(0));
+            if self.replies.0.range(first..).next().is_none_or(|(key, _)| key.0 != room) {
+                continue;
+            }
+            let stable = self.stable_seqno(room);
             while let Some((key, _)) = self.replies.0.range(first..=(room, stable, Ticket(u64::MAX))).next() {
                 let key = *key;
                 let waiting = self.replies.0.remove(&key).expect("it was found a moment ago");

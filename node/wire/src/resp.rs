@@ -16,6 +16,8 @@ pub use reply::{Reply, double, general};
 /// Maximum size of an inline command, or of a line that announces a length, in bytes.
 const LINE_BYTES_MAX: usize = 64 << 10;
 
+/// Maximum number of commands for which space is reserved in advance.
+const EXPECTED_MAX: usize = 256;
 /// Largest command with all its arguments, in bytes.
 const COMMAND_BYTES_MAX: usize = 1 << 30;
 
@@ -100,6 +102,12 @@ impl Parser {
                 }
             }
             if !self.open.is_empty() {
+                if commands.ends.is_empty() {
+                    // Reserves space on the assumption that the other commands in the buffer resemble the first.
+                    let expected = (buffer.len() / self.at).min(EXPECTED_MAX);
+                    commands.ends.reserve(expected);
+                    commands.arguments.reserve(expected * self.open.len());
+                }
                 commands.arguments.append(&mut self.open);
                 commands.ends.push(commands.arguments.len() as u32);
             }
@@ -219,8 +227,13 @@ impl Parser {
 /// An integer as Redis reads it: digits with an optional minus sign, no leading zeros.
 fn number(text: &[u8]) -> Option<i64> {
     let digits = text.strip_prefix(b"-").unwrap_or(text);
-    let plain = matches!(digits, [b'0'] | [b'1'..=b'9', ..]) && digits.iter().all(u8::is_ascii_digit);
-    std::str::from_utf8(text).ok().filter(|_| plain)?.parse().ok()
+    if !matches!(digits, [b'0'] | [b'1'..=b'9', ..]) {
+        return None;
+    }
+    let sign = if digits.len() < text.len() { -1 } else { 1 };
+    digits.iter().try_fold(0_i64, |n, digit| {
+        n.checked_mul(10)?.checked_add(sign * i64::from(char::from(*digit).to_digit(10)?))
+    })
 }
 
 /// Splits a line into words and removes their quotes and escapes, in place. Returns `None` if a quote is not

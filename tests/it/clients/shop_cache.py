@@ -34,7 +34,7 @@ news = sentinel.sentinels[0].pubsub()
 news.psubscribe("*")
 assert news.get_message(timeout=20)["type"] == "psubscribe"
 sessions.execute_command("FAILOVER")
-assert news.get_message(timeout=20)["channel"] == "+switch-master"
+assert news.get_message(timeout=20)["channel"] == b"+switch-master"
 assert sessions.hincrby("sess_1", "lock") == 2
 assert not sessions.set("lock", "other", nx=True, ex=600)
 assert cache.evalsha(clean, 0, *(f"zc:ti:group{n}" for n in range(5))) == 5000

@@ -44,7 +44,7 @@ pub(super) const ROWS: &[Row] = &[
         "Allows reads from a replica of a Redis Cluster, which this server isn't.",
     ),
     row("readwrite", only_in_clusters, 1, FAST).doc("3.0.0", "O(1)", "Undoes READONLY."),
-    row("cluster", only_in_clusters, -2, 0).doc(
+    row("cluster", only_in_clusters, -2, NO_SCRIPT).doc(
         "3.0.0",
         "O(1)",
         "Is refused, because this is no Redis Cluster.",

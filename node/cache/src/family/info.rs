@@ -93,6 +93,7 @@ fn server(cx: &mut Cx, out: &mut String) -> Result {
     let (facts, uptime) = (&cx.server.facts, cx.server.uptime().as_secs());
     lines!(out,
         "redis_version": "7.0.15",
+        "redis_git_sha1": "00000000",
         "redis_mode": "standalone",
         "os": facts.system,
         "arch_bits": usize::BITS,

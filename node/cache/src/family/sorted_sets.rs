@@ -153,7 +153,7 @@ pub(super) fn add<'a>(
         *(if old.is_none() { &mut added } else { &mut changed }) += 1;
     }
     if added + changed > 0 {
-        new.into_iter().for_each(|new| cx.put(key, Value::Sorted(new), 0));
+        new.into_iter().for_each(|new| cx.put(key, Value::Sorted(Box::new(new)), 0));
         cx.notify('z', "zadd", key);
     }
     Ok((added, changed))
@@ -211,7 +211,7 @@ pub(super) fn remove(cx: &mut Cx, key: &[u8], ranks: Range<usize>, event: &str) 
     } else if removed > length / 2 {
         let rest = sorted.range(0, ranks.start).chain(sorted.range(ranks.end, length)).collect();
         let expires = cx.entry(key).map_or(0, |entry| entry.expires);
-        cx.put(key, Value::Sorted(rest), expires);
+        cx.put(key, Value::Sorted(Box::new(rest)), expires);
     } else {
         let members: Vec<Blob> = sorted.range(ranks.start, ranks.end).map(|(name, _)| name.into()).collect();
         members.into_iter().for_each(|member| cx.change(key, Change::Score { member, score: None }));
@@ -227,7 +227,7 @@ pub(super) fn remove(cx: &mut Cx, key: &[u8], ranks: Range<usize>, event: &str) 
 pub(super) fn store(cx: &mut Cx, key: &[u8], result: Sorted, event: &str, out: &mut Reply) {
     out.int(result.len() as i64);
     if !result.is_empty() {
-        cx.put(key, Value::Sorted(result), 0);
+        cx.put(key, Value::Sorted(Box::new(result)), 0);
         cx.notify('z', event, key);
     } else if cx.delete(key) {
         cx.notify('g', "del", key);

@@ -86,7 +86,7 @@ fn sorted(pairs: impl Iterator<Item = Option<(Blob, f64)>>) -> Option<Value> {
         let (member, score) = pair?;
         (!score.is_nan() && sorted.set(&member, score).is_none()).then_some(())?;
     }
-    Some(Value::Sorted(sorted))
+    Some(Value::Sorted(Box::new(sorted)))
 }
 
 fn items(mut packed: Packed) -> Option<VecDeque<Blob>> {

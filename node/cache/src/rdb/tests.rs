@@ -62,7 +62,7 @@ fn value() -> impl Strategy<Value = Value> {
             for (member, score) in members {
                 sorted.set(&member, score);
             }
-            Value::Sorted(sorted)
+            Value::Sorted(Box::new(sorted))
         }),
     ]
 }

@@ -88,8 +88,9 @@ impl Member {
     }
 
     pub fn stored_by(&self, slot: Slot) -> Option<Index> {
-        let progress = self.group.raw.raft.prs().get(self.group.members.in_slot(slot)?.raft())?;
-        (self.leads() && answers(progress)).then_some(Index(progress.matched))
+        let member = self.group.members.in_slot(slot).filter(|_| self.leads())?;
+        let progress = self.group.raw.raft.prs().get(member.raft())?;
+        answers(progress).then_some(Index(progress.matched))
     }
 
     /// True while this leader waits for another node to take over.

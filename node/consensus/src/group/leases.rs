@@ -171,6 +171,7 @@ impl Member {
         let round = u64::from_le_bytes(context);
         let done = group.rooms.iter().filter(|s| s.round == Some(round)).map(|s| s.room);
         for room in done.collect::<Vec<_>>() {
+            self.announce_commit();
             self.grant(now, room);
         }
     }
@@ -258,7 +259,8 @@ impl Member {
         if known > state.told_stable {
             state.told_stable = known;
             let heard_by_all = known <= state.stable.applied_by_all();
-            for slot in me.others().filter(|_| !heard_by_all) {
+            // In a room with a primary, no follower waits for the stable index.
+            for slot in me.others().filter(|_| !heard_by_all && !room.has_primary()) {
                 self.enqueue(slot, Lane::Fast, Message::Stable { room, index: known });
             }
         }

@@ -11,6 +11,7 @@ mod membership;
 mod old_entries;
 mod open;
 mod proposing;
+mod quiet;
 mod reads;
 mod ready;
 #[cfg(test)]
@@ -168,6 +169,7 @@ struct Group {
     /// Index of the last entry that is on this node's disk.
     durable_last: Index,
     syncs: Syncs,
+    quiet: quiet::Quiet,
     fast_quorum: FastQuorum,
     /// True if the leader waits for the sync of entries that arrived since the last write. Only a follower uses it.
     sync_awaited: bool,
@@ -376,6 +378,7 @@ impl Member {
         self.tick_mark();
         self.tick_leadership();
         self.tick_fast_quorum();
+        self.announce_commit();
         self.send_receipts();
         self.tell_applied(true);
         self.repeat_stable(beats);
@@ -464,6 +467,7 @@ impl Member {
             self.do_ready(now);
             self.poll_leases(now);
             self.do_ready(now);
+            self.choose_quiet();
             self.read_old_entries();
             self.tell_applied(false);
         }

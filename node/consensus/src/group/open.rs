@@ -289,6 +289,7 @@ impl Member {
             fast_quorum: FastQuorum::default(),
             sync_awaited: false,
             syncs: Syncs::default(),
+            quiet: Default::default(),
             changes: BTreeMap::new(),
             origin: Origin::new(member.slot, epoch, config.proposals_max),
             leaderless_since: None,

@@ -86,6 +86,9 @@ impl Member {
                 group.queue.put_back(list);
                 break;
             }
+            if list.iter().all(|proposal| proposal.id.room.has_primary()) {
+                group.quiet.add(group.raw.raft.raft_log.last_index());
+            }
             in_flight += 1;
         }
     }

@@ -11,7 +11,6 @@
 //! Source: Ongaro, "Consensus: Bridging Theory and Practice", §6.4.
 
 use super::{Effect, Member};
-use crate::zoo::{self, Bug};
 use plait_base::{Index, Mono, Now, Room};
 use raft::StateRole;
 
@@ -138,7 +137,7 @@ impl Member {
             return committed;
         };
         // In a room with a primary, a replica shows an entry as soon as it has applied it, even before the leader has.
-        if room.has_primary() && !zoo::on(Bug::ReplicaGoesBack) {
+        if room.has_primary() {
             return committed;
         }
         let Some(state) = self.group.rooms.iter().find(|state| state.room == room) else { return committed };

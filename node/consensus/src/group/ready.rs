@@ -137,6 +137,7 @@ impl Member {
 
     fn stepped_down(&mut self) {
         let group = &mut self.group;
+        group.quiet = Default::default();
         group.queue.clear();
         group.snapshots.clear();
         for state in &mut group.rooms {
@@ -341,6 +342,7 @@ impl Member {
         if message.get_msg_type() == MessageType::MsgReadIndexResp && self.leads() {
             let context = message.entries.first().map(|entry| entry.data.clone()).unwrap_or_default();
             message.index = self.readable(message.index, &context);
+            self.announce_commit();
         }
         if message.get_msg_type() == MessageType::MsgSnapshot {
             let group = &mut self.group;

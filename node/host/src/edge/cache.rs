@@ -1,7 +1,7 @@
 //! Serves Redis clients. One port leads to the cache's primary, wherever it runs; another port reads this
 //! node's copy.
 //!
-//! This file accepts connections and forwards them to the primary. [`talk`] serves the connections that stay
+//! This file accepts connections and forwards them to the primary. `talk` serves the connections that stay
 //! on this node, and [`api`] serves programs over gRPC.
 
 pub mod api;

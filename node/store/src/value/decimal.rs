@@ -18,7 +18,7 @@ const GROUP: u8 = 9;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Decimal {
-    /// The units, low half first. An `i128` would need an alignment of 16 bytes, and make every cell and
+    /// The unscaled value, low 64 bits first. An `i128` would need an alignment of 16 bytes, and make every cell and
     /// expression 50% larger.
     halves: [u64; 2],
     scale: u8,

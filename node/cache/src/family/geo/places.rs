@@ -81,7 +81,7 @@ fn separate(code: u64) -> (u32, u32) {
     (gather(code >> 1), gather(code))
 }
 
-/// A place in degrees.
+/// A longitude and a latitude, in degrees.
 #[derive(Debug, Clone, Copy)]
 pub struct Place {
     pub longitude: f64,
