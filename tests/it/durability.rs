@@ -255,7 +255,7 @@ fn a_directory_deleted_under_its_node_costs_nothing() {
     let cluster = Cluster::up("deleted");
     let load = bank(&cluster, "6s");
     wait::pass(Duration::from_secs(1));
-    std::fs::remove_dir_all(cluster.dir().join("n2")).expect("the node's directory");
+    remove_in_use(&cluster.dir().join("n2"));
     wait::until("n2 joins anew", Duration::from_secs(30), || {
         let node = cluster.status()["nodes"][1].clone();
         if node["account"]["member"] == "n2.2" { Ok(()) } else { Err(node.to_string()) }
@@ -275,7 +275,7 @@ fn a_cluster_without_files_acknowledges_nothing() {
     let cluster = Cluster::up("all-deleted");
     cluster.note();
     for node in ["n1", "n2", "n3"] {
-        std::fs::remove_dir_all(cluster.dir().join(node)).expect("the node's directory");
+        remove_in_use(&cluster.dir().join(node));
     }
     wait::until("no node serves", Duration::from_secs(10), || {
         let status = cluster.status();
@@ -332,4 +332,11 @@ fn two_of_three_wiped_is_refused() {
     assert!(ran.err.contains("bootstrap"), "the way out is named: {ran}");
     assert_eq!(files("n1"), before, "what is left is as it was");
     cluster.nothing_runs();
+}
+
+/// Removes the directory of a running node, which may create files in it meanwhile.
+fn remove_in_use(dir: &std::path::Path) {
+    while let Err(error) = std::fs::remove_dir_all(dir) {
+        assert_eq!(error.kind(), std::io::ErrorKind::DirectoryNotEmpty, "{}", dir.display());
+    }
 }

@@ -150,7 +150,10 @@ fn a_deleted_directory_is_noticed_under_writes_and_at_rest() {
         let mut disk = FileDisk::open(&dir, Mode::default(), report).unwrap();
         disk.submit(Persist { token: 1, ops: vec![Op::Create { file: SEGMENT, bytes: 4096 }] });
         wait_for(&mut done, 1);
-        fs::remove_dir_all(&dir).unwrap();
+        // The disk thread may create its next segment while the directory is being removed.
+        while let Err(error) = fs::remove_dir_all(&dir) {
+            assert_eq!(error.kind(), std::io::ErrorKind::DirectoryNotEmpty);
+        }
         let deleted = Instant::now();
         let why = (2..).find_map(|token| {
             if busy {
