@@ -5,6 +5,7 @@
 
 use crate::median;
 use crate::sql::settle;
+use plait_client::account;
 use plait_client::cli::Ctx;
 use plait_client::cluster::{Cluster, Login};
 use plait_client::fail::{Fail, Res};
@@ -68,7 +69,8 @@ type Cost = (Duration, Duration);
 
 pub async fn run(ctx: &Ctx, args: &Args) -> Res<ExitCode> {
     let view = talk::view(&ctx.place).await?;
-    let primary = view.doors.get(doors::CACHE_FRONT.name).and_then(|door| door.main);
+    let primary =
+        account::all(&ctx.place, WAIT_MAX).await.iter().find(|node| node.leads()).map(|node| node.slot);
     let primary = primary.ok_or_else(|| {
         Fail::state("the cache has no primary", "no node is ready").next(ctx.command("status"))
     })?;

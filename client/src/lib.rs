@@ -28,7 +28,7 @@ pub use link::Done;
 pub use script::{Isolation, Rows, Script, Value};
 
 // Parts of the program `plait`. `plait-bench` uses some of them.
-mod account;
+pub mod account;
 pub mod cli;
 pub mod cluster;
 mod events;

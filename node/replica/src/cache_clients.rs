@@ -6,6 +6,7 @@
 //! applied the log up to that index.
 
 use crate::api::{CacheInput, CacheMode, CacheStatus, Output, Refusal, Reply, SessionId, Ticket};
+use crate::cache_share::Share;
 use crate::event::Event;
 use crate::node::Replica;
 use plait_base::{Index, Mono, Now, ProposalId, Room, Slot, Term};
@@ -20,6 +21,9 @@ const ANSWERS_BYTES_MAX: usize = 64 << 20;
 /// The cache's clients on this node, and what they wait for.
 pub(crate) struct CacheClients {
     pub server: Server,
+    pub share: Share,
+    /// Set while the cache runs no commands, because it has used up its share.
+    paused_until: Option<Mono>,
     /// The term in which this node is the primary.
     primary_in: Option<Term>,
     /// Clients that wait for a read index.
@@ -54,6 +58,8 @@ impl CacheClients {
         }
         CacheClients {
             server,
+            share: Share::default(),
+            paused_until: None,
             primary_in: None,
             reading: Vec::new(),
             asked: BTreeMap::new(),
@@ -66,9 +72,9 @@ impl CacheClients {
         self.working
     }
 
-    /// The time at which the next blocked client times out.
+    /// The time at which the cache's pause ends, or else at which the next blocked client times out.
     pub fn deadline(&self) -> Mono {
-        self.server.next_time_out().unwrap_or(Mono::MAX)
+        self.paused_until.or_else(|| self.server.next_time_out()).unwrap_or(Mono::MAX)
     }
 }
 
@@ -161,7 +167,6 @@ impl Replica {
     pub(crate) fn apply_cache(&mut self, now: Now) {
         let me = self.config.slot;
         let mut budget = self.config.limits.step_work_max;
-        self.cache_clients.working = self.rooms.queue(Room::Cache).work(&mut budget);
         while budget > 0
             && self.may_apply_cache()
             && self.rooms.cache.advance(me, &mut budget, |_, _| {}).is_some()
@@ -218,6 +223,10 @@ impl Replica {
     pub(crate) fn run_cache(&mut self, now: Now) {
         let role = if self.is_primary(now) { Role::Primary } else { Role::Replica };
         self.catch_up_cache();
+        let (clients, usual) = (&mut self.cache_clients, self.config.limits.step_work_max);
+        clients.paused_until = clients.share.paused_until(now.mono);
+        clients.working = clients.paused_until.is_none()
+            && clients.share.spend(now.mono, usual, |budget| self.rooms.queue(Room::Cache).work(budget));
         if !std::mem::take(&mut self.cache_clients.ticked) && self.cache_clients.server.clients() == 0 {
             return;
         }
@@ -226,9 +235,8 @@ impl Replica {
         for (stored, slot) in server.followers.iter_mut().zip(self.config.slot.others()) {
             *stored = self.consensus.stored_by(slot);
         }
-        let mut budget = self.config.limits.step_work_max;
-        if !cache.is_between() {
-            server.run(cache, now, role, &mut budget);
+        if !cache.is_between() && self.cache_clients.paused_until.is_none() {
+            self.cache_clients.share.spend(now.mono, usual, |budget| server.run(cache, now, role, budget));
             self.cache_clients.working |= server.has_work(cache, role);
         }
         cache.end_wave(now.mono, role != Role::Primary || server.waits_for(cache.wave()));

@@ -14,6 +14,7 @@ pub mod api;
 mod apply;
 mod apply_queue;
 mod cache_clients;
+mod cache_share;
 mod checkpoint;
 pub mod event;
 mod files;

@@ -214,7 +214,7 @@ impl Replica {
             // At a tick, a leader with a slow disk may transfer leadership. Acknowledged cache writes must be in its log
             // by then.
             self.rooms.cache.state.end_wave(now.mono, true);
-            self.propose_for_rooms();
+            self.propose_for_rooms(now);
         }
         self.consensus.tick(now);
         self.collecting = true;
@@ -238,7 +238,7 @@ impl Replica {
             self.apply(now);
             self.run_sessions(now);
             self.run_cache(now);
-            self.propose_for_rooms();
+            self.propose_for_rooms(now);
             self.go_on_resigning(now);
             self.tend_checkpoint();
             self.prepare_snapshot(now);
@@ -287,6 +287,9 @@ impl Replica {
             Effect::Committed { index, term, group } => {
                 if zoo::on(Bug::AckBeforeApply) {
                     self.acknowledge_unapplied(&group);
+                }
+                if group.iter().any(|op| op.id.room != Room::Cache) {
+                    self.cache_clients.share.contest(now.mono);
                 }
                 self.rooms.push(index, term, group);
                 self.collecting = true;
@@ -398,9 +401,12 @@ impl Replica {
     }
 
     /// Puts the rooms' own operations into the log.
-    fn propose_for_rooms(&mut self) {
+    fn propose_for_rooms(&mut self, now: Now) {
         for queue in self.rooms.list_mut() {
             while let Some(op) = queue.propose() {
+                if queue.room() == Room::Cache {
+                    self.cache_clients.share.charge(now.mono, 0, op.len() as u32);
+                }
                 self.consensus.append(queue.room(), op);
             }
         }
