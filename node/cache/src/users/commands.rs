@@ -79,6 +79,7 @@ impl Commands {
             () if command.contains('|') => Err(TWO_ARGUMENTS),
             () if argument.is_empty() => Err(SYNTAX),
             () if !row.subcommands.is_empty() => Err(UNKNOWN_NAME),
+            () if self.allowed[table::number(row)] => Ok(()),
             () => {
                 let words = self.first_arguments.entry(table::number(row)).or_default();
                 if !words.iter().any(|word| word == argument) {

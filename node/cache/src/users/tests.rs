@@ -48,3 +48,9 @@ proptest! {
         prop_assert_eq!(again.describe(), text);
     }
 }
+
+#[test]
+fn a_first_argument_adds_nothing_to_an_allowed_command() {
+    let selectors = |rules: &str| format!("{:?}", User::read(b"u", rules.as_bytes()).selectors());
+    assert_eq!(selectors("+get +get|a"), selectors("+get"));
+}
