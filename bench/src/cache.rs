@@ -1,7 +1,9 @@
-//! `plait-bench cache` runs redis-benchmark on a `quorum` database, on an `async` one, and on Redis with two replicas.
+//! `plait-bench cache` runs redis-benchmark on three systems: a `quorum` database, an `async` database, and
+//! Redis with two replicas.
 //!
-//! Each round runs the three in turn, every second round in reverse order. The results are medians. Redis replicates
-//! asynchronously and writes nothing to disk. CPU time is that of all three servers of a side.
+//! Each round measures the systems in turn; every second round reverses the order. The results are medians.
+//! Redis replicates asynchronously and writes nothing to disk. A system's CPU time is the sum over its three
+//! servers.
 
 use crate::median;
 use crate::sql::settle;
@@ -143,7 +145,7 @@ impl Side {
     }
 
     async fn run(&self, Case { test, bytes, pipeline }: &Case<'_>, commands: u32) -> Res<Cost> {
-        // Without this key, GET would measure nil.
+        // Create the key first. Otherwise the GET benchmark would only measure reads of a missing key.
         self.ask(&["SET", REMOVE[1], &"x".repeat(*bytes)])?;
         let Side { port, db, .. } = self;
         let words =
@@ -172,7 +174,7 @@ fn missing(why: std::io::Error) -> Fail {
         .next("install them: apt-get install redis-server")
 }
 
-/// Starts a primary and two replicas. They end when the children are dropped.
+/// Starts a Redis primary and two replicas. Dropping the returned `Child` handles stops the servers.
 async fn start_redis(ctx: &Ctx, port: u16) -> Res<(Side, Vec<Child>)> {
     let start = |n: u16| {
         let mut words = format!(

@@ -14,16 +14,16 @@ const ASK_MAX: Duration = Duration::from_secs(2);
 /// Sums of the counters of all three nodes since their starts.
 #[derive(Debug, Default, Clone, Copy)]
 pub struct Counts {
-    /// Frames that were given to connections between nodes.
+    /// Number of frames passed to the connections between nodes.
     pub frames: f64,
     /// Syncs of the log.
     pub syncs: f64,
-    /// Number of state machine inputs, and number of main loop rounds (`wakes`) that processed them.
+    /// `inputs` counts the state machine's inputs. `wakes` counts the main loop rounds that processed them.
     pub inputs: f64,
     pub wakes: f64,
 }
 
-/// Asks all three nodes.
+/// Reads the counters of all three nodes and sums them.
 pub async fn counts(block: Block) -> Res<Counts> {
     let mut counts = Counts::default();
     for slot in Slot::ALL {
@@ -54,7 +54,7 @@ fn metrics(text: &str) -> BTreeMap<String, f64> {
     all
 }
 
-/// Median time of a small write with its sync on the cluster's disk.
+/// Median time to write and sync a small amount of data on the cluster's disk.
 pub fn sync_p50(ctx: &Ctx) -> Option<Duration> {
     use std::io::Write;
     let path = ctx.place.run().join("sync");

@@ -30,7 +30,8 @@ const PACE: Duration = Duration::from_millis(2);
 const ANSWER_MAX: Duration = Duration::from_secs(10);
 const BACK_MAX: Duration = Duration::from_secs(60);
 const DEED_MAX: Duration = Duration::from_secs(10);
-/// Number of times that a disturbed round is repeated before it is reported as disturbed.
+/// Maximum number of retries for a round that ran on a busy machine. After the last retry, the round is
+/// reported as disturbed.
 const REPEATS_MAX: u32 = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -190,7 +191,8 @@ async fn write(client: Client, acks: Acks, over: Arc<AtomicBool>, slot: Slot, n:
     not_yes
 }
 
-/// The longest pause after the fault, minus the longest one before it. `None`: nothing was confirmed before the fault.
+/// Returns the longest pause after the fault minus the longest pause before the fault. Returns `None` if no
+/// write was confirmed before the fault.
 fn stall(acks: &[Instant], from: Instant, fault: Instant, end: Instant) -> Option<Duration> {
     let mut before = Duration::ZERO;
     let mut after = Duration::ZERO;
@@ -216,7 +218,8 @@ mod tests {
     fn a_stall_is_what_the_fault_added() {
         let zero = Instant::now();
         let at = |ms: u64| zero + Duration::from_millis(ms);
-        // One write every 10 ms, with a pause of 40 ms before the fault at 1 s, and one of 300 ms during it.
+        // One write every 10 ms. The fault begins at 1 s. Writes pause for 40 ms before the fault and for 300 ms
+        // during the fault.
         let mut acks: Vec<Instant> = (0..50).map(|i| at(i * 10)).collect();
         acks.extend((53..100).map(|i| at(i * 10)));
         acks.extend((129..200).map(|i| at(i * 10)));

@@ -20,7 +20,7 @@ use plait_client::faults;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-/// Table of the benchmarks that use gRPC.
+/// Name of the SQL table used by the gRPC benchmarks.
 const TABLE: &str = "plait_bench";
 /// Time-out for creating `TABLE`.
 const SETUP_MAX: Duration = Duration::from_secs(30);

@@ -34,7 +34,8 @@ impl Peer {
         home::make_dir(&ctx.place.run())?;
         let script = ctx.place.run().join("galera.sh");
         home::replace(&script, SCRIPT)?;
-        // If root runs this program, the server runs as another user, who must be able to read its files.
+        // If this program runs as root, the server runs as another user. That user needs read access to this
+        // directory.
         let dir = std::env::temp_dir().join(format!("plait-peer-galera-{base}"));
         let mut peer = Peer { script, dir, base, ports: Vec::new(), processes: Vec::new() };
         let up = peer.call("up").await?;

@@ -1,9 +1,9 @@
-//! `plait-bench sql` runs sysbench against Plait and, in the same run, against MariaDB Galera on the same machine.
+//! `plait-bench sql` runs sysbench against Plait and MariaDB Galera, in the same run and on the same machine.
 //!
-//! Each case (workload, ports, threads) runs in the order Plait, Galera, Galera, Plait, so that a machine that becomes
-//! slower or faster affects both equally. The results are medians. A run begins when the machine is idle. If other
-//! programs were busy during the run, it is repeated, and marked if that does not help. CPU time is counted separately
-//! for servers and client.
+//! Each case (workload, ports, threads) runs in the order Plait, Galera, Galera, Plait, so a drift in machine
+//! speed affects both systems equally. The results are medians. A run begins when the machine is idle. A run
+//! that other programs disturbed is repeated; if the repeats are disturbed too, the result is marked. CPU
+//! time is counted separately for the servers and the client.
 
 use super::cost::{Counts, counts, sync_p50};
 use super::peer::{self, Peer};
@@ -23,7 +23,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 const WARM_UP: Duration = Duration::from_secs(1);
-/// Number of times that a disturbed run is repeated.
+/// Maximum number of retries for a run that other programs disturbed.
 const REPEATS_MAX: u32 = 2;
 /// Number of cores that other programs and the kernel may use in an undisturbed run.
 const OTHER_CORES_MAX: f64 = 0.4;
@@ -42,7 +42,7 @@ struct Side {
     sysbench: Sysbench,
     ports: Vec<u16>,
     processes: Vec<Process>,
-    /// The ports from which its counters are read. `None` for Galera.
+    /// The block of ports used to read this system's counters. `None` for Galera.
     block: Option<Block>,
 }
 

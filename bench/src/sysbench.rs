@@ -114,7 +114,7 @@ impl Sysbench {
     /// Drops the workload's tables, if there are any, and creates them.
     pub async fn prepare(&self, workload: &str, port: u16) -> Res<()> {
         let mut cleanup = self.command(workload, &[port]);
-        // This does nothing if no earlier run has left tables.
+        // The cleanup drops tables left by an earlier run, if there are any.
         output(cleanup.arg("cleanup"), PREPARE_MAX, &format!("sysbench {workload} cleanup")).await?;
         let mut prepare = self.command(workload, &[port]);
         output(prepare.arg("prepare"), PREPARE_MAX, &format!("sysbench {workload} prepare")).await?;
@@ -132,7 +132,7 @@ impl Sysbench {
     }
 }
 
-/// Runs a command and returns its output. If the command fails, the error has its messages.
+/// Runs a command and returns its output. On failure, the error includes the command's messages.
 async fn output(command: &mut Command, within: Duration, what: &str) -> Res<String> {
     let done = tokio::time::timeout(within, command.output()).await;
     let done = done

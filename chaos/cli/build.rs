@@ -10,7 +10,7 @@ fn git(args: &[&str]) -> Option<String> {
 }
 
 fn main() {
-    // A build from an archive has no commit. Then the name is empty.
+    // A build from a source archive has no Git commit, so `commit` is empty.
     let commit = git(&["rev-parse", "--short=12", "HEAD"]).unwrap_or_default();
     println!("cargo:rustc-env=PLAIT_COMMIT={commit}");
     for name in ["HEAD", "logs/HEAD"] {

@@ -1,4 +1,4 @@
-//! The nodes' own reports of their state. All three are asked at the same time, with one deadline.
+//! Status reports of the nodes. All three nodes are queried concurrently, with a shared deadline.
 
 use crate::admin::Admin;
 use crate::home::Place;
@@ -23,7 +23,7 @@ impl Account {
         self.fields.is_ok()
     }
 
-    /// The reason why the node did not answer. `None`: it answered.
+    /// The reason why the node did not answer; `None` if the node answered.
     pub fn silence(&self) -> Option<&str> {
         self.fields.as_ref().err().map(String::as_str)
     }
@@ -81,7 +81,7 @@ impl Account {
     }
 }
 
-/// Asks all three nodes.
+/// Requests the status of all three nodes.
 pub async fn all(place: &Place, deadline: Duration) -> [Account; 3] {
     let one = async |slot: Slot| {
         let asked = async { Admin::connect(&place.admin_socket(slot), deadline).await?.status().await };

@@ -1,6 +1,6 @@
-//! Administration of one node: gRPC over a Unix socket that only its user can reach.
+//! Administration of one node, using gRPC over a Unix socket. Only the user who runs the node can connect.
 //!
-//! Each call has a deadline, so a paused node delays a command by no more than this deadline.
+//! Each call has a deadline, so a paused node cannot delay a command beyond that deadline.
 
 use crate::link;
 use plait_proto::admin::v1::{self as wire, admin_client::AdminClient};
@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tonic::transport::Channel;
 
-/// A connection to one node's administration.
+/// A connection to one node's admin service.
 #[derive(Debug, Clone)]
 pub struct Admin {
     client: AdminClient<Channel>,

@@ -297,7 +297,7 @@ pub struct Ctx {
     pub say: Say,
     pub place: Place,
     pub timeout: Option<Duration>,
-    /// Name of the cluster as the user gave it, for commands that are printed.
+    /// Name of the cluster as the user typed it. Used when printing suggested commands.
     name: String,
     data_dir: Option<PathBuf>,
 }
@@ -359,7 +359,7 @@ impl Global {
         Say::new(if self.quiet { Progress::Quiet } else { self.progress }, self.color, self.json)
     }
 
-    /// Finds the cluster that the options name.
+    /// Finds the cluster selected by the options.
     pub fn ctx(self) -> Res<Ctx> {
         let home = home::home(self.data_dir.as_deref())?;
         let place = Place::new(home, &self.name)?;

@@ -64,7 +64,8 @@ pub struct Client {
 }
 
 impl Client {
-    /// Makes a client of the nodes at these gRPC addresses, as this SQL user. It connects at the first request.
+    /// Creates a client for the nodes at these gRPC addresses. On the first request, the client connects and logs
+    /// in as the given SQL user.
     pub fn new(nodes: &[SocketAddr], user: &str, password: &str) -> Client {
         assert!(!nodes.is_empty(), "a client needs at least one node");
         let links = nodes.iter().map(|address| Arc::new(Link::new(*address, user, password))).collect();
@@ -83,7 +84,7 @@ impl Client {
         Client { first: Arc::new(AtomicUsize::new(node % self.links.len())), ..self.clone() }
     }
 
-    /// Runs a whole transaction. An attempt that was refused or reached no node is repeated as the policy allows.
+    /// Runs a whole transaction. If an attempt is refused or reaches no node, retries according to the policy.
     pub async fn transact(&self, script: &Script) -> Result<Done, Error> {
         self.repeat(|link, deadline| once(link, script, deadline)).await
     }
@@ -123,8 +124,8 @@ impl Client {
         }
     }
 
-    /// Opens a session for SQL text and for transactions that span several calls. It uses the node that would get
-    /// the next request.
+    /// Opens a session for SQL text and for transactions that span several calls. The session uses the client's
+    /// currently preferred node.
     pub async fn session(&self) -> Result<Session, Error> {
         let deadline = Instant::now() + self.policy.deadline;
         let link = self.links[self.first.load(Ordering::Relaxed) % self.links.len()].clone();
@@ -183,7 +184,8 @@ impl Session {
         self.ask(Kind::Begin(wire::Begin { isolation }), false).await
     }
 
-    /// Runs the steps in the open transaction, or in a transaction of their own if none is open.
+    /// Runs the script in the open transaction. If no transaction is open, the script runs as its own
+    /// transaction.
     pub async fn run(&mut self, script: &Script) -> Result<Done, Error> {
         self.ask(Kind::Run(wire::Run { steps: script.steps.clone() }), script.writes()).await
     }
@@ -196,7 +198,8 @@ impl Session {
         self.ask(Kind::Rollback(wire::Rollback {}), false).await
     }
 
-    /// Runs SQL text. Any statement may write, so without an answer its outcome is unknown.
+    /// Runs SQL text. Every statement is treated as a possible write, so the outcome is unknown if no answer
+    /// arrives.
     pub async fn sql(&mut self, text: &str) -> Result<Done, Error> {
         self.ask(Kind::Sql(text.to_owned()), true).await
     }

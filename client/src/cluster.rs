@@ -1,12 +1,12 @@
-//! `cluster.toml`, the configuration of a cluster, and the configuration of each node, which is made from it.
+//! The cluster's configuration file, `cluster.toml`, and the node configurations generated from it.
 //!
-//! The file has four keys of its own: `format`, `id`, `born` and `port_base`. All other keys belong to the
-//! nodes (`limits.…`, `host.…`, `sql.…`, `timing_scale`, `power`, `log`) and go to all three. `plait-node`
-//! has the table of those keys. A flag overrides a `PLAIT_…` variable, the variable overrides the file, and
-//! the file overrides the default.
-//! Invariant: `born` becomes true after all three nodes have their identity, and before the first of them
-//! runs. After that no identity is created again: one node with an empty directory joins the others, but a
-//! start with two empty nodes is refused.
+//! Four keys describe the cluster itself: `format`, `id`, `born` and `port_base`. All other keys (`limits.…`,
+//! `host.…`, `sql.…`, `timing_scale`, `power`, `log`) are defined by `plait-node` and passed to all three
+//! nodes. A flag overrides a `PLAIT_…` variable, the variable overrides the file, and the file overrides the
+//! default.
+//! Invariant: `born` becomes true after all three nodes have an identity, and before any node runs.
+//! Identities are never created again afterwards. A single node with an empty directory joins the other two,
+//! but a start with two empty nodes is refused.
 
 use crate::client::Client;
 use crate::fail::{Code, Fail, Res, nearest};
@@ -54,7 +54,7 @@ pub struct Cluster {
     pub id: String,
     pub born: bool,
     pub base: u16,
-    /// All other keys, with dots between their parts, and their values.
+    /// The remaining settings, by dotted key, such as `limits.lease`.
     pub rest: BTreeMap<String, toml::Value>,
     /// The file's text, kept so that comments and order survive a change.
     text: String,
@@ -137,8 +137,8 @@ impl Cluster {
         Block::new(self.base).expect("a loaded cluster has a port base in range")
     }
 
-    /// Copies SQL users from command-line flags into the file's text, so that the next start has them too. Call
-    /// `save` to write the file.
+    /// Copies SQL users from command-line flags into the file's text, so that the users still exist at the next
+    /// start. Call `save` to write the file.
     pub fn keep_users(&mut self, settings: &[Setting]) {
         let mut document: toml_edit::DocumentMut = self.text.parse().expect("a loaded cluster is TOML");
         for Setting { key, value, origin } in settings {
@@ -380,7 +380,7 @@ impl Login {
         Ok(flat.into_iter().map(|(key, value)| Setting { key, value, origin: Origin::File }).collect())
     }
 
-    /// Password of the cache's user `default`; `None` if its clients need none.
+    /// Password of the cache user `default`; `None` if the cache requires no password.
     pub fn of_cache(place: &Place) -> Res<Option<String>> {
         let settings = Login::settings(place)?;
         let text = |key: &str| settings.iter().find(|s| s.key == key).map(|s| s.value.clone());
@@ -391,7 +391,7 @@ impl Login {
         Ok(auth.then(|| password.unwrap_or_else(|| "plait".to_owned())))
     }
 
-    /// One client for each node, as this user.
+    /// Creates one client for each node, using this login.
     pub fn clients(&self, block: Block) -> [Client; 3] {
         Slot::ALL.map(|slot| Client::new(&[ports::local(block.grpc(slot))], &self.user, &self.password))
     }
@@ -420,7 +420,8 @@ pub fn put_aside(place: &Place, slot: Slot) -> Res<Option<String>> {
     Ok(Some(aside.display().to_string()))
 }
 
-/// Refuses to start if two nodes have no data, because then nobody can know which writes were confirmed.
+/// Returns an error if two nodes have no data, because it is then impossible to tell which writes were
+/// acknowledged.
 pub fn refuse_two_empty(place: &Place) -> Res<()> {
     let empty: Vec<String> =
         Slot::ALL.into_iter().filter(|slot| place.is_empty(*slot)).map(|s| s.to_string()).collect();

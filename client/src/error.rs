@@ -12,10 +12,10 @@ pub enum Outcome {
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The node refused. With `retry` the same transaction may succeed if it is repeated.
+    /// The node refused the transaction. If `retry` is true, another attempt may succeed.
     #[error("{message} (error {code}, SQLSTATE {sqlstate})")]
     Refused { code: u32, sqlstate: String, message: String, retry: bool },
-    /// No request reached a node, except perhaps requests that could not change anything.
+    /// No node could be reached. If a request did arrive at a node, that request could not change any data.
     #[error("no node could be asked: {why}")]
     Unreachable { why: String },
     /// A node got the request and did not answer, or does not know the outcome. Check the data before you retry.
@@ -41,7 +41,8 @@ impl Error {
         }
     }
 
-    /// True if another node may succeed: this one is cut off (1047), is too busy (1205), or can't be reached.
+    /// True if a retry on another node may succeed, because the current node is cut off (1047), too busy (1205)
+    /// or unreachable.
     pub(crate) fn elsewhere(&self) -> bool {
         matches!(self, Error::Refused { code: 1047 | 1205, .. } | Error::Unreachable { .. })
     }

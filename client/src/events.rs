@@ -11,7 +11,7 @@ use crate::verb::logs;
 use serde_json::{Map, Value};
 use std::path::PathBuf;
 
-/// Bytes that are read from the end of each file.
+/// Maximum number of bytes read from the end of each event file.
 const TAIL_BYTES_MAX: u64 = 8 << 20;
 
 /// One event as it was written.
@@ -23,7 +23,7 @@ pub struct Event {
     pub wall_us: u64,
     pub name: String,
     pub facts: Map<String, Value>,
-    /// The whole document.
+    /// The whole event as a JSON document.
     pub document: Value,
 }
 
@@ -44,7 +44,8 @@ impl Event {
         self.facts.get(name).and_then(Value::as_str).unwrap_or("?")
     }
 
-    /// `12:44:33.789  n2       leads now (term 3)`; the time is UTC.
+    /// Formats the event as one line, with the time in UTC. Example:
+    /// `12:44:33.789  n2       leads now (term 3)`
     pub fn line(&self) -> String {
         format!("{}  {:<7}  {}", time_of_day(self.wall_us), self.who, self.words())
     }
@@ -80,7 +81,7 @@ impl Event {
             "cluster_up" => "the cluster is up: plait up".into(),
             "cluster_down" => "the cluster is brought down: plait down".into(),
             "left_down" => format!("is not started again: {}", fact("why")),
-            // From the nodes.
+            // Events from the nodes.
             "process_started" => {
                 format!("has read its data: member {}, seqno {}", fact("member"), fact("seqno"))
             }
@@ -177,7 +178,8 @@ pub fn read(place: &Place, since_us: u64) -> Vec<Event> {
     events
 }
 
-/// The last harmful event between these two times, in microseconds since 1970.
+/// Describes the last event between `from_us` and `to_us` that can stop writes. Times are in microseconds
+/// since 1970.
 pub fn harm_between(events: &[Event], from_us: u64, to_us: u64) -> Option<String> {
     events
         .iter()

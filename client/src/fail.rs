@@ -21,7 +21,7 @@ pub enum Code {
     Unfit = 5,
     /// There is no such cluster or node, or it is in the wrong state.
     WrongState = 6,
-    /// Refused, because it could lose data and the user did not ask for that explicitly.
+    /// The command was refused, because it could lose data and the user did not explicitly accept that risk.
     Unsafe = 7,
     /// A defect of Plait.
     Bug = 70,
@@ -61,8 +61,8 @@ impl Fail {
         Fail::new(Code::TimedOut, what, why)
     }
 
-    /// The failure of a command whose node exited. Reuses the node's exit code if it is meaningful for `plait`
-    /// too.
+    /// Creates the error for a command that failed because a node exited. Reuses the node's exit code if that
+    /// code is also meaningful for `plait`.
     pub fn of_node(code: Option<i32>, what: impl Into<String>, why: impl Into<String>) -> Fail {
         let code = match code {
             Some(2) => Code::Usage,
@@ -79,14 +79,14 @@ impl Fail {
             .next("this is a defect of Plait: please report it with the output of `plait doctor --json`")
     }
 
-    /// Adds one thing that the user can do.
+    /// Adds a suggested next step for the user.
     #[must_use]
     pub fn next(mut self, step: impl Into<String>) -> Fail {
         self.next.push(step.into());
         self
     }
 
-    /// The failure to use a file or a directory.
+    /// Creates the error for a failed operation on a file or directory.
     pub fn file(doing: &str, path: &std::path::Path, error: &std::io::Error) -> Fail {
         let fail = Fail::unfit(format!("can't {doing} {}", path.display()), error.to_string());
         match error.kind() {
@@ -129,7 +129,7 @@ impl fmt::Display for Fail {
 
 impl std::error::Error for Fail {}
 
-/// Finds the known word that was probably meant. `None`: none is similar enough.
+/// Finds the known word that is most similar to the misspelled `word`. `None` if no word is similar enough.
 pub fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     known
         .into_iter()

@@ -1,9 +1,9 @@
-//! Faults of links and clocks: how users write them, and the rules that the nodes get.
+//! Link and clock faults: their command-line syntax, and the resulting rules for the nodes.
 //!
-//! A fault is injected and undone as a whole. A rule says what one node does to everything that it sends to
-//! another. Several faults on one link combine: a cut wins, delays add up, losses multiply, the lowest rate
-//! applies. Shifts of a clock add up. Rules are always computed from all present faults, so undoing one fault
-//! does not change the others.
+//! A fault is injected and undone as a whole. A rule applies to all traffic from one node to another node.
+//! Several faults on one link are combined: a cut overrides other faults, delays add up, losses compound, and
+//! the lowest rate applies. Clock shifts add up. Rules are always computed from all active faults, so undoing
+//! one fault does not affect the others.
 
 use crate::admin::LinkRule;
 use crate::fail::{Fail, Res};
@@ -31,11 +31,12 @@ pub struct Fault {
     /// Nodes whose wall clock is shifted, each with the shift in milliseconds.
     #[serde(default)]
     pub clocks: Vec<(Slot, i64)>,
-    /// Time at which the fault was made, in seconds since 1970.
+    /// Time at which the fault was injected, in seconds since 1970.
     pub since: u64,
 }
 
-/// Reads links: `n1>n2` is one way, `n1-n2` both ways, `n1|n2,n3` both ways between two groups.
+/// Parses a set of links. `n1>n2` means one direction, `n1-n2` both directions, and `n1|n2,n3` both
+/// directions between two groups.
 pub fn ways(text: &str) -> Res<Vec<Way>> {
     let wrong = |why: &str| {
         Fail::usage(format!("'{text}' is not a link"), why)
@@ -114,7 +115,7 @@ fn combine(a: LinkRule, b: LinkRule) -> LinkRule {
     }
 }
 
-/// Reads a time, as in `80ms`, `1.5s`, `200us` or `2m`.
+/// Parses a duration, as in `80ms`, `1.5s`, `200us` or `2m`.
 pub fn span(text: &str) -> Result<Duration, String> {
     let at = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
     let (number, unit) = text.split_at(at);
@@ -136,7 +137,7 @@ pub fn span(text: &str) -> Result<Duration, String> {
 /// accept.
 const SHIFT_MS_MAX: i64 = 366 * 86_400_000;
 
-/// Reads a time with a sign, as in `+1h` or `-90s`. Returns milliseconds.
+/// Parses a signed duration, as in `+1h` or `-90s`. Returns milliseconds.
 pub fn signed_span(text: &str) -> Result<i64, String> {
     let (sign, rest) = match text.strip_prefix('-') {
         Some(rest) => (-1, rest),

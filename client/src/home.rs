@@ -106,7 +106,7 @@ impl Place {
         self.dir().join("keys")
     }
 
-    /// File in which a node's process writes why it ended.
+    /// File in which a node's process records the reason for its exit.
     pub fn last_words(&self, slot: Slot) -> PathBuf {
         self.run().join(format!("{slot}.end"))
     }
@@ -135,7 +135,7 @@ impl Place {
         .next("or make a cluster of your own: plait up --data-dir DIR")
     }
 
-    /// The failure of a command for a cluster that does not exist.
+    /// The error for a cluster that does not exist.
     pub fn missing(&self) -> Fail {
         let up = if self.name == "default" {
             "plait up".to_owned()

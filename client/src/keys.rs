@@ -29,7 +29,7 @@ pub fn make(place: &Place) -> Res<()> {
     std::fs::rename(&next, &dir).map_err(|e| Fail::file("make", &dir, &e))
 }
 
-/// All files with their names, in PEM.
+/// Generates all certificates and keys. Returns pairs of file name and PEM text.
 fn generate(cluster: &str) -> Result<Vec<(String, String)>, Error> {
     let mut authority = CertificateParams::default();
     authority.distinguished_name.push(DnType::CommonName, format!("plait {cluster}"));

@@ -1,9 +1,11 @@
-//! One connection to one node. Many sessions share its stream; each reply has the number of its request.
+//! One connection to one node. Many sessions share the connection's stream, so each reply carries a request
+//! number.
 //!
-//! A request registers a reply channel (a *slip*) under its number and waits. One task reads all replies and
-//! gives each to its slip. When the connection ends, all remaining slips fail as *not answered*.
+//! Each request registers a reply channel (a *slip*) under its number and waits. One task reads all replies
+//! and forwards each reply to the matching channel. When the connection ends, all waiting requests fail as
+//! *not answered*.
 //! Invariant: a request counts as *not sent* only if it never entered the stream. A request that entered the
-//! stream and got no reply counts as *not answered*; if it writes, its outcome is unknown.
+//! stream and got no reply counts as *not answered*. The outcome of an unanswered write is unknown.
 
 use crate::error::{Error, Outcome};
 use crate::resp::Answer;
@@ -25,9 +27,9 @@ use tonic::{Code, Streaming};
 
 /// Maximum number of requests in the send queue of one connection.
 const QUEUE_MAX: usize = 4096;
-/// Pause after a failed attempt to connect. Requests fail at once meanwhile.
+/// Pause after a failed connection attempt. During the pause, requests fail immediately.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
-/// How long a connection may be silent before a ping is sent, and how long the answer to that ping may take.
+/// Idle time after which a ping is sent. Also the timeout for the ping's answer.
 const KEEPALIVE: Duration = Duration::from_secs(2);
 const CONNECT_MAX: Duration = Duration::from_secs(2);
 /// Largest reply that is accepted.
@@ -86,7 +88,7 @@ struct Waiting {
     /// Ids of the idle sessions. A session serves one request at a time.
     idle: Vec<u32>,
     sessions: u32,
-    /// The reason why the connection ended. `None`: it is open.
+    /// The reason why the connection ended; `None` while the connection is open.
     over: Option<String>,
 }
 
@@ -124,7 +126,7 @@ pub(crate) struct Seat {
 }
 
 impl Seat {
-    /// Frees the session for others. Allowed only when all its requests were answered and no transaction is open.
+    /// Releases the session for reuse. All its requests must have been answered, and no transaction may be open.
     pub(crate) fn leave(self) {
         self.live.slips.waiting().idle.push(self.session);
     }
@@ -288,7 +290,7 @@ impl Link {
     }
 }
 
-/// Starts the task that reads the replies of a stream and gives each to its request.
+/// Starts a task that reads replies from the stream and delivers each reply to the waiting request.
 fn read(mut replies: Streaming<wire::Reply>) -> Arc<Slips> {
     let slips = Arc::<Slips>::default();
     let reader = slips.clone();
@@ -321,7 +323,7 @@ fn endpoint(uri: &str) -> Endpoint {
         .keep_alive_while_idle(true)
 }
 
-/// Connects to a Unix socket of this user.
+/// Connects to a Unix socket owned by the current user.
 pub(crate) async fn channel(socket: &Path) -> Result<Channel, String> {
     local::channel(endpoint("http://node"), socket).await.map_err(|error| root(&error))
 }

@@ -1,8 +1,8 @@
-//! A small MySQL client: it logs in, pings, and runs statements that return no rows.
+//! A small MySQL client that logs in, pings, and runs statements that return no rows.
 //!
-//! It supports protocol 4.1 with `mysql_native_password`. `plait up` uses it to prove that a SQL port serves, and
-//! `plait drill` uses it to write as an application would. Everything else in `plait sql` uses gRPC or the `mariadb`
-//! client.
+//! It supports protocol 4.1 with `mysql_native_password`. `plait up` uses this client to check that a SQL
+//! port works. `plait drill` uses it to write like an application. `plait sql` uses gRPC or the `mariadb`
+//! client instead.
 
 use crate::cluster::Login;
 use sha1::{Digest, Sha1};
@@ -31,8 +31,8 @@ pub struct Connection {
 pub enum Failure {
     /// The server refused, and says why.
     Refused(String),
-    /// The statement may have been done: no answer came, or the server does not know the outcome. The connection can't
-    /// be used any more.
+    /// The statement may have been executed: no answer came, or the server does not know the outcome. The
+    /// connection can't be used any more.
     Lost(String),
 }
 
@@ -44,7 +44,7 @@ impl Failure {
     }
 }
 
-/// Connects, logs in and pings. An error has the server's own text.
+/// Connects, logs in and pings. Errors from the server are returned with their original text.
 pub async fn ping(address: SocketAddr, login: &Login, deadline: Duration) -> Result<(), String> {
     let talk = async {
         let mut connection = Connection::open(address, login).await?;
@@ -62,7 +62,7 @@ impl Connection {
         let mut stream = TcpStream::connect(address).await.map_err(io)?;
         stream.set_nodelay(true).map_err(io)?;
         let (mut sequence, greeting) = read(&mut stream).await?;
-        // The server sends an error instead of a greeting if it accepts no client.
+        // A server that is not accepting clients sends an error instead of a greeting.
         ok_or_greeting(&greeting)?;
         let salt = salt(&greeting).ok_or("its greeting is not MySQL's protocol 10")?;
         let mut body = CAPABILITIES.to_le_bytes().to_vec();
@@ -134,7 +134,8 @@ fn salt(greeting: &[u8]) -> Option<Vec<u8>> {
     }
     let version_end = greeting.iter().position(|byte| *byte == 0)?;
     let first = greeting.get(version_end + 5..version_end + 13)?;
-    // Filler, capabilities, character set, status, capabilities, length, ten reserved bytes.
+    // Skips 19 bytes: filler, capabilities, character set, status, more capabilities, length, and ten reserved
+    // bytes.
     let second = greeting.get(version_end + 13 + 19..version_end + 13 + 19 + 12)?;
     Some([first, second].concat())
 }

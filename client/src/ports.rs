@@ -1,9 +1,9 @@
-//! A cluster's ports: one block of 100 on 127.0.0.1, which stays with the cluster. If a port is taken, this finds the
-//! program that holds it.
+//! A cluster's ports. Each cluster keeps one block of 100 ports on 127.0.0.1. If a port is in use, this
+//! module finds the program that uses it.
 //!
-//! The default block begins at 13300, below every ephemeral range and away from the usual ports of desktops and
-//! databases. `plait_proto::doors` says what each port of the block is for. The supervisor binds its own ports first
-//! and holds them as long as it lives, so two clusters can't use one block.
+//! The default block begins at 13300, below every ephemeral range and away from common desktop and database
+//! ports. `plait_proto::doors` lists the purpose of each port. The supervisor binds its own ports first and
+//! holds them until it exits, so two clusters can't use the same block.
 
 use crate::fail::{Fail, Res};
 use crate::process;
@@ -13,7 +13,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
 pub const DEFAULT_BASE: u16 = 13300;
 pub const BLOCK: u16 = 100;
-/// First port of the last block that is tried.
+/// Highest base port to try when searching for a free port block.
 const LAST_BASE: u16 = 16200;
 
 /// The ports of one cluster.
@@ -37,7 +37,7 @@ impl Block {
         self.0
     }
 
-    /// The port of a door that this node serves.
+    /// The port on which node `slot` serves `door`.
     pub fn port(self, door: &Door, slot: Slot) -> u16 {
         self.0 + door.offset + u16::from(slot.get())
     }
@@ -47,7 +47,7 @@ impl Block {
         self.0 + door.offset
     }
 
-    /// The SQL front door.
+    /// Port of the SQL front door, which forwards connections to a ready node.
     pub fn door(self) -> u16 {
         self.front(&doors::SQL_FRONT)
     }
@@ -56,7 +56,7 @@ impl Block {
         self.port(&doors::SQL, slot)
     }
 
-    /// `/metrics`, `/livez`, `/readyz`.
+    /// The node's HTTP port, for `/metrics`, `/livez` and `/readyz`.
     pub fn http(self, slot: Slot) -> u16 {
         self.port(&doors::HTTP, slot)
     }
@@ -75,8 +75,8 @@ impl Block {
         DOORS.into_iter().flat_map(ports).collect()
     }
 
-    /// A table of the doors that nodes serve. Each row has the front door's port, which forwards to a ready node,
-    /// and the ports of the three nodes.
+    /// Builds a table of client ports, with one row for each door that the nodes serve. A row lists the front
+    /// port, which forwards to a ready node, and the ports of the three nodes.
     pub fn table(self) -> Vec<Vec<String>> {
         let mut rows = vec![["", "front door", "n1", "n2", "n3"].map(str::to_owned).to_vec()];
         for door in doors::served() {
@@ -101,7 +101,8 @@ impl Block {
             .map(|(door, slot, port)| (name(door, slot), port))
     }
 
-    /// The failure for a port that is taken: it names the process that holds the port, and two solutions.
+    /// Creates the error for a port that is in use. The message names the process that holds the port and
+    /// suggests two solutions.
     pub fn refusal(self, name: &str, port: u16) -> Fail {
         let free = self.after().find(|block| block.taken().is_none());
         let (why, stop) = match holder(port) {
@@ -123,7 +124,7 @@ impl Block {
         }
     }
 
-    /// The blocks to try when this one is taken.
+    /// The port blocks to try next if this block is in use.
     pub fn after(self) -> impl Iterator<Item = Block> {
         (self.0..=LAST_BASE).step_by(usize::from(BLOCK)).skip(1).map(Block)
     }
@@ -138,8 +139,8 @@ pub fn local(port: u16) -> SocketAddr {
     SocketAddr::from((Ipv4Addr::LOCALHOST, port))
 }
 
-/// Finds the process that listens on a port of this machine. The kernel's table gives the socket's inode, and
-/// the process has that inode among its descriptors. `None` if the process is not visible.
+/// Finds the local process that listens on `port`. Looks up the socket's inode in the kernel's table, then
+/// searches the processes' file descriptors for that inode. `None` if the process is not visible.
 pub fn holder(port: u16) -> Option<u32> {
     let inode = ["/proc/net/tcp", "/proc/net/tcp6"].iter().find_map(|table| {
         let text = std::fs::read_to_string(table).ok()?;
@@ -155,7 +156,7 @@ pub fn holder(port: u16) -> Option<u32> {
     })
 }
 
-/// The inode in a line of /proc/net/tcp, if it is a socket that listens on `port`.
+/// Parses a line of /proc/net/tcp. Returns the socket's inode if the socket listens on `port`.
 fn listening_inode(line: &str, port: u16) -> Option<u64> {
     const LISTEN: &str = "0A";
     let fields: Vec<&str> = line.split_whitespace().collect();

@@ -28,7 +28,7 @@ fn boot_id() -> String {
 
 /// Fields of /proc/PID/stat.
 struct Stat {
-    /// True if the first thread has ended.
+    /// True if the process's main thread has exited.
     zombie: bool,
     threads: u32,
     /// Start time, in clock ticks since boot.
@@ -71,15 +71,15 @@ impl Process {
             && Stat::of(self.pid).is_some_and(|stat| stat.started == self.started && stat.runs())
     }
 
-    /// Sends a signal to exactly this process. Returns false if it has ended. The descriptor is opened before the start
-    /// time is compared, so no other process can get the signal.
+    /// Sends a signal to this process. Returns false if the process has ended. The pidfd is opened before the
+    /// start time is checked, so the signal cannot reach another process that reuses the pid.
     pub fn signal(&self, signal: Signal) -> bool {
         let Some(pid) = i32::try_from(self.pid).ok().and_then(Pid::from_raw) else { return false };
         let Ok(fd) = rustix::process::pidfd_open(pid, PidfdFlags::empty()) else { return false };
         self.alive() && rustix::process::pidfd_send_signal(fd, signal).is_ok()
     }
 
-    /// Waits until the process has ended. It need not be a child of this process.
+    /// Waits until the process has ended. Also works for a process that is not a child of the caller.
     #[allow(
         deprecated,
         reason = "the new function is unsafe, for descriptors that others may close; this one is owned"
@@ -87,7 +87,8 @@ impl Process {
     pub async fn ended(&self) {
         let fd = i32::try_from(self.pid).ok().and_then(Pid::from_raw);
         let fd = fd.and_then(|pid| rustix::process::pidfd_open(pid, PidfdFlags::NONBLOCK).ok());
-        // The descriptor becomes readable when the process ends. It is opened before the start time is checked.
+        // The pidfd becomes readable when the process ends. To guard against pid reuse, the start time is checked
+        // after the pidfd is opened.
         if let Some(fd) = fd.filter(|_| self.alive())
             && let Ok(fd) = AsyncFd::with_interest(fd, Interest::READABLE)
         {
@@ -122,7 +123,7 @@ impl Process {
         true
     }
 
-    /// CPU time of the process, user and system together. `None`: it has ended.
+    /// User plus system CPU time of the process; `None` if the process has ended.
     pub fn cpu(&self) -> Option<Duration> {
         self.ticks(11)
     }
@@ -155,7 +156,7 @@ impl Process {
     }
 }
 
-/// The words of a process's command line. Empty if it has ended.
+/// The command-line arguments of a process. Empty if the process has ended.
 fn arguments(pid: u32) -> Vec<Vec<u8>> {
     let line = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
     line.split(|byte| *byte == 0).map(<[u8]>::to_vec).collect()
@@ -183,7 +184,7 @@ pub fn machine_busy() -> Option<Duration> {
     let text = std::fs::read_to_string("/proc/stat").ok()?;
     let fields: Vec<u64> =
         text.lines().next()?.split_whitespace().skip(1).map_while(|field| field.parse().ok()).collect();
-    // user, nice, system, idle, iowait, irq, softirq, steal
+    // The fields are: user, nice, system, idle, iowait, irq, softirq, steal.
     Some(ticks([0, 1, 2, 5, 6, 7].iter().filter_map(|at| fields.get(*at)).sum()))
 }
 

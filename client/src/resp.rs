@@ -24,7 +24,7 @@ impl Connection {
     }
 
     pub fn ask(&mut self, words: &[impl AsRef<[u8]>]) -> io::Result<Answer> {
-        // A command has the same form as an answer with a list of strings.
+        // RESP encodes a command in the same way as a reply that is an array of strings.
         let mut command = Reply::default();
         command.array(words.len());
         words.iter().for_each(|word| command.bulk(word.as_ref()));
@@ -32,7 +32,7 @@ impl Connection {
         self.read()
     }
 
-    /// Sends bytes as they are, for example commands as a person types them.
+    /// Sends raw bytes, for example inline commands typed by a user.
     pub fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.stream.write_all(bytes)
     }

@@ -142,7 +142,7 @@ impl Say {
         } else {
             let text = text();
             if !text.is_empty() {
-                // In the background the shell's prompt is on this line, so the result begins on a new one.
+                // When this program runs in the background, the current line holds the shell's prompt. So start a new line.
                 if std::io::stdout().is_terminal() && in_background() {
                     print_line("");
                 }
@@ -167,7 +167,8 @@ pub fn print_line(text: &str) {
     }
 }
 
-/// Prints a line to standard error. If nobody reads it (`plait up 2>&1 | head -1`), the program continues.
+/// Prints a line to standard error. The program continues even if the pipe is closed
+/// (`plait up 2>&1 | head -1`).
 fn tell(text: impl std::fmt::Display) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
@@ -222,7 +223,7 @@ impl Step<'_> {
 }
 
 impl Drop for Step<'_> {
-    /// If an error has ended the step, shows it as failed. The error itself is printed later.
+    /// Shows the step as failed if an error interrupted it. The error itself is printed later.
     fn drop(&mut self) {
         if !self.over {
             self.end(false, "");

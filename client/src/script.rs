@@ -151,7 +151,8 @@ impl Script {
         self.step(wire::step::Kind::Get(wire::Get { table: table.into(), key: values(key), lock: false }))
     }
 
-    /// Reads a row as `FOR UPDATE` does: the transaction fails if another one writes the row before the commit.
+    /// Reads a row as `FOR UPDATE` does: the transaction fails if another transaction writes the row before the
+    /// commit.
     #[must_use]
     pub fn get_locked<V: Into<Value>>(self, table: &str, key: impl IntoIterator<Item = V>) -> Script {
         self.step(wire::step::Kind::Get(wire::Get { table: table.into(), key: values(key), lock: true }))
@@ -225,7 +226,8 @@ impl Script {
         self.step(wire::step::Kind::Delete(wire::Delete { table: table.into(), key: values(key) }))
     }
 
-    /// Makes the transaction fail, with nothing written, unless that column holds an integer in `least..=most`.
+    /// Checks that the given column holds an integer in `least..=most`. Otherwise the transaction fails and
+    /// writes nothing.
     #[must_use]
     pub fn check<V: Into<Value>>(
         self,

@@ -46,7 +46,7 @@ const STOP_MAX: Duration = Duration::from_secs(8);
 struct Node {
     state: NodeState,
     process: Option<Process>,
-    /// The node's standard input. Closing it tells the node to end.
+    /// The pipe to the node's standard input. Closing the pipe tells the node to exit.
     lifeline: Option<tokio::process::ChildStdin>,
     admin: Option<Admin>,
     epoch: Option<u64>,
@@ -104,10 +104,11 @@ struct State {
     cluster: Cluster,
     program: PathBuf,
     me: Process,
-    /// True once `plait up` has finished. Until then, all processes end when `plait up` ends.
+    /// True once `plait up` has completed successfully. If `plait up` exits earlier, all processes of the cluster
+    /// exit too.
     kept: bool,
     ending: bool,
-    /// True after a forced recovery from one node: the other two may be empty.
+    /// True after a forced recovery from one node. The other two nodes are then allowed to have no data.
     bootstrapped: bool,
     nodes: [Node; 3],
     faults: Vec<Fault>,
@@ -263,7 +264,8 @@ fn log(text: &str) {
     eprintln!("{}.{:03} {text}", since.as_secs(), since.subsec_millis());
 }
 
-/// Takes the lock that a cluster's supervisor holds as long as it runs. `None`: another supervisor runs already.
+/// Takes the cluster's supervisor lock, which a supervisor holds until it exits. `None` if another supervisor
+/// is already running.
 pub fn lock(place: &Place) -> Res<Option<Lock>> {
     Lock::take(&place.run().join("supervise.lock"), Duration::from_secs(2))
 }
@@ -271,16 +273,18 @@ pub fn lock(place: &Place) -> Res<Option<Lock>> {
 /// The reason for which a supervisor starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Birth {
-    /// `plait up` is running. Standard input ends when that command ends, and then the supervisor ends the cluster.
+    /// Started by `plait up`. If that command exits early, the supervisor's standard input closes, and the
+    /// supervisor stops the cluster.
     Up,
     /// The former supervisor has died, and its nodes may still run.
     Successor,
 }
 
-/// Runs the supervisor until a command ends it. Prints `ready` to standard output once it answers on its
-/// socket and listens on its ports.
+/// Runs the supervisor until a command stops it. Prints `ready` to standard output as soon as the
+/// supervisor's socket and ports accept connections.
 pub fn run(place: Place, birth: Birth) -> Res<()> {
-    // In their own session, the supervisor and the nodes do not get Ctrl-C or a hang-up from the terminal.
+    // Starts a new Unix session, so that the terminal's Ctrl-C and SIGHUP do not reach the supervisor or the
+    // nodes.
     let _ = rustix::process::setsid();
     // Each connection through a front door takes two file descriptors.
     let files = rustix::process::Resource::Nofile;

@@ -1,10 +1,11 @@
-//! The doors of a cluster: every TCP port on which clients are served, as one table.
+//! The table of a cluster's doors. A door is a TCP port on which clients are served.
 //!
-//! `plait up` gives each door its port and its line in the nodes' configuration. A node opens the doors that it serves,
-//! the supervisor opens the others. `plait up`, `status` and `doctor` list them all.
-//! To add a door, add a row here. If nodes serve it, also add its file in `node/host/src/edge/`.
+//! `plait up` assigns a port to each door and writes it into the nodes' configuration. Each node opens the
+//! doors that it serves, and the supervisor opens the remaining doors. `plait up`, `status` and `doctor` list
+//! all doors.
+//! To add a door, add a row here. If nodes serve the door, also add a file for it in `node/host/src/edge/`.
 
-/// One row of the table.
+/// Describes a door: a TCP port on which clients are served.
 #[derive(Debug)]
 pub struct Door {
     /// Name in the nodes' configuration: `listen.NAME` is the address, `host.NAME_connections_max` is the
@@ -12,7 +13,8 @@ pub struct Door {
     pub name: &'static str,
     /// Name in tables and messages for users.
     pub title: &'static str,
-    /// Offset from the cluster's first port. For a door of a node, the node's slot (1 to 3) is added.
+    /// Offset from the cluster's first port. If the nodes serve this door, each node adds its own number (1 to
+    /// 3).
     pub offset: u16,
     /// Default for the largest number of open connections.
     pub connections_max: usize,
@@ -23,10 +25,10 @@ pub struct Door {
 pub enum Kind {
     /// Each node serves this door itself, on its own port.
     Served,
-    /// The supervisor listens at one port and passes the bytes of each connection on to a node that is ready. It closes
-    /// the connection when another node takes over.
+    /// The supervisor listens on one port and forwards each connection to a ready node. The connection is closed
+    /// when another node takes over.
     PassedOn {
-        /// Door of the node to which connections are passed on.
+        /// The door on the node that receives the forwarded connections.
         to: &'static Door,
         /// HTTP path of the node's readiness check. It returns 200 while the node may receive connections.
         ready: &'static str,
@@ -44,11 +46,11 @@ pub static HTTP: Door =
 pub static GRPC: Door =
     Door { name: "grpc", title: "gRPC", offset: 50, connections_max: 1024, kind: Kind::Served };
 
-/// On every node, this door connects to the cache's primary.
+/// The cache port. On every node, it connects clients to the cache's primary.
 pub static CACHE: Door =
     Door { name: "cache", title: "cache", offset: 20, connections_max: 10_000, kind: Kind::Served };
 
-/// Reads the node's own copy of the cache.
+/// The port for reading the node's own copy of the cache.
 pub static REPLICA: Door =
     Door { name: "replica", title: "cache replica", offset: 60, connections_max: 10_000, kind: Kind::Served };
 
@@ -80,8 +82,8 @@ pub fn served() -> impl Iterator<Item = &'static Door> {
     DOORS.into_iter().filter(|door| matches!(door.kind, Kind::Served))
 }
 
-/// Builds an error packet in the form that MySQL sends before a greeting. The code is 1047, the same as from
-/// a node without a majority.
+/// Builds a MySQL error packet to send instead of the greeting. It uses code 1047, which a node also returns
+/// when it has no majority.
 fn mysql_not_primary(why: &str) -> Vec<u8> {
     let length = u8::try_from(why.len() + 3).expect("a reason is shorter than 250 bytes");
     let mut packet = vec![length, 0, 0, 0, 0xff];

@@ -1,9 +1,9 @@
 //! Unix sockets between processes of one user.
 //!
 //! The permissions of a socket's directory decide who can connect, so the directory must belong to the user
-//! and be closed to all others (mode 0700). The directory is opened and checked, and the socket is then bound
-//! or connected through that descriptor. So the checked directory is the one that is used, and its path may
-//! be longer than a socket's address (108 bytes).
+//! and have mode 0700. The directory is opened and checked, and the socket is then bound or connected through
+//! the directory's file descriptor. So nobody can swap the directory after the check. This also allows paths
+//! longer than a socket address (108 bytes).
 
 use hyper_util::rt::TokioIo;
 use std::ffi::OsString;
@@ -64,7 +64,7 @@ impl Spot {
     }
 }
 
-/// A listening socket. Its file is removed when this is dropped.
+/// A listening socket. Dropping the listener removes the socket file.
 #[derive(Debug)]
 pub struct Listener {
     inner: UnixListener,
@@ -87,7 +87,8 @@ pub async fn listen(path: &Path) -> Result<Listener> {
     Ok(Listener { inner, spot })
 }
 
-/// True if this is a socket at which no process listens. A process that is too busy to accept does not count as dead.
+/// Returns true if `at` is a stale socket file with no listener. The socket of a listener that is only busy
+/// is not stale.
 async fn is_left_over(at: &Path) -> bool {
     let socket = std::fs::symlink_metadata(at).is_ok_and(|found| found.file_type().is_socket());
     socket && UnixStream::connect(at).await.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)

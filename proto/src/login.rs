@@ -1,4 +1,4 @@
-//! Login of a program: user and password in a call's metadata, in the form of HTTP's Basic scheme.
+//! Login for gRPC calls: the call's metadata carries user and password, as in HTTP Basic authentication.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -15,7 +15,8 @@ pub fn basic(user: &str, password: &str) -> MetadataValue<Ascii> {
     value
 }
 
-/// Reads the login of a call. `None`: there is none, or it uses another scheme. A user's name can't have a colon.
+/// Reads the user and password of a call. Returns `None` if the login is missing or does not use the Basic
+/// scheme. A user name cannot contain a colon.
 pub fn read(metadata: &MetadataMap) -> Option<(String, String)> {
     let (scheme, text) = metadata.get(KEY)?.to_str().ok()?.split_once(' ')?;
     let text = scheme.eq_ignore_ascii_case("basic").then(|| STANDARD.decode(text.trim()).ok())??;

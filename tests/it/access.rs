@@ -14,7 +14,7 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 /// Id of the user `nobody` on most systems.
 const NOBODY: &str = "65534";
 
-/// Lists everything under `dir` on which other users have any permission, except the mounted files.
+/// Lists all paths under `dir` that grant any permission to other users. Skips the mounted files.
 fn open_to_others(dir: &Path) -> Vec<String> {
     let mut found = Vec::new();
     let entries = std::fs::read_dir(dir).expect("a directory").flatten();
@@ -40,7 +40,7 @@ fn assert_closed(cluster: &Cluster) {
 #[test]
 fn every_file_is_its_owners_alone() {
     let cluster = Cluster::up("modes");
-    // The verdict does not matter here. The load only has to write files.
+    // The workload only has to make the cluster write files, so its verdict is ignored.
     cluster.plait(&["load", "bank", "--for", "1s", "--clients", "2", "--json"]);
     cluster.plait(&["config", "check"]).ok();
     assert_closed(&cluster);
@@ -67,7 +67,7 @@ fn another_user_sees_nothing_and_is_told_so() {
         return;
     }
     let cluster = Cluster::up("nobody");
-    // Another user can't read the directory of the binaries.
+    // Copy the binary, because other users cannot read the build directory.
     let plait = cluster.home.join("plait");
     std::fs::copy(binary("plait"), &plait).expect("a copy");
     let nobody = |program: &Path, words: &[&str]| -> Ran {
@@ -108,7 +108,8 @@ fn a_user_that_was_set_once_stays_set() {
     cluster.down();
 }
 
-/// Three nodes started by hand, as on three machines. They are the nodes of `plait up` with other addresses and keys.
+/// Three nodes started manually, as if on three machines. They use the configuration from `plait up`, but
+/// with different addresses and TLS keys.
 struct Machines<'a> {
     cluster: &'a Cluster,
     nodes: BTreeMap<u8, Child>,

@@ -1,4 +1,5 @@
-//! Tests that clients do not wait needlessly: while a table is copied, for a new leader, or on a node that is cut off.
+//! Tests that clients do not wait needlessly during a table copy, during a leader change, or on an isolated
+//! node.
 
 use plait_tests::cluster::Cluster;
 use plait_tests::sql::Session;
@@ -10,18 +11,18 @@ const SOON: Duration = Duration::from_secs(60);
 const FOREVER: &str = "120s";
 const LONG: Duration = Duration::from_secs(60);
 
-/// Number of rows of the copied table. On any machine, the copy takes longer than several leases.
+/// Number of rows in the table. Copying them takes several lease periods, even on a fast machine.
 const ROWS: usize = 64_000;
 
-/// While a large table is copied on all nodes, each node still answers reads. A commit that is ordered after the copy
-/// is confirmed, however long it has to wait.
+/// While a large table is copied on all nodes, each node still answers reads. A commit that follows the copy
+/// in the log is confirmed, no matter how long it has to wait.
 #[test]
 fn an_alter_that_copies_a_large_table_stops_no_read_and_loses_no_write() {
     if !need::program("mariadb") {
         return;
     }
     let mut cluster = Cluster::new("copy");
-    // This time-out is shorter than the copy.
+    // The table copy takes longer than this time-out.
     cluster.set("limits.commit_timeout", "500ms");
     cluster.start();
     let mut session = Session::open(&cluster, 1);

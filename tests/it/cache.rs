@@ -14,7 +14,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(10);
 /// Default password of the cache.
 const PASSWORD: &str = "plait";
 const CLIENT_MAX: Duration = Duration::from_secs(120);
-/// Writers that set keys at the same time.
+/// Number of concurrent writers.
 const WRITERS: u64 = 4;
 
 fn at(port: u16) -> SocketAddr {
@@ -38,7 +38,7 @@ fn connect(port: u16) -> std::io::Result<Connection> {
     Ok(connection)
 }
 
-/// Connects, logs in and chooses a database. `None`: the node does not serve.
+/// Connects, logs in and selects a database. Returns `None` if the node is not serving clients.
 fn select(port: u16, db: &str) -> Option<Connection> {
     let mut connection = connect(port).ok()?;
     matches!(connection.ask(&["SELECT", db]), Ok(Answer::Text(_))).then_some(connection)
@@ -101,7 +101,7 @@ fn progress(done: &dyn Fn() -> u64, more: u64) {
     });
 }
 
-/// Counts the confirmed keys that a node's copy lacks.
+/// Counts the confirmed keys that are missing from a node's copy of the cache.
 fn missing(port: u16, db: &str, confirmed: &[u64]) -> usize {
     let mut node = select(port, db).expect("the port is open");
     let keys: Vec<String> = (0..WRITERS)
@@ -282,7 +282,7 @@ fn a_classic_primary_confirms_writes_that_are_lost_and_lists_them() {
     writable(&cluster);
     let old = cluster.leader();
     let port = |node: u8| cluster.base + 20 + u16::from(node);
-    // This waits until the write of `writable` is committed.
+    // SAVE waits until the write made by `writable()` above is committed.
     ask(port(old), &["SAVE"]).expect("it answers");
     isolate(&cluster, old);
     wait::until("the majority has its own primary", Duration::from_secs(30), || {

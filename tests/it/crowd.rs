@@ -6,8 +6,8 @@ use plait_tests::raw::{COM_QUERY, Raw, Told};
 use plait_tests::wait;
 use std::time::{Duration, Instant};
 
-/// Longest time for an answer on a busy machine with a debug build. Without the bounds tested here, an answer
-/// took 30 s.
+/// Time limit for an answer, allowing for a busy machine and a debug build. Without the resource limits
+/// tested here, an answer took 30 s.
 const ANSWER_MAX: Duration = Duration::from_secs(4);
 
 /// Resident memory of a node's process, in MiB.
@@ -61,7 +61,7 @@ fn who_does_not_read_costs_little() {
     }
     assert!(most < before + 100, "{before} MiB before, {most} MiB with clients that do not read");
 
-    // A client that does read gets the whole answer, with the data as of the time of its query.
+    // A client that reads its result gets all rows, as they were when the query started.
     let mut slow = Raw::open(&cluster, 1);
     slow.send(0, &[&[COM_QUERY], &b"SELECT n FROM big WHERE s > 'a' ORDER BY id"[..]].concat()).unwrap();
     let (count, bytes) = match slow.told() {
@@ -81,7 +81,7 @@ fn who_does_not_read_costs_little() {
     cluster.down();
 }
 
-/// Statements that blocked a node for seconds or for ever in earlier versions.
+/// Tests statements that, in earlier versions, blocked a node for seconds or forever.
 #[test]
 fn no_statement_holds_up_the_others() {
     let cluster = Cluster::up("hogs");
@@ -130,7 +130,7 @@ fn no_statement_holds_up_the_others() {
     cluster.down();
 }
 
-/// An idle client loses its connection, and then others can write the row that it had locked.
+/// An idle client is disconnected. This releases its row lock, so other clients can write the row.
 #[test]
 fn idle_clients_and_killed_ones_let_go() {
     let cluster = Cluster::up("idle");
@@ -173,7 +173,8 @@ fn silent_connections_shut_nobody_out() {
     let mut clients: Vec<Raw> = (0..20).map(|_| Raw::open(&cluster, 1)).collect();
     clients.iter_mut().for_each(|client| assert_eq!(one(client, "SELECT 1"), "1"));
     drop(silent);
-    // One more client is refused, with a reason. Once another connection closes, the next client is accepted.
+    // A client over the connection limit is refused with an error. Once a connection closes, a new client is
+    // accepted.
     let mut refused = std::net::TcpStream::connect(("127.0.0.1", cluster.sql_port(1))).expect("it listens");
     let mut said = [0; 7];
     std::io::Read::read_exact(&mut refused, &mut said).expect("it says why");

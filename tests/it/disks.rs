@@ -9,7 +9,7 @@ use std::time::Duration;
 
 const MOUNT_MAX: Duration = Duration::from_secs(20);
 
-/// A disk of a few MiB, mounted at this directory until it is dropped.
+/// A disk of a few MiB, mounted at this directory. Dropping the value unmounts the disk.
 struct SmallDisk(PathBuf);
 
 impl SmallDisk {
@@ -46,7 +46,7 @@ fn onto_small_disk(cluster: &Cluster, node: &str, mib: u32) -> Option<SmallDisk>
 #[test]
 fn a_full_disk_ends_its_node_alone_and_nothing_is_lost() {
     let mut cluster = Cluster::new("full");
-    // The log grows in small files, so it soon needs more of the disk.
+    // With small segment files, the log soon has to allocate more disk space.
     cluster.set("limits.segment_bytes", "256KiB");
     cluster.start();
     cluster.plait(&["stop", "n2"]).ok();

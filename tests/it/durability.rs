@@ -1,7 +1,7 @@
-//! Tests that acknowledged writes are never lost, whichever node was killed, cut off or lost its power.
+//! Tests that acknowledged writes are never lost when any node is killed, is cut off or loses power.
 //!
-//! `plait load` checks this: it knows which transactions were answered *yes*, *no* and *unknown*, and at the end it
-//! looks for each of them on every node.
+//! `plait load` records the outcome of each transaction: *yes*, *no* or *unknown*. At the end it looks for
+//! each transaction on every node.
 
 use plait_tests::cluster::{Cluster, Running, run};
 use plait_tests::sql::Session;
@@ -16,7 +16,8 @@ fn bank(cluster: &Cluster, span: &str) -> Running {
     cluster.begin(&["load", "bank", "--for", span, "--clients", "6", "--json"])
 }
 
-/// Checks that the load's verdict is *valid*, and that it made enough transactions for a verdict.
+/// Checks that `plait load` reports *valid*, and that it committed enough transactions for a meaningful
+/// result.
 #[track_caller]
 fn valid(load: Running) -> Value {
     let ran = load.end(LOAD_MAX);
@@ -80,7 +81,8 @@ fn a_bank_survives_that_all_three_stand_still() {
     cluster.down();
 }
 
-/// Leases and elections do not use the wall clock. NOW() does: it gives the time of the node that runs the statement.
+/// Leases and elections do not use the wall clock. `NOW()` returns the wall-clock time of the node that runs
+/// the statement.
 #[test]
 fn a_bank_survives_wall_clocks_that_are_an_hour_off() {
     let cluster = Cluster::up("clock");
@@ -122,7 +124,8 @@ fn a_bank_survives_slow_and_lossy_links() {
     cluster.down();
 }
 
-/// SIGKILL of all three nodes says little about the disk, but the cluster must start again without help.
+/// After a SIGKILL of all three nodes, the cluster must restart without manual repair. This is only a weak
+/// test of disk durability.
 #[test]
 fn all_three_are_killed_and_come_back() {
     let cluster = Cluster::up("all");
@@ -143,7 +146,7 @@ fn all_three_are_killed_and_come_back() {
     cluster.down();
 }
 
-/// Adds ordinary writers to those of `plait load`.
+/// Builds a sysbench command, to run ordinary writers alongside `plait load`.
 fn sysbench(cluster: &Cluster, step: &str) -> Command {
     let ports = [1, 2, 3].map(|node| cluster.sql_port(node).to_string());
     let mut command = Command::new("sysbench");
@@ -220,7 +223,7 @@ fn a_sync_that_does_nothing_is_seen() {
         let base = cluster.base.to_string();
         let up = cluster.plait(&["up", "--timeout", "20s", "--port-base", &base]);
         if up.code != Some(0) {
-            // No node can answer the load any more, and its verdict is not needed.
+            // Stop the workload: no node can answer it any more, and its verdict is not needed.
             load.end(Duration::ZERO);
             return println!("seen in round {round}: the cluster doesn't come up");
         }
@@ -249,7 +252,8 @@ fn a_wiped_node_joins_as_its_next_incarnation() {
     cluster.down();
 }
 
-/// A running node's directory is deleted. The node ends at once, starts empty, and gets all data from the others.
+/// A running node's directory is deleted. The node exits at once, restarts empty, and gets all data from the
+/// other nodes.
 #[test]
 fn a_directory_deleted_under_its_node_costs_nothing() {
     let cluster = Cluster::up("deleted");
@@ -292,8 +296,8 @@ fn a_cluster_without_files_acknowledges_nothing() {
     cluster.down();
 }
 
-/// Two copies are damaged. `up` can't start the cluster; `bootstrap` says which copy can be used, and refuses
-/// the damaged copies.
+/// The data of two nodes is damaged, so `up` cannot start the cluster. `bootstrap` reports which node's data
+/// is usable, and refuses the damaged data.
 #[test]
 fn bootstrap_tells_sound_copies_from_damaged_ones() {
     let cluster = Cluster::up("two-damaged");

@@ -27,7 +27,7 @@ fn a_node_alone_neither_writes_nor_reads() {
     on_n1.rows("INSERT INTO t VALUES (1, 10)");
     cluster.plait(&["cut", "n1|n2,n3"]).ok();
 
-    // From the moment of the cut, no write is acknowledged on n1. After its lease has expired, no read is answered.
+    // Once n1 is cut off, it acknowledges no writes. After its lease expires, it also answers no reads.
     let mut on_n2 = Session::open(&cluster, 2);
     eventually(&mut on_n2, "UPDATE t SET v = 11 WHERE id = 1");
     match on_n1.run("SELECT v FROM t WHERE id = 1") {
@@ -66,7 +66,8 @@ fn two_of_three_go_on_and_the_third_catches_up() {
     cluster.down();
 }
 
-/// Writes wait for every node that has a lease. So a node that is always late gets no lease while others write.
+/// Writes wait for every node that has a lease. So while writes continue, a node that always lags gets no
+/// lease.
 #[test]
 fn a_slow_node_is_not_waited_for() {
     if !need::program("mariadb") {
@@ -195,7 +196,8 @@ fn an_entry_that_no_node_can_apply_is_named_and_nothing_is_lost() {
     cluster.down();
 }
 
-/// When a node is gone, its named locks become free. Transactions that ran there under the lock can't commit any more.
+/// When a node dies, its named locks are released. Its transactions that held such a lock can no longer
+/// commit.
 #[test]
 fn the_named_lock_of_a_killed_node_is_given_away() {
     if !need::program("mariadb") {

@@ -117,7 +117,8 @@ fn three_nodes_append_to_one_file() {
     cluster.down();
 }
 
-/// Writes numbered files on a node until an operation fails, and returns how many were closed without an error.
+/// Writes numbered files on a node until an operation fails. Returns the number of files closed without an
+/// error.
 fn write_until_it_ends(directory: &Path, done: &AtomicU64, sync: bool) -> u64 {
     let mut closed = 0;
     loop {
@@ -211,7 +212,7 @@ fn synced_files_outlive_a_power_cut() {
     cluster.down();
 }
 
-/// A node that was away while files were written has all their names and contents soon after its return.
+/// Files are written while a node is down. Soon after it returns, the node has all file names and contents.
 #[test]
 fn a_node_that_was_away_gets_everything() {
     let Some(cluster) = up("files-away") else { return };
@@ -266,7 +267,7 @@ fn only_the_four_directories_take_files() {
     );
 }
 
-/// The commands need no mount.
+/// The commands for copying files work without a mount.
 #[test]
 fn commands_copy_files_to_and_from_the_cluster() {
     let mut cluster = Cluster::new("files-commands");

@@ -1,4 +1,4 @@
-//! Tests of the first hour with a cluster. Each covers a point at which new users had problems.
+//! Tests of a new user's first hour with a cluster. Each test covers a problem that new users had.
 
 use plait_tests::cluster::{Cluster, Ran, binary, run};
 use plait_tests::wait;
@@ -12,7 +12,8 @@ fn explained(cluster: &Cluster, key: &str) -> Value {
     cluster.plait(&["config", "explain", key, "--json"]).ok().json()["config"][0].clone()
 }
 
-/// `--set` on a running cluster takes effect at once: the nodes restart with it, and `config explain` shows it.
+/// `--set` on a running cluster takes effect at once: the nodes restart, and `config explain` shows the new
+/// value.
 #[test]
 fn a_setting_takes_effect_on_a_running_cluster() {
     let cluster = Cluster::up("set");
@@ -26,7 +27,7 @@ fn a_setting_takes_effect_on_a_running_cluster() {
     let after = explained(&cluster, "read");
     assert_eq!((&after["value"], &after["origin"]), (&"index".into(), &"plait up --set".into()));
 
-    // A plain `up` changes nothing. A value that no node accepts is refused before any node is stopped.
+    // `up` without options changes nothing. An invalid setting is refused before any node is stopped.
     let pids = |status: &Value| {
         status["nodes"].as_array().expect("three nodes").iter().map(|n| n["pid"].clone()).collect::<Vec<_>>()
     };
@@ -42,7 +43,8 @@ fn a_setting_takes_effect_on_a_running_cluster() {
     cluster.down();
 }
 
-/// Two nodes that agree are enough for a verdict, and `plait chaos check` accepts the history.
+/// With one node dead, `plait load` still reaches a verdict if the other two agree. `plait chaos check`
+/// accepts the history.
 #[test]
 fn a_load_has_its_verdict_with_one_node_dead() {
     let cluster = Cluster::up("dead");
@@ -67,7 +69,8 @@ fn a_load_has_its_verdict_with_one_node_dead() {
     cluster.down();
 }
 
-/// The events include users' commands, are sorted by the system clock, and outlive the processes.
+/// The event list includes users' commands and is sorted by system time. It remains available after the
+/// processes exit.
 #[test]
 fn the_story_has_what_people_did_and_outlives_the_processes() {
     let cluster = Cluster::up("story");
@@ -112,7 +115,8 @@ fn the_story_has_what_people_did_and_outlives_the_processes() {
     cluster.down();
 }
 
-/// The directory is deleted while all processes are frozen, so none of them can notice. `down` still finds them all.
+/// The cluster's directory is deleted while all processes are frozen and cannot notice. `down` still finds
+/// every process.
 #[test]
 fn a_cluster_without_its_directory_is_brought_down() {
     let cluster = Cluster::up("vanished");

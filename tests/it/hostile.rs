@@ -41,7 +41,7 @@ fn noise_on_any_port_harms_nobody() {
             throw(port, b"GET / HTTP/1.1\r\n\r\n");
             throw(port, &[0xff; 70_000]);
             throw(port, &[http2.as_slice(), &noise(u64::from(port), 20_000)].concat());
-            // The header of a frame of 16 MiB, without the frame.
+            // An HTTP/2 frame header that announces 16 MiB, with no payload after it.
             throw(port, &[http2.as_slice(), &[0xff, 0xff, 0xff, 0, 0, 0, 0, 0, 1]].concat());
             for seed in 0..4 {
                 throw(port, &noise(seed, 3000));
@@ -113,7 +113,8 @@ fn a_node_of_another_cluster_is_refused() {
     cluster.down();
 }
 
-/// One flipped bit in the middle of a log is damage. The node gets all its data from the others, and nothing is lost.
+/// A node detects one flipped bit in the middle of its log. It gets all its data from the other nodes, and
+/// nothing is lost.
 #[test]
 fn a_damaged_log_is_replaced_from_the_others() {
     let cluster = Cluster::up("damage");
@@ -156,7 +157,7 @@ fn an_unknown_format_is_refused_and_left_as_it_is() {
     cluster.down();
 }
 
-/// Finds a file below this directory, except in directories that were moved aside.
+/// Searches `dir` recursively for a file, skipping directories named `aside-*`.
 fn find(dir: &std::path::Path, name: &str) -> Option<std::path::PathBuf> {
     for entry in std::fs::read_dir(dir).ok()?.flatten() {
         let path = entry.path();

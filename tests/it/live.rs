@@ -1,4 +1,5 @@
-//! Tests of `plait chaos live` from outside: a workload on real processes with kills, its history, and its refusals.
+//! End-to-end tests of `plait chaos live`: running a workload while real processes are killed, the recorded
+//! history, and the error cases.
 
 use plait_tests::cluster::{Cluster, Ran, binary, run};
 use serde_json::Value;
@@ -8,7 +9,7 @@ use std::process::Command;
 use std::time::Duration;
 
 const LIVE_MAX: Duration = Duration::from_secs(180);
-/// Number of kills that seed 7 plans for 10 s with a period of 4 s.
+/// Number of kills planned by seed 7 in a 10 s run with a fault period of 4 s.
 const KILLS: usize = 3;
 
 fn live(cluster: &Cluster, words: &[&str]) -> Ran {
@@ -16,8 +17,9 @@ fn live(cluster: &Cluster, words: &[&str]) -> Ran {
     run(&mut cluster.command(&all), LIVE_MAX)
 }
 
-/// Checks a history: each line is one operation as Jepsen writes it. Each process has one operation at a time, and none
-/// after an unknown outcome. Returns the number of completions of each type, and the actions of the nemesis.
+/// Checks a history: each line is one operation in Jepsen's format. A process runs one operation at a time,
+/// and stops after an unknown outcome. Returns the number of completions of each type, and the actions of the
+/// nemesis (the fault injector).
 fn read_history(text: &str) -> (BTreeMap<String, u64>, Vec<String>) {
     let mut open: BTreeMap<u64, String> = BTreeMap::new();
     let mut gone = BTreeSet::new();
@@ -121,7 +123,7 @@ fn what_can_not_be_run_is_refused_with_what_to_do() {
     assert!(foreign.err.contains("another cluster"), "{foreign}");
     let silent = chaos(&["--target", target, "--for", "1s"]).refused(5);
     assert!(silent.err.contains("127.0.0.1:1"), "{silent}");
-    // An earlier run in this test has created this directory.
+    // An earlier run in this test has already created the lock file's directory.
     let me = std::fs::metadata("/proc/self").expect("a process").uid();
     let lock = std::env::temp_dir().join(format!("plait-{me}/live-127.0.0.1-1.lock"));
     let held = std::fs::File::create(&lock).expect("a file can be made");

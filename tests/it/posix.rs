@@ -12,7 +12,7 @@ use std::process::Command;
 use std::time::Duration;
 
 const SUITE_MAX: Duration = Duration::from_secs(300);
-/// Features that Linux has, and users that `pjdfstest` acts as.
+/// Configuration of `pjdfstest`: the Linux features to test, and the user accounts to use.
 const SETTINGS: &str = r#"
 features = { posix_fallocate = {}, utimensat = {}, utime_now = {}, rename_ctime = {} }
 settings = { naptime = 0.01, expected_failures = [] }
@@ -42,7 +42,7 @@ fn pjdfstest_finds_no_difference_to_posix() {
         return;
     }
     let Some((cluster, directory)) = directory("pjdfstest", "pjdfstest") else { return };
-    // The suite's other users must be able to reach the mount.
+    // The suite also runs as other users, who need access to the mount.
     for place in [cluster.home.clone(), cluster.dir(), cluster.dir().join("files")] {
         fs::set_permissions(place, Permissions::from_mode(0o711)).expect("it is ours");
     }

@@ -8,8 +8,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Long enough, on any machine, for an idle node to write a mark: a log record proving that the earlier
-/// records were on disk.
+/// Time for an idle node to write a mark, even on a slow machine. A mark is a log record proving that all
+/// earlier records are on disk.
 const REST: Duration = Duration::from_millis(1500);
 
 fn copy(from: &Path, to: &Path) {
@@ -27,7 +27,8 @@ fn count(cluster: &Cluster, node: u8) -> Vec<String> {
     Session::open(cluster, node).rows("SELECT COUNT(*) FROM t")
 }
 
-/// Makes another node the leader, so that the test does not depend on what a leader remembers of its followers.
+/// Makes another node the leader, so that the test does not depend on the old leader's knowledge of its
+/// followers.
 fn change_leader(cluster: &Cluster) {
     let leader = format!("n{}", cluster.leader());
     cluster.plait(&["kill", &leader]).ok();
@@ -97,8 +98,8 @@ fn flip(path: &Path, at: usize) {
     fs::write(path, bytes).expect("written");
 }
 
-/// Two nodes have confirmed a row. Then one copy is damaged and the other node is away. The third node, which never had
-/// the row, must not serve without it.
+/// Nodes n1 and n2 have confirmed a row. Then n2's copy is damaged while n1 is down. n3 never received the
+/// row, and must not serve clients until it has the row.
 #[test]
 fn a_confirmed_row_outlives_the_damage_of_one_copy() {
     if !need::program("mariadb") {

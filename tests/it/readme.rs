@@ -1,8 +1,9 @@
-//! Tests README: each of its console blocks is executed, and must print what README shows.
+//! Tests the README: each console block is executed and must print the output shown there.
 //!
-//! A line that begins with `$` is typed into a shell. The lines below it must appear in the output in this order; other
-//! lines may be between them. Numbers may differ, and so may units of time and size; `…` stands for any text. If an
-//! earlier command has suggested this command, the suggestion is used, with its numbers.
+//! A line that begins with `$` is typed into a shell. The lines below it must appear in the output in the
+//! same order, possibly with other lines in between. Numbers and units of time and size may differ; `…`
+//! stands for any text. If earlier output suggested the same command, the test runs the suggested version,
+//! with the actual numbers.
 
 use plait_tests::cluster::{Cluster, binary, run};
 use plait_tests::tree::root;
@@ -14,7 +15,7 @@ use std::time::Duration;
 
 /// Longest time for one command.
 const COMMAND_MAX: Duration = Duration::from_secs(180);
-/// Printed after each command, together with its exit code.
+/// Marker printed after each command, together with the command's exit code.
 const MARK: &str = "== the command has ended:";
 
 /// One command with the output that README shows for it.

@@ -1,7 +1,9 @@
-//! Tests of the report in a real browser, opened from a file without a network: what a reader sees and can do.
+//! Tests the report in a real browser: what a reader sees and can do. The page is opened from a file, without
+//! a network.
 //!
-//! The page is made by the same source file as in `plait-chaos`, so that tests can give it data that no run would have.
-//! Each test adds a script at the end of the page, which acts like a reader and returns what the page then shows.
+//! The tests build the page with the same code as `plait-chaos`, so they can use data that no real run would
+//! produce. Each test appends a script to the page. The script acts like a reader and returns what the page
+//! then shows.
 
 use plait_tests::cluster::run;
 use plait_tests::need;
@@ -12,7 +14,7 @@ use std::time::Duration;
 #[path = "../../chaos/cli/src/report.rs"]
 mod pages;
 
-/// Longest time until the browser has started and shows a page, on a busy machine.
+/// Time limit for the browser to start and show a page, allowing for a busy machine.
 const OPENED: Duration = Duration::from_secs(90);
 
 /// End of the page, where the test's script is inserted.
@@ -242,7 +244,7 @@ fn keys_step_through_what_happened_and_change_the_window() {
 fn wheel_drag_and_the_kinds_of_messages() {
     let script = "
         const picture = document.querySelector('.diagram svg');
-        // A simulated pointer cannot be captured.
+        // Stub out `setPointerCapture`, because it does not work with a simulated pointer.
         picture.setPointerCapture = () => 0;
         const r = picture.getBoundingClientRect();
         const at = (part) => ({ clientX: r.left + r.width * part, clientY: r.top + 60, bubbles: true, cancelable: true, button: 0, pointerId: 1 });

@@ -13,8 +13,8 @@ const LIMIT: Duration = Duration::from_secs(120);
 /// Offset of MariaDB's port in the cluster's block of ports. No node listens there.
 const PORT_OFFSET: u16 = 95;
 
-/// Every type that both servers have, every kind of key, comments, CHECK, and names that need quotes.
-/// TINYTEXT and TINYBLOB are in `NATIVE`.
+/// A schema that covers all column types common to Plait and MariaDB, all kinds of keys, comments, CHECK, and
+/// quoted names. TINYTEXT and TINYBLOB are covered by `NATIVE` instead.
 const SCHEMA: &str = r"
 CREATE TABLE author (
   id INT UNSIGNED NOT NULL AUTO_INCREMENT PRIMARY KEY, name VARCHAR(60) NOT NULL, born DATE,
@@ -72,8 +72,8 @@ const TABLES: [(&str, &str); 7] = [
     ("`odd name`", "`select`"),
 ];
 
-/// A table for parts that MariaDB's dump writes in its own way: widths of integers, `current_timestamp()`, comments,
-/// options of tables and keys, and types that Plait stores as other types.
+/// A table that covers MariaDB-specific dump syntax: integer widths, `current_timestamp()`, comments, and
+/// table and key options. It also has column types that Plait maps to other types.
 const NATIVE: &str = r"
 CREATE TABLE native (
   id INT(10) UNSIGNED NOT NULL AUTO_INCREMENT COMMENT 'it''s', c CHAR(13) NOT NULL DEFAULT '', b BINARY(4),
@@ -265,7 +265,7 @@ fn a_dump_of_mariadb_in_its_own_words_is_taken() {
     }
     sql(cluster.sql_port(2), "shop", "INSERT INTO native (c) VALUES ('next')").ok();
     let next = sql(cluster.sql_port(3), "shop", "SELECT id, flag, num FROM native WHERE c = 'next'").ok().out;
-    // The new id is above all old ids and belongs to n2's class (its remainder modulo 3).
+    // The new id is greater than all old ids. It is 2 modulo 3, because n2 assigned it.
     assert_eq!(next.trim(), "id\tflag\tnum\n11\t1\t1.5");
 
     // MariaDB can read the new dump.
@@ -276,8 +276,8 @@ fn a_dump_of_mariadb_in_its_own_words_is_taken() {
     cluster.down();
 }
 
-/// While clients move money between two tables, a dump shows one consistent state, both with LOCK TABLES, which is the
-/// default, and with a transaction.
+/// A dump shows one consistent state while clients move money between two tables. This holds whether the dump
+/// uses LOCK TABLES (the default) or a transaction.
 #[test]
 fn a_dump_under_load_shows_one_state() {
     if !there("mariadb-dump") || !there("mariadb") {

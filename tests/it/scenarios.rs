@@ -79,8 +79,8 @@ fn three_connections() {
     cluster.down();
 }
 
-/// 17, galera_autoinc_sst: ids are distinct while a node gets a copy of all data, and the node never repeats
-/// an id.
+/// Scenario 17 (galera_autoinc_sst): ids stay unique while a node receives a full copy of the data, and that
+/// node never repeats an id.
 #[test]
 fn ids_are_distinct_while_a_node_is_seeded_anew() {
     if !need::program("mariadb") {
@@ -98,7 +98,7 @@ fn ids_are_distinct_while_a_node_is_seeded_anew() {
         id
     };
     let before = (0..20).map(|_| insert(&mut on[2], 3)).max().expect("twenty ids");
-    // All rows are deleted. So only the replicated id counter still shows which ids this node has assigned.
+    // Delete all rows, so that only the replicated id counter records which ids this node has assigned.
     on[0].rows("DELETE FROM i");
     wipe(&cluster, 3);
     let start = cluster.begin(&["start", "n3"]);
@@ -121,7 +121,7 @@ fn ids_are_distinct_while_a_node_is_seeded_anew() {
     cluster.down();
 }
 
-/// 28, galera_gcs_fc_limit: while one node is frozen, the two others continue to commit.
+/// Scenario 28 (galera_gcs_fc_limit): while one node is frozen, the other two continue to commit.
 #[test]
 fn a_frozen_node_holds_nobody_up() {
     if !need::program("mariadb") {
@@ -137,7 +137,7 @@ fn a_frozen_node_holds_nobody_up() {
         // The first statement may have to wait for a new leader, or until the frozen node's lease has expired.
         eventually(&mut on[0], "SELECT COUNT(*) FROM t");
         eventually(&mut on[1], "SELECT COUNT(*) FROM t");
-        // These inserts exceed Galera's limit of 16 write-sets, yet each commits without delay.
+        // These inserts exceed Galera's flow-control limit of 16 write-sets, but each commits without delay.
         for _ in 0..100 {
             for session in &mut on {
                 session.rows(&format!("INSERT INTO t VALUES ({rows}, 'x')"));
@@ -151,8 +151,8 @@ fn a_frozen_node_holds_nobody_up() {
     cluster.down();
 }
 
-/// 29, galera_kill_nochanges, _smallchanges, _largechanges: a node is killed. The others write zero, few or
-/// many rows, and then the node restarts with its own files.
+/// Scenario 29 (galera_kill_nochanges, _smallchanges, _largechanges): a node is killed. The other nodes write
+/// zero, few or many rows. Then the killed node restarts with its own files.
 #[test]
 fn a_killed_node_gets_what_it_missed() {
     if !need::program("mariadb") {
@@ -173,7 +173,7 @@ fn a_killed_node_gets_what_it_missed() {
     cluster.down();
 }
 
-/// 30, galera_shutdown_nonprim: an isolated node shuts down cleanly, and the cluster starts again.
+/// Scenario 30 (galera_shutdown_nonprim): an isolated node shuts down cleanly, and the cluster starts again.
 #[test]
 fn a_node_alone_is_stopped_in_good_order() {
     if !need::program("mariadb") {
@@ -201,9 +201,9 @@ fn a_node_alone_is_stopped_in_good_order() {
     cluster.down();
 }
 
-/// 31, galera_ist_restart_joiner: a returning node is killed several times while it catches up. If the log is
-/// short (galera_ist_gcache_rollover), the others no longer have the missed entries, and the node gets a
-/// snapshot.
+/// Scenario 31 (galera_ist_restart_joiner): a returning node is killed several times while it catches up. If
+/// the log is short (galera_ist_gcache_rollover), the other nodes no longer have the missed entries, so the
+/// node gets a snapshot.
 #[test]
 fn a_node_is_killed_while_it_catches_up() {
     if !need::program("mariadb") {
@@ -243,7 +243,8 @@ fn a_node_is_killed_while_it_catches_up() {
     }
 }
 
-/// The other nodes make checkpoints in the meantime, but keep the part of the log that the paused node needs.
+/// While a node is paused, the other nodes make checkpoints but keep the log entries that the paused node
+/// needs.
 #[test]
 fn a_node_that_was_paused_under_load_needs_no_snapshot() {
     if !need::program("mariadb") {
@@ -266,7 +267,8 @@ fn a_node_that_was_paused_under_load_needs_no_snapshot() {
     cluster.down();
 }
 
-/// 32, galera_gcache_recover: all nodes are killed at once. A node that returns needs no copy of all data.
+/// Scenario 32 (galera_gcache_recover): all nodes are killed at once. No node needs a full copy of the data
+/// after the restart.
 #[test]
 fn all_killed_come_back_by_their_logs() {
     if !need::program("mariadb") {
@@ -275,7 +277,7 @@ fn all_killed_come_back_by_their_logs() {
     let cluster = Cluster::up("recover");
     let mut session = table(&cluster);
     fill(&mut session, 0, 6_000);
-    // One node is behind when the others are killed.
+    // Kill n2 first, so that it lags behind when the other nodes are killed.
     cluster.plait(&["kill", "n2"]).ok();
     fill(&mut session, 6_000, 500);
     cluster.plait(&["kill", "n1"]).ok();
@@ -291,9 +293,9 @@ fn all_killed_come_back_by_their_logs() {
     cluster.down();
 }
 
-/// 33, galera_sst: a node gets a copy of all data under load. The node is killed during the transfer, and
-/// then each possible sender is killed.
-/// 34, galera_join_with_cc: each of the other nodes leaves and returns while a node joins.
+/// Scenario 33 (galera_sst): a node receives a full copy of the data under load. The node is killed during
+/// the transfer, and then each possible sender is killed.
+/// Scenario 34 (galera_join_with_cc): while a node joins, each of the other nodes leaves and returns.
 #[test]
 fn a_node_is_seeded_under_load_and_either_side_is_killed() {
     if !need::program("mariadb") {
@@ -311,7 +313,7 @@ fn a_node_is_seeded_under_load_and_either_side_is_killed() {
         cluster.plait(&["kill", "n3"]).ok();
     }
     cluster.plait(&["start", "n3", "--no-wait"]).ok();
-    // Each of these two nodes may be the one that sends the copy.
+    // Either n1 or n2 may be sending the snapshot.
     for name in ["n1", "n2"] {
         cluster.plait(&["kill", name]).ok();
         cluster.plait(&["start", name, "--no-wait"]).ok();
@@ -325,8 +327,8 @@ fn a_node_is_seeded_under_load_and_either_side_is_killed() {
     cluster.down();
 }
 
-/// 35, galera_split_brain: the majority is lost during a commit. The answer is neither *yes* nor error 1213, and
-/// afterwards the transaction is either there as a whole or not at all.
+/// Scenario 35 (galera_split_brain): the majority is lost during a commit. The client gets neither success
+/// nor error 1213 (deadlock). Afterwards the transaction is applied either completely or not at all.
 #[test]
 fn an_unknown_outcome_is_no_deadlock() {
     if !need::program("mariadb") {
@@ -354,8 +356,8 @@ fn an_unknown_outcome_is_no_deadlock() {
     cluster.down();
 }
 
-/// 36, galera_pc_bootstrap: two of three nodes are lost. The cluster continues from the third node, but only
-/// if the operator accepts data loss.
+/// Scenario 36 (galera_pc_bootstrap): two of three nodes are lost. The cluster continues from the third node,
+/// but only if the operator accepts data loss.
 #[test]
 fn one_node_begins_anew() {
     if !need::program("mariadb") {
@@ -378,7 +380,8 @@ fn one_node_begins_anew() {
     cluster.down();
 }
 
-/// 37, galera_safe_to_bootstrap: the cluster starts again by itself, whatever the order of the stops and the starts.
+/// Scenario 37 (galera_safe_to_bootstrap): nodes may stop and start in any order, and the cluster recovers
+/// automatically.
 #[test]
 fn a_full_stop_in_every_order_comes_back() {
     if !need::program("mariadb") {
@@ -391,7 +394,7 @@ fn a_full_stop_in_every_order_comes_back() {
         // Every start order is tested too, always paired with a different stop order.
         let starts = ORDERS[(round + 1) % ORDERS.len()];
         for (done, node) in stops.iter().enumerate() {
-            // Two of three nodes still accept a row. It must survive, although the first stopped node never had it.
+            // Insert a row while at least two nodes are running. The row must survive even if a stopped node missed it.
             if done < 2 {
                 fill(&mut Session::open(&cluster, stops[2] as u8 + 1), rows, 1);
                 rows += 1;
@@ -406,7 +409,8 @@ fn a_full_stop_in_every_order_comes_back() {
     cluster.down();
 }
 
-/// 39, galera_var_dirty_reads: statements that a node without a majority still answers, and those refused with 1047.
+/// Scenario 39 (galera_var_dirty_reads): a node without a majority still answers some statements, and refuses
+/// the rest with error 1047.
 #[test]
 fn what_a_node_without_quorum_answers() {
     if !need::program("mariadb") {

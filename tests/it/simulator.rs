@@ -20,7 +20,8 @@ fn a_seed_is_a_run() {
     assert_ne!(first["hash"], other["hash"], "another seed is another run");
 }
 
-/// A bug that is visible only in the whole history. It is found, reduced to a smaller run, and drawn as a report.
+/// The simulator finds a bug that only the whole history reveals. It then shrinks the failing run and renders
+/// a report.
 #[test]
 fn a_lost_update_is_found_made_small_and_drawn() {
     let with_seed = |n| ["--seed", n, "--workload", "list-append", "--bug", "SameOriginSkipped"];
@@ -29,7 +30,7 @@ fn a_lost_update_is_found_made_small_and_drawn() {
     {
         return;
     }
-    // Some seeds show another anomaly first.
+    // Try several seeds, because some seeds hit a different anomaly before the lost update.
     let mut seeds = ["1", "2", "3", "4", "5", "6", "7", "8", "9"].map(with_seed).into_iter();
     let seed = seeds.find(|seed| run(seed).json()["violations"][0]["invariant"] == "list-append/lost-update");
     let seed = seed.expect("one of the seeds loses an update");

@@ -75,7 +75,8 @@ fn the_later_of_two_writers_of_a_row_loses() {
     cluster.down();
 }
 
-/// Each of two transactions reads what the other writes. At SERIALIZABLE, and with locking reads, one must fail.
+/// Two transactions each read a row that the other writes. At SERIALIZABLE, or with locking reads, one
+/// transaction must fail.
 #[test]
 fn no_write_skew() {
     if !need::program("mariadb") {
@@ -113,8 +114,7 @@ fn no_write_skew() {
     cluster.down();
 }
 
-/// Each node assigns ids of its own class (remainder modulo 3), and never repeats an id, even after it was
-/// killed.
+/// A node's ids equal its node number modulo 3. A node never repeats an id, even after being killed.
 #[test]
 fn ids_are_unique_and_of_their_nodes_class() {
     if !need::program("mariadb") {

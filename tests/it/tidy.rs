@@ -5,8 +5,8 @@
 use plait_tests::tree::{Source, root, sources};
 use std::collections::BTreeSet;
 
-/// Directories whose code depends only on its inputs. It has no clock, socket, file, thread or random source, and no
-/// iteration in random order.
+/// Directories of pure code, which depends only on its inputs. Such code uses no clock, socket, file, thread
+/// or random source, and never iterates in random order.
 const PURE: [&str; 10] = [
     "node/base",
     "node/consensus",
@@ -37,7 +37,7 @@ const MAY_SEE: &[(&str, &[&str])] = &[
     ("plait-proto", &[]),
     // The host uses a node through the types of `replica` and `sql`. It must not use consensus directly.
     ("plait-host", &["plait-base", "plait-sql", "plait-replica", "plait-wire", "plait-proto", "plait-mount"]),
-    // The client removes mounts that dead nodes have left.
+    // The client needs `plait-mount` to remove mounts left by dead nodes.
     ("plait-client", &["plait-load", "plait-proto", "plait-mount", "plait-wire"]),
     ("plait-bench", &["plait-client", "plait-proto"]),
     (
@@ -99,8 +99,8 @@ const IMPURE_CRATES: &[&str] = &[
     "time",
 ];
 
-/// Words that a pure crate must not have in its code. clippy bans most of these types. This test also finds them in
-/// macros and in code that is compiled only with some features.
+/// Words that are banned in the code of a pure crate. Clippy bans most of them too, but this test also checks
+/// macros and feature-gated code.
 const IMPURE_WORDS: &[&str] = &[
     "Instant::now",
     "SystemTime",
@@ -117,7 +117,7 @@ const IMPURE_WORDS: &[&str] = &[
     "eprintln!",
 ];
 
-/// Fails if `found` has any line, and prints all of them after the rule's name.
+/// Fails if `found` is not empty, and prints the rule's name and all violations.
 fn none(rule: &str, found: Vec<String>) {
     assert!(found.is_empty(), "{rule}:\n  {}", found.join("\n  "));
 }
@@ -364,8 +364,8 @@ fn unsafe_code_gives_its_reason() {
     none("an unsafe block has a SAFETY comment above it", found);
 }
 
-/// Every package must come from the public registry, with a licence that deny.toml accepts. `cargo deny` checks the
-/// same where it is installed.
+/// Every package must come from the public registry and have a licence that deny.toml accepts. `cargo deny`,
+/// if installed, makes the same check.
 #[test]
 fn dependencies_have_licences_we_accept() {
     let text = std::fs::read_to_string(root().join("deny.toml")).expect("deny.toml is in the tree");
@@ -473,7 +473,7 @@ fn licence_expressions_are_read_right() {
     }
 }
 
-/// Every file to which a document links must exist.
+/// All file links in documents must point to existing files.
 #[test]
 fn documents_point_to_files_that_exist() {
     let sources = sources();

@@ -10,7 +10,8 @@ use std::time::Duration;
 
 const LIMIT: Duration = Duration::from_secs(120);
 
-/// Each workload is prepared on one node, run on all three, and cleaned up, with prepared statements and with text.
+/// Each sysbench workload is set up on one node, run on all three, and cleaned up. Both prepared statements
+/// and the text protocol are tested.
 #[test]
 fn sysbench_runs_unmodified() {
     if !need::program("sysbench") || !need::program("mariadb") {
@@ -64,7 +65,7 @@ fn sysbench_runs_unmodified() {
     cluster.down();
 }
 
-/// A dump of one node that is read into another node gives the same data.
+/// Dumping one node and loading the dump into another node gives the same data.
 #[test]
 fn a_dump_can_be_read_in_again() {
     if !need::program("mariadb-dump") || !need::program("mariadb") {

@@ -10,7 +10,8 @@ use std::io::Write;
 use std::net::Shutdown;
 use std::time::Duration;
 
-/// A cluster with a table, and its processes, which must still run at the end of the test.
+/// Starts a cluster with one table. Also returns its processes, so the test can check at the end that they
+/// still run.
 fn cluster(test: &str) -> (Cluster, Vec<Process>) {
     let cluster = Cluster::up(test);
     let before = cluster.note();
@@ -65,7 +66,8 @@ fn a_client_that_does_not_keep_to_the_protocol_is_told_so() {
     assert_eq!(raw.command(COM_STMT_EXECUTE, &[9, 0, 0, 0, 0, 1, 0, 0, 0]).error(), Some(1243));
     assert_eq!(raw.command(COM_PING, b""), Told::Ok);
 
-    // After these packets the server can't know where the next one begins, so the connection ends.
+    // After these invalid packets, the server cannot find the start of the next packet, so it closes the
+    // connection.
     let mut raw = Raw::open(&cluster, 1);
     raw.send(9, &[COM_PING]).expect("it listens");
     assert_eq!(raw.told().error(), Some(1156));
@@ -157,7 +159,7 @@ fn prepared_statements_have_a_bound() {
     cluster.down();
 }
 
-/// A transaction that stays open for long keeps its snapshot until its end, and does not delay others.
+/// A long-running transaction keeps its snapshot until it ends, and does not delay other transactions.
 #[test]
 fn a_transaction_that_stays_open_for_a_minute() {
     let (cluster, before) = cluster("minute");
@@ -195,7 +197,8 @@ fn a_client_that_is_gone_leaves_nothing() {
         raw.ok("BEGIN");
         raw.ok(&format!("INSERT INTO t VALUES ({}, 'gone')", 100 + round));
         match round % 5 {
-            // The client disconnects within a packet, a running statement or a long answer, or after COM_QUIT.
+            // Each round disconnects at a different point: in the middle of a packet, during a statement, during a long
+            // answer, or after COM_QUIT.
             0 => raw.stream.write_all(&[200, 0, 0, 0, COM_QUERY, b'S']).expect("it listens"),
             1 => raw.send(0, b"\x03SELECT COUNT(*) FROM t a, t b, t c, t d, t e").expect("it listens"),
             2 => raw.send(0, b"\x03SELECT REPEAT('x', 1000000)").expect("it listens"),
@@ -203,7 +206,7 @@ fn a_client_that_is_gone_leaves_nothing() {
             _ => {}
         }
         drop(raw);
-        // If a row of the lost client were left, this insert would fail as a duplicate or a conflict.
+        // If the disconnected client's row still existed, this insert would fail with a duplicate or a conflict.
         other.ok(&format!("INSERT INTO t VALUES ({}, 'kept')", 100 + round));
     }
     assert_eq!(
@@ -214,7 +217,7 @@ fn a_client_that_is_gone_leaves_nothing() {
     cluster.down();
 }
 
-/// Idle connections use little memory, and the next client is served.
+/// Idle connections use little memory and do not block new clients.
 #[test]
 fn two_thousand_connections_that_are_idle() {
     let (cluster, before) = cluster("idle");

@@ -39,7 +39,8 @@ impl Ran {
         self
     }
 
-    /// Checks the exit code of a failed command, and that its error has three parts: what, why, and what to do next.
+    /// Checks a failed command's exit code. Also checks that the error message says what happened, why, and what
+    /// to do next.
     #[track_caller]
     pub fn refused(self, code: i32) -> Ran {
         assert_eq!(self.code, Some(code), "{self}");
@@ -91,7 +92,7 @@ pub fn run(command: &mut Command, limit: Duration) -> Ran {
     run_on(Stdio::null(), command, limit)
 }
 
-/// As [`run`], with this standard input.
+/// Like [`run`], but with `input` as standard input.
 pub fn run_on(input: Stdio, command: &mut Command, limit: Duration) -> Ran {
     let child = command.stdin(input).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     finish(child.expect("the command starts"), limit)
@@ -120,7 +121,7 @@ impl Process {
 
     pub fn signal(self, signal: libc::c_int) {
         if self.alive() {
-            // SAFETY: kill(2) takes two numbers; the process was started by this test and still is the same one.
+            // SAFETY: kill(2) takes only two integers. This test started the process, and its pid has not been reused.
             #[allow(unsafe_code, reason = "a signal other than SIGKILL has no safe call in std")]
             unsafe {
                 libc::kill(self.pid as libc::pid_t, signal);
@@ -129,13 +130,13 @@ impl Process {
     }
 }
 
-/// A cluster, whose processes and files are removed when this is dropped.
+/// A test cluster. Dropping it ends its processes and removes its files.
 pub struct Cluster {
     pub home: PathBuf,
     pub base: u16,
-    /// Planted bug that the nodes get.
+    /// Planted bug to enable in the nodes.
     bug: Option<&'static str>,
-    /// Keys of the nodes' configuration, as environment variables.
+    /// Configuration settings for the nodes, passed as environment variables.
     keys: Vec<(String, String)>,
     seen: Mutex<Vec<Process>>,
     _one: MutexGuard<'static, ()>,
@@ -144,7 +145,7 @@ pub struct Cluster {
 impl Cluster {
     /// Makes a directory and chooses ports for a cluster. Nothing runs yet.
     pub fn new(test: &str) -> Cluster {
-        // The lock is poisoned if an earlier test failed. Its cluster was removed, so this test can continue.
+        // The lock is poisoned if an earlier test failed. That test's cluster was removed, so it is safe to continue.
         let one = ONE_AT_A_TIME.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
         let home = std::env::temp_dir().join(format!("plait-{}-{test}", std::process::id()));
         let _ = std::fs::remove_dir_all(&home);
@@ -295,7 +296,7 @@ impl Cluster {
         self.nothing_runs();
     }
 
-    /// Fails if any of the remembered processes still runs, and names them.
+    /// Returns an error if any process recorded by `note` is still running. The error lists those processes.
     pub fn running(&self) -> Result<(), String> {
         let seen = self.seen.lock().expect("nobody panics in here");
         let alive: Vec<_> = seen.iter().filter(|process| process.alive()).collect();
@@ -310,7 +311,7 @@ impl Cluster {
 }
 
 impl Drop for Cluster {
-    /// Ends everything that the test has left: first with `plait down`, then by pid.
+    /// Stops all remaining processes of the cluster: first with `plait down`, then by pid.
     fn drop(&mut self) {
         if let Ok(mut child) =
             self.command(&["down", "--wipe"]).stdout(Stdio::null()).stderr(Stdio::null()).spawn()

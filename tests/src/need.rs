@@ -4,13 +4,15 @@
 
 use std::process::{Command, Stdio};
 
-/// True if this program is installed. With `PLAIT_REQUIRE=mariadb,python3`, a missing one is a failure.
+/// Returns whether the program is installed. Fails the test if the program is missing but required, as in
+/// `PLAIT_REQUIRE=mariadb,python3`.
 pub fn program(name: &str) -> bool {
     let probe = Command::new(name).arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
     met(name, probe.is_ok_and(|status| status.success()), "is not installed")
 }
 
-/// Checks a requirement by its name in `PLAIT_REQUIRE`. `why_not` says what is wrong if it is not met.
+/// Checks a requirement; `here` says whether it is met. `name` identifies it in `PLAIT_REQUIRE`, and
+/// `why_not` is the message for an unmet requirement.
 pub fn met(name: &str, here: bool, why_not: &str) -> bool {
     if here {
         return true;
@@ -24,7 +26,7 @@ pub fn met(name: &str, here: bool, why_not: &str) -> bool {
     false
 }
 
-/// Number of rounds of a test that repeats something: `PLAIT_ROUNDS`, or the test's own default.
+/// Number of rounds for a repeated test: `PLAIT_ROUNDS` if set, otherwise `default`.
 pub fn rounds(default: u64) -> u64 {
     std::env::var("PLAIT_ROUNDS")
         .map_or(default, |text| text.parse().expect("PLAIT_ROUNDS is a whole number"))

@@ -1,7 +1,7 @@
-//! A MySQL client that sends exactly the bytes that a test gives it, right or wrong.
+//! A MySQL client that sends raw bytes for a test, whether they are valid or not.
 //!
-//! Standard clients can't send wrong packets. This one logs in (`mysql_native_password`), and then the test writes each
-//! packet itself.
+//! Standard clients cannot send invalid packets. This client logs in (`mysql_native_password`), and then the
+//! test writes each packet itself.
 
 use crate::cluster::Cluster;
 use sha1::{Digest, Sha1};
@@ -138,7 +138,7 @@ impl Raw {
     pub fn command(&mut self, command: u8, body: &[u8]) -> Told {
         let whole = [&[command], body].concat();
         match self.send(0, &whole) {
-            // The server may refuse a command while it is being sent. Then sending fails, but the answer can be read.
+            // Sending fails if the server refuses the command before receiving all of it. The answer can still be read.
             Ok(()) | Err(_) => self.told(),
         }
     }

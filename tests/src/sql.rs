@@ -79,7 +79,7 @@ impl Session {
     pub fn run(&mut self, statement: &str) -> Answer {
         self.statements += 1;
         let mark = format!("-- end of {} --", self.statements);
-        // The client prints the mark itself, so the server gets no extra statement.
+        // The client prints the end marker locally with `echo`, so the server gets no extra statement.
         let sent = writeln!(self.input, "{statement};\n\\! echo '{mark}'").and_then(|()| self.input.flush());
         let mut rows: Vec<String> = Vec::new();
         let mut failed: Option<(u32, String)> = None;

@@ -21,7 +21,7 @@ impl Source {
         self.path.ends_with(".rs")
     }
 
-    /// True for files that a program has written. Style rules do not apply to them.
+    /// True for generated files. Style rules do not apply to them.
     pub fn is_generated(&self) -> bool {
         self.path.starts_with("proto/src/gen/") || self.path.ends_with("Cargo.lock")
     }
@@ -55,7 +55,7 @@ pub fn sources() -> Vec<Source> {
             found
         }
     };
-    // A tracked file that was deleted without a commit is skipped.
+    // Skip tracked files that were deleted from the working tree.
     let read = |path: String| Some(Source { text: std::fs::read_to_string(root.join(&path)).ok()?, path });
     let sources: Vec<_> = paths.into_iter().filter_map(read).collect();
     assert!(sources.len() > 50, "the project has more files than {}", sources.len());

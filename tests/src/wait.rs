@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 /// Pause between two checks.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// Calls `look` until it returns a value. After `limit`, panics with the last reason.
+/// Calls `look` until it returns `Ok`. Panics with the last error once `limit` has passed.
 pub fn until<T>(what: &str, limit: Duration, mut look: impl FnMut() -> Result<T, String>) -> T {
     let began = Instant::now();
     loop {
@@ -17,7 +17,7 @@ pub fn until<T>(what: &str, limit: Duration, mut look: impl FnMut() -> Result<T,
     }
 }
 
-/// Waits for this time, so that a fault lasts that long. To wait until something has happened, use [`until`].
+/// Sleeps for `span`, to give a fault a fixed duration. To wait for a condition, use [`until`].
 pub fn pass(span: Duration) {
     std::thread::sleep(span);
 }

@@ -1,8 +1,8 @@
-//! Judges histories of lists, to which transactions append elements and which they read.
+//! Judges list-append histories: transactions append elements to lists and read the lists.
 //!
-//! A list shows the order in which its elements were appended, so nearly every dependency between transactions can be
-//! seen from outside (Kingsbury, Alvaro, "Elle: Inferring Isolation Anomalies from Experimental
-//! Observations", VLDB 2020). Appends are unique by key, which the caller has checked.
+//! A list shows the order in which its elements were appended, so clients can observe nearly every dependency
+//! between transactions (Kingsbury, Alvaro, "Elle: Inferring Isolation Anomalies from Experimental
+//! Observations", VLDB 2020). The caller has checked that no element is appended twice to the same key.
 
 use crate::found::Found;
 use crate::graph::{Kinds, Node, RW, WR, WW};
@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 #[derive(Debug, Clone, Copy)]
 struct Writer {
     txn: usize,
-    /// True if the same transaction appended nothing later to this key.
+    /// True if this is the transaction's last append to the key.
     last: bool,
     /// Position of the element in its key's list; `None` if no read shows it.
     place: Option<u32>,
@@ -23,15 +23,16 @@ struct Writer {
 /// The order in which elements were appended to a key, as far as a read shows it.
 #[derive(Debug, Default)]
 struct KeyOrder {
-    /// The longest read: its transaction, and its range in the `Book`'s list of elements.
+    /// The longest read of the key: the reading transaction, and the range where `Book` stores the elements read.
     longest: Option<(usize, u32, u32)>,
     /// The elements of the longest read, without repetitions.
     elements: Vec<Id>,
-    /// The first invalid element of the longest read, for each kind: never written, aborted, repeated.
+    /// Positions of the first invalid elements in the longest read: never written (`garbage`), written by an
+    /// aborted transaction (`aborted`), and duplicated (`repeated`).
     garbage: Option<u32>,
     aborted: Option<u32>,
     repeated: Option<u32>,
-    /// Number of appends that may have been done.
+    /// Number of appends that may have taken effect.
     appends: u32,
     only: Id,
     /// Transactions that read the key when it was empty.
@@ -138,7 +139,7 @@ impl<'a> Lists<'a> {
         match self.writer(key, element).and_then(|w| w.place) {
             Some(0) => None,
             Some(place) => Some(elements[place as usize - 1]),
-            // An append that no read shows came after all elements of the longest read.
+            // No read contains this element, so it was appended after all elements of the longest read.
             None => elements.last().copied(),
         }
     }
@@ -395,7 +396,7 @@ impl<'a> Lists<'a> {
         }
     }
 
-    /// Finds confirmed appends that are missing in the last reads.
+    /// Finds confirmed appends that are missing from a final read.
     fn last_read(&self, at: usize, acknowledged: &BTreeMap<Id, Vec<(Id, usize)>>, found: &mut Found) {
         let book = &self.txns.book;
         for mop in self.txns.mops(at) {

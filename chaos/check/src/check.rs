@@ -68,7 +68,7 @@ impl Workload {
         })
     }
 
-    /// The model by which this workload is judged if none is given.
+    /// The default consistency model for this workload.
     pub fn model(self) -> Model {
         let name = match self {
             Workload::ListAppend | Workload::Register | Workload::Predicate | Workload::Bank => {
@@ -129,9 +129,9 @@ fn transactions(bytes: &[u8], format: Option<Format>) -> Result<bool, Bad> {
     Ok(any)
 }
 
-/// Chooses the model for transactions. Linearizability is defined for single objects, but it is a local
-/// property (Herlihy and Wing 1990). So it equals strict serializability if each transaction has only one
-/// operation.
+/// Chooses the model to apply to a history of transactions. Linearizability is defined only for single
+/// objects. It equals strict serializability if each transaction has one operation, because linearizability
+/// is a local property (Herlihy and Wing 1990).
 fn for_objects(txns: &Txns, model: Model) -> Result<Model, Bad> {
     if !matches!(model.name(), "linearizable" | "sequential" | "causal") {
         return Ok(model);
@@ -152,7 +152,8 @@ fn for_objects(txns: &Txns, model: Model) -> Result<Model, Bad> {
     }
 }
 
-/// Returns *unknown* if the history can't be judged, because it has no outcomes or a value was written twice.
+/// Returns the verdict *unknown* if the history can't be judged: no transaction was confirmed, or a value was
+/// written twice.
 fn not_judged(txns: &Txns, workload: &'static str, model: Model) -> Option<Verdict> {
     let unknown = |why: String| Some(Verdict::unknown(workload, model, txns.tally(), why));
     if txns.says_nothing() {
@@ -205,7 +206,7 @@ fn registers(
     let enough = registers.edges(&mut edges).is_ok();
     let explain = |from: usize, to: usize, kind: Kinds, a: &str, b: &str| registers.why(from, to, kind, a, b);
     let mut verdict = finish(txns, name, (asked, model), found, enough.then_some(edges), &explain);
-    // Repeatable read allows phantoms, and the solver can't tell them from other anti-dependencies.
+    // Repeatable read allows phantoms, but the solver can't distinguish phantoms from other anti-dependencies.
     let phantoms = ask.workload == Workload::Predicate && model.name() == "repeatable-read";
     if ask.exact && !phantoms && verdict.valid == Valid::Yes {
         exactly(txns, &registers, model, &mut verdict);
@@ -213,7 +214,7 @@ fn registers(
     Ok(verdict)
 }
 
-/// Asks the exact solver for an order of the transactions, if the model demands one.
+/// Runs the exact solver if the model requires a valid order of the transactions.
 fn exactly(txns: &Txns, registers: &Registers, model: Model, verdict: &mut Verdict) {
     let time = match model.order() {
         Order::None => InTime::No,
@@ -221,7 +222,7 @@ fn exactly(txns: &Txns, registers: &Registers, model: Model, verdict: &mut Verdi
         Order::Realtime => InTime::Realtime,
     };
     let (wanted, name) = match model.name() {
-        // Without conditions there are no phantoms, so repeatable read is serializability.
+        // Without predicate reads there are no phantoms, so repeatable read equals serializability.
         "repeatable-read" => (Wanted::Serializable, "not-repeatable-read"),
         "update-serializable" => (Wanted::Serializable, "not-update-serializable"),
         "serializable" => (Wanted::Serializable, "not-serializable"),
@@ -238,7 +239,7 @@ fn exactly(txns: &Txns, registers: &Registers, model: Model, verdict: &mut Verdi
         && let Answer::No(core) = &answer
         && core.iter().filter(|at| registers.only_reads(**at)).count() > 1
     {
-        // In this model each reader may see the writers in a different order.
+        // Under update serializability, each reader may see the writers in a different order.
         answer = problem.of_writers().solve(wanted, time);
     }
     match answer {
@@ -298,7 +299,7 @@ fn lost_updates(txns: &Txns, found: &mut Found) {
 
 type Explain<'a> = &'a dyn Fn(usize, usize, Kinds, &str, &str) -> String;
 
-/// Searches for cycles and returns the verdict. `models` are the requested model and the one that is applied.
+/// Searches for cycles and returns the verdict. `models` is (requested model, model actually checked).
 fn finish(
     txns: &Txns,
     workload: &'static str,

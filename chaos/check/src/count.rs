@@ -1,4 +1,5 @@
-//! Judges for bank, counter, set and ids. Their histories have single operations instead of transactions.
+//! Checks the histories of the bank, counter, set and ids workloads. These histories contain single
+//! operations instead of transactions.
 
 use crate::Bad;
 use crate::history::{Call, History, Kind, short};
@@ -210,8 +211,8 @@ pub fn counter(history: &History<Value>, model: Model) -> Result<Verdict, Bad> {
     Ok(found.verdict("counter", model, history))
 }
 
-/// Judges a set, to which each element is added once: a read shows every confirmed element, none twice, and no others
-/// (Jepsen's set and set-full).
+/// Judges a set history (Jepsen's set and set-full). Each element is added once. A read must contain every
+/// confirmed element, no duplicates, and no element that was never added.
 pub fn set(history: &History<Value>, model: Model) -> Result<Verdict, Bad> {
     let mut adds: BTreeMap<&Value, &Call<Value>> = BTreeMap::new();
     for call in &history.calls {
@@ -276,7 +277,7 @@ pub fn set(history: &History<Value>, model: Model) -> Result<Verdict, Bad> {
     Ok(found.verdict("set", model, history))
 }
 
-/// Judges generated ids: none is given twice, and the last read shows all of them.
+/// Judges generated ids: no id may be assigned twice, and the final read must contain every id.
 pub fn ids(history: &History<Value>, model: Model) -> Result<Verdict, Bad> {
     let mut seen: BTreeMap<&Value, &Call<Value>> = BTreeMap::new();
     let mut found = Found::default();

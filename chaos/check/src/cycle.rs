@@ -1,9 +1,11 @@
-//! Finds cycles of dependencies and names their anomalies, the worst first, each with a short witness.
+//! Finds dependency cycles and reports them as anomalies, worst first. Each anomaly has a short example
+//! cycle, its *witness*.
 //!
-//! Each class of cycles may use certain kinds of edges. A strongly connected component of the graph with only these
-//! edges has such a cycle; this is decided exactly and in linear time. Only then a witness is searched for, within a
-//! bound on work. So the verdict is always right, though the witness may not be the shortest. Classes: Adya (1999);
-//! "nonadjacent" from Cerone, Gotsman (2016); names as in Elle (Kingsbury, Alvaro, 2020).
+//! Each class of cycles allows certain kinds of edges. A cycle of the class exists if these edges form a
+//! strongly connected component. This test is exact and takes linear time. A search with a work limit then
+//! looks for a witness. So the verdict is always right, but the witness may not be the shortest.
+//! Classes: Adya (1999); "nonadjacent" from Cerone, Gotsman (2016); names as in Elle (Kingsbury, Alvaro,
+//! 2020).
 
 use crate::graph::{ANTI, Graph, Kinds, Node, OUTSIDE, PROCESS, PRW, REALTIME, RW, WR, WW};
 use crate::model::is_also;
@@ -76,7 +78,7 @@ fn component(graph: &Graph, order: Kinds) -> Vec<Cycle> {
             continue;
         }
         for (anti, reads) in CLASSES {
-            // A class adds no information if it is implied by a class that was already found.
+            // Skip a cycle class if an anomaly found earlier already implies it.
             let names = names(anti, reads, timed);
             let told = found.iter().any(|c| names.iter().all(|name| is_also(c.name).contains(name)));
             if told {
@@ -95,7 +97,7 @@ fn component(graph: &Graph, order: Kinds) -> Vec<Cycle> {
     found
 }
 
-/// Names of a class, without and with predicates.
+/// Returns the anomaly names of a cycle class, for cycles without and with predicate reads.
 fn names(anti: Anti, reads: bool, timed: Kinds) -> Vec<&'static str> {
     let class = match anti {
         Anti::None if !reads => return vec![["G0", "G0-process", "G0-realtime"][suffix(timed)]],
@@ -155,7 +157,7 @@ fn uses(kinds: Kinds, plain: Kinds, timed: Kinds, anti: bool) -> impl Iterator<I
 
 fn class(graph: &Graph, anti: Anti, reads: bool, timed: Kinds) -> Option<Cycle> {
     let plain = if anti == Anti::None && !reads { WW } else { WW | WR };
-    // Only nodes in these components can be on such a cycle.
+    // Marks the nodes of the strongly connected components. Only these nodes can be on a cycle of this class.
     let mut inside = vec![false; graph.len()];
     let product;
     let (gate, kinds, halves) = match anti {
@@ -245,7 +247,8 @@ fn any(graph: &Graph, gate: &Graph, kinds: Kinds, component: &[Node], halves: No
     steps
 }
 
-/// Splits a closed walk that visits a node twice, and returns the worse of the two loops.
+/// Reduces a closed walk to a simple cycle. If the walk visits a node twice, it is split into two loops, and
+/// the loop with the worse anomaly is kept.
 fn simple(mut steps: Vec<Step>) -> Vec<Step> {
     'again: loop {
         for i in 0..steps.len() {
@@ -306,7 +309,8 @@ impl Search<'_> {
         anti && (!self.reads || state & 8 != 0) && (self.timed == 0 || state & 16 != 0)
     }
 
-    /// Finds the shortest cycle of the class through this edge, if it is shorter than `limit`.
+    /// Finds the shortest cycle of the current class through the edge `first`. Only cycles shorter than `limit`
+    /// count.
     fn through(&mut self, first: Step, limit: usize) -> Option<Vec<Step>> {
         self.round += 1;
         let begin = self.after(0, first.kind)?;

@@ -1,6 +1,8 @@
-//! Parses EDN, the notation of Clojure, as far as histories use it. Each form is returned with its line number.
+//! Parses the subset of EDN (Clojure's data notation) that histories use. Each form is returned with its line
+//! number.
 //!
-//! Tags (`#jepsen.history.Op{…}`) are dropped, and the tagged value stays. Grammar: github.com/edn-format/edn.
+//! Tags (`#jepsen.history.Op{…}`) are dropped, and the tagged value is kept. Grammar:
+//! github.com/edn-format/edn.
 
 use crate::read::Bad;
 use crate::value::Value;
@@ -39,7 +41,7 @@ impl<'a> Reader<'a> {
         Ok(open)
     }
 
-    /// Reads the next element of a list that was entered. `None`: the list has ended.
+    /// Reads the next element of the list opened by `enter`. Returns `None` at the end of the list.
     pub fn next_element(&mut self) -> Result<Option<(usize, Value)>, Bad> {
         self.skip()?;
         match self.peek() {
@@ -188,7 +190,7 @@ impl<'a> Reader<'a> {
                     return Ok(Value::Text(token.to_owned()));
                 }
                 let whole = |part: &str| part.parse::<i64>().is_ok();
-                // Ratios may occur in fields that are not interpreted.
+                // Accept ratios such as `1/2`: they may occur in fields that the judge ignores.
                 if token.split_once('/').is_some_and(|(a, b)| whole(a) && whole(b)) {
                     return Ok(Value::Text(token.to_owned()));
                 }

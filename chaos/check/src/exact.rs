@@ -52,7 +52,7 @@ pub enum InTime {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
     Yes,
-    /// No order satisfies the model, not even for these transactions alone.
+    /// No order satisfies the model. The listed transactions are enough to show the violation.
     No(Vec<usize>),
     /// The problem is too large, or the search was given up.
     Unknown(String),
@@ -63,7 +63,7 @@ pub const TXNS_MAX: usize = 1_500;
 /// Number of choices that are tried before the search is given up.
 const TRIALS_MAX: u32 = 3_000;
 const DEPTH_MAX: u32 = 120;
-/// Number of smaller problems that are tried to make the witness smaller.
+/// Maximum number of subproblems to try when shrinking the witness.
 const SHRINKS_MAX: u32 = 400;
 
 impl Problem {
@@ -78,8 +78,8 @@ impl Problem {
                 self.txns.len()
             ));
         }
-        // Most databases are more consistent than they promise. A stronger model leaves fewer choices, so an order is
-        // found sooner.
+        // Try stronger models first. Most databases are more consistent than they promise, and a stronger model
+        // leaves fewer choices, so the solver finds an order sooner.
         let stronger = [
             (Wanted::Serializable, InTime::Realtime),
             (Wanted::Snapshot, InTime::Realtime),
@@ -135,7 +135,8 @@ impl Problem {
         small
     }
 
-    /// The problem without some transactions, and without the reads of their writes.
+    /// Returns the subproblem without the transactions in `gone`. Reads of values that they wrote are removed
+    /// too.
     fn without(&self, gone: std::ops::Range<usize>) -> Problem {
         self.part(|at, _| !gone.contains(&at))
     }
@@ -145,8 +146,8 @@ impl Problem {
         self.part(|_, txn| !txn.writes.is_empty())
     }
 
-    /// The subproblem with the transactions selected by `stays`. It keeps their reads from each other and their
-    /// reads of initial states.
+    /// Returns the subproblem with the transactions selected by `stays`. A read is kept if it saw an initial
+    /// state or a write of a selected transaction.
     fn part(&self, stays: impl Fn(usize, &One) -> bool) -> Problem {
         let mut place: Vec<Option<usize>> = Vec::new();
         let mut next = 0..;
@@ -230,7 +231,7 @@ struct State<'a> {
     wanted: Wanted,
     closure: Closure,
     open: Vec<Choice>,
-    /// For each key: its readers, with the writes that they saw.
+    /// For each key: maps each writer to the transactions that read its value.
     readers: std::rc::Rc<Vec<BTreeMap<usize, Vec<usize>>>>,
 }
 

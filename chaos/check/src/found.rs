@@ -1,4 +1,4 @@
-//! Collects the anomalies of transactions, with names and sentences for their witnesses.
+//! Collects the anomalies found among transactions, and describes the witness of each anomaly in words.
 
 use crate::history::Kind;
 use crate::txn::{Id, Txns};
@@ -25,7 +25,7 @@ impl<'a> Found<'a> {
         Found { txns, told: Told::default() }
     }
 
-    /// Adds an anomaly of some transactions. `why` gets their names and returns a sentence.
+    /// Records an anomaly that involves `txns`. `why` takes the transactions' names and returns an explanation.
     pub fn add(&mut self, name: &'static str, txns: &[usize], why: impl FnOnce(&[&str]) -> String) {
         if !self.told.count(name) {
             return;

@@ -9,11 +9,12 @@ pub const WW: Kinds = 1;
 pub const WR: Kinds = 2;
 /// Anti-dependency: the second transaction overwrote a version that the first had read.
 pub const RW: Kinds = 4;
-/// Both transactions are of one process, and the first ended before the second began.
+/// Both transactions belong to the same process, and the first ended before the second began.
 pub const PROCESS: Kinds = 8;
 /// The first transaction ended before the second began.
 pub const REALTIME: Kinds = 16;
-/// Anti-dependency by predicate: the second transaction overwrote a version that the first had read by a condition.
+/// Predicate anti-dependency: the second transaction overwrote a version that the first saw in a predicate
+/// read.
 pub const PRW: Kinds = 32;
 
 /// Any anti-dependency.
@@ -21,7 +22,7 @@ pub const ANTI: Kinds = RW | PRW;
 
 pub type Node = u32;
 
-/// Edges, sorted by their origin.
+/// A directed graph, stored as edges sorted by source node.
 #[derive(Debug, Clone)]
 pub struct Graph {
     begin: Vec<u32>,

@@ -1,8 +1,8 @@
 //! A history: the operations of all clients, with their order and their outcomes.
 //!
-//! It has Jepsen's form (jepsen.history): one map for each invocation and one for its completion, in the order of time.
-//! Their `type` is `invoke`, `ok`, `fail` or `info`. After `info`, or without a completion, the outcome is *unknown*:
-//! the operation may have been done, may be done later, or never.
+//! The format is Jepsen's (jepsen.history): one map per invocation and one per completion, in time order. A
+//! map's `type` is `invoke`, `ok`, `fail` or `info`. If the completion is `info` or is missing, the outcome
+//! is *unknown*: the operation may have taken effect, may take effect later, or may never take effect.
 
 use crate::read::{self, Bad, Format};
 use crate::value::Value;
@@ -15,13 +15,13 @@ pub enum Kind {
     Info,
 }
 
-/// An invocation or completion, as the file has it.
+/// An invocation or completion, as written in the history file.
 pub struct Line<'a> {
     pub line: usize,
     pub process: i64,
     pub f: &'a str,
     pub invokes: bool,
-    /// Outcome, if it is a completion.
+    /// The operation's outcome. Meaningful only if this line is a completion.
     pub kind: Kind,
 }
 
@@ -33,10 +33,10 @@ pub struct Call<T> {
     pub kind: Kind,
     /// Value of the invocation.
     pub asked: T,
-    /// Value of the completion. `None`: there is none.
+    /// Value of the completion, or `None` if there is no such value.
     pub got: Option<T>,
-    /// Positions of the invocation and the completion among all client lines. `NEVER` means that there was no
-    /// completion.
+    /// `invoked` is the position of the invocation among all client lines. `ended` is the position of the
+    /// completion, or `NEVER` if the operation never completed.
     pub invoked: u32,
     pub ended: u32,
     /// Line of the completion, or of the invocation if the operation never completed.
@@ -44,7 +44,7 @@ pub struct Call<T> {
     /// The operation's `index` in the file, or its position if the file has no index.
     pub index: i64,
     pub node: Option<String>,
-    /// True for a last read, which must show everything that was confirmed.
+    /// True for a final read at the end of the run. A final read must show every confirmed write.
     pub last: bool,
 }
 
@@ -108,10 +108,10 @@ pub fn parse<T: Default>(bytes: &[u8], format: Option<Format>, shape: Shape<T>) 
 
 struct Pairing<T> {
     calls: Vec<Call<T>>,
-    /// The open operation of each process.
+    /// For each process: the operation that has been invoked but has not completed.
     open: Map<i64, usize>,
     places: u32,
-    /// The last `index`, with its line.
+    /// The most recent `index` field in the file, and its line number.
     indexed: Option<(i64, usize)>,
 }
 
@@ -133,7 +133,8 @@ impl<T: Default> Pairing<T> {
         };
         let process = map.take("process").ok_or_else(|| Bad::new(line, "the operation has no process"))?;
         let process = match process {
-            // The nemesis has a name instead of a number. Its operations do not belong to any client.
+            // Skip operations of the nemesis (the fault injector). Unlike a client, it has a name instead of a process
+            // number.
             Value::Text(_) if process.int_key().is_none() => return Ok(()),
             _ => process
                 .int_key()
@@ -197,7 +198,8 @@ impl<T: Default> Pairing<T> {
         Ok(())
     }
 
-    /// Checks that the file's `index` agrees with the order of its lines, because that order is judged.
+    /// Checks that the `index` fields agree with the order of the lines, because the verdict is based on line
+    /// order.
     fn index(&mut self, line: usize, map: &Value) -> Result<Option<i64>, Bad> {
         let index = match map.get("index") {
             None | Some(Value::Nil) => return Ok(None),

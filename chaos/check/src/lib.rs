@@ -1,7 +1,7 @@
-//! Judges whether the answers of a database to its clients keep a consistency model.
+//! Judges whether a database's answers to its clients satisfy a consistency model.
 //!
-//! It takes the bytes of a history and returns a [`Verdict`]. It knows nothing of Plait, so the history may come from
-//! any database. Start at [`check()`].
+//! This crate takes the bytes of a history and returns a [`Verdict`]. It knows nothing about Plait, so the
+//! history may come from any database. Start at [`check()`].
 
 pub mod append;
 pub mod count;

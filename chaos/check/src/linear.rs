@@ -1,10 +1,13 @@
-//! Decides whether the history of one register is linearizable: its operations fit into one order in which each takes
-//! effect at one instant between its begin and its end.
+//! Decides whether the history of one register is linearizable: each operation must appear to take effect at
+//! one instant between its start and its end.
 //!
-//! Plait must pass: writes, and reads of one snapshot, are strictly serializable, which for a single key means
-//! linearizable. Method: the search of Wing and Gong, with Lowe's memo of (operations placed, value). Written values
-//! are unique, so a write of unknown outcome whose value was never read can be left out. A read of the present value
-//! can be placed at once, because it changes nothing.
+//! Plait must pass this check. Its writes and single-snapshot reads are strictly serializable, and for a
+//! single key this is the same as linearizable.
+//!
+//! The search of Wing and Gong *places* operations into a linear order, one by one. Visited states (placed
+//! operations, value) are cached, as proposed by Lowe. Written values are unique, so a write with an unknown
+//! outcome can be ignored if its value was never read. A read of the current value changes nothing, so it can
+//! be placed immediately.
 
 use plait_base::map::Map;
 
@@ -67,11 +70,12 @@ impl std::fmt::Display for Stuck {
     }
 }
 
-/// Number of states that are looked at before the search is given up.
+/// Maximum number of states to visit before the search gives up.
 const STATES_MAX: usize = 300_000;
-/// Maximum number of operations that a verdict lists as not fitting.
+/// Maximum number of rejected candidate operations listed in a verdict.
 const OPEN_MAX: usize = 6;
-/// Number of candidates for the next operation, counted from the first unplaced operation.
+/// Size of the window of candidates for the next operation. The window starts at the first operation that is
+/// not yet linearized.
 const WINDOW_MAX: usize = 128;
 
 /// Judges the history of one register that held `initial` at first.
@@ -79,7 +83,8 @@ pub fn check(initial: i64, history: &[Done]) -> Verdict {
     let ops = prepare(history);
     let mut seen: Map<(usize, u128, i64), ()> = Map::keyed(0);
     let mut states = 0;
-    // (first unplaced operation, bit set of placed operations starting at that index, value)
+    // Each entry is (index of the first operation not yet linearized, bit set of linearized operations relative
+    // to that index, register value).
     let mut stack = vec![(0_usize, 0_u128, initial)];
     let mut best = (0_usize, 0_u32, initial, 0_u128);
     let mut too_wide = false;
@@ -126,7 +131,7 @@ pub fn check(initial: i64, history: &[Done]) -> Verdict {
     if too_wide { Verdict::Undecided } else { Verdict::Not(stuck(&ops, best.0, best.3, best.2)) }
 }
 
-/// Sorts the operations by their begin and leaves out writes of unknown outcome that were never read.
+/// Sorts the operations by start time. Drops a write if its outcome is unknown and its value was never read.
 fn prepare(history: &[Done]) -> Vec<Done> {
     let mut seen: Map<i64, ()> = Map::keyed(0);
     for done in history {
@@ -146,14 +151,15 @@ fn prepare(history: &[Done]) -> Vec<Done> {
     ops
 }
 
-/// Moves `first` on to the first operation that is not placed.
+/// Advances `first` to the first operation that is not yet linearized.
 fn slide(first: &mut usize, placed: &mut u128) {
     let run = placed.trailing_ones();
     *first += run as usize;
     *placed = placed.checked_shr(run).unwrap_or(0);
 }
 
-/// Returns the earliest end of an operation that is not placed. An operation that begins later can't come next.
+/// Returns the earliest end time among the operations not yet linearized. The next operation must not start
+/// after this time.
 fn deadline(ops: &[Done], first: usize, placed: u128) -> u64 {
     let mut deadline = u64::MAX;
     for (at, done) in ops.iter().enumerate().skip(first) {
@@ -167,7 +173,7 @@ fn deadline(ops: &[Done], first: usize, placed: u128) -> u64 {
     deadline
 }
 
-/// Places every read of the present value that can come next.
+/// Linearizes every read that returned the current value and is allowed to come next.
 fn settle(ops: &[Done], first: &mut usize, placed: &mut u128, value: i64) {
     loop {
         slide(first, placed);

@@ -1,12 +1,18 @@
-//! Consistency models, and the anomalies that each forbids.
+//! Consistency models, and the anomalies that each model forbids.
 //!
-//! Three tables list the special cases of each anomaly, the models that each model implies, and the anomalies that a
-//! model forbids and weaker ones allow. A history breaks a model if it shows an anomaly that the model, or one that it
-//! implies, forbids. Sources: Adya, "Weak Consistency" (1999): PL-1, PL-2, PL-2.99, PL-SI, PL-3 and their phenomena;
-//! Adya, Liskov, O'Neil, "Generalized Isolation Level Definitions" (2000); Bailis et al., "Highly Available
-//! Transactions" (2013); Cerone, Bernardi, Gotsman (2015) for INT and EXT; Cerone, Gotsman, "Analysing Snapshot
-//! Isolation" (2016): SI forbids every cycle without two adjacent anti-dependencies; Daudjee, Salem (2006) for strong
-//! and session SI; the map of jepsen.io/consistency; Kingsbury, Alvaro, "Elle" (2020) for the anomalies of lists.
+//! There are three tables:
+//! - `IS_ALSO`: the more general forms of each anomaly.
+//! - `IMPLIES`: the weaker models that each model implies.
+//! - `FORBIDS`: the anomalies that each model forbids but weaker models allow.
+//!
+//! A history violates a model if it contains an anomaly forbidden by that model or by an implied model.
+//!
+//! Sources: Adya, "Weak Consistency" (1999): PL-1, PL-2, PL-2.99, PL-SI, PL-3 and their phenomena; Adya,
+//! Liskov, O'Neil, "Generalized Isolation Level Definitions" (2000); Bailis et al., "Highly Available
+//! Transactions" (2013); Cerone, Bernardi, Gotsman (2015) for INT and EXT; Cerone, Gotsman, "Analysing
+//! Snapshot Isolation" (2016): SI forbids every cycle without two adjacent anti-dependencies; Daudjee, Salem
+//! (2006) for strong and session SI; the map of jepsen.io/consistency; Kingsbury, Alvaro, "Elle" (2020) for
+//! the anomalies of lists.
 
 use std::collections::BTreeSet;
 
@@ -44,9 +50,9 @@ const IS_ALSO: Table = &[
     ("G2-item-realtime", &["G2-realtime"]),
     ("G2", &["G2-process"]),
     ("G2-process", &["G2-realtime"]),
-    // No order of appends explains both reads, so one of them saw an append that was rolled back.
+    // If two reads disagree on the order of appends, one of the reads saw an append that was rolled back.
     ("incompatible-order", &["G1a"]),
-    // To read a value that was never written is at least as bad as to read an aborted write.
+    // Reading a value that was never written is at least as bad as reading an aborted write.
     ("garbage-read", &["G1a"]),
     ("dirty-update", &["G1a"]),
     // A transaction that depends on its own later write forms a cycle of length one.
@@ -54,7 +60,7 @@ const IS_ALSO: Table = &[
     ("lost-update", &["G2-item"]),
 ];
 
-/// Each model, with the weaker ones that it implies.
+/// Maps each model to the weaker models that it implies.
 const IMPLIES: Table = &[
     (
         "strict-serializable",
@@ -98,9 +104,10 @@ const IMPLIES: Table = &[
     ("causal", &[]),
 ];
 
-/// The anomalies that each model forbids, in addition to those forbidden by the weaker models it implies.
+/// Maps each model to the anomalies that it forbids. Anomalies already forbidden by an implied weaker model
+/// are not repeated.
 const FORBIDS: Table = &[
-    // An impossible answer and a lost confirmed write break every model.
+    // Every model forbids impossible answers and the loss of confirmed writes.
     (
         "read-uncommitted",
         &[
@@ -186,7 +193,7 @@ pub fn names() -> Vec<&'static str> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Model(&'static str);
 
-/// The order between transactions that a model promises beyond their reads and writes.
+/// The transaction order that a model guarantees in addition to read and write dependencies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
     None,
@@ -206,7 +213,7 @@ impl Model {
         self.0
     }
 
-    /// The ordering of transactions that a model guarantees in addition to read and write dependencies.
+    /// True if this model forbids `anomaly`.
     pub fn forbids(self, anomaly: &str) -> bool {
         let broken = broken_by(&[anomaly]);
         // Linearizability forbids every anomaly that strict serializability forbids.
@@ -265,7 +272,8 @@ pub fn broken_by(anomalies: &[&str]) -> BTreeSet<&'static str> {
     IMPLIES.iter().map(|(name, _)| *name).filter(falls).collect()
 }
 
-/// Splits the broken models into the weakest ones and the rest. The weakest imply no other broken model.
+/// Splits the violated models into (weakest, rest). A model is among the weakest if it implies no other
+/// violated model.
 pub fn boundary(anomalies: &[&str]) -> (Vec<&'static str>, Vec<&'static str>) {
     let broken = broken_by(anomalies);
     let weakest = |name: &&'static str| {

@@ -1,8 +1,9 @@
-//! Judges histories of single objects that are read, written and swapped: each object must be linearizable.
+//! Judges histories of reads, writes and compare-and-sets on single objects. Each object must be
+//! linearizable.
 //!
-//! Operations are `read`, `write` and `cas` with a value, or with a key and a value where there are many objects
-//! (jepsen.independent). A history is linearizable if the part of each object is (Herlihy, Wing, 1990), so each is
-//! judged by itself.
+//! The operations are `read`, `write` and `cas`. Each has a value, and also a key if there are several
+//! objects (jepsen.independent). A history is linearizable if each object's subhistory is linearizable
+//! (Herlihy, Wing, 1990), so each object is judged separately.
 
 use crate::history::{Call, History, Kind, NEVER, short};
 use crate::linear::{self, Done, Kind as Did};
@@ -97,7 +98,7 @@ pub fn judge(history: &History<Value>, workload: &'static str, model: Model) -> 
             found.push(Anomaly { name: "garbage-read", why, operations, cycle: Vec::new() });
             continue;
         }
-        // The first search is quicker, and gives up if many operations overlap.
+        // Try the faster search first. It gives up if many operations overlap.
         let quick = match linear::check(0, &ops) {
             linear::Verdict::Undecided => linear::search::check(0, &ops, STEPS_MAX),
             decided => decided,
@@ -116,7 +117,7 @@ pub fn judge(history: &History<Value>, workload: &'static str, model: Model) -> 
     Ok(verdict)
 }
 
-/// Finds a read, or a successful compare-and-set, of a value that was never written.
+/// Finds an operation that saw a value that was never written. Checks reads and successful compare-and-sets.
 fn from_nowhere(ops: &[Done]) -> Option<(&Done, i64)> {
     let wrote = |value: i64| {
         ops.iter().any(|op| matches!(op.kind, Did::Write(v) | Did::Swap(_, v) if v == value)) || value == 0

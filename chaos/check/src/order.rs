@@ -36,7 +36,7 @@ fn process(txns: &Txns, edges: &mut Vec<(Node, Node, Kinds)>) {
     }
 }
 
-/// Adds the order of real time: one transaction ended before another began.
+/// Adds real-time edges: A precedes B if A ended before B began.
 pub fn realtime(txns: &Txns, edges: &mut Vec<(Node, Node, Kinds)>) {
     let times: Vec<(u32, u32, bool)> = txns.all.iter().map(|t| (t.invoked, t.ended, t.ok())).collect();
     let possible = |at: usize| !txns.all[at].failed();
@@ -47,9 +47,9 @@ pub fn realtime(txns: &Txns, edges: &mut Vec<(Node, Node, Kinds)>) {
     });
 }
 
-/// Links each transaction that ended to those that began later, with as few edges as possible. A transaction gets no
-/// more edges once one of its successors has ended, because later ones are linked to that successor instead (Elle's
-/// reduction; Kingsbury, Alvaro 2020). `times` are begin, end, and whether the outcome is known.
+/// Links each completed transaction to the transactions that began after its end, using as few edges as
+/// possible. If A is linked to B and B has ended, later transactions are linked from B instead of A (Elle's
+/// reduction; Kingsbury, Alvaro 2020). Each item of `times` is (start, end, whether the outcome is known).
 pub fn sweep(times: &[(u32, u32, bool)], link: &mut dyn FnMut(usize, usize)) {
     let mut happens: Vec<(u32, bool, usize)> = Vec::with_capacity(2 * times.len());
     for (at, (begin, end, known)) in times.iter().enumerate() {

@@ -24,9 +24,10 @@ enum Raw {
 
 pub struct Predicates {
     pub txns: Txns,
-    /// Reads that saw the state before a key's insert: transaction, key and condition.
+    /// Predicate reads that saw the state before a key was inserted. Maps (transaction, key) to the read's
+    /// condition.
     pub misses: Map<(usize, Id), String>,
-    /// Answers that do not fit their condition: transaction, and the reason.
+    /// Read results that contradict the read's condition: (transaction, anomaly name, explanation).
     pub wrong: Vec<(usize, &'static str, String)>,
 }
 
@@ -113,7 +114,7 @@ pub fn parse(bytes: &[u8], format: Option<Format>) -> Result<Predicates, Bad> {
     Ok(Predicates { txns: Txns { shape: Shape::Registers, book, all }, misses, wrong })
 }
 
-/// The writes that may have been done to each key.
+/// For each key: the writes that may have taken effect.
 struct Known {
     values: BTreeMap<Value, Vec<Value>>,
     dead: BTreeSet<Value>,
@@ -132,7 +133,8 @@ impl Known {
         known
     }
 
-    /// Keys that a read with this condition can miss only by seeing the state before their insert.
+    /// Returns the keys that always match `condition` and are never deleted. If a read misses such a key, the
+    /// read saw the state before the key was inserted.
     fn unborn_if_missed<'a>(&'a self, condition: &'a Value) -> impl Iterator<Item = &'a Value> {
         let always = |values: &Vec<Value>| values.iter().all(|v| fits(condition, v) == Some(true));
         self.values

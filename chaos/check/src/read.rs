@@ -1,6 +1,6 @@
-//! Reads the operations of a file in JSON Lines, JSON or EDN, each with its line.
+//! Reads operations, with their line numbers, from a file in JSON Lines, JSON or EDN.
 //!
-//! If a line can't be read, the whole file is refused: half a history is never judged.
+//! If a line can't be parsed, the whole file is rejected, so a partial history is never judged.
 
 use crate::edn::Reader;
 use crate::value::Value;
@@ -34,7 +34,7 @@ pub enum Format {
     Edn,
 }
 
-/// Recognises the notation: EDN has keywords, tags and comments where JSON has quotes.
+/// Guesses the format. Keywords, tags and comments indicate EDN; quotes indicate JSON.
 pub fn guess(text: &str) -> Format {
     let mut signs = text.chars().filter(|c| !c.is_whitespace() && *c != ',');
     let mut first = signs.next();
@@ -115,7 +115,7 @@ fn json(text: &str, take: &mut dyn FnMut(usize, Value) -> Result<(), Bad>) -> Re
     let mut lines = Lines { text, at: 0, line: 1 };
     let mut stream = serde_json::Deserializer::from_str(text).into_iter::<&RawValue>();
     while let Some(raw) = stream.next() {
-        // An incomplete line is reported where it begins, not at the next line, where the parser fails.
+        // If a line is incomplete, the parser fails only on the next line. Report the incomplete line instead.
         let raw = raw.map_err(|e| {
             let begin = stream.byte_offset();
             let line = e.line().max(1);

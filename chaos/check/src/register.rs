@@ -77,12 +77,12 @@ impl<'a> Registers<'a> {
         registers
     }
 
-    /// Creates the registers of a history with reads by condition. `misses` are the keys that such reads did not find.
+    /// Like `new`, for a history with predicate reads. `misses` holds the keys that those reads did not find.
     pub fn by_predicate(txns: &'a Txns, misses: Map<(usize, Id), String>) -> Registers<'a> {
         Registers { misses, ..Registers::new(txns) }
     }
 
-    /// Returns the version that a read value stands for.
+    /// Converts a value returned by a read to a version of `key`.
     fn version(&self, key: Id, value: Option<Id>) -> Version {
         value.filter(|v| Some(*v) != self.zero || self.writers.contains_key(&(key, *v)))
     }
@@ -407,7 +407,7 @@ impl<'a> Registers<'a> {
         let mut number: Map<usize, usize> = Map::keyed(0);
         for (at, txn) in self.txns.all.iter().enumerate() {
             let writes = self.last_writes(at);
-            // A write of unknown outcome that was never read can be left out, because nothing depends on it.
+            // Skip a write if its outcome is unknown and its value was never read, because nothing depends on it.
             let seen = || writes.iter().any(|(k, v)| self.writers.get(&(*k, *v)).is_some_and(|w| w.seen));
             if txn.ok() || !txn.failed() && seen() {
                 number.insert(at, problem.txns.len());

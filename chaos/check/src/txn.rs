@@ -1,6 +1,7 @@
 //! Transactions that write and read lists or registers.
 //!
-//! Keys and values are numbers here, so that lists can be compared quickly. The [`Book`] has their names.
+//! Keys and values are interned as numeric ids, so that lists can be compared quickly. [`Book`] maps the ids
+//! back to names.
 
 use crate::history::{Call, History, Kind, Line, NEVER, Tally, short};
 use crate::read::{Bad, Format};
@@ -8,7 +9,7 @@ use crate::value::Value;
 use plait_base::map::Map;
 use std::ops::Range;
 
-/// Number of a key or a value in a [`Book`].
+/// Id of a key or value that is interned in a [`Book`].
 pub type Id = u32;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,7 +18,7 @@ pub enum Mop {
     Write { key: Id, value: Id },
     /// The value of a register. `None`: its initial state.
     Read { key: Id, value: Option<Id> },
-    /// The content of a list, as a range of the elements stored in the `Book`.
+    /// A read of a list. `from` and `len` locate the returned elements in the shared storage (`Book`).
     List { key: Id, from: u32, len: u32 },
     /// A read without an answer.
     Asked { key: Id },
@@ -39,7 +40,7 @@ pub enum Shape {
     Registers,
 }
 
-/// Names of keys and values, and the elements of all lists that were read.
+/// Shared storage of a history: the names of interned keys and values, and the elements of every list read.
 #[derive(Debug)]
 pub struct Book {
     names: Vec<Value>,
@@ -198,7 +199,7 @@ fn take(book: &mut Book, shape: Shape, line: &Line, value: Value) -> Result<Opti
     let begin = book.mops.len();
     let bad = |what: String| Bad::new(line.line, what);
     let knows_reads = !line.invokes && line.kind == Kind::Ok;
-    // A single operation on a register is a transaction with one part.
+    // Treat a single register operation as a transaction with one micro-operation.
     let single = matches!(line.f, "read" | "write" | "r" | "w" | "append" | "cas");
     let mops = match value {
         Value::Nil if knows_reads && !single => {

@@ -23,7 +23,7 @@ pub struct Edge {
 pub struct Operation {
     /// Name of the operation in the explanations, such as `T1`.
     pub name: String,
-    /// The operation's index in the history, and its line in the file.
+    /// `index` is the operation's index in the history, and `line` is its line number in the file.
     pub index: i64,
     pub line: usize,
     pub process: i64,
@@ -36,7 +36,7 @@ pub struct Operation {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Anomaly {
     pub name: &'static str,
-    /// The explanation: one sentence, or one for each edge.
+    /// The explanation: a single sentence, or one sentence per edge of the cycle.
     pub why: String,
     pub operations: Vec<Operation>,
     /// Edges of the cycle. Empty if the anomaly is not a cycle.
@@ -75,7 +75,7 @@ pub struct Told {
 }
 
 impl Told {
-    /// Counts an anomaly. Returns true if it is to be described.
+    /// Counts an anomaly. Returns true if the caller should also describe it.
     pub fn count(&mut self, name: &'static str) -> bool {
         match self.counts.iter_mut().find(|(n, _)| *n == name) {
             Some((_, n)) => {
@@ -102,7 +102,7 @@ pub struct Verdict {
     pub workload: &'static str,
     pub model: Model,
     pub valid: Valid,
-    /// Reason of the verdict *unknown*.
+    /// Explains why the verdict is *unknown*.
     pub why: Option<String>,
     /// Anomalies that the model forbids, the worst first.
     pub anomalies: Vec<Anomaly>,
@@ -111,12 +111,12 @@ pub struct Verdict {
     /// Total number of anomalies of each kind, if not all of them are described.
     pub counts: Vec<(&'static str, usize)>,
     pub tally: Tally,
-    /// Notes about parts of the history that the judge could not use, and about its assumptions.
+    /// Notes on the judge's assumptions and on unusable parts of the history.
     pub notes: Vec<String>,
 }
 
 impl Verdict {
-    /// Makes a verdict from all anomalies. It is invalid if the model forbids one of them.
+    /// Builds a verdict from the anomalies found. The verdict is *invalid* if the model forbids any of them.
     pub fn of(workload: &'static str, model: Model, tally: Tally, found: Vec<Anomaly>) -> Verdict {
         let (anomalies, allowed): (Vec<Anomaly>, Vec<Anomaly>) =
             found.into_iter().partition(|a| model.forbids(a.name));

@@ -166,8 +166,8 @@ fn an_acknowledgement_that_the_last_read_does_not_show() {
 
 #[test]
 fn only_the_solver_sees_that_no_order_fits() {
-    // The reader finds x from the first writer and y from the second. Inference cannot know which of the two came
-    // first.
+    // The reader sees x from the first writer and y from the second. Inference cannot determine which writer
+    // came first.
     let history = r#"
         {"type":"invoke","process":0,"f":"txn","value":[["w","x",1],["w","y",1]]}
         {"type":"invoke","process":1,"f":"txn","value":[["w","x",2],["w","y",2]]}
@@ -200,7 +200,7 @@ fn single_objects_are_linearizable_or_not() {
     );
     assert_eq!(judge(stale, "register", "serializable").valid, Valid::Yes);
     assert_eq!(judge(stale, "register", "strict-serializable").valid, Valid::No);
-    // The same with several keys and a compare-and-set: each object is judged by itself.
+    // A history with several keys and a compare-and-set. Each key is judged separately.
     let keyed = r#"
         {:type :invoke, :process 0, :f :write, :value [:a 1]}
         {:type :invoke, :process 1, :f :cas, :value [:b [0 5]]}

@@ -19,7 +19,7 @@ fn unique(at: usize, i: usize) -> i64 {
     (at * 10 + i + 1) as i64
 }
 
-/// Micro-operations of a transaction; reads show what some other transaction wrote, or nothing.
+/// Builds the micro-operations of transaction `at`. A read returns values written in the history, or nothing.
 fn transaction(all: &[Draw], at: usize, lists: bool) -> Value {
     let writes = |key: u8| {
         let each = all.iter().enumerate().flat_map(|(at, draw)| {
@@ -70,8 +70,8 @@ fn history(workload: Workload, all: &[Draw]) -> String {
         let end = begin + usize::from(*long) * 100 + 50;
         free[*process as usize] = end + 1;
         let (f, asked, got) = operation(workload, all, at);
-        // One in ten operations has an unknown outcome. Its process must do nothing afterwards, so such an operation
-        // gets its own process number.
+        // One operation in ten has an unknown outcome. A process must not continue after such an operation, so the
+        // operation gets its own process number.
         let process = if *known == 0 { 100 + at as i64 } else { *process };
         let line = |kind: &str, value: &Value| {
             json!({ "type": kind, "process": process, "f": f, "value": value }).to_string()
@@ -83,7 +83,7 @@ fn history(workload: Workload, all: &[Draw]) -> String {
     lines.into_iter().map(|(_, line)| line + "\n").collect()
 }
 
-/// The verdicts of all models that can be judged for this history.
+/// Returns a verdict for each model that applies to this history.
 fn verdicts(workload: Workload, text: &str) -> Vec<(Model, Verdict)> {
     let models = model::names().into_iter().filter_map(Model::parse);
     let judged = models.filter_map(|model| {

@@ -295,7 +295,7 @@ impl ToDraw {
         plan
     }
 
-    /// The command that repeats a seed with these settings.
+    /// Returns the command line that reruns `seed` with these settings.
     pub fn command(&self, seed: u64) -> String {
         let mut command = format!("plait chaos run --seed {seed}");
         if self.profile != "swarm-std" {
@@ -315,7 +315,7 @@ fn to_draw(what: &What) -> ToDraw {
     ToDraw { profile: what.profile.clone(), workload: what.workload.clone(), bug }
 }
 
-/// Checks the names, and plants the bug.
+/// Validates the names given on the command line, and enables the requested planted bug.
 fn check(what: &What) -> Result<Option<Bug>, Usage> {
     if !plan::PROFILES.contains(&what.profile.as_str()) {
         return Err(unknown("profile", &what.profile, &plan::PROFILES));
@@ -391,7 +391,7 @@ fn again(seed: Option<u64>, file: Option<&std::path::Path>, what: &What) -> Stri
     }
 }
 
-/// Reads a plan, and plants the bug that it names.
+/// Reads a plan file, and enables the planted bug named in the plan.
 fn plan_file(file: &std::path::Path) -> Result<Plan, Usage> {
     let plan = read_plan(file)?;
     replay::warn(&plan, file);
@@ -423,7 +423,7 @@ fn run_one(plan: &Plan, again: &str, level: Option<Level>, print_plan: bool, jso
         return Ok(ExitCode::SUCCESS);
     }
     let result = run(plan, true, level).and_then(|report| {
-        // A failed run is repeated to record its story.
+        // Rerun a failed run to record its story (a readable event log).
         let told = report.verdict == Verdict::Invalid && level.is_none();
         if told {
             run(plan, true, Some(Level::Story)).map(|again| (report, again.story))

@@ -1,6 +1,7 @@
-//! Collects the data of a report: operations, faults, messages, events and anomalies.
+//! Collects the data for a report: operations, faults, messages, events and anomalies.
 //!
-//! A simulated run is repeated to record its messages. A run on real processes has written files.
+//! A simulated run is repeated to record its messages. For a run on real processes, the data is read from the
+//! run's output files.
 
 use crate::cli::Usage;
 use plait_base::Outcome;
@@ -23,7 +24,7 @@ fn ms(ns: u64) -> f64 {
     (ns as f64 / 1e3).round() / 1e3
 }
 
-/// Data of a simulated run whose messages were recorded.
+/// Builds the report data for a simulated run with recorded messages.
 pub fn of_run(plan: &Plan, report: &Report, command: &str) -> Value {
     let (mut operations, mut anomalies, mut verdicts) = (Vec::new(), Vec::new(), Vec::new());
     for (n, recorded) in report.histories.iter().enumerate() {
@@ -99,7 +100,8 @@ pub fn of_run(plan: &Plan, report: &Report, command: &str) -> Value {
     })
 }
 
-/// Title of a report: the kind of failure with the last fault before it, or the run's seed.
+/// Returns the report's title. For a failed run, the title names the failure and the last fault before it.
+/// Otherwise the title names the seed.
 fn title(plan: &Plan, report: &Report) -> String {
     let bug = plan.bug.as_ref().map_or(String::new(), |bug| format!(" with the planted bug {bug}"));
     let Some(violation) = report.violations.first() else { return format!("Seed {}{bug}", plan.seed) };
@@ -161,7 +163,8 @@ fn write_sets(diagram: &Diagram, operations: &mut [Value]) -> BTreeMap<u64, u64>
     seqnos
 }
 
-/// Maps each message to the operations that it helped to order. Only operations in an anomaly are included.
+/// Maps each message to the operations whose replication it took part in. Only operations in an anomaly are
+/// included.
 fn ways(
     diagram: Option<&Diagram>,
     anomalies: &[Value],
@@ -178,7 +181,7 @@ fn ways(
     of
 }
 
-/// Data of a run on real processes, from the files in its directory.
+/// Builds the report data for a run on real processes, from the files in `dir`.
 pub fn of_directory(dir: &Path) -> Result<Value, Usage> {
     let read = |name: &str| {
         let path = dir.join(name);
@@ -187,7 +190,7 @@ pub fn of_directory(dir: &Path) -> Result<Value, Usage> {
         })
     };
     let history = read("history.jsonl")?;
-    // A foreign cluster has no events, and neither has a run of an older build.
+    // The events file is missing if the cluster is not Plait, or if an older build recorded the run.
     let events = std::fs::read_to_string(dir.join("events.jsonl")).unwrap_or_default();
     let events: Vec<Value> = events.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
     let document: Value = serde_json::from_str(&read("verdict.json")?)
@@ -248,7 +251,8 @@ fn verdict_of(verdict: &Verdict, workload: &str) -> Value {
         "counts": judged["counts"] })
 }
 
-/// Joins the invocations and completions of a history. Each operation gets the number that the judge uses.
+/// Pairs each invocation in a history with its completion. Operations are numbered in the same way as in the
+/// judge.
 fn operations_of(history: &str, workload: &str, base: u64) -> Vec<Value> {
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
     let mut operations: Vec<Value> = Vec::new();
@@ -279,7 +283,7 @@ fn operations_of(history: &str, workload: &str, base: u64) -> Vec<Value> {
     operations
 }
 
-/// The judge's anomalies, with the numbers that the operations have in the report.
+/// Returns the anomalies that the judge found, with their operations renumbered for the report.
 fn anomalies_of(judged: &Value, workload: &str, base: u64) -> Vec<Value> {
     let mut anomalies = judged["anomalies"].as_array().cloned().unwrap_or_default();
     for anomaly in &mut anomalies {

@@ -1,8 +1,9 @@
-//! `plait chaos hunt` runs many seeds on several threads, which share only the number of the next seed.
+//! `plait chaos hunt` runs many seeds on several threads. The threads share only a counter for the next seed.
 //!
-//! A hunt stops at the first violation, or continues and lists all of them. It ends with the verdict and the command
-//! that repeats the first failing seed. With `--coverage` it also shows in how many seeds each kind of fault had an
-//! effect and each mark was reached. A long hunt fails if it does not reach all of them.
+//! A hunt either stops at the first violation, or continues and lists all violations. At the end it prints
+//! the verdict and the command to rerun the first failing seed. With `--coverage` it also prints how many
+//! seeds covered each kind of fault and each coverage mark. A fault counts only if it had an effect. A long
+//! hunt fails if its coverage is incomplete.
 
 use crate::cli::ToDraw;
 use crate::replay;
@@ -49,8 +50,8 @@ struct Sum {
     torn_tails: u64,
     duplicates: u64,
     healed_max_ms: u64,
-    /// Number of requests made to a healthy pair of nodes. `longest_wait` holds the longest wait in ms and its
-    /// seed.
+    /// `waits` counts the requests sent to a healthy pair of nodes. `longest_wait` is (longest wait in ms, seed
+    /// of that run).
     waits: u64,
     longest_wait: (u64, u64),
     our_bug: Option<OurBug>,
@@ -99,9 +100,9 @@ impl Sum {
     }
 }
 
-/// A hunt of the standard profile must reach full coverage after this number of seeds: each kind of fault
-/// must have an effect in at least [`EFFECT_PERCENT_MIN`] percent of the seeds, and each mark must be
-/// reached.
+/// Minimum number of seeds at which a hunt with the standard profile requires full coverage. Each kind of
+/// fault must then have an effect in at least [`EFFECT_PERCENT_MIN`] percent of the seeds, and each coverage
+/// mark must be reached.
 const FULL_SEEDS: u64 = 1000;
 const EFFECT_PERCENT_MIN: u64 = 5;
 
@@ -112,7 +113,7 @@ impl Sum {
         names.filter(|(_, n)| **n * 100 < self.seeds * EFFECT_PERCENT_MIN).map(|(name, _)| *name).collect()
     }
 
-    /// Marks that were never reached.
+    /// Coverage marks that were never reached.
     fn unreached(&self) -> Vec<&'static str> {
         let names = Mark::NAMES.iter().zip(&self.with_mark);
         names.filter(|(_, n)| **n == 0).map(|(name, _)| *name).collect()
@@ -243,7 +244,7 @@ fn listed(names: &[&str]) -> String {
     if names.is_empty() { "none".to_owned() } else { names.join(", ") }
 }
 
-/// Prints averages for one seed, and the number of seeds with each kind of fault and each mark.
+/// Prints per-seed averages, and how many seeds covered each kind of fault and each coverage mark.
 fn coverage(sum: &Sum, cpu: f64) {
     let seeds = sum.seeds.max(1);
     let each = |n: u64| n as f64 / seeds as f64;

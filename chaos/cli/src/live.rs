@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// Faults on a Plait cluster if none are named.
+/// Default faults for a Plait cluster.
 const FAULTS: [&str; 4] = ["kill", "pause", "cut", "slow"];
 
 #[derive(Args)]
@@ -180,7 +180,7 @@ pub fn live(args: LiveArgs, json: bool) -> ExitCode {
     }
 }
 
-/// Writes the report of each workload beside its history, and returns their names.
+/// Writes each workload's report next to its history file. Returns the file names of the reports.
 fn reports(document: &serde_json::Value) -> String {
     let all = document["workloads"].as_array().into_iter().flatten();
     let dirs = all.filter_map(|one| one["out"].as_str().map(PathBuf::from));

@@ -7,10 +7,10 @@ use plait_world::zoo;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 
-/// The commit from which this program was built. Empty: it is not known.
+/// The Git commit of this build, or an empty string if unknown.
 pub const COMMIT: &str = env!("PLAIT_COMMIT");
 
-/// The commit to write into a plan. `None`: it is not known.
+/// The Git commit to record in a plan, or `None` if unknown.
 pub fn commit() -> Option<String> {
     (!COMMIT.is_empty()).then(|| COMMIT.to_owned())
 }

@@ -1,8 +1,8 @@
-//! Writes the report of a run: one HTML file, which includes everything that it shows and needs no network.
+//! Writes the report of a run as one self-contained HTML file that works offline.
 //!
-//! If the file would be larger than [`BYTES_MAX`], parts of the data are left out, beginning with those farthest from
-//! the anomaly. The page says how much was left out.
-//! Not here: the collection of the data (`explain.rs`), and any verdict.
+//! If the file would exceed [`BYTES_MAX`], some data is omitted, starting with the data farthest in time from
+//! the anomaly. The page says how much was omitted.
+//! This module does not collect the data (see `explain.rs`) or decide verdicts.
 
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
@@ -16,11 +16,12 @@ const LEFT_OUT_BYTES: usize = 300;
 /// Longest text in an operation, in characters.
 const TEXT_CHARS_MAX: usize = 4_000;
 
-/// Maximum number of names for nodes and message kinds. Further names are replaced by the last one in the
-/// list.
+/// Maximum number of distinct names for nodes and message kinds. When the list of names is full, its last
+/// entry is used for every new name.
 const NAMES_MAX: usize = 1_000;
 
-/// Duration in ms assumed for an unfinished operation when distances are computed.
+/// Assumed duration of an unfinished operation, in ms. Used to compute its distance from the interesting
+/// parts of the run.
 const NEAR_MS: f64 = 100.0;
 
 /// Truncation limits for mandatory data: (characters per text, entries per list). The largest limits come
@@ -74,7 +75,8 @@ fn html(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
-/// Writes JSON that is safe inside a script: it can't end the script or begin a comment.
+/// Serializes JSON for embedding in an HTML script element. The output can't close the element or open a
+/// comment.
 fn script_safe(value: &Value) -> String {
     value.to_string().replace('<', "\\u003c")
 }
@@ -147,7 +149,7 @@ impl Focus {
         Focus(apart)
     }
 
-    /// Distance in ms to the nearest interesting part.
+    /// Distance in ms from the interval `from..to` to the nearest interesting time range.
     fn distance(&self, from: f64, to: f64) -> f64 {
         let after = self.0.partition_point(|(_, end)| *end < from);
         let next = self.0.get(after).map(|(begin, _)| (begin - to).max(0.0));
@@ -156,7 +158,7 @@ impl Focus {
     }
 }
 
-/// A part that may be left out, with its text in the page.
+/// A message, operation or event, serialized for the page. It may be omitted to save space.
 struct Part {
     text: String,
     distance: f64,
@@ -178,7 +180,8 @@ impl Part {
     }
 }
 
-/// Keeps the nearest parts that fit into `room` bytes, and reduces `room` by their size.
+/// Keeps as many parts as fit into `room` bytes, starting with the smallest `distance`. Subtracts their size
+/// from `room`.
 fn keep(parts: &mut [Part], room: &mut usize) {
     let mut order: Vec<usize> = (0..parts.len()).filter(|at| !parts[*at].kept).collect();
     order.sort_by(|a, b| parts[*a].distance.total_cmp(&parts[*b].distance));
@@ -206,7 +209,7 @@ fn clipped(parts: &[Part]) -> usize {
     parts.iter().filter(|part| part.kept).map(|part| part.clipped).sum()
 }
 
-/// Ids of the operations of the first anomalies.
+/// Returns the operation ids of the first `entries` anomalies.
 fn chosen(data: &Value, entries: usize) -> BTreeSet<String> {
     let anomalies = list(data, "anomalies").iter().take(entries);
     let members = anomalies.flat_map(|anomaly| list(anomaly, "operations").iter().take(entries));
@@ -221,7 +224,8 @@ fn fit(data: &Value, room: usize) -> String {
     // Texts are shortened only if they need too much space.
     let musts = CUTS.into_iter().map(|cut| Must::of(data, &names, cut));
     let Some(must) = musts.into_iter().find(|must| must.bytes() + LEFT_OUT_BYTES <= room) else {
-        // No real run has so much data. The data is not shown, and the page says so.
+        // Even the mandatory data does not fit, which never happens in a real run. Omit all data and report the
+        // omission on the page.
         let [messages, operations, events] =
             ["messages", "operations", "events"].map(|field| list(data, field).len());
         let left_out =
@@ -254,7 +258,7 @@ fn fit(data: &Value, room: usize) -> String {
     keep(&mut events, &mut room);
     keep(&mut messages, &mut room);
 
-    // Parts that were left out before, when the data was collected, are counted too.
+    // Also count the parts that were already omitted during data collection.
     let sum =
         |field: &str, now: usize| data["left_out"][field].as_u64().unwrap_or(0).saturating_add(now as u64);
     let left_out = json!({
@@ -311,7 +315,8 @@ impl Must {
     }
 }
 
-/// Returns the names in use, and each message as a row: from, to, kind (as indexes of names), begin, length, lost.
+/// Returns a list of names and one row per message: (from, to, kind, start time, duration, lost). The first
+/// three columns are indexes into the list of names.
 fn messages(data: &Value, focus: &Focus) -> (Vec<String>, Vec<Part>) {
     let mut names: Vec<String> = Vec::new();
     let mut place = |name: &Value| {

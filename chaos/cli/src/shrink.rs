@@ -1,10 +1,10 @@
 //! `plait chaos shrink` makes a failing plan small by removing everything that the failure does not need.
 //!
 //! Each fault, client and transaction has its own random numbers, so removing one does not change the others.
-//! Invariant: each plan that is kept breaks the same invariant as the first one (`invariant::same`), so that the search
-//! does not end at another bug.
-//! Order: whole kinds of fault, single faults, whole workloads, clients, transactions; then empty periods; finally
-//! keys, limits, clocks, delays and windows get simple values.
+//! Invariant: a smaller plan is kept only if it fails the same check as the original plan
+//! (`invariant::same`). Otherwise the search could end at a different bug.
+//! The steps remove, in order: whole kinds of fault, single faults, whole workloads, clients, transactions,
+//! and idle periods. Finally, keys, limits, clocks, delays and windows are set to simple values.
 
 pub mod aloud;
 mod ddmin;
@@ -26,7 +26,8 @@ pub struct Budget {
     pub time_max: Duration,
 }
 
-/// Number of times that the result is run. Each run must have the same violation and the same hash.
+/// Number of times that the shrunk plan is replayed. Each replay must give the same violation and the same
+/// hash.
 pub const REPLAYS: u32 = 20;
 
 /// The result of shrinking.
@@ -65,7 +66,7 @@ struct Shrinker {
 }
 
 impl Shrinker {
-    /// Runs a plan, and keeps it if it breaks the same invariant.
+    /// Runs the candidate plan `next`, and keeps it if it violates the same invariant as the original plan.
     fn keeps(&mut self, next: &Plan) -> Result<bool, Halt> {
         if self.runs >= self.budget.runs_max || self.begun.elapsed() >= self.budget.time_max {
             return Err(Halt::Spent);
@@ -151,7 +152,7 @@ pub fn shrink(plan: &Plan, budget: Budget) -> Result<Result<Shrunk, Report>, Our
     Ok(Ok(Shrunk { plan: small, violation, runs: shrinker.runs, took, replays, ops }))
 }
 
-/// Carries out the command.
+/// Runs the `shrink` command.
 pub fn verb(plan: Plan, budget: Budget, out: Option<&Path>, as_json: bool) -> Result<Verdict, OurBug> {
     let shrunk = match shrink(&plan, budget)? {
         Ok(shrunk) => shrunk,

@@ -22,7 +22,8 @@ pub enum Child {
     Events,
 }
 
-/// Maximum number of attempts to find a difference in the events of a seed whose hashes differed.
+/// If a seed's hashes differ, the seed is rerun to find the differing event. This is the maximum number of
+/// reruns.
 const TRIES_MAX: usize = 6;
 
 pub fn child(child: Child, seeds: Range<u64>, draw: &ToDraw) -> Result<Verdict, OurBug> {
@@ -94,7 +95,7 @@ fn lines(process: &mut Process) -> impl Iterator<Item = String> + use<> {
     BufReader::new(out).lines().map_while(Result::ok)
 }
 
-/// Compares one range of seeds. `other`: the program of the second process.
+/// Runs `seeds` in two processes and compares the results. `other` is the executable for the second process.
 pub fn twin(
     seeds: Range<u64>,
     draw: &ToDraw,
@@ -117,7 +118,7 @@ pub fn twin(
         compared += 1;
     }
     for process in &mut pair {
-        // After a difference, the other seeds are not needed. Otherwise both processes have ended by themselves.
+        // If a difference was found, the remaining seeds are not needed. If not, both processes have already exited.
         let _ = process.kill();
         let _ = process.wait();
     }
@@ -153,7 +154,7 @@ pub fn twin(
     Ok(Verdict::Invalid)
 }
 
-/// Index of the first differing point in two lines of hashes.
+/// Compares the intermediate hashes in two output lines. Returns the index of the first hash that differs.
 fn first_point(x: &str, y: &str) -> usize {
     let points = |line: &str| -> Vec<String> {
         line.split(' ').nth(3).unwrap_or_default().split(',').map(str::to_owned).collect()

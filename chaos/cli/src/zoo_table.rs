@@ -1,4 +1,5 @@
-//! `plait chaos zoo` plants each known bug and counts the seeds until a check finds it. This measures the simulator.
+//! `plait chaos zoo` measures how well the simulator finds bugs. It plants each known bug and counts the
+//! seeds needed to detect that bug.
 
 use crate::cli::ToDraw;
 use plait_world::run::{OurBug, Verdict, run};
@@ -14,11 +15,12 @@ const RANGE: u64 = 100_000;
 
 struct Row {
     bug: Bug,
-    /// For each range: the number of seeds until an expected check found the bug, or `None` if no such check
-    /// found it.
+    /// For each seed range: the number of seeds needed to detect the bug, or `None` if it was not detected. Only
+    /// the checks expected to detect this bug count.
     found: Vec<Option<u64>>,
     seen_by: BTreeMap<String, u64>,
-    /// Number of seeds in which another check found a violation first.
+    /// For each check that was not expected to detect the bug: the number of seeds in which that check failed
+    /// first.
     others: BTreeMap<String, u64>,
     seconds: f64,
 }

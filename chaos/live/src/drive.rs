@@ -1,8 +1,8 @@
-//! An open loop: transactions are sent at a fixed rate, whether or not earlier ones have been answered.
+//! Open-loop load: transactions are sent at a fixed rate, without waiting for earlier answers.
 //!
-//! A closed loop waits for each answer. So it sends fewer requests when the servers are slow, and an outage looks like
-//! a few slow requests. Here a transaction that could not be sent in time is counted as such.
-//! Invariant: the numbers of confirmed, refused, late and unanswered transactions add up to the number that was due.
+//! A closed loop waits for each answer. So it sends fewer requests when the servers are slow, and an outage
+//! looks like a few slow requests. Here, a transaction that could not be sent in time is counted as late.
+//! Invariant: confirmed + refused + late + unanswered transactions = scheduled transactions.
 
 use crate::conn::Connection;
 use crate::record::Record;
@@ -17,17 +17,17 @@ use tokio::time::Instant;
 
 /// Maximum delay after a transaction's scheduled time. A transaction that is delayed longer is never sent.
 const START_MAX: Duration = Duration::from_secs(1);
-/// Number of transactions that may wait for one client.
+/// Maximum number of transactions queued for one client.
 const QUEUE_MAX: usize = 32;
 /// Pause between two attempts to connect.
 const RECONNECT_EVERY: Duration = Duration::from_millis(20);
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// Transactions that were due.
+    /// Number of transactions that were scheduled to be sent.
     pub scheduled: u64,
     pub ok: u64,
-    /// Transactions that were sent and certainly not done.
+    /// Number of transactions that were sent but definitely had no effect.
     pub refused: u64,
     /// Transactions that were not sent in time.
     pub late: u64,

@@ -54,11 +54,11 @@ pub enum Undo {
     /// Starts the whole cluster.
     Up,
     Resume(u8),
-    /// Heals the faults, by the names that `plait` gave them.
+    /// Heals the faults, using the fault names that `plait` returned.
     Heal,
 }
 
-/// The commands of `plait` for a fault.
+/// The `plait` commands that inject and undo a fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Strike {
     /// Name of the fault in the history (`f`).
@@ -164,7 +164,7 @@ impl Kind {
                 }
                 strike("clock", format!("n{node}"), &[format!("{:+}ms", by_us / 1_000)], Undo::Heal)
             }
-            // One node after the other. Each command returns when its node serves again.
+            // Restart the nodes one at a time. Each command returns when its node is serving again.
             FaultKind::Upgrade { clean, .. } => {
                 let stop = if clean { "stop" } else { "kill" };
                 let deeds = (1..=NODES)
@@ -211,7 +211,7 @@ impl Kind {
     }
 }
 
-/// Chooses the faults for a run of this length, one in each period.
+/// Chooses the faults for a run of length `span`: one fault per interval of length `every`.
 pub fn draw(seed: u64, words: &[String], every: Duration, span: Duration) -> Res<Vec<Fault>> {
     if let Some(word) = words.iter().find(|word| !WORDS.contains(&word.as_str())) {
         return Err(Fail::usage(
@@ -297,7 +297,8 @@ pub fn read(text: &str, file: &str) -> Res<(Vec<Fault>, u64)> {
     Ok((faults, span))
 }
 
-/// Splits the faults into those that can be injected within `span` and those that are left out, with reasons.
+/// Splits the faults into two lists: faults that can be injected within `span`, and skipped faults with the
+/// reason for each.
 pub fn sort_out(faults: Vec<Fault>, span: Duration) -> (Vec<(Fault, Strike)>, Vec<LeftOut>) {
     let (mut done, mut left_out) = (Vec::new(), Vec::new());
     for fault in faults {

@@ -23,9 +23,9 @@ impl Word {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Verdict {
     pub word: Word,
-    /// The reason, in one line.
+    /// A one-line explanation of the verdict.
     pub why: String,
-    /// The judge's complete document.
+    /// The judge's full output as JSON.
     pub details: Value,
 }
 

@@ -1,11 +1,17 @@
-//! Runs workloads and faults on real processes: a cluster of Plait, or any servers with the protocol of MySQL or Redis.
+//! Runs workloads and faults on real processes: a Plait cluster, or any servers that speak the MySQL or Redis
+//! protocol.
 //!
-//! The simulator tests the protocol. This crate tests the programs, with a real kernel, real sockets and an independent
-//! client library. The same workloads on another system show which promises it keeps.
-//! Invariant: each transaction that was due has one outcome in the counts; each one that was sent has an invocation and
-//! a completion in the history; and all faults are undone before the final reads, however the run ends.
-//! Not here: the transactions (`plait-load`), the simulator's faults (`plait-world`), and the judging of histories
-//! (`plait-check`).
+//! The simulator tests the protocol. This crate tests the programs, with a real kernel, real sockets and an
+//! independent client library. Running the same workloads on another system shows which guarantees that
+//! system provides.
+//!
+//! Invariants:
+//! - Each scheduled transaction is counted under exactly one outcome.
+//! - Each sent transaction has an invocation and a completion in the history.
+//! - All faults are undone before the final reads, no matter how the run ends.
+//!
+//! Other crates contain the transactions (`plait-load`), the simulator's faults (`plait-world`), and the
+//! judging of histories (`plait-check`).
 
 mod conn;
 mod drive;

@@ -14,7 +14,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// A fault, with its real times.
+/// A fault, with the times at which it was actually injected and undone.
 #[derive(Debug, Clone)]
 pub struct Done {
     pub fault: Fault,
@@ -163,8 +163,9 @@ pub async fn run(
     all
 }
 
-/// Repairs the cluster, and waits until all nodes agree. Returns the crashes since `began` (Unix time in
-/// seconds) that were not caused by a fault, even if the node has been restarted.
+/// Repairs the cluster and waits until all nodes agree. Returns the unexpected crashes since `began` (Unix
+/// time in seconds), including crashes of nodes that have since restarted. A crash is unexpected if no fault
+/// caused it.
 pub async fn mend(plait: &Plait, began: u64) -> Res<Vec<String>> {
     let mut found = Vec::new();
     let failed = |why: String| {

@@ -4,7 +4,7 @@
 //! A gap lasts until transactions are confirmed again, even if the fault was undone earlier. Outages are
 //! measured for the whole cluster and for each node.
 
-/// The longest gap so far, of the whole cluster or of one node.
+/// The longest period so far without a confirmed transaction, for the whole cluster or for one node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Gap {
     longest: u64,
@@ -17,7 +17,7 @@ struct Watch {
     id: u32,
     begun: u64,
     ended: Option<u64>,
-    /// The gap of the whole cluster first, then that of each node.
+    /// The first entry is the gap for the whole cluster. One entry per node follows.
     gaps: Vec<Gap>,
 }
 
@@ -33,7 +33,8 @@ pub struct Outage {
 
 #[derive(Debug)]
 pub struct Outages {
-    /// Time of the last confirmed transaction: of the cluster first, then of each node.
+    /// Times of the last confirmed transaction. The first entry is for the whole cluster; one entry per node
+    /// follows.
     last: Vec<u64>,
     watches: Vec<Watch>,
 }

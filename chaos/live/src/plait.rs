@@ -7,7 +7,7 @@ use std::process::Stdio;
 use std::time::Duration;
 use tokio::process::Command;
 
-/// Longest time for one command. `plait` itself never waits that long.
+/// Time-out for one command. It is longer than any time-out inside `plait`.
 const VERB_MAX: Duration = Duration::from_secs(90);
 
 /// A cluster of Plait on this machine.

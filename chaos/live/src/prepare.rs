@@ -222,7 +222,7 @@ async fn read_node(
             Err(why) if Instant::now() >= until => return Err(why),
             _ => tokio::time::sleep(LOOK_EVERY).await,
         }
-        // A transaction can be run only once, so a retry needs a new one.
+        // Running a `Txn` consumes it, so create the transaction again for the retry.
         left = workload.last_reads().into_iter();
         next = left.nth(number);
     }

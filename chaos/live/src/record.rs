@@ -18,7 +18,7 @@ pub struct Record {
 struct Inner {
     history: History,
     file: BufWriter<File>,
-    /// Error of the first line that could not be written. `Some`: the history is incomplete and can't be judged.
+    /// The first error that occurred while writing a line. If set, the history is incomplete and can't be judged.
     broken: Option<String>,
     outages: Outages,
     errors: BTreeMap<String, u64>,
@@ -29,7 +29,8 @@ struct Inner {
 pub struct Recorded {
     /// Counts of all operations in the history, including the final reads.
     pub counts: Counts,
-    /// Number of unconfirmed transactions, by reason. Each reason is worded to follow the number in a sentence.
+    /// Number of unconfirmed transactions, by reason. A reason is printed after its count, as in "3 lost a race
+    /// for a row".
     pub errors: BTreeMap<String, u64>,
     pub nodes: Vec<Counts>,
     pub outages: Vec<Outage>,

@@ -102,7 +102,8 @@ impl Report<'_> {
         })
     }
 
-    /// The faults with their real times. With `--plan`, another run can repeat them.
+    /// Returns a plan with the faults at their actual times. Pass it to `--plan` to repeat the faults in another
+    /// run.
     pub fn plan(&self) -> Value {
         json!({
             "schema": crate::fault::SCHEMA,

@@ -42,7 +42,7 @@ pub enum Faults {
 
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// Workloads. They share the time.
+    /// The workloads to run. The total run time is divided among them.
     pub workloads: Vec<String>,
     pub settings: Settings,
     /// The consistency model for the verdict. `None` selects the model that matches the isolation level.
@@ -187,7 +187,7 @@ async fn all(options: &Options) -> Res<Summary> {
         if *stopped.borrow() {
             break;
         }
-        // The first workload uses the seed itself, so that it runs the same transactions when it is run alone.
+        // The first workload uses the seed unchanged, so it generates the same transactions as when it runs alone.
         let seed = match number {
             0 => options.seed,
             n => Draws::new(options.seed, "live-workload", n).below(1_000_000_000),
@@ -256,7 +256,7 @@ fn write(path: &Path, value: &Value) -> Res<()> {
     std::fs::write(path, text + "\n").map_err(|why| unwritable(path, &why))
 }
 
-/// Largest share of unknown outcomes, in percent. Above it, the verdict is *unknown*.
+/// If the percentage of unknown outcomes exceeds this limit, the verdict is *unknown*.
 const UNKNOWN_PERCENT_MAX: u64 = 40;
 
 /// Chooses the consistency model. Plait promises the strong form of each isolation level: a read sees every
@@ -373,7 +373,8 @@ async fn one(
 /// Largest number of events in a report.
 const EVENTS_MAX: u32 = 50_000;
 
-/// Writes the events of nodes and supervisor since the run began, with times of the history's clock.
+/// Writes the node and supervisor events since the start of the run. Their times are converted to the
+/// history's clock.
 async fn events(plait: &Plait, began: SystemTime, to: &Path) -> Result<(), String> {
     let since_ms = began.elapsed().unwrap_or_default().as_millis();
     let document = plait.say(&format!("events --since {since_ms}ms -n {EVENTS_MAX}")).await?;
@@ -397,7 +398,7 @@ fn judged(file: &Path, workload: &str, model: &str) -> Res<Verdict> {
     Ok(judge(&history, workload, model))
 }
 
-/// Combines the results. The worst verdict counts.
+/// Combines the results of all workloads. The overall verdict is the worst of their verdicts.
 fn summary(options: &Options, ended: &[Ended]) -> Summary {
     let any = |word| ended.iter().any(|one| one.word == word);
     let (word, exit) = match () {

@@ -27,11 +27,11 @@ pub struct Node {
 #[derive(Debug, Clone)]
 pub struct Target {
     pub service: Service,
-    /// Directory with a mount of the files for each node. Empty for a foreign cluster.
+    /// Directory that contains each node's file system mount. Empty if the cluster is not Plait.
     pub mounts: PathBuf,
     pub nodes: Vec<Node>,
     pub login: Login,
-    /// The program that injects and undoes faults. `None` for a foreign cluster.
+    /// The program that injects and undoes faults. `None` if the cluster is not Plait.
     pub plait: Option<Plait>,
 }
 

@@ -1,8 +1,8 @@
-//! Audits check whether the answers that a workload's clients got are true.
+//! Audits check that a workload's clients received correct answers.
 //!
-//! A judge of histories needs the whole history. An audit runs together with the load and keeps only the data that it
-//! needs, so it can run for days. At the end it compares the answers with the data of each node: a confirmed write must
-//! be there, a refused one must not, and one without an answer may be there or not.
+//! A history judge needs the whole history. An audit runs alongside the load and keeps only the data that it
+//! needs, so it can run for days. At the end it compares the answers with each node's data. A confirmed write
+//! must be present, and a refused write must be absent. An unanswered write may be present or absent.
 
 use crate::run::End;
 use serde_json::Value;
@@ -14,8 +14,8 @@ pub trait Audit: Send {
     /// A number that grows with each confirmed write. The caller gets it before a read begins, and passes it to
     /// [`Audit::look`].
     fn confirmed(&self) -> i64;
-    /// Checks a read of the whole state that was made during writes ([`crate::Workload::look`]). The error describes
-    /// the contradiction.
+    /// Checks a read of the whole state ([`crate::Workload::look`]) that ran concurrently with writes. The error
+    /// describes the inconsistency.
     fn look(&self, confirmed: i64, seen: &Value) -> Result<(), String>;
     /// Checks a node's final read ([`crate::Workload::last_reads`]), after all writes have ended.
     fn last(&self, seen: &Value) -> Vec<String>;

@@ -1,8 +1,8 @@
-//! Writes a history in Jepsen's format: one operation on each line, with invocations and completions in the order in
-//! which they happened.
+//! Writes a history in Jepsen's format: one invocation or completion per line, in time order.
 //!
-//! A process has one operation at a time. If its last outcome is unknown, that operation may still be running, so the
-//! process's number is never used again: its client continues with that number plus the number of clients.
+//! A process runs one operation at a time. An operation with an unknown outcome may still be running, so its
+//! process number is never used again. The client continues with a new process number: the old number plus
+//! the number of clients.
 
 use crate::outcome::Outcome;
 use crate::run::{Cause, End};
@@ -26,7 +26,7 @@ impl Counts {
 #[derive(Debug)]
 struct Client {
     process: u64,
-    /// Name (`f`) and node of the operation that has begun and not ended.
+    /// Name (`f`) and node of the operation in progress.
     open: Option<(&'static str, String)>,
 }
 
@@ -94,7 +94,7 @@ impl History {
         with_node(line, &node)
     }
 
-    /// Writes something that was done to the cluster, such as a fault.
+    /// Records an action on the cluster, such as an injected fault.
     pub fn nemesis(&mut self, time_ns: u64, f: &str, value: &Value) -> String {
         let line = self.line(time_ns, "nemesis".into(), "info", f, value);
         Value::Object(line).to_string()

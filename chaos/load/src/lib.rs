@@ -1,14 +1,14 @@
-//! Workloads: the transactions that clients run, as SQL statements or as commands, without any connection.
+//! Workloads generate the clients' transactions as SQL statements or commands. They do not open connections.
 //!
-//! A workload chooses the next statement from the answer to the last one. Any program that can run a statement can use
-//! it: `plait load` over gRPC, `plait chaos live` over the MySQL protocol, the simulator on its own store. So all of
-//! them run the same transactions, and their histories can be compared.
-//! Invariant: the statements depend only on the random numbers and on the answers. An unknown outcome is never reported
-//! as a refusal.
-//! Not here: sockets, time, and the judging of histories.
+//! A workload chooses each statement based on the previous answer. Any program that can execute statements
+//! can run a workload: `plait load` over gRPC, `plait chaos live` over the MySQL protocol, and the simulator
+//! on its own store. So these programs run the same transactions, and their histories can be compared.
+//! Invariant: the statements depend only on the random numbers and on the answers. An unknown outcome is
+//! never reported as a refusal.
+//! This crate does not handle sockets, time, or the judging of histories.
 //!
-//! - [`Workload`] gives one [`Txn`] after the other; [`make`] creates a workload by its name.
-//! - [`Run`] runs a transaction on one connection, from answer to answer, until its [`End`].
+//! - [`Workload`] generates one [`Txn`] at a time; [`make`] creates a workload by name.
+//! - [`Run`] runs a transaction on one connection, statement by statement, until its [`End`].
 //! - [`Audit`] checks the answers as they arrive; [`History`] writes them as operations in Jepsen's format.
 
 mod audit;

@@ -114,7 +114,7 @@ impl Script for Micros {
     fn step(&mut self, last: Option<&Got>) -> Do {
         if let Some(got) = last {
             let op = self.ops[self.seen.len()];
-            // Nothing was changed, so the history must not have this write.
+            // If the statement changed no row, roll back, so that the history does not record a successful write.
             if matches!(op, Micro::Change(..) | Micro::Delete(_)) && got.affected == 0 {
                 return Do::Rollback(format!("there is no row for {}", op.json(Value::Null)));
             }

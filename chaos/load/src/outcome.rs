@@ -15,17 +15,17 @@ pub enum Answer {
         code: u16,
         text: String,
     },
-    /// A cache or a file system has said that it did nothing.
+    /// The cache or file system reported that the request had no effect.
     Declined(String),
     /// No answer: the connection broke, or the deadline passed. The connection must not be used again.
     Lost(String),
 }
 
-/// Errors of Redis which prove that a command or transaction was not done.
+/// Redis errors that guarantee that a command or transaction had no effect.
 const DECLINED: &[&str] =
     &["BUSY", "EXECABORT", "LOADING", "MASTERDOWN", "NOAUTH", "NOREPLICAS", "OOM", "READONLY"];
 
-/// Converts the answer to the last command of a request. All its values form one row.
+/// Converts the Redis answer to a request's last command. The values in the answer become a single row.
 impl From<resp::Answer> for Answer {
     fn from(answer: resp::Answer) -> Answer {
         if let resp::Answer::Error(why) = &answer

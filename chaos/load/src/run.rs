@@ -40,8 +40,8 @@ pub enum Cause {
 #[derive(Debug, Clone, PartialEq)]
 pub struct End {
     pub outcome: Outcome,
-    /// Value of the completion in the history. For a *yes* it contains the rows that were read. For other
-    /// outcomes it is the invocation's value.
+    /// The value recorded for the completion in the history. If the outcome is *yes*, it contains the rows that
+    /// were read. Otherwise it equals the invocation's value.
     pub value: Value,
     pub error: Option<String>,
     /// The reason why the outcome is not *yes*. `None` for a *yes*.
@@ -51,8 +51,8 @@ pub struct End {
 }
 
 impl End {
-    /// Describes briefly why the outcome is not *yes*. The text is worded to follow a transaction count in a
-    /// sentence. Empty for a *yes*.
+    /// Describes briefly why the transaction was not confirmed. The text is printed after a count, as in "3 lost
+    /// a race for a row". Empty if the outcome is *yes*.
     pub fn reason(&self) -> String {
         match self.cause {
             None => String::new(),
@@ -96,8 +96,8 @@ impl Run {
         &self.txn
     }
 
-    /// Chooses the next statement, from the answer to the last one (`None` at the first call). Panics if it is called
-    /// after the end.
+    /// Chooses the next statement based on the previous statement's `answer` (`None` on the first call). Panics
+    /// if the transaction has already ended.
     pub fn next(&mut self, session: &mut Session, answer: Option<Answer>) -> Next {
         match (std::mem::replace(&mut self.state, State::Ended), answer) {
             (State::New, None) => self.open(session),

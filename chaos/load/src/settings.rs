@@ -43,7 +43,7 @@ pub enum Choice {
     Zipf,
 }
 
-/// How a transaction locks the reads that its writes depend on.
+/// Lock mode for the reads in a read-modify-write transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lock {
     ForUpdate,

@@ -23,7 +23,7 @@ impl Ran {
         self.lines.iter().filter(move |line| line["type"] == kind)
     }
 
-    /// The reads and writes of all transactions of this type, in the order of the lines.
+    /// Returns the reads and writes of all history lines whose `type` is `kind`, in line order.
     fn micros(&self, kind: &str) -> Vec<Value> {
         let txns = self.of_type(kind).filter(|line| line["f"] == "txn");
         txns.flat_map(|line| line["value"].as_array().expect("a list of micro-operations").clone()).collect()
@@ -252,8 +252,9 @@ fn money_moves_and_stays() {
     );
 }
 
-/// Runs transactions against a store together with the workload's audit. `lost` decides whether an answer is lost. Its
-/// arguments are the transaction's number, and whether the statement commits.
+/// Runs transactions against `store` and passes their results to the workload's audit. `lost(n, commits)`
+/// decides whether to drop an answer: `n` is the transaction number, and `commits` is true if the statement
+/// commits.
 fn audited(name: &str, store: &mut Model, lost: impl Fn(u64, bool) -> bool) -> (Box<dyn Audit>, Value) {
     let settings = Settings { read_per_mille: 0, counters: 3, ..Settings::default() };
     let mut workload = make(name, &settings).expect("a known name");
@@ -286,7 +287,7 @@ fn audited(name: &str, store: &mut Model, lost: impl Fn(u64, bool) -> bool) -> (
 #[test]
 fn an_audit_accepts_what_is_true_and_counts_what_had_no_answer() {
     for name in ["bank", "counter"] {
-        // Every tenth answer to a committing statement is lost after the statement was done.
+        // In every tenth transaction, the commit is executed but its answer is lost.
         let (audit, last) = audited(name, &mut Model::default(), |n, commits| n % 10 == 0 && commits);
         assert_eq!(audit.last(&last), Vec::<String>::new(), "{name}: {last}");
         let done = audit.done(&last).expect("it can be told");
@@ -376,15 +377,15 @@ fn skew_reads_lock_below_serializable_only() {
     assert_eq!(locks(Isolation::Serializable), 0);
 }
 
-/// The connection breaks at each kind of statement. The outcome is unknown only if something may have been done, and
-/// then that process is never used again.
+/// Breaks the connection at each kind of statement. The outcome must be unknown only if the transaction may
+/// have taken effect. After an unknown outcome, the process number must not be reused.
 #[test]
 fn an_answer_that_never_came_is_unknown_only_where_something_may_have_happened() {
     for name in NAMES {
         let mut draws = Draws::new(3, "lost", 0);
         let ran = run_with(name, &Settings::default(), 600, |text, store| {
             draws.chance(80).then(|| {
-                // Half of these statements are done before the answer is lost.
+                // In half of the cases, execute the statement before dropping its answer.
                 if draws.chance(500) {
                     store.answer(text);
                 }

@@ -12,7 +12,7 @@ pub struct Got {
     pub rows: Rows,
     /// Number of rows that the statement changed.
     pub affected: u64,
-    /// The generated id. 0: there is none.
+    /// The generated id, or 0 if no id was generated.
     pub insert_id: u64,
 }
 
@@ -21,7 +21,8 @@ pub enum Begin {
     /// Each statement commits by itself; there is no COMMIT.
     Autocommit,
     Transaction,
-    /// One request to the cache or to the files. If it only reads and `replica` is true, a replica may answer it.
+    /// One request to the cache or the file system. If `replica` is true, a replica may answer a read-only
+    /// request.
     Request {
         replica: bool,
     },
@@ -30,11 +31,11 @@ pub enum Begin {
 /// The next step of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Do {
-    /// Sends a SQL statement, or commands of the cache or the files with one on each line.
+    /// Sends a SQL statement, or cache or file commands (one command per line).
     Send(String),
     Commit,
-    /// Gives up for this reason; everything must be rolled back. With autocommit this is allowed only if the statement
-    /// changed nothing.
+    /// Aborts the transaction with the given reason; all changes must be rolled back. With autocommit, aborting
+    /// is allowed only if the statement changed nothing.
     Rollback(String),
 }
 
@@ -53,7 +54,7 @@ pub struct Txn {
     pub f: &'static str,
     /// Value of the invocation in the history. Values that will be read are null.
     pub value: Value,
-    /// True if the transaction changes nothing. Then a missing answer means *no*, not *unknown*.
+    /// True if the transaction is read-only. If its answer is lost, the outcome is *no* instead of *unknown*.
     pub reads_only: bool,
     pub script: Box<dyn Script>,
 }
@@ -72,7 +73,8 @@ pub(crate) fn number(cell: Option<&str>) -> Value {
     }
 }
 
-/// Returns the only cell of the only row, or `None` if there is no row. The error describes any other result.
+/// Returns the value of a result with one row and one column, or `None` if there is no row. Any other result
+/// gives an error that describes it.
 pub(crate) fn one_cell(rows: &Rows) -> Result<Option<&str>, Value> {
     match rows.as_slice() {
         [] => Ok(None),

@@ -25,7 +25,7 @@ marks! {
     UnsyncedLost => "unsynced write lost",
     /// A machine lost power, and an unsynced write was written only in part.
     UnsyncedTorn => "unsynced write torn",
-    /// A process died before its start was recorded on disk, so the next start has the same start number.
+    /// A process died before its start was recorded on disk, so the next process reuses the same start number.
     DiedBeforeStart => "died before its start was durable",
     /// A process died after applying entries that were not on its own disk. Applying them is allowed because two
     /// other disks have them.
@@ -34,9 +34,9 @@ marks! {
     AllDown => "all three down",
     DiskFailed => "stopped by its disk",
     LogDamaged => "started empty, its log was damaged",
-    /// The other nodes remembered more of a node's log than its directory contained.
+    /// A node's data directory contained less of the log than the other nodes knew it had stored.
     OldCopyFound => "older copy of a directory recognised",
-    /// A node started while the third node did not answer.
+    /// A node started with confirmation from only one peer, because the other peer did not answer.
     OneWitness => "took part on the word of one other node",
     LogCut => "log cut",
     CheckpointFailed => "checkpoint failed",
@@ -48,7 +48,7 @@ marks! {
     TwoLeaders => "two nodes led at once, in two terms",
     LeaderDiedWithWrite => "leader died, another node's write under way",
     LeaderChangedWithWrite => "leader changed, a write under way",
-    /// A second copy of a proposal was answered with the first verdict.
+    /// A duplicate proposal was answered with the verdict of the original proposal.
     DuplicateAnswered => "duplicate answered with the first verdict",
     ConflictRefused => "write-set refused by certification",
     ReplyHeld => "reply held until it was stable",
@@ -63,7 +63,7 @@ marks! {
     /// A node was paused for longer than a lease, and frames were waiting for it.
     WokeLate => "woke after its lease, frames waiting",
     DeathProved => "lease ended by a proof of death",
-    /// The proof that a process is dead arrived when the next process was already running.
+    /// Proof that a node's process had died arrived after the node had already restarted.
     ProofCameLate => "proof of death came after the next start",
     FrameOfOldConnection => "frame for a process that is gone",
     LearnerAdded => "empty node taken in as a learner",
@@ -77,15 +77,16 @@ marks! {
     LockFreed => "named lock taken back after its session",
     LockGivenAway => "named lock of a silent node given away",
     LockFreedByEpoch => "named lock taken back after its node's earlier start",
-    /// An addition, ordered as a statement, was applied to a row that had changed since the addition was
-    /// proposed.
+    /// An addition was replicated as a statement, and its row changed between proposing and applying the
+    /// addition.
     AddedOverNewer => "ordered addition done on a newer row",
     /// A node died with reserved ids that no client had received, and reserved new ids after its restart.
     IdsSkipped => "reserved ids lost and skipped",
     SchemaMoved => "table altered between a read and its commit",
-    /// A new leader has applied entries that are not stable yet, because a lease from an earlier leader may still run.
+    /// A new leader has applied entries that are not stable yet, because an earlier leader's lease may still be
+    /// valid.
     PredecessorAwaited => "new leader waited for its predecessor's grants",
-    /// A follower lacked entries that its leader had only on disk.
+    /// A follower needed old entries, and the leader had to read them from disk.
     ReadBack => "old entries read back from disk",
     LogCutUnderLagging => "log cut below what another member lacks",
     DamageReplaced => "damaged log replaced from a peer",

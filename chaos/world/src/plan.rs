@@ -1,7 +1,8 @@
-//! Plan: a complete description of one run, made from a seed. A person can change it, for example remove a fault.
+//! A plan is a complete description of one run, generated from a seed. You can edit a plan, for example to
+//! remove a fault.
 //!
-//! Invariant: a run depends only on its plan. Every random decision during the run is drawn with the plan's seed and a
-//! key of its own. So removing one fault changes no other draw.
+//! Invariant: a run depends only on its plan. Each random decision is derived from the plan's seed and a key
+//! unique to that decision. So removing a fault does not change any other random decision.
 
 mod draw;
 
@@ -21,7 +22,7 @@ pub struct Plan {
     pub schema: String,
     pub seed: u64,
     pub profile: String,
-    /// Commit of the build that wrote the plan. Another build may run it differently.
+    /// Git commit of the build that wrote the plan. Another build may run the plan differently.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
     /// Name of a planted bug to switch on.
@@ -40,7 +41,7 @@ pub struct Plan {
     /// Minimum time that a node needs for one step, in microseconds. The maximum is twice that.
     #[serde(default = "step_us")]
     pub step_us: u64,
-    /// Share of process deaths, in thousandths, for which the other nodes receive proof that the process is dead.
+    /// Probability, in thousandths, that the other nodes receive proof when a process dies.
     pub proof_per_mille: u64,
     pub loads: Vec<LoadPlan>,
     /// Explicit list of the clients' transactions. With `None`, each client generates one transaction after
@@ -79,7 +80,7 @@ fn step_us() -> u64 {
     15
 }
 
-/// The network while no fault is in force.
+/// Behaviour of the network when no fault is active.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NetPlan {
@@ -90,7 +91,7 @@ pub struct NetPlan {
     pub connect_us: u64,
 }
 
-/// The disks while no fault is in force.
+/// Behaviour of the disks when no fault is active.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DiskPlan {
@@ -107,7 +108,8 @@ pub struct ClockPlan {
     pub wall_us: i64,
 }
 
-/// Limits of the nodes that differ from the defaults. They are so small that a short run reaches them.
+/// Overrides for the nodes' default limits. The values are small, so that even a short run reaches the
+/// limits.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LimitsPlan {
@@ -118,7 +120,7 @@ pub struct LimitsPlan {
     pub entry_bytes_max: usize,
     pub checkpoint_log_bytes: u64,
     pub segment_bytes: u64,
-    /// Defaults to 0 in older plans, which means that no log entries are kept for a lagging member.
+    /// Size limit for the log kept for a lagging member. Older plans default to 0, which keeps no such entries.
     #[serde(default)]
     pub log_bytes_max: u64,
     #[serde(default = "log_memory_bytes")]
@@ -171,7 +173,7 @@ impl LimitsPlan {
             commit_timeout: Duration::from_millis(self.commit_timeout_ms),
             stable_timeout: Duration::from_millis(self.stable_timeout_ms),
             entry_bytes_max: self.entry_bytes_max,
-            // With small entries, the changes of two commands need more than one batch.
+            // If `entry_bytes_max` is small, a batch is too small to hold the changes of two commands.
             cache_batch_bytes: self.entry_bytes_max / 64,
             files_logged_bytes: 32,
             checkpoint_log_bytes: self.checkpoint_log_bytes,
@@ -270,11 +272,11 @@ pub enum FaultKind {
     Pause { node: u8 },
     /// Each step of the node takes longer.
     SlowCpu { node: u8, step_us: u64 },
-    /// The next sync fails. Each write that it covered is on disk or lost.
+    /// The next sync fails. Each write in that sync may or may not reach the disk.
     SyncError { node: u8 },
     /// Syncs take longer.
     SlowDisk { node: u8, sync_us: u64 },
-    /// The disk is emptied. The node joins as its next incarnation.
+    /// The disk is erased. The node rejoins the cluster with a new incarnation number.
     Wipe { node: u8 },
     /// One bit flips in an old durable record. Then the node is restarted.
     Rot { node: u8 },
@@ -286,13 +288,13 @@ pub enum FaultKind {
     ClockRate { node: u8, ppm: i64 },
     /// The node's calendar clock jumps.
     WallJump { node: u8, by_us: i64 },
-    /// The process is killed again and again, and started again after a moment each time.
+    /// The process is killed repeatedly, and restarted shortly after each kill.
     CrashLoop { node: u8, every_ms: u64, down_us: u64 },
     /// The node is restarted as if one log entry had crashed it twice. That entry is `ahead` positions after the
     /// node's commit index. On reaching the entry, the node stops participating. When the fault ends, the node is
     /// restarted as if with a build that can apply the entry.
     BadEntry { node: u8, ahead: u64 },
-    /// One bit of a frame flips on its way, on all links.
+    /// On all links, frames may have one bit flipped in transit.
     Flip { per_mille: u64 },
     /// An old write turns out to be misdirected: it is missing at its correct position, and has overwritten
     /// another record. Then the node is restarted.
@@ -304,8 +306,8 @@ pub enum FaultKind {
     Upgrade { clean: bool, down_ms: u64 },
     /// A link is limited to `bytes_per_s`. A frame that would wait too long is dropped, as with a full buffer.
     Throttle { from: u8, to: u8, bytes_per_s: u64 },
-    /// The node is stopped, its directory is copied, and it continues. After `age_ms` it is killed. When the fault
-    /// ends, it is started again from the copy.
+    /// The node is restored from an old backup. First the node is stopped while its directory is copied. It then
+    /// runs for `age_ms` and is killed. When the fault ends, the node restarts from the copy.
     OldCopy { node: u8, age_ms: u64 },
     /// When the node is idle and its log ends with a mark record, a bit flips in the preceding record. Then the
     /// node is restarted.
@@ -393,7 +395,7 @@ impl FaultKind {
         FaultKind::NAMES[self.at()]
     }
 
-    /// The slots that the fault names; none for a fault that concerns all nodes.
+    /// The slots of the nodes that this fault targets. Empty if the fault affects all nodes.
     pub fn slots(&self) -> Vec<u8> {
         use FaultKind::*;
         match *self {
@@ -426,7 +428,7 @@ impl FaultKind {
         }
     }
 
-    /// Describes the fault in words, for a story.
+    /// Describes the fault in words, for the run's story (event log).
     pub fn say(&self) -> String {
         use FaultKind::*;
         let ms = |us: &u64| format!("{:.1} ms", *us as f64 / 1000.0);
@@ -534,7 +536,7 @@ impl std::fmt::Display for BadPlan {
 /// Maximum length of a run, so that a typing error in a plan does not cost an hour.
 const SPAN_MS_MAX: u64 = 600_000;
 const CLIENTS_MAX: u32 = 256;
-/// Highest number of a transaction. The ledger has a line for each number up to the highest one.
+/// Maximum transaction number. The ledger allocates an entry for every number up to the highest number used.
 const OPS_MAX: u64 = 1_000_000;
 
 impl Plan {

@@ -19,8 +19,8 @@ pub const SCHEMA: &str = "plait.chaos-run/1";
 const UNKNOWN_PERCENT_MAX: u64 = 40;
 /// If a run has fewer operations than this, the verdict is `Unknown`.
 const OPERATIONS_MIN: u64 = 100;
-/// Minimums that the profile `swarm-std` promises for each run: transactions, percentage of *yes* in calm times, and
-/// faults that had an effect.
+/// Each `swarm-std` run should have at least `ATTEMPTS_MIN` transactions, `CALM_YES_PERCENT_MIN` percent
+/// *yes* outcomes in fault-free periods, and `EFFECTS_MIN` faults that had an effect.
 const ATTEMPTS_MIN: u64 = 300;
 const CALM_YES_PERCENT_MIN: u64 = 60;
 const EFFECTS_MIN: usize = 8;
@@ -30,7 +30,7 @@ const EFFECTS_MIN: usize = 8;
 pub enum Verdict {
     Valid,
     Invalid,
-    /// No promise was broken, but too little happened to call the run valid.
+    /// No invariant was violated, but the run had too little activity to count as valid.
     Unknown,
 }
 
@@ -66,15 +66,16 @@ pub struct Report {
     pub violations: Vec<Violation>,
     pub simulated_ms: u64,
     pub counts: Counts,
-    /// The marks that the run has reached.
+    /// The coverage marks that the run has reached.
     pub marks: Marks,
     /// Number of faults that had an effect, for each kind of fault.
     pub faults_in_effect: Vec<u32>,
     /// How often a fault struck at each named point of the protocol.
     pub at_point: [u32; Point::ALL.len()],
-    /// True if the run is as busy as its profile promises.
+    /// True if the run reached the minimum activity that its profile requires.
     pub meets_profile: bool,
-    /// The profile's minimum that the run does not meet; `None` if it meets all minimums.
+    /// Describes which activity requirement of the profile the run missed. `None` if the run met all
+    /// requirements.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub weakness: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -85,10 +86,10 @@ pub struct Report {
     pub story: Vec<Line>,
     #[serde(skip)]
     pub diagram: Option<Diagram>,
-    /// Requests and answers of the workloads that are judged as a whole.
+    /// The recorded requests and answers of each workload whose complete history is judged.
     #[serde(skip)]
     pub histories: Vec<Recorded>,
-    /// The transactions that were begun, if the caller asked for them.
+    /// The transactions that were started. Filled only if the caller requested this list.
     #[serde(skip)]
     pub ops: Vec<OpPlan>,
 }
@@ -131,7 +132,8 @@ pub(crate) fn last_panic() -> String {
     LAST_PANIC.with(|last| std::mem::take(&mut *last.borrow_mut()))
 }
 
-/// Returns the first of the profile's minimums that a run does not meet; `None` if it meets them all.
+/// Describes the first activity requirement of the profile that the run missed. Returns `None` if the run met
+/// all requirements.
 fn weakness(attempts: u64, counts: &Counts, effects: usize) -> Option<String> {
     if attempts < ATTEMPTS_MIN {
         return Some(format!("{attempts} transactions attempted, {ATTEMPTS_MIN} promised"));
@@ -149,7 +151,8 @@ fn weakness(attempts: u64, counts: &Counts, effects: usize) -> Option<String> {
 #[derive(Debug)]
 pub struct OurBug(pub String);
 
-/// Runs a plan. The caller must switch on the bug that the plan names, because the switch is global to the process.
+/// Runs a plan. If the plan names a planted bug, the caller must enable the bug, because that setting is
+/// process-wide.
 pub fn run(plan: &Plan, hash: bool, story: Option<Level>) -> Result<Report, OurBug> {
     run_with(plan, Options { hash, story, ..Options::default() })
 }

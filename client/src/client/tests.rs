@@ -1,4 +1,4 @@
-//! Tests of the client against a simulated node, whose answers each test defines.
+//! Tests of the client against a simulated node. Each test defines the node's answers.
 
 use super::*;
 use crate::error::Outcome;

@@ -35,8 +35,8 @@ pub(super) fn open_log(path: &Path) -> std::io::Result<File> {
 }
 
 impl Supervisor {
-    /// Starts a node's process, unless it runs already. `alone`: the two other nodes may be empty. `refill`: the node's
-    /// files are moved aside first.
+    /// Starts a node's process, unless it is already running. If `alone` is true, the other two nodes are allowed
+    /// to have no data. If `refill` is true, the node's files are moved aside first.
     pub(super) fn start(&self, slot: Slot, alone: bool, refill: bool) -> Res<String> {
         match self.read().nodes[slot.at()].state {
             NodeState::Running => return Ok(format!("{slot} runs already")),
@@ -60,7 +60,8 @@ impl Supervisor {
         })
     }
 
-    /// Starts a node, but refuses if two nodes have no data, because then nobody can know which writes were confirmed.
+    /// Starts a node. Fails if two nodes have no data, because it is then impossible to tell which writes were
+    /// acknowledged.
     fn start_checked(&self, slot: Slot) -> Res<()> {
         if self.read().ending {
             return Err(Fail::state(format!("{slot} is not started"), "the cluster is being brought down"));
@@ -94,9 +95,9 @@ impl Supervisor {
         let path = place.log(&slot.to_string());
         let log_file = open_log(&path).map_err(|e| Fail::file("write", &path, &e))?;
         let second = log_file.try_clone().map_err(|e| Fail::file("write", &path, &e))?;
-        // The node stays in the supervisor's process group. In another group, the kernel would continue a paused node
-        // and send it SIGHUP when the supervisor dies. In a session of its own, each node would get its own share of
-        // the processors (autogroup), and a point read would cost two thirds more CPU (docs/BENCHMARKS.md).
+        // The node stays in the supervisor's process group. If a paused node were in another group, the kernel would
+        // resume it and send it SIGHUP when the supervisor dies. If each node had its own Unix session, it would get
+        // its own CPU share (autogroup), and a point read would cost two thirds more CPU (docs/BENCHMARKS.md).
         let spawned = Command::new(&program)
             .arg("--config")
             .arg(place.node_config(slot))
@@ -153,7 +154,7 @@ impl Supervisor {
         }
     }
 
-    /// Takes over from a supervisor that has died: its faults, its record of each node, and the nodes that still run.
+    /// Takes over the injected faults, the node records and the running nodes of a supervisor that has died.
     pub(super) fn adopt(&self, left: Pids) {
         let Some(view) = left.view else { return };
         let highest = |view: &View| {
@@ -240,7 +241,7 @@ impl Supervisor {
         self.record();
     }
 
-    /// Decides whether and when a node that ended by itself is started again.
+    /// Decides whether and when to restart a node after an unexpected exit.
     fn start_again(&self, slot: Slot, starts: u64, end: &End) {
         let (reseeded, restarts) = {
             let node = &self.read().nodes[slot.at()];
@@ -317,7 +318,8 @@ impl Supervisor {
         }
     }
 
-    /// Asks a new process for its boot epoch, which is needed to report its death, and keeps the connection.
+    /// Asks a new node process for its boot epoch, and keeps the connection open. The epoch is needed later to
+    /// report the death of that process.
     async fn learn(self, slot: Slot, starts: u64) {
         let socket = self.read().place.admin_socket(slot);
         let still = |state: &State| {
@@ -447,7 +449,7 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Cuts the power of these nodes: they lose every write that was not synced, and end.
+    /// Simulates a power cut: these nodes lose all unsynced writes and exit.
     pub(super) async fn power_off(&self, slots: &[Slot]) -> Res<String> {
         let mut cut = Vec::new();
         for slot in slots {
@@ -456,7 +458,7 @@ impl Supervisor {
             let socket = self.read().place.admin_socket(*slot);
             cut.push((*slot, admin, socket));
         }
-        // All nodes at the same time, as when a whole site loses power.
+        // Powers off all given nodes at the same time, as when a whole site loses power.
         let mut calls = tokio::task::JoinSet::new();
         for (slot, admin, socket) in cut {
             self.write().nodes[slot.at()].intent = Some(NodeState::PoweredOff);
@@ -476,8 +478,8 @@ impl Supervisor {
         }
         for slot in slots {
             if self.read().nodes[slot.at()].process.is_some() {
-                // A paused node does not answer the call. It is killed, and its unsynced writes are lost with its
-                // memory.
+                // A paused node does not answer the call, so it is killed. Its unsynced writes are only in memory, so they
+                // are lost too.
                 match self.end_now(*slot, NodeState::PoweredOff).await {
                     Ok(()) => {}
                     Err(fail) if self.read().nodes[slot.at()].process.is_some() => return Err(fail),

@@ -1,8 +1,8 @@
-//! The end of a node's process, and the decision whether to start it again.
+//! Describes how a node's process exited, and decides whether to restart it.
 //!
-//! After a defect, a signal from outside or a deleted directory, a restart may help. The pause before each
-//! restart grows; after [`RESTARTS_MAX`] restarts in a row the node stays down. After a wrong configuration
-//! key, a full disk or files that can't be used, only a person can help, so the node stays down at once.
+//! A restart may help after a bug, an external signal or a deleted directory. The pause grows with each
+//! restart, and after [`RESTARTS_MAX`] restarts in a row the node stays down. A wrong configuration key, a
+//! full disk or unusable files need manual repair, so in those cases the node is not restarted.
 
 use super::now;
 use crate::home::Place;
@@ -20,7 +20,7 @@ const DEFECT: i32 = 70;
 /// Largest number of restarts in a row. The count begins again after a node has run for [`RECOVERED_AFTER_S`].
 pub const RESTARTS_MAX: u32 = 3;
 const RECOVERED_AFTER_S: u64 = 60;
-/// Pause before the first restart. Each further pause is four times as long.
+/// Pause before the first restart. Each further pause is four times as long as the previous pause.
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// How a process ended.
@@ -28,11 +28,12 @@ const PAUSE: Duration = Duration::from_millis(500);
 pub struct End {
     pub code: Option<i32>,
     pub signal: Option<i32>,
-    /// The reason that the node gave. `None`: it gave none, for example because it was killed.
+    /// The exit reason reported by the node. `None` if there is no report, for example because the node was
+    /// killed.
     pub why: Option<String>,
 }
 
-/// Content of the file in which a node writes why it ended.
+/// Content of the file in which a node records the reason for its exit.
 #[derive(Deserialize)]
 struct LastWords {
     pid: u32,
@@ -53,7 +54,7 @@ impl End {
         }
     }
 
-    /// Pause before the node is started again. `None`: it stays down.
+    /// Delay before the node is restarted; `None` if the node should stay down.
     pub fn restart_after(&self, restarts: u32) -> Option<Duration> {
         let may_help = match self.code {
             Some(code) => matches!(code, DIRECTORY_GONE | DEFECT),
@@ -64,8 +65,8 @@ impl End {
     }
 }
 
-/// Number of consecutive restarts after a process exits. Resets to 0 if the process, started at `began`, ran
-/// long enough.
+/// Returns the count of consecutive restarts: 0 if the process ran long enough since `began`, otherwise
+/// `restarts`.
 pub fn restarts_in_a_row(restarts: u32, began: u64) -> u32 {
     if now().saturating_sub(began) >= RECOVERED_AFTER_S { 0 } else { restarts }
 }

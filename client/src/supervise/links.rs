@@ -1,8 +1,8 @@
-//! Applies faults of links and clocks to the nodes, also after restarts and pauses.
+//! Applies link and clock faults to the nodes, including after restarts and pauses.
 //!
-//! For each node, a task compares the rules that follow from all faults with the rules that the node's process has
-//! confirmed. It sends the missing ones until they are confirmed. So a fault that was made while a node was paused
-//! takes effect when the node continues, and a node that is started gets its rules as soon as it answers.
+//! The active faults determine which rules each node needs. One task per node resends these rules until the
+//! node's process confirms them. So a paused node gets new rules when it resumes, and a newly started node
+//! gets its rules as soon as it answers.
 
 use super::talk::NodeState;
 use super::{State, Supervisor, log};

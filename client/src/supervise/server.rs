@@ -1,4 +1,5 @@
-//! The supervisor's socket. Each connection carries one request and its answer; only its own user can connect.
+//! The supervisor's socket. Each connection carries one request and its answer; only the user who runs the
+//! supervisor can connect.
 
 use super::talk::{Answer, Ask, Done, LINE_BYTES_MAX};
 use super::{NodeState, Supervisor, links, log, now};

@@ -13,8 +13,9 @@ const READY_MAX: Duration = Duration::from_secs(10);
 /// Number of lines of the supervisor's log that are shown if it fails to start.
 const LOG_LINES: usize = 20;
 
-/// Starts a supervisor and waits until it listens. Returns its pid. `child` is set as soon as there is a process, so
-/// that the caller can end it if anything fails. The supervisor ends when its standard input is closed.
+/// Starts a supervisor, waits until it listens, and returns its pid. `child` is set as soon as the process
+/// exists, so that the caller can stop the process after an error. The supervisor exits when its standard
+/// input is closed.
 pub async fn supervisor(place: &Place, child: &mut Option<Child>) -> Res<u32> {
     spawn(place, &[], Stdio::piped(), child).await
 }

@@ -16,7 +16,7 @@ use tokio::net::UnixStream;
 
 /// Longest line that either side accepts.
 pub const LINE_BYTES_MAX: u64 = 256 << 10;
-/// Timeout for requests that the supervisor can answer without a node.
+/// Timeout for requests that the supervisor can answer without contacting a node.
 pub const ANSWER_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -27,10 +27,10 @@ pub enum Ask {
     Keep,
     Start {
         slot: Slot,
-        /// The cluster starts from this node's data (forced recovery), so the others may be empty.
+        /// If true, the cluster starts from this node's data (forced recovery), and the other nodes may have no data.
         #[serde(default)]
         alone: bool,
-        /// Moves the node's files aside first, so that the others send it all data.
+        /// If true, the node's files are moved aside first, and the node receives all data from the other nodes.
         #[serde(default)]
         refill: bool,
     },
@@ -77,7 +77,7 @@ pub enum Answer {
 #[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Done {
     pub text: String,
-    /// Ids of the faults that were made or undone.
+    /// Ids of the faults that were injected or undone.
     #[serde(default)]
     pub faults: Vec<String>,
     /// Running nodes that have not confirmed the change yet, because they do not answer.
@@ -130,7 +130,7 @@ pub struct NodeView {
     pub exit: Option<String>,
     /// Exit code of the last process. `None` if there was no process, or if a signal ended it.
     pub exit_code: Option<i32>,
-    /// Reason that the last process gave for its end.
+    /// The exit reason reported by the node's last process.
     #[serde(default)]
     pub why: Option<String>,
     /// Number of crashes, that is, exits that no command requested.
@@ -143,7 +143,7 @@ pub struct NodeView {
     #[serde(default)]
     pub restarts: bool,
     pub epoch: Option<u64>,
-    /// Number of starts by the supervisor.
+    /// How many times the supervisor has started this node.
     pub starts: u64,
     /// Number of link rules that the node has not confirmed yet.
     pub pending_rules: usize,
@@ -218,7 +218,7 @@ impl Pids {
             .map(|(name, process)| (name.as_str(), process))
     }
 
-    /// True if the supervisor has died and nodes of a finished `plait up` still run.
+    /// True if `plait up` had finished and the supervisor has since died, but some nodes are still running.
     pub fn orphans(&self) -> bool {
         let supervised = self.supervisor.as_ref().is_some_and(Process::alive);
         !supervised && self.view.as_ref().is_some_and(|view| view.kept) && self.alive().next().is_some()
@@ -242,7 +242,7 @@ pub async fn ask(place: &Place, ask: &Ask, patience: Duration) -> Res<Option<Ans
     match tokio::time::timeout(patience, exchange(stream, ask)).await {
         Ok(Ok(Answer::Fail(fail))) => Err(fail),
         Ok(Ok(answer)) => Ok(Some(answer)),
-        // The next supervisor can answer this request too. A supervisor that is being killed needs a moment to exit.
+        // The supervisor may be dying. Wait briefly for it to exit, because its successor can answer `View` too.
         Ok(Err(_)) if matches!(ask, Ask::View) => {
             let deadline = tokio::time::Instant::now() + ANSWER_MAX;
             let alive = || Pids::read(place).supervisor.is_some_and(|supervisor| supervisor.alive());
@@ -282,7 +282,7 @@ async fn ask_any(place: &Place, what: &Ask, patience: Duration) -> Res<Option<An
     match ask(place, what, patience).await? {
         None if Pids::read(place).orphans() => {
             let started = super::start::successor(place).await;
-            // Another command may have started a supervisor at the same time. In that case, its supervisor answers.
+            // Another command may have started a supervisor at the same time. That supervisor then answers the request.
             match ask(place, what, patience).await? {
                 None => started.map(|()| None),
                 answer => Ok(answer),
@@ -310,7 +310,7 @@ pub async fn deed(place: &Place, what: &Ask, patience: Duration) -> Res<Done> {
     }
 }
 
-/// The error for a command that needs a running cluster when the cluster is down.
+/// The error returned when a command needs a running cluster, but the cluster is down.
 pub fn down(place: &Place) -> Fail {
     if !place.exists() {
         return place.missing();

@@ -1,5 +1,6 @@
-//! Tests of the supervisor over its socket. A shell script replaces the node: it runs until its standard input closes,
-//! or ends at once with an exit code from a file beside its configuration.
+//! Tests of the supervisor over its socket. A shell script replaces the node. The script either runs until
+//! its standard input closes, or exits immediately. It reads the exit code from a file next to the node's
+//! configuration.
 
 use super::talk::{Ask, NodeView, deed, view};
 use super::*;
@@ -51,7 +52,7 @@ impl World {
         let program = home.join("node.sh");
         std::fs::write(&program, SCRIPT).expect("a file");
         std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).expect("it is ours");
-        // Tests in other processes may take blocks too, so each process begins its search at another port.
+        // Tests in other processes also need port blocks, so each process starts its search at a different port.
         let first = 20_000 + (std::process::id() % 40 * 4 + n) as u16 * 100;
         let base = (0..50)
             .map(|i| first + i * 100)
@@ -101,7 +102,7 @@ impl World {
     }
 }
 
-/// A supervisor in its own thread. It can end as if it was killed, without any clean-up.
+/// A supervisor in its own thread. A test can stop it without any clean-up, to simulate a kill.
 struct Mortal {
     end: tokio::sync::oneshot::Sender<()>,
     thread: std::thread::JoinHandle<()>,
@@ -200,7 +201,7 @@ fn a_node_that_moved_its_state_aside_is_started_once() {
         world.do_it(Ask::Start { slot, alone: false, refill: false }).await.expect("it starts");
         world.wait(|view| view.node(slot).starts == 2 && view.node(slot).state == NodeState::Running).await;
         world.do_it(Ask::Kill { slot }).await.expect("it ends");
-        // After two such exits in a row, the node is not restarted.
+        // After two consecutive exits with code 75 (a request to restart with no data), the node is not restarted.
         world.ends_with(&[75, 75, 75]);
         world.do_it(Ask::Start { slot, alone: false, refill: false }).await.expect("it starts");
         world.wait(|view| view.node(slot).starts == 4 && view.node(slot).state == NodeState::Crashed).await;

@@ -1,7 +1,8 @@
 //! `plait bootstrap`: forced recovery from one node's data when the data of the two others is lost.
 //!
-//! First the data of every node is opened, as at a start, so that a damaged copy does not count. Two good copies are a
-//! majority and need no forced recovery. Nothing is deleted: the other nodes' files are moved aside.
+//! The command first opens each node's data as the node would at startup, to exclude damaged copies. Two good
+//! copies are a majority and need no forced recovery. Nothing is deleted: the other nodes' files are moved
+//! aside.
 
 use crate::cli::Ctx;
 use crate::cluster::{self, Cluster};
@@ -14,7 +15,7 @@ use std::path::Path;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
-/// How long the forced recovery may take, and how long opening one copy may take.
+/// Timeout for the forced recovery, and also for opening one node's data.
 const WORK_MAX: Duration = Duration::from_secs(60);
 
 /// The data on one node's disk.
@@ -44,7 +45,7 @@ impl Copy {
     }
 }
 
-/// The kind of recovery that the copies allow.
+/// The kind of recovery that is possible with the nodes' remaining data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Plan {
     /// Two or three copies can be used. They are a majority, so no forced recovery is needed.

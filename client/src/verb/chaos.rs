@@ -5,8 +5,8 @@ use crate::fail::{Fail, Res};
 use crate::home::Place;
 use std::os::unix::process::CommandExt;
 
-/// Replaces this process by the simulator, for the same cluster and with the same output format. Returns only if that
-/// fails.
+/// Replaces this process with the simulator, passing on the cluster and the output format. Returns only on
+/// failure.
 pub fn exec(args: &[String], place: &Place, json: bool) -> Fail {
     let program: Res<_> = cluster::sibling("plait-chaos");
     match program {

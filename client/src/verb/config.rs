@@ -103,7 +103,7 @@ pub async fn run(ctx: &Ctx, verb: &ConfigVerb) -> Res<()> {
     Ok(())
 }
 
-/// Joins the keys with the values that a node has read from its configuration, and adds the source of each value.
+/// Builds one line per key, with the value that the node has read and the source of that value.
 fn lines(
     cluster: &Cluster,
     keys: &[Key],
@@ -164,7 +164,7 @@ fn same(written: &str, read: &str) -> bool {
     plain(written) == plain(read)
 }
 
-/// A key whose value in the running nodes would change at the next start.
+/// A configuration key whose value would change if the running nodes were restarted.
 pub struct Change {
     pub key: String,
     now: String,
@@ -186,7 +186,7 @@ pub fn changes(ctx: &Ctx, cluster: &Cluster, settings: &[Setting]) -> Res<Vec<Ch
     let pairs = now.into_iter().filter_map(|(key, now)| Some((next.get(&key)?.set.clone(), now.set, key)));
     let changed = pairs.filter(|(next, now, _)| next != now);
     let mut changes: Vec<Change> = changed.map(|(next, now, key)| Change { key, now, next }).collect();
-    // A node does not show its passwords, so users are compared as they were written.
+    // A node does not report passwords, so SQL users are compared using the configuration text.
     let users = |text: &str| -> Vec<String> {
         text.lines().filter(|line| line.starts_with(cluster::USERS)).map(str::to_owned).collect()
     };
@@ -197,7 +197,8 @@ pub fn changes(ctx: &Ctx, cluster: &Cluster, settings: &[Setting]) -> Res<Vec<Ch
     Ok(changes)
 }
 
-/// A key's value as it was set, and the value that the node uses: times are multiplied by the timing scale.
+/// The value of a key. `set` is the configured value. `effective` is the value that the node uses, with
+/// durations multiplied by the timing scale.
 struct Value {
     set: String,
     effective: String,
@@ -224,7 +225,8 @@ fn effective(ctx: &Ctx, text: &str) -> Res<BTreeMap<String, Value>> {
         .collect())
 }
 
-/// Asks `plait-node` to read a configuration. Returns its list of all keys, or the reason why it refuses.
+/// Asks `plait-node` to parse a configuration. Returns the printed list of all keys, or the reason why the
+/// configuration was rejected.
 fn asked(text: &str) -> Res<Result<Vec<u8>, String>> {
     let program = cluster::sibling("plait-node")?;
     // The text has passwords, so it goes through a pipe and not through a file that other users could read.

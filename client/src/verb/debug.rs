@@ -1,4 +1,5 @@
-//! `plait debug` prints a node's files as text. `plait-node` does this, because it knows their formats.
+//! `plait debug` prints a node's files as text. The work is delegated to `plait-node`, which knows the file
+//! formats.
 
 use crate::cli::{Ctx, DebugVerb};
 use crate::cluster;

@@ -16,7 +16,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 const ASK_MAX: Duration = Duration::from_millis(700);
-/// How long the disk's sync latency is measured.
+/// Duration of the test that measures the disk's sync latency.
 const SYNC_FOR: Duration = Duration::from_secs(1);
 /// Minimum open-file limit that a node needs.
 const FILES_MIN: u64 = 4096;
@@ -272,7 +272,7 @@ async fn silent_doors(block: Block, view: &talk::View) -> Vec<String> {
     silent
 }
 
-/// Measures a small write with its sync: median and 99th percentile.
+/// Measures the latency of a small write followed by a sync. Returns the median and the 99th percentile.
 fn sync_times(dir: &std::path::Path) -> std::io::Result<(Duration, Duration)> {
     let path = dir.join(format!(".plait-doctor-{}", std::process::id()));
     let mut file = File::create(&path)?;

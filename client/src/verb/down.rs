@@ -1,7 +1,8 @@
-//! `plait down` ends all processes of a cluster, whatever state it is in.
+//! `plait down` stops all processes of a cluster, regardless of the cluster's state.
 //!
-//! First it asks the supervisor to do this. If the supervisor does not answer or does not run, the recorded processes
-//! are ended by pid and start time, so that no other program with the same pid is hit.
+//! The command first asks the supervisor to stop them. If no supervisor answers, the command stops the
+//! recorded processes itself. It checks both pid and start time, so it never stops another program that
+//! reuses a pid.
 
 use crate::cli::Ctx;
 use crate::fail::{Fail, Res};
@@ -117,7 +118,8 @@ pub async fn end(place: &Place) -> Res<Vec<String>> {
     .next("end the program that runs these commands, then `plait down` again"))
 }
 
-/// Ends nodes without a supervisor: the recorded ones, and any other `plait-node` with this cluster's configuration.
+/// Stops nodes that have no supervisor. This covers the `recorded` processes and any other `plait-node` that
+/// uses this cluster's configuration.
 fn sweep(place: &Place, recorded: Vec<(String, Process)>, ended: &mut Vec<String>) -> Res<()> {
     let mut all = recorded;
     for slot in Slot::ALL {
@@ -168,7 +170,7 @@ fn end_lost(place: &Place) -> Res<Vec<String>> {
         }
     }
     clear_mounts(place)?;
-    // The earlier deletion left only the mount directories, which could not be removed then.
+    // The mount points could not be removed when the cluster's directory was deleted, so remove them now.
     let empty = Slot::ALL.map(|slot| place.mount(slot)).into_iter().chain([place.mounts(), place.dir()]);
     empty.for_each(|dir| drop(std::fs::remove_dir(dir)));
     Ok(all.into_iter().map(|(name, _)| name).collect())

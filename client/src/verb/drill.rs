@@ -1,9 +1,10 @@
 //! `plait drill` shows what an application notices when its database node fails.
 //!
-//! A shop writes orders through the front door, one after the other on one connection, as most applications do.
-//! Meanwhile the node behind the front door is killed, stopped, cut off and frozen, one after the other. For each of
-//! these the drill shows how long orders had to wait, and how often the application lost its connection or an answer.
-//! At the end every confirmed order must be there.
+//! A simulated shop writes orders through the SQL front door, sequentially on one connection, as most
+//! applications do. Meanwhile the drill causes four failures in turn: the node behind the front door is
+//! killed, stopped, cut off and frozen. For each failure, the drill shows how long orders had to wait, and
+//! how often the application lost its connection or an answer. At the end, every confirmed order must be in
+//! the database.
 
 use crate::cli::Ctx;
 use crate::cluster::{Cluster, Login};
@@ -213,7 +214,7 @@ async fn one(ctx: &Ctx, cluster: &Cluster, shop: &Shop, deed: Deed) -> Res<Notic
     tokio::time::sleep(CALM).await;
     let began = Instant::now();
     let fault = talk::deed(&ctx.place, &ask(deed, node), DEED_MAX).await?;
-    // The failure lasts until orders are confirmed without this node.
+    // The failure lasts until the other nodes confirm orders again.
     let back = loop {
         let last = shop.times.borrow().last().copied();
         if began.elapsed() >= CALM * 2 && last.is_some_and(|last| last.elapsed() < CALM / 4) {
@@ -286,7 +287,7 @@ async fn orders(cluster: &Cluster, login: &Login, open: &[u64]) -> Res<u64> {
     };
     let [client, ..] = login.clients(cluster.block());
     let mut session = client.session().await.map_err(failed)?;
-    // No order has the number 0, so the list is never empty.
+    // The `NOT IN` list starts with a dummy 0, so that it is never empty. No order has the number 0.
     let open: String = open.iter().map(|id| format!(", {id}")).collect();
     let sql = format!("SELECT COUNT(*) FROM {TABLE} WHERE id NOT IN (0{open})");
     let done = session.sql(&sql).await.map_err(failed)?;

@@ -10,7 +10,7 @@ use crate::supervise::talk;
 use serde_json::json;
 use std::time::{Duration, Instant};
 
-/// Timeouts for one node's answer and for the whole failover.
+/// `ASK_MAX` is the timeout for one node's answer. `FAILOVER_MAX` is the timeout for the whole failover.
 const ASK_MAX: Duration = Duration::from_secs(1);
 const FAILOVER_MAX: Duration = Duration::from_secs(10);
 const LOOK_EVERY: Duration = Duration::from_millis(20);

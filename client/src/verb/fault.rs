@@ -1,4 +1,5 @@
-//! `plait cut`, `slow`, `drop`, `throttle`, `clock` and `heal`: faults of links and clocks. They need no root.
+//! `plait cut`, `slow`, `drop`, `throttle`, `clock` and `heal` inject and undo link and clock faults. These
+//! commands do not need root privileges.
 
 use crate::admin::LinkRule;
 use crate::cli::Ctx;

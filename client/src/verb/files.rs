@@ -1,6 +1,8 @@
-//! `plait files` lists, reads and changes the shared files without a mount, and shows how complete each node's copy is.
+//! `plait files` lists, reads and changes the shared files without a mount, and shows how complete each
+//! node's copy is.
 //!
-//! It asks one node, through the socket that only this user can reach. Every node shows the same files.
+//! The command queries one node, through a socket that only the current user can access. Every node shows the
+//! same files.
 
 use crate::account;
 use crate::cli::Ctx;
@@ -370,7 +372,8 @@ async fn locks(ctx: &Ctx, client: &mut Client, path: &str) -> Res<()> {
     Ok(())
 }
 
-/// Every node always knows which contents it lacks, because the file tree lists all contents.
+/// Shows how many chunks each node still has to fetch. A node always knows which chunks it lacks, because the
+/// file tree lists all chunks.
 async fn heal(ctx: &Ctx) -> Res<()> {
     let accounts = account::all(&ctx.place, ASK_MAX).await;
     let missing = Slot::ALL.map(|slot| accounts[slot.at()].number("files_chunks_missing"));

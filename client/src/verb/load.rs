@@ -1,9 +1,9 @@
-//! `plait load` runs workloads that check themselves, while you cause faults in the cluster.
+//! `plait load` runs self-checking workloads while you inject faults into the cluster.
 //!
-//! The transactions are those of `plait-load`, which `plait chaos live` runs too. At the end each answer is compared
-//! with the data of the nodes: a confirmed transaction must be there, a refused one must not, and one without an answer
-//! must be on all nodes or on none. The verdict is invalid if the data contradicts this, unknown if there is too little
-//! evidence, otherwise valid.
+//! The transactions come from `plait-load`, which `plait chaos live` also uses. At the end, each answer is
+//! compared with the nodes' data. A confirmed transaction must be present, and a refused transaction must be
+//! absent. An unanswered transaction must be on all nodes or on none. The verdict is *invalid* if the data
+//! breaks these rules, *unknown* if there is too little evidence, and *valid* otherwise.
 
 mod connection;
 mod end;
@@ -31,18 +31,19 @@ use workers::Tally;
 
 /// Longest wait for the answer to one statement.
 const ANSWER_MAX: Duration = Duration::from_secs(12);
-/// With fewer transactions than this, the verdict is unknown.
+/// Minimum number of transactions in a run. Below this number, the verdict is *unknown*.
 const TRANSACTIONS_MIN: u64 = 100;
 /// If more than this percentage of transactions get no answer, the verdict is unknown.
 const UNKNOWN_PERCENT_MAX: u64 = 40;
-/// Time for creating the tables.
+/// Timeout for creating the tables.
 const SETUP_MAX: Duration = Duration::from_secs(30);
-/// A fault counts as a possible cause of a pause if it happened at most this many microseconds earlier.
+/// Maximum time from a fault to a pause, in microseconds. An older fault is not considered a cause of the
+/// pause.
 const CAUSE_US_MAX: u64 = 500_000;
 
 /// The verdict on a run.
 struct Verdict {
-    /// `None`: valid.
+    /// The exit code; `None` if the verdict is *valid*.
     code: Option<Code>,
     violations: Vec<String>,
     doubts: Vec<String>,
@@ -100,7 +101,7 @@ async fn drive(ctx: &Ctx, args: &LoadArgs, work: &mut dyn Workload, audit: &mut 
     Ok(run.verdict.code.map_or(ExitCode::SUCCESS, |code| ExitCode::from(code as u8)))
 }
 
-/// Creates the tables. It repeats all statements until they succeed; the first ones drop the old tables.
+/// Drops the old tables and creates new tables. After a failure, retries all statements from the beginning.
 async fn setup(cluster: &Cluster, login: &Login, work: &dyn Workload) -> Res<()> {
     let addresses = Slot::ALL.map(|slot| local(cluster.block().grpc(slot)));
     let client =
@@ -278,7 +279,7 @@ impl Run<'_> {
     }
 }
 
-/// Describes the transactions that got no answer: their number, and how many of them were done.
+/// Describes the transactions that got no answer: their number, and how many of them were committed.
 fn unanswered(unknown: u64, done: Option<u64>) -> String {
     match (unknown, done) {
         (0, _) => "0".to_owned(),

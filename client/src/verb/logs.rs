@@ -8,7 +8,7 @@ use std::io::{Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Bytes that are read from the end of a log to find its last lines.
+/// Maximum number of bytes read from the end of a log to find its last lines.
 const TAIL_BYTES_MAX: u64 = 1 << 20;
 const WHO: [&str; 4] = ["n1", "n2", "n3", "supervise"];
 /// Pause between two checks for new lines.
@@ -24,7 +24,7 @@ pub fn end_of(path: &Path, bytes_max: u64) -> std::io::Result<String> {
     Ok(String::from_utf8_lossy(&text).into_owned())
 }
 
-/// The last lines of a file, or a note if there are none.
+/// Returns the last lines of a file, or a placeholder message if the file has no lines.
 pub fn tail(path: &Path, lines: usize) -> String {
     let text = match end_of(path, TAIL_BYTES_MAX) {
         Ok(text) => text,

@@ -45,7 +45,7 @@ pub async fn run(ctx: &Ctx, args: &SqlArgs) -> Res<()> {
             }
         }
     }
-    // gRPC has no front door, so the statements go to the node behind the SQL front door.
+    // gRPC has no forwarding port (front door), so by default use the node that the SQL front door forwards to.
     let slot = args.node.or(view.front().main).unwrap_or(Slot::ALL[0]);
     let policy = Policy::once(ctx.patience(STATEMENT_MAX));
     let clients = Login::told(&ctx.place)?.clients(block);
@@ -63,7 +63,7 @@ pub async fn run(ctx: &Ctx, args: &SqlArgs) -> Res<()> {
     }
 }
 
-/// Names the target of the statements in the prompt, so that two shells can be distinguished.
+/// The prompt's name for the target of the statements. It helps the user to tell two SQL shells apart.
 fn prompt_name(node: Option<Slot>) -> String {
     node.map_or_else(|| "front door".to_owned(), |slot| slot.to_string())
 }

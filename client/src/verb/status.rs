@@ -1,7 +1,7 @@
-//! `plait status` prints one sentence about the cluster, and then the facts behind it.
+//! `plait status` prints a one-sentence summary of the cluster, followed by the details.
 //!
-//! It answers within a deadline, whatever the state of the nodes. Nodes that are dead, paused or cut off are shown as
-//! such, and the cluster's state is derived from the nodes that answered.
+//! The command finishes within a deadline, regardless of the nodes' state. It shows which nodes are dead,
+//! paused or cut off, and derives the cluster's state from the nodes that answered.
 
 use crate::account::{self, Account};
 use crate::cli::Ctx;
@@ -66,8 +66,8 @@ async fn once(ctx: &Ctx) -> Res<()> {
     Ok(())
 }
 
-/// True if faults cut each link of a node in at least one direction. The node may still serve until its lease
-/// expires.
+/// True if the node's links to both peers are cut, each in at least one direction. The node may still serve
+/// until its lease expires.
 fn is_cut_off(view: &View, slot: Slot) -> bool {
     let rules = faults::rules(&view.faults);
     let cut = |from, to| rules.get(&Way { from, to }).is_some_and(|rule| rule.cut);
@@ -115,7 +115,7 @@ fn judge(view: &View, accounts: &[Account; 3]) -> Verdict {
     Verdict { available: serving.len() >= 2, sentence }
 }
 
-/// Describes a node that ended without a command: how, why, and what the user can do.
+/// Describes a node's unexpected exit: how and why the node exited, and what the user can do.
 fn crashed(ctx: &Ctx, node: &NodeView) -> String {
     let slot = node.slot;
     let exit = node.exit.as_deref().unwrap_or("no reason is known");

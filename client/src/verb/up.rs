@@ -1,12 +1,11 @@
 //! `plait up` starts a new or an existing cluster, and waits until its nodes serve.
 //!
-//! To prove that the nodes serve, it uses their protocols: each node accepts a login and commits a write, and
-//! the other nodes read that write. It does not search logs, and every wait has a deadline. Two nodes are a
-//! majority. If the third can't be used, the two serve, and the command says which node is missing, why, and
-//! how to repair it.
-//! Invariant: until the command has told the supervisor to keep the cluster, any exit of the command also
-//! ends all processes that it started. This holds because the supervisor's standard input is a pipe from this
-//! command.
+//! The command checks the nodes with real requests: each node must accept a login and commit a write, and the
+//! other nodes must read that write. The command does not search logs, and every wait has a deadline. If one
+//! node is unusable, the other two still serve as a majority. The command then reports which node is missing,
+//! why, and how to repair it.
+//! Invariant: if the command exits before telling the supervisor to keep the cluster, all processes that it
+//! started exit too. This holds because the supervisor's standard input is a pipe from this command.
 
 pub mod ready;
 
@@ -72,7 +71,8 @@ async fn up(ctx: &Ctx, args: &UpArgs, from: Option<Slot>) -> Res<()> {
         }
         Err(mut fail) => {
             if mine.started {
-                // A second Ctrl-C ends only this wait. The closed pipe still ends the cluster.
+                // A second Ctrl-C only interrupts this wait. The cluster still stops, because the pipe to the supervisor
+                // closes.
                 let step = ctx.say.step("undo", "ending what was started");
                 tokio::select! {
                     biased;
@@ -101,11 +101,12 @@ fn interrupted(by: &str) -> Fail {
     .next("nothing runs now, and data that was there is as it was; try again: plait up")
 }
 
-/// Processes that this command has started, and must end if it fails.
+/// Processes started by this command. They must be stopped if the command fails.
 #[derive(Default)]
 struct Mine {
     started: bool,
-    /// The supervisor's process. Its standard input is a pipe from this command; it exits when the pipe closes.
+    /// The supervisor's process. Its standard input is a pipe from this command; the supervisor exits when the
+    /// pipe closes.
     supervisor: Option<Child>,
 }
 
@@ -180,7 +181,7 @@ async fn bring_up(ctx: &Ctx, args: &UpArgs, from: Option<Slot>, mine: &mut Mine)
     }
     cluster.keep_users(&settings);
     choose_block(ctx, args, &mut cluster, fresh)?;
-    // The keys are created while the nodes start, because nodes on one machine do not use them.
+    // Nodes on the same machine do not use the keys, so the keys can be generated while the nodes start.
     let keys = tokio::task::spawn_blocking({
         let place = place.clone();
         move || keys::make(&place)
@@ -246,7 +247,8 @@ fn scale(settings: &[Setting]) -> u32 {
     found.and_then(|n| u32::try_from(n).ok()).unwrap_or(1).max(1)
 }
 
-/// For a cluster that is up: starts nodes that don't run, continues paused ones, and restarts all if settings changed.
+/// Handles a cluster that is already up: starts stopped nodes and resumes paused nodes. Restarts all nodes if
+/// the settings have changed.
 async fn resume(
     ctx: &Ctx,
     args: &UpArgs,
@@ -271,7 +273,7 @@ async fn resume(
         changes.map(ToString::to_string).collect::<Vec<_>>().join(", ")
     };
     let asked = !args.set.is_empty() || args.timing_scale.is_some();
-    // Without flags, a value from an earlier `--set` is not reported as changed.
+    // Lists only keys in the current settings, so a value from an earlier `--set` is not reported as changed.
     let edited = list(&mut changes.iter().filter(|change| settings.iter().any(|s| s.key == change.key)));
     if !asked && !edited.is_empty() {
         ctx.say.note(&format!(
@@ -310,7 +312,8 @@ async fn resume(
     Ok(Card { pss_bytes: memory(&view), cluster, login, view, already: !changed, files, out })
 }
 
-/// Stops all nodes before any is started with other settings, because some settings must be the same on all nodes.
+/// Stops all nodes before a restart with new settings, because some settings must be the same on all running
+/// nodes.
 async fn stop_all(ctx: &Ctx, view: &View) -> Res<()> {
     for node in view.nodes.iter().rev().filter(|node| node.state.up()) {
         let stop = Ask::Stop { slot: node.slot, patience_ms: STOP_MAX.as_millis() as u64 };
@@ -351,7 +354,8 @@ fn check_directory(place: &Place) -> Res<Option<String>> {
         .then(|| format!("{} is in memory: it is lost when the machine stops", dir.display())))
 }
 
-/// Chooses the port block: the cluster's own, the one from the command line, or for a new cluster the next free one.
+/// Chooses the port block. This is either the cluster's existing block or a block given on the command line.
+/// A new cluster gets the next free block by default.
 fn choose_block(ctx: &Ctx, args: &UpArgs, cluster: &mut Cluster, fresh: bool) -> Res<()> {
     let place = &ctx.place;
     if let Some(base) = args.port_base {
@@ -364,7 +368,7 @@ fn choose_block(ctx: &Ctx, args: &UpArgs, cluster: &mut Cluster, fresh: bool) ->
         }
         cluster.base = base;
     } else if fresh {
-        // A cluster keeps its block while it is down, so blocks of other clusters are not used.
+        // Avoids the port blocks of other clusters, because a cluster keeps its block even while it is down.
         let others: Vec<u16> = home::names(&place.home)
             .iter()
             .filter(|name| **name != place.name)

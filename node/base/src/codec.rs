@@ -1,7 +1,7 @@
 //! The little-endian codec of everything that Plait itself stores or sends.
 //!
-//! Every length is compared with the bytes that are left before memory is allocated, so a hostile frame cannot make a
-//! node allocate more than the frame's own size.
+//! Before allocating memory, the decoder checks each length against the remaining input. So a hostile frame
+//! cannot make a node allocate more than the frame's own size.
 
 use bytes::Bytes;
 
@@ -88,7 +88,7 @@ impl Writer {
         self.bytes(v.as_bytes())
     }
 
-    /// Writes the bytes without their length, which the reader must know.
+    /// Writes the bytes without a length prefix. The reader must already know the length.
     #[inline]
     pub fn raw(&mut self, v: &[u8]) -> &mut Self {
         self.0.extend_from_slice(v);

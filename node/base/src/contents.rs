@@ -1,7 +1,8 @@
 //! Interface to the storage of files' contents: immutable chunks, named by their hash.
 //!
-//! It is asynchronous, like the disk: a node returns [`Op`]s as outputs, and most are answered by an input.
-//! The host stores chunks in large files. The simulator keeps them in memory and can lose unsynced chunks.
+//! Like the disk interface, it is asynchronous: a node outputs [`Op`]s, and for most of them it later
+//! receives an answer as an input. The host stores chunks in large files. The simulator keeps them in memory
+//! and can lose unsynced chunks.
 
 use crate::disk;
 use crate::hash::Digest;
@@ -14,9 +15,9 @@ pub fn name_of(bytes: &[u8]) -> Digest {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Op {
-    /// Stores chunks; existing chunks stay unchanged. The chunks are readable at once, and the answer `Kept`
-    /// follows when all are durable. `hurry` means that somebody is waiting for the answer; otherwise many
-    /// operations may share one sync.
+    /// Stores chunks; existing chunks stay unchanged. The chunks are readable immediately. The answer `Kept`
+    /// follows when all chunks are durable. `hurry` is true if a caller is waiting for that answer; otherwise
+    /// many operations may share one sync.
     Keep { token: u64, chunks: Vec<(Digest, Bytes)>, hurry: bool },
     /// Reads a chunk and checks that its hash equals `name`. Answered with `Found`.
     Find { token: u64, name: Digest },
@@ -29,7 +30,7 @@ pub enum Answer {
     Kept {
         token: u64,
     },
-    /// The chunk's bytes; `None`: it is missing, or was damaged and has been removed.
+    /// The chunk's bytes; `None` if the chunk is missing or was removed because of damage.
     Found {
         token: u64,
         name: Digest,
@@ -40,8 +41,8 @@ pub enum Answer {
         token: u64,
         why: String,
     },
-    /// A chunk was damaged and has been removed. This can arrive at any time, but precedes the `Found` for the
-    /// same chunk.
+    /// A chunk was damaged and has been removed. This message can arrive at any time, but always before the
+    /// `Found` answer for the same chunk.
     Lost {
         name: Digest,
     },

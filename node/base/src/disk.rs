@@ -27,7 +27,7 @@ impl fmt::Display for File {
 }
 
 impl File {
-    /// The file with this name; `None` if it is not one of ours.
+    /// Parses a file name; `None` if it is not the name of a node's file.
     pub fn parse(name: &str) -> Option<File> {
         match name {
             "identity" => Some(File::Identity),
@@ -45,12 +45,13 @@ pub enum Op {
     Write { file: File, at: u64, bytes: Bytes },
     /// Removes a file; does nothing if the file does not exist.
     Remove { file: File },
-    /// Moves a file to a directory `aside-<stamp>` and keeps its name. No node reads it there.
+    /// Moves a file into the directory `aside-<stamp>`, keeping the file's name. Nodes never read that directory.
     Aside { file: File },
 }
 
-/// Changes that are made in order and become durable together. Once the token is reported, all of them are on disk.
-/// Before that, a crash may lose any part of them, in any order.
+/// A group of changes that are made in order and become durable together. When the host reports `token`, all
+/// changes are on disk. A crash before that report may lose any part of the changes, regardless of their
+/// order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Persist {
     /// Tokens count up from 1 and are reported in order.
@@ -58,11 +59,11 @@ pub struct Persist {
     pub ops: Vec<Op>,
 }
 
-/// A range of a file to be read while the node runs. The result contains every `Persist` that was reported as durable
-/// before the read was issued, and none that is issued after it.
+/// A request to read a range of a file while the node runs. The read sees every `Persist` that was already
+/// reported as durable when the read was issued. It never sees a `Persist` that is issued later.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Read {
-    /// Matches the answer to this read.
+    /// Identifies this read. The answer carries the same token.
     pub token: u64,
     pub file: File,
     pub at: u64,

@@ -1,7 +1,7 @@
-//! Keyed draws: each random decision is a function of (seed, stream, entity, counter).
+//! Keyed random numbers (*draws*): each random decision is a function of (seed, stream, entity, counter).
 //!
-//! With one shared sequence of random numbers, removing one fault from a schedule would change every later decision. A
-//! keyed draw depends only on the thing that is decided.
+//! With one shared sequence of random numbers, removing one fault from a schedule would change every later
+//! decision. A keyed draw depends only on its own key.
 //! The mixing function is SplitMix64's finaliser (Steele, Lea, Flood, "Fast splittable pseudorandom number
 //! generators", 2014), applied after each part of the key.
 
@@ -17,7 +17,7 @@ pub fn draw(seed: u64, stream: u64, entity: u64, counter: u64) -> u64 {
     mix(mix(mix(mix(seed) ^ stream) ^ entity) ^ counter)
 }
 
-/// The number of the stream with this name.
+/// Converts the name of a random number stream to its numeric id.
 pub const fn stream(name: &str) -> u64 {
     let bytes = name.as_bytes();
     let mut hash = 0xcbf2_9ce4_8422_2325_u64;
@@ -29,7 +29,7 @@ pub const fn stream(name: &str) -> u64 {
     hash
 }
 
-/// The successive draws of one entity in one stream.
+/// A sequence of random numbers for one combination of stream and entity.
 #[derive(Debug, Clone)]
 pub struct Draws {
     seed: u64,
@@ -74,7 +74,7 @@ impl Draws {
         self.below(1000) < per_mille
     }
 
-    /// One of the items; panics on an empty slice.
+    /// Picks a random item. Panics if the slice is empty.
     pub fn pick<'a, T>(&mut self, items: &'a [T]) -> &'a T {
         &items[self.below(items.len() as u64) as usize]
     }

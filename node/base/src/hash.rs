@@ -73,7 +73,7 @@ impl SetHash {
         self.bytes -= other.bytes;
     }
 
-    /// Bytes of all keys and values.
+    /// Total size of all keys and values, in bytes.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }

@@ -84,7 +84,8 @@ number! {
 impl BootEpoch {
     const STARTS_BITS: u32 = 20;
     const DRAW_BITS: u32 = 20;
-    /// Highest start number. A node that would exceed it joins as its next incarnation.
+    /// Maximum number of starts in one incarnation. After that, the node rejoins the cluster as a new
+    /// incarnation.
     pub const STARTS_MAX: u32 = (1 << BootEpoch::STARTS_BITS) - 1;
 
     /// `starts` is at most [`STARTS_MAX`](Self::STARTS_MAX). Only the lowest 20 bits of `draw` are used.
@@ -115,8 +116,8 @@ impl Incarnation {
     pub const MAX: Incarnation = Incarnation((1 << 24) - 1);
 }
 
-/// A member of the Raft group: a slot in one of its incarnations. A wiped node does not return as the same member,
-/// because it could vote twice in a term.
+/// A member of the Raft group, identified by slot and incarnation. A node whose disk was wiped rejoins as a
+/// new member, because it could otherwise vote twice in one term.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MemberId {
     pub slot: Slot,
@@ -124,7 +125,7 @@ pub struct MemberId {
 }
 
 impl MemberId {
-    /// The member that a slot has when the cluster is created.
+    /// The initial member id of `slot` in a new cluster.
     pub const fn first(slot: Slot) -> MemberId {
         MemberId { slot, incarnation: Incarnation(1) }
     }
@@ -134,7 +135,7 @@ impl MemberId {
         (self.incarnation.0 as u64) << 8 | self.slot.get() as u64
     }
 
-    /// The member with this Raft id; `None` if no member can have it.
+    /// Converts a Raft id to a member id; `None` if the Raft id is invalid.
     pub fn from_raft(id: u64) -> Option<MemberId> {
         let slot = Slot::new((id & 0xff) as u8)?;
         let incarnation = u32::try_from(id >> 8).ok().filter(|n| *n > 0 && *n <= Incarnation::MAX.0)?;
@@ -155,7 +156,7 @@ pub struct ClusterId(pub [u8; 16]);
 impl fmt::Display for ClusterId {
     /// Writes the id as a UUID, as `wsrep_cluster_state_uuid` shows it.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // This runs for each answer to a write, so it avoids the cost of a formatter for each byte.
+        // This code runs for every reply to a write, so it avoids calling a formatter for each byte.
         let digit = |n: u8| char::from_digit(n.into(), 16).expect("four bits");
         for (i, byte) in self.0.iter().enumerate() {
             if matches!(i, 4 | 6 | 8 | 10) {
@@ -186,8 +187,8 @@ pub struct ProposalId {
 }
 
 impl ProposalId {
-    /// The `counter` of operations that a room itself proposes on the leader. They are not recorded in the
-    /// duplicate table.
+    /// The `counter` value for operations proposed by a room itself on the leader. These operations are not
+    /// recorded in the duplicate table.
     pub const UNNAMED: u64 = 0;
 }
 

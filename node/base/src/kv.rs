@@ -16,9 +16,9 @@ pub enum Op {
     Begin { generation: u64, over: Option<u64> },
     /// Writes (`Some`) or removes (`None`) rows.
     Write { generation: u64, rows: Vec<(Bytes, Option<Bytes>)> },
-    /// Adds a block of rows, made by [`block`], to the generation's plain file. That file is always written from
-    /// its beginning, even if the generation begins `over` an older generation. A plain file suits rooms in which
-    /// most rows change between two checkpoints.
+    /// Appends a block of rows, encoded by [`block`], to the generation's plain (sequential) file. That file
+    /// always starts empty, even if `Begin` reused an older generation through `over`. A plain file suits rooms
+    /// in which most rows change between two checkpoints.
     Append { generation: u64, block: Bytes },
     /// Finishes a generation: syncs it, reads everything back, compares the resulting [`digest`] with the
     /// `digest` field, and only then writes the metadata `head`. The answer is `Done` or `Failed`.
@@ -66,7 +66,8 @@ pub fn digest(rows: &SetHash, plain: &Plain) -> Digest {
 /// The answers to the steps of a checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
-    /// The `Write` or `Append` is done, and the next one may follow. Only one is in flight at a time.
+    /// The `Write` or `Append` is done, and the node may send the next. Only one such operation is in flight at a
+    /// time.
     Written { generation: u64 },
     /// The generation is durable and was read back.
     Done { generation: u64 },

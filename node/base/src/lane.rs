@@ -5,7 +5,8 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Lane {
-    /// Heartbeats, votes, acknowledgements, leases, applied and stable positions: small, never delayed.
+    /// Small messages that must never be delayed: heartbeats, votes, acknowledgements, leases, and the applied
+    /// and stable positions.
     Fast = 1,
     /// Entries of the log, and proposals for the leader.
     Bulk = 2,

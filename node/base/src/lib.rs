@@ -30,6 +30,6 @@ pub use outcome::Outcome;
 pub use room::Room;
 pub use time::{Mono, Now, Wall};
 
-/// Version of all data that Plait writes to disk or sends to a peer. Every file header and every greeting of a peer
-/// contains it. A build refuses a version that it does not know, and leaves the data unchanged.
+/// Format version of all data that Plait writes to disk or sends to a peer. Every file header and peer
+/// handshake contains the version. Data with an unknown version is refused and left unchanged.
 pub const FORMAT: u16 = 7;

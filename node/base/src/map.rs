@@ -1,7 +1,8 @@
 //! A hash map for crates that must be deterministic.
 //!
-//! The order of a hash map must never influence an output, so [`Map`] cannot be iterated; use a `BTreeMap` for that.
-//! The hasher is keyed by the cluster, so that a client cannot choose colliding keys.
+//! The order of a hash map must never influence an output, so [`Map`] cannot be iterated. Use a `BTreeMap` if
+//! you need iteration. Each cluster seeds the hasher differently, so that a client cannot choose colliding
+//! keys.
 
 #[allow(clippy::disallowed_types)]
 type Inner<K, V> = std::collections::HashMap<K, V, Keyed>;
@@ -14,7 +15,8 @@ use std::hash::{BuildHasher, Hash, Hasher};
 pub struct Map<K, V>(Inner<K, V>);
 
 impl<K: Eq + Hash, V> Map<K, V> {
-    /// `key` is the same on all nodes of a cluster and differs between clusters.
+    /// Creates a map whose hasher is seeded with `key`. The seed is the same on all nodes of a cluster, and
+    /// differs between clusters.
     pub fn keyed(key: u64) -> Map<K, V> {
         Map(Inner::with_hasher(Keyed(key)))
     }
@@ -70,7 +72,8 @@ impl BuildHasher for Keyed {
     }
 }
 
-/// Folds eight bytes at a time with a multiply, as FxHash does, and finishes with an avalanche.
+/// A hasher that mixes in eight bytes at a time by multiplication, like FxHash. A final avalanche step
+/// spreads the bits.
 struct Mixer(u64);
 
 impl Hasher for Mixer {

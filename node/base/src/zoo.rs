@@ -1,10 +1,10 @@
 //! Planted bugs: defects that are switched on at run time, to prove that tests and checkers find them.
 //!
-//! Each bug is at the line that it breaks: `if zoo::on(Bug::SomeName) { … }`. Without the feature `zoo` of
-//! the crate, `on` is the constant `false`. With the feature, a build without debug assertions fails, so no
-//! release can contain a planted bug.
+//! Each bug is written inline in the affected code: `if zoo::on(Bug::SomeName) { … }`. Without the feature
+//! `zoo` of the crate, `on` is the constant `false`. With the feature, a build without debug assertions
+//! fails, so no release can contain a planted bug.
 
-/// Defines the planted bugs of a crate, and their switch.
+/// Defines a crate's planted bugs, and the functions that switch them on and off.
 #[macro_export]
 macro_rules! planted_bugs {
     ($($(#[$doc:meta])* $name:ident),* $(,)?) => {

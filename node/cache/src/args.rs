@@ -10,7 +10,7 @@ use std::ops::{Index, Range};
 pub struct Pipeline {
     pub bytes: Bytes,
     pub commands: Commands,
-    /// Number of commands that were taken.
+    /// Number of commands already consumed by `take_next`.
     pub(crate) taken: usize,
 }
 
@@ -45,12 +45,12 @@ impl Pipeline {
         Some(Pipeline::new(bytes.into(), commands))
     }
 
-    /// Number of commands that were not taken yet.
+    /// Number of commands not yet consumed by `take_next`.
     pub fn left(&self) -> usize {
         self.commands.ends.len() - self.taken
     }
 
-    /// The next command. Its name is the first argument.
+    /// Consumes and returns the next command. The first argument is the command's name.
     pub fn take_next(&mut self) -> Option<Args<'_>> {
         let end = *self.commands.ends.get(self.taken)? as usize;
         let start = self.taken.checked_sub(1).map_or(0, |before| self.commands.ends[before] as usize);
@@ -153,8 +153,8 @@ pub fn range(first: i64, last: i64, length: usize) -> Range<usize> {
     if from < to { from as usize..to as usize } else { 0..0 }
 }
 
-/// Parses `numkeys key [key …] END [COUNT count]`. Returns the keys, the end of the collection to pop from,
-/// and the number of elements.
+/// Parses `numkeys key [key …] END [COUNT count]`. Returns the keys, which end of the collection to pop from,
+/// and how many elements to pop.
 pub fn sources<'a, End>(
     args: Args<'a>,
     end: impl Fn(&[u8]) -> Result<End, Fail>,
@@ -170,13 +170,14 @@ pub fn sources<'a, End>(
     Ok((keys, end, count))
 }
 
-/// Converts a time-out in seconds to the time at which a blocking command gives up, in ms since 1970; 0: never.
+/// Converts the timeout of a blocking command, given in seconds, to a deadline in ms since 1970. 0 means no
+/// deadline.
 pub fn until(argument: &[u8], now: u64) -> Result<u64, Fail> {
     let seconds = maybe_float(argument).ok_or(Fail::new("ERR timeout is not a float or out of range"))?;
     let ms = (seconds * 1000.0).ceil();
     match ms {
         0.0 => Ok(0),
-        // Redis answers a time-out that is too long with the same message.
+        // Redis also reports "timeout is negative" for a timeout that is too large.
         _ if ms < 0.0 || ms >= i64::MAX as f64 => Err(Fail::new("ERR timeout is negative")),
         _ => Ok(now + ms as u64),
     }
@@ -196,8 +197,8 @@ pub fn any_float(argument: &[u8]) -> Option<f64> {
 /// Like [`any_float`], but refuses a number that is too large or too small for the type.
 pub fn maybe_float(argument: &[u8]) -> Option<f64> {
     let n = any_float(argument)?;
-    // Infinity is intended if the text ends with a letter, as in `inf`. If it results from digits, the number
-    // has overflowed.
+    // An infinite result is intended if the text ends with a letter, as in `inf`. Otherwise the number has
+    // overflowed.
     let is_too_large = n.is_infinite() && argument.last().is_some_and(|last| !last.is_ascii_alphabetic());
     let mut digits = argument.iter().take_while(|digit| !matches!(digit, b'e' | b'E'));
     let is_too_small = n == 0.0 && digits.any(|digit| matches!(digit, b'1'..=b'9'));

@@ -1,8 +1,8 @@
-//! A batch is an operation of the log: changes that the primary made together.
+//! A batch is a log operation that contains changes made together by the primary.
 //!
-//! The changes that a primary proposes together form a *wave*, which is applied whole. A large wave is divided into
-//! several batches, so that it does not delay other operations of the log. Nodes hold these batches back until the last
-//! one is committed.
+//! The primary proposes changes in groups called *waves*. Each wave is applied atomically. A large wave is
+//! split into several batches, so that it does not delay other log operations. Nodes apply these batches only
+//! after the wave's last batch is committed.
 
 use crate::change::Change;
 use crate::value::Blob;
@@ -15,11 +15,11 @@ pub struct Batch {
     pub term: Term,
     /// Number of the batch in its term. A batch is accepted only if it directly follows the last accepted batch.
     pub number: u64,
-    /// True for the last batch of a wave.
+    /// True for the last batch of a wave (a group of changes that is applied atomically).
     pub ends: bool,
     /// Time of the primary in ms since 1970.
     pub time: u64,
-    /// Part of the encoded effects.
+    /// This batch's part of the encoded changes.
     pub part: Bytes,
 }
 
@@ -115,7 +115,7 @@ impl<'a> Effect<'a> {
         }
     }
 
-    /// Decodes all effects of a wave that this node has encoded.
+    /// Decodes all effects of a wave (a group of changes). The bytes must have been encoded by this node.
     pub(crate) fn all(wave: &'a [u8]) -> impl Iterator<Item = Effect<'a>> {
         let mut r = Reader::new(wave);
         std::iter::from_fn(move || {

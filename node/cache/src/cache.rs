@@ -33,14 +33,14 @@ use std::time::Duration;
 pub const GATHER_MAX: Duration = Duration::from_millis(4);
 /// Maximum size of uncommitted changes, in bytes. Above this size, the primary runs no commands.
 pub const OPEN_BYTES_MAX: usize = 16 << 20;
-/// If a wave waits longer than this for its commit, the primary runs no commands. So a killed primary loses
-/// at most the `async` writes made within this time span.
+/// The primary stops running commands while a wave of changes has been uncommitted for longer than this
+/// limit. So a killed primary loses at most the `async` writes made within this time span.
 pub const OPEN_TIME_MAX: Duration = Duration::from_secs(1);
-/// Maximum space that is reserved for a new wave's changes, and for their inverses.
+/// Maximum number of bytes preallocated for a new wave of changes, and for its undo records.
 const RESERVED_BYTES_MAX: usize = 1 << 20;
-/// Number of committed waves whose log entries are remembered, for `WAIT`.
+/// Number of recently committed waves (groups of changes) whose log index is kept for `WAIT`.
 const ENTRIES_MAX: usize = 1024;
-/// The last batch number is remembered for this number of recent terms.
+/// Number of recent terms for which the cache remembers the last batch number.
 const TERMS_MAX: usize = 64;
 
 #[derive(Debug)]
@@ -49,30 +49,33 @@ pub struct Cache {
     /// Time of the last committed change, in ms since 1970.
     time: u64,
     chain: u64,
-    /// Term of the last entry of the log.
+    /// Term of the latest log entry that the cache has seen.
     entered: Term,
     /// For each recent term, the number of the last accepted batch.
     counted: BTreeMap<Term, u64>,
-    /// Parts of a wave whose last batch is not committed yet.
+    /// The batches received so far for an incomplete wave of changes. They are held until its last batch is
+    /// committed.
     held: Vec<Bytes>,
     under_way: Option<Replay>,
     lead: Option<Lead>,
     /// Maximum size of the changes in one batch, in bytes.
     pub batch_bytes_max: usize,
-    /// Number of the wave that is being gathered. Numbers grow as long as the process lives.
+    /// Number of the current wave, the group that collects new changes. Wave numbers only increase while the
+    /// process runs.
     wave: u64,
-    /// The last wave that is committed or was undone.
+    /// Number of the last wave of changes that was committed or undone.
     settled: u64,
-    /// The last wave that changed a setting or exchanged two databases. Every answer depends on it.
+    /// Number of the last wave that changed a setting or swapped two databases. Every answer depends on this
+    /// wave.
     barrier: u64,
-    /// Increases whenever something other than a command on this node changes the keys.
+    /// Increases whenever the keys change, unless a command on this node made the change.
     generation: u64,
     /// Acknowledged writes that were undone. A later leader may still commit them.
     undecided: Vec<Undecided>,
     news: News,
 }
 
-/// Events since the caller last collected them.
+/// Events that the caller has not collected yet.
 #[derive(Debug, Default)]
 pub struct News {
     /// Committed messages for the subscribers of this node.
@@ -82,7 +85,7 @@ pub struct News {
     pub losses: Vec<Loss>,
 }
 
-/// A committed wave that is being applied.
+/// A committed wave (group of changes) that is being applied.
 #[derive(Debug)]
 struct Replay {
     effects: Bytes,
@@ -97,7 +100,8 @@ struct Lead {
     number: u64,
     /// Time of the newest change, in ms since 1970.
     time: u64,
-    /// The newest committed waves, each with the log entry that completed it.
+    /// The most recently committed waves of changes, as pairs of (wave number, log index of the wave's last
+    /// batch).
     entries: VecDeque<(u64, Index)>,
     /// Only in tests: the committed keys, built from the log in the same way as on a replica.
     shadow: Option<Box<Keyspace>>,
@@ -105,11 +109,12 @@ struct Lead {
     open_bytes: usize,
     gathered: Wave,
     effects: Writer,
-    /// When the wave must be proposed; `None`: nothing is gathered, or it is due at once.
+    /// Deadline for proposing the current wave of changes. `None` if the wave is empty or must be proposed
+    /// immediately.
     due: Option<Mono>,
     batches: VecDeque<Bytes>,
     resigned: bool,
-    /// True if the wave may not end yet, because a command has made only a part of its changes.
+    /// True if the current wave must stay open, because a command has made only some of its changes.
     holds_wave: bool,
 }
 
@@ -120,7 +125,7 @@ struct Wave {
     last: u64,
     undo: Vec<Undo>,
     messages: Vec<Message>,
-    /// Writes that were acknowledged before they are committed.
+    /// Number of writes that were acknowledged to clients before being committed.
     acknowledged: u64,
     effects: Bytes,
     /// Time of the wave's first change.
@@ -160,40 +165,42 @@ impl Cache {
         self.time
     }
 
-    /// True while a committed wave is only partly applied. No command may read the keys then.
+    /// True while a committed wave of changes is only partly applied. Commands must not read the keys during that
+    /// time.
     pub fn is_between(&self) -> bool {
         self.under_way.is_some()
     }
 
-    /// Number of the wave to which the next change belongs.
+    /// Number of the current wave: the group of changes that will include the next change.
     pub fn wave(&self) -> u64 {
         self.wave
     }
 
-    /// Number of the last wave that is committed or was undone.
+    /// Number of the last wave of changes that was committed or undone.
     pub fn settled(&self) -> u64 {
         self.settled
     }
 
-    /// Number of the last wave that every answer depends on, regardless of the keys involved.
+    /// Number of the last wave of changes that affects all answers, regardless of their keys.
     pub(crate) fn barrier(&self) -> u64 {
         self.barrier
     }
 
-    /// A number that grows when the log changes the keys, or when changes are undone.
+    /// A counter that increases when changes from the log are applied to the keys, or when changes are undone.
     pub(crate) fn generation(&self) -> u64 {
         self.generation
     }
 
-    /// Returns an index such that the log up to this index contains the wave. `None` if the wave is not
+    /// Returns the index of the log entry that completed `wave`, or a later index. `None` if the wave is not
     /// committed.
     pub(crate) fn entry_of(&self, wave: u64) -> Option<Index> {
         let entries = &self.lead.as_ref()?.entries;
         entries.get(entries.partition_point(|(number, _)| *number < wave)).map(|(_, index)| *index)
     }
 
-    /// Lets this primary also apply its committed effects to a copy of the keys, and panic if the two differ. Tests
-    /// call this at the beginning of a term, to find commands whose effects are incomplete.
+    /// Makes this primary also apply its committed effects to a copy of the keys, and panic if the copy differs
+    /// from the real keys. Tests call this at the beginning of a term, to find commands whose effects are
+    /// incomplete.
     pub fn keep_shadow(&mut self) {
         if let Some(lead) = &mut self.lead {
             lead.shadow = Some(Box::new(self.keyspace.copy()));
@@ -211,7 +218,8 @@ impl Cache {
         oldest.is_some_and(|wave| now.since(wave.since) >= OPEN_TIME_MAX)
     }
 
-    /// True if a batch of this primary was ignored. The primary then runs no more commands in this term.
+    /// True if one of this primary's batches was rejected when the log was applied. The primary then runs no more
+    /// commands in this term.
     pub fn has_resigned(&self) -> bool {
         self.lead.as_ref().is_some_and(|lead| lead.resigned)
     }
@@ -229,7 +237,7 @@ impl Cache {
         self.lead.as_mut().expect("only a primary changes the cache")
     }
 
-    /// Sets the time of the changes that follow.
+    /// Sets the timestamp for subsequent changes.
     pub fn set_time(&mut self, time: u64) {
         let lead = self.lead();
         lead.time = lead.time.max(time);
@@ -282,7 +290,8 @@ impl Cache {
         lead.gathered.messages.push(message);
     }
 
-    /// Ends the wave if it is due. `waits` is true if a reply is waiting for the wave's commit.
+    /// Closes the current wave of changes if it is time to propose it. `waits` is true if a reply is waiting for
+    /// the wave's commit.
     pub fn end_wave(&mut self, now: Mono, waits: bool) {
         let (wave, batch_bytes_max) = (self.wave, self.batch_bytes_max);
         let Some(lead) = self
@@ -318,7 +327,7 @@ impl Cache {
         self.wave += 1;
     }
 
-    /// When [`end_wave`](Self::end_wave) must be called again at the latest.
+    /// Deadline for the next call to [`end_wave`](Self::end_wave).
     pub fn due(&self) -> Option<Mono> {
         self.lead.as_ref().filter(|lead| !lead.holds_wave)?.due
     }
@@ -327,7 +336,7 @@ impl Cache {
     fn undo(&mut self) {
         let Some(lead) = &mut self.lead else { return };
         let term = lead.term;
-        // The wave that is being gathered was not proposed. So it has no number, and will never be committed.
+        // The current wave has not been proposed yet, so it has no batch number and will never be committed.
         let effects = std::mem::take(&mut lead.effects).finish();
         let gathered = Wave { last: u64::MAX, effects, ..std::mem::take(&mut lead.gathered) };
         let mut open = std::mem::take(&mut lead.open);
@@ -357,7 +366,7 @@ impl Cache {
         }
     }
 
-    /// Takes over from `old` the node-local state that a snapshot does not contain.
+    /// Moves the node-local state from `old` into this cache, because snapshots do not contain that state.
     pub fn replace(&mut self, mut old: Cache) {
         old.undo();
         self.undecided = old.undecided;
@@ -449,7 +458,7 @@ impl Replicated for Cache {
         if term == self.entered {
             return;
         }
-        // The last wave of the earlier term is incomplete, and no node will complete it.
+        // Discards an incomplete wave of changes from the previous term, because no node will complete it.
         if let Some(counted) = self.counted.get_mut(&self.entered).filter(|_| !self.held.is_empty()) {
             *counted -= self.held.len() as u64;
             self.held.clear();

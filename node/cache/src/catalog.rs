@@ -1,7 +1,6 @@
-//! Facts about each command that are not in its row of the command table: its group, its ACL categories, and
-//! the positions of its keys.
+//! Command metadata that is not in the command table: each command's group, ACL categories and key positions.
 //!
-//! Most facts follow from the command's family and flags. This file and [`keys`] list the exceptions.
+//! Most metadata is derived from the command's family and flags. This file and [`keys`] list the exceptions.
 
 mod keys;
 
@@ -11,7 +10,7 @@ use crate::command::{Row, flag};
 use crate::{family, table};
 use std::sync::LazyLock;
 
-/// ACL categories, in the order in which `ACL CAT` shows them. A set of them is a bit mask in the same order.
+/// ACL categories, in the order in which `ACL CAT` shows them. Bit masks of categories use the same order.
 pub(crate) const CATEGORIES: [&str; 21] = [
     "keyspace",
     "read",
@@ -44,7 +43,7 @@ const MORE: &[(&str, &str)] = &[
     ("dbsize flushall flushdb restore-asking swapdb", "keyspace"),
     ("sort sort_ro", "list set sortedset"),
 ];
-/// Commands without the category of their group.
+/// Commands that do not inherit the ACL category of their group.
 const LESS: &[&str] = &["sort", "sort_ro", "wait"];
 /// Commands that Redis documents in a different group than the rest of their family.
 const ELSEWHERE: &[(&str, &str)] = &[
@@ -64,7 +63,7 @@ pub(crate) struct CatalogEntry {
     pub keys: Vec<Spec>,
 }
 
-/// The entries of all commands, by their numbers in the table.
+/// The catalog entries of all commands, indexed by their number in the command table.
 static ENTRIES: LazyLock<Vec<CatalogEntry>> = LazyLock::new(|| {
     let family = |name| family::ALL.iter().find(|(_, rows)| rows.iter().any(|row| row.name == name));
     let with_subcommands = |row: &'static Row| {
@@ -78,7 +77,7 @@ pub(crate) fn of(row: &'static Row) -> &'static CatalogEntry {
     &ENTRIES[table::number(row)]
 }
 
-/// The bit of a category; `None` if there is none with this name.
+/// Returns the bit for the ACL category `name`; `None` if there is no such category.
 pub(crate) fn category(name: &[u8]) -> Option<u32> {
     let at = CATEGORIES.iter().position(|known| known.as_bytes().eq_ignore_ascii_case(name))?;
     Some(1 << at)
@@ -90,7 +89,8 @@ fn lists(list: &str, word: &str) -> bool {
 }
 
 impl CatalogEntry {
-    /// `parent`: the command to which a subcommand belongs; for every other command, the row itself.
+    /// Creates the entry for `row`. For a subcommand, `parent` is its parent command. Otherwise `parent` equals
+    /// `row`.
     fn new(family: &'static str, parent: &'static Row, row: &'static Row) -> CatalogEntry {
         let elsewhere = ELSEWHERE.iter().find(|(names, _)| lists(names, parent.name));
         let group = elsewhere.map_or(family, |(_, group)| group);
@@ -104,7 +104,8 @@ fn categories(group: &str, parent: &Row, row: &Row) -> u32 {
         "generic" => "keyspace",
         "sorted-set" => "sortedset",
         "transactions" => "transaction",
-        // These groups imply no category. Pub/sub commands get their category from a flag in their rows.
+        // These command groups have no ACL category of their own. Pub/sub commands get their category from a command
+        // flag.
         "pubsub" | "server" | "cluster" => "",
         same => same,
     };

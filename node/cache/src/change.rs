@@ -22,7 +22,7 @@ pub enum Change {
         expires: u64,
     },
     Delete,
-    /// Sets when the key expires, as in `Put`.
+    /// Sets the key's expiry time, in ms since 1970; 0: never.
     Expires(u64),
     /// Replaces `remove` bytes of a string, starting at `at`. If `at` is past the end, zeros fill the gap.
     Bytes {
@@ -60,7 +60,7 @@ pub enum Change {
     Stream(StreamChange),
 }
 
-/// Describes the change for a person who looks for lost writes.
+/// Describes the change in readable form, for reports of lost writes.
 impl std::fmt::Display for Change {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (what, values): (String, Vec<&[u8]>) = match self {
@@ -87,7 +87,8 @@ impl std::fmt::Display for Change {
     }
 }
 
-/// Replaces items of a list and returns the old items. Only the shorter side of the remaining list is moved.
+/// Replaces items of a list and returns the old items. Moves either the items before the range or the items
+/// after it, whichever are fewer.
 fn replace(items: &mut VecDeque<Blob>, at: usize, remove: usize, insert: Vec<Blob>) -> Vec<Blob> {
     if remove == insert.len() {
         let places = items.range_mut(at..at + remove);
@@ -124,8 +125,8 @@ fn scatter(items: &mut VecDeque<Blob>, at: &[usize], insert: Vec<Blob>) -> Vec<B
 }
 
 impl Change {
-    /// The empty value to create if this change modifies an element of a missing key. `None` for changes to a
-    /// whole key.
+    /// For a change to an element, returns the empty value to create if the key is missing. `None` for a change
+    /// to a whole key.
     pub(crate) fn creates(&self) -> Option<Value> {
         Some(match self {
             Change::Put { .. } | Change::Delete | Change::Expires(_) => return None,
@@ -138,7 +139,7 @@ impl Change {
         })
     }
 
-    /// True if the change matters to clients that are blocked on the key or watch it.
+    /// True if the change is relevant to clients that watch the key or are blocked on it.
     pub(crate) fn is_noticed(&self) -> bool {
         match self {
             Change::Stream(change) => change.is_noticed(),

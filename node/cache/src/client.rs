@@ -12,15 +12,16 @@ use plait_wire::resp::Reply;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-/// When a client's unread answers reach this size in bytes, its next command waits until it has read them.
+/// Limit on a client's unread answers, in bytes. At this limit, the client must read the answers before its
+/// next command runs.
 const UNREAD_BYTES_MAX: usize = 1 << 20;
 
-/// The port through which a client came.
+/// The port to which a client connected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Door {
     /// Port for commands that only the primary runs.
     Primary,
-    /// Port for commands that read this node's copy of the keys. They may not write.
+    /// Port for read-only commands on this node's copy of the keys.
     Replica,
 }
 
@@ -37,9 +38,9 @@ pub struct Client {
     pub name: Blob,
     /// The logged-in user; `None` if the client has not logged in.
     pub(crate) user: Option<Arc<User>>,
-    /// Answers that are complete and were not handed out yet.
+    /// Complete answers that have not been passed on for sending yet.
     pub out: Reply,
-    /// Number of the newest wave on which `out` depends; 0: none.
+    /// Number of the newest wave (group of changes) that the answers in `out` depend on; 0: none.
     pub(crate) depends_on: u64,
     /// Commands that have arrived and not run yet.
     pub(crate) input: Pipeline,
@@ -48,29 +49,30 @@ pub struct Client {
     pub(crate) queued: Option<Queued>,
     /// Writes to `async` databases whose answers are in `out`, as pairs of (wave, number of writes).
     pub(crate) async_writes: Vec<(u64, u64)>,
-    /// Wave of the client's last write; 0: it has not written.
+    /// Number of the wave (group of changes) that contains the client's last write; 0 if the client has not
+    /// written.
     pub(crate) last_write: u64,
-    /// Bytes of answers handed out since the client last finished reading all its answers.
+    /// Size in bytes of the answers passed on for sending. Reset when the client has read all its answers.
     pub(crate) unread: usize,
     /// True while the client must read its answers before its next command can run.
     pub(crate) must_read: bool,
-    /// Keys of `WATCH`.
+    /// The keys that the client watches with `WATCH`.
     pub(crate) watched: BTreeSet<(usize, Blob)>,
     /// True if a watched key has changed.
     pub(crate) dirty: bool,
     pub(crate) blocked: Option<Blocked>,
-    /// The key whose change makes a blocked command run again; `None`: the command runs for the first time.
+    /// The key whose change woke the blocked command; `None` if the command is running for the first time.
     pub(crate) woken_by: Option<Blob>,
     pub channels: BTreeSet<Blob>,
     pub patterns: BTreeSet<Blob>,
     pub shard_channels: BTreeSet<Blob>,
     /// True if the connection must be closed once everything in `out` has been sent.
     pub closes: bool,
-    /// When the client connected, and when its last command arrived.
+    /// `since` is the time when the client connected. `last` is the time when its last command arrived.
     pub since: Mono,
     pub last: Mono,
     pub last_command: &'static str,
-    /// Bytes of the commands that arrived last.
+    /// Size of the most recently received commands, in bytes.
     pub received: usize,
     /// The context in which the running command was called.
     pub(crate) context: Context,
@@ -104,17 +106,18 @@ pub(crate) struct Queued {
     pub bytes: usize,
     /// True if one of the commands was refused. `EXEC` then refuses all of them.
     pub failed: bool,
-    /// True if one of the commands needs memory.
+    /// True if any queued command may increase memory use.
     pub grows: bool,
     pub may_write: bool,
 }
 
-/// What a blocked command needs before it runs again.
+/// The condition that a blocked command is waiting for.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Need {
-    /// A value of this type: `list`, `zset` or `stream`.
+    /// Waits for a value of the given type: `list`, `zset` or `stream`.
     Value(&'static str),
-    /// New entries for this group of a stream. The command also runs when the group or the stream is gone.
+    /// Waits for new stream entries for this consumer group. The command also wakes if the group or the stream is
+    /// deleted.
     Group(Blob),
     /// The given number of followers must have the client's writes on disk (`WAIT`).
     Followers(i64),
@@ -135,7 +138,7 @@ pub(crate) struct Blocked {
     /// Time at which the command times out; `None`: never.
     pub until: Option<Mono>,
     pub nil: Nil,
-    /// Order in which clients began to wait.
+    /// The client's position in the order in which clients became blocked.
     pub turn: u64,
 }
 
@@ -187,7 +190,8 @@ impl Client {
         }
     }
 
-    /// Role that decides what this client may do. A client of the replica's port may not write, even on the primary.
+    /// The role that determines what this client may do. A client connected to the replica port must not write,
+    /// even if this node is the primary.
     pub fn role(&self) -> Role {
         match self.door {
             Door::Primary => Role::Primary,
@@ -216,11 +220,11 @@ impl Client {
         self.user.as_ref().map_or(DEFAULT, |user| &user.name)
     }
 
-    /// Resets the client to its initial state. The caller must first remove it from the server's tables.
+    /// Resets the client to its initial state. The caller must first remove the client from the server's tables.
     pub(crate) fn reset(&mut self, user: Option<Arc<User>>) {
         let (address, local) = (std::mem::take(&mut self.address), std::mem::take(&mut self.local));
         let new = Client::new(self.id, self.door, address, local, self.since);
-        // Earlier answers have not been sent yet, so their state is kept.
+        // Keeps the fields that track earlier answers, because those answers have not been sent yet.
         let Client { depends_on, unread, busy, last, last_command, received, no_evict, .. } = *self;
         let async_writes = std::mem::take(&mut self.async_writes);
         *self = Client {
@@ -245,7 +249,7 @@ impl Client {
         }
     }
 
-    /// True if the client has so many answers that it must read them before its next command runs.
+    /// True if the client has too many unread answers. It must read them before its next command runs.
     pub(crate) fn has_much_to_read(&self) -> bool {
         self.unread + self.out.bytes.len() >= UNREAD_BYTES_MAX
     }
@@ -254,7 +258,7 @@ impl Client {
     /// off.
     pub(crate) fn end_command(&mut self, args: Args, mut out: Reply, start: usize) {
         if self.replies != Replies::On && self.blocked.is_none() {
-            // These commands are answered with messages, which are always sent.
+            // Subscribe and unsubscribe commands reply with pub/sub messages, which are sent even if replies are off.
             let row = table::named(args);
             if !row.is_some_and(|row| row.has(flag::PUBSUB) && row.has(flag::NO_SCRIPT)) {
                 out.bytes.truncate(start);
@@ -270,7 +274,7 @@ impl Client {
         {
             tracks.caching = false;
         }
-        // Messages that came while the command ran follow its answer.
+        // If messages arrived while the command ran, they are sent after the command's answer.
         out.bytes.extend_from_slice(&self.out.bytes);
         self.out = out;
     }

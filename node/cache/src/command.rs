@@ -1,7 +1,7 @@
-//! What a command sees and may do, and the table of commands.
+//! The execution context of commands, and the command table.
 //!
-//! A command reads keys and changes them through [`Cx`]. It never sees an expired key, and it cannot change anything without
-//! putting the change into the log. `Cx` also notes on which uncommitted changes the answer depends.
+//! A command reads and changes keys through [`Cx`]. The command never sees an expired key, and all its
+//! changes go into the log. `Cx` also tracks which uncommitted changes the answer depends on.
 
 use crate::args::Args;
 use crate::batch::Message;
@@ -26,11 +26,11 @@ pub type Run = fn(&mut Cx, Args, &mut Reply) -> Done;
 pub mod flag {
     pub const WRITE: u32 = 1;
     pub const READ: u32 = 1 << 1;
-    /// Refused while more than `maxmemory` is used.
+    /// The command is refused while memory use exceeds `maxmemory`.
     pub const GROWS: u32 = 1 << 2;
     pub const ADMIN: u32 = 1 << 3;
     pub const PUBSUB: u32 = 1 << 4;
-    /// Scripts may not call it.
+    /// The command cannot be called from a script.
     pub const NO_SCRIPT: u32 = 1 << 5;
     pub const BLOCKS: u32 = 1 << 6;
     pub const FAST: u32 = 1 << 7;
@@ -38,7 +38,7 @@ pub mod flag {
     pub const NO_AUTH: u32 = 1 << 8;
     /// Not allowed between MULTI and EXEC.
     pub const NO_MULTI: u32 = 1 << 9;
-    /// Runs at once between MULTI and EXEC.
+    /// Between MULTI and EXEC, the command runs immediately instead of being queued.
     pub const IN_MULTI: u32 = 1 << 10;
     /// Allowed for a RESP2 client that listens to channels.
     pub const WHILE_LISTENING: u32 = 1 << 11;
@@ -46,11 +46,11 @@ pub mod flag {
     pub const MOVABLE_KEYS: u32 = 1 << 12;
     /// The command may write, depending on its arguments.
     pub const MAY_WRITE: u32 = 1 << 13;
-    /// Accessing the key does not count as a use for eviction.
+    /// The command does not update the key's usage statistics for eviction (LRU or LFU).
     pub const NO_USE: u32 = 1 << 14;
-    /// Never appears in the slow log, because the commands that it runs are logged instead.
+    /// The command never appears in the slow log. Its nested commands are logged instead.
     pub const NOT_SLOW: u32 = 1 << 15;
-    /// Allowed while a script takes too long.
+    /// The command is allowed even while a long-running script keeps the server busy.
     pub const WHILE_BUSY: u32 = 1 << 16;
 }
 
@@ -60,17 +60,18 @@ pub struct Row {
     /// Name in lower case.
     pub name: &'static str,
     pub run: Run,
-    /// Number of arguments, including the name. If it is negative, more are allowed.
+    /// Number of arguments, including the command name. A negative value `-n` means at least `n` arguments.
     pub arity: i32,
     pub flags: u32,
-    /// Positions of the first and the last key (negative: counted from the end), and the step between keys; 0: no
-    /// keys.
+    /// Key positions as (first, last, step). A negative position counts from the end. 0 means that the command
+    /// has no keys.
     pub keys: (i32, i32, i32),
-    /// For `COMMAND DOCS`: the Redis version that introduced the command, its complexity, and a summary.
+    /// `COMMAND DOCS` shows `since`, `complexity` and `summary`. `since` is the Redis version that introduced the
+    /// command.
     pub since: &'static str,
     pub complexity: &'static str,
     pub summary: &'static str,
-    /// Subcommands. If there are any, the first argument chooses one.
+    /// The command's subcommands, if any. The first argument selects the subcommand.
     pub subcommands: &'static [Row],
 }
 
@@ -121,8 +122,8 @@ impl Row {
 /// Context of a running command: everything that it can see and change.
 pub struct Cx<'a> {
     pub cache: &'a mut Cache,
-    /// The server with all other clients. The client of this command is not in the server's list while the command
-    /// runs.
+    /// The server. While the command runs, the calling client is temporarily removed from the server's client
+    /// list.
     pub server: &'a mut Server,
     pub client: &'a mut Client,
     pub role: Role,
@@ -132,7 +133,7 @@ pub struct Cx<'a> {
     pub(crate) wrote: [u64; 2],
     /// False inside a transaction or a script.
     pub may_block: bool,
-    /// Properties of the running command; 0 if no client has requested the work.
+    /// Flags of the running command; 0 for internal work that no client requested.
     pub(crate) flags: u32,
 }
 
@@ -194,8 +195,8 @@ impl Cx<'_> {
         (self.role, self.wrote) = (role, wrote);
     }
 
-    /// Records that the answer shows changes of this wave, so the answer must wait until they are committed.
-    /// Changes to an `async` database need no wait.
+    /// Records that the answer depends on the changes in `wave`, and must wait until they are committed. Answers
+    /// do not wait for changes to an `async` database.
     fn depends_on(&mut self, db: usize, wave: u64) {
         if wave > self.client.depends_on && !self.server.config.is_async(db) && !zoo::on(Bug::UncommittedRead)
         {
@@ -227,7 +228,8 @@ impl Cx<'_> {
     }
 
     typed! {
-        /// The string at a key; `None` if there is no key. The next functions do the same for the other types.
+        /// Returns the string stored at a key; `None` if the key does not exist. The following functions do the same
+        /// for the other types.
         bytes: Bytes(Vec<u8>);
         list: List(VecDeque<Blob>);
         hash: Hash(Fields);
@@ -236,7 +238,7 @@ impl Cx<'_> {
         stream: Stream(Stream);
     }
 
-    /// The values at several keys at once; `None` where there is no key.
+    /// Returns the values of several keys, with `None` for each missing key.
     pub fn values(&mut self, keys: Args) -> Vec<Option<&Value>> {
         let found: Vec<bool> = keys.iter().map(|key| self.exists(key)).collect();
         let db = self.cache.keyspace().db(self.client.db);
@@ -339,7 +341,7 @@ impl Cx<'_> {
         }
     }
 
-    /// Sends a message to the subscribers of all nodes. On a replica, only to those of this node.
+    /// Sends a message to the subscribers on all nodes. A replica sends it only to its own subscribers.
     pub fn publish(&mut self, channel: &[u8], text: &[u8], sharded: bool) {
         let (channel, text) = (channel.to_vec().into(), text.to_vec().into());
         let message = Message { channel, text, sharded };
@@ -352,9 +354,10 @@ impl Cx<'_> {
         }
     }
 
-    /// Blocks the client until one of `keys` changes and may satisfy `need`, then runs `command` again from the
-    /// start. The command must then look only at that key (`Client::woken_by`). After `until` (ms since 1970; 0:
-    /// never) the client gets `nil`. Where blocking is not allowed, the client gets `nil` at once.
+    /// Blocks the client until one of `keys` changes in a way that may satisfy `need`. Then `command` runs again
+    /// from the start, and must check only the changed key (`Client::woken_by`). At the deadline `until` (ms
+    /// since 1970; 0: never), the client gets `nil`. If blocking is not allowed, the client gets `nil`
+    /// immediately.
     pub fn block_for(
         &mut self,
         need: impl Into<Need>,
@@ -376,7 +379,7 @@ impl Cx<'_> {
         self.client.blocked = Some(Blocked { command, need, keys, until, nil, turn: 0 });
     }
 
-    /// Random numbers. The log contains only the resulting changes, not the numbers.
+    /// The random number generator. Only the resulting changes are written to the log, not the random numbers.
     pub fn draws(&mut self) -> &mut Draws {
         &mut self.server.draws
     }

@@ -43,7 +43,7 @@ impl Values {
     }
 }
 
-/// The configuration that is valid now. Parameters that are needed for every command have their own fields.
+/// The current configuration. Parameters that every command needs have their own fields.
 #[derive(Debug, Clone)]
 pub struct Config {
     values: Values,
@@ -54,29 +54,30 @@ pub struct Config {
     pub eviction: Eviction,
     /// Maximum length of a string that a command may create, in bytes.
     pub string_max: usize,
-    /// False after `DEBUG SET-ACTIVE-EXPIRE 0`: an expired key is removed only when a command looks at it.
+    /// True if active expiry is on. After `DEBUG SET-ACTIVE-EXPIRE 0`, an expired key is removed only when a
+    /// command accesses it.
     pub expires: bool,
     pub password: String,
     /// Minimum duration of a command in the slow log, in microseconds; -1: the log stays empty.
     pub slower_than: i64,
     /// Largest number of entries in the slow log.
     pub slow_max: usize,
-    /// Minimum duration of an event that the latency monitor notes, in milliseconds; 0: it notes none.
+    /// The latency monitor records events of at least this duration, in milliseconds. 0 disables the monitor.
     pub spike: u64,
     /// True if the durations of all commands are counted.
     pub tracks_latency: bool,
-    /// Writes are refused if fewer replicas than this have sent a message recently; 0: writes are never refused for
-    /// this reason.
+    /// Minimum number of replicas that must have sent a message recently. With fewer replicas, writes are
+    /// refused. 0 disables this check.
     pub replicas_min: usize,
     /// A replica that has been silent for this long no longer counts towards `replicas_min`.
     pub replica_silence_max: Duration,
-    /// Maximum size of a node of a stream.
+    /// Maximum size of a stream node (a block of stream entries).
     pub stream_node: NodeMax,
     /// Bit mask of the databases that acknowledge writes before they are committed.
     async_databases: u16,
     /// A subscriber is disconnected when its pending messages exceed this size in bytes; 0: no limit.
     pub unread_bytes_max: usize,
-    /// Bytes of commands that a client may queue in one transaction.
+    /// Maximum total size of the commands queued in one transaction, in bytes.
     pub queued_bytes_max: usize,
 }
 
@@ -120,13 +121,14 @@ impl Config {
     /// Loads the replicated settings from the keyspace.
     pub(crate) fn refresh(&mut self, keyspace: &Keyspace) {
         let mut values = std::mem::take(&mut self.values);
-        // A newer version may have set a parameter that is unknown here. It is ignored.
+        // Ignores unknown parameters, which a newer version may have set.
         let known = |(name, value)| Some((find(name)?.name, String::from_utf8_lossy(value).into_owned()));
         values.set = keyspace.settings(PREFIX).filter_map(known).collect();
         *self = Config::new(values);
     }
 
-    /// Gives a parameter its value for this node. `CONFIG SET` can change it later, unless the parameter is fixed.
+    /// Sets a parameter's value for this node. `CONFIG SET` can override the value later, unless the parameter is
+    /// fixed.
     pub fn give(&mut self, name: &str, value: &str) -> Result<(), String> {
         let parameter = find(name.as_bytes()).ok_or("there is no such parameter")?;
         let value = parameter.kind.check(value.as_bytes(), self.text(name))?;

@@ -1,16 +1,19 @@
-//! Encodings are Redis's names for the forms in which it keeps a value in memory.
+//! Encodings are Redis's names for the in-memory representations of a value.
 //!
-//! Redis keeps small collections in a compact form, up to configured limits. This cache keeps each data type in one form.
-//! The names are derived from a value's size, because clients and tools ask for them.
+//! Redis stores small collections in a compact form, up to configured limits. This cache has only one
+//! representation per data type. Clients and tools still ask for the encoding, so its name is derived from
+//! the value's size.
 
 use crate::args::maybe_int;
 use crate::config::Config;
 use crate::value::Value;
 
-/// Maximum length of a string that Redis keeps together with its header.
+/// Maximum length of an embedded string (`embstr`), which Redis stores in one allocation with the object
+/// header.
 const EMBEDDED_BYTES_MAX: usize = 44;
 
-/// Limits for the compact form of a collection: number of elements, and bytes of the longest one.
+/// Limits for the compact form of a collection: the number of elements, and the size of the longest element
+/// in bytes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Limits {
     hash: (u64, u64),

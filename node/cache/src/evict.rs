@@ -1,8 +1,8 @@
-//! Eviction: removes keys when more than `maxmemory` is used.
+//! Eviction: removes keys when memory use exceeds `maxmemory`.
 //!
-//! The primary chooses the keys, and their removal is a change like any other. The primary samples a few
-//! random keys at a time and remembers the best candidates, so it finds nearly the same keys as sorting all
-//! keys would.
+//! The primary chooses the keys, and their removal is replicated like any other change. The primary samples a
+//! few random keys at a time and remembers the best candidates. This gives nearly the same result as sorting
+//! all keys.
 
 use crate::cache::Cache;
 use crate::change::Change;
@@ -22,7 +22,7 @@ pub enum Order {
     Unused,
     /// Least frequently used keys first (LFU).
     Rare,
-    /// First the keys that expire next.
+    /// Keys with the earliest expiry time first.
     Expiring,
 }
 
@@ -34,9 +34,9 @@ pub struct Eviction {
     only_expiring: bool,
     /// Number of keys sampled in each database for each evicted key.
     samples: usize,
-    /// How slowly the counter of uses grows.
+    /// The higher this factor, the more slowly a key's LFU counter grows.
     slowness: u64,
-    /// Minutes after which the counter falls by one; 0: never.
+    /// Number of minutes after which a key's LFU counter decreases by one; 0: never.
     decay: u32,
 }
 
@@ -59,14 +59,16 @@ impl Eviction {
         }
     }
 
-    /// A key's counter of uses, reduced by the time since the last use. `now`: seconds since 1970.
+    /// Returns a key's LFU counter, after applying the decay since the key's last use. `now` is in seconds since
+    /// 1970.
     pub fn uses(&self, entry: &Entry, now: u32) -> u8 {
         let minutes = (now / 60).saturating_sub(entry.used / 60);
         let lost = minutes.checked_div(self.decay).unwrap_or(0);
         entry.uses.saturating_sub(lost.min(255) as u8)
     }
 
-    /// The counter after one more use. It grows more slowly the higher it is, so one byte can count millions of uses.
+    /// Returns the LFU counter after one more use. Higher counters grow more slowly, so one byte can represent
+    /// millions of uses.
     pub(crate) fn used(&self, entry: &Entry, now: u32, draws: &mut Draws) -> u8 {
         if self.order != Order::Rare {
             return entry.uses;
@@ -205,8 +207,8 @@ pub(crate) fn sample<'a>(
     if !found.is_empty() {
         return found;
     }
-    // Few keys have an expiry time. It is random enough to pick a random time and take the keys that expire
-    // next.
+    // Only a few keys have an expiry time. Pick a random time and take the first keys that expire from then on.
+    // This sample is random enough.
     let (first, last) = db.expiry_bounds().expect("some keys expire");
     let after = db.by_expiry_from(draws.between(first, last));
     after.take(n).filter_map(|(_, key)| Some((&key[..], db.get(key)?))).collect()

@@ -1,9 +1,9 @@
-//! Exports the keyspace as of one log position, while the keys keep changing.
+//! Exports the keyspace as it was at one log position, while the keys keep changing.
 //!
-//! Pinning a position copies only the keys with uncommitted changes. After that, the first change of each key
-//! saves its old value. So an export consists of the keys that have not changed since, and of the saved
-//! values.
-//! Invariant: an export contains only committed changes, and the same ones on every node.
+//! An export begins by *pinning* the position, which copies only the keys with uncommitted changes. After
+//! that, a key's old value is saved when the key first changes. The export consists of these saved values and
+//! all unchanged keys.
+//! Invariant: an export contains only committed changes, and contains the same changes on every node.
 
 use crate::keyspace::{DATABASES, Db, Entry, Keyspace, Undo, Was};
 use crate::value::{Blob, KEY_BYTES, Value};
@@ -26,12 +26,12 @@ struct Export {
     at: Seqno,
     places: [u8; DATABASES],
     settings: BTreeMap<Blob, Blob>,
-    /// For each database, by storage index (`place`): the keys changed since the export was pinned, with their
-    /// old values. `None`: the key did not exist.
+    /// The old values of keys that changed after the export was pinned; `None` if the key did not exist. There is
+    /// one map per database, indexed by storage index (`place`).
     saved: [Saved; DATABASES],
-    /// For each database, by storage index (`place`): its contents just before it was flushed.
+    /// The contents of each flushed database just before the flush, indexed by storage index (`place`).
     flushed: [Option<Arc<Db>>; DATABASES],
-    /// The value that is being exported in pieces, by its exported key.
+    /// The exported key and the encoding of a large value that is being exported in pieces.
     encoded: Option<(Bytes, Bytes)>,
 }
 
@@ -56,7 +56,7 @@ impl Exports {
         }
     }
 
-    /// Forgets the exports of earlier positions, and returns the databases that they held.
+    /// Drops the exports at positions earlier than `before`, and returns the databases that those exports held.
     pub fn release(&mut self, before: Seqno) -> Vec<Arc<Db>> {
         let old = self.0.extract_if(.., |export| export.at < before);
         old.flat_map(|export| export.flushed.into_iter().flatten()).collect()
@@ -68,9 +68,10 @@ struct Cursor<'a> {
     /// What is being exported. 0: unchanged keys; 1: saved keys; 2: settings.
     phase: u8,
     place: usize,
-    /// Only positions below this one are still to be exported.
+    /// The keys at positions `0..left` have not been exported yet.
     left: usize,
-    /// The last exported name, and the number of bytes of its value that were exported; 0: all.
+    /// `name` is the last exported name. `piece` is the number of bytes of its value exported so far, or 0 if the
+    /// value is complete.
     name: Option<&'a [u8]>,
     piece: usize,
 }
@@ -97,7 +98,8 @@ impl Cursor<'_> {
     }
 }
 
-/// The exported rows of one chunk. It is full when it has `bytes_max` bytes, or when the budget is used up.
+/// The exported rows of one chunk. The chunk is full when it reaches `bytes_max` bytes or the budget is used
+/// up.
 struct Rows<'a> {
     chunk: Chunk,
     bytes: usize,
@@ -180,8 +182,8 @@ impl Export {
         None
     }
 
-    /// Exports the saved keys of one database. During the export, more keys may be saved, even at positions that
-    /// the cursor has passed. Those keys were already exported before they changed.
+    /// Exports the saved old values of one database. During the export, more keys may be saved behind the cursor.
+    /// Skipping those keys is safe, because they were exported before they changed.
     fn saved(&mut self, place: usize, after: Option<&[u8]>, rows: &mut Rows) -> Option<Vec<u8>> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         for (name, entry) in self.saved[place].range::<[u8], _>((from, Bound::Unbounded)) {
@@ -219,8 +221,8 @@ fn encode(entry: &Entry) -> Bytes {
 }
 
 impl Keyspace {
-    /// Pins the committed state, so that it can be exported while the keys go on changing. `open`: the inverses of all
-    /// changes that are not committed, oldest first.
+    /// Pins the committed state, so that it can be exported while the keys keep changing. `open` yields the undo
+    /// records of all uncommitted changes, oldest first.
     pub(crate) fn pin<'a>(&mut self, at: Seqno, open: impl DoubleEndedIterator<Item = &'a Undo>) {
         if self.exports.0.iter().any(|export| export.at == at) {
             return;
@@ -318,7 +320,7 @@ impl Keyspace {
     }
 }
 
-/// Exports until the chunk is full, and returns the cursor for the next one.
+/// Exports until the chunk is full, and returns the cursor for the next chunk.
 fn advance(export: &mut Export, dbs: &[Db; DATABASES], from: Cursor, rows: &mut Rows) -> Option<Vec<u8>> {
     let Cursor { phase, place: first, left, name, piece } = from;
     if let Some(name) = name.filter(|_| piece > 0)

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// The host renews these facts about once a second.
+/// Information about the process, the machine and the other nodes. The host refreshes it about once a second.
 #[derive(Debug, Default, Clone)]
 pub struct Facts {
     /// 40 hexadecimal digits that differ with each start of the process.
@@ -10,17 +10,17 @@ pub struct Facts {
     pub process: u32,
     /// Name and version of the operating system.
     pub system: String,
-    /// Memory that the process uses, and memory of the machine, in bytes.
+    /// `resident` is the process's memory use, and `installed` is the machine's total memory. Both are in bytes.
     pub resident: u64,
     pub installed: u64,
-    /// Processor time that the process has used inside and outside of the kernel.
+    /// CPU time that the process has used in kernel mode (`cpu_system`) and in user mode (`cpu_user`).
     pub cpu_system: Duration,
     pub cpu_user: Duration,
-    /// 40 hexadecimal digits that all nodes of the cluster have in common.
+    /// An id of 40 hexadecimal digits that is the same on all nodes of the cluster.
     pub log: String,
     /// Position in the log up to which this node has applied the changes.
     pub position: u64,
-    /// The primary, if this node is a replica and knows it.
+    /// The primary, if this node is a replica and the primary is known.
     pub primary: Option<Peer>,
     /// The replicas, if this node is the primary.
     pub replicas: Vec<Peer>,
@@ -31,7 +31,7 @@ pub struct Facts {
 pub struct Peer {
     pub address: String,
     pub port: u16,
-    /// Position in the log up to which that node has applied the changes.
+    /// The log position up to which the peer has applied changes.
     pub position: u64,
     /// Time since the peer's last message.
     pub silent: Duration,

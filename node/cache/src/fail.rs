@@ -1,4 +1,4 @@
-//! Errors of commands, in the words of Redis 7.0. Clients recognise them by their texts.
+//! Command errors. They use the same texts as Redis 7.0, because clients recognise errors by their text.
 
 use std::borrow::Cow;
 
@@ -13,7 +13,7 @@ impl Fail {
 }
 
 impl Fail {
-    /// The command exists, but not with this number of arguments.
+    /// The error for a known command with the wrong number of arguments.
     pub fn arity(command: &str) -> Fail {
         Fail::from(format!("ERR wrong number of arguments for '{command}' command"))
     }
@@ -41,5 +41,5 @@ pub const NOT_LOGGED_IN: Fail = Fail::new("NOAUTH Authentication required.");
 pub const WRONG_PASSWORD: Fail = Fail::new("WRONGPASS invalid username-password pair or user is disabled.");
 pub const ABORTED: Fail = Fail::new("EXECABORT Transaction discarded because of previous errors.");
 
-/// The result of a command that writes its answer itself.
+/// The result of a command. On success, the command has already written its answer.
 pub type Done = Result<(), Fail>;

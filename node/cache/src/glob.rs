@@ -1,14 +1,15 @@
 //! Patterns of `KEYS`, `SCAN`, `PSUBSCRIBE` and others: `*`, `?`, `[a-z]`, `[^a]` and `\` before a special character.
 
-/// True if the whole text matches. For any pattern, the running time is bounded by the product of both
-/// lengths.
+/// True if the whole text matches the pattern. The worst-case time is proportional to the pattern length
+/// times the text length.
 pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
     matches_as(pattern, text, false)
 }
 
 pub fn matches_as(pattern: &[u8], text: &[u8], ignores_case: bool) -> bool {
     let (mut p, mut t) = (0, 0);
-    // Position after the last star, and the position in the text from which the rest of the pattern was tried.
+    // Backtracking point: the pattern position after the last `*`, and the text position where the current
+    // attempt began.
     let mut star: Option<(usize, usize)> = None;
     loop {
         if pattern.get(p) == Some(&b'*') {

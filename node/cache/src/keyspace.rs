@@ -25,7 +25,8 @@ pub struct Entry {
     pub wave: u64,
     /// Approximate memory use of this entry, in bytes.
     pub size: usize,
-    /// For eviction: the time of the last use in seconds, and a logarithmic counter of uses.
+    /// For eviction: `used` is the time of the last access in seconds, and `uses` is a logarithmic access
+    /// counter.
     pub used: u32,
     pub uses: u8,
 }
@@ -43,11 +44,12 @@ pub const USES_AT_FIRST: u8 = 5;
 #[derive(Debug, Default, Clone)]
 pub struct Db {
     keys: indexmap::IndexMap<Blob, Entry, Hashing>,
-    /// The keys that expire, by time.
+    /// The keys that have an expiry time, ordered by that time.
     expiring: BTreeSet<(u64, Blob)>,
     /// Approximate memory use of the keys, in bytes.
     pub bytes: usize,
-    /// The last wave that changed any key, and the last wave that removed a key.
+    /// `changed` is the last wave (the changes of one step) that changed any key. `removed` is the last wave that
+    /// removed a key.
     pub changed: u64,
     pub removed: u64,
 }
@@ -80,7 +82,7 @@ pub enum Undo {
     },
 }
 
-/// A key before a change.
+/// The state of a key before a change.
 #[derive(Debug)]
 pub enum Was {
     Absent,
@@ -94,7 +96,7 @@ pub(crate) type Touched = indexmap::IndexSet<(usize, Blob), Hashing>;
 
 #[derive(Debug)]
 pub struct Keyspace {
-    /// The databases. `places[number]` is the index of a database in `dbs`, because `SWAPDB` exchanges numbers.
+    /// The databases. `SWAPDB` can renumber them, so `places` maps each database number to an index in `dbs`.
     pub(crate) dbs: [Db; DATABASES],
     pub(crate) places: [u8; DATABASES],
     /// Replicated settings, scripts, functions and users, by name.
@@ -102,13 +104,14 @@ pub struct Keyspace {
     /// Approximate memory use of the settings, in bytes.
     settings_bytes: usize,
     pub(crate) exports: Exports,
-    /// Data to free in small steps: flushed databases, and large values, each wrapped in a database of its own.
+    /// Flushed databases and large values that are freed in small steps. Each large value is wrapped in its own
+    /// `Db`.
     garbage: Vec<Arc<Db>>,
     /// Number of keys that were or will be freed through `garbage`.
     pub(crate) freed_later: u64,
     /// For each database: the keys that clients wait for or watch, with the number of such clients.
     interest: [BTreeMap<Blob, u32>; DATABASES],
-    /// Keys of `interest` that have changed.
+    /// Changed keys that a client watches or waits for (see `interest`).
     pub(crate) touched: Touched,
     /// Keys that have changed, for clients that keep copies (`CLIENT TRACKING`).
     pub(crate) changed: ChangedKeys,
@@ -157,7 +160,7 @@ impl Db {
         self.keys.get_index_of(key)
     }
 
-    /// Notes that the key at this position was used at this time, in seconds.
+    /// Records an access to the key at position `at`. `used` is the access time, in seconds.
     pub fn touch(&mut self, at: usize, used: u32, uses: impl FnOnce(&Entry) -> u8) {
         if let Some((_, entry)) = self.keys.get_index_mut(at) {
             entry.uses = uses(entry);
@@ -165,12 +168,12 @@ impl Db {
         }
     }
 
-    /// Number of keys with an expiry time, and the next key to expire with its time.
+    /// Returns the number of keys that have an expiry time, and the earliest expiry time with its key.
     pub fn expiring(&self) -> (usize, Option<(u64, &Blob)>) {
         (self.expiring.len(), self.expiring.first().map(|(at, key)| (*at, key)))
     }
 
-    /// The keys that expire, in the order of their times.
+    /// The keys that have an expiry time, earliest first.
     pub fn by_expiry(&self) -> impl Iterator<Item = &(u64, Blob)> {
         self.expiring.iter()
     }
@@ -180,7 +183,7 @@ impl Db {
         Some((self.expiring.first()?.0, self.expiring.last()?.0))
     }
 
-    /// The keys that expire at this time or later, in the order of their times.
+    /// The keys that expire at time `at` or later, earliest first.
     pub(crate) fn by_expiry_from(&self, at: u64) -> impl Iterator<Item = &(u64, Blob)> {
         self.expiring.range((at, Blob::default())..)
     }
@@ -205,8 +208,8 @@ impl Db {
         Some(entry)
     }
 
-    /// Subtracts the size of an old entry, and forgets its time of expiry unless the key still expires at the same
-    /// time.
+    /// Subtracts the size of `old` from the memory use. Also removes the old expiry time from `expiring`, unless
+    /// it equals the new time `expires`.
     fn forget(&mut self, key: &[u8], old: Option<&Entry>, expires: u64) {
         let Some(old) = old else { return };
         self.bytes -= old.size;
@@ -215,7 +218,8 @@ impl Db {
         }
     }
 
-    /// `now`: seconds since 1970; 0 when a change is undone, because that is not a use of the key.
+    /// Changes a key. `now` is the access time in seconds since 1970. It is 0 for an undo, which does not count
+    /// as an access.
     fn change(&mut self, key: &[u8], change: Change, wave: u64, now: u32) -> Was {
         self.changed = wave;
         match change {
@@ -365,8 +369,8 @@ impl Keyspace {
         self.bytes() + self.settings_bytes
     }
 
-    /// Records changes of this key in `touched`, until each call has been matched by a call of
-    /// [`forget`](Self::forget).
+    /// Starts recording changes of this key in `touched`. Calls are counted: recording stops after the same
+    /// number of calls to [`forget`](Self::forget).
     pub(crate) fn watch(&mut self, number: usize, key: &[u8]) {
         match self.interest[number].get_mut(key) {
             Some(count) => *count += 1,
@@ -383,8 +387,8 @@ impl Keyspace {
         }
     }
 
-    /// Records which keys of `interest` change when database `number` is emptied or replaced by `other`. A key
-    /// changes if it exists in either database.
+    /// Called when database `number` is emptied or replaced by `other`. Marks each key in `interest` as changed
+    /// if it exists in either database.
     fn touch_all(&mut self, number: usize, other: usize) {
         self.changed.note_all();
         let is_there = |key: &&Blob| [number, other].iter().any(|db| self.db(*db).get(key).is_some());
@@ -392,7 +396,7 @@ impl Keyspace {
         self.touched.extend(changed.into_iter().map(|key| (number, key)));
     }
 
-    /// `now`: seconds since 1970.
+    /// Changes a key and returns the inverse change. `now` is in seconds since 1970.
     pub(crate) fn change(&mut self, number: usize, key: &[u8], change: Change, wave: u64, now: u32) -> Undo {
         let place = self.before_change(number, key, change.is_noticed());
         let was = self.dbs[usize::from(place)].change(key, change, wave, now);
@@ -407,8 +411,8 @@ impl Keyspace {
         }
     }
 
-    /// Must be called before a key changes. If `noticed`, records the key for the clients that wait for it, watch
-    /// it or track it. Returns the index of its database in `dbs`.
+    /// Must be called before a key changes. Returns the index of the key's database in `dbs`. If `noticed` is
+    /// true, the change is recorded for blocked, watching and tracking clients.
     fn before_change(&mut self, number: usize, key: &[u8], noticed: bool) -> u8 {
         if noticed && self.interest[number].contains_key(key) {
             self.touched.insert((number, key.into()));
@@ -449,7 +453,7 @@ impl Keyspace {
         }
     }
 
-    /// Sets the last use of every key to this time, because the real times are not known.
+    /// Sets the last access time of every key to `now`, because the real access times are unknown.
     pub(crate) fn touch_keys(&mut self, now: u32) {
         self.dbs.iter_mut().flat_map(|db| db.keys.values_mut()).for_each(|entry| entry.used = now);
     }
@@ -487,8 +491,8 @@ impl Keyspace {
         Undo::Setting { name, value: old }
     }
 
-    /// Undoes a change. `wave` is the current wave. A key with an earlier change in this wave still belongs to
-    /// the wave.
+    /// Undoes a change. `wave` is the current wave (the changes of one step). If the same wave changed the key
+    /// earlier, the key stays marked as changed by `wave`.
     pub(crate) fn undo(&mut self, undo: Undo, wave: u64) {
         match undo {
             Undo::Key { place, key, was } => {
@@ -516,7 +520,7 @@ impl Keyspace {
         }
     }
 
-    /// Frees the inverse of a change that is committed.
+    /// Frees the undo data of a committed change.
     pub(crate) fn drop_undo(&mut self, undo: Undo) {
         match undo {
             Undo::Flush { db, .. } => {

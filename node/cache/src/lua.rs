@@ -31,7 +31,7 @@ use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::rc::Rc;
 
-/// Instructions between two pauses, about 50 µs.
+/// Number of Lua instructions between two pauses of a script. They take about 50 µs.
 pub(crate) const STEPS: u32 = 10_000;
 /// Address space reserved for the stack. Only the used part takes memory.
 const STACK_BYTES: usize = 16 << 20;
@@ -41,14 +41,14 @@ const MEMORY_BYTES_MAX: usize = 1 << 30;
 /// memory use has doubled.
 const GARBAGE_BYTES_MAX: usize = 64 << 20;
 
-/// Flags that can be declared by a library, or by a script without compatibility mode.
+/// The flags that a library or a script can declare. Scripts in compatibility mode declare no flags.
 pub(crate) const FLAGS: [&str; 5] =
     ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"];
 
 /// What the interpreter wants from the server.
 #[derive(Debug)]
 pub(crate) enum Ask {
-    /// Run this command and return its answer, in RESP3 if `three`.
+    /// Asks the server to run this command and return the answer. The answer is in RESP3 if `three` is true.
     Command {
         words: Pipeline,
         three: bool,
@@ -69,7 +69,7 @@ pub(crate) enum Ask {
 pub(crate) enum Tell {
     Begin(Job),
     Answer(Vec<u8>),
-    /// `None`: there is no such command.
+    /// The result of a permission check; `None` if the command does not exist.
     Allowed(Option<bool>),
     GoOn,
     /// The script must end with this error.
@@ -118,7 +118,8 @@ pub(crate) enum Done {
     /// Why the code was refused.
     Refused(String),
     Loaded(Vec<Registered>),
-    /// The answer for the client, and the codes of its errors that the error statistics do not include yet.
+    /// `bytes` is the answer for the client. `errors` lists the error codes that must still be added to the
+    /// statistics.
     Answer {
         bytes: Vec<u8>,
         errors: Vec<String>,
@@ -165,7 +166,7 @@ impl Machine {
         Machine { coroutine, is_busy: false, memory }
     }
 
-    /// Bytes of memory that were used after the last job.
+    /// Memory use of the interpreter after its last job, in bytes.
     pub fn memory(&self) -> usize {
         self.memory.get()
     }
@@ -181,7 +182,7 @@ impl Machine {
         }
     }
 
-    /// Ends the script that runs.
+    /// Stops the running script.
     pub fn stop(&mut self) {
         while self.is_busy {
             self.tell(Tell::Stop("stopped"));
@@ -191,7 +192,7 @@ impl Machine {
 
 impl Drop for Machine {
     fn drop(&mut self) {
-        // Lua still has values on the stack, so the interpreter must end by itself.
+        // The coroutine's stack still holds Lua values, so let the interpreter exit normally before dropping it.
         if !self.coroutine.done() {
             self.stop();
             self.coroutine.resume(Tell::End);
@@ -213,8 +214,8 @@ impl Host<'_> {
         match self.yielder.suspend(ask) {
             Tell::Stop(why) => {
                 self.stopped.borrow_mut().get_or_insert_with(|| (why, place(lua)));
-                // From now on each instruction of this coroutine is an error, so the script cannot go on by catching
-                // errors.
+                // From now on, every instruction of this coroutine raises an error, so the script cannot continue by
+                // catching errors.
                 lua.set_global_hook(HookTriggers::new().every_nth_instruction(1), pause)?;
                 Err(call::refuse(why))
             }
@@ -223,7 +224,7 @@ impl Host<'_> {
     }
 }
 
-/// Lookup name of the function that asks the server whether the script may continue.
+/// Lookup name of the pause function. That function asks the server whether the script may continue.
 const PAUSE: &str = "pause";
 
 fn pause(lua: &Lua, _: &Debug) -> Result<VmState> {
@@ -258,7 +259,7 @@ fn live(yielder: &Yielder<Tell, Ask>, first: Tell, memory: &Cell<usize>) {
 struct World<'a> {
     lua: &'a Lua,
     host: &'a Host<'a>,
-    /// The functions of `sandbox.lua`. The two most frequently called ones have their own fields below.
+    /// The functions of `sandbox.lua`. The two most frequently used are also kept in `eval` and `call_function`.
     sandbox: Table,
     eval: Function,
     call_function: Function,
@@ -301,7 +302,7 @@ impl<'a> World<'a> {
         if self.lua.used_memory() > GARBAGE_BYTES_MAX {
             self.lua.gc_collect()?;
         }
-        // If the server has stopped the script, its reason replaces the script's own error.
+        // If the server has stopped the script, report the server's reason instead of the script's own error.
         let Some((why, place)) = self.host.stopped.take() else { return done };
         self.set_hook()?;
         let script = if let Job::Run(run) = &job { &run.name } else { "" };

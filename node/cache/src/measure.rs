@@ -1,7 +1,7 @@
-//! How long commands take: counters and distributions for each command, the slow log, and the latency monitor.
+//! Command timing: counters and histograms for each command, the slow log, and the latency monitor.
 //!
-//! The cache has no clock. The host gives it a stopwatch; without one every duration is 0, apart from `DEBUG SLEEP`.
-//! All of this belongs to one node and is not replicated.
+//! The cache has no clock, so the host provides a stopwatch. Without a stopwatch, every duration is 0, except
+//! for `DEBUG SLEEP`. The measurements are local to one node and are not replicated.
 
 use crate::args::Args;
 use crate::command::{Row, flag};
@@ -24,7 +24,7 @@ pub struct Calls {
     pub times: Distribution,
 }
 
-/// How often each duration occurred, with an error of at most 3 %.
+/// A histogram of durations, with an error of at most 3 %.
 #[derive(Debug, Default, Clone)]
 pub struct Distribution {
     /// Counts by duration in nanoseconds, with [`STEPS`] buckets per power of two. The list ends at the longest
@@ -41,7 +41,7 @@ impl Distribution {
         (u64::from(shift) * STEPS + (n >> shift)) as usize
     }
 
-    /// Largest number of nanoseconds in a bucket.
+    /// The upper bound of a bucket, in nanoseconds (inclusive).
     fn end(bucket: usize) -> u64 {
         let shift = (bucket as u64 / STEPS).saturating_sub(1);
         ((bucket as u64 - shift * STEPS + 1) << shift) - 1
@@ -67,8 +67,8 @@ impl Distribution {
         found.map_or(0, Distribution::end)
     }
 
-    /// Cumulative counts of the durations up to 1, 2, 4, 8 … microseconds. A limit is omitted if its count equals
-    /// the previous count.
+    /// A cumulative histogram with bucket limits of 1, 2, 4, 8 … microseconds. Buckets that add nothing to the
+    /// count are omitted.
     pub fn cumulative(&self) -> Vec<(u64, u64)> {
         let (mut sum, mut from, mut found) = (0, 0, Vec::new());
         let mut end = 1024;
@@ -89,7 +89,7 @@ impl Distribution {
 #[derive(Debug, Clone)]
 pub struct Slow {
     pub id: u64,
-    /// When it ran, in seconds since 1970.
+    /// When the command ran, in seconds since 1970.
     pub at: u64,
     pub time: Duration,
     /// The command's arguments. Long arguments and long argument lists are truncated.
@@ -98,7 +98,7 @@ pub struct Slow {
     pub name: Blob,
 }
 
-/// Times at which something took longer than `latency-monitor-threshold`.
+/// The latency spikes of one kind of event: durations above `latency-monitor-threshold`.
 #[derive(Debug, Default, Clone)]
 pub struct Spikes {
     /// Pairs of a time (seconds since 1970) and a duration (ms), oldest first. At most one sample per second.
@@ -111,7 +111,7 @@ pub struct Spikes {
 #[derive(Debug, Default, Clone)]
 pub struct Rate {
     pub per_second: u64,
-    /// When the rate was last computed, and the command count at that time.
+    /// `at` is when the rate was last computed, and `commands` is the command count at that time.
     at: Mono,
     commands: u64,
 }
@@ -128,7 +128,8 @@ impl Rate {
 }
 
 const SAMPLES_MAX: usize = 160;
-/// Limits of a slow log entry: the number of arguments, and the bytes per argument.
+/// A slow log entry keeps at most `SLOW_ARGUMENTS_MAX` arguments, and `SLOW_BYTES_MAX` bytes of each
+/// argument.
 const SLOW_ARGUMENTS_MAX: usize = 32;
 const SLOW_BYTES_MAX: usize = 128;
 
@@ -160,7 +161,7 @@ impl Default for Measures {
     }
 }
 
-/// The client and the moment of a call.
+/// The client that called a command, and the time of the call.
 #[derive(Debug, Clone, Copy)]
 pub struct Caller<'a> {
     pub address: &'a str,
@@ -204,7 +205,7 @@ impl Measures {
         calls.failed += u64::from(failed);
     }
 
-    /// Notes that a command has run since `begin`.
+    /// Records a finished command that started at `begin`.
     pub fn ran(
         &mut self,
         config: &Config,
@@ -252,7 +253,7 @@ impl Measures {
     }
 }
 
-/// The arguments as the slow log keeps them.
+/// Shortens a command's arguments for the slow log.
 fn shorten(args: Args) -> Vec<Blob> {
     let shown = if args.len() > SLOW_ARGUMENTS_MAX { SLOW_ARGUMENTS_MAX - 1 } else { args.len() };
     let mut kept: Vec<Blob> = secrets::hide(args).into_iter().take(shown).map(shorten_one).collect();

@@ -9,7 +9,7 @@ use plait_base::Draws;
 const REPEATED_MAX: i64 = 1 << 20;
 pub const TOO_MANY: Fail = Fail::new("ERR value is out of range");
 
-/// The number of elements that a client wants; negative: the same element may come more than once.
+/// Parses the requested number of elements. A negative number allows repeated elements.
 pub fn count(argument: &[u8]) -> Result<i64, Fail> {
     match int(argument)? {
         i64::MIN => Err(Fail::new(
@@ -25,7 +25,7 @@ pub fn own(draws: &mut Draws) -> Draws {
     Draws::new(draws.next_u64(), "command", 0)
 }
 
-/// Positions of the elements for an answer, out of `length` elements.
+/// Draws the random positions to return from a collection of `length` elements.
 pub fn positions(draws: &mut Draws, count: i64, length: usize) -> Vec<usize> {
     match usize::try_from(count) {
         Ok(count) => different(draws, count, length).into_iter().collect(),
@@ -59,7 +59,7 @@ mod tests {
             assert_eq!(chosen.len(), 3);
             chosen.into_iter().for_each(|at| hits[at] += 1);
         }
-        // 3000 are expected, with a standard deviation of 46.
+        // Each position is expected to be drawn 3000 times, with a standard deviation of 46.
         assert!(hits.iter().all(|n| (n - 3000).abs() < 250), "{hits:?}");
     }
 

@@ -15,7 +15,7 @@ use crate::value::Value;
 /// Version of the format that Redis 7.0 writes. Newer ones are refused.
 const VERSION: u16 = 10;
 
-/// The first byte of a value: its type and form.
+/// The first byte of a value, which gives its type and encoding.
 mod kind {
     pub const STRING: u8 = 0;
     pub const LIST: u8 = 1;
@@ -30,7 +30,7 @@ mod kind {
     pub const SORTED_ZIPLIST: u8 = 12;
     pub const HASH_ZIPLIST: u8 = 13;
     pub const LIST_ZIPLISTS: u8 = 14;
-    /// A stream with only the last id of its `Info`.
+    /// The old stream encoding. The last id is the only field of `Info` that it stores.
     pub const STREAM_OLD: u8 = 15;
     pub const HASH_LISTPACK: u8 = 16;
     pub const SORTED_LISTPACK: u8 = 17;
@@ -48,7 +48,7 @@ pub(crate) enum Unreadable {
     Value,
 }
 
-/// The value as `DUMP` shows it.
+/// Serializes a value in the format of `DUMP`.
 pub(crate) fn dump(value: &Value) -> Vec<u8> {
     seal(write::value(value))
 }
@@ -84,7 +84,7 @@ fn open(dump: &[u8]) -> Result<&[u8], Unreadable> {
     Ok(content)
 }
 
-/// CRC-64 with the polynomial of Jones, with its bits reversed.
+/// Lookup table for CRC-64 with the bit-reversed Jones polynomial.
 const SUMS: [u64; 256] = {
     let mut sums = [0; 256];
     let mut byte = 0;

@@ -57,7 +57,7 @@ pub struct Stats {
     pub evicted: u64,
     pub hits: u64,
     pub misses: u64,
-    /// Bytes that clients have sent and received.
+    /// `bytes_in` counts the bytes received from clients, and `bytes_out` the bytes sent to them.
     pub bytes_in: u64,
     pub bytes_out: u64,
     /// Peak memory use of the keys, in bytes.
@@ -75,7 +75,8 @@ pub struct Server {
     pub(crate) clients: BTreeMap<u64, Box<Client>>,
     /// Queue of the clients on the primary's port whose commands can run.
     ready: VecDeque<u64>,
-    /// Clients on the replica's port whose commands have arrived. `readers` holds the clients that may read now.
+    /// Clients on the replica's port that have sent commands. Clients in `arrived` wait for permission to read;
+    /// clients in `readers` may read now.
     arrived: Vec<u64>,
     readers: VecDeque<u64>,
     /// Clients whose answers are held back, ordered by the wave of changes that must be committed first.
@@ -86,7 +87,7 @@ pub struct Server {
     pub(crate) channels: Listeners,
     pub(crate) patterns: Listeners,
     pub(crate) shard_channels: Listeners,
-    /// Clients that see all commands.
+    /// Clients that have called `MONITOR`, and so see all commands.
     pub(crate) monitors: BTreeSet<u64>,
     pub(crate) tracking: Tracking,
     pub(crate) users: Users,
@@ -100,11 +101,11 @@ pub struct Server {
     pub facts: Facts,
     /// For each follower, the last log entry on its disk; `None` if the follower does not answer.
     pub followers: [Option<Index>; 2],
-    /// True if a client has asked with `FAILOVER` for another primary. The caller resets it.
+    /// True if a client has requested a new primary with `FAILOVER`. The caller resets this flag.
     pub wants_failover: bool,
     /// Role of this node in the present round of commands.
     pub(crate) role: Role,
-    /// Start times of the current round of commands and of the first round.
+    /// `at` is the start time of the current round of commands. `started` is the start time of the first round.
     pub(crate) at: Now,
     started: Option<Mono>,
     /// True if more than `maxmemory` is used and nothing can be evicted.
@@ -118,7 +119,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// `seed` differs between nodes and starts.
+    /// Creates a server. `seed` must be different for each node and each restart.
     pub fn new(seed: u64) -> Server {
         Server {
             clients: BTreeMap::new(),
@@ -233,13 +234,14 @@ impl Server {
         self.measures.sleeps(time);
     }
 
-    /// Clients of the replica's port whose commands have arrived. They may run after [`may_read`](Self::may_read).
+    /// Takes the clients that have sent commands to the replica's port. Their commands run only after a call to
+    /// [`may_read`](Self::may_read).
     pub fn take_arrived(&mut self) -> Vec<u64> {
         std::mem::take(&mut self.arrived)
     }
 
-    /// Lets a client of the replica's port read. The caller has checked that this node's copy contains everything that
-    /// was confirmed when the client's commands arrived.
+    /// Lets a client of the replica's port read. The caller has checked that this node is up to date: it has
+    /// every write acknowledged before the client's commands arrived.
     pub fn may_read(&mut self, id: u64) {
         self.readers.push_back(id);
     }
@@ -285,7 +287,7 @@ impl Server {
         self.shrink_tracking(cache);
     }
 
-    /// Runs the commands of one client, until one of them must wait.
+    /// Runs one client's commands until a command has to wait.
     fn run_client(&mut self, cache: &mut Cache, client: &mut Client, time: u64, budget: &mut u32) {
         let role = client.role();
         let mut input = std::mem::take(&mut client.input);
@@ -321,7 +323,7 @@ impl Server {
         client.input = input;
     }
 
-    /// Time since the first command could run.
+    /// Time since the server first became ready to run commands.
     pub(crate) fn uptime(&self) -> Duration {
         self.at.mono.since(self.started.unwrap_or(self.at.mono))
     }
@@ -345,7 +347,7 @@ impl Server {
         cache.keyspace.changed.by = 0;
         self.is_full = role == Role::Primary && !self.is_paused() && !self.make_room(cache, now);
         if client.woken_by.is_none() {
-            // A client must hear that a key was evicted before it gets the next answer.
+            // A client must receive the invalidation for an evicted key before its next answer.
             self.invalidate(cache, Some(client));
         }
         cache.keyspace.changed.by = client.id;
@@ -385,7 +387,7 @@ impl Server {
         client.end_command(args, out, start);
     }
 
-    /// Runs a command that was admitted, and measures it.
+    /// Runs a command that has passed the checks in `admit`, and measures its duration.
     fn perform(cx: &mut Cx, row: &'static Row, args: Args, out: &mut Reply) -> Done {
         let outer = std::mem::replace(&mut cx.flags, row.flags);
         cx.before_command(row, args);
@@ -465,7 +467,7 @@ impl Server {
         Ok(row)
     }
 
-    /// Runs a command inside another one, and writes its answer or its error.
+    /// Runs a command nested in another command, and writes the nested command's answer or error.
     pub(crate) fn call(cx: &mut Cx, args: Args, out: &mut Reply) {
         let start = out.bytes.len();
         let admitted = cx.server.admit(cx.client, cx.role, args);

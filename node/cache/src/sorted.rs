@@ -17,7 +17,7 @@ type Member = Arc<[u8]>;
 #[derive(Debug, Clone, Default)]
 pub struct Sorted {
     scores: indexmap::IndexMap<Member, f64, Hashing>,
-    /// Never has an empty part.
+    /// The members in order, split into short lists. None of the lists is empty.
     parts: Vec<Vec<(f64, Member)>>,
 }
 
@@ -106,7 +106,7 @@ impl Sorted {
         (part, self.parts.get(part).map_or(0, |list| list.partition_point(below)))
     }
 
-    /// Number of members before this one.
+    /// The rank of `member`, which is the number of members before it.
     pub fn rank(&self, member: &[u8]) -> Option<usize> {
         let (part, at) = self.find(self.score(member)?, member);
         Some(self.parts[..part].iter().map(Vec::len).sum::<usize>() + at)
@@ -159,7 +159,7 @@ impl Sorted {
         head.iter().chain(middle.iter().flatten()).chain(tail).map(|(score, name)| (&name[..], *score))
     }
 
-    /// A member by its position in no particular order, for random draws and cursors.
+    /// The member at position `at` of an unsorted list of the members. Used for random draws and cursors.
     pub fn nth(&self, at: usize) -> Option<(&[u8], f64)> {
         self.scores.get_index(at).map(|(name, score)| (&name[..], *score))
     }

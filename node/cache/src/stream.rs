@@ -25,7 +25,7 @@ pub struct Id {
 impl Id {
     pub const MAX: Id = Id { ms: u64::MAX, number: u64::MAX };
 
-    /// The smallest id after this one; `None` after the largest.
+    /// The next larger id; `None` if `self` is the largest possible id.
     pub fn next(self) -> Option<Id> {
         match self.number.checked_add(1) {
             Some(number) => Some(Id { number, ..self }),
@@ -33,7 +33,7 @@ impl Id {
         }
     }
 
-    /// The largest id before this one; `None` before the smallest.
+    /// The next smaller id; `None` if `self` is the smallest possible id.
     pub fn previous(self) -> Option<Id> {
         match self.number.checked_sub(1) {
             Some(number) => Some(Id { number, ..self }),
@@ -113,8 +113,8 @@ impl Stream {
         }
     }
 
-    /// Number of entries that a group has received after the entry `id` is delivered. `before` is the number
-    /// before this delivery.
+    /// Returns a group's count of read entries after the delivery of entry `id`. `before` is the count before the
+    /// delivery.
     pub fn count_read(&self, before: Option<u64>, id: Id) -> Option<u64> {
         match before {
             Some(read) if !self.has_gap(id) => Some(read + 1),

@@ -14,7 +14,7 @@ static TABLE: LazyLock<Table> = LazyLock::new(|| {
     family::ALL.iter().flat_map(|(_, rows)| *rows).map(|row| (row.name.as_bytes(), row)).collect()
 });
 
-/// Maps the address of each command's or subcommand's row to its full name, such as `config|get`.
+/// The full name of each command and subcommand, such as `config|get`, keyed by the address of its `Row`.
 static NUMBERS: LazyLock<IndexMap<usize, String, foldhash::fast::FixedState>> = LazyLock::new(|| {
     let address = |row: &'static Row| std::ptr::from_ref(row).addr();
     let with_subcommands = |row: &'static Row| {
@@ -35,7 +35,7 @@ pub(crate) fn full_name(number: usize) -> &'static str {
     NUMBERS.get_index(number).expect("there is a command with this number").1
 }
 
-/// Finds the command or subcommand with which these arguments begin, even if the other arguments are wrong.
+/// Finds the command or subcommand named at the start of `args`. The remaining arguments are not checked.
 pub(crate) fn named(args: Args) -> Option<&'static Row> {
     let row = get(args.get(0)?)?;
     let same = |sub: &&Row| args.get(1).is_some_and(|word| word.eq_ignore_ascii_case(sub.name.as_bytes()));
@@ -60,7 +60,7 @@ pub fn all() -> impl ExactSizeIterator<Item = &'static Row> {
     TABLE.values().copied()
 }
 
-/// All commands, each followed by its subcommands. This is the order of their numbers.
+/// All commands in the order of their numbers. Each command is followed by its subcommands.
 pub(crate) fn everything() -> impl Iterator<Item = &'static Row> {
     all().flat_map(|row| std::iter::once(row).chain(row.subcommands))
 }
@@ -73,7 +73,7 @@ pub fn get(name: &[u8]) -> Option<&'static Row> {
     TABLE.get(&*lower).copied()
 }
 
-/// Finds the command that these arguments call, or its subcommand if it has any.
+/// Finds the command named in `args`. If the command has subcommands, returns the named subcommand.
 pub(crate) fn find(args: Args) -> Result<&'static Row, Fail> {
     let name = args.get(0).unwrap_or_default();
     let Some(row) = get(name) else { return Err(unknown(args)) };
@@ -107,7 +107,7 @@ pub(crate) fn help(_: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Says what each of these subcommands does.
+/// Writes the help text for these subcommands.
 pub(crate) fn write_help(name: &str, subcommands: &[Row], out: &mut Reply) {
     out.array(2 * subcommands.len() + 1);
     let name = name.to_uppercase();

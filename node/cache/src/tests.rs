@@ -1,7 +1,7 @@
-//! Command scripts on a primary and a replica that follow one log. Both must have the same keys at the end.
+//! Runs command scripts on a primary and a replica that share one log. Both must end with the same keys.
 //!
-//! `scripts/*.txt` have commands and their answers, as `redis-cli --no-raw` prints them. With `PLAIT_GOLDEN=write` the
-//! expected answers are written again. Compare them with those of a real server.
+//! The files `scripts/*.txt` contain commands and their answers, as `redis-cli --no-raw` prints them.
+//! `PLAIT_GOLDEN=write` regenerates the expected answers. Check the new answers against a real Redis server.
 
 mod evict;
 mod fuzz;

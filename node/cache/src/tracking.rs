@@ -1,8 +1,8 @@
-//! Keys that clients have read and may keep copies of. The clients are told when these keys change (`CLIENT TRACKING`).
+//! `CLIENT TRACKING`: clients may cache keys, and are notified when those keys change.
 //!
-//! A client is told about the keys that it has read, once for each, or about all keys that begin with certain prefixes. Like
-//! in Redis, a key with the same name in another database counts as the same key.
-//! All of this belongs to one node. The messages are written in `server/push`.
+//! A client tracks either the keys that it has read (one notification per key), or all keys with certain
+//! prefixes. As in Redis, keys with the same name in different databases count as the same key.
+//! Tracking is local to one node. The messages are written in `server/push`.
 
 use crate::value::{Blob, Hashing};
 use plait_base::Draws;
@@ -19,7 +19,7 @@ pub(crate) struct ChangedKeys {
     pub is_on: bool,
     /// The client whose command is running; 0 while a key expires or is evicted.
     pub by: u64,
-    /// Keys with the client that has changed them.
+    /// The changed keys, each with the id of the client that changed it.
     names: Vec<(Blob, u64)>,
     /// True if a whole database was emptied or exchanged.
     all: bool,
@@ -46,9 +46,9 @@ impl ChangedKeys {
 pub(crate) enum Mode {
     /// All keys that the client reads.
     Read,
-    /// Keys that the client reads with the command after `CLIENT CACHING YES`.
+    /// Only the keys read by the command that follows `CLIENT CACHING YES`.
     OptIn,
-    /// All keys that the client reads, except with the command after `CLIENT CACHING NO`.
+    /// All keys that the client reads, except in the command that follows `CLIENT CACHING NO`.
     OptOut,
     /// All keys that begin with one of the client's prefixes.
     Broadcast,
@@ -66,13 +66,13 @@ pub(crate) struct Tracks {
     pub caching: bool,
     /// True if a running script has read a key.
     pub script_reads: bool,
-    /// True if the client in `redirect` has gone.
+    /// True if the client in `redirect` has disconnected.
     pub is_broken: bool,
     pub prefixes: BTreeSet<Blob>,
 }
 
 impl Tracks {
-    /// True if the keys that the present command reads are noted.
+    /// True if the keys read by the current command must be tracked.
     pub fn notes_keys(&self) -> bool {
         match self.mode {
             Mode::Read => true,
@@ -99,13 +99,13 @@ pub(crate) struct Tracking {
     clients: BTreeSet<u64>,
     /// For each key, the clients that have read it.
     readers: indexmap::IndexMap<Blob, BTreeSet<u64>, Hashing>,
-    /// Number of pairs in `readers`.
+    /// Number of (key, client) pairs in `readers`.
     pairs: usize,
     /// For each prefix, the clients that track all keys with that prefix.
     prefixes: BTreeMap<Blob, BTreeSet<u64>>,
-    /// Messages to send when the present command has answered.
+    /// Invalidations to send after the answer to the current command.
     invalid: Vec<Invalid>,
-    /// Changed keys that have not yet been reported to the clients that track prefixes.
+    /// Changed keys that must still be reported to prefix-tracking clients.
     changed: Vec<(Blob, u64)>,
 }
 
@@ -164,7 +164,7 @@ impl Tracking {
         }
     }
 
-    /// Takes the messages about changed keys, with the clients that must get them.
+    /// Takes the pending invalidations, each with its receiving client.
     pub fn take_invalid(&mut self) -> Vec<Invalid> {
         let (mut found, names) = (std::mem::take(&mut self.invalid), std::mem::take(&mut self.changed));
         for (prefix, clients) in self.prefixes.iter().filter(|_| !names.is_empty()) {
@@ -195,7 +195,7 @@ impl Tracking {
         found
     }
 
-    /// Number of clients, of prefixes, of keys, and of pairs of a key and a client.
+    /// Returns the numbers of clients, prefixes, keys, and (key, client) pairs.
     pub fn sizes(&self) -> (usize, usize, usize, usize) {
         (self.clients.len(), self.prefixes.len(), self.readers.len(), self.pairs)
     }

@@ -1,7 +1,8 @@
-//! Users, and what each of them may do (`ACL`).
+//! Users and their permissions (`ACL`).
 //!
-//! A user is a replicated setting, whose text has the form of `ACL LIST`. Each node reads it when the settings change. A client
-//! that has logged in refers to its user, so a command of a user without restrictions costs one comparison.
+//! Each user is stored as a replicated setting, in the format of `ACL LIST`. Every node reloads the users
+//! when the settings change. A logged-in client holds a reference to its user, so the permission check for an
+//! unrestricted user costs only one comparison.
 
 mod commands;
 mod log;
@@ -22,7 +23,7 @@ use std::sync::Arc;
 
 /// Name prefix of the settings that store users. The user's name follows.
 pub(crate) const PREFIX: &[u8] = b"user:";
-/// The user that a client has unless it logs in as a different user.
+/// Name of the default user. A client acts as this user until it logs in under another name.
 pub(crate) const DEFAULT: &[u8] = b"default";
 
 #[derive(Debug, Default)]

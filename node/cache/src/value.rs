@@ -18,11 +18,12 @@ pub type Members = indexmap::IndexSet<Blob, Hashing>;
 #[derive(Debug, Clone)]
 pub struct Hashing(foldhash::fast::FixedState);
 
-/// Key of the hash function, so that clients cannot choose colliding keys. It influences no order and no answer.
+/// Secret seed of the hash function, so that clients cannot choose colliding keys. It affects neither
+/// iteration order nor answers.
 static KEY: AtomicU64 = AtomicU64::new(0);
 
 impl Hashing {
-    /// Sets the key for tables that are created from now on.
+    /// Sets the hash seed for all tables created after this call.
     pub fn set_key(key: u64) {
         KEY.store(key, Relaxed);
     }

@@ -5,21 +5,21 @@ plait_base::planted_bugs! {
     EffectForgotten,
     /// A primary that lost its role keeps changes that were not committed.
     DeposedKeepsChanges,
-    /// The first batch of a large wave is applied without the rest of the wave.
+    /// When a large wave of changes is split into batches, the first batch is applied without the other batches.
     HalfWave,
     /// An answer is sent before the changes that it shows are committed.
     ReplyBeforeCommit,
     /// A primary that lost its role sends answers that show undone changes.
     UndoneShown,
-    /// A primary makes its own committed changes a second time.
+    /// A primary applies its own committed changes a second time.
     OwnWaveReplayed,
-    /// A replica leaves out one committed wave in 64.
+    /// A replica skips one of every 64 committed waves of changes.
     WaveSkipped,
     /// A script that fails keeps the changes that it has made so far.
     HalfScript,
     /// A read is answered although the value that it shows is not committed.
     UncommittedRead,
-    /// A replica hides expired keys by its own clock.
+    /// A replica uses its own clock to decide which keys to hide as expired.
     ExpiryByOwnClock,
     /// A replica answers without asking the leader how far the log is committed.
     ReplicaReadsAtOnce,

@@ -87,7 +87,8 @@ impl Consensus {
         }
     }
 
-    /// Returns the messages of this step. Call it after the last [`flush`](Self::flush), so that they leave together.
+    /// Returns the messages of this step. Call this after the last [`flush`](Self::flush), so that the messages
+    /// are sent together.
     pub fn frames(&mut self, out: &mut Vec<Effect>) {
         match &mut self.0 {
             Node::Joining(joining) => joining.frames(out),
@@ -95,8 +96,8 @@ impl Consensus {
         }
     }
 
-    /// Proposes an operation. Either it is committed in an entry ([`Effect::Committed`]), and the caller must
-    /// then call [`settle`](Self::settle), or its deadline passes ([`Effect::Unresolved`]).
+    /// Proposes an operation. The result is [`Effect::Committed`] if it is committed, or [`Effect::Unresolved`]
+    /// if its deadline passes first. After a commit, the caller must call [`settle`](Self::settle).
     pub fn propose(&mut self, now: Now, room: Room, op: Bytes) -> Result<ProposalId, Refusal> {
         match &mut self.0 {
             Node::Joining(_) => Err(Refusal::NotStarted),
@@ -104,8 +105,8 @@ impl Consensus {
         }
     }
 
-    /// Checks that a read may be served here and now. `now` must have been read after the request was received, and the
-    /// snapshot must be taken after this call. The error says why not.
+    /// Checks that this node may serve a read now; the error gives the reason if it may not. The caller must read
+    /// the clock (`now`) after receiving the request, and take the snapshot after this call.
     pub fn may_read(&self, now: Now, room: Room) -> Result<(), &'static str> {
         match &self.0 {
             Node::Joining(_) => Err("it has not joined the cluster"),
@@ -114,39 +115,40 @@ impl Consensus {
     }
 
     of_a_member! {
-        /// Returns what must be done after the inputs so far.
+        /// Appends to `out` the effects of all inputs so far. The caller must carry out these effects.
         fn flush(&mut self, now: Now, out: &mut Vec<Effect>);
-        /// Reports that everything up to this token is on disk.
+        /// Reports that all writes up to and including the write `token` are on disk.
         fn persisted(&mut self, now: Now, token: u64);
-        /// Takes the answer to an [`Effect::Read`].
+        /// Handles the result of an [`Effect::Read`].
         fn read_done(&mut self, token: u64, found: Result<Bytes, String>);
         /// Reports that a room has applied everything up to `index`, and that readers can see the result. `chain` is
         /// the hash chain of the room's state at `index`. `concerned` is true if the entry has an operation for this
         /// room, or no operations at all.
         fn applied(&mut self, now: Now, room: Room, index: Index, chain: u64, concerned: bool);
-        /// Removes a proposal whose verdict is known. Returns true if this node still waited for it.
+        /// Removes a proposal whose outcome is known. Returns true if this node was still waiting for the outcome.
         fn settle(&mut self, id: ProposalId) -> bool;
-        /// Leader: appends an operation that a room itself has produced, after the earlier such operations. It is
-        /// never resent and is not recorded in the duplicate table. Returns false if this node is not the leader.
+        /// Leader: appends an operation produced by a room itself. Such operations keep their order, are never
+        /// resent, and are not recorded in the duplicate table. Returns false if this node is not the leader.
         fn append(&mut self, room: Room, op: Bytes) -> bool;
-        /// Requests a read index and returns the round number. The answer is an [`Effect::ReadIndex`] with this or a
-        /// later number. The answer may never come, so the caller needs a deadline.
+        /// Requests a read index and returns the round number. The answer is an [`Effect::ReadIndex`] for that round
+        /// or a later round. The answer may never come, so the caller needs a deadline.
         fn ask_read_index(&mut self, room: Room) -> Option<u64>;
         /// Reports that a peer closed its connection, so its process has probably ended.
         fn peer_down(&mut self, peer: Slot);
         /// Reports that the process with this slot and boot epoch has certainly ended, so nobody needs to wait for
         /// its lease.
         fn dead(&mut self, now: Now, slot: Slot, epoch: BootEpoch);
-        /// Leader: asks the follower with the longest log to become leader. That log must extend past `beyond`.
-        /// Returns false if there is no such follower.
+        /// Leader: asks the follower with the longest log to become leader. The follower's last index must be greater
+        /// than `beyond`. Returns false if there is no such follower.
         fn hand_over(&mut self, beyond: Index, why: &'static str) -> bool;
-        /// Reports that the entries below `below` are in two checkpoints of this node. They are cut at a later tick,
-        /// when no other member needs them any more.
+        /// Reports that two checkpoints of this node cover all entries before the index `below`. A later tick removes
+        /// these entries from the log, once no other member needs them.
         fn cut(&mut self, below: Index);
-        /// Reports that the caller has pinned the state at this entry, so that it can be offered as a snapshot;
-        /// `None`: it has released the state.
+        /// Reports that the caller has pinned the state at entry `at`, so that the state can be offered as a
+        /// snapshot. `None` means that the caller has released the state.
         fn snapshot_prepared(&mut self, at: Option<Index>);
-        /// Reports that a node has asked for a part of the snapshot that it was offered, so the transfer is alive.
+        /// Reports that the node in `slot` has requested a part of the offered snapshot, so the transfer is still
+        /// active.
         fn snapshot_fetched(&mut self, now: Now, slot: Slot);
         /// Reports that the rows of the offered snapshot are on disk. Returns true if Raft installs the snapshot.
         /// Raft ignores it if the log has caught up meanwhile, or if the offer is from an earlier term.
@@ -162,7 +164,8 @@ impl Consensus {
         fn members(&self) -> Option<&Members>;
         /// The boot epoch of this process.
         fn epoch(&self) -> BootEpoch;
-        /// The boot epoch of this process, once it is on disk. Until then 0, because a restart could reuse the epoch.
+        /// The boot epoch of this process. Returns 0 until the epoch is on disk, because until then a restart could
+        /// reuse the epoch.
         fn durable_epoch(&self) -> BootEpoch;
         fn term(&self) -> Term;
         fn leader(&self) -> Option<Slot>;
@@ -185,16 +188,17 @@ impl Consensus {
         fn term_at(&self, index: Index) -> Option<Term>;
         /// Size of all entries in the log, in bytes.
         fn log_bytes(&self) -> u64;
-        /// Bytes of the entries appended since the checkpoint that this node started from. The value never decreases.
+        /// Total size of the entries appended after this node's startup checkpoint, in bytes. The value never
+        /// decreases.
         fn log_appended_bytes(&self) -> u64;
         /// Number of this node's proposals that wait for a verdict.
         fn waiting(&self) -> usize;
-        /// True if this node is probably cut off from the majority: it has known no leader for longer
+        /// True if this node is probably cut off from the majority, because it has been without a leader for longer
         /// than an election takes.
         fn is_cut_off(&self, now: Now) -> bool;
         /// True while this leader waits for another node to take over.
         fn hands_over(&self) -> bool;
-        /// True until forced recovery is complete: every lost member is removed, and that fact is durable.
+        /// True during forced recovery, until the removal of every lost member is durable.
         fn recovering(&self) -> bool;
         /// True if Raft wants to send a snapshot and none is prepared.
         fn snapshot_wanted(&self) -> bool;

@@ -1,7 +1,7 @@
-//! Envelope: the messages that consensus on one node sends to consensus on another node in one step.
+//! Envelope: the consensus messages that one node sends to another node in one step.
 //!
-//! All messages of a step that take the same lane share one envelope. So a group of transactions costs a few frames,
-//! and not a few for each transaction.
+//! All messages of a step that use the same lane share one envelope. So a whole group of transactions needs
+//! only a few network frames.
 
 use crate::message::Message;
 use crate::wal::Witnessed;
@@ -11,8 +11,8 @@ use plait_base::{Bytes, Index, MemberId, Reader, Slot, Writer, codec};
 pub struct Envelope {
     /// The member that sends the envelope; `None` for a node that has not joined yet.
     pub from: Option<MemberId>,
-    /// The sender's boot epoch, and the last record of its log that is on its disk. All zero until the sender takes
-    /// part in the group.
+    /// The sender's boot epoch and its last durable log record. Both are zero until the sender takes part in the
+    /// group.
     pub confirmed: Witnessed,
     /// The last committed entry on the sender's disk. The other nodes keep all later entries, because the sender
     /// may need them.
@@ -38,9 +38,9 @@ impl Envelope {
         self.messages.iter().for_each(|message| message.encode(w));
     }
 
-    /// Reads the rest of `r`. Entries and proposals are slices of `whole`, the buffer that `r` reads; they
-    /// are not copied. `from` is the slot whose connection brought the envelope. An envelope that names
-    /// another sender is refused.
+    /// Decodes an envelope from the rest of `r`. `whole` is the buffer behind `r`; entries and proposals refer to
+    /// it without copying. `from` is the peer that sent the bytes. An envelope that names another sender is
+    /// refused.
     pub fn decode(from: Slot, mut r: Reader, whole: &Bytes) -> Result<Envelope, codec::Error> {
         let member = match r.u64()? {
             0 => None,

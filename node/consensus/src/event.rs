@@ -1,4 +1,4 @@
-//! Events of consensus, for people and for the simulator's checks.
+//! Consensus events, which are shown to people and checked by the simulator.
 
 use plait_base::{BootEpoch, Index, MemberId, Room, Slot, Term};
 
@@ -30,7 +30,7 @@ pub enum Event {
         to: Slot,
         why: &'static str,
     },
-    /// This node follows another leader, or knows of none.
+    /// This node now follows a different leader, or no longer knows a leader.
     LeaderChanged {
         term: Term,
         leader: Option<Slot>,
@@ -101,7 +101,7 @@ pub enum Event {
         counter: u64,
         sent: bool,
     },
-    /// As far as the other nodes know, this node's log lacks no record, so this node takes part in the group.
+    /// The other nodes found no record missing from this node's log, so this node now takes part in the group.
     Vouched {
         by: Vec<Slot>,
     },

@@ -1,10 +1,10 @@
 //! The log as Raft reads it. Its durable copy is the write-ahead log.
 //!
-//! The newest entries are in memory, up to a bound. Older ones stay on disk and are read back when a follower needs
-//! them: Raft is told that they are not available yet ([`Log::take_wanted`]), and asks again once they have been read
-//! ([`Log::offer`]).
-//! Invariant: an entry leaves memory only when it is applied here and durable here, because Raft reads later ones
-//! itself and cannot wait for them.
+//! A limited amount of the newest entries is kept in memory. Older entries are read back from disk when a
+//! follower needs them. Raft is first told that they are not available yet ([`Log::take_wanted`]), and asks
+//! again once they have been read ([`Log::offer`]).
+//! Invariant: an entry stays in memory until it is both applied and durable on this node. Until then, Raft
+//! reads the entry synchronously and cannot wait for the disk.
 
 use crate::wal::{HardState, Location, LogEntry};
 use plait_base::{Index, Term};
@@ -41,20 +41,21 @@ struct Recent {
 pub(crate) struct Log {
     hard: HardState,
     conf: ConfState,
-    /// Index and term before the first entry.
+    /// Index and term of the entry just before the start of the log.
     base: (Index, Term),
     /// The oldest entries, which are only on disk. `recent` follows them.
     stored: VecDeque<Stored>,
     recent: VecDeque<Recent>,
     recent_bytes: u64,
     stored_bytes: u64,
-    /// Bytes of the entries appended since the checkpoint that the node started from. The value never decreases.
+    /// Total size of the entries appended after this node's startup checkpoint, in bytes. The value never
+    /// decreases.
     appended_bytes: u64,
     /// Entries up to this index could not be read back from disk. A follower that needs them gets a snapshot.
     unreadable: Index,
     /// Raft's requests for entries that are only on disk, by first index.
     wanted: RefCell<BTreeMap<Index, Wanted>>,
-    /// Entries that were just read back from disk. They are kept only while Raft takes them.
+    /// Entries that were just read back from disk. They are kept only until Raft has fetched them.
     offered: Vec<Entry>,
     pub prepared: Option<Prepared>,
     /// Set when Raft asked for a snapshot and none was prepared.
@@ -175,7 +176,7 @@ impl Log {
         }
     }
 
-    /// Removes the entries below `below`. The last one of them becomes the base.
+    /// Removes the entries before the index `below`. The last removed entry becomes `base`.
     pub fn cut(&mut self, below: Index) {
         while self.first() < below {
             if let Some(gone) = self.stored.pop_front() {
@@ -213,8 +214,8 @@ impl Log {
     pub fn take_wanted(&mut self, bytes_max: u64) -> Vec<Range> {
         let first = self.first();
         let wanted = self.wanted.get_mut();
-        // Entries that were cut meanwhile are not read. Raft asks again with the next heartbeat, and
-        // then sends a snapshot.
+        // Drop requests for entries that have been removed from the log. Raft asks again with the next heartbeat,
+        // and then sends a snapshot.
         wanted.retain(|from, _| *from >= first);
         let mut ranges = Vec::new();
         for (from, wanted) in wanted.iter_mut().filter(|(_, wanted)| !wanted.asked) {
@@ -249,7 +250,7 @@ impl Log {
         self.unreadable = self.unreadable.max(index);
     }
 
-    /// Returns the first entries, as many as fit into `max_size` bytes, and at least one.
+    /// Returns the longest prefix of `entries` that fits into `max_size` bytes, but always at least one entry.
     fn within<'a>(entries: impl Iterator<Item = &'a Entry>, max_size: Option<u64>) -> Vec<Entry> {
         let mut bytes = 0;
         let mut list = Vec::new();

@@ -1,7 +1,9 @@
-//! The members of the Raft group. They are replicated, and change one at a time through entries of the log.
+//! The members of the Raft group. The membership is replicated, and changes through log entries, one member
+//! at a time.
 //!
-//! A node that lost its disk joins as the next incarnation of its slot: the old member is removed, and the new one is
-//! first a learner and becomes a voter when it has caught up. So a node that forgot its vote cannot vote again.
+//! A node that has lost its disk rejoins as the next incarnation of its slot. The old member is removed. The
+//! new member starts as a learner, and becomes a voter once it has caught up. So a node that has forgotten
+//! its vote cannot vote twice.
 
 use plait_base::{Incarnation, Index, MemberId, Reader, Slot, Writer, codec};
 
@@ -15,7 +17,7 @@ pub struct Members {
     /// For each slot, the nonce of the join attempt that created its newest incarnation; 0 for the initial
     /// members.
     nonce: [u64; 3],
-    /// Position of the last change.
+    /// Log index of the last membership change.
     pub at: Index,
 }
 

@@ -1,7 +1,8 @@
-//! Messages between the consensus of two nodes: Raft's own, in our codec, and those that Plait adds.
+//! Consensus messages between two nodes: Raft's messages, encoded with our own codec, and Plait's additional
+//! messages.
 //!
-//! Raft's messages do not pass through a protobuf parser. Every field here has a bound, so no message can make a node
-//! allocate more than the message's own size.
+//! Raft's messages do not pass through a protobuf parser. Every field has a size limit, so no message can
+//! make a node allocate more than the message's own size.
 
 use crate::proposals::{Proposal, decode_room};
 use crate::wal::Witnessed;
@@ -11,7 +12,7 @@ use raft::eraftpb;
 #[derive(Debug, Clone, PartialEq)]
 pub enum Message {
     Raft(Box<eraftpb::Message>),
-    /// Proposals, sent to the node that the sender believes is the leader.
+    /// Proposals that are forwarded to the presumed leader.
     Forward(Vec<Proposal>),
     /// Receipt: the leader of `term` has accepted these proposals, which the receiver made in boot epoch `epoch`.
     Taken {
@@ -19,7 +20,7 @@ pub enum Message {
         epoch: BootEpoch,
         proposals: Vec<(Room, u64)>,
     },
-    /// Asks the leader of `term` for a lease. `applied` is what the sender has applied.
+    /// Asks the leader of `term` for a lease. `applied` is the sender's applied index.
     LeaseAsk {
         room: Room,
         term: Term,
@@ -73,7 +74,7 @@ pub enum Message {
 pub enum Sign {
     /// Entries for a follower.
     Append,
-    /// A follower has entries on its disk.
+    /// A follower acknowledges that entries are on its disk.
     AppendAck,
     VoteAsk,
     /// A vote for the receiver.
@@ -109,7 +110,8 @@ impl Message {
         }
     }
 
-    /// First and last index of the entries in this message, or the index that it confirms; `None` for other messages.
+    /// For an append, returns the indexes of its first and last entry. For an append acknowledgement or a
+    /// `Stable` message, both values are the confirmed index. Otherwise returns `None`.
     pub fn places(&self) -> Option<(Index, Index)> {
         let last = match (self.sign(), self) {
             (Sign::Append, Message::Raft(m)) => {

@@ -23,7 +23,8 @@ const SLOWEST_BYTES_PER_S: u64 = 8 << 20;
 /// Highest proposal number. No node reaches it between two restarts.
 const COUNTER_MAX: u64 = 1 << 62;
 
-/// How many later proposals to the same room may overtake one proposal: half of what the duplicate table remembers.
+/// Maximum number of later proposals to the same room that may overtake a proposal. This is half the size of
+/// the duplicate table's window.
 const OVERTAKEN_MAX: u64 = crate::verdicts::WINDOW / 2;
 
 /// An operation that is to be ordered by the log.
@@ -83,7 +84,7 @@ impl Proposal {
     }
 }
 
-/// Proposals packed into one entry of the log.
+/// Encodes a group of proposals as one log entry.
 pub(crate) fn pack(group: &[Proposal]) -> Vec<u8> {
     let mut w = Writer::with_capacity(16 + group.iter().map(Proposal::size).sum::<usize>());
     w.u8(1).varint(group.len() as u64);
@@ -91,7 +92,8 @@ pub(crate) fn pack(group: &[Proposal]) -> Vec<u8> {
     w.0
 }
 
-/// Returns the proposals as slices of the entry. The empty entry that begins a leader's term holds none.
+/// Decodes the proposals of a log entry without copying their bytes. The empty entry at the start of a
+/// leader's term has no proposals.
 pub(crate) fn unpack(entry: &Bytes) -> Result<Vec<Proposal>, codec::Error> {
     let mut group = Vec::new();
     each(entry, |id, op| group.push(Proposal { id, op: entry.slice_ref(op) }))?;
@@ -130,7 +132,7 @@ struct Waiting {
 enum Stage {
     /// The proposal was not sent yet.
     New,
-    /// The proposal was sent to this leader, in this term and at this time.
+    /// The proposal was sent. The fields are the receiving leader, its term, and the time of sending.
     Sent(Slot, Term, Mono),
     /// The proposal was sent, and then the connection broke. It may have arrived.
     Lost,
@@ -189,9 +191,9 @@ impl Origin {
         Some(waiting)
     }
 
-    /// Returns the proposals that must be sent to `leader` now: new ones, those that were sent to another leader or in
-    /// another term, and lost ones. A proposal counts as lost if no receipt came within `patience` plus the time that
-    /// the transfer may take.
+    /// Returns the proposals to send to `leader` now. A proposal is sent if it is new, was last sent to another
+    /// leader or in another term, or is lost. It counts as lost if no receipt arrived within `patience` plus the
+    /// allowed transfer time.
     pub fn hand_over(&mut self, leader: Slot, term: Term, now: Mono, patience: Duration) -> Vec<Proposal> {
         let patience = patience + self.longest_way(now, patience);
         let mut list = Vec::new();
@@ -215,7 +217,8 @@ impl Origin {
         list
     }
 
-    /// Time to allow for the transfer of all proposals that were sent and not taken yet; zero if none is late.
+    /// Returns the transfer time to allow for all sent but unconfirmed proposals. Returns zero if no proposal has
+    /// waited longer than `patience`.
     fn longest_way(&self, now: Mono, patience: Duration) -> Duration {
         let sent = || self.waiting.values().filter(|w| matches!(w.stage, Stage::Sent(..)));
         let late = |w: &Waiting| matches!(w.stage, Stage::Sent(_, _, at) if now.since(at) > patience);
@@ -226,7 +229,7 @@ impl Origin {
         Duration::from_micros(bytes as u64 * 1_000_000 / SLOWEST_BYTES_PER_S)
     }
 
-    /// Notes that `leader` took these proposals in `term`.
+    /// Records that `leader` confirmed receipt of these proposals in `term`.
     pub fn taken(&mut self, leader: Slot, term: Term, epoch: BootEpoch, names: &[(Room, u64)]) {
         for name in names.iter().filter(|_| epoch == self.epoch) {
             if let Some(waiting) = self.waiting.get_mut(name)
@@ -237,7 +240,7 @@ impl Origin {
         }
     }
 
-    /// Notes that the connection to this node broke, so proposals that were under way may be lost.
+    /// Records that the connection to `peer` broke, so proposals in flight may be lost.
     pub fn lost(&mut self, peer: Slot) {
         for waiting in self.waiting.values_mut() {
             if matches!(waiting.stage, Stage::Sent(to, ..) if to == peer) {
@@ -279,14 +282,15 @@ impl Origin {
     }
 }
 
-/// Rooms and numbers of the proposals that a leader has taken, keyed by the origin's slot and boot epoch.
+/// The proposals that a leader has received, each as a room and a number. The key is the proposing node's
+/// slot and boot epoch.
 pub(crate) type Receipts = BTreeMap<(Slot, BootEpoch), Vec<(Room, u64)>>;
 
-/// Maximum bytes per entry for all rooms together, except the store. This keeps a flood in another room from
-/// delaying SQL.
+/// Maximum bytes per log entry, shared by all rooms other than the SQL store. This keeps heavy load in those
+/// rooms from delaying SQL.
 const OTHERS_BYTES_MAX: usize = 64 << 10;
 
-/// The proposals that a leader has received and not put into the log yet. Those of one room keep their order.
+/// The proposals that a leader has received but not yet appended to the log. Order is preserved per room.
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
     rooms: [VecDeque<Proposal>; Room::ALL.len()],
@@ -354,7 +358,8 @@ impl Queue {
         }
     }
 
-    /// Drops all proposals, because this node no longer leads. The origins send them to the next leader.
+    /// Drops all proposals, because this node is no longer the leader. The proposing nodes will resend them to
+    /// the next leader.
     pub fn clear(&mut self) {
         *self = Queue::default();
     }

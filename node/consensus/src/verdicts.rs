@@ -27,7 +27,7 @@ pub enum Seen {
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 struct Origin {
     epoch: BootEpoch,
-    /// The verdicts of proposals up to this counter are forgotten.
+    /// Highest proposal number whose verdict has been forgotten.
     forgotten: u64,
     recent: BTreeMap<u64, Bytes>,
 }

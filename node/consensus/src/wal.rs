@@ -113,7 +113,7 @@ struct Segment {
     top: Index,
 }
 
-/// A segment that can be reused or removed once record `after` is on disk.
+/// An obsolete segment. It can be reused or removed once the record with sequence number `after` is on disk.
 #[derive(Debug, Clone)]
 struct Retired {
     file: u32,
@@ -128,23 +128,23 @@ pub struct Wal {
     member: MemberId,
     seed: Seed,
     segment_bytes: u64,
-    /// Number of times the log has been opened. After a tail was cut off, records from an earlier opening may
-    /// remain in the file; this number shows that they do not continue the log.
+    /// Number of times the log has been opened. Stale records may remain in a file after its tail was cut off;
+    /// recovery recognises them by their lower `life`.
     life: u32,
     /// The segments in use, oldest first. New records go into the last one.
     segments: Vec<Segment>,
     retired: Vec<Retired>,
-    /// Unused files of `segment_bytes` that can be reused.
+    /// Unused segment files of size `segment_bytes`, ready for reuse.
     spares: Vec<u32>,
     file_next: u32,
-    /// Sequence number and checksum of the last record that was written.
+    /// Sequence number (`sequence`) and checksum (`link`) of the last written record.
     sequence: u64,
     link: u32,
-    /// Sequence number of the last record that others may rely on: the last one that is not a mark.
+    /// Sequence number of the last record that other nodes may rely on. Mark records do not count.
     promised: u64,
-    /// Value of `promised` that the last mark recorded as being on disk.
+    /// The last mark record proves that the log is on disk up to this value of `promised`.
     marked: u64,
-    /// All records up to this one are on disk.
+    /// All records up to this sequence number are on disk.
     durable: u64,
     state: State,
 }
@@ -193,7 +193,7 @@ impl Wal {
         self.write(&[Body::Mark { witnesses }.draft()], ops);
     }
 
-    /// True if a mark would record something new, now or once everything is on disk.
+    /// True if there is new information for a mark record, either now or after the pending writes are synced.
     pub fn wants_mark(&self, witnesses: &Witnesses) -> bool {
         self.promised > self.marked || *witnesses != self.state.kept.witnesses
     }
@@ -241,8 +241,9 @@ impl Wal {
         locations.iter().map(read).collect()
     }
 
-    /// Empties the log after a snapshot was installed, so that it begins after `index`. Recovery returns `conf`, the
-    /// membership at that point in the caller's own encoding. The commit index becomes at least `index`.
+    /// Empties the log after a snapshot was installed, so that the log begins after `index`. The commit index
+    /// becomes at least `index`. `conf` is the membership at `index`, encoded by the caller; recovery returns it
+    /// unchanged.
     pub fn reset(&mut self, index: Index, term: Term, conf: Bytes, ops: &mut Vec<Op>) {
         let hard = self.state.kept.hard;
         let hard = HardState { commit: hard.commit.max(index), ..hard };
@@ -251,8 +252,8 @@ impl Wal {
         self.rebase((index, term), true, &kept, self.segments.len() - 1, ops);
     }
 
-    /// Removes the entries below `below`, and the segments that hold nothing else. `hard` and the boot epoch are
-    /// written again, because their old records may go too.
+    /// Removes all entries with an index less than `below`, and the segments that are then unused. Writes `hard`
+    /// and the boot epoch again, because their old records may be in a removed segment.
     pub fn cut(&mut self, below: Index, hard: HardState, ops: &mut Vec<Op>) {
         if below <= self.first() {
             return;
@@ -280,12 +281,12 @@ impl Wal {
         self.sequence
     }
 
-    /// Sequence number of the last record that others may rely on. Marks do not count.
+    /// Sequence number of the last record that other nodes may rely on. Mark records do not count.
     pub fn promised(&self) -> u64 {
         self.promised
     }
 
-    /// The newest known record of each other node's log, as of this node's last mark.
+    /// The newest known record in each peer's log, as stored in this node's last mark record.
     pub fn witnesses(&self) -> &Witnesses {
         &self.state.kept.witnesses
     }
@@ -297,7 +298,7 @@ impl Wal {
         self.durable = self.durable.max(sequence);
     }
 
-    /// Index of the first entry, or of the next one if the log is empty.
+    /// Index of the first entry. If the log is empty, the index that the next entry will get.
     pub fn first(&self) -> Index {
         self.state.base.0.next()
     }
@@ -307,7 +308,7 @@ impl Wal {
         self.state.last
     }
 
-    /// Index and term before the first entry.
+    /// Index and term of the entry just before the log's first entry.
     pub fn base(&self) -> (Index, Term) {
         self.state.base
     }
@@ -321,8 +322,7 @@ impl Wal {
         self.segments.iter().map(|segment| segment.used).sum()
     }
 
-    /// Writes one group as a contiguous range in each segment that it touches, and returns the
-    /// locations of its entries.
+    /// Writes a group of records, with one contiguous write per segment. Returns the locations of its entries.
     fn write(&mut self, drafts: &[record::Draft], ops: &mut Vec<Op>) -> Vec<Location> {
         self.release(ops);
         assert!(

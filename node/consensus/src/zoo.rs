@@ -1,41 +1,43 @@
 //! Planted bugs of replication. See [`plait_base::zoo`].
 
 plait_base::planted_bugs! {
-    /// Votes and acknowledgements leave before they are on disk.
+    /// Votes and acknowledgements are sent before the corresponding records are on disk.
     AckBeforeSync,
     /// A follower acknowledges entries whose write it has deferred.
     HeldAcknowledged,
-    /// The leader counts its own entry before its own disk has it.
+    /// The leader counts itself towards an entry's majority before the entry is on its disk.
     AckBeforeSecondSync,
-    /// The origin answers when the entry is committed, before it is applied on the answering node.
+    /// The proposing node answers as soon as the entry is committed, before applying it.
     AckBeforeApply,
-    /// Lease mutation a, writer's side: the origin answers a commit without waiting until it is stable.
+    /// Lease mutation (a), for writes: the proposing node acknowledges a commit before it is stable.
     AckBeforeStable,
-    /// Lease mutation a, reader's side: a read returns what is not stable yet.
+    /// Lease mutation (a), for reads: a read returns data that is not stable yet.
     ReadNotHeld,
-    /// Lease mutation b: a new leader does not wait for leases of its predecessor.
+    /// Lease mutation (b): a new leader does not wait for the previous leader's leases to expire.
     NewLeaderForgets,
-    /// Lease mutation c: a lease is granted without a heartbeat round after the request.
+    /// Lease mutation (c): the leader grants a lease request without first completing a new heartbeat round.
     NoHeartbeatRound,
-    /// Lease mutation d: the lease counts from the answer's arrival, not from the request.
+    /// Lease mutation (d): the lease period starts when the grant arrives, not when the request was sent.
     LeaseFromArrival,
-    /// Lease mutation f: a lease survives a restart.
+    /// Lease mutation (f): a lease survives a restart.
     LeaseSurvivesRestart,
-    /// Lease mutation g: the stable index rises past a node whose lease still runs.
+    /// Lease mutation (g): the stable index advances without waiting for a node that still holds a lease.
     StableTooEarly,
-    /// Lease mutation h: the leader considers a lease expired after L, not after L·(1 + d).
+    /// Lease mutation (h): the leader ignores clock drift d, and treats a lease of length L as expired after L
+    /// instead of L·(1 + d).
     DriftIgnored,
-    /// Lease mutation i: there is no floor, so a node serves reads before it has caught up.
+    /// Lease mutation (i): a lease has no floor (minimum applied index), so a node serves reads before it has
+    /// caught up.
     NoFloor,
-    /// Lease mutation j: the leader serves reads without a lease.
+    /// Lease mutation (j): the leader serves reads without a lease.
     LeaderReadsFreely,
-    /// Lease mutation k3: the clock stands still during a pause.
+    /// Lease mutation (k3): the clock stops during a pause.
     ClockStandsStill,
-    /// Lease mutation l: a leader grants leases before an entry of its own term is committed.
+    /// Lease mutation (l): a leader grants leases before an entry of its own term is committed.
     GrantsTooSoon,
-    /// Lease mutation p: the floor is what the leader has applied.
+    /// Lease mutation (p): a lease holder must catch up only to the leader's applied index, not its commit index.
     FloorIsApplied,
-    /// Lease mutation q: the floor is the stable index.
+    /// Lease mutation (q): a lease holder must catch up only to the stable index, not the leader's commit index.
     FloorIsStable,
     /// A lease is granted to every node that asks, however far it lags.
     GrantsToLaggards,
@@ -46,23 +48,23 @@ plait_base::planted_bugs! {
     WipedVotes,
     /// A proposal that arrives twice is applied twice.
     DuplicateApplied,
-    /// A damaged middle of the log is cut as if it were a torn tail.
+    /// Damage in the middle of the log is treated as a torn tail and cut off.
     MiddleCutAsTail,
-    /// The damaged end of the log is cut as a torn tail although a mark proves that it was on disk, and no
-    /// other node is asked.
+    /// Damage at the end of the log is cut off as a torn tail, although a mark record proves that this part was
+    /// on disk. No other node is consulted.
     MarkedEndCut,
     /// A node with an older copy of its directory is not recognised, and uses a boot epoch that it has used before.
     NameUsedTwice,
     /// Term and vote are not written to disk.
     VoteForgotten,
-    /// The log is cut at the newest checkpoint, not at the older one.
+    /// The log is truncated up to the newer of the two checkpoints, instead of the older one.
     CutAtNewest,
     /// A checkpoint stores the current state of each room, although some rooms have not applied the checkpoint's
     /// entry.
     PinnedApart,
     /// A read is answered before this node has applied its read index.
     IndexNotAwaited,
-    /// Every sixteenth entry ends the process that applies it.
+    /// Applying every sixteenth entry crashes the process.
     ApplyPanics,
     /// The checksum of a frame is not verified.
     FrameNotChecked,

@@ -64,7 +64,7 @@ impl Node {
     }
 }
 
-/// A file name typical of a cache.
+/// Returns a file name like those found in a cache directory.
 fn name(n: u64) -> Bytes {
     format!("mage---{n:08x}.php").into()
 }

@@ -105,7 +105,7 @@ impl Acl {
         self.classes().for_each(|(allowed, at)| *allowed = mode >> at & 7);
     }
 
-    /// The access list, and the mode, of a new inode in a directory with this default list.
+    /// Treats `self` as a directory's default ACL, and returns the ACL and mode that a new inode inherits.
     pub fn inherit(&self, mode: u16) -> (Acl, u16) {
         let mut access = self.clone();
         access.classes().for_each(|(allowed, at)| *allowed &= mode >> at & 7);

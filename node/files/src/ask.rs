@@ -10,7 +10,7 @@ use std::ops::Bound::{Excluded, Included};
 
 type Asked = Result<Answer, Errno>;
 
-/// The newest change that an answer shows.
+/// Seqno of the newest change that is reflected in an answer.
 struct Newest(Seqno);
 
 impl Newest {
@@ -161,7 +161,7 @@ impl Tree {
         self.pieces(ino, at, to).collect()
     }
 
-    /// The parts of a range, in order. Two holes never follow each other.
+    /// Returns the parts of a file range, in order. Adjacent holes are merged.
     fn pieces(&self, ino: Ino, at: u64, to: u64) -> impl Iterator<Item = Part> {
         let offset = Offset { ino, at };
         let first = self.tables.extents.last_at(self.visible, &Offset { ino, at: 0 }, &offset);

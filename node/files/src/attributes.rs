@@ -25,7 +25,7 @@ fn without_rights(mode: u16) -> u16 {
 }
 
 impl Tree {
-    /// Removes the capabilities of a file, and clears its set-user-id bits unless the process may keep them.
+    /// Removes a file's capabilities. Also clears its set-id bits, unless `keep_mode` is true.
     pub(crate) fn end_rights(&mut self, ino: Ino, keep_mode: bool) {
         let key = XattrKey { ino, name: CAPABILITIES.into() };
         self.tables.xattrs.remove(self.newest, &key);

@@ -73,7 +73,7 @@ fn number(r: &mut Reader<'_>) -> Result<u32, Error> {
     u32::try_from(n).map_err(|_| Error::TooLarge { what: "a number", got: n, max: u32::MAX.into() })
 }
 
-/// Reads one of a few choices, which are numbered from 0.
+/// Reads a zero-based index and returns that element of `all`.
 fn choice<T: Copy>(r: &mut Reader<'_>, what: &'static str, all: &[T]) -> Result<T, Error> {
     let tag = r.u8()?;
     all.get(usize::from(tag)).copied().ok_or(Error::Tag { what, tag: tag.into() })
@@ -314,7 +314,7 @@ pub(crate) fn decode_answer(bytes: &[u8]) -> Result<Result<Answer, Errno>, Error
     Ok(answer)
 }
 
-/// The part of an operation that the hash chain contains: all but the content.
+/// Returns the bytes of an operation that go into the hash chain: everything except the file content.
 pub(crate) fn chained<'a>(op: &'a [u8], change: &Change) -> &'a [u8] {
     let content = match change {
         Change::Write { data, .. } => data.bytes.as_ref().map_or(0, Bytes::len),

@@ -11,12 +11,11 @@ use crate::rows::{Extent, File, Inode, Node, Offset};
 use crate::tree::{Done, Tree, Uses, spend};
 use crate::zoo::{self, Bug};
 
-/// Largest file, as in Linux.
+/// Maximum file size, the same as in Linux.
 const FILE_BYTES_MAX: u64 = i64::MAX as u64;
 /// Maximum size of a reserved extent. A longer reserved range is split into several extents.
 const RESERVED_BYTES_MAX: u64 = 1 << 30;
-/// The limit on extents is the limit on files times this factor. Extents are limited because each needs
-/// memory.
+/// The tree may hold this number of extents per allowed file, on average. The limit bounds memory use.
 const EXTENTS_FOR_FILE: u64 = 4;
 
 fn file_of(inode: &Inode) -> Result<&File, Errno> {
@@ -138,7 +137,7 @@ impl Tree {
         done
     }
 
-    /// Bytes of a range that are not holes, and how many of them are only reserved.
+    /// Returns two byte counts for a range: all bytes outside holes, and those that are reserved but not written.
     fn stored_in(&self, ino: Ino, from: u64, to: u64) -> (u64, u64) {
         let (mut stored, mut reserved, mut to) = (0, 0, to);
         while let Some((at, extent)) = self.last_in(ino, from, to) {
@@ -240,8 +239,8 @@ impl Tree {
         self.attr(ino)
     }
 
-    /// Fails if there is no space to reserve the holes in a range. With `all`, the parts that now hold content
-    /// must be reserved too. Their chunks do not count as freed, because other files may share them.
+    /// Checks that there is enough space to reserve the holes in a range, or the whole range if `all` is true.
+    /// Replaced chunks do not count as free space, because other files may share them.
     fn can_reserve(&self, ino: Ino, from: u64, to: u64, all: bool) -> Result<(), Errno> {
         self.has_extents()?;
         let (bytes, bytes_max) = (self.facts.bytes, self.facts.bounds.bytes);
@@ -275,8 +274,7 @@ impl Tree {
         done
     }
 
-    /// Finds the extent or hole that contains byte `at`. Returns the part from `at` to its end, but not beyond
-    /// `to`.
+    /// Returns the rest of the extent or hole that contains byte `at`, limited to the range `at..to`.
     fn next_part(&self, ino: Ino, at: u64, to: u64) -> (u64, Option<Extent>) {
         if let Some((start, extent)) = self.last_in(ino, at, at + 1) {
             let bytes = (start + u64::from(extent.bytes)).min(to) - at;

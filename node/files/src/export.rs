@@ -10,7 +10,7 @@ use plait_base::codec::{Error, Reader, Writer};
 use plait_base::room::{Checkpointed, Chunk};
 use plait_base::{Bytes, Digest, FORMAT, Seqno, SetHash};
 
-/// A chunk of an export that is being filled. It is full when it has `bytes_max` bytes, or when the budget is used up.
+/// Builds one chunk of an export. The chunk is full at `bytes_max` bytes, or when the work budget runs out.
 pub(crate) struct Filling<'a> {
     rows: Vec<(Bytes, Option<Bytes>)>,
     bytes: usize,

@@ -38,7 +38,7 @@ impl Tree {
         if present == (Life { number: life, ended: false }) { Ok(()) } else { Err(Errno::Io) }
     }
 
-    /// The locks of one kind that begin at or before this byte.
+    /// Returns the file's locks of one kind (`flock` or `fcntl`) that start at or before byte `to`.
     fn locks(&self, ino: Ino, flock: bool, to: u64) -> impl Iterator<Item = Lock> {
         let all = self.tables.locks.range(first_lock(ino, flock, 0)..);
         let same = all.take_while(move |(key, _)| key.ino == ino && key.flock == flock && key.from <= to);

@@ -1,6 +1,6 @@
-//! Changes of the tree, as the log carries them.
+//! Changes to the file tree, as stored in the log.
 //!
-//! A change that was proposed by any node has the same result on all nodes, or the same error.
+//! A change has the same result or error on all nodes, no matter which node proposed it.
 
 use crate::api::{Chunk, Ino, Kind, Lock, Time};
 use plait_base::{Bytes, Slot};
@@ -8,10 +8,10 @@ use plait_base::{Bytes, Slot};
 /// One operation of the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Op {
-    /// Wall-clock time on the proposing node. A file's times never go backwards because of this value.
+    /// Wall-clock time on the proposing node. Even if that clock is behind, file times do not go backwards.
     pub time: Time,
-    /// For a change made under a lock: the node, and its session that holds the lock. If that session has ended,
-    /// nothing changes, and the answer is `Io`.
+    /// Set if the change is made under a lock: the node and session that hold the lock. If that session has
+    /// ended, the change fails with `Io` and has no effect.
     pub life: Option<(Slot, u32)>,
     pub change: Change,
 }
@@ -20,14 +20,14 @@ pub struct Op {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Data {
     pub chunk: Chunk,
-    /// The chunk's bytes, if they are small enough for the log. Otherwise two nodes had stored them before the operation was
-    /// proposed, and the third one fetches them.
+    /// The chunk's bytes, or `None` if the chunk is too large for the log. A large chunk is stored on two nodes
+    /// before the operation is proposed, and the third node fetches it.
     pub bytes: Option<Bytes>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
-    /// Makes a new inode with this name. Answered with its attributes, as all changes of an inode are.
+    /// Creates an inode with the given name. Like all inode changes, it returns the inode's attributes.
     Create {
         parent: Ino,
         name: Bytes,
@@ -63,8 +63,8 @@ pub enum Change {
         ino: Ino,
         set: SetAttr,
     },
-    /// Writes at an offset, or (with `None`) at the end of the file as it is when the change is applied. Answered
-    /// with the offset just after the written bytes.
+    /// Writes at the given offset. If the offset is `None`, appends to the file when the change is applied.
+    /// Returns the offset just after the written bytes.
     Write {
         ino: Ino,
         at: Option<u64>,
@@ -101,12 +101,12 @@ pub enum Change {
         ino: Ino,
         lock: Lock,
     },
-    /// Releases what this owner has locked in the range. `exclusive` has no meaning.
+    /// Releases the owner's locks in the range. `exclusive` is ignored.
     Unlock {
         ino: Ino,
         lock: Lock,
     },
-    /// No process on this node has these removed files open any more.
+    /// Reports that all processes on a node have closed these removed files.
     Closed {
         slot: Slot,
         life: u32,
@@ -144,13 +144,13 @@ pub enum Rename {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Allocate {
-    /// Reserves space, and lets the file grow if it must.
+    /// Reserves space, and extends the file if necessary.
     Grow = 0,
     /// Reserves space without changing the file's size.
     Keep = 1,
-    /// Makes a hole. The size stays.
+    /// Punches a hole without changing the file's size.
     Hole = 2,
-    /// Makes a range of zeros, and lets the file grow if it must.
+    /// Zeroes a range, and extends the file if necessary.
     Zero = 3,
     /// Makes a range of zeros without changing the file's size.
     ZeroKeep = 4,

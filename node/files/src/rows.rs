@@ -34,7 +34,7 @@ pub(crate) enum Node {
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct File {
     pub size: u64,
-    /// Bytes that are not holes.
+    /// Size in bytes, excluding holes.
     pub stored: u64,
 }
 
@@ -134,7 +134,7 @@ pub(crate) struct Held {
     pub to: u64,
 }
 
-/// Key of a removed inode. The inode is kept until all slots in the row's value have closed it.
+/// Key of a removed inode. The row's value lists the nodes that must close the inode before it can be freed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Removed(pub Ino);
 
@@ -158,7 +158,7 @@ impl FromIterator<Slot> for Slots {
     }
 }
 
-/// Numbers in keys are big-endian, so that the encoded keys have the same order.
+/// Reads a big-endian number. Keys use big-endian so that encoding preserves their sort order.
 fn big(r: &mut Reader<'_>) -> Result<u64, Error> {
     Ok(u64::from_be_bytes(r.raw(8)?.try_into().expect("eight bytes")))
 }

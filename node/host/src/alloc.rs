@@ -9,11 +9,11 @@
 use libmimalloc_sys as mi;
 use std::alloc::{GlobalAlloc, Layout};
 
-/// See the module's documentation.
+/// The global allocator: a thin wrapper around mimalloc. See the module's documentation.
 pub struct Allocator;
 
-/// Every block of at least this size is aligned to this size, in bytes (`MI_MAX_ALIGN_SIZE` in mimalloc's
-/// `types.h`).
+/// mimalloc's default alignment in bytes (`MI_MAX_ALIGN_SIZE` in its `types.h`). Smaller blocks may have a
+/// smaller alignment.
 const ALIGNED: usize = 16;
 
 /// Blocks of at least this size are zeroed by the kernel, page by page on first use. mimalloc would zero the
@@ -35,7 +35,7 @@ unsafe impl GlobalAlloc for Allocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let (size, align) = (layout.size(), layout.align());
-        // SAFETY: the functions take numbers only.
+        // SAFETY: these functions take only integers, no pointers.
         unsafe { if plain(size, align) { mi::mi_malloc(size) } else { mi::mi_malloc_aligned(size, align) } }
             .cast()
     }
@@ -53,7 +53,7 @@ unsafe impl GlobalAlloc for Allocator {
                 block
             };
         }
-        // SAFETY: the functions take numbers only.
+        // SAFETY: these functions take only integers, no pointers.
         unsafe { if plain(size, align) { mi::mi_zalloc(size) } else { mi::mi_zalloc_aligned(size, align) } }
             .cast()
     }
@@ -79,10 +79,10 @@ unsafe impl GlobalAlloc for Allocator {
     }
 }
 
-/// Fills a block with zeros without using memory for them.
+/// Zeroes a block without making its pages resident in memory.
 ///
 /// # Safety
-/// The caller owns the block, which has this size.
+/// The caller must own the block, and the block must be `size` bytes long.
 unsafe fn clear(block: *mut u8, size: usize) {
     let head = block.addr().next_multiple_of(PAGES) - block.addr();
     let pages = (size - head) / PAGES * PAGES;

@@ -17,12 +17,12 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-/// How long to wait until the other two nodes serve. Three nodes that start together need a moment.
+/// How long to wait for the other two nodes to be ready. They may still be starting.
 const OTHERS_WAIT_MAX: Duration = Duration::from_secs(15);
 const ASK_MAX: Duration = Duration::from_secs(2);
 const ASK_AGAIN: Duration = Duration::from_millis(200);
 
-/// Moves the node's state aside if both other nodes can replace it.
+/// Moves the node's state aside, provided that both other nodes are serving and can supply a new copy.
 pub fn reseed(config: &Config, why: String) -> Exit {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,

@@ -22,7 +22,7 @@ use std::time::Duration;
 
 /// Stack of the thread that reads standard input, in bytes.
 const LIFELINE_STACK_BYTES: usize = 64 << 10;
-/// Time between two checks whether a forced recovery is complete.
+/// Polling interval while waiting for a forced recovery to complete.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
 /// One node of a Plait cluster. `plait up` starts three of them.
@@ -130,7 +130,7 @@ fn read_config(path: Option<&Path>, sets: &[String]) -> Result<Config, Exit> {
 
 fn show(text: &str) -> Exit {
     match std::io::stdout().write_all(text.as_bytes()) {
-        // The reader has closed the pipe, as `head` does.
+        // The reader has closed the pipe, as the Unix `head` command does.
         Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Exit::Done,
         Err(error) => Exit::Environment(format!("standard output: {error}")),
         Ok(()) => Exit::Done,
@@ -193,7 +193,7 @@ fn init(config: &Config) -> Exit {
     }
 }
 
-/// Opens the files as a node does at start, and prints the positions they reach as one JSON document. Changes
+/// Opens the node's files as at startup, and prints their log positions as one JSON document. Changes
 /// nothing.
 fn check(config: &Config) -> Exit {
     let opened = (|| {
@@ -220,7 +220,7 @@ fn check(config: &Config) -> Exit {
     show(&format!("{document}\n"))
 }
 
-/// Opens the files of the log, the checkpoints, and the contents of files.
+/// Opens the storage for the log, the checkpoints and the file contents.
 fn open_disks(
     config: &Config,
     no_sync: bool,
@@ -238,8 +238,8 @@ fn open_disks(
     Ok((files, checkpoints, contents))
 }
 
-/// Switches on the planted bug that `PLAIT_ZOO` names, in a build that has planted bugs. Returns true for `NoSync`,
-/// which is a bug of the disk; the others are in the machine.
+/// Enables the planted bug named in `PLAIT_ZOO`, if this build has planted bugs. Returns true for `NoSync`,
+/// the only bug that is in the disk code rather than in the state machine.
 fn release_bug() -> bool {
     #[cfg(feature = "zoo")]
     if let Ok(name) = std::env::var("PLAIT_ZOO") {
@@ -351,7 +351,8 @@ async fn watch_signals(doors: Doors) {
     }
 }
 
-/// Stops the node when its forced recovery is complete: the lost members are removed for good, and the node serves.
+/// Stops the node once its forced recovery is complete, that is, once the lost members are permanently
+/// removed and the node is serving.
 async fn end_when_alone(doors: Doors, answer_timeout: Duration) {
     loop {
         match plait_host::edge::http::ask(&doors, answer_timeout, Control::Account).await {
@@ -364,7 +365,8 @@ async fn end_when_alone(doors: Doors, answer_timeout: Duration) {
     }
 }
 
-/// Stops the node when standard input ends, because its parent has ended then. The line `keep` turns this off.
+/// Stops the node when standard input is closed, which means that the parent process has exited. The input
+/// line `keep` disables this.
 fn watch_lifeline(doors: Doors) {
     let watch = move || {
         for line in std::io::stdin().lines() {
@@ -402,7 +404,7 @@ fn log_to(lines: &Lines, directives: &str) {
         .init();
 }
 
-/// Adds a line with details and backtrace to the event log when a thread panics, besides the usual text.
+/// Installs a panic hook that also writes the panic's details and backtrace to the event log.
 fn note_panics(config: &Config, lines: &Lines) {
     let (lines, slot) = (lines.clone(), config.slot);
     let usual = std::panic::take_hook();

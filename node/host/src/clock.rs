@@ -1,13 +1,12 @@
-//! The clock of a node: the kernel's clock in a real process, tokio's simulated clock in a test of several
-//! nodes.
+//! A node's clock: the kernel's clock in a real process, or tokio's simulated clock in multi-node tests.
 //!
-//! The time of an input is read after the input is taken, never before. With an older time, a lease would be
-//! used for too long.
+//! Always read the clock after receiving an input, never before. With an outdated time, the node could use an
+//! expired lease.
 
 use crate::sys;
 use plait_base::{Mono, Now, Wall};
 
-/// The two clocks of one node.
+/// A node's monotonic clock and wall clock.
 pub trait Clock {
     fn now(&self) -> Now;
 }
@@ -44,7 +43,8 @@ pub struct Simulated {
 }
 
 impl Simulated {
-    /// Makes a clock that shows `wall_us` now. Its monotonic time starts at one second, because 0 means "at once".
+    /// Creates a clock whose wall time starts at `wall_us`. Monotonic time starts at one second, because a
+    /// deadline of 0 means "immediately".
     pub fn starting_at(wall_us: i64) -> Simulated {
         Simulated { origin: tokio::time::Instant::now(), wall_us }
     }

@@ -27,9 +27,9 @@ pub struct Config {
     pub cluster: ClusterId,
     pub slot: Slot,
     pub data_dir: PathBuf,
-    /// Seed of the random numbers for faults and for pauses before reconnecting. 0: made from the cluster's id.
+    /// Random seed for injected faults and reconnect delays. If 0, the seed is derived from the cluster id.
     pub seed: u64,
-    /// Factor for tick, lease and the times that depend on them.
+    /// Multiplier for the tick interval, the lease length and the time-outs that depend on them.
     pub timing_scale: u32,
     /// True if a power cut can be simulated: writes stay in memory until they are synced.
     pub power: bool,
@@ -83,7 +83,7 @@ impl<T: Default> Default for PerDoor<T> {
     }
 }
 
-/// Panics if nodes serve no door of that name.
+/// Panics if there is no door with the given name.
 impl<T> std::ops::Index<&str> for PerDoor<T> {
     type Output = T;
     fn index(&self, name: &str) -> &T {
@@ -97,7 +97,7 @@ impl<T> std::ops::IndexMut<&str> for PerDoor<T> {
     }
 }
 
-/// PEM files with which nodes on different machines prove their identity. Empty without `https://`.
+/// PEM files that authenticate nodes on different machines. The paths are empty if no peer uses `https://`.
 #[derive(Debug, Clone, Default)]
 pub struct Tls {
     /// The certificate of the cluster's authority.
@@ -110,14 +110,14 @@ pub struct Tls {
 
 #[derive(Debug, Clone)]
 pub struct Cache {
-    /// Addresses of two ports of each node: one that leads to the primary, and one that reads the node's own copy.
+    /// Each node's two cache addresses: `primaries` forwards to the primary, and `replicas` reads the local copy.
     pub primaries: [String; 3],
     pub replicas: [String; 3],
     /// True if clients must log in as the user `default` with `password`. `CONFIG SET requirepass` and ACL can
     /// change the password later.
     pub auth: bool,
     pub password: String,
-    /// True if the cache follows the rules of Redis with Sentinel, for lessons.
+    /// True if the cache behaves like Redis with Sentinel. Meant for teaching.
     pub classic: bool,
 }
 
@@ -128,7 +128,7 @@ pub struct Files {
     pub mount: bool,
     /// The mount point. If empty, the files are not mounted.
     pub directory: PathBuf,
-    /// How long the system may use names and attributes without asking the node again.
+    /// How long the kernel may cache names and attributes without asking the node again.
     pub cache: Duration,
 }
 
@@ -140,7 +140,7 @@ pub struct Sql {
     pub users: BTreeMap<String, String>,
 }
 
-/// Limits and times of the process around the state machine.
+/// Limits and time-outs of the host process that runs the state machine.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Host {
     pub inbox_max: usize,
@@ -212,12 +212,12 @@ impl Default for Host {
 /// File descriptors that connections may not use. They are reserved for the log, the checkpoints, the peers
 /// and the process itself.
 const FILES_KEPT: u64 = 256;
-/// A door's connection limit is never lowered below this number, but it may be configured lower.
+/// Minimum for a door's connection limit when it is lowered automatically. Users may configure a lower limit.
 const CONNECTIONS_LEAST: usize = 8;
 
 impl Host {
-    /// Lowers the bounds on connections, so that they can't use up the open files that the log needs. `files` is the
-    /// number of open files that the process may have. Returns true if a bound was lowered.
+    /// Lowers the connection limits so that enough file descriptors remain for the log. `files` is the process's
+    /// limit on open files. Returns true if any connection limit was lowered.
     pub fn fit(&mut self, files: u64) -> bool {
         let beside = FILES_KEPT + (crate::node::STRANGERS_MAX + crate::edge::mysql::REFUSALS_MAX) as u64;
         let free = files.saturating_sub(beside);
@@ -229,7 +229,7 @@ impl Host {
         if wanted <= free {
             return false;
         }
-        // The largest bounds are lowered first, all to the same number. Smaller ones stay as they were configured.
+        // Find one cap for all limits. Limits above the cap are lowered to it; the rest keep their configured value.
         let mut sorted: Vec<u64> = bounds.iter().map(|max| **max as u64).collect();
         sorted.push(admin);
         sorted.sort_unstable();
@@ -327,7 +327,7 @@ impl Config {
     /// Sets one key from text.
     pub fn set(&mut self, key: &str, value: &str, origin: &'static str) -> Result<(), Error> {
         if let Some(user) = key.strip_prefix("sql.users.").filter(|user| !user.is_empty()) {
-            // The first user that is set replaces the default one.
+            // The first configured user replaces the default user.
             if self.origin.insert("sql.users", origin).is_none() {
                 self.sql.users.clear();
             }
@@ -434,7 +434,7 @@ fn flatten(prefix: &str, table: &toml::Table, out: &mut Vec<(String, String)>) {
     }
 }
 
-/// Finds the known key that is most similar to this one. `None`: none is similar enough.
+/// Returns the known key most similar to `key`, or `None` if no key is similar enough.
 fn nearest(key: &str) -> Option<String> {
     let last = |key: &str| key.rsplit('.').next().unwrap_or(key).to_owned();
     KNOBS

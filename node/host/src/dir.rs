@@ -19,8 +19,8 @@ pub fn unfit(dir: &Path, error: &io::Error) -> Exit {
     Exit::Environment(format!("the data directory {} can't be used: {error}; {next}", dir.display()))
 }
 
-/// Makes the directory if it is missing, closes it to other users, and locks it. The lock is released when the returned
-/// file is dropped.
+/// Creates the directory if necessary, makes it private to this user, and locks it. Dropping the returned
+/// file releases the lock.
 pub fn open(dir: &Path) -> Result<fs::File, Exit> {
     fs::create_dir_all(dir)
         .and_then(|()| fs::set_permissions(dir, fs::Permissions::from_mode(0o700)))

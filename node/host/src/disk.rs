@@ -63,7 +63,7 @@ impl Report {
 pub struct Figures {
     /// Number of calls of fdatasync and fsync.
     pub syncs: u64,
-    /// Groups of `Persist`s that became durable together.
+    /// Number of batches written. The `Persist`s in a batch become durable together.
     pub groups: u64,
     pub persists: u64,
     pub bytes: u64,
@@ -75,11 +75,11 @@ pub struct Figures {
 
 /// The files of the write-ahead log.
 pub trait Files: Send {
-    /// The files as they are at the start. To be read before the first `submit`.
+    /// Returns the files as found at startup. Read them before the first `submit`.
     fn stored(&self) -> &dyn disk::Disk;
     /// Queues a write. It is reported as `Persisted` or `DiskFailed`, in order.
     fn submit(&mut self, persist: disk::Persist);
-    /// Queues a read. It is reported as `Read`, and is done before everything that is submitted after it.
+    /// Queues a read. The read runs before any later submission, and its result is reported as `Read`.
     fn read_range(&mut self, read: disk::Read);
     fn figures(&self) -> Figures;
     /// Simulates a power cut: unsynced changes are lost, in whole or in part, and the process ends. Returns an
@@ -91,7 +91,7 @@ pub trait Files: Send {
 
 /// Storage for the two generations of checkpoints.
 pub trait Checkpoints: Send {
-    /// The checkpoints as they are at the start. To be read before the first `submit`.
+    /// Returns the checkpoints as found at startup. Read them before the first `submit`.
     fn stored(&self) -> &dyn kv::Kv;
     fn submit(&mut self, op: kv::Op);
     /// Closes the storage. A generation that is not finished is invalid.
@@ -100,7 +100,7 @@ pub trait Checkpoints: Send {
 
 /// Storage for the contents of files.
 pub trait Contents: Send {
-    /// The chunks as they are at the start. To be read before the first `submit`.
+    /// Returns the chunks as found at startup. Read them before the first `submit`.
     fn stored(&self) -> &dyn base::Contents;
     fn submit(&mut self, op: base::Op);
     fn reader(&self) -> Arc<dyn ReadContents>;
@@ -111,7 +111,7 @@ pub trait Contents: Send {
     fn close(&mut self);
 }
 
-/// Reads contents, on any thread.
+/// Read access to file contents, usable from any thread.
 pub trait ReadContents: Send + Sync {
     /// Fills `out` with the chunk's bytes, starting at offset `from`. Returns false if the chunk is missing or
     /// damaged.

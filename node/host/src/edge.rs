@@ -1,6 +1,7 @@
-//! The doors of a node. Each translates a protocol into requests for the machine, and the machine's answers back.
+//! The doors (listening ports) of a node. Each door translates between a protocol and the machine's requests
+//! and answers.
 //!
-//! The doors for clients are rows of `plait_proto::doors`. Each has a file here with a function `serve`.
+//! The client doors are listed in `plait_proto::doors`. Each has a submodule here with a `serve` function.
 
 pub mod accept;
 pub mod admin;
@@ -21,7 +22,7 @@ use crate::net::Net;
 use accept::Door;
 use tokio::task::JoinSet;
 
-/// Everything that a door for clients may need of its node.
+/// The parts of a node that its client doors can use.
 pub struct Shared<'a> {
     pub config: &'a Config,
     /// The queues of requests to the machine.

@@ -18,7 +18,7 @@ fn build() -> io::Result<String> {
     Ok(Digest::of(&[&bytes]).to_string())
 }
 
-/// Records durably that applying this entry ended the process.
+/// Records durably that applying entry `index` crashed the process.
 pub fn note(dir: &Path, index: u64) -> io::Result<()> {
     let mut file = fs::OpenOptions::new().create(true).append(true).open(dir.join(FILE))?;
     writeln!(file, "{} {index}", build()?)?;
@@ -26,7 +26,7 @@ pub fn note(dir: &Path, index: u64) -> io::Result<()> {
     fs::File::open(dir)?.sync_all()
 }
 
-/// Returns the entry that ended this build's process twice in a row. `None`: there is none.
+/// Returns the log entry that has crashed this build twice in a row, if any.
 pub fn refused(dir: &Path) -> io::Result<Option<Index>> {
     match fs::read_to_string(dir.join(FILE)) {
         Ok(text) => Ok(twice(&text, &build()?)),

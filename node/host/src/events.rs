@@ -1,7 +1,7 @@
-//! Events of this node. State events go to a file and to memory, flow events only to memory.
+//! Records this node's events.
 //!
-//! State events are few (roles, leases, checkpoints) and all are written. Flow events occur in every transaction. They
-//! are kept as values, and become text only when somebody asks for them.
+//! *State events* (roles, leases, checkpoints) are rare. They are kept in memory and all written to a file.
+//! *Flow events* occur in every transaction. They are kept only in memory, and formatted only on request.
 
 use crate::lines::Lines;
 use plait_base::{Now, Slot, Wall};
@@ -69,7 +69,7 @@ pub struct Events {
 }
 
 impl Events {
-    /// `lines`: the writer of the event file. `None` in a simulation.
+    /// `lines` writes the event file; it is `None` in a simulation.
     pub fn new(node: Slot, ring_max: usize, flow_bytes_max: usize, lines: Option<Lines>) -> Events {
         Events {
             node,
@@ -93,7 +93,7 @@ impl Events {
         self.shift_us = shift_us;
     }
 
-    /// Removes the shift from a time.
+    /// Subtracts the injected clock shift from a time.
     fn unshifted(&self, now: Now) -> Now {
         Now { wall: Wall(now.wall.0.saturating_sub(self.shift_us)), ..now }
     }
@@ -120,7 +120,7 @@ impl Events {
         }
     }
 
-    /// Adds an event of the host itself, such as a fault that was set.
+    /// Records an event that comes from the host rather than the machine, such as an injected fault.
     pub fn note(&mut self, now: Now, name: &str, fields: Vec<(&'static str, String)>) {
         self.position += 1;
         let line: Arc<str> = line(self.node, Some(self.position), self.unshifted(now), name, fields).into();
@@ -130,7 +130,7 @@ impl Events {
         self.ring.push(self.position, line);
     }
 
-    /// Writes the list of undone cache writes to a file beside the event log.
+    /// Writes the list of rolled-back cache writes to a file beside the event log.
     pub fn keep_loss(&self, loss: plait_replica::cache::Loss) {
         if let Some(lines) = &self.lines {
             lines.loss(loss);

@@ -16,14 +16,15 @@ pub enum Exit {
     WrongState(String),
     /// The command would lose data, and the user has not accepted that.
     Refused(String),
-    /// The data directory was deleted or replaced while the node ran. The program that starts the node again must check
-    /// what is there now: an empty directory may join only if both other nodes have their data.
+    /// The data directory was deleted or replaced while the node was running. Check the directory before
+    /// restarting the node: if it is empty, the node may join only if both other nodes still have their data.
     DirectoryGone(String),
-    /// The state differs from the other nodes'. It was moved aside, so at its next start the node joins with no data.
+    /// This node's state differs from that of the other nodes. The state was moved aside, so the node will rejoin
+    /// with no data at its next start.
     Reseed(String),
     /// A broken invariant, which is a defect of Plait.
     Bug(String),
-    /// A broken invariant at an entry of the log. Every start would reach this entry again and fail.
+    /// Applying a log entry broke an invariant. Every restart would fail at the same entry.
     BadEntry { index: u64, why: String },
 }
 

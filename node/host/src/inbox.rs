@@ -50,10 +50,10 @@ pub enum Asked {
     },
 }
 
-/// Destination of an answer, with the numbers that identify the request there.
+/// The channel for an answer, plus the `id` and `lane` that identify the request to the receiver.
 #[derive(Debug)]
 pub struct ReplyTo {
-    /// Unbounded, but it never holds more than one answer for each request and one hang-up for each session.
+    /// This channel is unbounded, but holds at most one answer per request and one `Hangup` per session.
     pub to: mpsc::UnboundedSender<Answer>,
     pub id: u64,
     pub lane: u32,
@@ -163,7 +163,7 @@ impl Doors {
         SessionId(self.sessions.fetch_add(1, Relaxed) + 1)
     }
 
-    /// Refuses new requests from now on. Those under way are answered.
+    /// Refuses new requests from now on. Requests in flight are still answered.
     pub fn drain(&self) {
         self.draining.send_replace(true);
     }
@@ -289,7 +289,7 @@ impl From<Arrival> for Input {
 }
 
 impl TryFrom<Done> for Input {
-    /// The data directory is gone, for this reason. The node must end.
+    /// The error describes how the data directory was lost. The node must stop.
     type Error = String;
 
     fn try_from(done: Done) -> Result<Input, String> {

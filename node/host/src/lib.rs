@@ -1,7 +1,8 @@
-//! Connects the pure state machine to the real world: sockets, files and clocks. No other crate of a node has these.
+//! Connects the pure state machine to the real world. This is the only node crate that uses sockets, files
+//! and clocks.
 //!
-//! This is a library, so that a test can run three nodes over a simulated network. The binary `plait-node` runs one
-//! node over the real network.
+//! It is a library so that a test can run three nodes over a simulated network. The binary `plait-node` runs
+//! one node over the real network.
 
 #[cfg(all(feature = "zoo", not(debug_assertions)))]
 compile_error!("planted bugs (feature zoo) are refused in a build without debug assertions");

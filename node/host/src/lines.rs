@@ -10,18 +10,18 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 
-/// Largest number of lines that wait. Further lines are dropped and counted.
+/// Maximum number of queued lines. Further lines are dropped and counted.
 const WAITING_MAX: usize = 8192;
 const STACK_BYTES: usize = 128 << 10;
 
 enum Message {
-    /// For `events.ndjson`.
+    /// A line for the file `events.ndjson`.
     Event(String),
-    /// For `undecided-TERM` or `discarded-TERM`.
+    /// Rolled-back cache writes, to be listed in the file `undecided-TERM` or `discarded-TERM`.
     Loss(Loss),
-    /// For standard error.
+    /// A log line for standard error.
     Log(Vec<u8>),
-    /// Answered when everything before it is written.
+    /// A flush request. It is answered once all earlier lines are written.
     Flush(SyncSender<()>),
 }
 
@@ -40,7 +40,8 @@ pub struct Rotation {
 }
 
 impl Lines {
-    /// Starts the thread. `events` is the path of the event file with its bounds. `None`: events are not written.
+    /// Starts the writer thread. `events` gives the event file's path and rotation limits; with `None`, events
+    /// are not written.
     pub fn start(events: Option<(&Path, Rotation)>) -> io::Result<(Lines, JoinHandle<()>)> {
         let (messages, receiver) = sync_channel(WAITING_MAX);
         let file = events.map(|(path, rotation)| Rotated::open(path, rotation)).transpose()?;
@@ -113,8 +114,8 @@ fn write(mut file: Option<Rotated>, messages: Receiver<Message>) {
     }
 }
 
-/// Lists undone writes in a file beside `events`. Once the loss is certain, the file of discarded writes
-/// replaces the file of undecided writes.
+/// Lists rolled-back cache writes in a file beside `events`. The file is `undecided-TERM` at first, and is
+/// replaced by `discarded-TERM` once the writes are certainly lost.
 fn write_loss(events: &Path, loss: &Loss) -> io::Result<()> {
     let [undecided, discarded] =
         ["undecided", "discarded"].map(|name| events.with_file_name(format!("{name}-{}", loss.term)));

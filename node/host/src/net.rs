@@ -1,4 +1,5 @@
-//! The network as the host uses it: listen, accept, connect. A process uses real sockets, a test simulated ones.
+//! The host's network interface: listen, accept and connect. Sockets are real in a process and simulated in
+//! tests.
 
 use plait_proto::local;
 use socket2::{SockRef, TcpKeepalive};
@@ -12,7 +13,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream, UnixStream};
 
-/// A kind of network. Addresses are text, resolved when they are used.
+/// A real or simulated network. Addresses are strings, and are resolved on use.
 pub trait Net: Clone + Send + Sync + 'static {
     type Stream: AsyncRead + AsyncWrite + Unpin + Send + 'static;
     type Listener: Send + Sync + 'static;

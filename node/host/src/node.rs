@@ -30,7 +30,7 @@ use tokio::task::JoinSet;
 use tonic::transport::Server;
 use tonic::transport::server::Router;
 
-/// Number of rounds that other tasks get when the node ends, so that the last answers reach their sockets.
+/// How often a stopping node yields to other tasks, so that they can write the last answers to their sockets.
 const LAST_ROUNDS: usize = 64;
 
 /// Largest number of connections from other nodes that have not identified themselves yet.
@@ -59,7 +59,7 @@ pub struct Queued {
     pub asked: mpsc::Receiver<Asked>,
 }
 
-/// Makes the queues of a node before the node itself, so that a signal can already be sent.
+/// Creates a node's queues before the node exists, so that an early signal is not lost.
 pub fn doors(config: &Config) -> (Doors, Queued) {
     let (doors, control, asked) = crate::inbox::doors(config.host.inbox_max);
     (doors, Queued { control, asked })
@@ -221,13 +221,13 @@ pub async fn run<N: Net>(config: Config, world: World<N>, doors: Doors, queued: 
 /// Everything that a node has on disk.
 pub type Disks<'a> = (&'a dyn Files, &'a dyn Checkpoints, &'a dyn Contents);
 
-/// Reads a data directory as at a start, and returns its state. Nothing is changed.
+/// Reads a data directory as at startup, and returns its status. Changes nothing.
 pub fn examine(config: &Config, disks: Disks, now: Now) -> Result<plait_replica::Status, Exit> {
     open(config, disks, (now, 0)).map(|replica| replica.status(now))
 }
 
-/// Reads the node's state from disk. Files that can't be used are not changed. `at` is the time, and a random number
-/// that differs at each start.
+/// Loads the node's state from disk. Unusable files are left unchanged. `at` is a pair: the current time, and
+/// a random number that differs at each start.
 fn open(config: &Config, disks: Disks, at: (Now, u64)) -> Result<Replica, Exit> {
     let (now, nonce) = at;
     let machine = plait_replica::Config {
@@ -283,7 +283,7 @@ fn serve<N: Net>(
     }
 }
 
-/// Makes a gRPC server with the bounds of this node. With keys it uses TLS.
+/// Creates a gRPC server with this node's limits. The server uses TLS if `keys` is given.
 pub(crate) fn server(host: &crate::config::Host, keys: Option<&Keys>) -> Server {
     let server = Server::builder()
         .initial_stream_window_size(crate::peers::WINDOW_BYTES)

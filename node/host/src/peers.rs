@@ -1,12 +1,14 @@
-//! Connections to the other two nodes. Each lane has two per peer: one opened by this node, one by the peer.
+//! Connections to the other two nodes. Each lane (traffic class) has two connections per peer: one opened by
+//! this node, and one opened by the peer.
 //!
-//! Only nodes of this cluster can connect. On one machine, each node listens at a Unix socket in a directory
-//! of its user. Across machines, both ends present a certificate that names their slot ([`Keys`]).
+//! Only nodes of this cluster can connect. On a single machine, each node listens on a Unix socket in a
+//! directory owned by its user. Across machines, both ends present a certificate that names their slot
+//! ([`Keys`]).
 //!
-//! Each lane has its own connection, so a heartbeat never waits behind a snapshot. Frames can be lost when a
-//! connection breaks or a queue is full. Losses are counted, and the machine resends what matters. A
-//! connection begins with a greeting (format, cluster, slots, boot epoch). A wrong greeting is refused with a
-//! reason, which both sides log.
+//! Lanes do not share connections, so a heartbeat never waits behind a snapshot. Frames can be lost when a
+//! connection breaks or a queue is full. Losses are counted, and the state machine resends the data that is
+//! still needed. A connection begins with a greeting (format, cluster, slots, boot epoch). An invalid
+//! greeting is refused, and both sides log the reason.
 
 mod dial;
 mod keys;
@@ -26,7 +28,7 @@ use plait_replica::Lane;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// This node as it introduces itself to its peers.
+/// The identity that this node presents to its peers.
 #[derive(Debug)]
 pub struct NodeIdentity {
     pub cluster: ClusterId,
@@ -63,7 +65,7 @@ impl NodeIdentity {
         }
     }
 
-    /// Returns the sender of a greeting and its lane, or why the greeting is refused and what to do.
+    /// Validates a greeting, and returns its sender and lane. The error says what is wrong and how to fix it.
     fn check(&self, hello: &Hello) -> Result<(Slot, Lane), String> {
         if hello.format != u32::from(FORMAT) {
             return Err(format!(

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Longest wait for a condition. It is enough on the slowest machine.
+/// Time-out when waiting for a condition. It is long enough even for the slowest machine.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
 pub struct Scratch(PathBuf);

@@ -1,8 +1,9 @@
-//! Simulates network faults without root: frames are dropped, delayed or slowed down before they are sent.
+//! Simulates network faults without root privileges: outgoing frames are dropped, delayed or rate-limited.
 //!
-//! A rule applies to what this node sends to one peer; to cut both directions, each side gets a rule. While a link is
-//! cut, open connections stay open and silent, as after a cable is pulled; new ones are refused.
-//! Each link has its own sequence of random numbers, so a rule for one link does not change the decisions on others.
+//! A rule applies to the frames that this node sends to one peer. To cut both directions, set a rule on each
+//! side. While a link is cut, existing connections stay open but carry no data, as if a cable were unplugged.
+//! New connections are refused.
+//! Each link has its own random number sequence, so a rule for one link does not affect other links.
 
 use plait_base::{Draws, Slot};
 use plait_replica::Lane;
@@ -65,7 +66,7 @@ pub enum Fate {
     Held(Instant),
 }
 
-/// The rules of one node.
+/// The network fault rules of one node.
 #[derive(Debug)]
 pub struct Shim {
     links: [Link; 3],
@@ -76,9 +77,9 @@ pub struct Shim {
 struct Link {
     rule: Rule,
     draws: Draws,
-    /// Earlier frames use up the link's bandwidth until this time.
+    /// Time until which the link is busy sending earlier frames.
     busy_until: Option<Instant>,
-    /// For each lane, the time at which its last delayed frame leaves. Later frames must not overtake it.
+    /// For each lane, the send time of the last delayed frame. Later frames must not overtake that frame.
     last_due: [Option<Instant>; Lane::ALL.len()],
     lost: u64,
 }

@@ -1,6 +1,6 @@
-//! System calls for which the standard library has no safe function, each with the reason why it is sound.
+//! Safe wrappers for system calls that the standard library lacks. Each wrapper explains why it is sound.
 //!
-//! Apart from the allocator, all unsafe code of the host is here.
+//! Apart from the allocator, all of the host's unsafe code is here.
 #![allow(unsafe_code)]
 
 use std::io;

@@ -1,6 +1,7 @@
-//! Mounts an empty tree until the standard input ends, for test suites of file systems:
-//! `cargo run -p plait-mount --example mount -- DIRECTORY [OTHER_DIRECTORY]`. The second directory shows the same tree as another
-//! node does. Nothing is stored.
+//! Mounts an empty tree for file system test suites, until standard input is closed. Nothing is stored on
+//! disk.
+//! Usage: `cargo run -p plait-mount --example mount -- DIRECTORY [OTHER_DIRECTORY]`.
+//! The second directory acts as another node's mount of the same tree.
 
 #[path = "../tests/cluster/mod.rs"]
 mod cluster;

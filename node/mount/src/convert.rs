@@ -27,7 +27,7 @@ pub(crate) fn kind(kind: Kind) -> FileType {
     }
 }
 
-/// The kind of inode that `mknod` asks for; `None` if it can't make that kind.
+/// Returns the inode kind encoded in `mode`, or `None` if `mknod` can't create that kind.
 pub(crate) fn made_kind(mode: u32) -> Option<Kind> {
     use rustix::fs::FileType;
     match FileType::from_raw_mode(mode) {
@@ -54,7 +54,7 @@ pub(crate) fn time(time: TimeOrNow) -> Time {
     };
     let nanoseconds = match time.duration_since(UNIX_EPOCH) {
         Ok(after) => after.as_nanos() as i128,
-        // `fuser` subtracts the nanoseconds from a time before 1970, although the kernel means them to be added.
+        // For times before 1970, `fuser` wrongly subtracts the kernel's nanoseconds instead of adding them.
         Err(before) if given => {
             let before = before.duration();
             i128::from(before.subsec_nanos()) - i128::from(before.as_secs()) * 1_000_000_000

@@ -25,7 +25,7 @@ struct Taken {
 #[derive(Default)]
 pub(crate) struct Locks {
     taken: Mutex<HashMap<Ino, Vec<Taken>>>,
-    /// Requests that wait, with their threads.
+    /// The waiting lock requests, each with the id of the requesting thread.
     waiting: Mutex<HashMap<u64, u32>>,
 }
 
@@ -49,7 +49,7 @@ impl Locks {
         }
     }
 
-    /// Forgets the locks of an owner in a range. Returns whether there may have been any.
+    /// Forgets an owner's locks in a range. Returns true if the owner may have held a lock there.
     pub fn release(&self, ino: Ino, owner: u64, range: (u64, u64)) -> bool {
         let mut taken = self.taken();
         let Some(all) = taken.get_mut(&ino) else { return false };

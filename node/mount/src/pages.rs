@@ -21,13 +21,13 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-/// How long a process that only reads a mapping may see old content.
+/// Maximum time for which a process may see stale content if it reads only through a memory mapping.
 const MAPPED_OLD_MAX: Duration = Duration::from_millis(100);
 
 /// Runs when the pages are dropped.
 type Then = Box<dyn FnOnce() + Send>;
 
-/// What the thread does for a file.
+/// A command for the thread that invalidates a file's cached pages.
 pub(crate) enum Order {
     Drop(Ino, Then),
     /// Drops the pages soon, unless the kernel has received newer attributes of the file by then.
@@ -41,7 +41,8 @@ struct Renewal {
     due: Instant,
 }
 
-/// The attributes last sent to the kernel for a file that has been opened, and so may have cached pages.
+/// The attributes last sent to the kernel for a file. Kept for files that have been opened, because those
+/// files may have cached pages.
 #[derive(Debug, Clone, Copy)]
 struct Told {
     /// Number of descriptors.
@@ -115,21 +116,21 @@ impl Pages {
         }
     }
 
-    /// The kernel has dropped the pages, and will get these attributes.
+    /// Records that the kernel has dropped the file's pages and is about to receive `attr`.
     pub fn dropped(&self, attr: &Attr) {
         if let Some(told) = self.told().get_mut(&attr.ino).filter(|told| told.changed < attr.changed) {
             told.update(attr);
         }
     }
 
-    /// The kernel has no pages of this inode any more.
+    /// Records that the kernel no longer caches any pages of this inode.
     pub fn forget(&self, ino: Ino) {
         self.told().remove(&ino);
     }
 
     /// Tells the kernel to drop all pages of a file, and then calls `then`.
     pub fn drop_then(&self, ino: Ino, then: impl FnOnce() + Send + 'static) {
-        // The thread ends with the mount, and then nobody waits for an answer.
+        // Sending fails only after the mount has ended, when nobody waits for an answer.
         let _ = self.orders.send(Order::Drop(ino, Box::new(then)));
     }
 
@@ -137,7 +138,8 @@ impl Pages {
         self.drop_then(ino, || {});
     }
 
-    /// Another node has changed the content. Soon, processes that have mapped the file will see it too.
+    /// Schedules an invalidation after another node has changed the file, so that memory mappings soon show the
+    /// new content.
     pub fn renew(&self, ino: Ino) {
         let _ = self.orders.send(Order::Renew(ino));
     }

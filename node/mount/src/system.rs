@@ -61,7 +61,7 @@ fn helper() -> Option<PathBuf> {
     folders.map(|folder| folder.join(HELPER)).find(|file| file.is_file())
 }
 
-/// Removes the mount that a dead process has left in a directory. Returns whether there was one.
+/// Removes a stale mount left in the directory by a dead process. Returns true if there was such a mount.
 pub fn clear(directory: &Path) -> Result<bool, Error> {
     // Use `statfs`, because `stat` could be answered from the kernel's cache.
     match rustix::fs::statfs(directory) {
@@ -74,7 +74,7 @@ pub fn clear(directory: &Path) -> Result<bool, Error> {
 pub(crate) fn detach(directory: &Path) -> Result<(), Error> {
     let failed = |why| Error::Unmount { directory: directory.to_owned(), why };
     match rustix::mount::unmount(directory, UnmountFlags::DETACH) {
-        // `INVAL`: somebody else has unmounted it already.
+        // `INVAL` means that the directory is already unmounted.
         Ok(()) | Err(Errno::INVAL) => return Ok(()),
         Err(Errno::PERM) => {}
         Err(errno) => return Err(failed(errno.into())),
@@ -104,7 +104,8 @@ pub(crate) fn read_ahead(directory: &Path) {
 /// Finds a mount's device number without sending a request to the mount.
 fn device(directory: &Path) -> Option<String> {
     let mounts = std::fs::read_to_string("/proc/self/mountinfo").ok()?;
-    // Fields: number, parent, device, root, directory. The last line of a directory is the mount that is on top.
+    // Fields: mount id, parent id, device, root, mount point. If a directory has several mounts, the last line
+    // describes the visible mount.
     let fields = mounts.lines().rev().map(|line| line.split(' ').collect::<Vec<_>>());
     let mut own = fields.filter(|fields| fields.get(4).is_some_and(|field| unescaped(field) == directory));
     own.next().map(|fields| fields[2].to_owned())

@@ -1,4 +1,4 @@
-//! The mount's background thread, for work that can't be done on the thread where it arises.
+//! The mount's background thread. Other threads hand it the work that they can't do themselves.
 
 use crate::serve::Server;
 use crate::writes::GATHERED_FOR_MAX;

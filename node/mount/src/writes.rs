@@ -25,11 +25,11 @@ use std::time::{Duration, Instant};
 pub(crate) const GATHERED_BYTES_MAX: usize = 1 << 20;
 /// A writing process waits while the unsent bytes of its file exceed this limit.
 const QUEUED_BYTES_MAX: usize = 2 * GATHERED_BYTES_MAX;
-/// Limit on the unsent bytes of all files together. Above it, writes are no longer gathered.
+/// Limit on the total unsent bytes of all files. Above this limit, writes are no longer buffered.
 const ALL_BYTES_MAX: usize = 64 << 20;
-/// Maximum number of gathered writes in flight for one file.
+/// Maximum number of buffered writes in flight for one file.
 const UNDER_WAY_MAX: usize = 4;
-/// Gathered bytes are passed on after this time even if nothing needs them.
+/// Maximum time for which written bytes are buffered before they are sent to the node.
 pub(crate) const GATHERED_FOR_MAX: Duration = Duration::from_secs(1);
 /// Largest write that is hashed on a thread of the node. A larger write would block that thread for too long.
 const HASHED_AT_ONCE_MAX: usize = 64 << 10;
@@ -52,14 +52,14 @@ pub(crate) struct How {
 struct Write {
     how: How,
     bytes: Vec<u8>,
-    /// More bytes may be added.
+    /// True while later writes may still be merged into this write.
     gathers: bool,
-    /// Callback for the outcome; `None` for a gathered write, because nobody waits for it.
+    /// Callback for the outcome; `None` for a buffered write, because nobody waits for its outcome.
     then: Option<Written>,
 }
 
 impl Write {
-    /// The offset of `bytes` within this write; `None` if they can't be merged into it.
+    /// Returns the offset at which `bytes` can be merged into this write, or `None` if merging is not possible.
     fn place(&self, how: How, bytes: &[u8]) -> Option<usize> {
         let from = how.at?.checked_sub(self.how.at?)?;
         let from = usize::try_from(from).ok()?;
@@ -95,11 +95,11 @@ struct Queue {
     bytes: usize,
     /// The ranges of the writes in flight. `None` stands for a write that must run alone.
     under_way: Vec<Option<(u64, u64)>>,
-    /// The error of a failed gathered write, until it is reported.
+    /// The error of a failed buffered write, kept until it is reported.
     failed: Option<Errno>,
-    /// Writes whose bytes are gathered, but that are answered only when the queue is shorter.
+    /// Callbacks of buffered writes whose reply is delayed until the queue is shorter.
     held: Vec<Written>,
-    /// When the newest write began to gather.
+    /// Time at which buffering of the newest write began.
     since: Option<Instant>,
 }
 
@@ -136,7 +136,7 @@ impl Queue {
     }
 }
 
-/// The files with writes that are not done.
+/// The files that have pending writes.
 #[derive(Default)]
 struct Files {
     queues: HashMap<Ino, Queue>,
@@ -250,12 +250,12 @@ impl Writes {
         self.files().queues.get(&ino).is_none_or(Queue::is_settled)
     }
 
-    /// Files whose writes are not all done.
+    /// Returns the files that have pending writes.
     pub fn unsettled(&self) -> Vec<Ino> {
         self.files().queues.iter().filter(|(_, queue)| !queue.is_settled()).map(|(ino, _)| *ino).collect()
     }
 
-    /// The error of a gathered write that was not reported yet.
+    /// Takes the unreported error of a buffered write to this file, if any.
     pub fn take_failure(&self, ino: Ino) -> Result<(), Errno> {
         let mut files = self.files();
         let failed = files.queues.get_mut(&ino).and_then(|queue| queue.failed.take());
@@ -263,7 +263,7 @@ impl Writes {
         failed.map_or(Ok(()), Err)
     }
 
-    /// Flushes the writes that have been gathering for too long.
+    /// Flushes the writes that have been buffered for too long.
     pub fn pass_on_old(self: &Arc<Self>) {
         let mut files = self.files();
         let is_old = |queue: &Queue| {

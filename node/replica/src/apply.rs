@@ -47,9 +47,9 @@ impl Replica {
         }
     }
 
-    /// True if the next entry must not be tried again ([`Config::avoid`](crate::Config)). This node then stops
-    /// taking part in the cluster: the other two may be able to apply the entry, and this node could not keep any
-    /// promise about later entries.
+    /// True if the next entry must not be applied again ([`Config::avoid`](crate::Config)). This node then stops
+    /// taking part in the cluster, because it can never apply later entries. The other two nodes may be able to
+    /// continue.
     fn comes_to_refused_entry(&mut self) -> bool {
         if self.refused_entry.is_none()
             && let Some(index) = self.config.avoid
@@ -67,8 +67,8 @@ impl Replica {
         self.rooms.queue(room).history().stable_seqno(stable)
     }
 
-    /// Compares the hash chain that another node reports. If both other nodes agree with each other and not with this
-    /// one, this node's state is wrong. It then stops and joins again empty.
+    /// Compares another node's hash chain with this node's. If both peers agree with each other but differ from
+    /// this node, the local state is wrong. This node then stops, and rejoins with no data.
     pub(crate) fn compare_chains(&mut self, slot: Slot, room: Room, index: Index, chain: u64) {
         let found = self.rooms.queue(room).history().compare(slot, index, chain);
         if found == Chains::Agree {

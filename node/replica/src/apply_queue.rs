@@ -1,9 +1,10 @@
 //! Apply queue: the committed log entries that one room has not applied yet.
 //!
-//! Each room has its own queue, duplicate table and hash chain, so a long operation of one room delays no other. An
-//! entry becomes visible in a room only when all its operations there are applied.
-//! Invariant: which operations are applied, in which order and with which verdict, depends only on the log. Nothing
-//! here looks at a clock, at the proposer, or at a local limit.
+//! Each room has its own queue, duplicate table and hash chain, so a long operation in one room does not
+//! delay other rooms. An entry becomes visible in a room only after all its operations for that room are
+//! applied.
+//! Invariant: the log alone determines which operations are applied, their order and their verdicts. Nothing
+//! here depends on a clock, the proposer or a local limit.
 
 use plait_base::room::{Checkpointed, Place, Replicated};
 use plait_base::{Bytes, Index, ProposalId, Room, Seqno, Slot, Term};
@@ -11,11 +12,11 @@ use plait_consensus::zoo::{self, Bug};
 use plait_consensus::{Proposal, Seen, Verdicts};
 use std::collections::VecDeque;
 
-/// A committed log entry, as one room gets it.
+/// One room's view of a committed log entry.
 pub(crate) struct Entry {
     pub index: Index,
     pub term: Term,
-    /// Number of the last operation up to the end of this entry, counted over all rooms.
+    /// Highest seqno in the log up to and including this entry, across all rooms.
     pub through: Seqno,
     /// The operations of the entry that are for this room, with their numbers.
     pub ops: Vec<(Seqno, Proposal)>,
@@ -32,7 +33,8 @@ pub(crate) struct Outcome<'a, V> {
     pub duplicate: bool,
 }
 
-/// Verdicts of this node's own proposals in an entry. `None`: the duplicate table has forgotten the proposal.
+/// The verdicts of this node's own proposals in one entry. A verdict is `None` if it is no longer in the
+/// duplicate table.
 type Own<V> = Vec<(ProposalId, Option<V>)>;
 
 /// A log entry that a room has applied, and the room's hash chain after that entry.
@@ -67,11 +69,11 @@ pub(crate) struct ApplyQueue<S: Replicated> {
     waiting: VecDeque<Entry>,
     under_way: Option<UnderWay<S::Verdict>>,
     applied: Index,
-    /// Seqno of the last operation up to entry `applied`, counted over all rooms.
+    /// Highest seqno in the log up to and including entry `applied`, across all rooms.
     through: Seqno,
     /// Applied entries that were not reported to consensus yet.
     done: VecDeque<Done>,
-    /// Entries at whose end the state must be pinned, and the pins that are ready.
+    /// `wanted` lists the entries after which the state must be pinned. `pins` holds the pins already taken.
     wanted: Vec<Index>,
     pins: Vec<Pin>,
 }
@@ -150,7 +152,7 @@ impl<S: Replicated> ApplyQueue<S> {
         }
         let chain = self.history.chain();
         self.done.push_back(Done { index: entry.index, chain, concerned: entry.concerned });
-        // A checkpoint and a snapshot may want the same entry. Each takes a pin of its own.
+        // A checkpoint and a snapshot may both need the state after this entry. Each gets its own pin.
         for _ in self.wanted.extract_if(.., |at| *at == entry.index).collect::<Vec<_>>() {
             let pin = self.pin_now();
             self.pins.push(pin);
@@ -186,9 +188,10 @@ pub(crate) trait Queue {
     fn propose(&mut self) -> Option<Bytes>;
     /// True if an entry can be applied now.
     fn has_work(&self) -> bool;
-    /// Drops all waiting entries: a snapshot has replaced the log, or this node applies nothing any more.
+    /// Drops all queued entries. Called when a snapshot has replaced the log, or when this node stops applying.
     fn clear(&mut self);
-    /// Pins the state at the end of this entry, as soon as the room reaches it. The room must not be past it.
+    /// Pins the room's state as soon as entry `at` has been applied. The room must not already be past that
+    /// entry.
     fn pin(&mut self, at: Index);
     /// Removes and returns a pin of entry `at`. If the room has not reached the entry yet, cancels the request to
     /// pin it and returns `None`.
@@ -285,7 +288,7 @@ impl<S: Replicated> Queue for ApplyQueue<S> {
 
 /// Recent log entries of one room. Records the last seqno of each entry, and the hash chain after the entry.
 pub(crate) struct History {
-    /// The newest stable entry, and then all later ones.
+    /// Index and last seqno of each entry, starting with the newest stable entry.
     ends: VecDeque<(Index, Seqno)>,
     chains: VecDeque<(Index, u64)>,
     /// Hash chains that other nodes have reported.
@@ -342,7 +345,7 @@ impl History {
         self.ends.get(at).map(|(index, _)| *index)
     }
 
-    /// The hash chain after the last entry that concerned this room.
+    /// The value of the hash chain after the last entry that affected this room.
     pub fn chain(&self) -> u64 {
         self.chains.back().expect("there is always a last one").1
     }

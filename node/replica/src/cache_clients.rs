@@ -14,31 +14,32 @@ use plait_cache::zoo::{self, Bug};
 use plait_cache::{Cache, DATABASES, Door, End, Pipeline, Role, Sent, Server, Then};
 use std::collections::BTreeMap;
 
-/// Maximum total size of the answers to one request with a ticket, in bytes. Above this size, the outcome of
-/// the request is reported as unknown.
+/// Maximum total size of the answers to one ticket-based request, in bytes. If the answers are larger, the
+/// outcome of the request is reported as unknown.
 const ANSWERS_BYTES_MAX: usize = 64 << 20;
 
-/// The cache's clients on this node, and what they wait for.
+/// This node's cache clients and their pending requests.
 pub(crate) struct CacheClients {
     pub server: Server,
     pub share: Share,
-    /// Set while the cache runs no commands, because it has used up its share.
+    /// End of the current pause, if any. The cache pauses when it has used up its share of the node's time.
     paused_until: Option<Mono>,
     /// The term in which this node is the primary.
     primary_in: Option<Term>,
     /// Clients that wait for a read index.
     reading: Vec<Reading>,
-    /// Clients that do not speak the cache's protocol.
+    /// Clients that send their commands as ticket-based requests instead of using the Redis protocol.
     asked: BTreeMap<u64, Asked>,
     /// True if commands are ready and only wait for the next step.
     working: bool,
-    /// True after a tick. Without clients, the server runs only then, to expire keys and keep its clock.
+    /// True after a tick. If there are no clients, the server runs only after ticks, to expire keys and update
+    /// its clock.
     ticked: bool,
 }
 
-/// A client whose commands come as requests with a ticket.
+/// A client that sends its commands as requests, each identified by a ticket.
 struct Asked {
-    /// The request under way.
+    /// Ticket of the request in progress.
     ticket: Option<Ticket>,
     bytes: Vec<u8>,
 }
@@ -72,7 +73,8 @@ impl CacheClients {
         self.working
     }
 
-    /// The time at which the cache's pause ends, or else at which the next blocked client times out.
+    /// Returns the end of the cache's pause. If the cache is not paused, returns the next time-out of a blocked
+    /// client.
     pub fn deadline(&self) -> Mono {
         self.paused_until.or_else(|| self.server.next_time_out()).unwrap_or(Mono::MAX)
     }
@@ -157,7 +159,8 @@ impl Replica {
         self.tell(ticket, reply);
     }
 
-    /// False while a replica runs a long script or transaction, which must see one state of the keys.
+    /// Returns false while a replica runs a long script or transaction, because the keys must not change during
+    /// that time.
     pub(crate) fn may_apply_cache(&self) -> bool {
         self.consensus.leads()
             || self.rooms.cache.state.is_between()
@@ -299,7 +302,7 @@ impl Replica {
         if cache.has_resigned() {
             self.consensus.hand_over(Index::ZERO, "a batch of the cache was ignored");
         }
-        // If another node leads, waiting is useless.
+        // If another node is the leader, there is no point in letting commands wait on this node.
         let elsewhere = self.consensus.leader().is_some_and(|leader| leader != self.config.slot);
         let before = if elsewhere || self.consensus.is_cut_off(now) { now.mono } else { now.mono - timeout };
         let clients = &mut self.cache_clients;
@@ -313,7 +316,8 @@ impl Replica {
         }
     }
 
-    /// Disconnects all clients of the cache, because a snapshot has replaced the keys that they waited for or watched.
+    /// Disconnects all cache clients after a snapshot, which has replaced any keys they were watching or waiting
+    /// for.
     pub(crate) fn reset_cache(&mut self, mut old: Cache) {
         self.cache_clients.server.close_everyone(&mut old);
         self.cache_clients.reading.clear();

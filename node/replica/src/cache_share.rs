@@ -1,21 +1,21 @@
-//! Limits the cache's share of a node while SQL or the files are being written.
+//! Limits the cache's share of a node's time while the SQL store or the files are being written.
 //!
-//! All rooms use one thread, one log and one disk. Clients of the cache can send commands much faster than those of the
-//! other rooms, which would then wait behind them at each step of a commit. So while the others commit, the cache works
-//! in short steps and at a limited rate. A burst of commands is not delayed, only a lasting flood.
+//! All rooms share one thread, one log and one disk. Cache clients can send commands much faster than other
+//! clients, and would delay every step of their commits. So while other rooms are committing, the cache works
+//! in short steps and at a limited rate. Only sustained load is slowed down; short bursts are not.
 
 use plait_base::Mono;
 use std::time::Duration;
 
-/// The limits apply for this long after another room's commit.
+/// How long the cache stays rate-limited after another room has committed.
 const CONTESTED: Duration = Duration::from_millis(100);
 /// Maximum number of commands in one step.
 const STEP_WORK_MAX: u32 = 64;
-/// The prices of a command and of a byte in the log. They allow 100,000 commands or 10 MB per second. Freeing a
-/// flushed key costs as much as a command.
+/// Time charged for each command (`COMMAND`) and for each byte written to the log (`BYTE`). These costs allow
+/// 100,000 commands or 10 MB per second. Freeing a flushed key costs as much as a command.
 const COMMAND: Duration = Duration::from_micros(10);
 const BYTE: Duration = Duration::from_nanos(100);
-/// Maximum unused time that the cache may spend later.
+/// Maximum amount of unused time that the cache can save for a later burst.
 const SAVED_MAX: Duration = Duration::from_millis(100);
 /// Longest pause, even after a very large write.
 const PAUSE_MAX: Duration = Duration::from_millis(50);
@@ -23,7 +23,7 @@ const PAUSE_MAX: Duration = Duration::from_millis(50);
 #[derive(Debug, Default)]
 pub(crate) struct Share {
     contested_until: Mono,
-    /// The time at which the work done so far is paid for.
+    /// The cache must pause until this time to stay within its rate limit. Charging work moves the time forward.
     paid_at: Mono,
 }
 
@@ -33,7 +33,8 @@ impl Share {
         self.contested_until = now + CONTESTED;
     }
 
-    /// Gives `work` the budget of one step, at most the `usual` one, and charges what it has used.
+    /// Runs `work` with the budget for one step, which is at most `usual`. The budget used is charged to the
+    /// cache.
     pub fn spend<T>(&mut self, now: Mono, usual: u32, work: impl FnOnce(&mut u32) -> T) -> T {
         let budget = if now < self.contested_until { usual.min(STEP_WORK_MAX) } else { usual };
         let mut left = budget;

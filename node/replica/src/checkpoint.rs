@@ -31,7 +31,7 @@ struct Run {
     plain: kv::Plain,
     /// Where the export continues; `None` if all rows are exported.
     cursor: Option<Vec<u8>>,
-    /// True while the last write has no answer yet.
+    /// True while waiting for the result of the last write.
     waiting: bool,
     finishing: bool,
 }
@@ -76,9 +76,9 @@ impl Checkpoints {
         }
     }
 
-    /// True if this node can recover only from its newest checkpoint: the log begins at `first` and does not
-    /// reach back to an older checkpoint. This happens after a snapshot has replaced the log, or if a checkpoint
-    /// was lost.
+    /// True if this node can recover only from its newest checkpoint, because no older checkpoint is recent
+    /// enough for the log, which begins at `first`. This happens after a snapshot has replaced the log, or if a
+    /// checkpoint was lost.
     fn alone(&self, first: Index) -> bool {
         self.newest().is_some()
             && first > Index::ZERO.next()
@@ -111,7 +111,7 @@ impl Checkpoints {
         self.places[(made.number % 2) as usize] = Some(made);
     }
 
-    /// The position whose row versions must be kept for the export; `None` if there is no export.
+    /// The position at which the export reads. Its row versions must be kept. `None` if no export is running.
     pub fn snapshot(&self) -> Option<Seqno> {
         let mark = self.mark.as_ref().map(|mark| mark.at.seqno);
         mark.or_else(|| self.run.as_ref().filter(|run| run.cursor.is_some()).map(|run| run.made.seqno))

@@ -34,12 +34,13 @@ pub enum Event {
         first: i64,
         last: i64,
     },
-    /// An addition by this node (`n = n + 1`) was applied to a row version that is newer than the addition's proposal.
+    /// An addition (`n = n + 1`) from this node was applied to a row that changed after the addition was
+    /// proposed.
     AddedOverNewer {
         seqno: Seqno,
         over: Seqno,
     },
-    /// A second copy of a proposal arrived, and was answered with the first verdict.
+    /// A duplicate of a proposal arrived, and was answered with the verdict of the original.
     DuplicateAnswered {
         index: Index,
         id: ProposalId,
@@ -48,7 +49,7 @@ pub enum Event {
     Held {
         seqno: Seqno,
     },
-    /// A reply waited too long for its position to become stable. The client was told so.
+    /// A reply timed out while waiting for its position to become stable. The client was informed.
     HoldExpired {
         seqno: Seqno,
     },
@@ -66,7 +67,7 @@ pub enum Event {
         generation: u64,
         why: String,
     },
-    /// A checkpoint could not be opened at start. The other one is still valid.
+    /// One of the two checkpoints could not be opened at startup. The other checkpoint is still valid.
     CheckpointUnreadable {
         generation: u64,
         why: String,
@@ -103,7 +104,8 @@ pub enum Event {
     Diverged {
         index: Index,
     },
-    /// This node has reached a log entry that has already crashed it twice, and stops taking part in the cluster.
+    /// This node stops taking part in the cluster, because it has reached a log entry that already crashed it
+    /// twice.
     EntryRefused {
         index: Index,
     },
@@ -118,7 +120,8 @@ pub enum Event {
         name: String,
         slot: Slot,
     },
-    /// A transaction failed certification, was run again with the same answers, and is being proposed again.
+    /// A transaction failed certification and was replayed. Its statements gave the same answers, so it is
+    /// proposed again.
     Replayed {
         session: u64,
     },
@@ -134,8 +137,8 @@ pub enum Event {
     CachePrimary {
         term: Term,
     },
-    /// File contents could not be stored on this node's disk. The write is retried for contents that came in the
-    /// log.
+    /// File contents could not be stored on this node's disk. If the contents came from a log entry, the write is
+    /// retried.
     ContentsRefused {
         why: String,
     },
@@ -144,7 +147,8 @@ pub enum Event {
         level: u8,
         text: String,
     },
-    /// Writes to `async` databases of the cache were acknowledged and are lost, because their primary lost its role.
+    /// Acknowledged writes to the cache's `async` databases were lost, because the node that accepted them
+    /// stopped being the primary.
     CacheWritesLost {
         term: Term,
         writes: u64,

@@ -19,7 +19,7 @@ pub(crate) const OWN_TICKET: Ticket = Ticket(u64::MAX);
 /// Maximum number of locks that are released in one transaction.
 const LOCKS_MAX: usize = 64;
 
-/// When this node last heard from each slot. Only a leader uses it.
+/// The time of the last message from each node. Only the leader uses these times.
 #[derive(Debug, Default, Clone, Copy)]
 pub(crate) struct Heard([Mono; 3]);
 
@@ -33,7 +33,7 @@ impl Replica {
     /// At a tick: releases the locks whose holder is gone.
     pub(crate) fn tend_locks(&mut self, now: Now) {
         if !self.consensus.leads() {
-            // Followers rarely hear from each other, so a new leader measures silence only from its election.
+            // Followers rarely hear from each other, so a new leader starts measuring silence when it is elected.
             self.heard = Heard([now.mono; 3]);
         }
         if self.rooms.store.state.named_locks_changed().0 == 0

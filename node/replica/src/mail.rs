@@ -1,9 +1,9 @@
-//! Frames between nodes: bytes that one part of a node sends to the same part of another node.
+//! Frames between nodes. A frame carries bytes from a component of one node to the same component of another.
 //!
-//! Consensus, snapshots and files' contents each have their own messages. A frame begins with the format and
-//! the number of its part.
-//! Invariant: a damaged frame is refused. Its last four bytes are the CRC-32C of all bytes before them. (TCP's own
-//! checksum has only 16 bits, and a proxy or a network card may compute a new one over damaged bytes.)
+//! Consensus, snapshots and file contents each have their own messages. A frame begins with the format and
+//! the number of the component.
+//! Invariant: a damaged frame is refused. Its last four bytes are the CRC-32C of all preceding bytes. (TCP's
+//! own checksum has only 16 bits, and a proxy or a network card may recompute it over damaged bytes.)
 
 use crate::event::Event;
 use crate::files::contents::Message as Contents;
@@ -13,7 +13,7 @@ use plait_base::{Bytes, FORMAT, Now, Reader, Slot, Writer, codec};
 use plait_consensus::Envelope;
 use plait_consensus::zoo::{self, Bug};
 
-/// The content of a frame, by the part of the node that sent it.
+/// The content of a frame. There is one variant for each component that sends frames.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Frame {
     Consensus(Envelope),

@@ -28,7 +28,7 @@ struct Waiting {
     held: Held,
     /// Time at which the node checks whether the position can still become stable.
     deadline: Mono,
-    /// Time at which the node gives up in any case.
+    /// Final deadline: the node stops waiting at this time, even if the position could still become stable.
     last: Mono,
 }
 
@@ -44,7 +44,7 @@ impl Replies {
 pub(crate) const NO_LEADER: &str = "it is cut off from the majority: there is no leader";
 
 impl Replica {
-    /// Holds a reply until this position of the room is stable.
+    /// Holds a reply until position `depends_on` is stable in `room`.
     pub(crate) fn hold(&mut self, now: Now, room: Room, depends_on: Seqno, held: Held) {
         if depends_on <= self.stable_seqno(room) {
             return self.reply(held);

@@ -29,7 +29,7 @@ pub(crate) struct Rooms {
 pub(crate) struct Position {
     pub index: Index,
     pub term: Term,
-    /// Number of the last operation up to here, counted over all rooms.
+    /// Seqno of the last operation up to the end of this entry, counted over all rooms.
     pub seqno: Seqno,
 }
 
@@ -81,15 +81,15 @@ impl Rooms {
         assert!(ops.is_empty(), "entry {index} has an operation for a room that this node does not have");
     }
 
-    /// Pins the state of every room at the end of the last entry. A room that has not applied that entry yet is pinned
-    /// once it has.
+    /// Pins the state of every room at the end of the last entry. If a room is behind, its state is pinned as
+    /// soon as it has applied that entry.
     pub fn pin(&mut self, members: &Members) -> Mark {
         let at = self.last;
         self.list_mut().for_each(|queue| queue.pin(at.index));
         Mark { at, members: members.clone() }
     }
 
-    /// Releases the pins of [`pin`](Self::pin), if [`pinned`](Self::pinned) has not returned them.
+    /// Releases the pins taken by [`pin`](Self::pin), unless [`pinned`](Self::pinned) has already returned them.
     pub fn unpin(&mut self, mark: &Mark) {
         self.list_mut().for_each(|queue| drop(queue.unpin(mark.at.index)));
     }
@@ -139,7 +139,8 @@ impl Rooms {
         Chunk { rows, next }
     }
 
-    /// The earliest position after which every room still knows which rows were removed.
+    /// The earliest position from which an incremental export is possible. Every room still knows which rows were
+    /// removed after this position.
     pub fn exports_since(&self) -> Seqno {
         self.list().map(|queue| queue.state().exports_since()).max().unwrap_or_default()
     }

@@ -27,7 +27,8 @@ enum Doing {
     /// The request was refused because this node has no lease. It is retried once there is a lease, or at the
     /// deadline.
     AwaitingLease(Request, Mono),
-    /// The request waits for the read index of `round`. It starts once that index is applied, or at the deadline.
+    /// The request waits for the read index of `round`. The request starts once the log is applied up to that
+    /// index, or at the deadline.
     AwaitingIndex {
         request: Request,
         round: u64,
@@ -41,17 +42,17 @@ struct Client {
     session: Session,
     ticket: Ticket,
     doing: Doing,
-    /// The request under way, if it may have to start again because this node has no lease.
+    /// The current request, kept in case it must be retried because this node has no lease.
     again: Option<Again>,
-    /// True if the read index of the request under way is known and applied.
+    /// True once this node has applied the log up to the read index of the current request.
     caught_up: bool,
-    /// The last proposal of the request under way.
+    /// The most recent proposal made by the current request.
     ordered: Option<ProposalId>,
-    /// Last position that was applied here when `ordered` was proposed.
+    /// This node's applied position at the time of the last proposal (`ordered`).
     ordered_at: Seqno,
 }
 
-/// A request that may have to start again when there is a lease.
+/// A request that may have to be retried once this node has a lease.
 struct Again {
     request: Request,
     deadline: Mono,
@@ -77,7 +78,8 @@ pub(crate) struct Sessions {
 const NO_INDEX: &str = "no leader with a majority said in time how far the order is (read = index)";
 
 impl Sessions {
-    /// Last position that was applied here when this operation was proposed; `None` if no session waits for it.
+    /// Returns this node's applied position at the time when `id` was proposed; `None` if no session is waiting
+    /// for that proposal.
     pub fn proposed_at(&self, id: ProposalId) -> Option<Seqno> {
         let client = self.clients.get(self.ordering.get(&id.counter)?)?;
         (client.ordered == Some(id)).then_some(client.ordered_at)
@@ -130,7 +132,7 @@ impl Sessions {
         }
     }
 
-    /// Drops the rest of an answer that is sent in parts, because the client will not get it.
+    /// Drops the remaining parts of a multi-part answer, because the client will not receive them.
     pub fn drop_rest(&mut self, session: SessionId) {
         if let Some(client) = self.clients.get_mut(&session) {
             client.session.drop_rest();
@@ -312,7 +314,7 @@ impl Replica {
         }
     }
 
-    /// Wakes sessions whose wait has timed out, so that they can report it.
+    /// Wakes sessions whose wait has timed out, so that they can report the time-out.
     fn wake_late(&mut self, now: Now) {
         while self.sessions.waiting.first().is_some_and(|(until, _)| *until <= now.mono) {
             let (_, id) = self.sessions.waiting.pop_first().expect("there is a first one");
@@ -355,7 +357,7 @@ impl Replica {
         }
     }
 
-    /// Handles the result of one of this node's proposals: the session that waits for it continues.
+    /// Passes the result of one of this node's proposals to the waiting session, which then continues.
     pub(crate) fn resume(&mut self, id: ProposalId, verdict: Result<Verdict, Refusal>) {
         self.counters.unknown += u64::from(matches!(verdict, Err(Refusal::Unknown { .. })));
         let Some(session) = self.sessions.ordering.remove(&id.counter) else { return };
@@ -410,7 +412,7 @@ impl Replica {
     ) {
         let cut_off = self.is_cut_off(now);
         let client = self.sessions.clients.get_mut(&id).expect("it ran a moment ago");
-        // A COMMIT has ended its transaction, so the request cannot start again.
+        // A request cannot be retried if it has ended the open transaction, as a COMMIT does.
         if let Some(Again { request, deadline, in_transaction }) = client.again.take()
             && matches!(reply, Err(Error::NotPrimary { .. }))
             && !hangup
@@ -429,8 +431,8 @@ impl Replica {
             Some(_) => zoo::on(Bug::AckBeforeStable) || zoo::on(Bug::AckBeforeApply),
             None => zoo::on(Bug::ReadNotHeld),
         };
-        // An *unknown* reply reveals no unstable data, so it need not wait. It must also never turn into a definite
-        // refusal.
+        // A reply that reports an unknown outcome is not held: it reveals no unstable data, and it must never be
+        // replaced by a definite refusal.
         let unknown = reply.as_ref().is_err_and(|error| error.outcome() == Outcome::Unknown);
         let held = Held { ticket, session: Some(id), commit, reply: Reply::Store(reply), hangup };
         if free || unknown {
@@ -501,7 +503,7 @@ impl Replica {
     pub(crate) fn reset_sessions(&mut self) {
         let ids: Vec<_> = self.sessions.clients.keys().copied().collect();
         for held in self.replies.take_all() {
-            // The sessions' own requests are answered below.
+            // Handle only replies without an SQL session here. Requests from SQL sessions are answered below.
             if held.session.is_none() {
                 self.give_up(held, false);
             }

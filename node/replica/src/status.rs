@@ -44,7 +44,7 @@ impl Replica {
         }
     }
 
-    /// The newest stable index that this node knows of. The simulator checks the leases whenever it changes.
+    /// The newest stable index known to this node. The simulator checks the leases whenever this index changes.
     pub fn stable_index(&self) -> u64 {
         self.consensus.stable(Room::Store).0
     }
@@ -82,7 +82,7 @@ impl Replica {
         }
     }
 
-    /// True until forced recovery is complete: every lost member is removed, and that fact is durable.
+    /// True until forced recovery is complete, which means that the removal of every lost member is durable.
     pub fn recovering(&self) -> bool {
         self.consensus.recovering()
     }
@@ -148,8 +148,8 @@ impl Status {
     }
 }
 
-/// The rows of `SHOW STATUS LIKE 'wsrep_%'`. Names and meanings follow Galera's documentation. `open`: number of
-/// sessions, and of sessions with an open transaction.
+/// The rows of `SHOW STATUS LIKE 'wsrep_%'`. Names and meanings follow Galera's documentation. `open` holds
+/// two counts: all sessions, and sessions with an open transaction.
 pub(crate) fn wsrep_rows(
     config: &Config,
     consensus: &Consensus,

@@ -16,7 +16,7 @@ type Versions = Vec<(Seqno, i64)>;
 #[derive(Debug, Default)]
 pub struct Tally {
     counters: BTreeMap<Bytes, Versions>,
-    /// The last operation that was applied, and the last one that readers may see.
+    /// `newest` is the last applied operation. `visible` is the last operation that readers may see.
     newest: Seqno,
     visible: Seqno,
     /// Number of terms whose `Begin` operation was applied.
@@ -24,7 +24,7 @@ pub struct Tally {
     chain: Digest,
     /// The term for which this node, as leader, must still propose `Begin`.
     begins: Option<Term>,
-    /// Entries whose work is not finished, each with the units that are left.
+    /// Entries with unfinished background work, each with its remaining units of work.
     work: VecDeque<(Index, u32)>,
 }
 
@@ -39,7 +39,8 @@ pub enum Op {
         name: Bytes,
         n: i64,
     },
-    /// A leader's term begins. The operation counts only if its entry was proposed in that term.
+    /// Marks the start of a leader's term. The operation takes effect only if its entry was proposed in that
+    /// term.
     Begin {
         term: Term,
     },

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 /// Clients whose additions are not applied yet.
 pub(crate) type Adding = BTreeMap<ProposalId, Ticket>;
 
-/// A read that waits for its read index, and then until that index is applied.
+/// A read that first waits to get a read index, and then waits until the log is applied up to that index.
 pub(crate) struct Reading {
     ticket: Ticket,
     name: Bytes,
@@ -86,7 +86,7 @@ impl Replica {
     pub(crate) fn apply_tally(&mut self, now: Now) {
         let me = self.config.slot;
         let mut budget = self.config.limits.step_work_max;
-        // Work that was begun earlier comes first. Otherwise a stream of new entries would starve it.
+        // Run pending background work first, so that a stream of new entries cannot starve it.
         self.rooms.queue(Room::Tally).work(&mut budget);
         while budget > 0
             && let Some(queue) = &mut self.rooms.tally

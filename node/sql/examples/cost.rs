@@ -13,7 +13,8 @@ use std::time::{Duration, Instant};
 const ROWS: i64 = 100_000;
 const ROUNDS: i64 = 300_000;
 
-/// CPU time of this process, which other processes hardly affect. Falls back to elapsed time if unavailable.
+/// Returns this process's CPU time, or the elapsed time if CPU time is unavailable. CPU time is hardly
+/// affected by other processes.
 fn cpu(start: Instant) -> Duration {
     let stat = std::fs::read_to_string("/proc/self/schedstat").unwrap_or_default();
     stat.split(' ')

@@ -25,7 +25,7 @@ pub fn refuse(code: u16, state: &'static str, message: impl Into<String>) -> Err
     Error::Sql { code, state, message: message.into() }
 }
 
-/// Maximum lengths of the text types, in characters. MySQL has the same numbers, but counts bytes.
+/// Maximum lengths of `TEXT`, `MEDIUMTEXT` and `LONGTEXT`, in characters. MySQL has the same limits in bytes.
 pub const TEXT: u32 = 65_535;
 pub const MEDIUMTEXT: u32 = 16_777_215;
 pub const LONGTEXT: u32 = u32::MAX;
@@ -79,7 +79,7 @@ pub fn create(tree: ast::CreateTable, vars: &mut Vars, ctx: &Context<'_>) -> Res
 #[derive(Debug, Default)]
 pub struct Draft {
     pub def: TableDef,
-    /// Positions of the new foreign keys, and the name of the index that is created for each.
+    /// For each new foreign key: its position, and the name of the index to create for it.
     foreign: Vec<(usize, Option<String>)>,
     /// New CHECK constraints. They may refer to columns that are defined later.
     checks: Vec<(Option<usize>, ast::CheckConstraint)>,
@@ -139,7 +139,7 @@ pub fn column<'o>(
             ColumnOption::Default(tree) => spec.column.default = default(&spec.column, tree, vars, ctx)?,
             ColumnOption::PrimaryKey(_) => spec.primary = true,
             ColumnOption::Unique(_) => spec.unique = true,
-            // A foreign key is allowed here, as in MariaDB. MySQL 8 ignores it.
+            // As in MariaDB, a column definition may declare a foreign key. MySQL 8 ignores such a declaration.
             ColumnOption::ForeignKey(key) => spec.foreign = Some(key.clone()),
             ColumnOption::Check(check) => spec.checks.push(check.clone()),
             ColumnOption::Generated { .. } => return unsupported("generated columns"),
@@ -304,8 +304,7 @@ impl Draft {
         Ok(())
     }
 
-    /// Names the new foreign keys. Creates an index on the referencing columns of each, unless such an index
-    /// exists.
+    /// Names the new foreign keys. Creates an index on each key's referencing columns, unless one already exists.
     fn keys_of_foreign(&mut self) -> Result<(), Error> {
         for (at, index) in std::mem::take(&mut self.foreign) {
             if self.def.foreign[at].name.is_empty() {
@@ -368,7 +367,7 @@ impl Draft {
             let why = "BLOB/TEXT column used in key specification without a key length";
             return Err(refuse(1170, "42000", why));
         }
-        // A prefix that is as long as the column means the whole column.
+        // An index prefix that covers the whole column is the same as no prefix.
         let columns = &def.columns;
         for part in def.indexes.iter_mut().flat_map(|index| &mut index.parts) {
             if matches!(columns[part.column].kind, ColumnType::Text { chars_max } if chars_max == part.prefix)
@@ -495,7 +494,7 @@ fn form(data_type: &DataType) -> Form {
         DataType::TinyText | DataType::TinyBlob | DataType::Blob(Some(0..=255)) => Form::Tiny,
         DataType::Float(ast::ExactNumberInfo::PrecisionAndScale(digits, scale))
         | DataType::Double(ast::ExactNumberInfo::PrecisionAndScale(digits, scale)) => {
-            // The catalogue refuses values that are out of range, and names the column.
+            // An out-of-range precision or scale is refused later by the catalogue, whose error names the column.
             let (digits, scale) = (u8::try_from(*digits), u8::try_from(*scale));
             Form::Scaled { digits: digits.unwrap_or(u8::MAX), scale: scale.unwrap_or(u8::MAX) }
         }
@@ -528,7 +527,7 @@ fn kind(data_type: &DataType) -> Result<ColumnType, Error> {
     let int = |bits| Ok(ColumnType::Int { bits });
     let uint = |bits| Ok(ColumnType::UInt { bits });
     let decimal = |digits: u64, scale: i64| {
-        // The catalogue refuses values that are out of range, and names the column.
+        // An out-of-range precision or scale is refused later by the catalogue, whose error names the column.
         let (digits, scale) =
             (u8::try_from(digits).unwrap_or(u8::MAX), u8::try_from(scale).unwrap_or(u8::MAX));
         Ok(ColumnType::Decimal { digits, scale })
@@ -644,7 +643,7 @@ pub fn options(options: &ast::CreateTableOptions, table: &str, vars: &mut Vars) 
                 let engine = list.name.as_ref().map_or("", |name| &name.value);
                 let others = ["MyISAM", "MEMORY", "Aria"];
                 if others.iter().any(|other| other.eq_ignore_ascii_case(engine)) {
-                    // There is only one engine, which is used instead of the requested one.
+                    // Plait has only one storage engine, so the requested engine is ignored.
                     vars.note(1266, format!("Using storage engine InnoDB for table '{table}'"));
                 } else if !engine.eq_ignore_ascii_case("InnoDB") {
                     return Err(refuse(1286, "42000", format!("Unknown storage engine '{engine}'")));
@@ -677,7 +676,7 @@ pub fn options(options: &ast::CreateTableOptions, table: &str, vars: &mut Vars) 
 }
 
 fn charset(name: &str) -> Result<(), Error> {
-    // All texts are stored as utf8mb4, which includes these character sets.
+    // All text is stored as utf8mb4, which can represent every character set listed here.
     let known = ["utf8mb4", "utf8mb3", "utf8", "ascii", "latin1", "binary"];
     if known.iter().any(|known| known.eq_ignore_ascii_case(name)) {
         return Ok(());

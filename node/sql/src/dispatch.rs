@@ -34,7 +34,8 @@ pub(crate) struct Planning<'a> {
 
 type Actions = Result<Vec<Action>, Error>;
 
-/// Plans a statement that begins with the given words. `None` means that it is parsed like any other.
+/// Plans a statement that begins with the given words. Returns `None` if the statement should be parsed
+/// normally.
 type Plan = fn(&mut Planning<'_>, &[&str]) -> Result<Option<Vec<Action>>, Error>;
 
 /// Statements that are recognised by their first words. The first row that fits is used.
@@ -138,8 +139,8 @@ fn savepoint(it: &mut Planning<'_>, _: &[&str]) -> Result<Option<Vec<Action>>, E
     Ok(settings::savepoint(&it.tokens).map(|action| vec![action]))
 }
 
-/// The parser drops the scope (SESSION or GLOBAL). Without one, the isolation level applies only to the next
-/// transaction.
+/// Handles `SET TRANSACTION` separately, because the parser drops the scope (SESSION or GLOBAL). Without a
+/// scope, the isolation level applies only to the next transaction.
 fn set_transaction(it: &mut Planning<'_>, _: &[&str]) -> Result<Option<Vec<Action>>, Error> {
     match it.parse()? {
         Tree::Set(tree) => set(tree, true, it.vars, it.ctx).map(Some),
@@ -171,7 +172,7 @@ fn evaluate(it: &mut Planning<'_>) -> Actions {
 /// not know.
 fn define_table(it: &mut Planning<'_>, words: &[&str]) -> Result<Option<Vec<Action>>, Error> {
     let alters = words[0] == "ALTER";
-    // These two clauses have no effect, as in InnoDB. Other clauses may come before them.
+    // As in InnoDB, DISABLE KEYS and ENABLE KEYS have no effect. They may follow other clauses.
     if alters
         && (it.tokens.cut_end(&["DISABLE", "KEYS"]) || it.tokens.cut_end(&["ENABLE", "KEYS"]))
         && !it.tokens.cut_last_comma()
@@ -221,7 +222,7 @@ impl Planning<'_> {
         Ok(tree)
     }
 
-    /// Plans a statement that needs no special treatment before the parser.
+    /// Plans a statement that can be parsed without preprocessing.
     fn parsed(&mut self) -> Actions {
         let named = self.tokens.begins(&["SELECT"]) && !self.tokens.lists_columns();
         let texts = if named { self.tokens.items(self.sql) } else { Vec::new() };
@@ -243,7 +244,7 @@ impl Planning<'_> {
         }
     }
 
-    /// Answers a SELECT without tables at once. It can still read the warnings of the previous statement, in
+    /// Immediately answers a SELECT that has no tables. The SELECT can still read the previous statement's
     /// `@@warning_count`. `only_done` is true for DO, which has no result.
     fn constants(&mut self, tree: tree::SelectTree, only_done: bool) -> Actions {
         self.vars.asks = Asks::gather();

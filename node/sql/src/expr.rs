@@ -40,7 +40,7 @@ pub enum Expr {
     IsNull(Box<Expr>),
     /// `IS TRUE`, `IS FALSE`: never NULL.
     Is(bool, Box<Expr>),
-    /// True if the first value is among the others.
+    /// `IN`: true if the first value equals any of the other values.
     In(Vec<Expr>),
     Between(Box<[Expr; 3]>),
     Like {
@@ -48,7 +48,7 @@ pub enum Expr {
         pattern: Box<Expr>,
         escape: Option<char>,
     },
-    /// `CASE`: the operand, if there is one; pairs of condition and value; the value of ELSE.
+    /// A `CASE` expression, with an optional operand, the WHEN/THEN pairs, and the ELSE value.
     Case {
         operand: Option<Box<Expr>>,
         arms: Vec<(Expr, Expr)>,
@@ -58,7 +58,7 @@ pub enum Expr {
     Call(&'static Function, Vec<Expr>),
     /// A column of the outer query.
     Outer(usize),
-    /// The value of a scalar subquery, which has this type.
+    /// The value of a scalar subquery. Holds the subquery's number and its result type.
     Sub(usize, ColumnType),
     /// True if a value is in the result of a subquery.
     InSub(Box<Expr>, usize),
@@ -100,7 +100,7 @@ pub enum Bits {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Target {
     Signed,
-    /// The signed integer with the same bits as an unsigned one.
+    /// Reinterprets the bits of an unsigned integer as a signed integer.
     SameBits,
     Unsigned,
     Text {
@@ -119,7 +119,7 @@ pub enum Target {
     Moment(ColumnType),
     /// A date or time as a number, such as 20240229.
     Digits(ColumnType),
-    /// The text that compares correctly with dates or times of this type.
+    /// Converts to text in a format that can be compared with dates or times of the given type.
     Compared(ColumnType),
 }
 
@@ -134,10 +134,10 @@ pub struct Warning {
 /// Maximum number of warnings of one statement. MySQL's `max_error_count` has the same default.
 pub const WARNINGS_MAX: usize = 64;
 
-/// Strictness, warnings and cost of a statement's evaluation.
+/// The state of a statement's evaluation: whether it is strict, its warnings, and its cost so far.
 #[derive(Debug, Default, Clone)]
 pub struct Checks {
-    /// True if the statement writes: then a doubtful value is an error instead of a warning.
+    /// True if the statement writes. A questionable value then causes an error instead of a warning.
     strict: bool,
     pub warnings: RefCell<Vec<Warning>>,
     /// The last argument of `LAST_INSERT_ID(n)`, which the session remembers.
@@ -159,7 +159,7 @@ const STEP_BYTES: u64 = 16;
 const MADE_BYTES_MAX: u64 = 40 << 20;
 
 impl Checks {
-    /// Creates the checks for a statement that writes: doubtful values are errors.
+    /// Creates the checks for a statement that writes. Questionable values cause errors instead of warnings.
     pub fn strict() -> Checks {
         Checks { strict: true, ..Checks::default() }
     }
@@ -179,12 +179,12 @@ impl Checks {
         self.steps.set(self.steps.get() + bytes as u64 / STEP_BYTES);
     }
 
-    /// Begins a slice with this budget.
+    /// Begins a time slice with the given work budget.
     pub fn begin(&self, budget: u32) {
         self.steps_max.set(u64::from(budget) * UNIT_STEPS);
     }
 
-    /// Returns whether the slice must end, because evaluation was expensive.
+    /// Returns true if evaluation has used up the budget of the current time slice.
     pub fn tired(&self) -> bool {
         self.steps.get() >= self.steps_max.get()
     }
@@ -196,7 +196,7 @@ impl Checks {
         *budget = budget.saturating_sub(u32::try_from(steps / UNIT_STEPS).unwrap_or(u32::MAX));
     }
 
-    /// Counts a created text.
+    /// Adds the size of a newly created string to the total for the current row.
     pub fn made(&self, bytes: usize) -> Result<(), Error> {
         self.reads(bytes);
         let got = self.made_bytes.get().saturating_add(bytes as u64);
@@ -218,7 +218,7 @@ impl Checks {
         }
     }
 
-    /// Reports a doubtful value: an error in a write, a warning in a read.
+    /// Reports a questionable value: as an error if the statement writes, and as a warning otherwise.
     pub fn doubt(
         &self,
         code: u16,
@@ -290,7 +290,7 @@ impl Expr {
         Expr::Const(Datum::text(text.into()))
     }
 
-    /// A constant date or time, in the form that a column stores.
+    /// Creates a date or time constant from its stored representation.
     pub fn moment(kind: ColumnType, kept: impl Into<String>) -> Expr {
         Expr::Cast(Target::Moment(kind), Box::new(Expr::text(kept)))
     }

@@ -1,4 +1,4 @@
-//! The state of a node that its sessions share. It is not replicated, and a restart loses it.
+//! Node-local state shared by all sessions. It is not replicated, and is lost on restart.
 
 use crate::contention::row_locks::RowLockTable;
 use crate::parse::plans::Plans;

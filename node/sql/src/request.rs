@@ -9,7 +9,7 @@ pub enum Request {
     Begin {
         isolation: Isolation,
     },
-    /// Runs steps in the open transaction, or in a transaction of their own if none is open.
+    /// Runs the steps in the open transaction. If no transaction is open, they run in their own transaction.
     Run(Vec<Step>),
     Commit,
     Rollback,
@@ -29,7 +29,7 @@ pub enum Request {
         text: String,
         multi: bool,
     },
-    /// Prepares a statement with `?` for its values. The reply has its number.
+    /// Prepares a statement with `?` placeholders. The reply contains the number of the prepared statement.
     Prepare(String),
     /// Runs a prepared statement.
     Execute {
@@ -91,7 +91,7 @@ pub struct Client {
     /// Name of the only database; if empty, `shop`.
     pub home: String,
     pub connection: u32,
-    /// True if found rows are counted instead of changed rows (MySQL's CLIENT_FOUND_ROWS).
+    /// True if affected-row counts report matched rows instead of changed rows (MySQL's CLIENT_FOUND_ROWS).
     pub found_rows: bool,
     /// Long answers are split into parts of this size, counted in bytes of cells. The last row of a part may
     /// exceed the size. [`Request::More`] fetches the next part. 0 means that answers are not split. See
@@ -104,13 +104,14 @@ pub struct Client {
 /// How long the server waits for its client, in seconds. These are variables of the session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Patience {
-    /// Wait for the next command (`wait_timeout`). Default 28,800 (8 hours).
+    /// Time-out for the next command (`wait_timeout`). Default 28,800 seconds (8 hours).
     pub wait_s: u32,
-    /// Wait for the next command in an open transaction (`idle_transaction_timeout`). Default 0, which means `wait_s`.
+    /// Time-out for the next command in an open transaction (`idle_transaction_timeout`). The default is 0, which
+    /// means that `wait_s` applies.
     pub idle_transaction_s: u32,
-    /// Wait for the rest of a command (`net_read_timeout`). Default 30.
+    /// Time-out for receiving the rest of a command (`net_read_timeout`). Default 30 seconds.
     pub read_s: u32,
-    /// Wait until the client has received a block of an answer (`net_write_timeout`). Default 60.
+    /// Time-out for sending one block of an answer to the client (`net_write_timeout`). Default 60 seconds.
     pub write_s: u32,
 }
 
@@ -140,17 +141,17 @@ pub enum Rest {
     Rows,
 }
 
-/// A step of a transaction, by primary key.
+/// One step of a transaction. Steps address rows by primary key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
-    /// Reads a row. With `lock`, as for `FOR UPDATE`, the read is certified.
+    /// Reads a row. If `lock` is set, the read is certified at commit, like `SELECT … FOR UPDATE`.
     Get {
         table: String,
         key: Vec<Value>,
         lock: bool,
     },
-    /// Reads the rows with `from <= key < to` in key order. An empty bound is open, and a shorter key is a prefix. A
-    /// limit of 0 means no limit.
+    /// Reads the rows with `from <= key < to` in key order. An empty bound means unbounded. A bound with fewer
+    /// values than the key is treated as a key prefix. A limit of 0 means no limit.
     Scan {
         table: String,
         from: Vec<Value>,
@@ -210,8 +211,8 @@ pub struct Reply {
     pub warnings: u16,
     /// The reply to [`Request::Prepare`].
     pub prepared: Option<Prepared>,
-    /// The part of the answer that can be requested with [`Request::More`]. The statement keeps its snapshot until
-    /// then.
+    /// Says what remains of the answer. [`Request::More`] fetches the remainder; until then, the statement keeps
+    /// its snapshot.
     pub rest: Rest,
     pub patience: Patience,
 }

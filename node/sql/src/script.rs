@@ -37,12 +37,12 @@ pub(crate) struct Script {
 enum What {
     Run,
     Prepare,
-    /// Runs a prepared statement; `None` after it was planned.
+    /// Runs a prepared statement. The content becomes `None` once the statement has been planned.
     Execute(Option<(u32, Vec<Param>)>),
 }
 
 impl Script {
-    /// `multi`: the client may send several statements at once.
+    /// Creates a script. If `multi` is true, `sql` may contain several statements.
     pub fn new(sql: String, multi: bool) -> Script {
         Script { sql, multi, rest: None, actions: VecDeque::new(), what: What::Run }
     }
@@ -71,7 +71,7 @@ impl Script {
             if let Some(action) = self.actions.pop_front() {
                 return Some(Ok(action));
             }
-            // A defect in the parser ends this statement and its session, not the node.
+            // Catch panics, so that a parser bug ends only this statement and its session instead of crashing the node.
             let planned =
                 catch_unwind(AssertUnwindSafe(|| self.plan(vars, plans, ctx))).unwrap_or_else(|panic| {
                     let why = panic.downcast_ref::<String>().map(String::as_str);
@@ -109,7 +109,8 @@ impl Script {
                 return Ok(Some(vec![action]));
             }
             let statements = self.read(vars)?;
-            // Only MariaDB executes `/*M! … */` comments. Their known uses change settings that do not matter here.
+            // Only MariaDB executes `/*M! … */` comments. In all known cases they change settings that are irrelevant to
+            // Plait.
             let only_mariadb = statements.is_empty() && self.sql.trim_start().starts_with("/*M!");
             if statements.is_empty() && !only_mariadb {
                 return Err(Error::Sql { code: 1065, state: "42000", message: "Query was empty".into() });

@@ -1,7 +1,7 @@
-//! SELECT: scans, filters, groups, sorts and returns rows, in slices.
+//! SELECT: scans, filters, groups, sorts and returns rows. The work is divided into time slices.
 //!
-//! Rows are grouped and sorted as they come, so that no long step is left for the end. If the scanned key has the
-//! requested order, nothing is sorted, and the scan ends at the LIMIT.
+//! Rows are grouped and sorted incrementally, which avoids a long final step. If the scan already returns
+//! rows in the requested order, nothing is sorted, and the scan stops at the LIMIT.
 
 pub(crate) mod access;
 pub(crate) mod compound;
@@ -39,7 +39,7 @@ use std::sync::Arc;
 pub struct Select {
     /// The tables. `None` if the query has no table; its input is then one row without columns.
     pub(crate) join: Option<Join>,
-    /// A scan that passes on each row directly; only for a single table.
+    /// A direct table scan that bypasses the join. Used only if the query has a single table.
     source: Option<Source>,
     /// For each column of the table that `source` scans: true if the query uses the column.
     wanted: Vec<bool>,
@@ -47,7 +47,7 @@ pub struct Select {
     cells: Vec<Value>,
     pub(crate) filter: Option<Expr>,
     pub(crate) asked: Asked,
-    /// A row that waits for subqueries.
+    /// A row that is waiting for the results of its subqueries.
     waiting: Option<Vec<Value>>,
     /// True if the query refers to the outer query's row.
     correlated: bool,
@@ -72,7 +72,7 @@ pub struct Place<'a> {
 }
 
 impl Select {
-    /// Changes the order of the tables if that is better ([`Join::order`]).
+    /// Reorders the tables if [`Join::order`] finds a better join order.
     fn reorder(&mut self) {
         let Some(join) = self.join.as_mut().filter(|join| join.levels.len() > 2) else { return };
         // Correlated subqueries and outer joins depend on the order of the tables.
@@ -90,7 +90,7 @@ impl Select {
         if order.is_sorted() {
             return;
         }
-        // The ON conditions of inner joins can also be evaluated at the end.
+        // For inner joins, ON is equivalent to WHERE, so move the ON conditions into the filter.
         let ons: Vec<Expr> = join.levels.iter_mut().filter_map(|level| level.on.take()).collect();
         let places = join.reorder(&order);
         let conditions = ons.into_iter().chain(self.filter.take()).flat_map(|expr| ands(Some(expr)));
@@ -114,7 +114,7 @@ impl Select {
         self.out.plain = plain(&self.out.items);
     }
 
-    /// Converts an item for an assignment to a column.
+    /// Converts the select-list item at position `at` so that it can be assigned to `column`.
     pub fn given(&mut self, at: usize, column: &Column) {
         let ColumnHead { kind, members, .. } = self.heads[at].clone();
         if is_number(column.kind) && !is_number(kind) {
@@ -160,7 +160,7 @@ impl Select {
         }
     }
 
-    /// Answers a query without tables and subqueries at once.
+    /// Immediately answers a query that has no tables and no subqueries.
     pub fn answer(mut self, vars: &mut Vars) -> Result<StepResult, Error> {
         self.out.for_client(&self.heads, 0);
         self.one_row()?;
@@ -178,7 +178,7 @@ impl Select {
                 Turn::Done(Ok(()))
             }
             Ok(false) if self.out.fills_part() => {
-                // A statement that locks rows may restart, so its answer is not divided.
+                // A statement that locks rows may be restarted, so its answer must not be sent in parts.
                 if env.txn.touched().next().is_some() {
                     self.out.part_bytes = 0;
                     return Turn::Yield;
@@ -315,7 +315,7 @@ impl Select {
                 Ok(if checks.tired() { ControlFlow::Break(()) } else { flow })
             });
             checks.pay(env.budget);
-            // The scan stops at the LIMIT, at the end of a part of the answer, or when the budget is spent.
+            // The scan stops when it reaches the LIMIT, fills one part of the answer, or runs out of budget.
             return Ok(match walk? {
                 Walk::End => true,
                 Walk::Stopped => groups.is_none() && out.full(),

@@ -31,7 +31,7 @@ use work::{WaitsFor, Working};
 /// Maximum number of retries after a conflict, for a statement that runs in its own transaction.
 pub const RETRIES_MAX: u32 = 4;
 
-/// Information about the node, for a session.
+/// The information about the node that a session needs.
 pub struct Context<'a> {
     pub now: Now,
     /// `Ok` if a new snapshot would be up to date. Otherwise the error gives the reason.
@@ -56,7 +56,7 @@ pub struct Context<'a> {
 }
 
 impl Context<'static> {
-    /// The context of a session that is alone on a serving node.
+    /// Creates a context for a single session on a node that may always serve reads.
     pub fn alone(now: Now) -> Context<'static> {
         Context {
             now,
@@ -76,12 +76,13 @@ impl Context<'static> {
 /// The reason why [`Session::run`] returned.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Progress {
-    /// The budget is spent, or something must be published first: run the session again later.
+    /// The session must be run again later, because its budget is spent or it waits for a write to be published.
     Yield,
-    /// The session waits for a row lock or another event. Run it again when
-    /// [`RowLockTable::called`](crate::RowLockTable::called) returns it, or at this time.
+    /// The session waits for a row lock or another event. Run it again at the given time, or earlier if
+    /// [`RowLockTable::called`](crate::RowLockTable::called) lists the session.
     Wait(Mono),
-    /// This operation must be ordered. Pass its verdict to [`Session::resume`], and run the session again.
+    /// The caller must put this operation into the log, pass the verdict to [`Session::resume`], and run the
+    /// session again.
     Order(Bytes),
     /// The reply is ready, either in full or in part ([`Reply::rest`]). [`Request::More`] fetches the next part.
     /// `depends_on` is the newest position on which the reply depends. With `hangup`, the client's connection
@@ -172,7 +173,7 @@ impl Session {
         self.slot
     }
 
-    /// Accepts a request. It is refused while another one is in progress.
+    /// Starts a request. Fails if another request is still in progress.
     pub fn start(&mut self, request: Request) -> Result<(), Error> {
         if matches!(request, Request::More) {
             let Some(job) = self.job.as_mut().filter(|job| job.told) else {
@@ -219,7 +220,7 @@ impl Session {
         Ok(())
     }
 
-    /// Returns whether the session holds this named lock, as far as it knows.
+    /// Returns whether the session believes that it holds the named lock.
     pub fn has_lock(&self, name: &str) -> bool {
         self.vars.locks.has(name)
     }
@@ -253,8 +254,8 @@ impl Session {
         own.into_iter().chain(open).min()
     }
 
-    /// Passes in the verdict of an ordered operation. For an `Ok` verdict, the operation's position must already
-    /// be published on this node.
+    /// Gives the session the verdict of its proposed operation. For an `Ok` verdict, the operation's position
+    /// must already be published on this node.
     pub fn resume(&mut self, verdict: Result<Verdict, Error>) {
         let job = self.job.as_mut().expect("a verdict comes for a request");
         assert!(
@@ -264,7 +265,7 @@ impl Session {
         job.verdict = Some(verdict);
     }
 
-    /// Continues the request until the session yields, waits, needs an operation ordered, or has a reply.
+    /// Continues the request until the session yields, waits, has an operation for the log, or has a reply.
     pub fn run(&mut self, store: &Store, local: &mut Local, ctx: &Context<'_>, budget: &mut u32) -> Progress {
         if !self.vars.held.is(&local.held) {
             self.vars.held = local.held.clone();
@@ -427,8 +428,8 @@ impl Session {
             }
             Action::Aside(work) => {
                 let own = Some(Txn::new(Isolation::ReadCommitted));
-                // A lock function waits for its whole time-out, even if other sessions take the lock first several
-                // times.
+                // Lock functions have no retry limit. They keep trying until their time-out, even if other sessions
+                // repeatedly get the lock first.
                 let tries = if matches!(work, Work::Named(_)) { u32::MAX } else { RETRIES_MAX };
                 job.phase = Phase::Work(Working::new(work, own, tries, job.results.len()));
                 Flow::Continue
@@ -463,7 +464,7 @@ impl Session {
                     (Some(txn), Savepoint::Set(name)) => txn.savepoint(name),
                     (Some(txn), Savepoint::Back(name)) => txn.back_to(&name),
                     (Some(txn), Savepoint::Release(name)) => txn.release(&name),
-                    // Outside of a transaction, a savepoint ends with its statement.
+                    // Outside a transaction, SAVEPOINT has no effect: the savepoint would be released when the statement ends.
                     (None, Savepoint::Set(_)) => Ok(()),
                     (None, Savepoint::Back(name) | Savepoint::Release(name)) => Err(Txn::no_savepoint(&name)),
                 };
@@ -496,7 +497,7 @@ impl Session {
                 }
             }
             Action::Answer(result) => {
-                // The statement may have changed a variable that an earlier one read.
+                // Disable replay: this statement may have changed a variable that an earlier statement read.
                 self.log.forget();
                 job.results.push(result);
                 Flow::Continue
@@ -504,7 +505,7 @@ impl Session {
         }
     }
 
-    /// Plans a new definition of a table, and returns the operation to be ordered.
+    /// Plans a table's new definition, and returns the operation to put into the log.
     fn alter(
         &mut self,
         job: &mut Job,
@@ -531,8 +532,9 @@ impl Session {
         }
     }
 
-    /// Returns the operation that drops the next table. After the last one, reports the missing tables: as an error, or
-    /// as a note if IF EXISTS allows them. The other tables are dropped in both cases, as in MySQL.
+    /// Returns the operation that drops the next table. After the last table, reports any tables that did not
+    /// exist: as a note with IF EXISTS, and as an error otherwise. As in MySQL, the existing tables are dropped
+    /// in both cases.
     fn drop_next(&mut self, job: &mut Job, drops: Drops) -> Flow {
         if let Some(name) = drops.names.front() {
             let (name, along, unchecked) = (name.clone(), drops.along.clone(), drops.unchecked);
@@ -555,7 +557,8 @@ impl Session {
         Flow::Continue
     }
 
-    /// Continues after a commit: with the action that caused it, or with the result of COMMIT.
+    /// Continues after a commit. Runs `then`, the action that caused an implicit commit, or else reports the
+    /// result of COMMIT.
     fn committed(&mut self, job: &mut Job, store: &Store, ctx: &Context<'_>, then: Option<Action>) -> Flow {
         match then {
             Some(action) => self.act(job, action, store, ctx),
@@ -615,7 +618,7 @@ impl Job {
         }
     }
 
-    /// Returns whether the results so far are enough for a part of the answer.
+    /// Returns whether enough results have been collected to send one part of the answer.
     fn fills_part(&self, part_bytes: usize) -> bool {
         if part_bytes == 0 || self.results.len() < 2 {
             return false;
@@ -668,8 +671,9 @@ impl Job {
         self.depends_on = self.depends_on.max(seqno);
     }
 
-    /// Takes the verdict and returns its `first` and `last` fields. If the operation was refused, the reply
-    /// depends on the newest published position.
+    /// Takes the verdict and returns its `first` and `last` fields (reserved ids, or the row counts of an
+    /// addition). If the operation was refused, the reply must wait until the newest published position is
+    /// stable.
     fn ruled(&mut self, store: &Store) -> Result<(i64, i64), Error> {
         match self.verdict.take().expect("it was waited for") {
             Ok(Verdict::Done { seqno, first, last }) => {
@@ -686,7 +690,7 @@ impl Job {
     }
 }
 
-/// The error of a statement that `KILL QUERY` ended.
+/// The error for a statement that was interrupted by `KILL QUERY`.
 fn interrupted() -> Error {
     Error::Sql { code: 1317, state: "70100", message: "Query execution was interrupted".into() }
 }

@@ -19,7 +19,7 @@ use plait_store::{
 };
 use sqlparser::ast::{self, ShowStatementFilter, ShowStatementFilterPosition};
 
-/// The requested rows of an answer.
+/// A filter that selects the rows to return from a SHOW statement.
 #[derive(Debug, Default)]
 pub enum Wanted {
     #[default]
@@ -54,7 +54,7 @@ pub struct Show {
     pub wanted: Wanted,
 }
 
-/// The filter of a SHOW, and the database that it names.
+/// Extracts the filter and the database name from the options of a SHOW statement.
 pub fn options(options: ast::ShowStatementOptions) -> Result<(Wanted, Option<ast::ObjectName>), Error> {
     if options.starts_with.is_some() || options.limit.is_some() || options.limit_from.is_some() {
         return unsupported("the clauses of this SHOW");
@@ -122,7 +122,7 @@ pub const ROUTINES: &[&str] = &[
 /// The first columns of MySQL's replica status. No Plait node is a replica in MySQL's sense.
 pub const REPLICAS: &[&str] = &["Slave_IO_State", "Master_Host", "Master_User", "Master_Port"];
 
-/// An answer in progress.
+/// The result of a SHOW statement while it is being built.
 pub struct Answer {
     pub heads: Vec<ColumnHead>,
     pub rows: Vec<Vec<Value>>,
@@ -135,7 +135,7 @@ impl Answer {
         Answer { heads: names.iter().map(head).collect(), rows: Vec::new() }
     }
 
-    /// Changes the type of these columns to integers.
+    /// Gives the columns at the positions in `places` an integer type.
     pub fn ints(mut self, places: &[usize]) -> Answer {
         places.iter().for_each(|at| self.heads[*at].kind = ColumnType::Int { bits: 64 });
         self
@@ -225,7 +225,7 @@ pub fn processes(vars: &Vars, ctx: &Context<'_>) -> Answer {
     answer
 }
 
-/// All users have all privileges.
+/// Answers `SHOW GRANTS`. All users have all privileges.
 pub fn grants(vars: &Vars) -> Answer {
     let mut answer = Answer::new(&[&format!("Grants for {}@%", vars.client.user)]);
     answer.push([text(format!("GRANT ALL PRIVILEGES ON *.* TO `{}`@`%`", vars.client.user))]);
@@ -443,7 +443,7 @@ pub fn key_mark(def: &TableDef, at: usize) -> &'static str {
     }
 }
 
-/// The keys of a table: name, whether it is unique, and columns.
+/// Returns the name, the uniqueness flag and the columns of each key of a table.
 pub fn keys(def: &TableDef) -> Vec<(&str, bool, Vec<IndexPart>)> {
     let mut keys = Vec::new();
     if !def.primary.is_empty() {

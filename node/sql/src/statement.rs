@@ -1,4 +1,4 @@
-//! A statement on tables: plans it, and runs it to its result.
+//! Plans and runs statements that access tables.
 
 pub(crate) mod change;
 pub(crate) mod insert;
@@ -60,7 +60,7 @@ impl Statement {
         Statement::of(Arc::new(query))
     }
 
-    /// A statement whose tree is shared with others.
+    /// Creates a statement from a shared syntax tree.
     pub fn of(query: Arc<Query>) -> Statement {
         Statement { query, stage: Stage::Begin }
     }

@@ -1,10 +1,10 @@
-//! Additions: an UPDATE that is ordered as a statement and reads its row only when it is applied.
+//! Additions: UPDATEs that go into the log as increments and read their row only at apply time.
 //!
 //! A transaction reads first and writes later, so two transactions that increment the same column conflict.
 //! An addition says only "add 1". The amount is added to the row's value at apply time, so an addition never
 //! conflicts.
-//! Invariant: the result depends only on the operations before it, and a refused addition changes nothing.
-//! Not here: which statements may be ordered as additions (the SQL crate).
+//! Invariant: the result depends only on earlier operations, and a refused addition changes nothing.
+//! Not here: which statements may become additions (the SQL crate).
 
 use crate::definition::ColumnType;
 use crate::error::Error;
@@ -34,12 +34,13 @@ pub fn may_add(info: &TableInfo, column: usize) -> bool {
 }
 
 impl Store {
-    /// If the last applied operation was an addition, the seqno of the row version it added to; otherwise `None`.
+    /// Seqno of the row version that the last applied operation incremented. `None` if that operation was not an
+    /// `Add`.
     pub fn added_over(&self) -> Option<Seqno> {
         self.added_over
     }
 
-    /// Applies an addition. In the verdict, `first` is 1 if the row exists, and `last` is 1 if it changed.
+    /// Applies an addition. In the verdict, `first` is 1 if the row exists, and `last` is 1 if the row changed.
     pub(crate) fn add(&mut self, seqno: Seqno, add: &Add) -> Result<Verdict, Error> {
         let table = self.tables.get(&add.table).filter(|table| table.dropped.is_none());
         let Some(table) = table.filter(|table| table.info().schema_version == add.schema_version) else {

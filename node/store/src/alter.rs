@@ -36,7 +36,8 @@ pub(crate) struct Altering {
     way: Way,
     /// New foreign keys; every row must have a parent.
     foreign: Vec<ForeignKey>,
-    /// Conditions to check for every row: the new ones, or all of them if the rows are copied.
+    /// CHECK conditions to evaluate for every row. If the table is copied, all conditions are evaluated;
+    /// otherwise only the new conditions.
     checks: (Vec<Check>, Conditions),
     /// Lowest id that may be assigned after the alteration; 0 if the statement does not set one.
     ids_from: i64,
@@ -215,8 +216,8 @@ impl Store {
                 let table = self.tables.get_mut(&id).expect("the alteration began with it");
                 let mut old = std::mem::take(&mut table.indexes);
                 let mut indexes: Vec<Index> = Vec::with_capacity(built.len());
-                // New positions of the kept indexes. Indexes are moved, because copying is slow. If two new keys use the
-                // same old index, the second key gets a copy.
+                // New position of each kept index. An index is moved rather than cloned, because cloning is slow. If two new
+                // keys use the same old index, the second key gets a clone.
                 let mut went: Vec<Option<usize>> = vec![None; old.len()];
                 for built in built {
                     let index = match built {
@@ -271,14 +272,14 @@ fn rows_stay(old: &TableDef, new: &TableDef, cells: &[Source]) -> bool {
         (ColumnType::Bytes { bytes_max: a }, ColumnType::Bytes { bytes_max: b }) => a <= b,
         (a, b) => a == b,
     };
-    // A CHAR can be read as a VARCHAR of its length; other changes of the form may change stored bytes.
+    // A CHAR can be read as a VARCHAR of the same length. Other changes of `form` may change the stored bytes.
     let form = |a: &Column, b: &Column| match (a.form, b.form) {
         (Form::Fixed, Form::Fixed) => a.kind == b.kind || matches!(a.kind, ColumnType::Text { .. }),
         (_, Form::Fixed) => false,
         (a, b @ Form::Scaled { .. }) => a == b,
         _ => true,
     };
-    // An ENUM or SET may get more members at its end.
+    // Members may be appended to an ENUM or SET.
     let more = |a: &Column, b: &Column| match (&a.members, &b.members) {
         (_, None) => true,
         (Some(a), Some(b)) => a.set == b.set && b.names.starts_with(&a.names),
@@ -296,7 +297,8 @@ fn rows_stay(old: &TableDef, new: &TableDef, cells: &[Source]) -> bool {
         })
 }
 
-/// Returns whether both definitions keep their generated ids in the same column, or both in a hidden key.
+/// Returns whether both definitions store generated ids in the same way: in the same column, or in a hidden
+/// key.
 fn same_ids(old: &TableDef, new: &TableDef, cells: &[Source]) -> bool {
     match (old.auto_increment, new.auto_increment) {
         (Some(old), Some(new)) => cells[new] == Source::Column(old),
@@ -309,7 +311,7 @@ fn columns(places: &[usize]) -> Vec<Source> {
     places.iter().map(|at| Source::Column(*at)).collect()
 }
 
-/// Returns whether a key of the new definition has the same entries as an old one.
+/// Returns whether the indexes `old` and `new` have the same entries.
 fn same(old: &IndexDef, new: &IndexDef, cells: &[Source]) -> bool {
     let part = |old: &IndexPart, new: &IndexPart| {
         cells[new.column] == Source::Column(old.column) && old.prefix == new.prefix && old.desc == new.desc
@@ -328,7 +330,7 @@ fn meets(def: &TableDef, checks: &(Vec<Check>, Conditions), row: &[Value]) -> Re
     })
 }
 
-/// Adds all versions of a row to the indexes that are built.
+/// Adds all versions of a row to the indexes being built.
 fn enter(info: &TableInfo, built: &mut [Built], key: &[u8], row: &Entry) -> Result<(), Error> {
     for (built, index_def) in built.iter_mut().zip(&info.def.indexes) {
         let Built::New { index, taken } = built else { continue };

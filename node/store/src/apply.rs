@@ -32,9 +32,9 @@ pub(crate) struct Work {
     seqno: Seqno,
     op: Op,
     stage: Stage,
-    /// Position in the list of the current stage.
+    /// Index of the next item to process in the current stage.
     at: usize,
-    /// Position in the current range; `None` at its start.
+    /// Key at which the scan of the current range resumes; `None` at the start of the range.
     from: Option<Key>,
     /// Unique index entries claimed by the rows checked so far, as (table, index, entry).
     taken: BTreeSet<(usize, usize, Vec<u8>)>,
@@ -43,7 +43,7 @@ pub(crate) struct Work {
     verdict: Option<Verdict>,
 }
 
-/// Stages of a write-set, in this order. A refusal leads directly to `Purge`.
+/// Stages of applying a write-set, in order. A refused write-set skips to `Purge`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
     Rows,
@@ -214,7 +214,8 @@ impl Store {
     /// Checks a write-set as far as possible without looking at rows.
     fn admit(&self, set: &WriteSet, seqno: Seqno) -> Result<(), Error> {
         for (id, schema_version) in &set.tables {
-            // A dropped table may still be in memory on some nodes, so the verdict must not depend on it.
+            // Treat a dropped table as missing. Only some nodes may still have it in memory, and all nodes must reach the
+            // same verdict.
             let table = self.tables.get(id).filter(|table| table.dropped.is_none());
             if table.is_none_or(|table| table.info().schema_version != *schema_version) {
                 return Err(Error::SchemaChanged { table: format!("#{}", id.0) });
@@ -296,8 +297,8 @@ impl Store {
         }
     }
 
-    /// Raises the high-water mark of the id's class, so that a used id is never assigned again, even if a client
-    /// chose the id.
+    /// Raises the high-water mark of the id's class (id modulo 3). So a used id is never assigned again, even if
+    /// a client chose the id.
     fn note_id(&mut self, id: TableId, key: &[u8], row: &[u8], seqno: Seqno) {
         let table = self.tables.get_mut(&id).expect("the write-set was certified against this table");
         let Some(value) = used_id(table.info(), key, row) else { return };
@@ -392,13 +393,13 @@ impl Store {
         };
         let (mut marks, end) = (table.marks(), table.info().last_id());
         let fitting = |above: i64| id_above(slot, above).filter(|first| *first <= end);
-        // If no id above `above` fits the column, lower free ids of the class are used.
+        // If no id greater than `above` fits the column, use this slot's lower free ids.
         let first = fitting(marks.of(slot).max(above)).or_else(|| fitting(marks.of(slot)));
         let Some(first) = first else {
             return Err(no_more_ids(table.info()));
         };
         let steps = i64::try_from(count.clamp(1, 1 << 40) - 1).expect("it is below 2^40");
-        // Near the end of the range the block is smaller than requested.
+        // Near the column's maximum value, the block may have fewer ids than requested.
         let last = first + steps.min((end - first) / 3) * 3;
         marks.lift(slot, last);
         self.set_marks(id, seqno, marks);
@@ -512,7 +513,7 @@ pub(crate) fn class_of(id: i64) -> Slot {
     Slot::ALL[(id - 1).rem_euclid(3) as usize]
 }
 
-/// The lowest id of a slot's class that is above `above` and above 0; `None` if there is none.
+/// Returns the lowest positive id that belongs to `slot` (modulo 3) and is greater than `above`, if any.
 pub(crate) fn id_above(slot: Slot, above: i64) -> Option<i64> {
     let from = above.max(0).checked_add(1)?;
     from.checked_add((i64::from(slot.get()) - from).rem_euclid(3))

@@ -127,7 +127,8 @@ pub fn normal(compile: Compile, def: &TableDef) -> Result<TableDef, Error> {
     Ok(def)
 }
 
-/// Maximum length of a comment on a table, and on a column or a key, in characters. MySQL has the same limits.
+/// Maximum length of a comment in characters, as in MySQL: `TABLE_COMMENT_MAX` for a table, `COMMENT_MAX` for
+/// a column or key.
 const TABLE_COMMENT_MAX: usize = 2048;
 const COMMENT_MAX: usize = 1024;
 
@@ -148,7 +149,7 @@ fn comments(def: &TableDef) -> Result<(), Error> {
     }
 }
 
-/// Maximum number of members of an ENUM, and of a SET. MySQL has the same limits.
+/// Maximum number of members of an ENUM (`ENUM_MAX`) and of a SET (`SET_MAX`), as in MySQL.
 const ENUM_MAX: usize = 65_535;
 const SET_MAX: usize = 64;
 
@@ -172,7 +173,8 @@ fn texts(column: &Column, members: &Members) -> Result<(), Error> {
     Ok(())
 }
 
-/// Maximum number of secondary keys of a table, and of columns in a key. InnoDB has the same limits.
+/// Maximum number of secondary keys per table (`INDEXES_MAX`) and of columns per key (`INDEX_PARTS_MAX`), as
+/// in InnoDB.
 pub const INDEXES_MAX: usize = 64;
 pub const INDEX_PARTS_MAX: usize = 16;
 
@@ -223,7 +225,7 @@ fn indexes(def: &mut TableDef) -> Result<(), Error> {
     Ok(())
 }
 
-/// Value of a table's definition and id marks in an export.
+/// Encodes a table's definition and id high-water marks for an export.
 pub(crate) fn value(head: &TableHead) -> Vec<u8> {
     let mut w = Writer::with_capacity(128);
     w.varint(head.info.created.0).varint(head.info.schema_version.into()).varint(head.seqno.0);

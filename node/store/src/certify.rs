@@ -73,7 +73,7 @@ impl Store {
         Ok(())
     }
 
-    /// A key conflicts if its newest version, which may be a tombstone, is later than the read.
+    /// Reports a conflict if the key was written or deleted after the transaction read it.
     pub(crate) fn certify_entry(
         &self,
         table: &Table,
@@ -119,8 +119,8 @@ impl Store {
             return Some(Ok(()));
         }
         if let Some(at) = range.index {
-            // Only rows that are in the range now matter here. A row that left the range after it was read is certified
-            // separately, by its key.
+            // Check only the rows that are in the range now. If a row was read and then left the range, the row is
+            // certified separately by its key.
             let def = &table.info().def.indexes[at];
             for place in table.indexes[at].entries.range::<[u8], _>((lo, hi)) {
                 if *budget == 0 {
@@ -177,7 +177,8 @@ impl Store {
             if null || before.is_some_and(|before| index::place_of(def, before).0 == place) {
                 continue;
             }
-            // A row is not a duplicate if the same write-set deletes it or changes its values in this key.
+            // An existing row does not count as a duplicate if this write-set deletes the row or changes its indexed
+            // values.
             let moves = |key: &[u8]| {
                 let found =
                     set.rows.binary_search_by(|row| (row.table, row.key.as_ref()).cmp(&(op.table, key)));
@@ -185,7 +186,7 @@ impl Store {
                 let before = table.rows.get(key).and_then(|entry| info.row(&entry.newest));
                 match (&set.rows[found].change, row_after(&set.rows[found].change, before.as_deref())) {
                     (RowChange::Insert(_), _) => false,
-                    // A malformed row is refused when it is written.
+                    // Skip a malformed row here; it is refused when it is written.
                     (_, Some(after)) if row::whole(&after, info.def.columns.len()) => {
                         index::place_of(def, &after).0 != place
                     }
@@ -223,8 +224,8 @@ impl Store {
     }
 }
 
-/// False if a planted bug lets stale writes through. The checks for corrupt nodes would otherwise hide the bug's
-/// effect.
+/// Returns whether the checks for corrupt nodes are enabled. They are disabled when a planted bug allows
+/// stale writes, because they would hide that bug.
 fn defended() -> bool {
     !(zoo::on(Bug::LastSeenAtCommit) || zoo::on(Bug::SameOriginSkipped) || zoo::on(Bug::CertWindowOffByOne))
 }

@@ -23,7 +23,7 @@ pub trait Condition: fmt::Debug + Send + Sync {
     fn reads(&self, column: usize) -> bool;
 }
 
-/// Compiles a condition of a table, or says why it is not allowed. It must be a pure function of its arguments.
+/// Compiles a CHECK condition, or returns why the condition is not allowed. The function must be pure.
 pub type Compile = fn(&TableDef, &Check) -> Result<Arc<dyn Condition>, Error>;
 
 /// The compiled conditions of one table, in the order of its definition.
@@ -40,7 +40,7 @@ impl PartialEq for Conditions {
 impl Eq for Conditions {}
 
 impl Conditions {
-    /// Compiles `checks`, which belong to a definition that was accepted by [`admit`].
+    /// Compiles `checks`. Their table definition must already have passed [`admit`].
     pub fn new(compile: Compile, def: &TableDef, checks: &[Check]) -> Conditions {
         let compiled = checks.iter().map(|check| compile(def, check));
         Conditions(compiled.collect::<Result<_, _>>().expect("an accepted condition compiles"))
@@ -63,13 +63,15 @@ impl Conditions {
     }
 }
 
-/// The conditions of `new` that the rows of `old` have not been checked against.
+/// Returns the CHECK conditions that are in `new` but not in `old`. Existing rows are not yet checked against
+/// them.
 pub(crate) fn added(old: &TableDef, new: &TableDef) -> Vec<Check> {
     let known = |check: &Check| old.checks.iter().any(|was| was.condition == check.condition);
     new.checks.iter().filter(|check| !known(check)).cloned().collect()
 }
 
-/// Refuses a definition whose conditions have equal names, do not compile, or read the auto-increment column.
+/// Refuses a definition if its CHECK conditions have duplicate names, do not compile, or read the
+/// auto-increment column.
 pub(crate) fn admit(compile: Compile, def: &TableDef) -> Result<(), Error> {
     let mut tables = def.checks.iter().filter(|check| check.column.is_none());
     while let Some(check) = tables.next() {

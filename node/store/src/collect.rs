@@ -1,8 +1,8 @@
-//! Garbage collection: drops versions that nobody can read any more, and tombstones and tables that no checkpoint
-//! needs.
+//! Garbage collection: drops row versions that nobody can read any more. It also drops tombstones and tables
+//! that no checkpoint needs.
 //!
-//! Invariant: collection never influences a verdict. A verdict depends only on newest versions above the horizon, and
-//! these are kept.
+//! Invariant: collection never influences a verdict. A verdict depends only on newest row versions above the
+//! horizon (the oldest snapshot that can be certified). These versions are always kept.
 
 use crate::store::Store;
 use crate::table::Body;
@@ -13,7 +13,7 @@ impl Store {
     /// per row) ran out with work left. `oldest` is the lowest seqno of any open snapshot or export, or
     /// [`applied`](Store::applied) if there are none.
     pub fn collect(&mut self, oldest: Seqno, budget: &mut u32) -> bool {
-        // An interrupted operation may still need the data that would be dropped.
+        // Collect nothing while an operation is partly applied, because it may still need the old data.
         if self.work.is_some() {
             return false;
         }
@@ -64,7 +64,8 @@ impl Store {
         false
     }
 
-    /// Allows incremental exports to leave out removals up to `through`, because the previous checkpoint contains them.
+    /// Lets incremental exports omit removals with a seqno of at most `through`. The previous checkpoint already
+    /// contains these removals.
     pub fn forget_removed(&mut self, through: Seqno) {
         self.forgotten = self.forgotten.max(through.min(self.applied));
     }

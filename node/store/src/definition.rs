@@ -86,8 +86,8 @@ pub struct Members {
 }
 
 impl Members {
-    /// The stored form of a text. For an ENUM this is one member; for a SET it is a list of members in the order of the
-    /// definition, each once. `None` if the text is not allowed.
+    /// Converts a text to its stored form; `None` if the text is not allowed. An ENUM stores one member. A SET
+    /// stores a list of members in definition order, without duplicates.
     pub fn kept(&self, text: &str) -> Option<String> {
         if !self.set {
             return self.names.iter().find(|name| *name == text).cloned();
@@ -100,7 +100,7 @@ impl Members {
         Some(kept.collect::<Vec<_>>().join(","))
     }
 
-    /// MySQL's error for a text that is not allowed.
+    /// MySQL's error for an invalid ENUM or SET value.
     pub(crate) fn misfit(column: &Column) -> crate::Error {
         let message = format!("Data truncated for column '{}' at row 1", column.name);
         crate::Error::Sql { code: 1265, state: "01000", message }
@@ -118,7 +118,7 @@ pub struct TableDef {
     pub auto_increment: Option<usize>,
     /// Secondary keys.
     pub indexes: Vec<IndexDef>,
-    /// Columns that are set to the time of the statement.
+    /// Columns that are automatically set to the current timestamp.
     pub stamps: Vec<Stamp>,
     pub foreign: Vec<ForeignKey>,
     pub checks: Vec<Check>,
@@ -132,7 +132,7 @@ pub struct TableDef {
     pub unchecked: bool,
 }
 
-/// A CHECK condition: a row for which it is false is refused. If it is unknown (NULL), the row is accepted.
+/// A CHECK condition. A row is refused if the condition is false, and accepted if it is true or NULL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Check {
     /// Name of the condition. A column-level condition has the name of its column.
@@ -149,7 +149,7 @@ pub struct ForeignKey {
     pub name: String,
     /// Positions of the columns.
     pub columns: Vec<usize>,
-    /// Name of the parent table, which need not exist yet if the check of foreign keys is off.
+    /// Name of the parent table. If foreign key checks are off, the table does not have to exist yet.
     pub parent: String,
     /// Names of the parent's columns, in the order of `columns`.
     pub parent_columns: Vec<String>,
@@ -169,7 +169,7 @@ pub enum Referential {
     SetNull,
 }
 
-/// A column that is set to the time of the statement that inserts or updates its row.
+/// A column that is set to the current timestamp when its row is inserted or updated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Stamp {
     pub column: usize,

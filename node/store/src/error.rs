@@ -12,7 +12,7 @@ pub enum Error {
         "row {key} of {table} was written at seqno {winner}, after this transaction read at {read_at}; begin the transaction again"
     )]
     Conflict { table: String, key: String, read_at: Seqno, winner: Seqno },
-    /// The snapshot is older than the oldest remembered tombstone, so it cannot be certified.
+    /// The transaction cannot be certified, because its snapshot is older than the oldest retained tombstone.
     #[error(
         "the snapshot at seqno {read_at} is older than the horizon {horizon}; begin the transaction again"
     )]

@@ -25,7 +25,7 @@ struct Filling<'a> {
 }
 
 impl Filling<'_> {
-    /// Returns whether the limits allow another row. If so, charges the row to the budget.
+    /// Returns whether the limits allow exporting another row. If so, subtracts the row's cost from the budget.
     fn room(&mut self) -> bool {
         if *self.budget == 0 || self.bytes >= self.bytes_max {
             return false;
@@ -41,11 +41,11 @@ impl Filling<'_> {
 }
 
 impl Store {
-    /// Exports the rows of the published position `at` that changed after `since` (0: all rows), starting at
-    /// `cursor` (empty: from the start).
+    /// Exports rows as of the published seqno `at`. Only rows changed after `since` are included; 0 includes all
+    /// rows. The export resumes at `cursor`, or starts from the beginning if `cursor` is empty.
     ///
-    /// During an export at `at`, [`collect`](Store::collect) must not be called with a seqno above `at`. `since`
-    /// must be 0 or at least [`incremental_from`](Store::incremental_from).
+    /// During the export, [`collect`](Store::collect) must not be called with a seqno above `at`. `since` must be
+    /// 0 or at least [`incremental_from`](Store::incremental_from).
     pub fn export(
         &self,
         at: Seqno,
@@ -71,7 +71,7 @@ impl Store {
         Chunk { next: stopped, ..out.chunk }
     }
 
-    /// Exports table definitions; returns the cursor if it stopped before the end.
+    /// Exports table definitions. If the export is incomplete, returns the cursor for resuming.
     fn export_tables(
         &self,
         at: Seqno,
@@ -149,8 +149,8 @@ impl Store {
         None
     }
 
-    /// Lowest `since` for which an incremental export contains every removal. After an import this is the imported
-    /// position, so the next checkpoint must be a full one.
+    /// Returns the lowest valid `since` for an incremental export; a lower value could miss removals. After an
+    /// import this is the imported seqno, so the next checkpoint must be a full checkpoint.
     pub fn incremental_from(&self) -> Seqno {
         self.forgotten
     }
@@ -200,7 +200,7 @@ impl Head {
                 FORMAT => {}
                 other => return Err(codec::Error::Format(other)),
             }
-            // An older rules version is accepted, because the state is already computed.
+            // An older version of `RULES` is accepted, because importing does not recompute any values.
             let rules = r.u16()?;
             if rules > RULES {
                 return Err(codec::Error::TooLarge {

@@ -1,9 +1,10 @@
-//! Foreign keys between table definitions: which references are allowed, and which key finds a row's parent or
-//! children.
+//! Foreign keys between table definitions: which references are allowed, and which index is used to find a
+//! row's parent or children.
 //!
-//! Invariant: when a table gets a new foreign key, the parent's schema version increases. So a transaction that wrote
-//! the parent without knowing about the children is refused. Therefore the ordered apply need not check rows again: the
-//! reads that a transaction made (its parents, the absence of children) are certified like other reads.
+//! Invariant: when a table gets a new foreign key, the parent table's schema version increases. So a
+//! transaction is refused if it wrote to the parent without knowing the new foreign key. The apply step
+//! therefore need not check rows again. A transaction's lookups of parent and child rows are certified like
+//! any other read.
 //! Not here: rows (`txn::foreign`), the meaning of statements (the SQL crate).
 
 use crate::apply::PRIMARY;
@@ -20,7 +21,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// The key used to look up rows by the values of its leading columns.
+/// Access path: the index used to look up rows. The lookup uses the leading columns of that index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Path {
     /// All columns of the primary key; at most one row.
@@ -43,7 +44,7 @@ pub fn path(def: &TableDef, columns: &[usize]) -> Option<Path> {
         index.parts.len() >= columns.len()
             && parts.zip(columns).all(|(part, column)| part.column == *column && part.prefix == 0)
     };
-    // A unique key is preferred, because it leads to one row.
+    // Prefer a unique key, because a lookup then finds at most one row.
     let unique = def.indexes.iter().position(|index| index.unique && begins(index));
     unique.or_else(|| def.indexes.iter().position(begins)).map(Path::Index)
 }
@@ -62,7 +63,7 @@ pub fn parent_key<'d>(key: &ForeignKey, parent: &'d TableDef) -> Option<&'d str>
     })
 }
 
-/// Encodes the values of some columns; `None` if one is NULL, which means that there is no parent.
+/// Encodes the row's values in `columns`. Returns `None` if any value is NULL; such a row has no parent.
 pub(crate) fn values(row: &[Value], columns: &[usize]) -> Option<Vec<u8>> {
     let mut out = Vec::with_capacity(columns.len() * 10);
     for at in columns {
@@ -212,8 +213,8 @@ impl Renamed<'_> {
         self.new.foreign.iter().map(one).collect()
     }
 
-    /// Updates a foreign key to the new names in the altered parent table. Fails if a referenced column was
-    /// dropped.
+    /// Updates the table and column names in a foreign key after its parent table was altered. Fails if a
+    /// referenced column was dropped.
     fn followed(&self, child: &str, key: &ForeignKey) -> Result<ForeignKey, Error> {
         let mut key = ForeignKey { parent: self.new.name.clone(), ..key.clone() };
         let Some(cells) = self.cells else { return Ok(key) };
@@ -265,7 +266,7 @@ impl Store {
         self.referrers = referrers;
     }
 
-    /// Definitions of the tables that refer to the given table, except `besides`.
+    /// Returns the definitions of all tables with a foreign key to the given table. Skips the table `besides`.
     fn children(
         &self,
         name: &str,
@@ -297,8 +298,8 @@ impl Store {
             let old = was.filter(|was| was.def.foreign.iter().any(|old| old.name == key.name));
             if key.parent == def.name {
                 fits(def, key, def)?;
-                // While the new keys are built, parents are looked up in the old table. So the foreign key must fit the old
-                // definition too.
+                // During the ALTER, parent rows are looked up in the old table. So a new self-referencing foreign key must
+                // also fit the old definition.
                 if let (Some(was), None) = (was, old) {
                     fits(def, key, &was.def)?;
                 }
@@ -328,8 +329,8 @@ impl Store {
         Ok(())
     }
 
-    /// New definitions of the other tables that refer to an altered table. Refused if a foreign key would no longer
-    /// fit. The table's own references to itself are in `renamed.new`.
+    /// Returns updated definitions for the child tables of an altered table. Fails if a foreign key would become
+    /// invalid. Self-references are not included; they are in `renamed.new`.
     pub(crate) fn followers(
         &self,
         id: TableId,
@@ -366,8 +367,8 @@ impl Store {
         Err(refuse(1553, why))
     }
 
-    /// Increases the schema version of the parent tables. A transaction that wrote to a parent without knowing
-    /// about the new child table then cannot commit.
+    /// Increases the schema version of the parent tables. This prevents a transaction from committing if it wrote
+    /// to a parent without knowing the new child table.
     pub(crate) fn tell_parents(&mut self, seqno: Seqno, def: &TableDef) {
         for key in def.foreign.iter().filter(|key| key.parent != def.name) {
             let Some(info) = self.table(&key.parent, seqno).map(Arc::clone) else { continue };
@@ -376,7 +377,7 @@ impl Store {
         }
     }
 
-    /// Replaces a table's definition, under the next schema version.
+    /// Replaces a table's definition and increments its schema version.
     pub(crate) fn redefine(&mut self, seqno: Seqno, id: TableId, def: TableDef) {
         let table = &self.tables[&id];
         let (info, marks) = (table.info(), table.marks());
@@ -384,7 +385,7 @@ impl Store {
         self.set_head(id, TableHead { seqno, info: info.into(), marks });
     }
 
-    /// Refuses to drop a table to which others refer.
+    /// Refuses to drop a table if another table has a foreign key to it.
     pub(crate) fn admit_drop(
         &self,
         info: &TableInfo,
@@ -408,7 +409,7 @@ impl Store {
         }
     }
 
-    /// Refuses to truncate a table to which others refer.
+    /// Refuses to truncate a table if another table has a foreign key to it.
     pub(crate) fn admit_truncate(&self, info: &TableInfo, unchecked: bool) -> Result<(), Error> {
         let child = self.children(info.name(), Some(info.id)).next().filter(|_| !unchecked);
         let Some((_, child)) = child else { return Ok(()) };
@@ -421,7 +422,7 @@ impl Store {
         Err(refuse(1701, why))
     }
 
-    /// Returns whether a child's row has a parent among the newest rows.
+    /// Returns whether the parent of `row` exists in the newest state.
     pub(crate) fn has_parent(&self, seqno: Seqno, key: &ForeignKey, row: &[Value]) -> bool {
         let Some(place) = values(row, &key.columns) else { return true };
         let Some(parent) = self.table(&key.parent, seqno) else { return false };

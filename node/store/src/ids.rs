@@ -17,22 +17,23 @@ use crate::table::{Table, TableId};
 use plait_base::{Bytes, Slot};
 use std::collections::{BTreeMap, VecDeque};
 
-/// Maximum number of blocks that a node keeps for one table. Several exist when sessions reserve at the same time.
+/// Maximum number of id blocks that a node keeps per table. A node gets several blocks when sessions reserve
+/// ids concurrently.
 const BLOCKS_MAX: usize = 64;
 
-/// A block takes at most `1 / PART_OF_LEFT` of a class's remaining ids in the range of the column's type.
+/// One block takes at most `1 / PART_OF_LEFT` of the ids that this node can still use for the column.
 const PART_OF_LEFT: i64 = 64;
 
-/// New ids start above all ids in the table while at least `ROOM` ids, or at least half of the type's range,
-/// are left. Otherwise each class uses its own lower free ids.
+/// New ids normally start above the table's highest id. This requires `ROOM` free ids above that id, or half
+/// of the type's range if that is less. Otherwise each node uses its own lower free ids.
 const ROOM: i64 = 1 << 16;
 
 /// Blocks of ids that this node holds. They are not replicated, and a restart loses them.
 #[derive(Debug)]
 pub struct IdBlocks {
     slot: Slot,
-    /// Keyed by [`TableInfo::ids_of`](crate::table::TableInfo::ids_of), so that blocks survive an ALTER that copies the
-    /// table.
+    /// The id blocks of each table. The map key is [`TableInfo::ids_of`](crate::table::TableInfo::ids_of), so the
+    /// blocks survive when an ALTER copies the table.
     tables: BTreeMap<TableId, Blocks>,
 }
 
@@ -44,7 +45,7 @@ struct Blocks {
     given: i64,
     /// Number of ids that were reserved since this node started.
     reserved: u64,
-    /// Value of `reserved` when a block of more than one id was last requested.
+    /// Value of `reserved` at the time of the last request for a large block (more than one id).
     asked_at: Option<u64>,
 }
 
@@ -98,7 +99,7 @@ impl IdBlocks {
         }
     }
 
-    /// The operation that reserves another block.
+    /// Builds the operation that reserves another block of ids.
     pub fn reserve(&mut self, store: &Store, id: TableId) -> Bytes {
         let (slot, most) = (self.slot, store.settings().id_block.max(1));
         let Some(table) = store.tables.get(&id) else {

@@ -1,10 +1,10 @@
 //! Secondary indexes in memory: entries that map key values to rows.
 //!
-//! An index entry names a row, and the reader checks the row itself. So an entry of an old version costs
-//! time, but never gives a wrong answer.
-//! Invariant: every kept version of a row has an entry under its values. An entry without such a version is
-//! removed with the row's last version. An index is derived entirely from the rows: it is neither hashed nor
-//! exported, and a verdict compares only newest versions of rows.
+//! An index entry only points to a row, and the reader then checks the row's values. So an outdated entry
+//! costs time, but never gives a wrong answer.
+//! Invariant: every retained row version has an entry for its values. An entry that matches no version is
+//! removed together with the row's last version. An index is derived entirely from the rows, so it is neither
+//! hashed nor exported. Certification compares only the newest row versions.
 //! Source: PostgreSQL, whose indexes also refer to versions and know nothing of visibility.
 
 use crate::definition::{IndexDef, TableDef};
@@ -54,7 +54,7 @@ pub(crate) fn place(def: &IndexDef, cell: impl Fn(usize) -> Value) -> (Vec<u8>, 
     (out, null)
 }
 
-/// As [`place`], for an encoded row.
+/// Like [`place`], but takes the indexed values from an encoded row.
 pub(crate) fn place_of(def: &IndexDef, row: &[u8]) -> (Vec<u8>, bool) {
     place(def, |column| row::cell(row, column))
 }
@@ -99,7 +99,8 @@ pub(crate) fn enter(
 }
 
 impl Table {
-    /// Drops the versions of a row that no snapshot at or above `oldest` sees, and their index entries.
+    /// Drops a row's obsolete versions and their index entries. A version is obsolete if no snapshot at or above
+    /// `oldest` can see it.
     pub fn prune(&mut self, key: &[u8], oldest: Seqno) {
         let Some(row) = self.rows.get_mut(key) else { return };
         if self.indexes.is_empty() {
@@ -148,7 +149,7 @@ pub(crate) fn versions(row: &Entry) -> impl Iterator<Item = &Version> {
     std::iter::once(&row.newest).chain(row.older.iter().rev())
 }
 
-/// Returns whether a column is the first one of a key, primary or secondary.
+/// Returns whether `column` is the first column of the primary key or of a secondary key.
 pub fn leads(def: &TableDef, column: usize) -> bool {
     def.primary.first() == Some(&column)
         || def.indexes.iter().any(|index| index.parts.first().is_some_and(|part| part.column == column))

@@ -1,11 +1,11 @@
-//! Keys: encoded values whose byte order is the order of the values.
+//! Keys: values encoded so that the bytes sort in the same order as the values.
 //!
-//! Each value is a tag for its type and then its bytes. A shorter key is a prefix of the longer keys that begin with
-//! the same values, so a range over a prefix is a range over bytes.
-//! Invariant: `a < b` as lists of [`Value`]s if and only if `encode(a) < encode(b)`. Every key decodes to the original
-//! values, except for trailing blanks of text.
-//! Text is compared as under `utf8mb4_bin`: by its bytes, ignoring trailing blanks, which a key does not contain. Zero
-//! bytes are escaped as in Orderly and in MyRocks' "memcomparable" format.
+//! Each value is encoded as a type tag followed by the value's bytes. Keys that begin with the same values
+//! also begin with the same bytes, so they form one contiguous range.
+//! Invariant: `a < b` as lists of [`Value`]s if and only if `encode(a) < encode(b)`. Every key decodes to the
+//! original values, except that text loses its trailing blanks.
+//! Text is compared as under `utf8mb4_bin`: byte by byte, ignoring trailing blanks. Zero bytes are escaped as
+//! in Orderly and in MyRocks' "memcomparable" format.
 
 use crate::value::{Decimal, Real, Value};
 use plait_base::codec::{Error, Reader};
@@ -18,17 +18,18 @@ const NULL: u8 = 0;
 const INT: u8 = 1;
 const TEXT: u8 = 2;
 const BYTES: u8 = 3;
-/// An unsigned integer that does not fit `INT`.
+/// Tag for an unsigned integer that is too large for the `INT` encoding.
 const UINT: u8 = 4;
 const DEC: u8 = 5;
 const DOUBLE: u8 = 6;
-/// A byte above every tag. It ends the range of all keys with a common prefix.
+/// A byte greater than every tag. Appending it to a prefix gives an upper bound for all keys with that
+/// prefix.
 const PAST: u8 = 0xff;
 
-/// Number of bytes that are stored inline. The key of an integer column has nine.
+/// Maximum length of a key that is stored inline, in bytes. A key of one integer column takes nine bytes.
 const INLINE: usize = 22;
 
-/// An encoded key. Short ones are stored inline, so that a tree lookup follows no pointer at each comparison.
+/// An encoded key. Short keys are stored inline, so comparisons in a tree lookup need not follow a pointer.
 #[derive(Clone)]
 pub struct Key(Repr);
 
@@ -138,7 +139,7 @@ pub fn push_text(out: &mut Vec<u8>, text: &str) {
     push_text_bytes(out, text.as_bytes());
 }
 
-/// As [`push_text`], for the bytes of a text.
+/// Like [`push_text`], but takes the text as bytes.
 #[inline]
 pub fn push_text_bytes(out: &mut Vec<u8>, text: &[u8]) {
     let end = text.iter().rposition(|byte| *byte != b' ').map_or(0, |at| at + 1);
@@ -155,7 +156,7 @@ pub fn push_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
 fn escaped(out: &mut Vec<u8>, tag: u8, bytes: &[u8]) {
     out.reserve(bytes.len() + 3);
     out.push(tag);
-    // Few texts contain a zero byte, and this test is fast.
+    // Fast path: most texts contain no zero byte, and checking is cheap.
     if !bytes.contains(&0) {
         out.extend_from_slice(bytes);
         out.extend_from_slice(&[0, 1]);
@@ -259,7 +260,7 @@ pub fn push_past(prefix: &mut Vec<u8>) {
     prefix.push(PAST);
 }
 
-/// A key as text, as MySQL shows it in a duplicate-entry error: `7` or `7-blue`. Bytes that are not a key are shown in
+/// Formats a key as in MySQL's duplicate-entry error: `7` or `7-blue`. An invalid key is shown in
 /// hexadecimal.
 pub fn show(key: &[u8]) -> String {
     match decode(key) {

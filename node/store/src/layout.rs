@@ -30,7 +30,7 @@ pub(crate) struct Layout {
     pub until: Seqno,
     /// Number of cells in a row with this layout.
     pub width: usize,
-    /// Source of each column's value, in the order of the definition to which this layout belongs.
+    /// Source of each column's value, in the column order of the `TableInfo` that holds this layout.
     pub columns: Vec<Cell>,
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct Layout {
 pub(crate) enum Cell {
     /// The cell at this position of the row.
     Kept(usize),
-    /// The row is older than the column. This is the column's value, encoded as a cell.
+    /// The column was added after the row was written. Holds the value to use, encoded as a cell.
     Added(Box<[u8]>),
 }
 
@@ -52,8 +52,8 @@ impl Cell {
     }
 }
 
-/// Layouts of the definition that an ALTER at `seqno` creates. `old` are the layouts of the previous definition,
-/// `width` is its number of columns, and `sources` says where each new column comes from.
+/// Returns the table's layouts after an ALTER at `seqno`. `old` and `width` are the layouts and the column
+/// count before the ALTER. `sources` says where each new column comes from.
 pub(crate) fn altered(old: &[Layout], width: usize, sources: &[Source], seqno: Seqno) -> Vec<Layout> {
     let mut layouts: Vec<Layout> = old.to_vec();
     let unchanged =
@@ -136,7 +136,7 @@ impl TableInfo {
         self.layouts.iter().find(|layout| seqno < layout.until)
     }
 
-    /// The row of a version in the current layout; `None` if the row was deleted.
+    /// Returns the row stored in `version`, converted to the current layout; `None` if the row was deleted.
     pub(crate) fn row<'v>(&self, version: &'v Version) -> Option<Cow<'v, [u8]>> {
         let row = version.raw()?;
         Some(match self.layout_at(version.seqno) {
@@ -145,7 +145,7 @@ impl TableInfo {
         })
     }
 
-    /// Number of cells in a version's stored row.
+    /// Number of cells in a row that was written at `seqno`.
     pub(crate) fn width_at(&self, seqno: Seqno) -> usize {
         self.layout_at(seqno).map_or(self.def.columns.len(), |layout| layout.width)
     }

@@ -62,14 +62,14 @@ pub use verdict::Verdict;
 /// Replicated limits of the store. They are the same on all nodes, because verdicts depend on them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
-    /// Number of seqnos for which a tombstone is kept. Default 1,000,000.
+    /// Maximum age of a tombstone, measured in seqnos. Default 1,000,000.
     pub tombstone_seqnos_max: u64,
     /// Maximum size of the kept tombstones' keys, in bytes. Default 64 MiB.
     pub tombstone_bytes_max: u64,
     /// Maximum size of a write-set, in bytes. Default 64 MiB.
     pub writeset_bytes_max: u64,
-    /// Maximum number of ids that a slot reserves at a time. Default 1,000. The first block has one id, and each later
-    /// one has as many as all earlier blocks together.
+    /// Maximum number of ids that a node reserves in one block. Default 1,000. The first block has one id. Each
+    /// later block is as large as all earlier blocks together, up to this limit.
     pub id_block: u64,
 }
 

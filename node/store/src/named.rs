@@ -19,16 +19,16 @@ use plait_base::{BootEpoch, Seqno, Slot};
 pub const TABLE: &str = "plait$locks";
 /// Maximum length of a lock's name, in characters. MySQL has the same limit.
 pub const NAME_CHARS_MAX: usize = 64;
-/// A named lock, as its row describes it.
+/// A named lock, decoded from its row in the lock table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lock {
     pub name: String,
     pub slot: Slot,
     pub epoch: BootEpoch,
     pub session: u64,
-    /// Position at which the lock was requested. It distinguishes repeated acquisitions by the same session.
+    /// Seqno at which the lock was requested. It distinguishes repeated acquisitions by the same session.
     pub turn: Seqno,
-    /// Answer of `IS_USED_LOCK`.
+    /// Connection id of the lock's holder, as returned by `IS_USED_LOCK`.
     pub connection: i64,
 }
 
@@ -93,7 +93,7 @@ impl Store {
         self.tables[&info.id].rows.get(&key_of(name)[..])?.at(self.applied())?.raw()
     }
 
-    /// Seqno at which a named lock was last taken or released, published or not.
+    /// Seqno at which any named lock was last taken or released, including unpublished changes.
     pub fn named_locks_changed(&self) -> Seqno {
         let table = self.table(TABLE, self.applied()).and_then(|info| self.tables.get(&info.id));
         table.map_or(Seqno::ZERO, |table| table.changed)
@@ -105,8 +105,8 @@ pub fn key_of(name: &str) -> Vec<u8> {
 }
 
 impl Txn {
-    /// Makes the commit depend on a row that was written at `since`. Returns false if the row has changed. If the
-    /// snapshot is older than `since`, nothing is checked and the result is true.
+    /// Checks that `row`, written at seqno `since`, is unchanged, and makes the commit check it again. Returns
+    /// false if the row has changed. Returns true without any check if the snapshot is older than `since`.
     pub fn insist(
         &mut self,
         store: &Store,

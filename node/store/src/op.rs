@@ -15,7 +15,7 @@ use plait_base::codec::{Error, Reader, Writer};
 use plait_base::{Bytes, Seqno, Slot};
 use std::sync::Arc;
 
-/// Version of the encoding, which is the first byte.
+/// Version of the encoding, stored in the first byte of each operation.
 const VERSION: u8 = 2;
 
 /// Version of the rules that compute replicated state from values: casts (`value::convert`), defaults, and
@@ -36,7 +36,7 @@ pub enum Op {
     Drop(Drop),
     Alter(Alter),
     Add(Add),
-    /// Reserves the next `count` ids of a slot's class that are greater than `above`.
+    /// Reserves the next `count` ids for node `slot`. They are greater than `above` and equal to `slot` modulo 3.
     Reserve {
         table: TableId,
         slot: Slot,
@@ -68,8 +68,8 @@ pub struct Alter {
     pub cells: Option<Vec<Source>>,
 }
 
-/// Adds to columns of one row. The row is read only when the operation is applied. The operation depends on
-/// no earlier read, so it cannot conflict.
+/// Increments columns of one row. The row is read only when the operation is applied, so the operation cannot
+/// conflict.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Add {
     pub table: TableId,
@@ -93,7 +93,8 @@ pub enum Source {
 pub struct WriteSet {
     /// Snapshot of the first read: the lowest `read_at` in this write-set.
     pub read_at: Seqno,
-    /// Tables and their schema versions at the time of the reads. The other fields refer to them by position.
+    /// Each table with its schema version at read time. The other fields identify a table by its index in this
+    /// list.
     pub tables: Vec<(TableId, u32)>,
     pub rows: Vec<RowOp>,
     pub reads: Vec<ReadKey>,
@@ -105,7 +106,7 @@ pub struct RowOp {
     /// Position in `tables`.
     pub table: usize,
     pub key: Bytes,
-    /// Snapshot in which the key was read before it was written.
+    /// Snapshot in which the transaction read this key before writing it.
     pub read_at: Seqno,
     pub change: RowChange,
 }
@@ -114,7 +115,7 @@ pub struct RowOp {
 pub enum RowChange {
     /// The encoded row.
     Insert(Bytes),
-    /// Hash of the old row, then the changed cells in the order of their positions.
+    /// `before` is the hash of the old row. `cells` holds the changed cells, sorted by position.
     Update { before: u64, cells: Vec<(usize, Bytes)> },
     /// Hash of the old row.
     Delete { before: u64 },
@@ -184,7 +185,7 @@ impl Op {
         w.finish()
     }
 
-    /// The table for which ids are reserved, if these bytes are a reservation.
+    /// If `bytes` encodes an id reservation, returns the id of its table.
     pub fn reserves_ids(bytes: &Bytes) -> Option<TableId> {
         match bytes.starts_with(&[VERSION, 4]).then(|| Op::decode(bytes)) {
             Some(Ok(Op::Reserve { table, .. })) => Some(table),
@@ -192,7 +193,7 @@ impl Op {
         }
     }
 
-    /// Returns the operation's rules version if this build does not know that version.
+    /// Returns the `RULES` version stored in the operation, but only if this build does not support that version.
     pub(crate) fn unknown_rules(bytes: &[u8]) -> Option<u16> {
         match bytes {
             [VERSION, 2 | 5, low, high, ..] => Some(u16::from_le_bytes([*low, *high])),

@@ -1,4 +1,4 @@
-//! The store as a room: how the log drives it. See [`plait_base::room`] for the contract.
+//! Connects the store to the log as a room (a replicated state). See [`plait_base::room`] for the contract.
 
 use crate::{Store, Verdict};
 use plait_base::room::{Checkpointed, Chunk, Place, Replicated};

@@ -1,8 +1,9 @@
-//! Encoded rows, and the check whether a row is allowed in its table.
+//! Encoding of rows, and validation of a row against its table's definition.
 //!
-//! A row is the list of its cells, each with a tag. So a write-set can carry single cells, and a row can be patched
-//! without being decoded.
-//! Invariant: equal rows have equal bytes, because updates and deletes carry the hash of the row that they replace.
+//! A row is a list of tagged cells. So a write-set can carry single cells, and a row can be patched without
+//! being decoded.
+//! Invariant: equal rows have equal bytes. This is required because updates and deletes carry the hash of the
+//! old row.
 
 use crate::definition::{Column, ColumnType, Form, Members, TableDef};
 use crate::error::Error;
@@ -99,7 +100,7 @@ pub fn view<'a>(rest: &mut &'a [u8]) -> Result<Cell<'a>, codec::Error> {
     Ok(cell)
 }
 
-/// Fills `ends` with the end offsets of the first cells of a stored row.
+/// Fills `ends` with the end offsets of the row's first `ends.len()` cells.
 #[inline]
 pub fn ends(row: &[u8], ends: &mut [u32]) {
     let mut rest = row;
@@ -145,8 +146,8 @@ pub fn decode(row: &[u8]) -> Result<Vec<Value>, codec::Error> {
     Ok(values)
 }
 
-/// Decodes the wanted cells of a stored row into `cells`; the others become NULL. The values of the previous row in
-/// `cells` are reused, so that a text needs no new allocation.
+/// Decodes the `wanted` cells of a stored row into `cells`, and sets the other cells to NULL. Reuses the
+/// strings already in `cells` to avoid allocations.
 #[inline]
 pub fn pick(row: &[u8], wanted: &[bool], cells: &mut Vec<Value>) {
     const WHOLE: &str = "a kept row was whole when it was applied";
@@ -191,7 +192,8 @@ pub fn diff<'a>(old: &[u8], new: &'a [u8]) -> Vec<(usize, &'a [u8])> {
     new.into_iter().enumerate().filter(|(at, cell)| old.get(*at) != Some(cell)).collect()
 }
 
-/// Replaces some cells of a row; their positions must be ascending. `None` if they do not fit the row.
+/// Returns the row with some cells replaced. `changes` must be sorted by position. Returns `None` if the
+/// changes do not fit the row.
 pub fn patch<'a>(old: &[u8], changes: impl Iterator<Item = (usize, &'a [u8])>) -> Option<Vec<u8>> {
     let mut cells = cells(old).ok()?;
     let mut bytes = old.len();

@@ -35,7 +35,7 @@ impl RowList {
 
     /// Adds a row of encoded cells.
     pub fn push_cells<'c>(&mut self, cells: impl IntoIterator<Item = &'c [u8]>) {
-        // A result with two rows usually has more.
+        // Reserve space at the second row, because more rows usually follow.
         if self.count == 1 {
             self.bytes.reserve(SECOND_BYTES);
         }
@@ -71,7 +71,7 @@ impl RowList {
     }
 }
 
-/// Two empty lists are equal, whatever their width.
+/// Two empty lists are equal even if their widths differ.
 impl PartialEq for RowList {
     fn eq(&self, other: &RowList) -> bool {
         (&self.bytes, self.count) == (&other.bytes, other.count)

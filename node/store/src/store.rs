@@ -35,16 +35,17 @@ pub struct Store {
     pub(crate) compile: Compile,
     /// All tables that a snapshot or checkpoint may need, including dropped ones.
     pub(crate) tables: BTreeMap<TableId, Table>,
-    /// For each name, the tables that have or had it, oldest first.
+    /// Maps a name to all tables with that current or former name, oldest first.
     pub(crate) names: Map<String, Vec<TableId>>,
     pub(crate) next_table: u32,
-    /// For each table name, the tables that refer to it by a foreign key, according to the newest definitions.
+    /// Maps a parent table's name to its child tables, based on the foreign keys in the newest definitions.
     pub(crate) referrers: BTreeMap<String, Vec<TableId>>,
     /// Seqno of the last change of the catalogue. A read that finds no table depends on this seqno.
     pub(crate) catalogue_changed: Seqno,
-    /// Newest published seqno.
+    /// Newest seqno that is published (visible to readers).
     pub(crate) applied: Seqno,
-    /// Newest applied seqno; above `applied` while a log entry is being applied.
+    /// Newest applied seqno, including unpublished operations. It is ahead of the field `applied` while a log
+    /// entry is being applied.
     pub(crate) newest: Seqno,
     pub(crate) chain: Digest,
     pub(crate) state: SetHash,
@@ -62,9 +63,10 @@ pub struct Store {
     pub(crate) purged: VecDeque<(Seqno, TableId, Key)>,
     /// Dropped tables, each with the seqno of the drop; kept for the next incremental checkpoint.
     pub(crate) dropped: VecDeque<(Seqno, TableId)>,
-    /// An incremental export from before this position may lack removals.
+    /// An incremental export may miss removals if its `since` is below this seqno.
     pub(crate) forgotten: Seqno,
-    /// If the last applied operation was an addition, the seqno of the row version it added to; otherwise `None`.
+    /// Seqno of the row version that the last applied operation incremented. `None` if that operation was not an
+    /// `Add`.
     pub(crate) added_over: Option<Seqno>,
     /// The slot that wrote each seqno, for the planted bug `SameOriginSkipped`.
     #[cfg(feature = "zoo")]
@@ -107,7 +109,7 @@ impl Store {
         &self.settings
     }
 
-    /// Newest published seqno, which a new snapshot sees.
+    /// Newest published seqno. A new snapshot reads the state at this seqno.
     pub fn applied(&self) -> Seqno {
         self.applied
     }
@@ -148,7 +150,7 @@ impl Store {
         self.applied = self.newest;
     }
 
-    /// The table with this name in a snapshot at `at`.
+    /// Looks up a table by name, as of seqno `at`.
     pub fn table(&self, name: &str, at: Seqno) -> Option<&Arc<TableInfo>> {
         let ids = self.names.get(name)?;
         ids.iter().rev().map(|id| &self.tables[id]).filter(|table| table.exists_at(at)).find_map(|table| {
@@ -157,7 +159,7 @@ impl Store {
         })
     }
 
-    /// All tables in a snapshot at `at`, sorted by name.
+    /// All tables as of seqno `at`, sorted by name.
     pub fn tables(&self, at: Seqno) -> Vec<Arc<TableInfo>> {
         let mut tables: Vec<_> = (self.tables.values().filter(|table| table.exists_at(at)))
             .filter_map(|table| table.head_at(at).map(|head| Arc::clone(&head.info)))
@@ -189,14 +191,14 @@ impl Store {
         }
     }
 
-    /// Name of a table, or of a dropped table that is still in memory.
+    /// Returns a table's name. Also works for a dropped table that is still in memory.
     pub fn name_of(&self, id: TableId) -> Option<&str> {
         self.tables.get(&id).map(|table| table.info().name())
     }
 
-    /// Estimates the lowest id that a table may still assign. The estimate is above all ids this node has seen,
-    /// and above the lowest high-water mark of the three classes if that fits the column. `None` if the table has
-    /// no auto-increment column.
+    /// Estimates a table's next auto-increment id; `None` if the table has no such column. The estimate is
+    /// greater than all ids seen by this node. If the column's range allows, it is also greater than the lowest
+    /// of the three nodes' high-water marks.
     pub fn next_id_about(&self, id: TableId) -> Option<i64> {
         let table = self.tables.get(&id)?;
         let column = &table.info().def.columns[table.info().def.auto_increment?];
@@ -239,7 +241,7 @@ impl Store {
         }
     }
 
-    /// Adds an exported row to the hash of the state and of its table.
+    /// Adds an exported row to both the state hash and the table hash.
     pub(crate) fn hash_in(state: &mut SetHash, table: &mut SetHash, key: &[u8], value: &[u8]) {
         let mut one = SetHash::default();
         one.add(key, value);
@@ -270,7 +272,7 @@ pub(crate) fn row_key(table: TableId, key: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Value of a version in an export; `None` for a purged tombstone.
+/// Encodes a row version for an export; `None` for a purged tombstone.
 pub(crate) fn row_value(version: &Version) -> Option<Vec<u8>> {
     let mut w = Writer::with_capacity(match &version.body {
         Body::Row(row) => row.len() + 10,
@@ -284,7 +286,7 @@ pub(crate) fn row_value(version: &Version) -> Option<Vec<u8>> {
     Some(w.0)
 }
 
-/// Key of a table's definition and id marks in an export.
+/// Export key for a table's definition and id high-water marks.
 pub(crate) fn table_key(table: TableId) -> [u8; 5] {
     let id = table.0.to_be_bytes();
     [TABLES, id[0], id[1], id[2], id[3]]

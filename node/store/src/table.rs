@@ -1,9 +1,9 @@
-//! A table in memory: its definition, its rows, and the versions of each row that a snapshot may still read.
+//! A table in memory: its definition, its rows, and the row versions that snapshots may still read.
 //!
-//! The newest version of a row is both the current value and the entry against which certification compares. For this
-//! reason a deleted row leaves a tombstone.
-//! Invariant: the seqnos of a row's versions only increase. The newest version stays until a later one is applied; a
-//! tombstone stays until it is purged.
+//! The newest version of a row holds its current value. Certification also uses that version to detect
+//! conflicts, so a deleted row must leave a tombstone.
+//! Invariant: the seqnos of a row's versions only increase. The newest version stays until a later version is
+//! applied; a tombstone stays until it is purged.
 //! Not here: visibility (`txn`), conflicts (`certify`).
 
 use crate::check::{Compile, Conditions};
@@ -33,11 +33,11 @@ pub struct TableInfo {
     pub def: TableDef,
     /// Descriptions of the columns for clients.
     pub heads: Vec<ColumnHead>,
-    /// Columns of the primary key, described like those of a secondary key.
+    /// Columns of the primary key, in the same format as for a secondary key.
     pub primary: Vec<IndexPart>,
     pub(crate) conditions: Conditions,
-    /// The table that owns the id blocks: this table itself, or the original if this table is a copy made by
-    /// ALTER.
+    /// The table that owns the id blocks. Usually this table; after an ALTER that copies rows, the original
+    /// table.
     pub(crate) ids_of: TableId,
     /// Layouts of rows that were written under earlier definitions, oldest first.
     pub(crate) layouts: Vec<Layout>,
@@ -76,8 +76,8 @@ impl TableInfo {
         }
     }
 
-    /// Returns the definition that takes effect at `seqno`, for the same stored rows. `sources` says where each
-    /// new column comes from; `None` means that the columns are unchanged.
+    /// Returns the table's new definition after an in-place ALTER at `seqno`. `sources` says where each new
+    /// column comes from; `None` means that the columns are unchanged.
     pub(crate) fn altered(
         &self,
         seqno: Seqno,
@@ -150,7 +150,8 @@ impl TableInfo {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Body {
     Row(Box<[u8]>),
-    /// The row was deleted. `purged` is the seqno at which the cluster forgot the tombstone, or 0.
+    /// The row was deleted. `purged` is the seqno at which the tombstone was purged, or 0 if it is not purged
+    /// yet.
     Tombstone {
         purged: Seqno,
     },
@@ -168,7 +169,7 @@ impl Version {
         matches!(self.body, Body::Row(_))
     }
 
-    /// The stored bytes of the row, in the layout in which it was written; [`TableInfo::row`] converts it.
+    /// The row's bytes in their original layout. [`TableInfo::row`] converts them to the current layout.
     pub fn raw(&self) -> Option<&[u8]> {
         match &self.body {
             Body::Row(row) => Some(row),
@@ -181,12 +182,12 @@ impl Version {
 #[derive(Debug, Clone)]
 pub(crate) struct Entry {
     pub newest: Version,
-    /// Older versions, oldest first, as long as a snapshot may need them.
+    /// Older versions, oldest first. They are kept while a snapshot may need them.
     pub older: Vec<Version>,
 }
 
 impl Entry {
-    /// The version that a snapshot at `at` sees; `None` if the key was first written later.
+    /// The version visible at seqno `at`; `None` if the key was first written later.
     pub fn at(&self, at: Seqno) -> Option<&Version> {
         if self.newest.seqno <= at {
             return Some(&self.newest);
@@ -194,7 +195,8 @@ impl Entry {
         self.older.iter().rev().find(|version| version.seqno <= at)
     }
 
-    /// Removes and returns the versions that no snapshot at or above `oldest` sees.
+    /// Removes and returns obsolete versions. A version is obsolete if no snapshot at or above `oldest` can see
+    /// it.
     pub fn prune(&mut self, oldest: Seqno) -> Vec<Version> {
         let keep_from = if self.newest.seqno <= oldest {
             self.older.len()
@@ -208,8 +210,8 @@ impl Entry {
     }
 }
 
-/// High-water marks: for each class, the highest id ever used or reserved. This is the replicated state of
-/// the id allocator.
+/// High-water marks: the highest id ever used or reserved in each class (id modulo 3). This is the replicated
+/// state of the id allocator.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Marks(pub [i64; 3]);
 
@@ -238,19 +240,20 @@ pub(crate) struct TableHead {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Table {
-    /// The definitions and id marks that snapshots may need; the last one is current.
+    /// History of the table's definition and id high-water marks, kept for snapshots. The last element is
+    /// current.
     pub heads: Vec<TableHead>,
     /// Seqno at which the table was dropped. Its rows stay until no snapshot and no checkpoint needs them.
     pub dropped: Option<Seqno>,
-    /// The highest id of each class among the rows that this node knows. A client may have chosen an id from a block
-    /// that this node reserved earlier.
+    /// The highest row id seen by this node in each class (id modulo 3). It is needed because a client may
+    /// explicitly insert an id from one of this node's reserved blocks.
     pub known: Marks,
     /// Seqno of the last change of the table.
     pub changed: Seqno,
     pub rows: BTreeMap<Key, Entry>,
     /// The indexes, in the order of the definition's secondary keys.
     pub indexes: Vec<Index>,
-    /// All names under which the table is or was known.
+    /// All current and former names of the table.
     pub names: Vec<String>,
     /// Number of rows that are not deleted.
     pub live: u64,
@@ -289,17 +292,17 @@ impl Table {
         self.head().marks
     }
 
-    /// Definition and marks as they were at `at`.
+    /// The table's definition and id high-water marks as of seqno `at`.
     pub fn head_at(&self, at: Seqno) -> Option<&TableHead> {
         self.heads.iter().rev().find(|head| head.seqno <= at)
     }
 
-    /// The highest id that is known to have been used.
+    /// The highest used id that this node has seen.
     pub fn known_max(&self) -> i64 {
         self.known.0.into_iter().max().unwrap_or(0)
     }
 
-    /// Sets a new definition or new id marks, valid starting at `head.seqno`.
+    /// Sets a new definition or new id high-water marks. They take effect at `head.seqno`.
     pub fn set_head(&mut self, head: TableHead) {
         self.changed = head.seqno;
         match self.heads.last_mut() {

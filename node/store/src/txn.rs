@@ -54,21 +54,23 @@ pub struct Txn {
     tables: BTreeMap<TableId, Part>,
     /// Undo log for rolling back a failed statement: the previous content of each written key, newest last.
     undo: Vec<(TableId, Vec<u8>, Before)>,
-    /// Length of `undo` at the last mark.
+    /// Length of `undo` at the start of the current statement (the last call to `mark`).
     mark: usize,
-    /// Savepoints: name, length of `undo`, bytes.
+    /// Each savepoint's name, with the values of `undo.len()` and `bytes` when it was set.
     savepoints: Vec<(String, usize, u64)>,
-    /// Reads that will not be certified. The snapshot may move forward as long as they are unchanged.
-    /// `unlocked_at_mark` holds their count at the last mark.
+    /// `unlocked` holds the reads that will not be certified. The snapshot may move forward only if their data is
+    /// unchanged. `unlocked_at_mark` is the number of these reads at the start of the statement.
     unlocked: UnlockedReads,
     unlocked_at_mark: (usize, usize),
     /// Keys that the current statement read under lock.
     locked: Vec<(TableId, Vec<u8>)>,
-    /// Keys (or ranges, as `None`) that the current statement marked for certification, newest last.
+    /// Reads that the current statement marked for certification, newest last: `Some` for a key, `None` for a
+    /// range.
     noted: Vec<(TableId, Option<Vec<u8>>)>,
     /// Parent rows that the current statement requires.
     holding: Vec<(TableId, Vec<u8>)>,
-    /// Approximate size of the written keys and rows, in bytes, now and at the last mark.
+    /// Approximate size of the written keys and rows: now (`bytes`) and at the start of the statement
+    /// (`bytes_at_mark`).
     bytes: u64,
     bytes_at_mark: u64,
     depends_on: Seqno,
@@ -84,7 +86,7 @@ pub struct Txn {
 /// it had deleted the row, and otherwise the row.
 type Before = Option<Option<Vec<u8>>>;
 
-/// The current row under a key that is about to be written.
+/// Result of looking up the existing row before a write.
 #[derive(Debug, Clone)]
 pub struct Found {
     pub row: Option<Vec<u8>>,
@@ -108,7 +110,7 @@ struct Part {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Write {
     read_at: Seqno,
-    /// The row when it was first read; `None` if it did not exist.
+    /// The row's content at the first read; `None` if the row did not exist.
     base: Option<Vec<u8>>,
     /// The row now; `None` if it is deleted.
     now: Option<Vec<u8>>,
@@ -157,7 +159,7 @@ impl Txn {
         self.snapshot
     }
 
-    /// The highest seqno that the reads so far depend on.
+    /// The highest seqno that this transaction's reads depend on.
     pub fn depends_on(&self) -> Seqno {
         self.depends_on
     }
@@ -167,9 +169,9 @@ impl Txn {
         self.tables.values().any(|part| part.writes.values().any(Write::changes))
     }
 
-    /// Begins a statement. Takes a snapshot if there is none, and always at `READ COMMITTED`. `may_read` says
-    /// whether the node may take a new snapshot now. `may_go_on` says whether it may keep reading from an old
-    /// snapshot.
+    /// Begins a statement. Takes a new snapshot if there is none yet, or if the level is `READ COMMITTED`.
+    /// `may_read` says whether the node may take a new snapshot now. `may_go_on` says whether the node may keep
+    /// reading from an old snapshot.
     pub fn statement(
         &mut self,
         store: &Store,
@@ -218,15 +220,16 @@ impl Txn {
         self.holding.clear();
     }
 
-    /// Keys that were written or read under lock since the mark.
+    /// Keys that were written or read under lock since the last call to `mark`.
     pub fn touched(&self) -> impl Iterator<Item = (TableId, &[u8])> {
         let written = self.undo[self.mark..].iter().map(|(table, key, _)| (*table, key.as_slice()));
         written.chain(self.locked.iter().map(|(table, key)| (*table, key.as_slice())))
     }
 
-    /// Undoes all writes since the mark; the reads remain.
+    /// Undoes all writes since the last call to `mark`. The reads stay recorded.
     pub fn undo(&mut self) {
-        // The client learns the result of the undone writes, so the snapshot cannot move any more.
+        // The statement's result may reveal data from the undone rows, so the snapshot must not move forward any
+        // more.
         if self.undo.len() > self.mark {
             self.unlocked.give_up();
         }
@@ -240,7 +243,8 @@ impl Txn {
         self.locked.clear();
     }
 
-    /// Undoes all reads and writes since the mark. The client must not have received any of their results.
+    /// Undoes all reads and writes since the last call to `mark`. The client must not have received any of their
+    /// results.
     pub fn forget(&mut self) {
         self.take_back();
         self.unlocked.truncate(self.unlocked_at_mark);
@@ -276,13 +280,14 @@ impl Txn {
         let Some(info) = store.table(name, at) else {
             self.rest_on(store.catalogue_changed());
             self.unlocked.give_up();
-            // A table created after the snapshot is visible to other sessions, so this transaction must be retried.
+            // If the table was created after the snapshot, other sessions can already see it. Then ask for a retry
+            // instead of reporting a missing table.
             return Err(match store.table(name, store.applied_unpublished()) {
                 Some(_) => Error::SchemaChanged { table: name.to_owned() },
                 None => Error::NoTable { table: name.to_owned() },
             });
         };
-        // The table was dropped or altered since the snapshot, so the commit would fail.
+        // Fail early if the table was dropped or altered since the snapshot, because the commit would fail anyway.
         let now = store.tables.get(&info.id).filter(|table| table.dropped.is_none());
         let now = now.and_then(|table| table.head_at(store.applied()));
         if now.is_none_or(|head| head.info.schema_version != info.schema_version) {
@@ -296,7 +301,8 @@ impl Txn {
 
     /// All tables, sorted by name.
     pub fn tables(&mut self, store: &Store) -> Vec<Arc<TableInfo>> {
-        // The result depends also on tables that do not exist, which are not tracked.
+        // A new table would change this result. That dependency is not tracked, so the snapshot must not move
+        // forward.
         self.unlocked.give_up();
         self.rest_on(store.catalogue_changed());
         let mut tables = store.tables(self.at());
@@ -315,8 +321,8 @@ impl Txn {
         })
     }
 
-    /// Reads a row by its encoded key. With `lock`, as for `FOR UPDATE`, the read is certified, and a row that was
-    /// written after the snapshot causes a conflict at once.
+    /// Reads a row by its encoded key. If `lock` is true (`FOR UPDATE`), the read is certified. A locking read
+    /// fails at once with a conflict if the row was written after the snapshot.
     pub fn get(
         &mut self,
         store: &Store,
@@ -327,7 +333,7 @@ impl Txn {
         Ok(self.look(store, info, key, lock)?.map(Cow::into_owned))
     }
 
-    /// As [`get`](Txn::get), without copying the row.
+    /// Like [`get`](Txn::get), but does not copy the row.
     pub fn look<'s>(
         &'s mut self,
         store: &'s Store,
@@ -340,7 +346,7 @@ impl Txn {
         }
         self.still_reads(store, info)?;
         let (at, entry) = (self.at(), entry(store, info, key));
-        // The commit would fail anyway, so the statement fails now.
+        // A locking read reports a conflict at once, because the commit would fail anyway.
         let at = if lock { self.written_at(store) } else { at };
         if let Some(winner) = entry.map(|e| e.newest.seqno).filter(|winner| lock && *winner > at) {
             return Err(self.lost(info, key, winner));
@@ -385,7 +391,8 @@ impl Txn {
         Ok(self.find(store, info, key)?.row)
     }
 
-    /// As [`get_to_write`](Txn::get_to_write); the result is passed on to the write, which needs no second lookup.
+    /// Like [`get_to_write`](Txn::get_to_write), but the result can be passed to the write to avoid a second
+    /// lookup.
     pub fn find(&mut self, store: &Store, info: &Arc<TableInfo>, key: &[u8]) -> Result<Found, Error> {
         if let Some(write) = self.tables.get(&info.id).and_then(|part| part.writes.get(key)) {
             return Ok(Found { row: write.now.clone(), own: true });
@@ -404,15 +411,15 @@ impl Txn {
             self.rest_on(entry.newest.seqno);
             info.row(&entry.newest).map(Cow::into_owned)
         });
-        // "No row to change" is an answer that depends on the absence of the row.
+        // Track a missing row as a read, because the statement's result depends on the row being absent.
         if row.is_none() {
             self.unlocked.key(info.id, key);
         }
         Ok(Found { row, own: false })
     }
 
-    /// Under Galera's rules a write may read rows that are newer than the snapshot. If the table was altered since,
-    /// their columns differ, so the statement is refused.
+    /// Refuses the statement if the table was altered after the snapshot. This check is needed under Galera's
+    /// rules: a write may read newer rows, which would have different columns.
     fn still_reads(&self, store: &Store, info: &TableInfo) -> Result<(), Error> {
         let now = || store.tables.get(&info.id).map(|table| table.info().schema_version);
         match self.galera && now() != Some(info.schema_version) {
@@ -446,7 +453,8 @@ impl Txn {
             return Err(Error::TooLarge { what: "the size of a write-set, in bytes,", got: self.bytes, max });
         }
         let (id, at, galera) = (info.id, self.written_at(store), self.galera);
-        // The reads of earlier statements stay tracked, because this statement may still be undone.
+        // Stop tracking the read of this key only if the current statement made it. Earlier reads must stay tracked,
+        // because this statement may still be undone.
         if self.unlocked.len().0 > self.unlocked_at_mark.0 {
             self.unlocked.written(id, &key);
         }
@@ -458,7 +466,7 @@ impl Txn {
             Some(before)
         } else {
             part.moved(&key, None, now.as_deref());
-            // A key that was read in an earlier snapshot must be unchanged since then.
+            // If the key was already read in an earlier snapshot, certify it against that snapshot.
             let read_at = part.reads.get(&key).filter(|_| !galera).map_or(at, |read_at| at.min(*read_at));
             part.writes.insert(key.clone(), Write { read_at, base: found.row, now });
             None
@@ -467,7 +475,7 @@ impl Txn {
         Ok(())
     }
 
-    /// Inserts a row whose key must not exist.
+    /// Inserts a row. Fails if its key already exists.
     pub fn insert(
         &mut self,
         store: &Store,
@@ -485,8 +493,8 @@ impl Txn {
         self.set(store, info, key, found, Some(row::encode(values)))
     }
 
-    /// Builds a duplicate-key error. The error tells the client that the row exists, and the client may rely on
-    /// that, so the read is certified.
+    /// Builds a duplicate-key error and marks the existing row for certification. The error reveals that the row
+    /// exists, so it counts as a read.
     fn duplicate(&mut self, info: &Arc<TableInfo>, index: &str, place: &[u8], key: &[u8]) -> Error {
         self.note_read(info, key);
         duplicate(info, index, place)
@@ -537,7 +545,7 @@ impl Txn {
         info.admits(values)?;
         let after = row::encode(values);
         if found.row.as_ref() == Some(&after) {
-            // The row does not change, but it is certified as if it did.
+            // The new row equals the old row, so nothing is written. The key is still certified.
             self.note_read(info, &key);
             return Ok(false);
         }
@@ -564,7 +572,7 @@ impl Txn {
         Ok(true)
     }
 
-    /// Queues the effects of a changed or deleted row on its children.
+    /// Queues the cascades to child rows after a parent row was changed or deleted.
     fn changed(
         &mut self,
         store: &Store,

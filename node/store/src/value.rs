@@ -14,8 +14,8 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
-/// A cell's value. The order is that of an index; `Null` comes first. All values of a column have the same variant,
-/// except for unsigned integers: those below 2^63 are `Int`, larger ones are `UInt`.
+/// A cell's value. Values sort as in an index, with `Null` first. All values of a column have the same
+/// variant, except in unsigned columns: these use `Int` below 2^63 and `UInt` otherwise.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Value {
     Null,
@@ -102,7 +102,7 @@ impl From<i64> for Value {
 }
 
 impl Value {
-    /// The value for an unsigned integer.
+    /// Converts an unsigned integer to a `Value`.
     pub fn unsigned(n: u64) -> Value {
         i64::try_from(n).map_or(Value::UInt(n), Value::Int)
     }

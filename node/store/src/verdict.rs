@@ -1,5 +1,5 @@
-//! Verdicts: the result of an ordered operation, which is the same on every node. A repeated proposal is answered with
-//! the verdict of the first one.
+//! A verdict is the result of applying an operation. It is the same on every node. A duplicate proposal gets
+//! the verdict of the original proposal.
 
 use crate::error::Error;
 use plait_base::codec::{self, Reader, Writer};
@@ -7,10 +7,12 @@ use plait_base::{Bytes, Seqno};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
-    /// The operation was applied at this position. A reservation returns the ids `first..=last` in steps of three. For
-    /// an addition, `first` is 1 if the row exists and `last` is 1 if it changed. Otherwise both are 0.
+    /// The operation was applied at `seqno`. The meaning of `first` and `last` depends on the operation:
+    /// - Id reservation: the reserved ids are `first..=last`, in steps of three.
+    /// - `Add`: `first` is 1 if the row exists, and `last` is 1 if the row changed.
+    /// - Any other operation: both are 0.
     Done { seqno: Seqno, first: i64, last: i64 },
-    /// The operation changed nothing and never will.
+    /// The operation was definitely refused and changed nothing.
     Refused(Error),
 }
 
@@ -43,8 +45,8 @@ impl Verdict {
         w.finish()
     }
 
-    /// The part of a verdict that enters the hash chain. Explanations are left out, so that builds may word them
-    /// differently.
+    /// The part of a verdict that goes into the hash chain. Error messages are excluded, because their wording
+    /// may differ between builds.
     pub(crate) fn chained(&self) -> Bytes {
         match self {
             Verdict::Refused(Error::Misuse { .. }) => Bytes::from_static(&[7]),

@@ -1,7 +1,8 @@
 //! Planted bugs of the store and of SQL. See [`plait_base::zoo`].
 
 plait_base::planted_bugs! {
-    /// A write-set carries the position at the commit instead of the snapshot of the first read, as in Galera.
+    /// As in Galera, a write-set is certified against the seqno at commit time, not against the snapshot of its
+    /// first read.
     LastSeenAtCommit,
     /// Two transactions of one node are not certified against each other, as in Galera.
     SameOriginSkipped,
@@ -11,9 +12,9 @@ plait_base::planted_bugs! {
     RangesDropped,
     /// A version that was written directly after the snapshot does not count as a conflict.
     CertWindowOffByOne,
-    /// A delete leaves no tombstone against which later write-sets could be certified.
+    /// A delete leaves no tombstone, so certification misses conflicts with the delete.
     TombstonesForgotten,
-    /// The hash chain reads the written keys in the order of a hash map.
+    /// The written keys are added to the hash chain in the iteration order of a hash map.
     HashOrder,
     /// Applying an operation reads the real clock.
     ClockRead,
@@ -21,7 +22,7 @@ plait_base::planted_bugs! {
     UniqueNotCertified,
     /// If two additions to one row follow each other, the second is acknowledged but not applied.
     AdditionLost,
-    /// A transaction's snapshot moves forward even if its reads have changed.
+    /// A transaction's snapshot moves forward even if the rows it read have changed.
     SnapshotMovesBlindly,
     /// A session that waits for a row lock is not woken.
     WaiterForgotten,
@@ -31,7 +32,7 @@ plait_base::planted_bugs! {
     LockNotFenced,
     /// A transaction that is replayed at COMMIT is committed even if its statements return different results.
     ReplayBlind,
-    /// A row that was written before an ADD or DROP COLUMN is read with the current columns.
+    /// After an ADD or DROP COLUMN, old rows are read as if they already had the new layout.
     OldRowNewSchema,
     /// Reserved and used ids do not raise the high-water mark, so ids of deleted rows are assigned again after a
     /// restart.

@@ -1,8 +1,8 @@
 //! The protocol of Redis clients: RESP2, RESP3 and inline commands.
 //!
-//! The parser returns commands as ranges of the buffer that the caller reads into, so no argument is copied. It continues
-//! where it stopped, so a large command that arrives in many parts is read once.
-//! The error texts are those of Redis 7.0, because clients and tests compare them.
+//! The parser returns commands as ranges of the caller's read buffer, so no argument is copied. The parser
+//! resumes where it stopped, so a large command is parsed only once, even if it arrives in many parts.
+//! The error messages match Redis 7.0, because clients and tests compare them.
 //! Source: the protocol specification, <https://redis.io/docs/latest/develop/reference/protocol-spec/>.
 
 mod answer;
@@ -44,7 +44,7 @@ impl Limits {
 #[error("ERR Protocol error: {0}")]
 pub struct Error(pub String);
 
-/// Commands of one client, in their order. All are ranges of one buffer.
+/// A batch of one client's commands, in order. Their arguments are stored as ranges of one buffer.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct Commands {
     /// Start and end offset of each argument. A command's first argument is its name.
@@ -63,7 +63,7 @@ impl Commands {
 /// Reads the commands of one client.
 #[derive(Debug, Default)]
 pub struct Parser {
-    /// Offset in the buffer up to which everything is read.
+    /// Offset of the first unparsed byte in the buffer.
     at: usize,
     /// The arguments of a command that is not complete yet.
     open: Vec<(u32, u32)>,
@@ -103,7 +103,7 @@ impl Parser {
             }
             if !self.open.is_empty() {
                 if commands.ends.is_empty() {
-                    // Reserves space on the assumption that the other commands in the buffer resemble the first.
+                    // Reserve space, assuming that all commands in the buffer are about as large as the first command.
                     let expected = (buffer.len() / self.at).min(EXPECTED_MAX);
                     commands.ends.reserve(expected);
                     commands.arguments.reserve(expected * self.open.len());
@@ -224,7 +224,7 @@ impl Parser {
     }
 }
 
-/// An integer as Redis reads it: digits with an optional minus sign, no leading zeros.
+/// Parses an integer as Redis does: digits with an optional minus sign, no leading zeros.
 fn number(text: &[u8]) -> Option<i64> {
     let digits = text.strip_prefix(b"-").unwrap_or(text);
     if !matches!(digits, [b'0'] | [b'1'..=b'9', ..]) {

@@ -1,4 +1,4 @@
-//! Clients of the cache that misbehave harm neither the node nor other clients.
+//! Tests that misbehaving cache clients harm neither the node nor other clients.
 
 use super::*;
 use std::io::{Read, Write};
@@ -40,7 +40,7 @@ fn malformed_and_huge_requests_are_answered() {
     assert_eq!(exchange(port, &format!("AUTH plait\r\n{echo}")).len(), 5 + 30_000 * 1009);
     let deep = format!("AUTH plait\r\nMULTI\r\n{}EXEC\r\n", "INCR n\r\n".repeat(300_000));
     assert!(exchange(port, &deep).ends_with(":300000\r\n"));
-    // A blocked client that has disconnected does not consume an element.
+    // If a client disconnects while blocked in BLPOP, it does not consume a list element.
     assert_eq!(exchange(port, "AUTH plait\r\nBLPOP list 0\r\n"), "+OK\r\n");
     assert_eq!(exchange(port, "AUTH plait\r\nRPUSH list a\r\nLLEN list\r\n"), "+OK\r\n:1\r\n:1\r\n");
     assert_eq!(other.ask(&["GET", "n"]).unwrap().number(), Some(300_000));

@@ -1,6 +1,6 @@
-//! A client of the cache: it increments a counter through any node, and reads it on any replica.
+//! A client of the cache: it increments a counter through any node, and reads the counter on any replica.
 //!
-//! No answer may be lower than an earlier one, or higher than the number of increments that were sent.
+//! The returned values must never decrease, and never exceed the number of increments sent.
 
 use crate::clients::{NODES, Shared};
 use plait_base::Draws;

@@ -18,13 +18,13 @@ pub const NODES: [&str; 3] = ["n1", "n2", "n3"];
 pub const PORT: u16 = 9000;
 pub const PEER_PORT: u16 = 9001;
 pub const SQL_PORT: u16 = 3306;
-/// Number of clients. Every second one uses the MySQL protocol.
+/// Number of clients. Half of them use the MySQL protocol.
 pub const CLIENTS: u64 = 4;
 /// Number of transfers that each client attempts.
 const TRANSFERS: u64 = 50;
 pub const ACCOUNTS: i64 = 6;
 pub const BALANCE: i64 = 100;
-/// Time after which a client counts a missing answer as an unknown outcome.
+/// If no answer arrives within this time, the client treats the outcome as unknown.
 pub const PATIENCE: Duration = Duration::from_secs(4);
 /// Time that each node has for the final check, after all faults have ended.
 const JUDGE_PATIENCE: Duration = Duration::from_secs(60);
@@ -122,7 +122,7 @@ impl Caller {
             self.channels[node] = None;
             return false;
         };
-        // Error 1050: an earlier attempt, whose answer was lost, has created the table.
+        // Error 1050 (table exists): an earlier attempt created the table, but its answer was lost.
         reply.outcome() == wire::Outcome::Yes || reply.error.is_some_and(|error| error.code == 1050)
     }
 }
@@ -175,7 +175,7 @@ pub async fn set_up(shared: Shared, trace: Trace) -> turmoil::Result {
     loop {
         match caller.transact(0, wire::Isolation::RepeatableRead, rows.clone()).await {
             Answer::Reply(reply) if reply.outcome() == wire::Outcome::Yes => break,
-            // An earlier attempt, whose answer was lost, has inserted the rows.
+            // Error 1062 (duplicate key): an earlier attempt inserted the rows, but its answer was lost.
             Answer::Reply(reply) if reply.error.as_ref().is_some_and(|error| error.code == 1062) => break,
             _ => sleep(Duration::from_millis(50)).await,
         }

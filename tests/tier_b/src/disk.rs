@@ -1,4 +1,4 @@
-//! The simulator's disks for the host. Their operations take simulated time.
+//! Connects the host to the simulator's disks. Disk operations take simulated time.
 
 use crate::trace::Trace;
 use plait_base::{Digest, Draws, contents, disk, kv};
@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// The parts of a node that survive the end of its process.
+/// A node's persistent storage, which survives when its process ends.
 #[derive(Clone, Default)]
 pub struct Medium {
     disk: Arc<Mutex<SimDisk>>,
@@ -32,7 +32,7 @@ impl Medium {
     }
 }
 
-/// A copy of the node's storage (`Medium`), taken at startup, when the node reads it.
+/// A copy of the node's storage (`Medium`), for the node to read at startup.
 struct Stored {
     files: Vec<(disk::File, Vec<u8>)>,
     kv: SimKv,
@@ -70,7 +70,7 @@ pub struct SimCheckpoints {
     trace: Trace,
 }
 
-/// Contents of files of one node while it runs.
+/// Simulated store for the file contents (chunks) of a running node.
 pub struct SimChunks {
     who: String,
     medium: Medium,

@@ -13,12 +13,14 @@ static SEED: AtomicU64 = AtomicU64::new(0);
 static DRAWN: AtomicU64 = AtomicU64::new(0);
 static LAST_NS: AtomicU64 = AtomicU64::new(0);
 
-/// Start of the simulated clocks, in seconds.
+/// Initial values of the simulated wall clock (`REALTIME_AT`) and monotonic clock (`MONOTONIC_AT`), in
+/// seconds.
 const REALTIME_AT: i64 = 1_700_000_000;
 const MONOTONIC_AT: i64 = 1_000;
 
 thread_local! {
-    /// True during a call to turmoil's clock. turmoil calls tokio, which calls `clock_gettime` again.
+    /// Recursion guard: true while turmoil's clock is being read. turmoil calls tokio, which calls
+    /// `clock_gettime` again.
     static ASKING: Cell<bool> = const { Cell::new(false) };
 }
 

@@ -1,4 +1,5 @@
-//! Clients that use the MySQL protocol. They make the same transfers, with text and with prepared statements.
+//! Clients that make money transfers over the MySQL protocol, with both text queries and prepared statements.
+//! The transfers are the same as those of the gRPC clients.
 
 use crate::clients::{ACCOUNTS, BALANCE, NODES, PATIENCE, SQL_PORT, Shared};
 use crate::trace::Trace;
@@ -11,7 +12,7 @@ use turmoil::net::TcpStream;
 const COM_QUERY: u8 = 3;
 const COM_STMT_PREPARE: u8 = 22;
 const COM_STMT_EXECUTE: u8 = 23;
-/// Error number with which the server says that the outcome of a COMMIT is unknown.
+/// The server's error number for a COMMIT with an unknown outcome.
 const UNKNOWN: u16 = 1180;
 
 /// Answer to a command.
@@ -168,7 +169,7 @@ pub struct Teller {
     connections: [Option<Connection>; 3],
 }
 
-/// State of a transfer before its COMMIT. Until then, nothing can have been committed.
+/// State of a transfer before COMMIT is sent. At this point nothing is committed yet.
 enum Before {
     Commit,
     /// The transfer was refused or rolled back.

@@ -22,7 +22,7 @@ const CLUSTER: ClusterId = ClusterId(*b"plait-tier-b-sim");
 /// Longest simulated time of a run. A run that takes longer counts as stuck.
 const SIMULATED_MAX: Duration = Duration::from_secs(180);
 const WALL_US: i64 = 1_700_000_000_000_000;
-/// Least number of confirmed transactions. With fewer, the run proves nothing.
+/// Minimum number of confirmed transactions for a meaningful run.
 const YES_MIN: usize = 60;
 
 /// Result of a run.
@@ -79,7 +79,7 @@ fn config(slot: Slot) -> Config {
     config.listen.doors["replica"] = format!("0.0.0.0:{}", cache::REPLICA_PORT);
     config.cache.primaries = NODES.map(|name| format!("{name}:{}", cache::PRIMARY_PORT));
     config.peers = NODES.map(|name| format!("{name}:{PEER_PORT}"));
-    // These limits are small, so that checkpoints are made and the log is cut within a run.
+    // Use small limits, so that checkpoints and log truncation happen during a run.
     config.limits.checkpoint_log_bytes = 128 << 10;
     config.limits.segment_bytes = 64 << 10;
     config
@@ -125,7 +125,7 @@ fn add_node(
     });
 }
 
-/// A kind of fault. [`Planned`] has its time.
+/// A kind of fault. [`Planned`] adds the time at which the fault occurs.
 #[derive(Debug, Clone, Copy)]
 enum Fault {
     /// Cuts one node off from both others.

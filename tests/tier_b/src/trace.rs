@@ -33,7 +33,7 @@ impl Trace {
         self.0.lock().expect("nothing panics with the trace locked").hash.to_string()
     }
 
-    /// Number of steps and of bytes in the hash.
+    /// Returns the number of steps and the number of bytes hashed so far.
     pub fn size(&self) -> (u64, u64) {
         let state = self.0.lock().expect("nothing panics with the trace locked");
         (state.steps, state.bytes)

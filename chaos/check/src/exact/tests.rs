@@ -3,7 +3,8 @@
 use super::*;
 use proptest::prelude::*;
 
-/// Transactions of (reads, writes) over few keys. A read returns a write of some transaction, or the initial state.
+/// Generates transactions that read and write a few keys. Each read sees some transaction's write or the
+/// initial state.
 fn problem() -> impl Strategy<Value = Problem> {
     let one = (
         prop::collection::vec((0_u32..3, 0_usize..7), 0..3),
@@ -129,7 +130,7 @@ proptest! {
             let got = problem.solve(Wanted::Serializable, time);
             prop_assert_eq!(matches!(got, Answer::Yes), wanted, "{:?}: {:?}", time, got);
             if let Answer::No(core) = got {
-                // The remaining transactions have no valid order by themselves.
+                // The transactions of the witness must have no valid order even when all others are removed.
                 let mut small = problem.clone();
                 for at in (0..problem.txns.len()).rev().filter(|at| !core.contains(at)) {
                     small = small.without(at..at + 1);

@@ -18,7 +18,8 @@ use plait_base::map::Map;
 
 const NONE: usize = usize::MAX;
 
-/// Linked list of begins (`2 i`) and ends (`2 i + 1`) of operations, which can be taken out and put back.
+/// Linked list of events that can be removed and restored. Operation `i` has the start event `2 i` and the
+/// end event `2 i + 1`.
 struct List {
     next: Vec<usize>,
     before: Vec<usize>,
@@ -33,7 +34,8 @@ impl List {
                 events.push((op.ended_ns, true, 2 * i + 1));
             }
         }
-        // At the same instant, a begin sorts before an end, so the two operations overlap.
+        // If the times are equal, a start event sorts before an end event, so the two operations count as
+        // overlapping.
         events.sort_unstable();
         // The last index is the head of the list.
         let head = 2 * ops.len();
@@ -91,7 +93,7 @@ impl Unknowns {
         self.class[op] != NONE
     }
 
-    /// True if `op` is the first unplaced operation of its group.
+    /// True if `op` is the first operation in its group that is not yet linearized.
     fn is_next(&self, op: usize) -> bool {
         let class = self.class[op];
         self.members[class].get(self.placed[class]) == Some(&op)
@@ -158,7 +160,8 @@ pub fn check(initial: i64, history: &[Done], steps_max: usize) -> Verdict {
                 event = list.next[head];
             }
             Some(_) => event = list.next[event],
-            // The search reached the end of an unplaced operation, or the end of the list. Try another order.
+            // The search reached the end of the list, or the end event of an operation that is not yet linearized.
+            // Backtrack and try another order.
             None => {
                 if placed.len() >= best.0 {
                     best = (placed.len(), value, event);
@@ -188,7 +191,7 @@ pub fn check(initial: i64, history: &[Done], steps_max: usize) -> Verdict {
     }
 }
 
-/// Returns the operations that had begun but were still unplaced when the search got stuck.
+/// Returns the operations that had started but were not yet linearized when the search got stuck.
 fn open(list: &List, head: usize, until: usize, ops: &[Done]) -> Vec<Done> {
     let mut found = Vec::new();
     let mut event = list.next[head];

@@ -43,11 +43,11 @@ fn a_long_history_is_judged_quickly() {
         history.push(done(i, i * 10, i * 10 + 25, Kind::Write(i as i64 + 1)));
         history.push(done(i + 10_000, i * 10 + 26, i * 10 + 29, Kind::Read(i as i64 + 1)));
     }
-    // Overlapping writes have many possible orders. The search must still decide.
+    // Overlapping writes have many possible orders, but the search must still reach a verdict.
     assert_ne!(check(0, &history), Verdict::Undecided);
 }
 
-/// Returns whether the remaining operations have a valid order, by trying every one.
+/// Tries every order of the remaining operations. Returns true if any order is valid.
 fn brute(value: i64, left: &mut Vec<Done>) -> bool {
     if left.iter().all(|d| d.ended_ns == u64::MAX) {
         return true;

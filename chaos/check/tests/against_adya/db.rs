@@ -11,7 +11,7 @@ pub enum Promise {
     Snapshot,
     /// Each read returns what is committed at that moment.
     ReadCommitted,
-    /// Reads return uncommitted writes, and the writes of a refused transaction stay.
+    /// Reads return uncommitted writes, and the writes of a refused transaction are not rolled back.
     Dirty,
     /// Snapshots are sometimes old.
     Stale,
@@ -183,7 +183,7 @@ fn own(done: &[Value], key: u64) -> Vec<u64> {
     done.iter().filter(of).filter_map(|mop| mop[2].as_u64()).collect()
 }
 
-/// Breaks a history in one way, and returns a description of it.
+/// Introduces one error into a history, and returns a description of the error.
 pub fn mutate(lines: &mut [Value], d: &mut Draws) -> &'static str {
     let reads: Vec<(usize, usize)> = lines
         .iter()
@@ -238,15 +238,15 @@ pub fn mutate(lines: &mut [Value], d: &mut Draws) -> &'static str {
     }
 }
 
-/// A step of a planted anomaly: process, whether the transaction ends here (otherwise it begins), and its
-/// micro-operations.
+/// The steps of a planted anomaly. Each step is (process, flag, micro-operations). The flag is false when the
+/// transaction begins and true when it ends.
 type Steps = &'static [(u64, bool, &'static str)];
 
 /// Anomalies that rarely occur by chance, with the transactions that cause them. Nothing else uses the keys
 /// `A` and `B`.
 pub const PLANTS: &[(&str, Steps)] = &[
     (
-        // A long fork: each of two readers sees the write that the other does not.
+        // A long fork: there are two writes, and each of two readers sees a different one.
         "G-nonadjacent-item",
         &[
             (0, false, "r A []; r B [1]"),

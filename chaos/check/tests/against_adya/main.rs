@@ -1,8 +1,8 @@
-//! Compares this judge with another one: `adya`, which agrees with Elle.
+//! Compares our judge with `adya`, an independent checker that agrees with Elle.
 //!
-//! The histories come from databases that keep an isolation level and from databases that break it. They are judged as
-//! they are, and after they were broken on purpose. If the verdicts differ, there must be a known reason why this judge
-//! is right; any other difference is a failure.
+//! The histories come from databases that provide an isolation level and from databases that violate it. Each
+//! history is judged unchanged, and again after it is deliberately corrupted. If the two verdicts differ, the
+//! test fails unless there is a known reason why our judge is right.
 
 mod db;
 
@@ -19,7 +19,7 @@ const MODELS: [&str; 5] = [
     "strict-serializable",
 ];
 
-/// Classes that must occur often, because otherwise the comparison says little about them.
+/// Anomaly classes that must occur often in the test histories for the comparison to be meaningful.
 const OFTEN: [&str; 23] = [
     "G0",
     "G0-process",
@@ -46,10 +46,11 @@ const OFTEN: [&str; 23] = [
     "lost-update",
 ];
 
-/// The verdict, its anomalies, and whether a witness has a transaction of unknown outcome.
+/// Runs our judge. Returns the verdict, the anomaly names, and whether any witness contains a transaction
+/// with an unknown outcome.
 fn ours(text: &str, workload: Workload, model: &str) -> (Valid, BTreeSet<String>, bool) {
     let model = Model::parse(model).unwrap();
-    // adya only infers; it has no exact solver.
+    // Disable the exact solver, because `adya` uses only inference.
     let ask = Ask { workload, model, format: None, total: None, exact: false };
     let verdict = check(text.as_bytes(), &ask).unwrap_or_else(|bad| panic!("{bad}\n{text}"));
     let unknown = verdict.anomalies.iter().flat_map(|a| &a.operations).any(|op| op.outcome == "info");
@@ -85,7 +86,7 @@ struct Sum {
     checks: usize,
     invalid: usize,
     by_class: BTreeMap<String, usize>,
-    /// Reasons for which the verdicts differ, and how often.
+    /// Number of differing verdicts, by reason.
     differs: BTreeMap<&'static str, usize>,
     unexplained: Vec<String>,
     /// Differences in the names of the anomalies, when the verdicts are the same.

@@ -1,4 +1,5 @@
-//! Prints a run for people: its plan, its story, its verdict, and the command that repeats it.
+//! Prints a run in readable form: the plan, the story (event log), the verdict, and the command to reproduce
+//! the run.
 
 use plait_world::plan::{FaultKind, PROFILES, Plan, Point};
 use plait_world::run::{Report, Verdict};
@@ -6,8 +7,8 @@ use plait_world::world::story::Line;
 use plait_world::zoo::Bug;
 use serde_json::json;
 
-/// Time windows before the violation, in nanoseconds. Within `FULL_NS` the whole story is shown. Within
-/// `NEAR_NS` the nodes' lines are shown.
+/// All events in the last `FULL_NS` nanoseconds before the violation are printed. Node events are printed for
+/// a longer period, the last `NEAR_NS` nanoseconds.
 const FULL_NS: u64 = 400_000_000;
 const NEAR_NS: u64 = 4_000_000_000;
 

@@ -4,13 +4,13 @@ use plait_world::plan::Plan;
 use plait_world::run::{OurBug, run};
 use plait_world::world::story::{Level, Line};
 
-/// Largest number of lines. If there are more, the earliest are only counted.
+/// Maximum number of lines in a story. Above this limit, the earliest lines are replaced by a count.
 const LINES_MAX: usize = 60;
 
 /// Runs the plan once more and returns its story.
 pub fn tell(plan: &Plan) -> Result<Vec<String>, OurBug> {
     let report = run(plan, false, Some(Level::Story))?;
-    // The nodes' first starts do not belong to the story.
+    // Omit the initial startup of the nodes from the story.
     let first_ms = plan.faults.iter().map(|fault| fault.at_ms);
     let first_ms =
         first_ms.chain(plan.ops.iter().flatten().map(|op| op.at_ns / 1_000_000)).min().unwrap_or(0);

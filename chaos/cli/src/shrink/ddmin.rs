@@ -1,10 +1,11 @@
-//! Delta debugging finds a small part of a list for which a test still holds (Zeller and Hildebrandt, "Simplifying and
-//! Isolating Failure-Inducing Input", 2002).
+//! Delta debugging shrinks a list to a small subset that still causes a failure (Zeller and Hildebrandt,
+//! "Simplifying and Isolating Failure-Inducing Input", 2002).
 //!
-//! Half of the list is removed. If the failure disappears, that half is restored, and quarters are tried. The result is
-//! *1-minimal*: if any single item is removed, the failure disappears.
+//! Half of the list is removed. If the failure disappears, that half is restored, and quarters are tried. The
+//! result is *1-minimal*: if any single item is removed, the failure disappears.
 
-/// Shrinks `items`, for which the test must hold. An error of the test ends the search.
+/// Shrinks `items` to a subset for which `test` still returns true. `test(items)` must be true. If `test`
+/// returns an error, the search stops.
 pub fn ddmin<T: Clone, E>(items: &[T], mut test: impl FnMut(&[T]) -> Result<bool, E>) -> Result<Vec<T>, E> {
     if items.is_empty() || test(&[])? {
         return Ok(Vec::new());
@@ -17,7 +18,8 @@ pub fn ddmin<T: Clone, E>(items: &[T], mut test: impl FnMut(&[T]) -> Result<bool
         for part in 0..parts_now {
             let (from, to) = (left.len() * part / parts_now, left.len() * (part + 1) / parts_now);
             if parts_now == 2 || parts_now == left.len() {
-                // For halves and single items, only the complement is tested. (Each half is the complement of the other.)
+                // If the part is a half or a single item, test only the list without the part. Both halves still get tested,
+                // because removing one half leaves the other.
             } else if test(&left[from..to])? {
                 smaller = Some((left[from..to].to_vec(), 2));
                 break;

@@ -6,7 +6,7 @@ use plait_world::plan::{FaultKind, LimitsPlan, OpPlan, Plan};
 use plait_world::run::run_listing;
 use std::collections::BTreeSet;
 
-/// Times are rounded to multiples of this.
+/// Times are rounded to multiples of this interval.
 const ROUND_MS: u64 = 10;
 /// Pauses between two events of the plan are shortened only if they exceed this length.
 const GAP_MS: u64 = 100;
@@ -156,7 +156,7 @@ impl Shrinker {
         .map(drop)
     }
 
-    /// Removes periods in which nothing begins.
+    /// Removes idle periods, in which no fault or transaction begins.
     fn gaps(&mut self) -> Step {
         if self.plan.ops.is_none() {
             return Ok(());

@@ -1,5 +1,5 @@
-//! `plait chaos shrink --zoo`: shrinks the first seed that shows each planted bug. This measures how well shrinking
-//! works.
+//! `plait chaos shrink --zoo` measures how well shrinking works. For each planted bug, it shrinks the plan of
+//! the first seed that exposes the bug.
 
 use super::{Budget, REPLAYS, shrink};
 use crate::cli::ToDraw;

@@ -1,7 +1,7 @@
-//! Carries out the requests of the workloads `files-…` with ordinary system calls on a node's mount.
+//! Executes the requests of the `files-…` workloads with ordinary system calls on a node's mount.
 //!
-//! Each request has a thread, because a call to a frozen node does not return. After any unexpected error the outcome
-//! is unknown.
+//! Each request runs in its own thread, because a call to a frozen node blocks. After any unexpected error,
+//! the outcome is unknown.
 
 use plait_load::{Answer, Got};
 use std::fs::{self, File};
@@ -69,7 +69,7 @@ fn append(path: &Path, line: &str) -> io::Result<()> {
     file.sync_all()
 }
 
-/// Locks a file, and adds to the number in it. Returns the old content.
+/// Locks a file and adds `n` to the number stored in the file. Returns the old content.
 fn add(path: &Path, n: u64) -> io::Result<String> {
     let mut file = File::options().create(true).truncate(false).read(true).write(true).open(path)?;
     file.lock()?;
@@ -83,7 +83,7 @@ fn add(path: &Path, n: u64) -> io::Result<String> {
     Ok(old)
 }
 
-/// Removes what an earlier run of a workload has left.
+/// Removes the files left by an earlier run of the workload.
 fn clear(directory: &Path, prefix: &str) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;

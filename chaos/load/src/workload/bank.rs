@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const TABLE: &str = "chaos_accounts";
 /// Table with one row for each transfer: its id, and `FROM>TO:AMOUNT`.
 const TRANSFERS: &str = "chaos_transfers";
-/// Money on each account at the beginning.
+/// Initial balance of each account.
 const BALANCE: i64 = 100;
 const AMOUNT_MAX: u64 = 5;
 /// Number of transfers that one statement reads.
@@ -25,7 +25,7 @@ const PAGE: u64 = 5_000;
 
 pub struct Bank {
     settings: Settings,
-    /// Number of transfers so far, which is also the id of the last one.
+    /// Number of transfers so far. This is also the id of the latest transfer.
     transfers: u64,
 }
 
@@ -38,7 +38,8 @@ impl Bank {
         self.settings.keys.max(2)
     }
 
-    /// Reads all balances. With `transfers`, also reads the rows of all transfers up to this id, in the same snapshot.
+    /// Reads all balances. If `transfers` is `Some(id)`, also reads the transfer rows up to `id` in the same
+    /// snapshot.
     fn read(&self, begin: Begin, transfers: Option<u64>) -> Txn {
         let f = if transfers.is_some() { "audit" } else { "read" };
         let accounts = self.accounts();

@@ -1,4 +1,5 @@
-//! Counter: clients add to it. A read must show at least the confirmed additions, and at most all attempted ones.
+//! Counter workload: clients add to a counter. A read must be at least the sum of the confirmed additions,
+//! and at most the sum of all attempted additions.
 
 use super::{Workload, begin, recreate};
 use crate::audit::Audit;
@@ -25,7 +26,8 @@ impl Counter {
         self.settings.counters.max(1)
     }
 
-    /// `add` gives the row and the amount to add. With `None`, the transaction reads the sum of all rows.
+    /// Builds a transaction. If `add` is `Some((row, amount))`, the transaction adds the amount to that row.
+    /// Otherwise it reads the sum of all rows.
     fn txn(&self, begin: Begin, add: Option<(u64, u64)>) -> Txn {
         let rows = self.rows();
         Txn {
@@ -100,7 +102,7 @@ impl Script for One {
     }
 }
 
-/// Sums of the confirmed additions, and of those without an answer.
+/// The sum of the confirmed additions, and the sum of the unanswered additions.
 #[derive(Default)]
 struct Sum {
     yes: i64,

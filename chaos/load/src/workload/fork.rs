@@ -18,7 +18,7 @@ const ACTIVE: usize = 4;
 
 pub struct Fork {
     settings: Settings,
-    /// The active groups, each with its number and the count of its written keys.
+    /// The active key groups: (group number, number of keys written so far).
     active: [(u64, u64); ACTIVE],
     next: u64,
 }

@@ -53,7 +53,8 @@ impl Workload for Ids {
     }
 }
 
-/// Inserts a row and reads its id: from the answer to the insert, or in a transaction with `LAST_INSERT_ID()`.
+/// Inserts a row and gets its id, either from the INSERT's answer or by calling `LAST_INSERT_ID()` in a
+/// transaction.
 struct Generate {
     token: u64,
     begin: Begin,

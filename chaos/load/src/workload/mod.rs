@@ -29,7 +29,7 @@ pub trait Workload: Send {
     fn service(&self) -> Service {
         Service::Sql
     }
-    /// Statements that drop, create and fill the tables. After a failure they can be repeated from the first one.
+    /// Statements that drop, create and fill the tables. After a failure, it is safe to rerun the whole list.
     fn schema(&self) -> Vec<String>;
     fn next(&mut self, draws: &mut Draws) -> Txn;
     /// The final reads. They run on each node after all faults are undone and all writes have ended.
@@ -38,7 +38,8 @@ pub trait Workload: Send {
     fn look(&self) -> Option<Txn> {
         None
     }
-    /// The audit, which checks answers and reads as they arrive. `None`: only the history can be judged.
+    /// Returns the audit, which checks answers and reads as they arrive. `None` if the workload can be checked
+    /// only through its history.
     fn audit(&self) -> Option<Box<dyn Audit>> {
         None
     }

@@ -17,11 +17,11 @@ use crate::txn::{Begin, Do, Got, Script, Txn, number};
 use plait_base::Draws;
 use serde_json::{Value, json};
 
-/// A read of the set is large, so the usual share of reads is divided by this factor.
+/// Reading the whole set is expensive, so the configured fraction of reads is divided by this factor.
 const SET_READS_FRACTION: u64 = 25;
-/// Lifetime of sessions and locks. None may expire during a run, even on a node whose clock is wrong.
+/// Lifetime of sessions and locks. They must not expire during a run, even on a node whose clock is wrong.
 const SECONDS: u64 = 365 * 86_400;
-/// Beginning of the scripts that change a key only if it has the expected value.
+/// Common prefix of the compare-and-set scripts, which change a key only if it has the expected value.
 const IF_EQUAL: &str = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -85,7 +85,7 @@ impl Objects {
     fn write(&mut self, draws: &mut Draws) -> Txn {
         let (key, n) = self.keys.write(draws);
         let (place, files) = (self.place(key), self.service == Service::Files);
-        // With few distinct tokens, a release often uses the token that holds the lock.
+        // Use few distinct tokens, so that an attempt to release a lock often has the current holder's token.
         let token = if files { 1 } else { draws.between(1, 2) };
         self.added += 1;
         let (added, before, heads) = (self.added, n - 1, draws.chance(500));

@@ -15,7 +15,7 @@ const TABLE: Table = Table { name: "chaos_predicates", cell: Cell::Register };
 /// Number of buckets for values. A range covers whole buckets.
 const BUCKETS: u64 = 4;
 const BUCKET: u64 = 1_000_000_000;
-/// Share of writes to existing rows that are deletes, in thousandths.
+/// Probability, in thousandths, that a write to an existing row is a delete.
 const DELETE_PER_MILLE: u64 = 200;
 /// Share of reads that select one row by its key, in thousandths.
 const POINT_PER_MILLE: u64 = 250;
@@ -75,8 +75,8 @@ impl Workload for Predicate {
 
     fn next(&mut self, draws: &mut Draws) -> Txn {
         let n = draws.between(1, self.settings.ops_max.max(1));
-        // Inserts never share a transaction with other writes. A transaction gives up if it does not find its row,
-        // which would roll back its inserts too.
+        // Never mix inserts with updates or deletes in one transaction. An update or delete aborts the transaction
+        // if its row is missing, and the abort would undo the inserts too.
         let born = self.active[draws.below(self.active.len() as u64) as usize].1;
         let mut places: Vec<usize> =
             (0..self.active.len()).filter(|place| self.active[*place].1 == born).collect();

@@ -8,7 +8,7 @@ use plait_base::Draws;
 use serde_json::Value;
 
 const TABLE: &str = "chaos_elements";
-/// A read returns all values and is large, so the usual share of reads is divided by this factor.
+/// Reading all values is expensive, so the configured fraction of reads is divided by this factor.
 const READS_FRACTION: u64 = 25;
 
 pub struct Set {

@@ -15,7 +15,7 @@ const TABLE: Table = Table { name: "chaos_pairs", cell: Cell::Register };
 
 pub struct Skew {
     settings: Settings,
-    /// The active pairs of registers, with their writes.
+    /// The active register pairs, with the number of writes to each pair.
     pairs: Keys,
 }
 

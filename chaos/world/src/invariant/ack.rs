@@ -28,7 +28,7 @@ const MARK: u8 = 5;
 #[derive(Debug, Default)]
 pub struct Acks {
     disks: [DiskLog; 3],
-    /// seqno → the lowest applied index at which some node was seen to have applied that seqno
+    /// Maps each seqno to the lowest applied index observed on a node that had applied the seqno.
     index_of: BTreeMap<u64, u64>,
     pub checked: u64,
 }
@@ -36,7 +36,7 @@ pub struct Acks {
 /// The part of the log that a restart would find on a node's disk.
 #[derive(Debug, Default)]
 struct DiskLog {
-    /// Everything up to this index is in a snapshot or was cut.
+    /// All entries up to this index are covered by a snapshot or were removed from the log.
     base: u64,
     entries: BTreeMap<u64, Record>,
 }
@@ -80,7 +80,7 @@ pub fn is_mark(op: &Op) -> bool {
 }
 
 impl Acks {
-    /// Notes that an operation of this node is durable.
+    /// Records that the disk operation `op` is durable on node `slot`.
     pub fn durable(&mut self, slot: Slot, op: &Op) {
         let log = &mut self.disks[slot.at()];
         let Op::Write { file: File::Segment(_), bytes, .. } = op else { return };
@@ -99,14 +99,14 @@ impl Acks {
         }
     }
 
-    /// Notes that a node has applied `seqno` with the entry at `index`.
+    /// Records that a node had applied `seqno` when its applied index was `index`.
     pub fn applied(&mut self, seqno: u64, index: u64) {
         let known = self.index_of.entry(seqno).or_insert(index);
         *known = (*known).min(index);
     }
 
-    /// Checks the *yes* that node `slot` gave for the transaction at `seqno`. `applied_seqno` and `applied_index`
-    /// are the node's position at that time.
+    /// Checks that node `slot` was allowed to acknowledge the transaction at `seqno`. `applied_seqno` and
+    /// `applied_index` are the node's position when it answered.
     pub fn yes(
         &mut self,
         slot: Slot,
@@ -119,7 +119,7 @@ impl Acks {
                 "{slot} says yes to seqno {seqno} and has itself applied only {applied_seqno}"
             ));
         }
-        // An index at which the seqno is known to be applied, capped at the node's own applied index.
+        // Find an upper bound for the log index of `seqno`. The bound is at most the node's own applied index.
         let index =
             self.index_of.range(seqno..).next().map_or(applied_index, |(_, i)| (*i).min(applied_index));
         let terms: Vec<Option<u64>> =

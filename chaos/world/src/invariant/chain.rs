@@ -10,12 +10,12 @@ use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
 pub struct Chains {
-    /// seqno → (chain, the node that showed it first)
+    /// Maps each seqno to its chain hash and the first node that reported the hash.
     seen: BTreeMap<u64, (u64, Slot)>,
-    /// How often a node showed a seqno that another node had shown before.
+    /// Number of times that a node reported a seqno already reported by another node.
     pub compared: u64,
     last: [(u32, u64); 3],
-    /// seqno → the operation there, as the first node reported it.
+    /// Maps each seqno to its operation, as first reported by any node.
     orders: BTreeMap<u64, Order>,
     /// Seqno of each proposal.
     place: BTreeMap<ProposalId, u64>,
@@ -29,7 +29,8 @@ struct Order {
 }
 
 impl Chains {
-    /// Checks that `slot` gave the operation `id` of entry `index` the same seqno and verdict as the other nodes did.
+    /// Checks that node `slot` agrees with the other nodes on the seqno and verdict of operation `id` in log
+    /// entry `index`.
     pub fn ordered(
         &mut self,
         slot: Slot,

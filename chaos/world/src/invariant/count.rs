@@ -1,8 +1,8 @@
 //! A counter is never stale, never decreases, and is never too high.
 //!
-//! Why it must hold: a read on any node must include every increment that was acknowledged, or seen by a
-//! completed read, before the read began. It may include only increments that had begun, and had not been
-//! refused, when the read ended.
+//! Why it must hold: a read R on any node has two bounds. R must include every increment that was
+//! acknowledged, or seen by a completed read, before R began. R must not include an increment that began
+//! after R ended, or that was refused before R ended.
 
 #[derive(Debug, Default, Clone)]
 pub struct Count {

@@ -10,13 +10,13 @@ use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
 pub struct Ids {
-    /// id → the transaction that got it
+    /// Maps each id to the transaction that received it.
     given: BTreeMap<i64, u64>,
 }
 
 impl Ids {
-    /// Checks the id of transaction `op` on `slot`. The id was either returned to the transaction or found in its
-    /// row.
+    /// Checks the generated `id` of transaction `op` on node `slot`. The id comes from the node's answer or from
+    /// the inserted row.
     pub fn seen(&mut self, id: i64, op: u64, slot: Slot) -> Result<(), String> {
         if id <= 0 || id % 3 != i64::from(slot.get()) % 3 {
             return Err(format!(

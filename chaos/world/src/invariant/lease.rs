@@ -1,11 +1,12 @@
-//! A node with a usable lease has applied everything that any client may have been told.
+//! A node with a usable lease has applied every write that any client may know about.
 //!
-//! Why it must hold: the stable index rises to n only when every node that may still hold a lease has applied
-//! n. A node that gets a lease later may use it only after applying up to the grant's floor. The floor is at
-//! least as high as any stable index. So while a node's lease is valid on its own clock, the node has applied
-//! every index that any node considers stable. This holds for any clock drift within the bound. A paused node
-//! is checked too, because its clock keeps running: until its lease expires, it may wake up and serve a read.
-//! Checked elsewhere: the effects that clients see (`count`, `ledger`, `linear`).
+//! Why it must hold: the stable index rises to n only after every possible lease holder has applied n. A
+//! lease granted later carries a *floor*: an index at least as high as any stable index. The node may use
+//! that lease only after applying the log up to the floor. So while a node's lease is valid on its own clock,
+//! the node has applied every index that any node considers stable. This holds for any clock drift within the
+//! bound. A paused node is checked too, because its clock keeps running: until its lease expires, the node
+//! may wake up and serve a read.
+//! The effects that clients see are checked by `count`, `ledger` and `linear`.
 
 use super::Look;
 use plait_base::Slot;

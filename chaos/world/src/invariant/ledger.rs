@@ -1,10 +1,13 @@
-//! The effect of an acknowledged transaction stays for ever, and a refused one never has an effect.
+//! An acknowledged transaction is never lost, and a refused transaction never has an effect.
 //!
-//! Each transaction that writes also inserts a row with its own number into the table `ledger`. *Yes* means that its
-//! write-set is durable on a majority and applied wherever reads are served. So every read that begins after the
-//! answer finds the row, on any node, whatever crashed since. *No* means that it happened nowhere, so no read may ever
-//! find the row. *Unknown* may be either, but once a read has found the row, later reads must find it too.
-//! An answer counts from the moment when the node gave it, even if the client did not receive it.
+//! Each write transaction also inserts a row with its own number into the table `ledger`. The outcome
+//! determines what reads must find:
+//! - *Yes*: the write-set is durable on a majority and applied on every node that serves reads. Every read
+//!   that begins after the answer must find the row, on any node and after any crash.
+//! - *No*: the transaction had no effect, so no read may ever find the row.
+//! - *Unknown*: the row may or may not exist. Once a read has found the row, later reads must find it too.
+//!
+//! An answer counts as soon as the node sends it, even if the client never receives it.
 
 use plait_base::{Draws, Outcome};
 use plait_sql::{Column, ColumnType, Step, TableDef, Value};
@@ -88,8 +91,8 @@ impl Ledger {
         Ok(())
     }
 
-    /// Returns two flags about the transactions of unknown outcome: at least one took effect, and at least one
-    /// did not. Both are based on the reads so far. The last read of a run covers all transactions.
+    /// Looks at the transactions with an unknown outcome, and returns (some took effect, some had no effect).
+    /// Both flags are based on the reads so far. The final read of a run covers all transactions.
     pub fn unknown_fates(&self) -> (bool, bool) {
         let unknown = || self.entries.iter().filter(|e| e.fate == Fate::Unknown);
         (unknown().any(|e| e.found_ns != u64::MAX), unknown().any(|e| e.found_ns == u64::MAX))
@@ -103,13 +106,13 @@ impl Ledger {
         self.entries.is_empty()
     }
 
-    /// Draws the number of a transaction to look for, mostly a recent one.
+    /// Picks a random transaction number to look up in the ledger. Recent transactions are more likely.
     pub fn pick(&self, draws: &mut Draws) -> u64 {
         let n = self.len();
         if draws.chance(700) { n - 1 - draws.below(n.min(20)) } else { draws.below(n) }
     }
 
-    /// Checks the transaction numbers found by a read that began at `begun_ns` and covered `from..to`.
+    /// Checks the transaction numbers that a read found. The read began at `begun_ns` and covered `from..to`.
     pub fn read(
         &mut self,
         from: u64,

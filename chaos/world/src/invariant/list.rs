@@ -13,7 +13,7 @@ struct List {
     longest: Vec<u64>,
     acknowledged: BTreeSet<u64>,
     refused: BTreeSet<u64>,
-    /// The acknowledged numbers, in the order of their answers.
+    /// The appended numbers that were acknowledged, in order of acknowledgement.
     order: Vec<u64>,
 }
 

@@ -1,25 +1,26 @@
-//! Loss: the cache accounts for the confirmed writes that are missing from its `async` databases.
+//! Loss: the cache may lose confirmed writes in `async` databases, but each loss must be reported or bounded.
 //!
-//! Why it must hold: a primary that survives the end of its term knows which of its *waves* (groups of
-//! changes) were committed, so it reports the exact number of lost writes. A killed primary can report
-//! nothing. But a primary stops running commands once a wave has been uncommitted for [`OPEN_TIME_MAX`], so
+//! Why it must hold: if a primary is still running when its term ends, it knows which of its *waves* (groups
+//! of changes) were committed. So it reports the exact number of lost writes. A killed primary cannot report
+//! anything. But a primary stops running commands once a wave has been uncommitted for [`OPEN_TIME_MAX`], so
 //! all its lost writes were confirmed within a period of that length.
 
 use plait_base::{Slot, Term};
 use plait_replica::cache::{Loss, OPEN_TIME_MAX};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// `OPEN_TIME_MAX` in true time, with a margin because a node's clock may be 1 % slow.
+/// `OPEN_TIME_MAX` as measured by the simulator's clock. It includes a margin because a node's clock may be 1
+/// % slow.
 const SPAN_NS_MAX: u64 = OPEN_TIME_MAX.as_nanos() as u64 * 102 / 100;
 
 #[derive(Debug, Default)]
 pub struct Losses(BTreeMap<Term, Primary>);
 
-/// A primary in one term.
+/// The record of one cache primary during one term.
 #[derive(Debug)]
 struct Primary {
     slot: Slot,
-    /// Confirmed writes in their order: the unique element of each, and the time.
+    /// The confirmed writes, in order: (unique element written, confirmation time).
     confirmed: Vec<(u64, u64)>,
     /// Number of unanswered writes. The node may have sent an answer that did not arrive.
     unknown: u64,

@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
 pub struct Names {
-    /// For each node and boot epoch: the number of the process start that first used the epoch.
+    /// Maps (node, boot epoch) to the first process that used the epoch. A process is identified by the node's
+    /// start count.
     lives: BTreeMap<(Slot, BootEpoch), u32>,
 }
 

@@ -8,7 +8,7 @@
 use plait_base::Slot;
 use std::collections::BTreeMap;
 
-/// Checks the rows of one snapshot. Each has its id and its seat.
+/// Checks that no two rows of a snapshot have the same seat. `rows` holds (id, seat) pairs.
 pub fn one_each(slot: Slot, rows: &[(i64, i64)]) -> Result<(), String> {
     let mut taken = BTreeMap::new();
     for (id, seat) in rows {

@@ -1,9 +1,9 @@
-//! No write skew: of each pair at least one person is on duty, and no hall has two guests.
+//! No write skew: at least one person in each pair is on duty, and no hall has two guests.
 //!
-//! Why it must hold: a transaction that ends a duty has read both rows of the pair, and one that enters a hall has
-//! read the whole hall, with `FOR UPDATE` or at SERIALIZABLE. These reads are certified. So if two transactions
-//! read the same state and write different rows, the second one is refused. Serial execution keeps both rules, so
-//! every snapshot does too.
+//! Why it must hold: a transaction reads both rows of a pair before it takes a person off duty. It reads the
+//! whole hall before it adds a guest. These reads use `FOR UPDATE` or SERIALIZABLE, so they are certified. If
+//! two transactions read the same state and write different rows, the second transaction is refused. Serial
+//! execution preserves both rules, so the rules hold in every snapshot.
 
 use plait_base::Slot;
 

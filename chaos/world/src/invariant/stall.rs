@@ -17,24 +17,30 @@
 use crate::plan::FaultKind;
 use plait_base::Slot;
 
-/// How long both nodes must have been sound before the request, in nanoseconds. By then elections, leases and a
-/// backlog have settled.
+/// How long both nodes must have been healthy before the request, in nanoseconds. This is enough time to
+/// elect a leader, grant leases and clear any backlog.
 pub const SETTLED_NS: u64 = 1_500_000_000;
 
-/// Maximum time for a sound pair of nodes to answer a request, in nanoseconds. Two rounds of the longest
-/// election time-out (16 ticks of 25 ms) take 800 ms, the wait for an old lease (W) takes 308 ms, and a new
-/// leader's first lease takes another third of the lease duration: 1.2 s in total. The rest allows for work:
-/// a sync of the leader's slow disk, and a transaction's statements, which run in steps of a few rows.
+/// Maximum time for a healthy pair of nodes to answer a request, in nanoseconds. A failover takes up to 1.2
+/// s:
+/// - 800 ms for two rounds of the longest election time-out (16 ticks of 25 ms);
+/// - 308 ms for an old lease to expire (W);
+/// - a third of the lease duration for the new leader's first lease.
+///
+/// The remaining time covers a sync of the leader's slow disk and the transaction's statements, which run in
+/// steps of a few rows.
 pub const ANSWER_NS_MAX: u64 = 1_500_000_000;
 
-/// Minimum wait, in nanoseconds, that the story of a run mentions. The wait must also be the longest so far.
+/// A wait appears in the run's story (event log) only if it is the longest so far and reaches this threshold,
+/// in nanoseconds.
 pub const TOLD_NS_MIN: u64 = 400_000_000;
 
 #[derive(Debug, Default, Clone, Copy)]
 struct Node {
-    /// Number of faults that are in force on the node.
+    /// Number of active faults on the node.
     faults: u32,
-    /// When the node last changed: a fault on it ended, or its process started, ended or came in sync.
+    /// Time of the node's last state change: a fault ended, the process started or stopped, or the node caught
+    /// up.
     since_ns: u64,
     runs: bool,
 }
@@ -42,7 +48,8 @@ struct Node {
 #[derive(Debug, Default)]
 pub struct Stalls {
     nodes: [Node; 3],
-    /// Number of checked requests to a sound pair of nodes, and the longest wait among these requests.
+    /// `judged` counts the checked requests to a healthy pair of nodes. `longest_ns` is the longest wait among
+    /// these requests.
     pub judged: u64,
     pub longest_ns: u64,
 }

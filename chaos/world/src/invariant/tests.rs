@@ -1,4 +1,4 @@
-//! Tests of the invariants: each one fails in the smallest case that it must catch.
+//! Tests that each invariant check detects a minimal violation.
 
 use super::*;
 use plait_base::{BootEpoch, Mono, Outcome, Seqno, Slot};

@@ -1,7 +1,7 @@
 //! The sum over all accounts is the same in every read.
 //!
-//! Why it must hold: each transfer takes from one account what it gives to another, in one transaction. A read sees
-//! all of a transaction or nothing of it, and has one snapshot.
+//! Why it must hold: each transfer moves an amount between two accounts in one transaction. A read uses a
+//! single snapshot, so it sees a transaction either completely or not at all.
 
 use plait_base::Slot;
 

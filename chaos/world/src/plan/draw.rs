@@ -1,10 +1,10 @@
-//! Expands a seed into a plan, by swarm testing.
+//! Expands a seed into a plan, using swarm testing.
 //!
-//! A test that always mixes all faults never shows what happens when only two of them meet. So each seed
-//! enables only a few kinds of faults and a few workloads. Over many seeds, each pair occurs alone (Groce et
+//! A test that always mixes all faults never shows how two faults interact on their own. So each seed enables
+//! only a few kinds of faults and a few workloads. Over many seeds, each pair occurs in isolation (Groce et
 //! al., "Swarm testing", 2012).
-//! Faults come in three storms with calm times in between. So a run shows both what happens during faults and that
-//! the cluster recovers.
+//! Faults come in three bursts (*storms*) with calm periods in between. So a run tests both the behaviour
+//! during faults and the recovery afterwards.
 
 use super::*;
 use crate::workload;
@@ -19,18 +19,19 @@ pub const PROFILES: [&str; 4] = ["swarm-std", "calm", "rebuild", "failover"];
 const STORMS_MS: [(u64, u64); 3] = [(2500, 8500), (11_000, 17_000), (20_000, 26_500)];
 /// Minimum and maximum number of kinds of faults that a seed enables.
 const KINDS: (u64, u64) = (4, 7);
-/// Minimum and maximum number of faults in one storm.
+/// Minimum and maximum number of faults in one storm (a period with faults).
 const FAULTS_A_STORM: (u64, u64) = (6, 7);
 
 /// Expands a seed into a plan. Returns `None` if there is no such profile.
 pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
     let kinds = kinds(seed);
-    // A checkpoint can be damaged only after it was written. So with this fault, checkpoints are made more often.
+    // `KV_ROT` needs an existing checkpoint to damage, so write checkpoints more often when it is enabled.
     let often = kinds.contains(&KV_ROT);
-    // Make slow starts more likely if nodes restart repeatedly or all at once. Otherwise no fault would hit a
-    // slow start.
+    // If nodes restart repeatedly or all at once, make a slow startup more likely. Otherwise no fault would ever
+    // occur during a slow startup.
     let starts = [KILL_ALL, POWER_OFF, CRASH_LOOP].iter().any(|kind| kinds.contains(kind));
-    // With crash loops, give the process more log to replay, and send proof of its death to its peers less often.
+    // With crash loops, a restarted process has more log to replay, and its peers less often receive proof that
+    // it died.
     let loops = kinds.contains(&CRASH_LOOP);
     let faults = match profile {
         "swarm-std" => faults(seed, &kinds),
@@ -55,7 +56,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
             wall_us: d.between(0, 4_000_000) as i64 - 2_000_000,
         }
     };
-    // A separate stream of draws, so that no other draw changes.
+    // Use a separate random stream, so that the plan's other random choices stay the same.
     let mut r = Draws::new(seed, "plan.reads", 0);
     let index_reads = match r.below(10) {
         0 => vec![1, 2, 3],
@@ -121,7 +122,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
     })
 }
 
-/// Uses so many clients of the cache and the files that most faults interrupt one of them.
+/// Sets up many cache and file clients, so that most faults interrupt at least one client.
 fn failing_over(mut plan: Plan) -> Plan {
     let audit = plan.loads.pop().expect("each plan has an audit");
     let like = |kind: &str, clients: u32, keys: u32| LoadPlan {
@@ -137,8 +138,8 @@ fn failing_over(mut plan: Plan) -> Plan {
     plan
 }
 
-/// Adds a large table that is copied now and then, a few rows per step. A copy takes longer than the
-/// time-outs, which exposes any time-out that wrongly counts the time spent copying.
+/// Adds a large table that is copied occasionally, a few rows per step. Copying takes longer than the
+/// time-outs. This exposes any time-out that wrongly includes the copying time.
 fn rebuilding(mut plan: Plan) -> Plan {
     let mut d = Draws::new(plan.seed, "plan.rebuild", 0);
     plan.limits.step_work_max = 4;
@@ -195,8 +196,8 @@ fn loads(seed: u64) -> Vec<LoadPlan> {
         .map(|kind| {
             let mut d = Draws::new(seed, "plan.load", plait_base::draw::stream(kind));
             let (clients, slower) = if kind == "bulk" { (1, 5) } else { (each, 1) };
-            // A client holds a lock for a while. Meanwhile its node may be cut off, and come back
-            // before the client writes.
+            // In the `locks` workload, clients pause longer while they hold a lock. During the pause, the client's node
+            // may be cut off and reconnect before the client writes.
             let thinks = if kind == "locks" { [5000, 100_000, 400_000] } else { [500, 3000, 12_000] };
             LoadPlan {
                 kind: kind.to_owned(),
@@ -220,7 +221,7 @@ fn loads(seed: u64) -> Vec<LoadPlan> {
             }
         })
         .collect();
-    // A separate stream of draws, so that no other draw changes.
+    // Use a separate random stream, so that the plan's other random choices stay the same.
     let mut d = Draws::new(seed, "plan.tally", 0);
     if d.chance(250) {
         loads.push(LoadPlan {
@@ -300,14 +301,14 @@ pub(super) const THROTTLE: usize = 30;
 pub(super) const OLD_COPY: usize = 31;
 pub(super) const MARKED_END: usize = 32;
 
-/// Faults that strike only when a node reaches some point. They last for at least `WAITING_MS_MIN`.
+/// Faults that trigger only when a node reaches a specific step. They last at least `WAITING_MS_MIN`.
 const WAITING: [usize; 8] = [TORN, CRASH_ON, POWER_OFF, SYNC_ERROR, KV_ERROR, BAD_ENTRY, FULL, MARKED_END];
 const WAITING_MS_MIN: u64 = 400;
 /// Minimum duration of `old_copy`, and of faults that wait for a rare step such as an election.
 const RARE_MS_MIN: u64 = 3000;
 
-/// Minimum duration of a crash loop: longer than a request may take. The fault `kill` already covers a
-/// process that dies only once or twice.
+/// Minimum duration of a crash loop. It exceeds the time limit for a request. Shorter loops are not needed,
+/// because the `kill` fault already covers one or two crashes.
 const LOOP_MS_MIN: u64 = 2000;
 
 /// The kinds of faults that a seed enables. `throttle` is not among them, because it is one of the
@@ -332,7 +333,7 @@ fn faults(seed: u64, kinds: &[usize]) -> Vec<Fault> {
         for i in 0..count {
             let id = faults.len() as u32;
             let mut d = Draws::new(seed, "plan.fault", (storm as u64) << 8 | i);
-            // Each enabled kind strikes at least once, if there are enough faults.
+            // Use each enabled kind of fault at least once, if the plan has enough faults.
             let kind = match kinds.get(id as usize) {
                 Some(kind) => *kind,
                 None => *d.pick(kinds),
@@ -340,8 +341,8 @@ fn faults(seed: u64, kinds: &[usize]) -> Vec<Fault> {
             // The hardest case is when several faults hit one node at about the same time.
             let close = d.chance(450) && i > 0;
             let at_ms = match kind {
-                // A node's state is destroyed only while the other nodes are intact, so these faults come early in the storm.
-                // Later faults then hit the node while it recovers.
+                // These faults destroy a node's state, which is allowed only while the other nodes are intact. So schedule
+                // them early in the fault period. Later faults then hit the node while it recovers.
                 WIPE | ROT | MISDIRECT | OLD_COPY | MARKED_END => d.between(*from, from + (to - from) / 3),
                 _ if close => (before_ms + d.below(500)).min(*to - 100),
                 _ => d.between(*from, *to - 500),
@@ -394,7 +395,7 @@ fn one(kind: usize, d: &mut Draws, victim: Option<u8>) -> FaultKind {
         9 => Crash { node },
         10 => Torn { node },
         11 => {
-            // The risk is highest between a write and its sync, so this point is drawn more often.
+            // A crash is most dangerous between a write and its sync, so choose `Point::Persist` more often.
             let point = if d.chance(200) { Point::Persist } else { *d.pick(Point::ALL) };
             let nth_max = if point.is_rare() { 2 } else { 20 };
             CrashOn { node, point, nth: d.between(1, nth_max) as u32, kill: d.chance(300) }

@@ -17,7 +17,7 @@ macro_rules! points {
             pub const ALL: &[Point] = &[$(Point::$point),*];
             pub const NAMES: &[&str] = &[$($name),*];
 
-            /// Describes the point in words that can follow "n1 loses power".
+            /// Returns a phrase that completes a sentence such as "n1 loses power …".
             pub fn say(self) -> &'static str {
                 match self { $(Point::$point => $say),* }
             }
@@ -28,9 +28,9 @@ macro_rules! points {
 points! {
     /// The node has sent a frame.
     Send => "send", "right after it sent something";
-    /// The node has issued a write, and it is not synced yet.
+    /// The node has issued a write that is not synced yet.
     Persist => "persist", "between a write and its sync";
-    /// A sync is finished, and the node does not know it yet.
+    /// A sync has finished, but the node has not been notified yet.
     Persisted => "persisted", "between a sync and whatever waits for it";
     /// The node has answered a client.
     Reply => "reply", "right after it answered a client";
@@ -54,7 +54,7 @@ points! {
     Stable => "stable", "right after it told what is stable";
     /// A committed operation was applied.
     Applied => "applied", "right after it applied an operation";
-    /// A donor has sent rows of a snapshot.
+    /// The node has sent snapshot rows to another node.
     SnapshotChunk => "snapshot_chunk", "right after it sent a part of a snapshot";
     /// A snapshot has replaced the log.
     SnapshotInstalled => "snapshot_installed", "right after a snapshot took its log's place";
@@ -65,7 +65,7 @@ points! {
 }
 
 impl Point {
-    /// True for points that a node reaches only rarely. A fault that waits for one of them gets more time.
+    /// True if nodes rarely reach this point. A fault that waits for a rare point gets a longer duration.
     pub fn is_rare(self) -> bool {
         use Point::*;
         matches!(

@@ -4,7 +4,7 @@ use super::*;
 use crate::invariant::{ledger, whole};
 
 const TABLE: &str = "sheet";
-/// Number of rows for each key of the plan.
+/// The number of rows is `plan.keys` times this factor.
 const ROWS_A_KEY: u32 = 8;
 
 pub struct Bulk {

@@ -1,9 +1,9 @@
-//! Cache: clients append numbers to lists in the cache, and read the lists on every node.
+//! Cache workload: clients append numbers to lists in the cache, and read the lists on every node.
 //!
 //! Each element is written once, so a list shows the exact order of all writes. If a database confirms writes
 //! after their commit, all answers must agree on that order, a list must never become shorter, and
-//! transactions must be atomic. In an `async` database a confirmed element may be missing at the end, as far
-//! as the invariant `loss` allows. A failed script has no effect, and an expired key never comes back.
+//! transactions must be atomic. An `async` database may lose confirmed elements, within the limits of the
+//! `loss` invariant. A failed script has no effect, and an expired key never comes back.
 
 use super::lists::List;
 use super::*;
@@ -12,7 +12,7 @@ use plait_replica::{Reply, Request};
 use plait_wire::resp::Answer;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Number of a database that confirms writes at once.
+/// Index of the `async` database, which confirms writes without waiting for their commit.
 const ASYNC_DB: usize = 1;
 /// A database whose keys all expire soon. Each key must be gone after `SHORT_NS_MAX`.
 const SHORT_DB: usize = 3;
@@ -21,11 +21,11 @@ const SHORT_NS_MAX: u64 = 1_000_000_000;
 pub struct Cache {
     plan: LoadPlan,
     lists: Vec<List>,
-    /// The newest key that was set to expire and was then found missing.
+    /// The newest expiring key that a read found to be gone.
     expired: Option<u64>,
     /// Elements of the `async` lists at the end of the run, on the first node that was read.
     last: Vec<Option<Vec<u64>>>,
-    /// Keys that were set to expire, with the time of the answer.
+    /// Maps each expiring key to the time when its write was answered.
     short: BTreeMap<u64, u64>,
     /// Elements that a transaction appended to two lists. Maps each element to the key of the first list.
     both: BTreeMap<u64, usize>,
@@ -34,14 +34,14 @@ pub struct Cache {
 pub struct Op {
     kind: Kind,
     key: usize,
-    /// Minimum lengths that the answer must show for this list and the next list.
+    /// Minimum lengths that the answer must show for the list `key` and for the list after it.
     floors: [usize; 2],
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Append,
-    /// Appends to this list and the next one in a transaction.
+    /// Appends to the chosen list and to the list after it, in one transaction.
     AppendBoth,
     AppendAsync,
     /// Sets a key and then its time of expiry.

@@ -33,7 +33,7 @@ pub enum Op {
     },
 }
 
-/// Errors of an ALTER that was done already, or whose column does not exist.
+/// Error codes meaning that an ALTER was already applied, or that its column does not exist.
 const DONE_ALREADY: [u16; 4] = [1054, 1060, 1061, 1091];
 const ALTERS: [&str; 11] = [
     "ADD COLUMN tag INT NOT NULL DEFAULT 7",
@@ -44,7 +44,7 @@ const ALTERS: [&str; 11] = [
     "DROP COLUMN spare",
     "ADD INDEX by_n (n)",
     "DROP INDEX by_n",
-    // Existing rows keep their value.
+    // Changing the default does not affect existing rows.
     "ALTER tag SET DEFAULT 8",
     // These two alterations copy every row.
     "MODIFY spare INT DEFAULT -3",
@@ -111,7 +111,8 @@ impl Workload for Ddl {
     fn begun(&mut self, op: &mut Op, _judge: &Judge) {
         match op {
             Op::Read { key, floor } => *floor = self.counts.of(*key).floor(),
-            // A session begins before it reads, so the read must return at least the current floor.
+            // The transaction reads after this point, so it must see at least the counter's current lower bound
+            // (`floor`).
             Op::Rewrite { key, floor, counted } => {
                 *floor = self.counts.of(*key).floor();
                 self.counts.of(*key).begin();
@@ -159,7 +160,7 @@ impl Workload for Ddl {
         }
     }
 
-    /// Reads whole rows, because nobody knows which columns the table has at the end.
+    /// Reads whole rows, because the table's final set of columns is not known.
     fn last_read(&self) -> Vec<Step> {
         (0..self.counts.len() as i64).map(|id| get(TABLE, &[id], false)).collect()
     }

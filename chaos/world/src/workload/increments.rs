@@ -1,5 +1,5 @@
-//! Increments workload: increments with and without reading first, in steps and in SQL. Reads are never stale, and
-//! no increment is lost.
+//! Increments workload: clients increment counters, with or without reading them first. Transactions are sent
+//! as lists of steps or as SQL. Reads must never be stale, and no increment may be lost.
 
 use super::counts::Counts;
 use super::*;

@@ -1,4 +1,5 @@
-//! Ids workload: rows with an AUTO_INCREMENT key. Some are deleted again, and their ids must never come back.
+//! Ids workload: clients insert rows with an AUTO_INCREMENT key and delete some of them. The id of a deleted
+//! row must never be reused.
 
 use super::*;
 use crate::invariant::ids::Ids;
@@ -107,7 +108,8 @@ impl Workload for Inserts {
         defect(end, judge);
         match (op, end.outcome) {
             (Op::Insert(told), Outcome::Yes) => {
-                // In a session the statement returned the id, and the commit has no result of its own.
+                // In an interactive transaction, the INSERT already returned the id (`told`), and the commit returns no
+                // result.
                 let id = match end.results.first() {
                     Some(StepResult::Done(done)) if told == 0 => done.insert_id,
                     _ => told,

@@ -1,14 +1,14 @@
-//! Tracks what answers have revealed about lists of unique, appended elements.
+//! Tracks what the clients have learned about append-only lists with unique elements.
 //!
-//! All answers must agree on the order of the elements, and a later answer must not be shorter than an
-//! earlier one.
+//! All answers must agree on the order of the elements, and a list must never be shorter than in an earlier
+//! answer.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The clients' knowledge of one list.
 #[derive(Default)]
 pub struct List {
-    /// The longest content that a client has seen.
+    /// The longest version of the list that a client has seen.
     known: Vec<u64>,
     /// Elements beyond the end of `known`, by position.
     placed: BTreeMap<usize, u64>,
@@ -19,7 +19,7 @@ pub struct List {
 }
 
 impl List {
-    /// Records that a client was told that its element is at position `at`.
+    /// Records an answer that reported `element` at position `at`.
     pub fn place(&mut self, at: usize, element: u64) -> Result<(), String> {
         match self.known.get(at).or(self.placed.get(&at)) {
             Some(other) if *other != element => {

@@ -1,6 +1,7 @@
 //! Locks workload: a client takes a named lock, reads a counter, and writes back the value plus one in
-//! another transaction. Only the lock prevents two clients from doing this at the same time. If a lock passed
-//! to another client while its holder's node was cut off, the old holder must no longer be able to write.
+//! another transaction. Only the lock prevents two clients from doing this at the same time. While the
+//! holder's node is cut off, the lock may pass to another client. The old holder must then be unable to
+//! write.
 
 use super::counts::Counts;
 use super::*;
@@ -18,7 +19,7 @@ pub struct Locks {
 
 pub struct Op {
     key: usize,
-    /// True for a single read without the lock.
+    /// True if the operation only reads the counter, without taking the lock.
     looks: bool,
     floor: i64,
     counted: bool,
@@ -83,7 +84,7 @@ impl Workload for Locks {
             Error::After { error, .. } => matches!(**error, Error::LockLost { .. }),
             error => matches!(error, Error::LockLost { .. }),
         };
-        // If the client has lost the lock, this error is the correct answer.
+        // An error about a lost lock is expected. Check any other error for a defect.
         if !end.error.is_some_and(lost) {
             defect(end, judge);
         }

@@ -47,7 +47,7 @@ pub const OF_THE_STORE: [&str; 11] = [
     "sql",
 ];
 
-/// Names of all workloads. Those of `plait_load` also run on real servers.
+/// Names of all workloads. The workloads from `plait_load` also run on real servers.
 pub fn names() -> Vec<&'static str> {
     let others = ["rebuild", "audit", "tally", "cache", "files"];
     [&OF_THE_STORE[..], &others, &plait_load::NAMES, &plait_load::CACHE_NAMES].concat()
@@ -66,21 +66,22 @@ pub enum Form {
     Statements,
     /// Begin, statements with pauses between them, and commit.
     Session(Isolation),
-    /// Requests to a room other than the store, one after the other.
+    /// A sequence of requests to a room other than the SQL store, such as the cache or the files.
     Request,
 }
 
 /// A transaction, with its client and its node.
 #[derive(Debug, Clone, Copy)]
 pub struct At {
-    /// Number of the transaction. It is the key of its row in the ledger, and the unique value that it writes.
+    /// The transaction number. It also serves as the key of the transaction's ledger row and as the unique value
+    /// to write.
     pub op: u64,
     /// Number of the client, counted over all workloads.
     pub client: u32,
     pub slot: Slot,
 }
 
-/// A transaction that begins.
+/// A transaction that is about to start.
 pub struct Task<Op> {
     pub form: Form,
     pub writes: Writes,
@@ -92,7 +93,7 @@ pub enum Writes {
     Nothing,
     /// The transaction writes, and also inserts its row into the ledger.
     Noted,
-    /// The transaction writes with one statement alone, so it has no row in the ledger.
+    /// The transaction consists of a single write statement, so it inserts no row into the ledger.
     Alone,
 }
 
@@ -110,7 +111,7 @@ pub enum Next {
     Write(Vec<Step>),
     Commit,
     Rollback,
-    /// A request to a room other than the store.
+    /// A request to a room other than the SQL store, such as the cache or the files.
     Request(plait_replica::Request),
 }
 
@@ -121,7 +122,7 @@ pub struct End<'a> {
     /// Results of the transaction's last request, if the request succeeded.
     pub results: &'a [StepResult],
     pub error: Option<&'a Error>,
-    /// The answer, if a room other than the store gave it.
+    /// The reply, if it came from a room other than the SQL store, such as the cache or the files.
     pub reply: Option<&'a plait_replica::Reply>,
     /// When the transaction's first statement reached the node; `u64::MAX` if no statement did.
     pub begun_ns: u64,
@@ -130,16 +131,16 @@ pub struct End<'a> {
 pub trait Workload {
     type Op;
     fn tables(&self) -> Vec<TableDef>;
-    /// Steps that insert the rows which exist before the first transaction.
+    /// Returns the steps that insert the initial rows.
     fn rows(&self) -> Vec<Step>;
     fn next(&mut self, at: At, judge: &Judge, draws: &mut Draws) -> Task<Self::Op>;
     /// Called when the transaction's first statement reaches a node. The transaction sees at least everything
     /// acknowledged before this moment.
     fn begun(&mut self, _op: &mut Self::Op, _judge: &Judge) {}
-    /// Returns the next step of a transaction. Steps (*stages*) are counted from 0. `last` has the results
-    /// of the previous one.
+    /// Returns the next step of a transaction. `stage` is the step's number, starting at 0. `last` holds the
+    /// results of the previous step.
     fn run(&mut self, op: &mut Self::Op, stage: u32, last: &[StepResult], run: &mut Run) -> Next;
-    /// Takes an answer of a room other than the store. Returns the next request of the same transaction, if there is one.
+    /// Handles a reply from a room other than the SQL store. Returns the transaction's next request, if any.
     fn more(&mut self, _op: &mut Self::Op, _reply: &plait_replica::Reply) -> Option<plait_replica::Request> {
         None
     }
@@ -148,13 +149,13 @@ pub trait Workload {
     fn last_read(&self) -> Vec<Step>;
     /// Checks the results of `last_read`.
     fn last_check(&mut self, slot: Slot, results: &[StepResult], judge: &mut Judge);
-    /// Requests to rooms other than the store, which are made on each node at the end of the run.
+    /// The final requests for rooms other than the SQL store. They are sent to each node at the end of the run.
     fn last_requests(&self) -> Vec<plait_replica::Request> {
         Vec::new()
     }
     /// Checks the answer to the `n`-th request of `last_requests`.
     fn last_reply(&mut self, _slot: Slot, _n: usize, _reply: &plait_replica::Reply, _judge: &mut Judge) {}
-    /// Called when everything was read. Judges the history as a whole.
+    /// Judges the complete history. Called after the final reads.
     fn judged(&mut self, _judge: &mut Judge) {}
 }
 
@@ -163,19 +164,20 @@ pub struct Run<'a> {
     pub at: At,
     /// True if all statements of the transaction are sent as one request.
     pub script: bool,
-    /// When the transaction's first statement reached the node. Not valid until then.
+    /// Time at which the transaction's first statement reached the node. The value is invalid before that
+    /// happens.
     pub begun_ns: u64,
     pub judge: &'a mut Judge,
     pub draws: &'a mut Draws,
 }
 
-/// A workload with the transactions of its clients.
+/// A workload, together with each client's current transaction.
 struct Driver<W: Workload> {
     workload: W,
     ops: Vec<Option<W::Op>>,
 }
 
-/// Any workload. Its clients are numbered from 0.
+/// The common interface of all workloads. Each workload numbers its clients from 0.
 pub trait Load {
     fn tables(&self) -> Vec<TableDef>;
     fn rows(&self) -> Vec<Step>;
@@ -316,7 +318,7 @@ fn get(table: &str, at: &[i64], lock: bool) -> Step {
     Step::Get { table: table.to_owned(), key: key(at), lock }
 }
 
-/// Maximum number of rows that one scan returns. No run has so many.
+/// Maximum number of rows that one scan returns. No run reaches this limit.
 const SCAN_MAX: u64 = 1_000_000;
 
 fn scan(table: &str, from: &[i64], to: &[i64], lock: bool) -> Step {
@@ -327,7 +329,7 @@ fn set(table: &str, at: &[i64], column: &str, change: Change) -> Step {
     Step::Update { table: table.to_owned(), key: key(at), set: vec![(column.to_owned(), change)] }
 }
 
-/// The rows of the `n`-th result, as integers; empty if it has none.
+/// Returns the rows of the `n`-th result as integers. Empty if that result has no rows.
 fn ints(results: &[StepResult], n: usize) -> Vec<Vec<i64>> {
     match results.get(n) {
         Some(StepResult::Rows(rows)) => rows
@@ -345,7 +347,7 @@ fn column(results: &[StepResult], n: usize, column: usize) -> Vec<i64> {
     ints(results, n).into_iter().filter_map(|row| row.get(column).copied()).collect()
 }
 
-/// True if the error indicates a defect: no client may get it under any fault.
+/// True if the error indicates a bug. Clients must never receive such an error, even during faults.
 pub fn unexpected(error: &Error) -> bool {
     if let Error::After { error, .. } = error {
         return unexpected(error);
@@ -353,8 +355,8 @@ pub fn unexpected(error: &Error) -> bool {
     !(error.retry() || matches!(error, Error::Unknown { .. }))
 }
 
-/// Name of the invariant that this error breaks. For example, if a table was created and is missing, the node
-/// has an old catalogue.
+/// Returns the name of the invariant that `error` violates. For example, if a node cannot find a table that
+/// was created, the node's catalogue is stale.
 pub fn blame(error: &Error) -> &'static str {
     match error {
         Error::After { error, .. } => blame(error),
@@ -370,8 +372,8 @@ fn defect(end: &End, judge: &mut Judge) {
     }
 }
 
-/// Draws an isolation level, and whether to lock what is read, for a transaction that reads before it writes. Each of
-/// these combinations must prevent lost updates.
+/// Randomly chooses (isolation level, whether reads lock) for a read-modify-write transaction. Every returned
+/// combination must prevent lost updates.
 fn strict(draws: &mut Draws) -> (Isolation, bool) {
     *draws.pick(&[
         (Isolation::RepeatableRead, false),

@@ -11,7 +11,8 @@ const CUSTOMERS: &str = "customers";
 const ORDERS: &str = "orders";
 const LINES: &str = "order_lines";
 
-/// Approximate number of open orders. It is low, so a customer often has none and can be deleted.
+/// Approximate number of open orders. The number is low, so that a customer often has no orders and can be
+/// deleted.
 const OPEN_MAX: usize = 4;
 
 pub struct Orders {
@@ -27,7 +28,7 @@ pub enum Op {
     Come {
         customer: i64,
     },
-    /// Changes a customer without deleting it. This must not prevent a new order.
+    /// Updates a customer's row. The update must not prevent a new order for that customer.
     Visit {
         customer: i64,
     },
@@ -166,7 +167,7 @@ impl Workload for Orders {
     }
 
     fn done(&mut self, op: Op, end: &End, judge: &mut Judge) {
-        // If a row exists already, is missing, or is still referenced, this error is the correct answer.
+        // These errors are expected: a duplicate row, a missing parent row, or a row that is still referenced.
         let answer = match end.error {
             Some(Error::DuplicateKey { table, .. }) => table == CUSTOMERS,
             Some(Error::NoParent { table, .. } | Error::HasChildren { table, .. }) => {

@@ -7,7 +7,7 @@
 use super::*;
 
 const TABLE: &str = "stock";
-/// Number of rows for each key of the plan. Copying takes about one unit of work per row.
+/// The number of rows is `plan.keys` times this factor. Copying takes about one unit of work per row.
 const ROWS_A_KEY: u32 = 250;
 /// In each row, `code` equals `id` multiplied by this factor.
 const CODE: i64 = 7;

@@ -39,7 +39,7 @@ pub struct Recording {
 }
 
 impl Recording {
-    /// Panics if there is no such workload; the plan was checked when it was read.
+    /// Panics if the plan names an unknown workload. The name was already validated when the plan was read.
     pub fn new(plan: &LoadPlan) -> Recording {
         let isolation =
             plan.isolation.as_deref().and_then(Isolation::parse).unwrap_or(Isolation::RepeatableRead);
@@ -78,12 +78,13 @@ impl Recording {
         }
     }
 
-    /// The final reads, if they go to this service.
+    /// Returns the workload's final reads if the workload uses `service`, and an empty list otherwise.
     fn last_reads(&self, service: Service) -> Vec<Txn> {
         if self.workload.service() == service { self.workload.last_reads() } else { Vec::new() }
     }
 
-    /// Writes the `n`-th final read into the history. `result` returns the results of its statements in turn.
+    /// Records the `n`-th final read in the history. Each call of `result` returns the result of the read's next
+    /// statement.
     fn record_last(&mut self, slot: Slot, n: usize, now_ns: u64, mut result: impl FnMut() -> Got) {
         let Some(mut txn) = self.workload.last_reads().into_iter().nth(n) else { return };
         let clerk = self.open.len();
@@ -143,7 +144,8 @@ fn to_cache(txn: &mut Txn) -> Request {
     }
 }
 
-/// Converts the cache's answer. No command of a workload may fail.
+/// Converts the cache's reply. A failed command is a violation, because workload commands must always
+/// succeed.
 fn from_cache(reply: &Reply, judge: &mut Judge) -> Got {
     let Reply::Cache(bytes) = reply else { unreachable!("the cache was asked") };
     let last = plait_wire::resp::Answer::all(bytes).ok().and_then(|mut answers| answers.pop());
@@ -267,7 +269,7 @@ impl Load for Recording {
     }
 
     fn last_texts_check(&mut self, slot: Slot, n: usize, results: &[StepResult], judge: &mut Judge) {
-        // The first two results are those of USE and START TRANSACTION, and the last one is that of COMMIT.
+        // The first two results belong to USE and START TRANSACTION. The last result belongs to COMMIT.
         let mut results = results.iter().skip(2);
         self.record_last(slot, n, judge.now_ns, || got(results.next()));
     }

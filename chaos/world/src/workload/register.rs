@@ -9,7 +9,8 @@ const TABLE: &str = "registers";
 pub struct Register {
     plan: LoadPlan,
     history: Vec<Vec<Done>>,
-    /// For each row, the newest value that a client was told. The next compare-and-swap expects it.
+    /// For each row: the newest value returned to a client. The next compare-and-swap uses it as the expected
+    /// value.
     told: Vec<i64>,
     judged: bool,
 }
@@ -172,7 +173,7 @@ impl Workload for Register {
         for (key, history) in self.history.iter_mut().enumerate() {
             match values.get(key) {
                 Some(v) => {
-                    // Reads at the end overlap with nothing, and come after everything else.
+                    // The final reads come after all other operations and do not overlap any of them.
                     let at_ns = judge.now_ns;
                     history.push(Done {
                         op: u64::MAX,

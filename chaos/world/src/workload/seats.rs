@@ -1,4 +1,5 @@
-//! Seats workload: rows claim a value of a unique column, switch to another one, and release it.
+//! Seats workload: each row holds a *seat*, a value in a unique column. Clients claim, change and release
+//! seats.
 
 use super::*;
 use crate::invariant::ledger;
@@ -8,7 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const TABLE: &str = "guests";
 
-/// Number of seats for each key of the plan. Some seats are always free, and two clients often want the same one.
+/// The number of seats is `plan.keys` times this factor. Some seats are always free, but two clients often
+/// want the same seat.
 const SEATS_A_KEY: u32 = 4;
 
 pub struct Seats {
@@ -96,7 +98,7 @@ impl Workload for Seats {
     }
 
     fn done(&mut self, op: Op, end: &End, judge: &mut Judge) {
-        // If the seat is taken, this error is the correct answer.
+        // A duplicate-key error is expected if the seat is already taken.
         if !matches!(end.error, Some(Error::DuplicateKey { table, .. }) if table == TABLE) {
             defect(end, judge);
         }

@@ -1,11 +1,12 @@
-//! Skew workload: rules about two rows, or about a range. They hold only if certification includes what was read.
+//! Write skew workload: tests constraints that span two rows or a range of rows. The constraints hold only if
+//! reads are certified too.
 
 use super::*;
 use crate::invariant::{ledger, skew};
 
-/// Table with two people in each pair. At least one of them must be on duty.
+/// Table of people, grouped in pairs. At least one person in each pair must be on duty.
 const DUTY: &str = "duty";
-/// Table with the guests of each hall. A hall may have at most one.
+/// Table with the guests of each hall. A hall may have at most one guest.
 const HALLS: &str = "halls";
 
 pub struct Skew {
@@ -106,7 +107,8 @@ impl Workload for Skew {
                         set(DUTY, &[*pair, *who], "present", Change::To(Value::Int(0))),
                         ledger,
                     ]),
-                    // One person is already off duty. Put both back on duty, so that later clients can take one off again.
+                    // One person is already off duty. Put both people on duty, so that a later transaction can again take a
+                    // person off duty.
                     _ => Next::Run(vec![
                         set(DUTY, &[*pair, 0], "present", Change::To(Value::Int(1))),
                         set(DUTY, &[*pair, 1], "present", Change::To(Value::Int(1))),

@@ -18,7 +18,7 @@ pub struct Sql {
 }
 
 pub enum Op {
-    /// A transfer in several statements. The answer to the first one tells whether the purse has enough money.
+    /// A transfer in several statements. The first statement checks whether the purse (account) has enough money.
     Transfer {
         from: i64,
         to: i64,
@@ -44,7 +44,7 @@ pub enum Op {
     },
 }
 
-/// Different ways to read all purses. Each row begins with the purse's id and its balance.
+/// Different queries that read all purses (accounts). Each result row begins with the id and the balance.
 const READS: [&str; 6] = [
     "SELECT id, balance FROM shop.purses",
     "SELECT id, balance FROM shop.purses WHERE balance >= 0 ORDER BY balance DESC, id LIMIT 1000",

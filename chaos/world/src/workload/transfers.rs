@@ -93,8 +93,8 @@ impl Workload for Transfers {
                 }
             }
             Op::Transfer { from, to, amount, lock } => match stage {
-                // A script adds and subtracts under a condition. A session reads the balances and writes
-                // back what it computed.
+                // A script (a single request) checks the balance, then adds and subtracts on the node. An interactive
+                // session reads the balances, computes the new values, and writes them back.
                 0 if run.script => Next::Run(vec![
                     Step::Check {
                         table: TABLE.to_owned(),

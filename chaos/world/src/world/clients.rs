@@ -1,10 +1,12 @@
-//! Clients: they send a workload's transactions to the nodes, with delays and pauses, and report how each ended.
+//! Simulated clients send a workload's transactions to the nodes, with delays and pauses, and report each
+//! outcome.
 //!
-//! A transaction ends *yes* if its last request succeeded. It ends *no* if it was refused, or if its connection broke
-//! before a request that could commit had reached the node. Otherwise it is *unknown*. A client never takes *unknown*
-//! for *no*, and never repeats an unknown transaction.
-//! For the invariants, a request begins when the node receives it and ends when the node answers. The delay between
-//! client and node is not included, because it would only make the checks weaker.
+//! The outcome is *yes* if the transaction's last request succeeded. It is *no* if the transaction was
+//! refused, or if the connection broke before any committing request reached the node. Otherwise it is
+//! *unknown*. A client never treats *unknown* as *no*, and never retries a transaction with an unknown
+//! outcome.
+//! For the invariants, a request begins when the node receives it and ends when the node answers. The delay
+//! between client and node is not included, because it would only make the checks weaker.
 
 mod clerk;
 
@@ -27,12 +29,12 @@ pub(super) struct Client {
     local: usize,
     home: Slot,
     at: Slot,
-    /// The client's session, and the start number (`life`) of the node process that owns the session.
+    /// The client's session, and the node's start count (`life`) when the session was opened.
     session: Option<(SessionId, u32)>,
     running: Option<Running>,
     draws: Draws,
     idle: bool,
-    /// The transactions that the client must still make; `None` if the plan does not list them.
+    /// The client's remaining transactions, or `None` if the plan does not list transactions.
     listed: Option<VecDeque<OpPlan>>,
 }
 
@@ -41,7 +43,7 @@ struct Running {
     form: Form,
     writes: bool,
     stage: Stage,
-    /// When the first statement reached the node; `u64::MAX` if it has not yet.
+    /// Time at which the first statement reached the node, or `u64::MAX` if no statement has arrived yet.
     begun_ns: u64,
     asked_ns: u64,
     waiting: Option<Ticket>,
@@ -363,7 +365,8 @@ impl World {
             reply,
             plait_replica::Reply::Store(_) | plait_replica::Reply::Refused(_) | plait_replica::Reply::Done
         ) {
-            // The request came from the clerk, or from a client that has stopped waiting.
+            // The request came from the clerk (the client for setup and final reads), or from a client that has stopped
+            // waiting.
             if c == CLERK {
                 self.clerk_replied(slot, ticket, Ok(Reply::default()), Some(&reply));
             }
@@ -372,8 +375,8 @@ impl World {
         self.replied_sql(slot, ticket, reply.into_sql());
     }
 
-    /// Ends a transaction after an answer from a room other than the store, or after a refusal by the node
-    /// itself.
+    /// Ends a transaction with `reply`. The reply is either an answer from a room other than the SQL store, or a
+    /// refusal by the node itself.
     fn end_request(&mut self, c: usize, reply: &plait_replica::Reply) {
         match reply {
             plait_replica::Reply::Refused(refusal) => {
@@ -480,7 +483,8 @@ impl World {
     fn waited(&mut self, c: usize, what: impl Fn() -> String) {
         let Some(running) = &self.clients[c].running else { return };
         if self.plan.loads.iter().any(|load| load.kind == "rebuild") {
-            // Writes to the store wait for the copy of the table, even if all nodes are sound. Other rooms continue.
+            // Writes to the SQL store wait while the table is copied, even if all nodes are healthy. Requests to other
+            // rooms do not wait.
             let waited_ns = self.now_ns.saturating_sub(running.asked_ns);
             if (!running.writes || running.form == Form::Request)
                 && self.plan.faults.is_empty()
@@ -530,7 +534,7 @@ impl World {
         }
     }
 
-    /// The connection broke while a request was under way.
+    /// Handles a connection that broke during a request.
     fn broken(&mut self, c: usize) {
         let running = self.clients[c].running.as_mut().expect("a request is under way");
         let could_commit = running.writes && matches!(running.stage, Stage::Whole | Stage::Commit);
@@ -540,12 +544,12 @@ impl World {
         self.end(c, outcome, &[], None);
     }
 
-    /// A process has ended, so its connections to clients break.
+    /// Breaks all client connections to node `slot`, whose process has ended.
     pub(super) fn break_clients(&mut self, slot: Slot) {
         for c in 0..self.clients.len() {
             let client = &mut self.clients[c];
             match &client.running {
-                // A request that is still on its way finds no process when it arrives.
+                // Handle only requests that have arrived. A request still in transit fails later, when it arrives.
                 Some(r) if r.at.slot == slot && r.waiting.is_some() && r.arrived => self.broken(c),
                 None if client.at == slot => client.session = None,
                 _ => {}

@@ -1,9 +1,9 @@
 //! A node's two clocks: a monotonic clock for leases and timers, and a calendar clock.
 //!
-//! The monotonic clock runs a little too fast or too slow. The calendar clock may jump. The node sees both clocks,
-//! but never true time.
-//! Invariant: `mono` never goes back within one start of the machine. `true_at(m)` is the first true instant at which
-//! `mono` shows `m`, so a timer may be late but is never early.
+//! The monotonic clock runs a little too fast or too slow. The calendar clock may jump. The node sees both
+//! clocks, but never the simulator's exact time (*true time*).
+//! Invariant: `mono` never decreases between reboots. `true_at(m)` is the earliest true time at which `mono`
+//! shows `m`, so a timer may be late but is never early.
 
 use plait_base::{Mono, Now, Wall};
 
@@ -45,7 +45,8 @@ impl Clock {
         Mono(self.mono_ns(true_ns))
     }
 
-    /// The first true instant, not before `from_ns`, at which this clock shows `mono`; `u64::MAX` if it never does.
+    /// Returns the earliest simulator time, at or after `from_ns`, when this clock shows `mono`. Returns
+    /// `u64::MAX` if the clock never reaches `mono`.
     pub fn true_at(&self, mono: Mono, from_ns: u64) -> u64 {
         if mono.0 <= self.mono_ns(from_ns) {
             return from_ns;
@@ -57,7 +58,8 @@ impl Clock {
         let million = i128::from(MILLION);
         let passed = wanted * million / (million + i128::from(self.rate_ppm));
         let mut due_ns = self.anchor_true_ns.saturating_add(passed as u64).max(from_ns);
-        // Both conversions round, so find the exact instant by reading the clock at nearby times.
+        // Converting between clock time and simulator time causes rounding errors. Find the exact instant by reading
+        // the clock at nearby times.
         while due_ns > from_ns && self.mono_ns(due_ns - 1) >= mono.0 {
             due_ns -= 1;
         }

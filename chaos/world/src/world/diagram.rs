@@ -8,7 +8,7 @@ use plait_consensus::{Message as Said, Sign};
 use plait_replica::Frame;
 use std::collections::BTreeMap;
 
-/// A frame, from its sending to its arrival.
+/// A frame sent between two nodes, with its send and arrival times.
 #[derive(Debug, Clone)]
 pub struct Message {
     pub from: Slot,
@@ -19,7 +19,7 @@ pub struct Message {
     pub to_ns: Option<u64>,
     /// For each log-related message in the frame: its kind, and its first and last index.
     pub places: Vec<(Sign, u64, u64)>,
-    /// Ids of the write-sets in this frame that are on their way to the leader, and have no index yet.
+    /// Ids of the write-sets that this frame forwards to the leader. They have no log index yet.
     pub forwards: Vec<ProposalId>,
 }
 
@@ -35,7 +35,8 @@ pub struct Op {
     pub to_ns: u64,
     pub outcome: Outcome,
     pub error: Option<String>,
-    /// Seqno of its write-set; `None` if it has none, or if the client did not learn it.
+    /// Seqno of the transaction's write-set. `None` if there is no write-set, or if the client never received the
+    /// seqno.
     pub seqno: Option<u64>,
 }
 
@@ -107,11 +108,11 @@ impl Diagram {
         }
     }
 
-    /// Returns the positions of the frames that helped to order this write-set:
+    /// Returns the positions of the frames that helped to replicate the write-set `seqno`:
     /// - the proposal on its way to the leader;
     /// - each append that carries the write-set, until the write-set is acknowledged;
-    /// - for each pair of nodes, the first message that reports it as durable, and the first that reports it as
-    ///   stable.
+    /// - for each pair of nodes, the first message that reports the write-set as durable;
+    /// - for each pair of nodes, the first message that reports the write-set as stable.
     pub fn way(&self, seqno: u64) -> Vec<usize> {
         let Some((place, id)) = self.ordered.get(&seqno) else { return Vec::new() };
         let mut sent = [[false; 3]; 3];
@@ -120,9 +121,9 @@ impl Diagram {
             let (from, to) = (message.from.at(), message.to.at());
             let mut part = message.forwards.contains(id);
             for (sign, first, last) in &message.places {
-                // A message that was sent before the write-set itself is about another entry with the same index.
+                // Ignore messages sent before the write-set was sent: they refer to a different entry with the same index.
                 part |= match sign {
-                    // An append to a node that already has the entry only repeats the log.
+                    // Ignore an append if the receiver has already acknowledged the entry.
                     Sign::Append if (*first..=*last).contains(place) && !told[0][to][from] => {
                         sent[from][to] = true;
                         true

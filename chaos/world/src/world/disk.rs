@@ -15,7 +15,8 @@ use plait_base::{Bytes, Digest, Draws};
 use std::collections::{BTreeMap, VecDeque};
 
 const SECTOR_BYTES: usize = 512;
-/// Number of most recent writes that faults never damage, because such damage could look like a torn tail.
+/// Number of most recent writes that `rot` and `misdirect` never damage. Damage there could look like a torn
+/// write at the end of the log.
 const ROT_DISTANCE_WRITES: usize = 8;
 /// Number of writes that are remembered, so that a fault can damage one of them.
 const ROT_MEMORY_WRITES: usize = 64;
@@ -42,17 +43,18 @@ impl Image {
 pub struct SimDisk {
     files: BTreeMap<File, Image>,
     aside: u64,
-    /// The batches that the running sync covers, and those that wait for the next one.
+    /// `syncing` holds the batches in the running sync. `queued` holds the batches that wait for the next sync.
     syncing: Vec<Persist>,
     queued: Vec<Persist>,
     /// The newest durable writes, oldest first.
     written: VecDeque<(File, u64, usize)>,
-    /// Planted bug: the disk reports syncs that it does not do. `claimed` has the batches that it reported.
+    /// Planted bug: if `lies` is true, the disk reports syncs without performing them. `claimed` holds the
+    /// batches falsely reported as synced.
     pub lies: bool,
     claimed: Vec<Persist>,
-    /// Writes that have reached the image, or may have, since the last call of [`journal`](Self::journal).
+    /// Writes that certainly or possibly became durable since the last call to [`journal`](Self::journal).
     journal: Vec<Op>,
-    /// A file that was written to although it does not exist. This happens only if a node treated a failed write
+    /// A nonexistent file that the node tried to write to. This happens only if the node treated a failed write
     /// as successful.
     pub astray: Option<File>,
 }
@@ -193,7 +195,7 @@ impl SimDisk {
         loss
     }
 
-    /// Performs a write, but only some of its sectors.
+    /// Simulates a torn write: only some of the sectors reach the disk.
     fn tear(&mut self, file: File, at: u64, bytes: &[u8], draws: &mut Draws) {
         let image = self.files.get_mut(&file).expect("the file was looked up before");
         let mut from = 0;
@@ -233,8 +235,8 @@ impl SimDisk {
         loss
     }
 
-    /// Flips one bit in a durable write that is not among the newest. Returns its position; `None` if
-    /// there is no such write.
+    /// Flips one bit in an older durable write. Returns the position of the damage, or `None` if no write is old
+    /// enough.
     pub fn rot(&mut self, draws: &mut Draws) -> Option<(File, u64)> {
         let old = self.written.len().checked_sub(ROT_DISTANCE_WRITES).filter(|n| *n > 0)?;
         self.flip(draws.below(old as u64) as usize, draws)
@@ -294,12 +296,12 @@ impl SimDisk {
         Ok(bytes.into())
     }
 
-    /// Returns the writes that have reached the image since the last call.
+    /// Returns the writes that have reached the durable disk image since the last call.
     pub fn journal(&mut self) -> Vec<Op> {
         std::mem::take(&mut self.journal)
     }
 
-    /// True if something waits for a sync.
+    /// True if any operation is waiting for a sync.
     pub fn busy(&self) -> bool {
         !self.syncing.is_empty() || !self.queued.is_empty()
     }

@@ -22,8 +22,8 @@ const START_ANEW_NS: u64 = 10 * MS;
 /// Interval between checks whether an older copy of a node's directory can be restored.
 const COPY_LOOK_NS: u64 = 20 * MS;
 
-/// Interval at which a rolling restart checks whether it can continue, and the longest time that
-/// it waits for one node.
+/// A rolling restart checks every `ROLL_LOOK_NS` whether it can continue. It waits at most `ROLL_NS_MAX` for
+/// each node.
 const ROLL_LOOK_NS: u64 = MS;
 const ROLL_NS_MAX: u64 = 1500 * MS;
 
@@ -32,7 +32,7 @@ pub(super) struct Rolling {
     fault: usize,
     turn: usize,
     since_ns: u64,
-    /// True if each node so far came back in time.
+    /// True if every node restarted so far has recovered in time.
     whole: bool,
 }
 
@@ -304,7 +304,7 @@ impl World {
         }
     }
 
-    /// Requests a checkpoint now, so that the fault can strike it.
+    /// Requests a checkpoint now, so that the fault can hit the node while it writes the checkpoint.
     fn ask_for_checkpoint(&mut self, slot: Slot) {
         self.input(
             slot,
@@ -312,7 +312,8 @@ impl World {
         );
     }
 
-    /// Cuts the power of all machines if a fault is waiting for the point `here`. Returns true if power was cut.
+    /// Called when a node reaches the protocol point `here`. If a fault is waiting for this point, cuts the power
+    /// of all machines and returns true.
     pub(super) fn site_off_at(&mut self, here: Point) -> bool {
         let Some((fault, _)) = self.site_off.take_if(|(_, point)| *point == here) else { return false };
         if self.tells(Level::Story) {
@@ -343,8 +344,8 @@ impl World {
         }
     }
 
-    /// True if the durable state of `slot` may be destroyed now: all nodes are intact, and the other two know all
-    /// three members as voters, even after a restart.
+    /// True if the durable state of `slot` may be destroyed now. All nodes must be intact. The other two nodes
+    /// must also list all three members as voters, and must still do so after a restart.
     fn survivable(&self, slot: Slot) -> bool {
         let mut members = Vec::new();
         for at in Slot::ALL {
@@ -385,8 +386,9 @@ impl World {
         self.destroy(fault, slot);
     }
 
-    /// Called when the node's log ends with a mark record. If a fault is waiting for this moment, damages the
-    /// record before the mark. Returns true if a record was damaged.
+    /// Called when the node's log ends with a *mark*, a record that proves which earlier records are on disk. If
+    /// a fault is waiting for this moment, damages the record before the mark. Returns true if a record was
+    /// damaged.
     pub(super) fn rot_marked_end(&mut self, slot: Slot) -> bool {
         let Some(fault) = self.hosts[slot.at()].marked_end.filter(|_| self.survivable(slot)) else {
             return false;
@@ -422,7 +424,7 @@ impl World {
         (host.one_generation, host.from_copy) = (one_generation, true);
     }
 
-    /// Kills the node, and records that it has lost durable state that it had promised to keep.
+    /// Kills the node and records that it has lost state that should have been durable.
     fn destroy(&mut self, fault: usize, slot: Slot) {
         let host = self.host(slot);
         host.destroyed = true;
@@ -446,8 +448,8 @@ impl World {
         self.host(slot).kv.rot_newest();
     }
 
-    /// Skips a fault that no system could survive now. The fault is marked as ended, so its scheduled end does
-    /// nothing.
+    /// Skips a fault because no system could survive it in the current state. The fault is marked as ended, so
+    /// nothing happens at its scheduled end.
     fn spare(&mut self, fault: usize, slot: Slot) {
         self.active[fault] = false;
         let (kind, now_ns) = (self.plan.faults[fault].kind.clone(), self.now_ns);

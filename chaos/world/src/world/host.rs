@@ -16,7 +16,8 @@ use std::collections::VecDeque;
 pub const INBOX_MAX: usize = 20_000;
 
 pub struct Host {
-    /// Number of process starts. Each start begins a new *life*; an event for one life never reaches another.
+    /// Number of process starts, which identifies the current process instance. An event for one instance is
+    /// never delivered to another instance.
     pub life: u32,
     pub machine: Option<Box<Replica>>,
     pub clock: Clock,
@@ -26,13 +27,13 @@ pub struct Host {
     /// The faults that pause the process.
     pub paused: Vec<usize>,
     pub inbox: VecDeque<Input>,
-    /// True time of the next flush; `None` if none is scheduled.
+    /// Simulation time of the next flush; `None` if no flush is scheduled.
     pub flush_due: Option<u64>,
-    /// True time of the timer that is set; `u64::MAX` if there is none.
+    /// Simulation time at which the timer fires; `u64::MAX` if no timer is set.
     pub timer_ns: u64,
     /// For each peer slot: true if this node was told that the connection to that peer is up.
     pub told_up: [bool; 3],
-    /// For each peer slot: the latest process (`life`) that was reported to this node as ended.
+    /// For each peer: the start number (`life`) of the peer's latest process whose end was reported to this node.
     pub heard_down: [u32; 3],
     /// This field and the following ones hold the host's active faults. A pair is (fault index, parameter).
     pub slow_cpu: Option<(usize, u64)>,
@@ -40,7 +41,7 @@ pub struct Host {
     pub sync_error: Option<usize>,
     pub kv_error: Option<usize>,
     pub disk_full: Option<usize>,
-    /// The fault, and the log entry that the node must not try to apply.
+    /// The active `BadEntry` fault: its index in the plan, and the log entry that the node must not try to apply.
     pub bad_entry: Option<(usize, Index)>,
     pub crash_on: Option<CrashOn>,
     /// The fault that is waiting for the log to end with a mark record.
@@ -49,7 +50,7 @@ pub struct Host {
     pub copy: Option<(usize, Copy)>,
     /// True if the node was started from an older copy and has not caught up yet.
     pub from_copy: bool,
-    /// Number of faults that keep the process from being started.
+    /// Number of active faults that prevent the process from starting.
     pub held_down: u32,
     /// True if the current process has caught up, and has not been sent a snapshot since then.
     pub caught_up: bool,
@@ -58,24 +59,25 @@ pub struct Host {
     /// True if the node's log was damaged or its disk wiped, and the node has not caught up yet.
     pub log_damaged: bool,
     pub wiped: bool,
-    /// Table and last id of an id range reserved by the current process, if the node has answered no client since
-    /// then. `ids_lost` holds the same for a range that was lost when the process ended.
+    /// `ids_untold` is the id range that this process reserved last, as (table, last id). The next reply to a
+    /// client clears it. If the process ends before that reply, the range moves to `ids_lost`.
     pub ids_untold: Option<(u32, i64)>,
     pub ids_lost: Option<(u32, i64)>,
-    /// True if a fault has given the node a reason to request a restart with no data.
+    /// True if a fault makes it legitimate for the node to request a restart with no data (a reseed).
     pub may_reseed: bool,
     pub kv_due_ns: u64,
-    /// The node that is sending this node a snapshot, and whether this node is writing a checkpoint. Both are
-    /// derived from this node's events.
+    /// `receives_from` is the peer that is sending a snapshot to this node. `writes_checkpoint` is true while
+    /// this node writes a checkpoint. Both are derived from this node's events.
     pub receives_from: Option<Slot>,
     pub writes_checkpoint: bool,
-    /// True if a snapshot has replaced the log and no checkpoint was made since. Then the older generation is useless.
+    /// True if a snapshot has replaced the log and no checkpoint has been written since. In that case, the older
+    /// of the two checkpoint generations is unusable.
     pub one_generation: bool,
     /// Stable index of the node at the last check.
     pub stable: u64,
     /// Number of this host's actions so far. Part of the key for the host's random draws.
     pub counter: u64,
-    /// Time on the node's clock when it was paused, for a planted bug.
+    /// The node's clock reading at the start of the pause. Used by a planted bug.
     pub mono_at_pause: Option<Mono>,
 }
 

@@ -15,7 +15,7 @@ struct Generation {
     plain: Vec<Bytes>,
     /// The checkpoint's metadata, written by `Finish`. A generation without it is not valid.
     head: Option<Bytes>,
-    /// If a fault has damaged the generation: the reason why it cannot be opened any more.
+    /// The reason why this generation cannot be opened, if a fault has damaged it.
     rotten: Option<String>,
 }
 
@@ -32,8 +32,8 @@ pub enum Done {
 }
 
 impl SimKv {
-    /// Performs one operation. If `fail` is true, an injected fault makes it fail, and the generation is
-    /// abandoned.
+    /// Performs one operation. If `fail` is true, the operation fails with an injected error, and the generation
+    /// is abandoned.
     pub fn apply(&mut self, op: Op, fail: bool) -> Done {
         match op {
             Op::Begin { generation, over } => self.begin(generation, over),
@@ -109,7 +109,7 @@ impl SimKv {
         self.generations.get(&generation).filter(|g| g.head.is_some() && g.rotten.is_none())
     }
 
-    /// The process or the power is gone, so unfinished generations are lost.
+    /// Simulates a process crash or a power loss: discards all unfinished generations.
     pub fn crash(&mut self) {
         self.generations.retain(|_, g| g.head.is_some());
     }
@@ -148,7 +148,8 @@ impl SimKv {
     }
 }
 
-/// Error text of a `Finish` that fails without an injected fault: the node announced a wrong digest of its own rows.
+/// Error text for a `Finish` whose digest does not match the written rows. This error is caused by the node,
+/// not by an injected fault.
 pub const MISMATCH: &str = "the rows that were read back do not have the digest that was announced";
 
 fn failed(generation: u64, why: &str) -> Done {

@@ -1,17 +1,18 @@
-//! The simulated links between nodes. They decide when a frame arrives, and whether it does.
+//! The simulated links between nodes. They decide whether and when a frame arrives.
 //!
-//! There are six links (*streets*), one for each direction between two nodes. Each has three lanes, which keep their
-//! own order but may overtake one another. A fault puts a rule on a link for a while.
-//! Invariant: what happens to the n-th frame of a lane depends only on (seed, lane, n) and on the rules of the link.
-//! Without a rule, a lane does not lose, repeat or reorder frames.
-//! Left to others: which nodes are connected (`peers`).
+//! There are six links (*streets* in the code), one for each direction between two nodes. Each link has three
+//! lanes. Frames stay in order within a lane, but may overtake frames of other lanes. A fault adds a
+//! temporary rule to a link.
+//! Invariant: the delivery of the n-th frame of a lane depends only on (seed, lane, n) and on the link's
+//! rules. Without a rule, a lane does not lose, repeat or reorder frames.
+//! The module `peers` tracks which nodes are connected.
 
 use crate::plan::NetPlan;
 use bytes::Bytes;
 use plait_base::{Slot, draw};
 use plait_replica::Lane;
 
-/// A frame on its way.
+/// A frame in transit.
 #[derive(Debug, Clone)]
 pub struct Frame {
     pub from: Slot,
@@ -44,8 +45,7 @@ pub enum Rule {
 struct Standing {
     /// Position of the fault in the plan.
     fault: usize,
-    /// Number of the fault, which stays the same when other faults are removed. It is part of the key
-    /// of the random draws.
+    /// Id of the fault, used to derive its random numbers. The id stays the same when other faults are removed.
     id: u32,
     rule: Rule,
     /// For a link with limited bandwidth: the time when it finishes transmitting all frames sent so far.
@@ -68,7 +68,8 @@ struct Street {
 /// Maximum time that a frame may take on a link with little bandwidth, including its own transmission.
 const QUEUED_NS_MAX: u64 = 600_000_000;
 
-/// Maximum number of frames that a link holds back. After that the oldest are lost, as in a full buffer.
+/// Maximum number of frames that a link holds back. Above this limit, the oldest frames are lost, as in a
+/// full buffer.
 const HELD_FRAMES_MAX: usize = 4096;
 
 #[derive(Debug)]
@@ -85,7 +86,7 @@ pub struct Fate {
     pub due_ns: [Option<u64>; 2],
     /// Up to three faults that had an effect on the frame.
     pub faults: [Option<usize>; 3],
-    /// The bit of the frame that flips on the way.
+    /// Position of the bit that is flipped in transit, if any.
     pub flip: Option<u64>,
 }
 
@@ -97,7 +98,7 @@ impl Fate {
     }
 }
 
-/// Names of the streams of random draws, hashed once.
+/// Ids of the random number streams: precomputed hashes of their names.
 const DELAY: u64 = draw::stream("net.delay");
 const SLOW: u64 = draw::stream("net.slow");
 const LOSS: u64 = draw::stream("net.loss");

@@ -3,8 +3,8 @@
 //!
 //! If a process is killed, its kernel closes its connections, and the other nodes notice that. If a machine
 //! loses power or a link is cut, they notice nothing.
-//! Invariant: a frame arrives only at the process instance (`life`) that its connection belongs to, and never
-//! after that process was told that the connection is down.
+//! Invariant: each connection belongs to one process instance (`life`), and its frames reach only that
+//! instance. No frame arrives after the process was told that the connection is down.
 
 use super::net::Frame;
 use super::{Happening, MS, World, pair};
@@ -57,8 +57,8 @@ impl World {
         }
     }
 
-    /// Called when the process of `slot` has ended. If `click` is true, its kernel has closed the connections,
-    /// which the other nodes notice unless their link is cut.
+    /// Called when the process of `slot` has ended. `click` is true if the kernel has closed the process's
+    /// connections. The other nodes then notice the disconnect, unless their link is cut.
     pub(super) fn hang_up(&mut self, slot: Slot, click: bool, epoch: BootEpoch) {
         let peer_life = self.hosts[slot.at()].life;
         for at in slot.others() {

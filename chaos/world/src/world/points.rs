@@ -1,7 +1,7 @@
 //! Triggers a fault when a node reaches a given point in the protocol.
 //!
-//! A point is recognised by the node's output: a frame by its messages, an event by its name. Outputs are
-//! examined only while a fault waits, so other runs do not pay for it.
+//! A point is recognised by the node's output: a frame by its messages, an event by its name. To save time,
+//! outputs are examined only while a fault is waiting for a point.
 
 use super::World;
 use super::process::Death;
@@ -55,8 +55,8 @@ fn sign(point: Point) -> Option<Sign> {
 }
 
 impl World {
-    /// The awaited points that this output reaches. The first is for a fault of this node, the second for a fault
-    /// of all nodes.
+    /// Returns the protocol points that `output` signals, if a fault is waiting for them. Element 0 is for a
+    /// fault of this node, and element 1 is for a fault of all nodes.
     pub(super) fn points_at(&self, slot: Slot, output: &Output) -> [Option<Point>; 2] {
         let waits =
             [self.hosts[slot.at()].crash_on.map(|on| on.point), self.site_off.map(|(_, point)| point)];
@@ -92,12 +92,12 @@ impl World {
     }
 }
 
-/// A fault that waits until a node reaches a point.
+/// A fault that is triggered when a node reaches a given point in the protocol.
 #[derive(Debug, Clone, Copy)]
 pub struct CrashOn {
     pub fault: usize,
     pub point: Point,
-    /// How many more times the node must reach the point.
+    /// How many more times the node must reach the protocol point before the fault is triggered.
     pub left: u32,
     pub kill: bool,
 }

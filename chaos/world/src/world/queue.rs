@@ -1,6 +1,7 @@
-//! The queue of future events, in the order of true time.
+//! The queue of future events, ordered by simulation time.
 //!
-//! Two events at the same instant happen in the order in which they were added. So a run has exactly one order.
+//! Two events at the same instant happen in the order in which they were added. So a run has exactly one
+//! order.
 //! Invariant: an event never comes out before an earlier one.
 
 use std::cmp::Reverse;

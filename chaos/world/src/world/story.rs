@@ -1,7 +1,7 @@
-//! Story: the events of a run in words. It is written only on request.
+//! The story is a human-readable log of a run's events. It is written only on request.
 //!
-//! A run depends only on its plan. So a bug hunt writes no story, and a failed run is repeated to get its
-//! story.
+//! A search for bugs writes no story. A run depends only on its plan, so a failed run can be repeated to get
+//! its story.
 
 use serde::Serialize;
 

@@ -1,4 +1,4 @@
-//! Tests of the world itself: the same plan gives the same run, and a calm run is valid.
+//! Tests of the simulator itself: the same plan gives the same run, and a run without faults is valid.
 
 use super::diagram::Message;
 use crate::plan;

@@ -1,7 +1,7 @@
-//! A hash of everything that the nodes output, in order, with time and node.
+//! A hash of all outputs of the nodes, in order, including the time and node of each output.
 //!
-//! Two runs of the same plan must have the same hash. If they differ, the intermediate hashes (one for every thousand
-//! outputs) show where. The hash costs time, so a hunt does not use it.
+//! Two runs of the same plan must have the same hash. If the hashes differ, the intermediate hashes (one per
+//! thousand outputs) show where the runs diverge. Hashing takes time, so it is off during a search for bugs.
 
 use plait_base::{Mono, Slot, disk, kv};
 use plait_replica::Output;

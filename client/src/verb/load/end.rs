@@ -16,12 +16,12 @@ use std::time::{Duration, Instant};
 
 /// Timeout for two nodes to reach the same position and answer.
 const SETTLE_MAX: Duration = Duration::from_secs(30);
-/// Additional time for the third node.
+/// Additional time to wait for the third node after two nodes have answered.
 const THIRD_MAX: Duration = Duration::from_secs(5);
 const ASK_MAX: Duration = Duration::from_secs(1);
 const LOOK_EVERY: Duration = Duration::from_millis(20);
-/// Maximum number of reads. The nodes are read again if they differ and unanswered transactions may still be
-/// applied.
+/// Maximum number of times that the nodes' final state is read. The read is repeated if the nodes differ
+/// while unanswered transactions may still be applied.
 const LOOKS_MAX: u32 = 3;
 
 #[derive(Default)]
@@ -40,8 +40,8 @@ impl End {
     }
 }
 
-/// Reads every node. `first` is the history's client number for the read of n1. `open` is true if some
-/// transactions got no answer.
+/// Reads the final state of every node. In the history, the read of n1 is recorded under client number
+/// `first`. `open` is true if some transactions got no answer.
 pub(super) async fn look(
     place: &Place,
     work: &dyn Workload,

@@ -9,7 +9,8 @@ fn tally(yes: u64, no: u64, unknown: u64) -> Tally {
     tally
 }
 
-/// Audit of a counter after `yes` confirmed and `unknown` unanswered increments by 1.
+/// Builds the audit of a counter. Each increment adds 1; `yes` increments were confirmed, and `unknown`
+/// increments got no answer.
 fn counted(yes: u64, unknown: u64) -> Box<dyn Audit> {
     let mut audit =
         plait_load::make("counter", &Settings::default()).expect("known").audit().expect("it has one");

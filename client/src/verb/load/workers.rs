@@ -1,5 +1,5 @@
-//! The clients of a workload. Each client is assigned to a node, and uses another node while that node does
-//! not serve.
+//! The clients of a workload. Each client is assigned to a node. While its assigned node is unavailable, the
+//! client uses another node.
 
 use super::connection::Connection;
 use super::history::History;
@@ -26,7 +26,7 @@ const VIOLATIONS_MAX: usize = 16;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Pause {
     pub(super) span: Duration,
-    /// Time at which the pause ended, since 1970.
+    /// End of the pause, as time since the Unix epoch.
     pub(super) until: Duration,
 }
 
@@ -37,7 +37,7 @@ pub(super) struct Tally {
     pub(super) unknown: u64,
     /// Reasons of refused transactions ([`End::reason`]).
     pub(super) refusals: BTreeMap<String, u64>,
-    /// Number of times when no node could be asked.
+    /// Number of attempts in which no node was reachable.
     pub(super) not_asked: u64,
     /// Number of reads of the whole state.
     pub(super) looks: u64,

@@ -18,10 +18,10 @@ use std::time::{Duration, Instant};
 const ASK_EVERY: Duration = Duration::from_millis(10);
 /// Deadline of one request.
 const ASK_MAX: Duration = Duration::from_secs(1);
-/// Table for the check: one row for each node, with a token that differs each time.
+/// Table for the readiness check. It has one row per node, with a new token for each check.
 const TABLE: &str = "plait_ready";
 
-/// Asks a node whether it serves. The error says why it does not.
+/// Asks a node whether it is serving. If not, returns the reason as the error.
 pub async fn serves(block: Block, slot: Slot) -> Result<(), String> {
     match http::get(local(block.http(slot)), "/readyz", ASK_MAX).await {
         Ok(answer) if answer.status == 200 => Ok(()),
@@ -68,7 +68,8 @@ pub async fn majority(
     Err(fail.next("see which copies are sound: plait bootstrap"))
 }
 
-/// Waits until each node serves or stays down, or until two stay down. Returns the nodes that stay down.
+/// Waits until every node is either serving or permanently down. Stops early if two nodes are permanently
+/// down. Returns the nodes that are down.
 async fn ended_for_good(ctx: &Ctx, block: Block, deadline: Instant) -> Res<Vec<Slot>> {
     loop {
         let view = talk::view(&ctx.place).await?;
@@ -115,7 +116,8 @@ pub async fn node(ctx: &Ctx, block: Block, slot: Slot, deadline: Instant, waitin
     }
 }
 
-/// The failure of a node that ended: the node's own reason, and the commands that may repair it.
+/// Creates the error for a node that exited. Includes the reported reason and commands that may repair the
+/// node.
 fn unusable(ctx: &Ctx, node: &NodeView, log: &str) -> Fail {
     let slot = node.slot;
     // The log is shown only if the node left no reason.
@@ -145,7 +147,8 @@ pub fn mending(ctx: &Ctx, slot: Slot, code: Option<i32>) -> [String; 2] {
     }
 }
 
-/// Checks that the nodes serve: each commits a write, each reads the writes of all, and each accepts a SQL login.
+/// Checks that the nodes serve. Each node must commit a write, read the writes of all nodes, and accept a SQL
+/// login.
 pub async fn proof(
     ctx: &Ctx,
     cluster: &Cluster,

@@ -10,7 +10,7 @@ use plait_base::{Bytes, Term};
 use std::collections::VecDeque;
 use std::fmt;
 
-/// An undone wave with acknowledged writes.
+/// A wave of changes that was undone although some of its writes had been acknowledged.
 #[derive(Debug, Clone)]
 pub(super) struct Undecided {
     term: Term,
@@ -20,13 +20,15 @@ pub(super) struct Undecided {
     effects: Bytes,
 }
 
-/// The acknowledged writes of one term that were undone. When displayed, it lists one change per line.
+/// A report of the acknowledged writes that were undone in one term. `Display` prints one change per line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Loss {
     pub term: Term,
-    /// False: a later leader may still commit the writes, and another report will follow. True: they are lost.
+    /// True if the writes are definitely lost. If false, a later leader may still commit them, and another report
+    /// will follow.
     pub is_certain: bool,
-    /// Number of commands, transactions and scripts. 0: all undecided writes were committed after all.
+    /// Number of affected commands, transactions and scripts. 0 means that all undone writes were later
+    /// committed.
     pub writes: u64,
     waves: Vec<Bytes>,
 }
@@ -53,7 +55,7 @@ impl fmt::Display for Loss {
                     writeln!(f, "db {} \"{old}\" rename to db {} \"{new}\"", from.0, to.0)?;
                 }
                 Effect::Flush { db } => writeln!(f, "db {db} flush")?,
-                // These effects are either never acknowledged before their commit, or change no key.
+                // These effects are not listed: each either changes no key, or is acknowledged only after its commit.
                 Effect::Swap { .. } | Effect::Setting { .. } | Effect::Publish(_) => {}
             }
         }
@@ -87,7 +89,7 @@ impl Cache {
         }
     }
 
-    /// Reports the undecided writes of all terms that are over.
+    /// Reports whether undone writes were lost or committed, for all terms that have ended.
     pub(super) fn decide(&mut self) {
         let over: Vec<Undecided> = self.undecided.extract_if(.., |wave| wave.term < self.entered).collect();
         for waves in over.chunk_by(|a, b| a.term == b.term) {

@@ -1,14 +1,14 @@
-//! A mark is a savepoint in the wave that is being gathered. A command can roll back to a mark, which undoes
-//! all later changes.
+//! A mark is a savepoint in the current wave (a group of changes that are committed together). Rolling back
+//! to a mark undoes all later changes.
 //!
-//! Scripts need this, because a script that fails must leave nothing behind. A long-running command can also
-//! keep its wave open, so that no part of its changes is committed alone.
+//! Scripts need marks, because a failed script must leave no changes behind. A long-running command can also
+//! keep its wave open, so that all its changes are committed together.
 
 use super::Cache;
 use crate::batch::Effect;
 use crate::value::Blob;
 
-/// A savepoint in a wave. It is valid until the wave ends.
+/// A savepoint in a wave (a group of changes). It is valid until the wave ends.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Mark {
     wave: u64,
@@ -25,14 +25,14 @@ impl Cache {
         Some(Mark { wave: self.wave, effects, undo: gathered.undo.len(), messages: gathered.messages.len() })
     }
 
-    /// Keeps the present wave open, or lets it end.
+    /// If `holds` is true, keeps the current wave of changes open. Otherwise allows the wave to end.
     pub(crate) fn hold_wave(&mut self, holds: bool) {
         if let Some(lead) = &mut self.lead {
             lead.holds_wave = holds;
         }
     }
 
-    /// Bytes of the changes since a mark.
+    /// Size of the changes made since `mark`, in bytes.
     pub(crate) fn bytes_since(&self, mark: &Mark) -> usize {
         self.lead.as_ref().map_or(0, |lead| lead.effects.0.len() - mark.effects)
     }
@@ -48,8 +48,8 @@ impl Cache {
         lead.effects.0.truncate(mark.effects);
         lead.gathered.messages.truncate(mark.messages);
         let undo = lead.gathered.undo.split_off(mark.undo);
-        // Answers may wait for this wave, so it must end even if no change is left in it. Removing a setting that does
-        // not exist is a change without an effect.
+        // Answers may be waiting for this wave, so it must be proposed even if all its changes were undone. To keep
+        // the wave non-empty, add a no-op: the removal of a setting that does not exist.
         Effect::Setting { name: Blob::default(), value: None }.encode(&mut lead.effects);
         undo.into_iter().rev().for_each(|undo| self.keyspace.undo(undo, wave));
     }

@@ -1,20 +1,21 @@
-//! Where the keys of a command are among its arguments, and what the command does with them.
+//! Describes which arguments of a command are keys, and how the command accesses each key.
 //!
 //! This information is used by `COMMAND`, by the key patterns of ACL users, and by `CLIENT TRACKING`. Most
-//! commands have one range of keys, which their row describes. The tables here describe the other commands.
+//! commands have one range of keys, which is given in the command table. The tables here describe the other
+//! commands.
 
 use crate::args::{Args, is, maybe_int};
 use crate::command::{Row, flag};
 use access::*;
 
-/// Bits that say what a command does with a key. Exactly one of the first four is set; the others may be
-/// combined freely.
+/// Flags that describe how a command accesses a key. Exactly one of `RO`, `RW`, `OW` and `RM` is set. The
+/// other flags may be combined freely.
 pub(crate) mod access {
     /// The command only reads the key.
     pub const RO: u16 = 1;
     /// The command reads and writes the key.
     pub const RW: u16 = 1 << 1;
-    /// The command replaces the value, whatever it is.
+    /// The command overwrites the key, regardless of its old value.
     pub const OW: u16 = 1 << 2;
     /// The command removes the key.
     pub const RM: u16 = 1 << 3;
@@ -36,8 +37,8 @@ pub(crate) mod access {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Begin {
     At(usize),
-    /// The keys begin after this keyword. The number is the argument index at which the search for the keyword
-    /// starts; if it is negative, the search goes backwards from the end.
+    /// The keys begin after this keyword. The search for the keyword starts at the given argument index. A
+    /// negative index means a backward search from the end.
     After(&'static str, i32),
     Unknown,
 }
@@ -45,8 +46,9 @@ pub(crate) enum Begin {
 /// Selects the keys among the arguments, starting at the position given by `Begin`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Find {
-    /// Every `step`-th argument up to `last`, which counts from the first key, or from the end if it is negative. If
-    /// `parts` isn't 0, the arguments are divided into this number of equal parts, and only the first part has keys.
+    /// Every `step`-th argument up to `last` is a key. `last` is relative to the first key; a negative `last` is
+    /// relative to the end. If `parts` isn't 0, the arguments are split into `parts` equal groups, and only the
+    /// first group contains keys.
     Range {
         last: i32,
         step: usize,
@@ -65,7 +67,7 @@ pub(crate) struct Spec {
     pub access: u16,
 }
 
-/// A key that a command names.
+/// A key among a command's arguments.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Key {
     /// Index of the argument.
@@ -153,7 +155,8 @@ const SPECS: &[(&str, &[Spec])] = &[
     ),
     ("xread", &[streams(1)]),
     ("xreadgroup", &[streams(4)]),
-    // The elements of the sorted key determine the keys of BY and GET, so those are unknown. STORE may be anywhere.
+    // The keys for BY and GET are unknown, because they depend on the elements being sorted. STORE may appear at
+    // any position.
     ("sort", &[one(1, RO | ACCESS), unknown(RO | ACCESS), unknown(OW | UPDATE)]),
     ("sort_ro", &[one(1, RO | ACCESS), unknown(RO | ACCESS)]),
 ];
@@ -245,7 +248,7 @@ fn depending_keys(row: &Row, args: Args) -> Vec<Key> {
                     b"limit" => 3,
                     b"get" | b"by" => 2,
                     b"store" => {
-                        // If STORE is given several times, the last one is valid.
+                        // If STORE is given several times, the last one takes effect.
                         store = args.get(at + 1).map(|_| Key { at: at + 1, access: OW | UPDATE }).or(store);
                         2
                     }
@@ -258,7 +261,7 @@ fn depending_keys(row: &Row, args: Args) -> Vec<Key> {
     }
 }
 
-/// False if these arguments of `BITFIELD` only get values.
+/// False if this `BITFIELD` command only reads values.
 fn bitfield_writes(args: Args) -> bool {
     let mut at = 0;
     while let Some(word) = args.get(at) {

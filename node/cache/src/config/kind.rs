@@ -9,7 +9,7 @@ pub enum Kind {
     YesNo,
     /// A number in this range, ends included.
     Number(i64, i64),
-    /// Bytes in this range, with an optional unit such as `mb`.
+    /// A size in bytes within this range, with an optional unit such as `mb`.
     Bytes(i64, i64),
     /// Bytes, or a percentage of `maxmemory`.
     BytesOrPercent,
@@ -18,7 +18,7 @@ pub enum Kind {
     Word(&'static [&'static str]),
     /// One or more of these words.
     Words(&'static [&'static str]),
-    /// A function that takes the new and the current value, checks the new value, and returns it in canonical
+    /// A custom validator. It takes the new value and the current value, and returns the new value in canonical
     /// form.
     Other(fn(&str, &str) -> Result<String, &'static str>),
     /// Only the present value is accepted. The text is the error for any other value.
@@ -95,11 +95,11 @@ fn bytes(text: &str) -> Option<i64> {
     Some(digits.parse().unwrap_or(i64::MAX).saturating_mul(unit))
 }
 
-/// Classes of notifications for which the letter `A` stands.
+/// The notification classes that the letter `A` stands for.
 const ALL_CLASSES: &str = "g$lshzxetd";
 
-/// Replaces `A` in a value of `notify-keyspace-events` by the classes for which it stands. Without `K` or `E` no
-/// notification is sent, so the result is empty.
+/// Expands `A` in a `notify-keyspace-events` value into individual classes. Returns an empty string if the
+/// value has neither `K` nor `E`, because no notifications are sent in that case.
 pub(super) fn classes(value: &str) -> String {
     match value.contains(['K', 'E']) {
         true => value.replace('A', ALL_CLASSES),
@@ -181,7 +181,8 @@ pub(super) fn output_limits(text: &str, now: &str) -> Result<String, &'static st
     Ok(limits.join(" "))
 }
 
-/// Checks `repl-ack`. The word `quorum` or `async` sets all databases, and a word like `3:async` sets one.
+/// Checks `repl-ack`. The word `quorum` or `async` sets the mode of all databases. A word like `3:async` sets
+/// the mode of one database.
 pub(super) fn acknowledgement(text: &str, now: &str) -> Result<String, &'static str> {
     let mask = async_databases(&format!("{now} {text}")).filter(|_| !text.trim().is_empty());
     let mask =

@@ -1,7 +1,7 @@
-//! The table of parameters.
+//! The table of configuration parameters.
 //!
-//! Some parameters have no effect here, because a node of a cluster does their work in another way. They are accepted
-//! because clients and tools set them or ask for them.
+//! Some Redis parameters have no effect, because Plait implements the corresponding features differently.
+//! These parameters are still accepted, because clients and tools set or query them.
 
 use super::kind::{self, Kind, Kind::*};
 use indexmap::IndexMap;
@@ -24,7 +24,7 @@ pub enum Access {
     Open,
     /// Shown only if `CONFIG GET` names it exactly.
     Hidden,
-    /// `CONFIG SET` cannot change it.
+    /// `CONFIG SET` cannot change the parameter.
     Fixed,
 }
 
@@ -112,13 +112,13 @@ pub static PARAMETERS: &[Parameter] = &[
     row("tracking-table-max-keys", "1000000", Number(0, LONG)),
     row("scripts-may-all", "no", YesNo).hidden(),
     row("busy-reply-threshold", "5000", Number(0, LONG)).or("lua-time-limit"),
-    // Access.
+    // Access control.
     row("requirepass", "", Text),
     row("protected-mode", "yes", YesNo),
     row("acl-pubsub-default", "resetchannels", Word(&["allchannels", "resetchannels"])),
     row("acllog-max-len", "128", Number(0, LONG)),
     row("enable-debug-command", "local", Word(WHO)).fixed(),
-    // Observation.
+    // Monitoring.
     row("slowlog-log-slower-than", "10000", Number(-1, LONG)),
     row("slowlog-max-len", "128", Number(0, LONG)),
     row("latency-monitor-threshold", "0", Number(0, LONG)),

@@ -93,7 +93,8 @@ fn cat(_: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Writes a user's setting; `None` removes it. The caller has checked that this is the primary.
+/// Stores a user's ACL rules as a replicated setting; `None` removes the setting. The caller has checked that
+/// this node is the primary.
 fn write(cx: &mut Cx, name: &[u8], rules: Option<&[u8]>) {
     cx.write_setting(&[PREFIX, name].concat(), rules);
 }
@@ -222,7 +223,7 @@ fn make_password(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let digits = (bits as usize).div_ceil(4);
     let mut password = String::with_capacity(digits + 64);
     while password.len() < digits {
-        // The password is a hash of random numbers, so it does not reveal the state of their generator.
+        // The random numbers are hashed, so that the password does not reveal the generator's state.
         let drawn: Vec<u8> = (0..4).flat_map(|_| cx.draws().next_u64().to_le_bytes()).collect();
         for byte in Sha256::digest(drawn) {
             write!(password, "{byte:02x}").expect("a string takes everything");

@@ -46,7 +46,8 @@ pub(super) const ROWS: &[Row] = &[
     ),
 ];
 
-/// The position of a bit. With `width`, `#2` means the position of the third integer of this width.
+/// Parses a bit offset. If `width` is given, `#n` means the offset `n * width`, so `#2` selects the third
+/// integer.
 fn bit_offset(cx: &Cx, argument: &[u8], width: Option<u32>) -> Result<usize, Fail> {
     let (number, factor) = match (argument, width) {
         ([b'#', number @ ..], Some(width)) => (number, width.into()),
@@ -165,7 +166,7 @@ fn find_bit(bytes: &[u8], bits: Range<usize>, is_on: bool) -> Option<usize> {
     if bits.is_empty() {
         return None;
     }
-    // Inverts the bytes if a 0 is searched for, so that the search is always for a 1.
+    // To find a 0 bit, invert the bytes and search for a 1 bit.
     let wanted = |byte: u8| if is_on { byte } else { !byte };
     let first = bits.start / 8;
     let (mut at, mut byte) = (first, wanted(bytes[first]) & 0xff >> (bits.start % 8));
@@ -298,7 +299,7 @@ fn run_steps(cx: &mut Cx, key: &[u8], steps: &[Step], out: &mut Reply) -> Done {
         }
         has_changed |= new != old || grows && *action != Action::Get;
     }
-    // The string grows to the length that all subcommands need, even if none of them has stored anything.
+    // Grows the string to the length required by the subcommands, even if no subcommand has stored a value.
     if let Some(at) = needed.filter(|_| grows)
         && needed > cx.bytes(key)?.map(Vec::len)
     {
@@ -316,7 +317,7 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
-        /// Compares with a model that looks at every bit.
+        /// Compares the results with a simple model that checks each bit separately.
         #[test]
         fn bits_are_counted_and_found(
             ends in prop::collection::vec(0..=255_u8, 0..4),

@@ -48,8 +48,8 @@ fn blmpop(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     take_or_wait(cx, args, keys, end, Some(n), &args[1], out)
 }
 
-/// Takes items from the first of these lists that exists, or blocks until one exists. `n` has the same
-/// meaning as in [`take`].
+/// Pops items from the first existing list among the given keys. Blocks if none of the lists exists. `n` has
+/// the same meaning as in [`take`].
 fn take_or_wait(
     cx: &mut Cx,
     args: Args,
@@ -84,7 +84,8 @@ fn transfer_or_wait(cx: &mut Cx, args: Args, ends: (End, End), timeout: &[u8], o
     if transfer(cx, &args[1], &args[2], ends, out)? {
         return Ok(());
     }
-    // Inside a transaction or a script the command does not wait, and Redis answers with another kind of nil.
+    // Inside a transaction or a script, the command does not block. Redis then answers with a nil value instead
+    // of a nil array.
     let nil = if cx.may_block { Nil::Array } else { Nil::Value };
     cx.block_for("list", args, &[&args[1]], until, nil, out);
     Ok(())

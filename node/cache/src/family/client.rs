@@ -200,7 +200,7 @@ fn list(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Conditions that a client must meet to be closed.
+/// Conditions that select which clients `CLIENT KILL` disconnects.
 #[derive(Default)]
 struct Filter<'a> {
     id: Option<u64>,

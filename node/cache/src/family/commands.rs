@@ -108,7 +108,7 @@ fn describe(row: &'static Row, out: &mut Reply) {
     [first, last, step].iter().for_each(|n| out.int((*n).into()));
     let categories = CATEGORIES.iter().enumerate().filter(|(at, _)| entry.categories >> at & 1 == 1);
     write_names(categories.map(|(_, name)| *name), "@", out);
-    // Redis has hints for the clients of a Redis Cluster here.
+    // An empty list in the place where Redis sends hints for Redis Cluster clients.
     out.array(0);
     out.set(entry.keys.len());
     entry.keys.iter().for_each(|spec| write_spec(spec, out));
@@ -196,7 +196,7 @@ fn write_docs(rows: &[&'static Row], out: &mut Reply) {
     }
 }
 
-/// Writes the keys of the command in these arguments.
+/// Replies with the keys used by the command given in `args`.
 fn write_keys(args: Args, with_access: bool, out: &mut Reply) -> Done {
     let command = args.skip(2);
     let row = table::named(command).ok_or(Fail::new("ERR Invalid command specified"))?;
@@ -208,7 +208,7 @@ fn write_keys(args: Args, with_access: bool, out: &mut Reply) -> Done {
         return Err(Fail::new("ERR Invalid number of arguments specified for command"));
     }
     let keys = find_keys(row, command);
-    // A script may have no keys.
+    // A script without keys is not an error.
     if keys.is_empty() && catalog::of(row).group != "scripting" {
         return Err(Fail::new("ERR Invalid arguments specified for command"));
     }

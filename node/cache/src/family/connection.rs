@@ -1,4 +1,4 @@
-//! Commands about the connection itself: greeting, login, database, end.
+//! Commands that manage the connection: handshake, login, database selection and disconnect.
 
 use crate::args::{Args, int, is, maybe_int};
 use crate::command::{Cx, Row, flag::*, row};

@@ -131,7 +131,7 @@ fn reload(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let is_empty =
         (0..DATABASES).all(|db| keyspace.db(db).is_empty()) && keyspace.settings(FUNCTIONS).next().is_none();
     if has("noflush") && !has("merge") && !is_empty {
-        // The keys that Redis would load exist already, which is an error.
+        // Redis fails in this case, because the keys to load already exist.
         return Err(Fail::new("ERR Error trying to load the RDB dump"));
     }
     cx.cache.keyspace.reload();

@@ -33,7 +33,7 @@ fn dump(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
 #[derive(Debug, Default)]
 struct Options {
     replaces: bool,
-    /// True if the time to live is a time in ms since 1970, and not a duration.
+    /// True if the TTL argument is an absolute time in ms since 1970, rather than a duration.
     is_moment: bool,
     /// Seconds since the last use.
     idle: Option<u64>,
@@ -95,8 +95,8 @@ fn restore(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Restores the key's idle time or use counter from the other server, if the eviction policy needs that
-/// value.
+/// Restores the idle time or LFU counter that the key had on the source server, if the eviction policy uses
+/// that value.
 fn note_use(cx: &mut Cx, key: &[u8], options: &Options) {
     let (number, now) = (cx.db(), cx.now / 1000);
     let counts = cx.server.config.eviction.order == Order::Rare;

@@ -1,4 +1,4 @@
-//! When keys expire.
+//! Commands that set and query the expiry times of keys.
 
 use crate::args::{Args, int, is};
 use crate::change::Change;
@@ -50,17 +50,17 @@ pub(super) const ROWS: &[Row] = &[
     row("persist", persist, 2, WRITE | FAST).key().doc("2.2.0", "O(1)", "Lets a key never expire."),
 ];
 
-/// A time unit of commands, in milliseconds.
+/// `SECOND` and `MILLISECOND` are the time units of commands, expressed in milliseconds.
 const SECOND: i64 = 1000;
 const MILLISECOND: i64 = 1;
 
-/// Converts a time to ms since 1970. `since` is 0 for an absolute time, and the current time for a time to
-/// live.
+/// Converts a time argument to ms since 1970. For an absolute time, pass 0 as `since`. For a relative time
+/// (TTL), pass the current time.
 pub(crate) fn moment(n: i64, unit: i64, since: u64) -> Option<i64> {
     n.checked_mul(unit)?.checked_add_unsigned(since)
 }
 
-/// The error of a command whose time is out of range.
+/// The error for an expiry time that is out of range.
 pub(crate) fn invalid_time(args: Args) -> Fail {
     let name = String::from_utf8_lossy(&args[0]).to_lowercase();
     Fail::from(format!("ERR invalid expire time in '{name}' command"))
@@ -89,7 +89,8 @@ struct Conditions {
     is_new: bool,
     /// `XX`: only if the key has an expiry time.
     is_known: bool,
-    /// `GT` and `LT`: only if the new time is later, or earlier.
+    /// `is_later` (`GT`) and `is_earlier` (`LT`) require the new expiry time to be later or earlier than the old
+    /// time.
     is_later: bool,
     is_earlier: bool,
 }
@@ -118,7 +119,8 @@ impl Conditions {
         Ok(found)
     }
 
-    /// `old`: present time of expiry. `None` means that the key never expires, which is later than every time.
+    /// True if the options allow changing the expiry time from `old` to `new`. `None` means that the key never
+    /// expires, and counts as later than any time.
     fn allow(&self, old: Option<i64>, new: i64) -> bool {
         !(self.is_new && old.is_some()
             || self.is_known && old.is_none()
@@ -159,7 +161,8 @@ fn time_ms(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     show_time(cx, args, out, MILLISECOND, 0)
 }
 
-/// Writes when a key expires, rounded to the unit. -1: the key never expires; -2: there is no such key.
+/// Replies with the key's expiry time, counted from `since` and rounded to `unit`. Replies -1 if the key
+/// never expires, and -2 if it does not exist.
 fn show_time(cx: &mut Cx, args: Args, out: &mut Reply, unit: i64, since: u64) -> Done {
     out.int(match cx.entry(&args[1]).map(|entry| entry.expires) {
         None => -2,

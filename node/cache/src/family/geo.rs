@@ -1,5 +1,5 @@
-//! Geospatial commands. Each location is a member of a sorted set, with its code (see [`places`]) as the
-//! score.
+//! Geospatial commands. Each location is stored as a member of a sorted set. Its score is its geohash (see
+//! [`places`]).
 
 mod places;
 
@@ -123,7 +123,7 @@ fn geohash(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Metres in a unit of length.
+/// Parses a unit of length, such as `km`, and returns its length in metres.
 fn metres(word: &[u8]) -> Result<f64, Fail> {
     match word {
         _ if is(word, "m") => Ok(1.0),
@@ -160,7 +160,8 @@ enum Kind {
     Search,
     /// `GEOSEARCHSTORE`.
     Store,
-    /// The older commands: the centre and the radius of a circle come first, and an option may store the result.
+    /// The older `GEORADIUS` commands. Their arguments begin with a centre and a radius. If `may_store` is true,
+    /// they accept an option that stores the result.
     Radius { around_member: bool, may_store: bool },
 }
 
@@ -170,13 +171,13 @@ enum Order {
     Farthest,
 }
 
-/// What a command searches, and what it does with the result.
+/// A parsed search command: where to search, and what to do with the result.
 #[derive(Debug, Default)]
 struct Query<'a> {
     /// Centre of the search. `None` if the centre is given as a member of a missing key; the result is then
     /// empty.
     center: Option<Place>,
-    /// The search area, with lengths in metres, and the length of the client's unit in metres.
+    /// The search area (in metres), and the factor that converts the client's unit to metres.
     area: Option<(Area, f64)>,
     with_distance: bool,
     with_code: bool,

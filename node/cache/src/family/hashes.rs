@@ -239,7 +239,7 @@ fn hrandfield(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     };
     let chosen = random::positions(&mut draws, wanted.unwrap_or(1), hash.len());
     if wanted.is_some() {
-        // In RESP3 each field and its value are an array of two.
+        // In RESP3, each field-value pair is a two-element array.
         out.array(if with_values && !out.three { chosen.len() * 2 } else { chosen.len() });
     }
     for (field, value) in chosen.into_iter().filter_map(|at| hash.get_index(at)) {

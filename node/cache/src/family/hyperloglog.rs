@@ -50,7 +50,8 @@ fn difference(at: usize, old: &[u8], new: &[u8]) -> Option<Change> {
     (remove + insert.len() > 0).then(|| Change::Bytes { at: at + start, remove, insert: insert.into() })
 }
 
-/// Replaces a HyperLogLog. Usually the header and a few registers change, so these are two small changes.
+/// Replaces a HyperLogLog. Usually only a few bytes differ, so this makes one small change for the header and
+/// another for the registers.
 fn write(cx: &mut Cx, key: &[u8], new: &[u8]) -> Done {
     let old = cx.bytes(key)?.map_or(&[][..], |bytes| bytes);
     let (old_header, old_rest) = old.split_at(HEADER_BYTES.min(old.len()));

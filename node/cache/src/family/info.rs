@@ -50,7 +50,7 @@ pub(super) const ROWS: &[Row] = &[
 
 type Section = fn(&mut Cx, &mut String) -> Result;
 
-/// Title, function that writes the section, and whether it is shown by default.
+/// The sections of `INFO`. Each has a title, a function that writes it, and a flag for "shown by default".
 const SECTIONS: &[(&str, Section, bool)] = &[
     ("Server", server, true),
     ("Clients", clients, true),
@@ -170,7 +170,7 @@ fn stats(cx: &mut Cx, out: &mut String) -> Result {
         "tracking_total_items": pairs,
         "tracking_total_prefixes": prefixes,
         "total_error_replies": stats.errors.values().sum::<u64>(),
-        // Not in Redis: acknowledged writes to `async` databases that a change of the primary has undone.
+        // Redis lacks this field. It counts acknowledged writes to `async` databases that were lost in a failover.
         "lost_writes": stats.lost,
     );
     Ok(())
@@ -326,7 +326,7 @@ fn lolwut(_: &mut Cx, args: Args, out: &mut Reply) -> Done {
     }
     let mut picture = String::new();
     for line in 0..PLAIT_LINES {
-        // Three strands, each a third of a turn behind the last one.
+        // Draws a plait of three strands, offset from each other by a third of a turn.
         let mut row = [b' '; 17];
         for (strand, letter) in b"oxO".iter().enumerate() {
             let turn = (line as f64 / 14.0 + strand as f64 / 3.0) * std::f64::consts::TAU;

@@ -277,8 +277,8 @@ fn swap_db(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     }
     let (first, second) = (database(&args[1])?, database(&args[2])?);
     if first != second {
-        // Expired keys are removed first. Otherwise a watched key would seem to change when an expired one takes its
-        // place.
+        // Remove expired keys first. Otherwise `WATCH` would report a change when the swap brings in an expired key
+        // with the watched name.
         [first, second].into_iter().for_each(|number| remove_expired(cx, number));
         cx.cache.set_time(cx.now);
         cx.cache.swap(first, second);
@@ -289,7 +289,7 @@ fn swap_db(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Writes a number that `OBJECT` shows about a key, or nil if there is none.
+/// Writes the numeric reply of an `OBJECT` subcommand, or nil if `number` is `None`.
 fn show(number: Option<i64>, out: &mut Reply) {
     match number {
         Some(number) => out.int(number),

@@ -268,7 +268,7 @@ fn lrange(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// A position in a list. Negative ones count from the end.
+/// Parses a list index. A negative index counts from the end.
 fn position(argument: &[u8], length: usize) -> Result<Option<usize>, Fail> {
     let at = int(argument)?;
     let at = if at < 0 { at + length as i64 } else { at };
@@ -442,7 +442,8 @@ pub(super) fn transfer(
     let length = list.len();
     let item = list[taken.first(1, length).start].clone();
     let target = cx.list(to)?.map_or(0, List::len);
-    // The item is added first. So a list that is both source and target keeps its key, even with one item.
+    // Push before popping. Otherwise a one-item list that is both source and target would become empty and be
+    // deleted.
     add(cx, to, added, target, [&item[..]].into_iter());
     remove(cx, from, taken, 1, if from == to { length + 1 } else { length });
     out.bulk(&item);

@@ -1,6 +1,7 @@
-//! Channels: messages go to the clients that listen.
+//! Publish/subscribe: messages go to the clients that subscribe to a channel.
 //!
-//! A message travels through the log, and each node delivers it to its own clients when it is committed.
+//! A message is replicated through the log. Once it is committed, each node delivers it to the local
+//! subscribers.
 
 use crate::args::Args;
 use crate::command::{Cx, Row, flag::*, row};
@@ -106,7 +107,7 @@ impl Kind {
         }
     }
 
-    /// Confirms a change of subscriptions, and tells the client how many it has now.
+    /// Confirms a subscription change, and tells the client its new number of subscriptions.
     fn confirm(self, cx: &Cx, word: &str, name: Option<&[u8]>, out: &mut Reply) {
         let count = match self {
             Kind::Shard => cx.client.shard_channels.len(),

@@ -1,4 +1,5 @@
-//! Cluster commands: `WAIT`, `FAILOVER`, and the Redis commands whose job is done by the log in Plait.
+//! Cluster commands: `WAIT`, `FAILOVER`, and Redis's replication commands. Plait replicates through the log
+//! instead.
 
 use crate::args::{Args, int, is, maybe_int};
 use crate::client::{Need, Nil};

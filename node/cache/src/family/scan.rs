@@ -43,7 +43,7 @@ struct Options<'a> {
     /// Number of positions to look at.
     count: usize,
     pattern: Option<&'a [u8]>,
-    /// Name of a data type.
+    /// The `TYPE` option: only keys of this data type are returned.
     kind: Option<&'a [u8]>,
 }
 
@@ -79,7 +79,7 @@ fn cursor(argument: &[u8]) -> Result<usize, Fail> {
     number.ok_or(Fail::new("ERR invalid cursor"))
 }
 
-/// The positions to look at. The first one is the cursor for the next call.
+/// The range of positions that this call scans. The start of the range is the cursor for the next call.
 fn positions(cursor: usize, length: usize, count: usize) -> Range<usize> {
     let end = if cursor == 0 { length } else { length.min(cursor) };
     end.saturating_sub(count)..end
@@ -119,7 +119,7 @@ fn scan_sorted(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     scan_value(cx, args, out, "zset")
 }
 
-/// A collection that is small enough for a compact form is returned as a whole.
+/// Scans a collection. If it is small enough for a compact encoding, a single call returns all elements.
 fn scan_value(cx: &mut Cx, args: Args, out: &mut Reply, kind: &str) -> Done {
     let (cursor, limits) = (cursor(&args[2])?, Limits::read(&cx.server.config));
     let Some(value) = cx.value(&args[1]) else {

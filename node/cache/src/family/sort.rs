@@ -31,11 +31,12 @@ struct Options<'a> {
     descending: bool,
     /// True if elements are compared as texts, not as numbers.
     by_text: bool,
-    /// First element and number of elements.
+    /// The `LIMIT` option: offset and count.
     limit: Option<(i64, i64)>,
     /// The `BY` pattern. It names the keys that hold the values to sort by.
     by: Option<&'a [u8]>,
-    /// True if the pattern of BY has no star. All elements would then have the same key, so they keep their own order.
+    /// True if the `BY` pattern has no `*`. All elements then have the same sort key, so their order is
+    /// unchanged.
     keeps_order: bool,
     /// The `GET` patterns, which select the values to return for each element. If empty, the element itself is
     /// returned.
@@ -237,8 +238,7 @@ fn run(cx: &mut Cx, args: Args, out: &mut Reply, may_store: bool) -> Done {
         Value::List(_) | Value::Sorted(_) => false,
         _ => return Err(WRONG_TYPE),
     };
-    // A set has no order of its own. So a result that is stored, or that a script or a transaction uses, is sorted
-    // anyway.
+    // Sets are unordered, so sort anyway if the result is stored, or is used in a script or a transaction.
     if options.keeps_order && is_set && (options.store.is_some() || !cx.may_block) {
         (options.keeps_order, options.by, options.by_text) = (false, None, true);
     }

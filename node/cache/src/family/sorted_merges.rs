@@ -1,4 +1,5 @@
-//! The commands that combine several sorted sets. They also take sets, whose members have the score 1.
+//! Commands that combine several sorted sets. Plain sets are accepted too; each of their members has the
+//! score 1.
 
 use super::sorted_sets::{store, write};
 use crate::args::{Args, at_least, int, is, maybe_float};
@@ -124,7 +125,7 @@ struct Query<'a> {
     limit: usize,
 }
 
-/// Infinity minus infinity, and zero times infinity, are zero here.
+/// Replaces NaN with zero. NaN results from infinity minus infinity, or from zero times infinity.
 fn number(score: f64) -> f64 {
     if score.is_nan() { 0.0 } else { score }
 }
@@ -185,7 +186,8 @@ impl<'a> Query<'a> {
         }
     }
 
-    /// Sorts the sets by size, the smallest first. The order matters, because a sum of three scores can depend on it.
+    /// Sorts the sets by size, smallest first. The order matters because floating-point addition is not
+    /// associative.
     fn ordered(mut self) -> Query<'a> {
         self.sources.sort_by_key(|(source, _)| source.len());
         self
@@ -203,7 +205,7 @@ impl<'a> Query<'a> {
         found.into_iter().collect()
     }
 
-    /// Looks for the members of the smallest set in the others.
+    /// Computes the intersection by looking up each member of the smallest set in the other sets.
     fn intersection(self) -> impl Iterator<Item = (&'a [u8], f64)> {
         let Query { sources, aggregate, .. } = self.ordered();
         let (smallest, weight) = sources[0];

@@ -68,7 +68,7 @@ impl End {
 enum Form {
     /// A member and its score.
     One,
-    /// Members and scores as other commands write them.
+    /// A list of members and scores, in the same format as for other sorted-set commands.
     Several,
     /// A key, a member and its score.
     KeyAndOne,
@@ -134,7 +134,7 @@ fn take(cx: &mut Cx, key: &[u8], wish: Wish, out: &mut Reply) -> Result<bool, Fa
     Ok(true)
 }
 
-/// Takes members from the first of these keys that exists. Returns false if there is none.
+/// Pops members from the first existing key. Returns false if none of the keys exists.
 fn take_first<'a>(
     cx: &mut Cx,
     mut keys: impl Iterator<Item = &'a [u8]>,

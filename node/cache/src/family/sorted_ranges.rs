@@ -89,10 +89,10 @@ impl<T: PartialOrd> Cut<T> {
     }
 }
 
-/// Some successive members of a sorted set.
+/// A range of consecutive members of a sorted set.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Span<'a> {
-    /// From one rank to another, both included. Negative ones count from the end.
+    /// An inclusive range of ranks. Negative ranks count from the end.
     Ranks(i64, i64),
     Scores(Cut<f64>, Cut<f64>),
     Names(Cut<&'a [u8]>, Cut<&'a [u8]>),
@@ -157,7 +157,7 @@ enum By {
     Name,
 }
 
-/// What a command asks for.
+/// The parsed arguments of a range command.
 #[derive(Debug)]
 struct Query<'a> {
     span: Span<'a>,
@@ -171,8 +171,8 @@ struct Query<'a> {
 }
 
 impl<'a> Query<'a> {
-    /// Reads `min max [BYSCORE|BYLEX] [REV] [LIMIT offset count] [WITHSCORES]`. `by` and `reverse` are `None` if the arguments
-    /// may choose them.
+    /// Parses `min max [BYSCORE|BYLEX] [REV] [LIMIT offset count] [WITHSCORES]`. `BYSCORE` and `BYLEX` are
+    /// accepted only if `by` is `None`, and `REV` only if `reverse` is `None`.
     fn read(args: Args<'a>, by: Option<By>, reverse: Option<bool>, stores: bool) -> Result<Query<'a>, Fail> {
         let (mut chosen, mut turned, mut with_scores, mut limits) = (by, reverse, false, (0, -1));
         let mut options = args.skip(2).iter();

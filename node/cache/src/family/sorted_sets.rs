@@ -163,7 +163,7 @@ fn zincrby(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     increase(cx, &args[1], &Rules::default(), &args[2], &args[3], out)
 }
 
-/// Adds a number to the score of a member, and answers with the sum, or with nil if the rules forbid it.
+/// Increments a member's score. Replies with the new score, or with nil if `rules` forbid the change.
 fn increase(cx: &mut Cx, key: &[u8], rules: &Rules, by: &[u8], member: &[u8], out: &mut Reply) -> Done {
     let by = float(by)?;
     let old = cx.sorted(key)?.and_then(|sorted| sorted.score(member));

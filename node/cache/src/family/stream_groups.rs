@@ -1,6 +1,7 @@
-//! Groups of consumers that share the entries of a stream.
+//! Consumer groups, whose consumers share the entries of a stream.
 //!
-//! An entry that was delivered to a consumer stays pending until the consumer acknowledges it. Others can claim it meanwhile.
+//! A delivered entry stays pending until its consumer acknowledges it. Until then, other consumers can claim
+//! the entry.
 
 mod claim;
 
@@ -97,7 +98,7 @@ fn change_group(cx: &mut Cx, key: &[u8], name: &[u8], changes: Vec<GroupChange>)
     }
 }
 
-/// The stream of an `XGROUP` subcommand, which must exist.
+/// Returns the stream named in an `XGROUP` subcommand. Fails if the stream does not exist.
 fn stream<'a>(cx: &'a mut Cx, args: Args) -> Result<&'a Stream, Fail> {
     cx.stream(&args[2])?.ok_or(Fail::new(
         "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to \
@@ -105,12 +106,13 @@ fn stream<'a>(cx: &'a mut Cx, args: Args) -> Result<&'a Stream, Fail> {
     ))
 }
 
-/// The group of an `XGROUP` subcommand, which must exist.
+/// Returns the group named in an `XGROUP` subcommand. Fails if the group does not exist.
 fn group_of<'a>(cx: &'a mut Cx, args: Args) -> Result<&'a Group, Fail> {
     stream(cx, args)?.groups.get(&args[3]).ok_or_else(|| no_group(&args[2], &args[3]))
 }
 
-/// Options of `CREATE` and `SETID`: the number of entries that were read, and whether to create the stream.
+/// Parses the options of `CREATE` and `SETID`. Returns the value of `ENTRIESREAD`, and whether `MKSTREAM` was
+/// given.
 fn options(args: Args) -> Result<(Option<u64>, bool), Fail> {
     let (mut read, mut creates) = (None, false);
     let may_create = is(&args[1], "create");
@@ -367,7 +369,7 @@ fn xpending(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Number of pending entries, their first and last ids, and how many each consumer has.
+/// Writes a summary of the pending entries: their number, the first and last id, and the count per consumer.
 fn write_summary(group: &Group, out: &mut Reply) {
     out.array(4);
     out.int(group.pending().len() as i64);

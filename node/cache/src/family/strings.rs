@@ -121,7 +121,7 @@ fn get(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// A way to say when a key expires.
+/// The unit and the starting point of an expiry time.
 #[derive(Debug, PartialEq)]
 struct Unit {
     word: &'static str,
@@ -190,8 +190,8 @@ impl<'a> Options<'a> {
     }
 }
 
-/// Sets a string and sends the notifications. `expiry` is the new expiry time in ms since 1970. If it is
-/// `None`, the value of `kept` is used (0: never expires).
+/// Sets a string and sends the notifications. The key expires at `expiry`, or at `kept` if `expiry` is
+/// `None`. Both are in ms since 1970; a `kept` of 0 means no expiry.
 fn put(cx: &mut Cx, key: &[u8], value: &[u8], expiry: Option<u64>, kept: u64) {
     cx.put(key, Value::Bytes(value.to_vec()), expiry.unwrap_or(kept));
     cx.notify('$', "set", key);

@@ -144,7 +144,7 @@ pub(super) struct Writer<'a> {
     pub out: Reply,
     /// True if the script has asked for RESP3. Its booleans then stay booleans.
     pub three: bool,
-    /// Codes of the errors that the error statistics do not include yet.
+    /// Error codes that must still be added to the error statistics.
     pub errors: Vec<String>,
 }
 

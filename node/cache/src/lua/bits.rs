@@ -47,7 +47,8 @@ fn bits(lua: &Lua, call: &Call, n: usize) -> Result<u32> {
     if let Some(Value::Integer(n)) = call.get(n) {
         return Ok(*n as u32);
     }
-    // Adding 2^52 + 2^51 removes the digits after the point. The lowest bits of the sum are those of the number.
+    // Adding 2^52 + 2^51 rounds the number to an integer, and leaves that integer in the low bits of the
+    // mantissa.
     let shifted = call.number(lua, n)? + 6_755_399_441_055_744.0;
     Ok(shifted.to_bits() as u32)
 }

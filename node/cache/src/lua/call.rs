@@ -27,7 +27,7 @@ impl fmt::Display for Raised {
 
 impl std::error::Error for Raised {}
 
-/// An error of a function in `redis`.
+/// Creates an error in the form that the `redis.*` functions raise.
 pub(super) fn refuse(why: impl fmt::Display) -> Error {
     Error::external(Raised { text: format!("ERR {why}"), is_table: true, is_counted: false })
 }
@@ -45,7 +45,7 @@ fn place(lua: &Lua, level: usize) -> String {
     place.flatten().map_or(String::new(), |(source, line)| format!("{source}:{line}: "))
 }
 
-/// Adds a function to a table of the host.
+/// Registers a Rust function in a Lua table.
 pub(super) fn add<R: IntoLuaMulti>(
     lua: &Lua,
     table: &Table,
@@ -92,7 +92,7 @@ impl Call {
         self.bad(n, format!("{kind} expected, got {found}"))
     }
 
-    /// A string. Numbers are accepted too, as everywhere in Lua.
+    /// Returns argument `n` as a string. Numbers are accepted too, as everywhere in Lua.
     pub fn string(&self, lua: &Lua, n: usize) -> Result<LuaString> {
         match self.get(n) {
             Some(Value::String(text)) => Ok(text.clone()),
@@ -109,7 +109,7 @@ impl Call {
         number.ok_or_else(|| self.wanted(n, "number"))
     }
 
-    /// A whole number. Digits after the point are dropped.
+    /// Returns argument `n` as an integer. The fractional part is dropped.
     pub fn int(&self, lua: &Lua, n: usize) -> Result<i64> {
         self.number(lua, n).map(|number| number as i64)
     }

@@ -399,7 +399,8 @@ impl Decoder<'_> {
         Ok(items)
     }
 
-    /// Reads the next token, and returns it with its position. For an error, this is the position where it was noticed.
+    /// Reads the next token, and returns it with its position. For an error token, the position is where the
+    /// error was detected.
     fn token(&mut self) -> (usize, Token) {
         while self.text.get(self.at).is_some_and(|byte| matches!(byte, b' ' | b'\t' | b'\n' | b'\r')) {
             self.at += 1;
@@ -505,7 +506,8 @@ fn is_invalid(text: &[u8]) -> bool {
     }
 }
 
-/// The number at the beginning of a text, as C's `strtod` finds it, and its length.
+/// Parses the number at the start of `text`, as C's `strtod` does. Returns the number of bytes read and the
+/// value.
 fn number_at(text: &[u8]) -> Option<(usize, f64)> {
     let sign = usize::from(matches!(text.first(), Some(b'-' | b'+')));
     let digits =

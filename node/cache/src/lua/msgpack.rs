@@ -27,8 +27,8 @@ pub(super) fn library(lua: &Lua) -> Result<Table> {
     Ok(library)
 }
 
-/// Writes the type and length of a value. A small length is added to the type byte from `short`. A larger
-/// length follows a type byte from `long`, in 1, 2 or 4 bytes.
+/// Writes the type and length of a value. A small length is stored inside the type byte given in `short`.
+/// Otherwise a type byte from `long` is written, followed by the length in 1, 2 or 4 bytes.
 fn head(out: &mut Vec<u8>, length: usize, short: (u8, usize), long: [Option<u8>; 3]) {
     let (base, small) = short;
     let [one, two, four] = long;

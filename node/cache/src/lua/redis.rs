@@ -1,4 +1,4 @@
-//! The table `redis`, by which scripts call commands.
+//! The Lua table `redis`, which scripts use to call commands.
 
 use super::answer::{COUNTED, Reader};
 use super::call::{Call, Raised, add, refuse};
@@ -88,7 +88,7 @@ pub(crate) fn sha1_hex(bytes: &[u8]) -> String {
     Sha1::digest(bytes).into_iter().flat_map(digits).collect()
 }
 
-/// The words of a command. Numbers keep all their digits.
+/// Converts Lua arguments to a command. Numbers are formatted with full precision.
 fn words(args: &MultiValue) -> Result<Pipeline> {
     if args.is_empty() {
         return Err(refuse("Please specify at least one argument for this redis lib call"));
@@ -138,7 +138,8 @@ fn command(lua: &Lua, host: &Host, args: &MultiValue, three: bool, raises: bool)
     }
 }
 
-/// The error as scripts see it, if it comes from a function of the host.
+/// Converts an error of a host function to the Lua value that scripts see. Other values are returned
+/// unchanged.
 pub(super) fn reveal(lua: &Lua, why: Value) -> Result<Value> {
     let Value::Error(error) = &why else { return Ok(why) };
     let Some(Raised { text, is_table, is_counted }) = error.downcast_ref::<Raised>() else {
@@ -155,7 +156,7 @@ pub(super) fn reveal(lua: &Lua, why: Value) -> Result<Value> {
     Ok(Value::Table(table))
 }
 
-/// `error_reply` and `status_reply`: a table with one field.
+/// Implements `error_reply` and `status_reply`, which return a table with one field.
 fn single(lua: &Lua, call: &Call, field: &str) -> Result<Table> {
     let table = lua.create_table()?;
     match (call.len(), call.get(1)) {
@@ -169,8 +170,8 @@ fn single(lua: &Lua, call: &Call, field: &str) -> Result<Table> {
     Ok(table)
 }
 
-/// Makes an error text begin with an error code. The first word is the code; a one-word text gets the code
-/// `ERR`.
+/// Ensures that an error message begins with an error code. The first word counts as the code. A one-word
+/// message gets the prefix `ERR`.
 fn with_code(text: &[u8]) -> Vec<u8> {
     let text = text.strip_prefix(b"-").unwrap_or(text);
     let end = text.iter().position(|byte| *byte == b' ');

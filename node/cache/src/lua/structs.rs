@@ -1,11 +1,11 @@
-//! The library `struct`: packs numbers and strings as C structures have them.
+//! The library `struct`: packs numbers and strings in the layout of C structures.
 //!
-//! A format has one letter for each value. `>` and `<` choose the order of bytes, `!8` aligns numbers.
+//! A format has one letter for each value. `>` and `<` select the byte order, and `!8` aligns numbers.
 
 use super::call::{Call, add, fail};
 use mlua::{Lua, MultiValue, Result, Table, Value};
 
-/// Bytes of the largest integer.
+/// Maximum size of an integer, in bytes.
 const INT_BYTES_MAX: usize = 32;
 
 pub(super) fn library(lua: &Lua) -> Result<Table> {
@@ -62,7 +62,7 @@ impl<'a> Format<'a> {
         Ok(n.unwrap_or(default))
     }
 
-    /// The next value, which comes after `at` bytes.
+    /// Parses the next item of the format. `at` is the current byte offset in the packed data.
     fn next(&mut self, at: usize) -> Result<Option<Item>> {
         while let Some(kind) = self.rest.pop() {
             let size = match kind {

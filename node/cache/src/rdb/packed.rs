@@ -5,7 +5,7 @@
 
 use crate::value::Blob;
 
-/// Bytes that are read from the front. Every function returns `None` if too few are left.
+/// A cursor over input bytes. Every method returns `None` if too few bytes are left.
 #[derive(Debug, Clone, Copy)]
 pub struct Input<'a>(pub &'a [u8]);
 
@@ -73,7 +73,7 @@ enum Form {
 pub struct Packed<'a> {
     rest: Input<'a>,
     form: Form,
-    /// True if the next element is the second one of a pair. In a zipmap, free bytes can follow it.
+    /// True if the next element is the value of a key-value pair. In a zipmap, unused bytes may follow a value.
     is_second: bool,
 }
 
@@ -104,7 +104,8 @@ impl<'a> Packed<'a> {
         self.rest.0 == [END]
     }
 
-    /// The next element. There must be one, otherwise the collection is damaged.
+    /// Reads the next element. The caller expects another element, so `None` means that the collection is
+    /// damaged.
     pub fn next(&mut self) -> Option<Element<'a>> {
         if *self.rest.0.first()? == END {
             return None;
@@ -187,7 +188,7 @@ impl<'a> Packed<'a> {
     }
 }
 
-/// Bytes of a listpack before its first element: its length, and the number of elements.
+/// Size of a listpack's header in bytes. The header holds the total length and the number of elements.
 const LISTPACK_HEADER: usize = 6;
 
 /// Size in bytes of the length field that follows an element. The field allows reading backwards.
@@ -251,7 +252,7 @@ impl Listpack {
         self.bytes.push(END);
         let length = self.bytes.len() as u32;
         self.bytes[..4].copy_from_slice(&length.to_le_bytes());
-        // The largest number means that the elements were not counted.
+        // `u16::MAX` means that the number of elements is unknown.
         let elements = u16::try_from(self.elements).unwrap_or(u16::MAX);
         self.bytes[4..LISTPACK_HEADER].copy_from_slice(&elements.to_le_bytes());
         self.bytes
@@ -288,7 +289,7 @@ pub fn decompress(mut input: Input, length: usize) -> Option<Vec<u8>> {
             }
             let back = (usize::from(head & 31) << 8 | usize::from(input.byte()?)) + 1;
             let from = out.len().checked_sub(back)?;
-            // The source of the copy may overlap the bytes that it appends.
+            // Copy byte by byte, because the source range may overlap the bytes being appended.
             (from..from + count).for_each(|at| out.push(out[at]));
         }
         if out.len() > length {

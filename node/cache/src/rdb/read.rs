@@ -1,4 +1,5 @@
-//! Reads values. `None` always means that the bytes are damaged, or in a form that no server of version 7.0 writes.
+//! Decodes values. `None` always means that the bytes are damaged, or use an encoding that Redis 7.0 never
+//! writes.
 
 use super::kind;
 use super::packed::{Element, Input, Packed, decompress, intset};
@@ -17,7 +18,7 @@ struct Source<'a> {
     room: usize,
 }
 
-/// The beginning of a string: its length, or the number of a special form.
+/// The prefix of an encoded string: either its length or the id of a special encoding.
 enum Length {
     Plain(u64),
     Special(u8),
@@ -49,7 +50,7 @@ pub fn value(bytes: &[u8]) -> Option<Value> {
         kind::STREAM_OLD | kind::STREAM => Value::Stream(Box::new(source.stream(kind)?)),
         _ => return None,
     };
-    // No server keeps an empty collection.
+    // Redis never stores an empty collection, so such a value is invalid.
     (!value.is_empty()).then_some(value)
 }
 
@@ -236,7 +237,7 @@ impl Source<'_> {
         }
         let added = self.length()?;
         let mut info = Info { last: self.id()?, deleted: Id::default(), added };
-        // Ids only grow, so no entry may have a larger id than the last one that was added.
+        // Ids only increase, so no entry may have an id above `info.last`.
         (newest <= info.last).then_some(())?;
         if kind == kind::STREAM {
             // Skips the id of the first entry, which is known already.

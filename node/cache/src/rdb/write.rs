@@ -6,7 +6,7 @@ use super::packed::Listpack;
 use crate::stream::{Group, Id, Stream};
 use crate::value::Value;
 
-/// Limits for one listpack of a stream: the number of entries, and their size in bytes.
+/// One listpack of a stream is limited to `NODE_ENTRIES_MAX` entries and `NODE_BYTES_MAX` bytes.
 const NODE_ENTRIES_MAX: usize = 100;
 const NODE_BYTES_MAX: usize = 4096;
 
@@ -143,8 +143,8 @@ fn nodes(stream: &Stream) -> Vec<(Id, Vec<u8>)> {
     nodes
 }
 
-/// Writes some entries as a listpack. It begins with the field names of the first entry, and entries with the same
-/// names don't repeat them.
+/// Encodes stream entries as a listpack, which begins with the field names of the first entry. Entries with
+/// the same field names store only their values.
 fn listpack(first: Id, entries: &[(Id, Vec<&[u8]>)]) -> Vec<u8> {
     let common: Vec<&[u8]> = entries[0].1.iter().step_by(2).copied().collect();
     let mut out = Listpack::new();

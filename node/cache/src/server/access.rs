@@ -18,7 +18,7 @@ impl Server {
         self.facts.replicas.iter().filter(is_good).count()
     }
 
-    /// Fails if commands of a client with this role may not write now.
+    /// Fails if writes are currently not allowed in the given role.
     pub(super) fn check_writes(&self, role: Role) -> Result<(), Fail> {
         let wanted = self.config.replicas_min;
         match role {
@@ -63,7 +63,8 @@ impl Server {
         late.into_iter().for_each(|id| self.disconnect(cache, id));
     }
 
-    /// Gives a client the present rights of its user. Returns false if it must be disconnected.
+    /// Updates a client with the current permissions of its user. Returns false if the client must be
+    /// disconnected.
     pub(crate) fn renew(&self, client: &mut Client) -> bool {
         let Some(user) = &client.user else {
             client.user = self.users.newcomer().cloned();
@@ -132,7 +133,7 @@ impl Cx<'_> {
     /// Replaces the passwords of the user `default` after `requirepass` has changed.
     pub(crate) fn set_default_password(&mut self, password: &str) {
         let name = [PREFIX, DEFAULT].concat();
-        // If the user has no setting of its own, its rules follow from the configuration.
+        // If the default user is not stored as a setting, it is derived from the configuration and needs no update.
         if self.cache.keyspace().setting(&name).is_none() {
             return;
         }
@@ -141,7 +142,7 @@ impl Cx<'_> {
         self.write_setting(&name, Some(&user.describe()));
     }
 
-    /// Applies changes of users at once to all clients, including this one.
+    /// Immediately applies changed user definitions to all clients, including the calling client.
     pub(crate) fn refresh_users(&mut self) {
         self.server.refresh(self.cache);
         if !self.server.renew(self.client) {

@@ -11,7 +11,7 @@ use plait_base::{Mono, Now};
 /// A correction of the clock is at most the elapsed time divided by `SLEW`.
 const SLEW: u64 = 10;
 
-/// The last reading in ns since 1970, and when it was taken.
+/// The last value of the cache's clock (ns since 1970), and the monotonic time at which it was read.
 #[derive(Debug, Default)]
 pub(super) struct Clock(Option<(u64, Mono)>);
 

@@ -24,7 +24,7 @@ pub(crate) struct Library {
     pub functions: Vec<Registered>,
 }
 
-/// Returns the name of a library, and the length of the line that contains it.
+/// Parses the first line of a library's code. Returns the library's name and the length of that line.
 fn metadata(code: &[u8]) -> Result<(String, usize), Fail> {
     if !code.starts_with(b"#!") {
         return Err(Fail::new("ERR Missing library metadata"));
@@ -97,7 +97,7 @@ impl Server {
         }
     }
 
-    /// Checks the code of a library that may replace another one, and returns its name.
+    /// Checks the code of a new library, and returns its name. The new library may replace an existing library.
     pub(crate) fn check_library(
         &mut self,
         cache: &Cache,
@@ -112,7 +112,7 @@ impl Server {
         Ok(name)
     }
 
-    /// Checks the code of each library in a dump, and returns it with the library's name. `flushes`: all existing
+    /// Checks each library in a dump, and returns the names and the code. `flushes` is true if all existing
     /// libraries will be removed.
     pub(crate) fn check_dump<'a>(
         &mut self,
@@ -136,8 +136,8 @@ impl Server {
 
     /// Loads new libraries. No two functions may have the same name.
     fn check_functions(&mut self, new: &[(String, &[u8])], flushes: bool) -> Result<(), Fail> {
-        // The libraries are read from the settings again at the next use. This restores the old ones, unless the new
-        // ones are in the settings by then.
+        // Force a reload from the settings at the next use. The reload restores the old libraries, unless the new
+        // libraries have been stored by then.
         self.scripts.libraries.version = None;
         for (name, code) in new {
             self.load(name.clone(), code)?;

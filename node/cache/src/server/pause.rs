@@ -22,7 +22,7 @@ pub(crate) struct Pause {
 }
 
 impl Server {
-    /// Begins a pause, or makes the present one longer and stricter.
+    /// Begins a pause. If a pause is already active, it can only become longer or stricter.
     pub(crate) fn pause(&mut self, until: Mono, all: bool) {
         let pause = &mut self.pause;
         pause.until = Some(pause.until.map_or(until, |old| old.max(until)));

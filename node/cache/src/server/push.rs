@@ -1,5 +1,5 @@
-//! Push messages, which answer no command: channel messages, key invalidations (`CLIENT TRACKING`), and the
-//! output of `MONITOR`.
+//! Push messages, which are not replies to a command: channel messages, key invalidations
+//! (`CLIENT TRACKING`), and the output of `MONITOR`.
 
 use super::{Listeners, Server};
 use crate::args::Args;
@@ -51,7 +51,7 @@ impl Server {
         ids
     }
 
-    /// Number of deliveries to clients of this node for one message on `channel`.
+    /// Counts how many times a message on `channel` would be delivered to clients of this node.
     pub(crate) fn count_receivers(&self, channel: &[u8], sharded: bool) -> usize {
         if sharded {
             return self.shard_channels.get(channel).map_or(0, BTreeSet::len);
@@ -99,7 +99,7 @@ impl Server {
             return;
         }
         let keys_max = match self.config.number("tracking-table-max-keys") {
-            // If no client keeps copies any more, the keys are forgotten step by step.
+            // If no client uses tracking any more, the table of tracked keys is emptied gradually.
             _ if self.tracking.is_empty() => 0,
             0 => usize::MAX,
             some => some as usize,
@@ -114,7 +114,7 @@ impl Server {
             let Some(tracks) = client.and_then(|client| client.tracking.as_deref()) else { continue };
             let is_wanted = |(_, by): &&(Blob, u64)| !tracks.ignores_own || by != id;
             let keys: Option<Vec<&[u8]>> = keys.as_ref().map(|keys| {
-                // The client may have changed its mode since it read the key. It gets no messages of the other mode.
+                // The client may have changed its tracking mode since it read the key. Skip invalidations for the old mode.
                 let keys = keys.iter().filter(|_| (tracks.mode == Mode::Broadcast) == *is_broadcast);
                 keys.filter(is_wanted).map(|(key, _)| &key[..]).collect()
             });
@@ -155,7 +155,7 @@ pub(crate) fn remove_listener(listeners: &mut Listeners, name: &[u8], id: u64) {
     }
 }
 
-/// Tells a client which keys have changed; `None`: all.
+/// Tells a client which keys have changed. `None` means all keys.
 fn write_invalid(client: &mut Client, is_redirected: bool, keys: Option<&[&[u8]]>) {
     if client.out.three {
         client.out.push(2);
@@ -165,7 +165,7 @@ fn write_invalid(client: &mut Client, is_redirected: bool, keys: Option<&[&[u8]]
         client.out.bulk(b"message");
         client.out.bulk(INVALIDATE);
     } else {
-        // In RESP2 a client gets such messages only through a channel.
+        // A RESP2 client can receive invalidations only through a pub/sub channel.
         return;
     }
     match keys {
@@ -177,7 +177,7 @@ fn write_invalid(client: &mut Client, is_redirected: bool, keys: Option<&[&[u8]]
     }
 }
 
-/// Finds a client, which is either in the list or the one that is running a command.
+/// Finds a client by id. Also checks the client that is running a command, which is not in the client list.
 fn find<'a>(
     clients: &'a mut BTreeMap<u64, Box<Client>>,
     running: &'a mut Option<&mut Client>,
@@ -190,14 +190,15 @@ fn find<'a>(
 }
 
 impl Cx<'_> {
-    /// Must be called before a command runs. The clients of `MONITOR` see a script before its commands.
+    /// Must be called before a command runs. `MONITOR` shows a script's call before the commands inside the
+    /// script.
     pub(super) fn before_command(&mut self, row: &'static Row, args: Args) {
         if !self.server.monitors.is_empty() && is_script(row) {
             self.show_command(args);
         }
     }
 
-    /// Must be called after a command has run. The clients of `MONITOR` see a transaction's commands before its end.
+    /// Must be called after a command has run. `MONITOR` shows a transaction's commands before its `EXEC`.
     pub(super) fn after_command(&mut self, row: &'static Row, args: Args) {
         let is_first_time = self.client.woken_by.is_none();
         if !self.server.monitors.is_empty() && is_first_time && !is_script(row) && !row.has(flag::ADMIN) {
@@ -214,7 +215,7 @@ impl Cx<'_> {
     /// Records the keys that the client has read, if it has tracking switched on.
     fn remember_keys(&mut self, row: &'static Row, args: Args) {
         let Some(tracks) = &mut self.client.tracking else { return };
-        // If a script has read any key, all keys that it declares are noted.
+        // If a script has read any key, all of the script's declared keys are tracked.
         let reads =
             if is_script(row) { std::mem::take(&mut tracks.script_reads) } else { row.has(flag::READ) };
         if reads && self.client.context == Context::Script {
@@ -254,7 +255,7 @@ fn is_script(row: &'static Row) -> bool {
     row.has(flag::MOVABLE_KEYS) && catalog::of(row).group == "scripting"
 }
 
-/// Writes bytes in quotes, with escapes for those that can't be printed.
+/// Writes bytes in quotes, and escapes unprintable bytes.
 fn quote(bytes: &[u8], out: &mut String) {
     out.push('"');
     for byte in bytes {

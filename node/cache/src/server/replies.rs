@@ -1,8 +1,8 @@
 //! Decides when answers are sent, and how connections end.
 //!
-//! An answer is sent once everything that it shows is committed. In `async` databases it is sent at once. The
-//! answers to one client keep their order, so each also waits for the earlier answers.
-//! Invariant: a command that may have taken effect is never answered with an error. Its connection is closed
+//! An answer is sent once all changes visible in it are committed. For `async` databases, answers are sent
+//! immediately. Each client gets its answers in order, so an answer also waits for earlier answers.
+//! Invariant: a command that may have taken effect is never answered with an error. The connection is closed
 //! instead.
 
 use super::Server;
@@ -34,7 +34,7 @@ pub enum Then {
     Busy,
     /// All of the client's commands are answered, so further commands may be passed to the server.
     Idle,
-    /// A command waits for something that may never happen, such as an element of a list.
+    /// A command waits for an event that may never happen, such as a push to a list.
     Blocked,
     /// No further command runs before the client has read these bytes ([`Server::drained`]).
     Drain,
@@ -79,7 +79,7 @@ impl Server {
         }
     }
 
-    /// Releases a client's answers, or records the wave that they must wait for.
+    /// Releases a client's answers, or records which wave of changes must be committed first.
     pub(crate) fn hand_out(&mut self, cache: &mut Cache, id: u64) {
         let Some(client) = self.clients.get_mut(&id) else { return };
         if client.out.is_too_large() {
@@ -102,7 +102,7 @@ impl Server {
             () => Then::Busy,
         };
         if then == Then::Idle {
-            // The connection can use its buffer again only if nothing else refers to it.
+            // Drop this reference to the input buffer, so that the connection can reuse the buffer.
             client.input = Default::default();
         }
         let bytes = std::mem::take(&mut client.out.bytes);
@@ -121,14 +121,15 @@ impl Server {
         let News { messages, undone, losses } = cache.take_news();
         self.stats.lost += losses.iter().filter(|loss| loss.is_certain).map(|loss| loss.writes).sum::<u64>();
         if undone && !zoo::on(Bug::UndoneShown) {
-            // This includes clients that have only read the undone changes.
+            // Clients are disconnected even if they have only read the undone changes.
             self.close_all(cache, |client| client.door == Door::Primary || client.depends_on > 0);
         }
         self.local_messages.extend(messages);
         losses
     }
 
-    /// Hands out the answers whose wave is committed, delivers committed messages, and returns everything for the clients.
+    /// Releases the answers whose changes are committed, and delivers committed messages. Returns all output to
+    /// send to the clients.
     pub fn release(&mut self, cache: &mut Cache) -> Vec<Sent> {
         while let Some((wave, id)) = self.held.first().copied().filter(|(wave, _)| *wave <= cache.settled()) {
             self.held.remove(&(wave, id));
@@ -143,13 +144,14 @@ impl Server {
         std::mem::take(&mut self.sent)
     }
 
-    /// True if an answer waits for the wave that is being gathered.
+    /// True if an answer waits for `wave`, the group of changes that is still being collected.
     pub fn waits_for(&self, wave: u64) -> bool {
         self.held.last().is_some_and(|(last, _)| *last >= wave)
     }
 
-    /// Refuses the commands that arrived before `before` at the primary's port, because this node is not the primary. The
-    /// clients are disconnected, so that they look for the primary again.
+    /// Refuses waiting commands on the primary's port, because this node is not the primary. Only commands that
+    /// arrived earlier than `before` are refused. Their clients are disconnected, so that they look for the
+    /// primary again.
     pub fn refuse(&mut self, cache: &mut Cache, before: Mono) {
         let clients = &self.clients;
         let late = |id: &u64| clients.get(id).is_none_or(|client| client.last <= before);
@@ -183,7 +185,8 @@ impl Server {
     }
 
     fn close_all(&mut self, cache: &mut Cache, which: impl Fn(&Client) -> bool) {
-        // If an earlier answer is still unsent, the client would mistake the error for that answer.
+        // A blocked client gets an error only if it has no unsent answers. Otherwise it would mistake the error for
+        // the answer to an earlier command.
         let is_told = |client: &Client| client.blocked.is_some() && client.out.bytes.is_empty();
         let chosen = self.clients.values().filter(|client| which(client));
         for (id, is_told) in chosen.map(|client| (client.id, is_told(client))).collect::<Vec<_>>() {

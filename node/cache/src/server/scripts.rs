@@ -1,11 +1,11 @@
 //! Runs scripts and functions as commands.
 //!
-//! A script is atomic: no other command runs until it ends, and its wave of changes stays open. If the script
-//! fails, its changes are undone. A long script resumes at the next call of [`Server::run`], so other work of
-//! the node is not delayed. After `busy-reply-threshold`, other clients get a `BUSY` error and may stop the
-//! script with `SCRIPT KILL`.
-//! A replica applies no wave before that threshold. After the threshold, the next wave aborts the script and
-//! closes its connection.
+//! A script is atomic: no other command runs until it ends, and all its changes go into one wave (a group of
+//! changes that is committed together). If the script fails, its changes are undone. A long script resumes at
+//! the next call of [`Server::run`], so other work of the node is not delayed. After `busy-reply-threshold`,
+//! other clients get a `BUSY` error and may stop the script with `SCRIPT KILL`.
+//! On a replica, committed waves wait for a running script until that threshold. After the threshold, the
+//! next wave aborts the script and closes the client's connection.
 
 use super::{Role, Server};
 use crate::args::{Args, Pipeline};
@@ -31,11 +31,11 @@ const FULL_SPEED: Duration = Duration::from_millis(20);
 const SHARES: u32 = 6;
 /// Maximum number of pauses while a library loads. This equals 5 million instructions.
 const LOAD_PAUSES_MAX: u32 = 500;
-/// Bytes of changes that one script may make.
+/// Maximum total size of one script's changes, in bytes.
 const CHANGES_BYTES_MAX: usize = 256 << 20;
 /// Number of scripts that are kept compiled.
 const COMPILED_MAX: usize = 10_000;
-/// Lines of `redis.log` that are kept for the host.
+/// Maximum number of `redis.log` lines that are buffered for the host.
 const LOG_LINES_MAX: usize = 1000;
 
 /// Name prefix of the settings that store scripts. The SHA1 sum follows.
@@ -73,7 +73,7 @@ struct Compiled {
 /// The flags that a script or function declares.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Declared {
-    /// True if nothing was declared. Each command is then checked when it is called.
+    /// True if the script has no declaration. Each of its commands is then checked at the time of the call.
     pub is_any: bool,
     pub no_writes: bool,
     pub allow_oom: bool,
@@ -90,7 +90,7 @@ impl Declared {
     }
 }
 
-/// A script that runs.
+/// A running script.
 #[derive(Debug)]
 pub(super) struct Running {
     name: String,
@@ -104,7 +104,7 @@ pub(super) struct Running {
     /// Savepoint for rolling back the keys if the script fails; `None` on a replica.
     mark: Option<Mark>,
     wrote: [u64; 2],
-    /// Database and context of the client before the script.
+    /// `db` and `context` save the client's database and context from before the script started.
     db: usize,
     context: Context,
     since: Mono,
@@ -122,15 +122,15 @@ pub(super) struct Waiting {
     generation: u64,
     now: u64,
     wrote: [u64; 2],
-    /// The answers that the enclosing transaction has produced so far, and its remaining commands.
+    /// State of the enclosing transaction: `before` holds its answers so far, and `rest` its remaining commands.
     pub(super) before: Vec<u8>,
     pub(super) rest: VecDeque<Pipeline>,
-    /// Commands that contain the script, the innermost first. They are measured when the script has ended.
+    /// The commands that enclose the script, innermost first. Their durations are recorded when the script ends.
     measures: Vec<(&'static Row, Pipeline, Mono)>,
 }
 
 impl Waiting {
-    /// Notes a command that contains the script, so that it is measured when the script has ended.
+    /// Remembers a command that encloses the script, so that its duration is recorded when the script ends.
     pub fn measure_later(&mut self, row: &'static Row, args: Args, begin: Mono) {
         self.measures.push((row, args.to_pipeline(), begin));
     }
@@ -253,7 +253,7 @@ pub(super) fn declaration(code: &[u8]) -> Result<(Declared, usize), Fail> {
     Ok((Declared::new(flags), end))
 }
 
-/// The words of a line. They may have quotes, as in a command that a person types.
+/// Splits a line into words. Words may be quoted, as in an inline command.
 pub(super) fn words(line: &[u8]) -> Option<Vec<String>> {
     let mut pipeline = Pipeline::of_lines(line)?;
     Some(pipeline.take_next()?.iter().map(|word| String::from_utf8_lossy(word).into_owned()).collect())
@@ -318,7 +318,8 @@ impl Server {
         let id = waiting.client;
         let mut client = gone.or_else(|| self.clients.remove(&id)).expect("it is kept until the script ends");
         if waiting.generation != cache.generation() {
-            // This node has lost its role and undone the changes, or the log has changed what was read.
+            // The keys have changed during the suspension: either this node lost its role and undid the changes, or it
+            // applied changes from the log.
             if waiting.script.is_some() {
                 self.scripts.machine.as_mut().expect("it runs the script").get_mut().stop();
             }
@@ -506,7 +507,7 @@ impl Cx<'_> {
         }
     }
 
-    /// Suspends the running script or transaction until a later round. Its wave stays open meanwhile.
+    /// Suspends the running script or transaction until a later round. Its wave of changes stays open meanwhile.
     pub(super) fn suspend(&mut self, script: Option<(Running, Pipeline)>) {
         self.cache.hold_wave(true);
         self.server.scripts.waiting = Some(Box::new(Waiting {
@@ -536,7 +537,7 @@ impl Cx<'_> {
 
     fn admit_from_script(&mut self, script: &Running, args: Args) -> Result<&'static Row, Fail> {
         let row = table::find(args).map_err(|_| {
-            // A command with subcommands is also known by its name alone.
+            // A command called without its required subcommand still counts as a known command.
             match table::named(args.take(2)).or_else(|| table::get(&args[0]).filter(|_| args.len() == 1)) {
                 Some(_) => Fail::new("ERR Wrong number of args calling Redis command from script"),
                 None => Fail::new("ERR Unknown Redis command called from script"),

@@ -57,7 +57,7 @@ impl Server {
     /// Runs the commands of a transaction. Nothing else runs between them.
     pub(crate) fn exec(cx: &mut Cx, out: &mut Reply) -> Done {
         let Some(queued) = cx.client.queued.take() else { return Err(Fail::new("ERR EXEC without MULTI")) };
-        // A watched key that has expired counts as changed. It is removed when it is looked at.
+        // A watched key that has expired counts as changed. Looking up each key removes it if it has expired.
         for (db, key) in cx.client.watched.clone() {
             cx.entry_in(db, &key);
         }

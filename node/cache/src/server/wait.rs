@@ -16,7 +16,7 @@ type Key = (usize, Blob);
 pub(crate) struct Waiting {
     /// Blocked clients, by key and by what they wait for. The client that has waited longest comes first.
     blocked: BTreeMap<(Key, Need), BTreeSet<(u64, u64)>>,
-    /// Blocked clients by the time at which they give up.
+    /// Blocked clients, ordered by their deadlines.
     until: BTreeSet<(Mono, u64)>,
     /// Clients blocked in `WAIT`, each with the number of followers that it needs.
     for_followers: BTreeMap<u64, i64>,
@@ -134,8 +134,8 @@ impl Server {
         }
     }
 
-    /// Retries, in order, the commands that wait for the same key with the same `Need`. If one command gets
-    /// nothing, the later commands would get nothing either.
+    /// Retries, in order, the commands that wait for the same key with the same `Need`. If one command stays
+    /// blocked, the later commands would stay blocked too.
     fn serve(&mut self, cache: &mut Cache, now: u64, wanted: (Key, Need)) {
         let ((db, key), need) = &wanted;
         let may_be_met = |cache: &Cache| match need {
@@ -229,7 +229,7 @@ impl Server {
         true
     }
 
-    /// When the next blocked client gives up, a sleep ends, or a script may go on.
+    /// The next time at which a blocked client times out, a sleep ends, or a script may resume.
     pub fn next_time_out(&self) -> Option<Mono> {
         self.asleep.or(self.scripts.due()).or_else(|| self.waiting.until.first().map(|(until, _)| *until))
     }

@@ -17,7 +17,7 @@ pub enum StreamChange {
     },
     /// Removes the given number of entries, oldest first.
     Trim(usize),
-    /// Puts the oldest entries back.
+    /// Undoes a trim by putting the removed entries back.
     Untrim(Entries),
     Info(Info),
     /// Creates or replaces a group; `None` destroys it.
@@ -44,7 +44,8 @@ impl StreamChange {
         }
     }
 
-    /// True if the change concerns clients that wait for the key or watch it. Progress of a group does not.
+    /// True if blocked or watching clients must be notified of the change. False for the progress of a consumer
+    /// group.
     pub(crate) fn is_noticed(&self) -> bool {
         match self {
             StreamChange::Entry { .. } | StreamChange::Trim(_) | StreamChange::Untrim(_) => true,
@@ -53,8 +54,8 @@ impl StreamChange {
         }
     }
 
-    /// Applies the change and returns its inverse. A group that it modifies must exist; the command has checked
-    /// that.
+    /// Applies the change and returns its inverse. If the change modifies a group, the caller must have checked
+    /// that the group exists.
     pub(crate) fn apply(self, stream: &mut Stream) -> StreamChange {
         match self {
             StreamChange::Entry { id, parts, begins, info } => {

@@ -16,7 +16,7 @@ use std::ops::Range;
 const NODE: NodeMax = NodeMax { entries: 100, bytes: 4096 };
 const PACKED: &str = "entries are packed by this module";
 
-/// Names and values of the fields of an entry, alternating, in one piece of memory.
+/// The fields of an entry, stored in one buffer as alternating names and values.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Parts(Vec<u8>);
 
@@ -108,7 +108,7 @@ pub struct Entries {
 struct Node {
     /// Field names of the node's first entry.
     names: Vec<Blob>,
-    /// The entries one after the other, each with its length before it.
+    /// The encoded entries, each prefixed with its length.
     bytes: Vec<u8>,
     len: usize,
     /// Upper bound for the ids of the node's entries.
@@ -214,7 +214,7 @@ impl Entries {
         self.nodes.values().map(|node| node.size).sum()
     }
 
-    /// The entries from one id to another one. Both ends are included.
+    /// The entries with ids in `from..=to`.
     pub fn range(&self, from: Id, to: Id) -> impl DoubleEndedIterator<Item = Entry<'_>> + Clone {
         let first = self.nodes.range(..=from).next_back().map_or(from, |(start, _)| *start);
         self.nodes.range(first..=to.max(first)).flat_map(move |(start, node)| {
@@ -247,7 +247,8 @@ impl Entries {
         })
     }
 
-    /// Adds an entry with a new id. `begins`: the entry begins a new node; its id must be the largest.
+    /// Adds an entry with a new id. If `begins` is true, the entry starts a new node, and `id` must be the
+    /// largest id in the stream.
     pub fn insert(&mut self, id: Id, parts: &Parts, begins: bool) {
         match self.nodes.range_mut(..=id).next_back() {
             Some((start, node)) if !begins => node.insert(*start, id, parts),
@@ -334,7 +335,7 @@ impl Entries {
         }
     }
 
-    /// The encoded form doesn't show which entries share a node.
+    /// Encodes the entries. Their grouping into nodes is not encoded.
     pub(super) fn encode(&self, w: &mut Writer) {
         w.varint(self.len as u64);
         for entry in self.iter() {

@@ -36,7 +36,7 @@ pub struct Consumer {
     pub pending: BTreeSet<Id>,
 }
 
-/// A change of a group. It sets one thing to a value.
+/// A change of a consumer group. Each variant sets one part of the group's state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum GroupChange {
     /// Sets `last` and `read`.
@@ -48,7 +48,8 @@ pub enum GroupChange {
     Pending { id: Id, pending: Option<Pending> },
 }
 
-/// Approximate memory use of a group, a consumer and a pending entry, in bytes.
+/// `GROUP_BYTES`, `CONSUMER_BYTES` and `PENDING_BYTES` are the approximate memory use of a group, a consumer
+/// and a pending entry.
 const GROUP_BYTES: usize = 200;
 const CONSUMER_BYTES: usize = 100;
 const PENDING_BYTES: usize = 100;
@@ -184,8 +185,8 @@ impl GroupChange {
         }
     }
 
-    /// Encodes a list of changes. Entries delivered together differ only in their ids, so the rest is not
-    /// repeated.
+    /// Encodes a list of changes. Entries delivered together differ only in their ids, so their other fields are
+    /// written only once.
     pub(super) fn encode_all(changes: &[GroupChange], w: &mut Writer) {
         w.varint(changes.len() as u64);
         let mut before: Option<&Pending> = None;

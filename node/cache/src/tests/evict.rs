@@ -1,4 +1,4 @@
-//! Eviction finds nearly the right keys, although it only looks at samples.
+//! Tests that eviction chooses nearly the ideal keys, although it only looks at samples.
 
 use super::Pair;
 use crate::Pipeline;

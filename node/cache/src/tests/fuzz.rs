@@ -37,7 +37,8 @@ fn mutate(words: &mut Words, script: &[Words], draws: &mut Draws) {
     }
 }
 
-/// Runs one mutation of a script. The changes of its last commands are undone. `last` is the command that is running.
+/// Runs a randomly mutated script, and undoes the changes of its final commands. `last` is set to the text of
+/// each command before that command runs.
 fn run(script: &[Words], draws: &mut Draws, last: &mut String) {
     let (mut pair, mut client) = (Pair::new(), 1);
     // Without this limit, valid string offsets would create values of hundreds of megabytes.

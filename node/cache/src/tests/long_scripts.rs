@@ -14,7 +14,8 @@ fn eval(script: &str) -> Pipeline {
 }
 
 impl Pair {
-    /// Lets the primary work a little, and proposes what is ready. Returns the number of operations for the log.
+    /// Runs the primary within `budget`, and proposes the changes that are ready. Returns the number of
+    /// operations for the log.
     pub(super) fn work(&mut self, budget: u32) -> usize {
         let now = self.now();
         self.server.run(&mut self.primary, now, Role::Primary, &mut { budget });
@@ -139,7 +140,7 @@ proptest! {
     }
 }
 
-/// All keys with their values and times.
+/// All keys with their values and expiry times.
 fn keys(pair: &Pair) -> Vec<String> {
     let dbs = (0..4).map(|db| (db, pair.primary.keyspace().db(db)));
     let mut keys: Vec<_> = dbs

@@ -67,13 +67,13 @@ impl Pair {
         }
     }
 
-    /// Returns the answers that may leave now.
+    /// Returns the answers that may be sent now.
     pub fn release(&mut self) -> Vec<Sent> {
         self.server.catch_up(&mut self.primary);
         self.server.release(&mut self.primary)
     }
 
-    /// Every exported row of the committed state, in pieces of this size.
+    /// Exports the committed state in chunks of `bytes_max` bytes, and returns all rows.
     pub fn rows(cache: &mut Cache, at: u64, bytes_max: usize) -> BTreeMap<Bytes, Vec<u8>> {
         cache.pin(Seqno(at));
         let (mut rows, mut cursor, mut whole) = (BTreeMap::new(), Vec::new(), Vec::new());
@@ -81,7 +81,7 @@ impl Pair {
             let chunk = cache.export(Seqno(at), Seqno::ZERO, &cursor, bytes_max, &mut 50);
             for (key, value) in chunk.rows {
                 let value = value.expect("nothing is removed");
-                // Settings are never divided.
+                // A setting is never split into several rows.
                 let is_setting = key[0] == Room::Cache.tag(2);
                 whole.extend_from_slice(if is_setting { &value } else { &value[1..] });
                 if is_setting || value[0] == 0 {

@@ -1,4 +1,4 @@
-//! A client that reads the copy of a node which is not the primary.
+//! Tests of a client that reads from a replica.
 
 use super::Pair;
 use crate::{Door, Facts, Peer, Pipeline, Role, Server};
@@ -26,7 +26,7 @@ fn ask(pair: &mut Pair, server: &mut Server, command: &str) -> String {
     go_on(pair, server)
 }
 
-/// Lets the server run, and returns what the client gets without having sent anything.
+/// Runs the server without sending a new command, and returns the output for the client.
 fn go_on(pair: &mut Pair, server: &mut Server) -> String {
     let now = pair.now();
     server.catch_up(&mut pair.replica);
@@ -63,7 +63,7 @@ fn it_waits_for_what_the_log_brings() {
     pair.send(1, words("XADD s 2 a 2"));
     let entry = "*2\r\n$3\r\n2-0\r\n*2\r\n$1\r\na\r\n$1\r\n2\r\n";
     assert_eq!(go_on(&mut pair, &mut server), format!("*1\r\n*2\r\n$1\r\ns\r\n*1\r\n{entry}"));
-    // A time-out ends although the log does not change.
+    // A blocked read times out even if the log does not change.
     assert_eq!(ask(&mut pair, &mut server, "XREAD BLOCK 100 STREAMS s $"), "");
     pair.now_ms += 99;
     assert_eq!(go_on(&mut pair, &mut server), "");

@@ -8,7 +8,7 @@ use super::pair::Pair;
 use super::undo::words;
 use std::fmt::Write;
 
-/// One answer in the form of `redis-cli --no-raw`; returns the rest of the bytes.
+/// Formats one answer as `redis-cli --no-raw` does, and returns the remaining bytes.
 fn show<'a>(bytes: &'a [u8], indent: usize, out: &mut String) -> &'a [u8] {
     let end = bytes.windows(2).position(|pair| pair == b"\r\n").expect("an answer has a line end");
     let (line, rest) =

@@ -7,7 +7,7 @@ use plait_base::Seqno;
 use plait_base::room::{Checkpointed, Replicated};
 use proptest::prelude::*;
 
-/// A command about a few keys of three databases.
+/// Generates a random command that uses a few keys in three databases.
 pub(super) fn command() -> impl Strategy<Value = String> {
     (0..10, 0..4, 0..4, 0..3, 0..100).prop_map(|(kind, a, b, db, n)| match kind {
         0 => format!("SET {a} {n}"),
@@ -46,7 +46,7 @@ proptest! {
             pair.server.receive(now.mono, 1, words(command));
             pair.server.run(&mut pair.primary, now, Role::Primary, &mut 1000);
         }
-        // Even now an export contains the committed keys, and it continues while the changes are undone.
+        // An export contains only the committed state, both before and after the uncommitted changes are undone.
         prop_assert_eq!(&Pair::rows(&mut pair.primary, 1001, 50), &expected);
         pair.primary.leads(None);
         prop_assert_eq!(&Pair::rows(&mut pair.primary, 1001, 50), &expected);

@@ -97,7 +97,7 @@ impl Commands {
         let sign = if adds { '+' } else { '-' };
         let mut made = Commands::with(self.began_with_all);
         let mut rules = String::from(if adds { "-@all" } else { "+@all" });
-        // Commands that no category in the rules covers so far.
+        // Commands not yet covered by a category rule.
         let mut left = Commands { first_arguments: BTreeMap::new(), ..self.clone() };
         let mut unused: Vec<usize> = (0..CATEGORIES.len()).collect();
         while let Some(best) = left.best_category(&unused, adds) {
@@ -120,9 +120,9 @@ impl Commands {
         rules
     }
 
-    /// Chooses the category with the fewest wrong commands; on a tie, the one with the most right commands. It
-    /// must have more right than wrong commands. If `adds`, a command is right when this set contains it;
-    /// otherwise, when this set lacks it.
+    /// Chooses the best category for a rule that allows (if `adds`) or forbids all of its commands. A command is
+    /// a match if the rule agrees with this set, and an exception otherwise. The category with the fewest
+    /// exceptions wins; on a tie, the category with the most matches wins. Matches must outnumber exceptions.
     fn best_category(&self, unused: &[usize], adds: bool) -> Option<usize> {
         let count = |at: usize| {
             let members =

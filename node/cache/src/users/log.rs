@@ -25,10 +25,10 @@ pub(crate) struct Entry {
     /// `command`, `key`, `channel` or `auth`.
     pub reason: &'static str,
     pub context: Context,
-    /// Name of what was refused.
+    /// Name of the refused object, such as a command, a key or a channel.
     pub object: Blob,
     pub user: Blob,
-    /// When the event last happened, and which client caused it.
+    /// `at` is when the event last happened, and `client` describes the client that caused it.
     pub at: Mono,
     pub client: String,
 }

@@ -163,7 +163,7 @@ impl Selector {
         }
     }
 
-    /// The rules that rebuild this selector from a new selector.
+    /// Describes this selector as rules. Applying them to a new selector gives an equal selector.
     pub fn describe(&self) -> Vec<u8> {
         let reset: &[u8] = if matches!(self.channels, Channels::All) { b"" } else { b"resetchannels" };
         let parts = [

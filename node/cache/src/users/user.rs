@@ -9,7 +9,7 @@ use std::fmt::Write;
 
 type Password = [u8; 32];
 
-/// Errors about rules, with the texts of Redis.
+/// Error messages for invalid ACL rules, worded as in Redis.
 pub(crate) const UNKNOWN_NAME: &str = "Unknown command or category name in ACL";
 pub(crate) const SYNTAX: &str = "Syntax error";
 const NO_PASSWORD: &str = "The password you are trying to remove from the user does not exist";
@@ -26,8 +26,8 @@ pub(crate) struct User {
     is_on: bool,
     /// True if every password is accepted.
     needs_no_password: bool,
-    /// True if `RESTORE` must check the data from this user; `None` if no rule sets this. This cache always
-    /// checks.
+    /// True if `RESTORE` must validate data from this user; `None` if no rule specifies it. Plait always
+    /// validates the data, regardless of this flag.
     sanitizes: Option<bool>,
     passwords: Vec<Password>,
     /// The user's root selector, followed by the selectors given in parentheses. A single selector must allow the
@@ -178,7 +178,8 @@ impl User {
         self.selectors.split_first().expect("each user has one")
     }
 
-    /// The rules that rebuild this user from a new user, as `ACL LIST` shows them.
+    /// Describes this user as rules, in the format of `ACL LIST`. Applying them to a new user gives an equal
+    /// user.
     pub fn describe(&self) -> Vec<u8> {
         let mut text = self.flags().join(" ").into_bytes();
         for password in self.passwords() {
@@ -204,7 +205,8 @@ fn hex(password: &Password) -> String {
     })
 }
 
-/// The hash in a rule about a password: `>` and `<` are followed by the password itself, `#` and `!` by its hash.
+/// Returns the password hash for a password rule. `>` and `<` are followed by a plain password; `#` and `!`
+/// are followed by a hash.
 fn password(rule: &[u8]) -> Result<Password, &'static str> {
     let (kind, rest) = rule.split_first().expect("the kind of rule was found by it");
     if matches!(kind, b'>' | b'<') {
@@ -221,8 +223,8 @@ fn password(rule: &[u8]) -> Result<Password, &'static str> {
     if rest.len() == 64 { bytes.try_into().map_err(|_| NO_HASH) } else { Err(NO_HASH) }
 }
 
-/// Joins the words of each selector in parentheses into one rule. If a parenthesis is never closed, the error
-/// is the index of the word that opens it.
+/// Joins the words of each parenthesised selector into one rule. For an unclosed `(`, the error is the index
+/// of the word with the `(`.
 pub(crate) fn join_selectors(words: &[&[u8]]) -> Result<Vec<Blob>, usize> {
     let (mut rules, mut open): (Vec<Blob>, Option<(usize, Vec<u8>)>) = (Vec::new(), None);
     for (at, word) in words.iter().enumerate() {

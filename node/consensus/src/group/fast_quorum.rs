@@ -17,7 +17,8 @@ use std::cmp::Reverse;
 /// This value in the `priority` field of an append lets the receiver defer the sync. Raft itself uses that
 /// field only for votes.
 const DEFERRABLE: i64 = -1;
-/// Ticks during which neither follower may defer its syncs: after an election, or after the chosen follower was late.
+/// Number of ticks during which neither follower may defer its syncs. This pause begins after an election, or
+/// when the chosen follower is late.
 const PAUSE_TICKS: u32 = 8;
 /// Maximum number of bytes that a follower defers before it writes them.
 pub(super) const DEFERRED_BYTES_MAX: usize = 256 << 10;
@@ -25,7 +26,8 @@ pub(super) const DEFERRED_BYTES_MAX: usize = 256 << 10;
 /// The leader's choice of which follower to wait for.
 #[derive(Debug)]
 pub(super) struct FastQuorum {
-    /// `None`: the leader waits for whichever follower is faster, and neither may defer its syncs.
+    /// The follower that commits wait for. If `None`, they wait for the faster follower, and neither follower may
+    /// defer its syncs.
     chosen: Option<Slot>,
     /// Ticks until a follower is chosen again.
     pause: u32,
@@ -92,7 +94,7 @@ impl Member {
         }
     }
 
-    /// Follower, at a tick: writes what it has deferred.
+    /// Follower, at a tick: performs the deferred writes.
     pub(super) fn write_deferred(&mut self) {
         if !self.deferred.is_empty() {
             self.persist(Vec::new());

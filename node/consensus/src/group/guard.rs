@@ -18,7 +18,7 @@ use raft::eraftpb::{ConfChange, EntryType, Message as RaftMessage, MessageType, 
 pub(super) const AHEAD_MAX: u64 = 1 << 40;
 /// Largest term or index that is accepted at all, so that adding to it cannot overflow.
 const NUMBER_MAX: u64 = 1 << 62;
-/// Maximum number of members in a snapshot: one for each slot, and their predecessors.
+/// Maximum number of members in a snapshot: the current and the previous member of each of the three slots.
 const MEMBERS_MAX: usize = 6;
 
 type Verdict = Result<(), &'static str>;
@@ -68,7 +68,7 @@ impl Group {
     fn admits_raft(&self, from: Slot, m: &RaftMessage) -> Verdict {
         use MessageType::*;
         let sender = MemberId::from_raft(m.from).is_some_and(|member| member.slot == from);
-        // A node that no longer leads forwards a request for a read index.
+        // A read-index request may name a different sender, because a former leader forwards such requests.
         unless(!sender && m.get_msg_type() != MsgReadIndex, "it speaks for another node")?;
         for term in [m.term, m.log_term, m.commit_term] {
             self.near_term(term)?;
@@ -76,7 +76,7 @@ impl Group {
         for index in [m.index, m.commit, m.reject_hint] {
             self.near_index(index)?;
         }
-        // Only a request for a read index has no term.
+        // Every message has a term, except for read-index requests.
         unless((m.term == 0) != (m.get_msg_type() == MsgReadIndex), "its kind and its term do not fit")?;
         unless(m.request_snapshot != 0, "it asks for a snapshot, as no node does")?;
         let log = &self.raw.raft.raft_log;
@@ -108,7 +108,7 @@ impl Group {
             };
             unless(!whole, "an entry cannot be read")?;
         }
-        // Every leader has the committed entries, and no later entry has a lower term.
+        // Every leader has all committed entries, and terms never decrease along the log.
         let committed = log.committed;
         let committed_term = log.term(committed).unwrap_or(0);
         let contradicts = m.term >= self.raw.raft.term
@@ -136,7 +136,8 @@ impl Group {
     }
 }
 
-/// True if these bytes are a change of members. Raft replaces an invalid change by an empty one, which is accepted too.
+/// True if `data` encodes a membership change. An empty change is accepted too, because Raft uses it to
+/// replace an invalid change.
 fn is_change(data: &[u8]) -> bool {
     let mut change = ConfChange::default();
     protobuf::Message::merge_from_bytes(&mut change, data).is_ok()

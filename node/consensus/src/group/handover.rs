@@ -13,7 +13,7 @@ use crate::event::Event;
 use plait_base::{Index, MemberId, Slot};
 use raft::{Progress, ProgressState, StateRole};
 
-/// Ticks after which a sync counts as slow, and as very slow.
+/// A sync counts as slow after `SLOW_TICKS` ticks, and as very slow after `VERY_SLOW_TICKS` ticks.
 const SLOW_TICKS: u32 = 4;
 const VERY_SLOW_TICKS: u32 = 16;
 
@@ -43,12 +43,14 @@ impl Syncs {
 
 /// True if a follower answers its leader.
 fn answers(progress: &Progress) -> bool {
-    // `recent_active` is false for a moment after each of Raft's quorum checks, so the state counts as well.
+    // `recent_active` is briefly false after each of Raft's quorum checks, so check the replication state as
+    // well.
     progress.recent_active || progress.state == ProgressState::Replicate
 }
 
 impl Member {
-    /// Leader, at a tick: hands over if its disk is slow and another node has more of the log on disk.
+    /// Leader, at a tick: transfers leadership if the local disk is slow and another node has more of the log on
+    /// disk.
     pub(super) fn tick_leadership(&mut self) {
         let group = &mut self.group;
         group.syncs.tick(!group.in_flight.is_empty());
@@ -58,8 +60,8 @@ impl Member {
         }
     }
 
-    /// Leader: asks the follower with the longest log to become leader. That log must extend past `beyond`.
-    /// Returns false if there is no such follower.
+    /// Leader: asks the follower with the longest log to become leader. The follower's last index must be greater
+    /// than `beyond`. Returns false if there is no such follower.
     pub fn hand_over(&mut self, beyond: Index, why: &'static str) -> bool {
         if !self.leads() {
             return false;
@@ -77,8 +79,8 @@ impl Member {
         let others = group.members.voters.iter().filter(|member| member.slot != me);
         let best = others.filter_map(|member| Some((fitness(member)?, *member))).max();
         let Some((_, to)) = best else { return false };
-        // The next leader gets the whole log first. The rooms' own operations would be lost if they stayed in the
-        // queue.
+        // Move all queued operations into the log, which the next leader receives before it takes over. Operations
+        // produced by the rooms are never resent, so they would otherwise be lost.
         self.form_groups(usize::MAX);
         let group = &mut self.group;
         group.raw.transfer_leader(to.raft());

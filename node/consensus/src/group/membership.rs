@@ -1,7 +1,8 @@
-//! Changes of the membership, and snapshots for members that the log alone cannot bring up to date.
+//! Membership changes, and snapshots for members that cannot catch up from the log alone.
 //!
-//! An empty node asks all others to join. The leader first removes the old member of its slot, then adds the next
-//! incarnation as a learner, and makes it a voter when it has caught up. Each step is an entry of the log.
+//! An empty node sends a join request to all other nodes. The leader first removes the old member in that
+//! node's slot. It then adds the node as a learner with a new incarnation, and promotes the learner to voter
+//! once it has caught up. Each step is a log entry.
 
 use super::{Effect, Member, SNAPSHOT_SILENCE_TICKS, hard_state};
 use crate::event::Event;
@@ -39,7 +40,7 @@ impl Member {
         self.propose_change(kind, member, nonce);
     }
 
-    /// Proposes a change unless another one is under way. The caller tries again later.
+    /// Proposes a membership change. Does nothing if another change is in progress; the caller retries later.
     fn propose_change(&mut self, kind: ConfChangeType, member: MemberId, nonce: u64) {
         let group = &mut self.group;
         if group.raw.raft.has_pending_conf() {
@@ -123,7 +124,8 @@ impl Member {
         }
     }
 
-    /// Leader, at a tick: gives up transfers whose receiver is silent, so that Raft offers another snapshot.
+    /// Leader, at a tick: aborts snapshot transfers whose receiver is silent, so that Raft offers another
+    /// snapshot.
     pub(super) fn tick_snapshots(&mut self, now: Now) {
         let silence = self.config.tick * SNAPSHOT_SILENCE_TICKS;
         let group = &mut self.group;
@@ -139,7 +141,8 @@ impl Member {
         lost.into_iter().for_each(|slot| self.snapshot_lost(slot));
     }
 
-    /// A node has asked for a part of the snapshot that it was offered, so the transfer is alive.
+    /// Reports that the node in `slot` has requested a part of the offered snapshot, so the transfer is still
+    /// active.
     pub fn snapshot_fetched(&mut self, now: Now, slot: Slot) {
         self.group.snapshots.insert(slot, now.mono);
     }

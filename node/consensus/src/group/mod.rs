@@ -1,7 +1,7 @@
-//! A member of the group: its state, its inputs and its outputs.
+//! A member of the Raft group: its state, its inputs and its outputs.
 //!
-//! The methods are called through [`Consensus`](crate::Consensus), which describes them. Each file here has one
-//! concern of a member.
+//! The methods are called through [`Consensus`](crate::Consensus) and are documented there. Each file in this
+//! module covers one task of a member.
 
 mod fast_quorum;
 mod guard;
@@ -45,14 +45,15 @@ pub use reads::Reads;
 pub struct Config {
     pub slot: Slot,
     pub cluster: ClusterId,
-    /// The rooms whose operations the log carries, the store first.
+    /// The rooms that are replicated through the log. The SQL store comes first.
     pub rooms: Vec<Room>,
     /// Identifies this process when an empty node asks to join. Must not be 0.
     pub nonce: u64,
-    /// Forced recovery: the other two nodes are lost for ever, and this one goes on alone.
+    /// True for forced recovery: the other two nodes are permanently lost, and this node continues alone.
     pub bootstrap: bool,
     pub tick: Duration,
-    /// Election time-outs of the slots in ticks. They differ, so that no two nodes stand for election at once.
+    /// The election time-out of each slot, in ticks. The values differ, so that no two nodes start an election at
+    /// the same time.
     pub election_ticks: [u32; 3],
     pub heartbeat_ticks: u32,
     pub lengths: Lengths,
@@ -88,8 +89,8 @@ pub enum Effect {
         term: Term,
         group: Vec<Proposal>,
     },
-    /// The deadline of this node's proposal has passed. The outcome is *no* if the proposal was never `sent`, and
-    /// *unknown* otherwise.
+    /// The deadline of this node's proposal has passed. If `sent` is false, the proposal has certainly failed.
+    /// Otherwise its outcome is unknown.
     Unresolved {
         id: ProposalId,
         sent: bool,
@@ -128,7 +129,7 @@ pub enum Effect {
 /// Maximum size of the leader's proposal queue, in bytes. Further proposals are dropped, and the proposing
 /// nodes send them again.
 const QUEUE_BYTES_MAX: usize = 64 << 20;
-/// Maximum size of appends that may share a frame with small reports, in bytes.
+/// Appends up to this size (in bytes) may be sent in the same frame as small progress reports.
 const SHARED_FRAME_BYTES_MAX: usize = 16 << 10;
 /// Ticks of silence after which the receiver of a snapshot counts as lost.
 const SNAPSHOT_SILENCE_TICKS: u32 = 80;
@@ -146,14 +147,15 @@ struct InFlight {
     installed: Option<Index>,
 }
 
-/// The last log record that a `Persist` makes durable, and the last record that other nodes may rely on.
+/// Describes one `Persist`. `sequence` is the last log record that it makes durable. `promised` is the last
+/// record that other nodes may rely on.
 struct Written {
     token: u64,
     sequence: u64,
     promised: u64,
 }
 
-/// Raft's state, and everything that a member keeps in addition.
+/// Raft's state, together with the additional state of a member.
 struct Group {
     member: MemberId,
     epoch: BootEpoch,
@@ -171,12 +173,13 @@ struct Group {
     syncs: Syncs,
     quiet: quiet::Quiet,
     fast_quorum: FastQuorum,
-    /// True if the leader waits for the sync of entries that arrived since the last write. Only a follower uses it.
+    /// Follower only: true if the leader is waiting for this node to sync the entries received since the last
+    /// write.
     sync_awaited: bool,
-    /// Changes of the members that are committed and not applied yet.
+    /// Membership changes that are committed but not yet applied.
     changes: BTreeMap<Index, raft::eraftpb::ConfChange>,
     origin: Origin,
-    /// The first tick at which no leader was known; `None` while a leader is known.
+    /// Time of the first tick without a known leader; `None` while a leader is known.
     leaderless_since: Option<Mono>,
     queue: Queue,
     /// Every room has applied the log up to this index.
@@ -186,7 +189,7 @@ struct Group {
     witnesses: Witnesses,
     /// Last record of this node's log that is on disk.
     confirmed: u64,
-    /// The last record that other nodes may rely on, in the log as it was found at startup.
+    /// The last log record found at startup that other nodes may rely on.
     found: u64,
     /// The startup check that asks the other nodes about this node's log. Until it ends, the node takes no part
     /// in the group.
@@ -194,7 +197,8 @@ struct Group {
     marks: witness::Marks,
     /// What is known of the other members' logs, by slot.
     peers: [PeerLog; 3],
-    /// Entries below this index are in two checkpoints. They are cut once no other member needs them.
+    /// Two checkpoints cover the entries below this index. The entries are removed once no other member needs
+    /// them.
     needless_below: Index,
     /// Entries that are being read back from disk, by the token of the read.
     reading: BTreeMap<u64, crate::log::Range>,
@@ -212,8 +216,9 @@ struct RoomState {
     room: Room,
     /// This room has applied the log up to this index, on this node.
     applied: Index,
-    /// The last applied entry that concerned this room, and the hash chain at that entry. Both are reported to
-    /// the other nodes at once. Later entries are reported with the next lease request.
+    /// `concerned` is the last applied entry that affected this room, and `chain` is the hash chain at that
+    /// entry. Both are reported to the other nodes at once. Later entries are reported with the next lease
+    /// request.
     concerned: Index,
     chain: u64,
     told: Index,
@@ -228,7 +233,8 @@ struct RoomState {
     waited: bool,
     /// The leader's table of leases; `None` on the other nodes.
     grants: Option<Grants>,
-    /// Lease requests that wait for the current heartbeat round, and requests that wait for the next round.
+    /// The lease requests in `in_round` wait for the current heartbeat round. The requests in `next_round` wait
+    /// for the next round.
     in_round: Vec<(Slot, crate::lease::Ask)>,
     next_round: Vec<(Slot, crate::lease::Ask)>,
     round: Option<u64>,
@@ -258,8 +264,8 @@ pub(crate) struct Member {
 }
 
 impl Member {
-    /// True once this boot is recorded on disk and the other nodes know of no record that this node's log lacks.
-    /// Until then the node takes no part in the group.
+    /// True once this boot is recorded on disk and the other nodes have found no record missing from this node's
+    /// log. Until then the node takes no part in the group.
     fn started(&self) -> bool {
         self.group.inquiry.is_none() && self.durable >= self.started_at
     }
@@ -349,7 +355,7 @@ impl Member {
         if now.mono < self.next_tick {
             return;
         }
-        // A late tick counts as one tick, however late it is.
+        // Missed ticks are skipped: even a very late tick counts only once.
         self.next_tick = now.mono + self.config.tick;
         if !self.started() {
             return self.tick_inquiry();
@@ -457,8 +463,8 @@ impl Member {
 
     pub fn flush(&mut self, now: Now, out: &mut Vec<Effect>) {
         if self.awaits_witnesses() {
-            // Committed entries are applied during the inquiry. They may remove a member whose answer
-            // this node would wait for.
+            // Apply committed entries even during the startup check. An entry may remove a member, and then this node
+            // need not wait for that member's answer.
             self.do_ready(now);
         } else if self.started() {
             self.hand_proposals(now);

@@ -25,8 +25,8 @@ pub(super) struct PeerLog {
 }
 
 impl Member {
-    /// The entries below `below` are in two checkpoints of this node. They are cut at a later tick, when no other
-    /// member needs them any more.
+    /// Reports that two checkpoints of this node cover all entries before the index `below`. A later tick removes
+    /// these entries from the log, once no other member needs them.
     pub fn cut(&mut self, below: Index) {
         self.group.needless_below = below.min(self.group.applied);
     }
@@ -43,8 +43,8 @@ impl Member {
         }
     }
 
-    /// True if another member lacks an entry below `below`, or will lack one after it has installed
-    /// the offered snapshot.
+    /// True if another member lacks an entry before the index `below`, either now or after installing the offered
+    /// snapshot.
     fn is_needed(&self, now: Mono, below: Index) -> bool {
         let group = &self.group;
         let log = group.raw.store();
@@ -69,7 +69,7 @@ impl Member {
         self.event(Event::LogCut { below });
     }
 
-    /// Asks the disk for entries that Raft wants to send and that are not in memory.
+    /// Starts disk reads for entries that Raft wants to send but are no longer in memory.
     pub(super) fn read_old_entries(&mut self) {
         let bytes_max = self.config.entry_bytes_max as u64;
         let group = &mut self.group;
@@ -87,7 +87,7 @@ impl Member {
         }
     }
 
-    /// Takes the answer to an [`Effect::Read`].
+    /// Handles the result of an [`Effect::Read`].
     pub fn read_done(&mut self, token: u64, found: Result<Bytes, String>) {
         let group = &mut self.group;
         let Some(range) = group.reading.remove(&token) else { return };
@@ -96,7 +96,7 @@ impl Member {
         let log = group.raw.mut_store();
         let is_as_logged = |(index, entry): (u64, &crate::wal::LogEntry)| {
             let index = Index(index);
-            // An entry that was cut meanwhile has no term to compare.
+            // If an entry was removed from the log during the read, its term cannot be checked.
             entry.index == index && log.term_at(index).is_none_or(|term| term == entry.term)
         };
         let entries = entries.and_then(|entries| match (range.first.0..).zip(&entries).all(is_as_logged) {

@@ -90,8 +90,8 @@ fn read_identity(bytes: &[u8]) -> Result<(ClusterId, MemberId, bool), NoIdentity
     }
 }
 
-/// True if the checksum matches after the file's format number is replaced with this build's. In that case
-/// the format number is damaged, and the file is not from another build.
+/// Detects a damaged format number. Returns true if the checksum matches once the file's format number is
+/// replaced with the current format number. Such a file is not from another build.
 fn is_of_format(bytes: &[u8]) -> bool {
     let Some((summed, crc)) = bytes.split_last_chunk::<4>() else { return false };
     let mut summed = summed.to_vec();
@@ -104,7 +104,7 @@ fn is_of_format(bytes: &[u8]) -> bool {
 mod tests;
 
 impl Consensus {
-    /// Opens a node from its disk. The first flush returns what it has to write.
+    /// Opens a node from its disk. The first `flush` returns the disk writes needed at startup.
     pub fn open(config: Config, boot: Boot) -> Result<Consensus, OpenError> {
         let refused = |why: disk::Error| OpenError::Refused(why.to_string());
         let files = boot.disk.list().map_err(refused)?;
@@ -160,7 +160,7 @@ struct Start<'a> {
     epoch: BootEpoch,
     wal: Wal,
     hard: HardState,
-    /// Index and term before the first entry.
+    /// Index and term of the entry just before the start of the log.
     base: (Index, Term),
     entries: &'a [LogEntry],
     locations: &'a [Location],
@@ -183,7 +183,7 @@ impl Member {
         me
     }
 
-    /// An empty node has joined as this member.
+    /// Creates the state of an empty node that has just joined as `member`.
     pub(crate) fn joined(config: Config, now: Mono, member: MemberId) -> Member {
         let ops = identity_ops(config.cluster, member, false);
         let mut me = Member::create(config, now, member, ops);
@@ -191,8 +191,8 @@ impl Member {
         me
     }
 
-    /// Keeps the node out of the group until two writes are on disk, in this order: the log up to `token`, and the note
-    /// in the identity file that this log exists.
+    /// Keeps the node out of the group until two writes are durable. First the log is written up to `token`. Then
+    /// the identity file is updated to record that the log exists.
     fn note_started_after(&mut self, token: u64) {
         self.started_at = u64::MAX;
         self.note_at = Some(token);
@@ -384,11 +384,12 @@ fn raw_node(config: &Config, member: MemberId, applied: Index, log: Log) -> RawN
         max_inflight_msgs: 256,
         check_quorum: true,
         pre_vote: true,
-        // The range has one value, so that nothing depends on raft-rs's random numbers.
+        // The election time-out range contains a single value, so that nothing depends on raft-rs's random numbers.
         min_election_tick: mine,
         max_election_tick: mine + 1,
         read_only_option: ReadOnlyOption::Safe,
-        // raft-rs 0.7.0 adds entries to an empty append without comparing their positions.
+        // Batching is off because raft-rs 0.7.0 adds entries to an empty append message without checking their log
+        // positions.
         batch_append: false,
         max_uncommitted_size: 64 << 20,
         max_committed_size_per_ready: 4 << 20,

@@ -55,7 +55,7 @@ impl Member {
         }
     }
 
-    /// Leader, at a tick: confirms the proposals that it has taken, so that their origins do not send them again.
+    /// Leader, at a tick: sends receipts for accepted proposals, so that the proposing nodes do not resend them.
     pub(super) fn send_receipts(&mut self) {
         let me = self.config.slot;
         let group = &mut self.group;
@@ -67,14 +67,15 @@ impl Member {
         }
     }
 
-    /// Leader: packs queued proposals into entries, until `in_flight_max` groups are on their way to its disk.
+    /// Leader: packs queued proposals into entries, until `in_flight_max` groups of proposals are being written
+    /// to disk.
     pub(super) fn form_groups(&mut self, in_flight_max: usize) {
         if !self.leads() {
             return;
         }
         let group = &mut self.group;
         if group.raw.raft.lead_transferee.is_some() {
-            // Raft refuses proposals during a transfer. The origins send them to the next leader.
+            // Raft refuses proposals during a leadership transfer. The proposing nodes resend them to the next leader.
             return;
         }
         let mut in_flight = group.in_flight.iter().filter(|w| w.last.is_some()).count();
@@ -82,7 +83,8 @@ impl Member {
             let list = group.queue.group(self.config.entry_bytes_max);
             let packed = crate::proposals::pack(&list);
             if group.raw.propose(Vec::new(), packed).is_err() {
-                // Too many bytes are uncommitted. This group is proposed first once there is space again.
+                // Too many bytes are uncommitted. Put the proposals back at the front of the queue until there is space
+                // again.
                 group.queue.put_back(list);
                 break;
             }

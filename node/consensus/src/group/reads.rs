@@ -41,7 +41,7 @@ impl Reads {
     }
 }
 
-/// Ticks after which a round without an answer counts as lost, and the next one begins.
+/// An unanswered read-index round counts as lost after this number of ticks. A new round then begins.
 const PATIENCE_TICKS: u32 = 4;
 
 /// Read-index rounds of this node for one room, numbered from 1.
@@ -66,25 +66,26 @@ enum CaughtUp {
 }
 
 impl Rounds {
-    /// The round that answers a request which arrives now.
+    /// Returns the number of the round that will answer a new request.
     fn next(&mut self) -> u64 {
         self.wanted = true;
         self.begun + 1
     }
 }
 
-/// Length of the context that identifies a round, together with its node and boot epoch. Lease contexts have
-/// 8 bytes.
+/// Size in bytes of a read-index context, which identifies the round, the node and the boot epoch. The
+/// context of a lease round has 8 bytes.
 const CONTEXT_BYTES: usize = 17;
 
 impl Member {
-    /// Requests a read index and returns the round number. The answer is an [`Effect::ReadIndex`] for this room
-    /// with this or a later number. The answer may never come, so the caller needs a deadline.
+    /// Requests a read index for this room and returns the round number. The answer is an [`Effect::ReadIndex`]
+    /// for that round or a later round. The answer may never come, so the caller needs a deadline.
     pub fn ask_read_index(&mut self, room: Room) -> Option<u64> {
         self.started().then(|| self.group.room_mut(room).reads.next())
     }
 
-    /// Without leases: checks that this node follows a leader and that the room has caught up with it once.
+    /// For reads without a lease: checks that a leader is known, and that the room has caught up with the leader
+    /// at least once.
     pub(super) fn follows(&self, room: Room) -> Result<(), &'static str> {
         let state = self.group.room(room);
         match state.reads.caught_up {
@@ -108,7 +109,7 @@ impl Member {
             if self.config.reads != Reads::Lease && matches!(reads.caught_up, CaughtUp::Unasked) {
                 reads.caught_up = CaughtUp::Asked(reads.next());
             }
-            // Raft ignores the request of a leader that has committed nothing in its own term.
+            // Raft ignores a leader's read-index request until the leader has committed an entry in its own term.
             let deaf = raft.state == StateRole::Leader && !raft.commit_to_current_term();
             let under_way = reads.answered < reads.begun;
             let lost = under_way && now.mono >= reads.began_at + patience;
@@ -136,7 +137,8 @@ impl Member {
         let Some(room) = Room::of_key(context).filter(|_| context.len() == CONTEXT_BYTES) else {
             return committed;
         };
-        // In a room with a primary, a replica shows an entry as soon as it has applied it, even before the leader has.
+        // In a room with a primary, a replica's readers see an entry as soon as the replica applies it. This can
+        // happen before the leader applies the entry.
         if room.has_primary() {
             return committed;
         }

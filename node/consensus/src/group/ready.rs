@@ -29,14 +29,15 @@ impl Observed {
     }
 }
 
-/// True for messages that depend only on the term being on disk, and not on later writes.
+/// True for messages that may be sent once the term is on disk, without waiting for later writes.
 fn promises_term_alone(kind: MessageType) -> bool {
     use MessageType::*;
     matches!(kind, MsgHeartbeatResponse | MsgRequestPreVote | MsgRequestPreVoteResponse | MsgReadIndex)
 }
 
 fn lane(message: &eraftpb::Message) -> Lane {
-    // All appends take the same lane: a commit index that overtook its entries would be refused.
+    // All appends use the same lane, so they stay in order. A commit index that arrived before its entries would
+    // be refused.
     match message.get_msg_type() {
         MessageType::MsgAppend | MessageType::MsgSnapshot => Lane::Bulk,
         _ => Lane::Fast,
@@ -52,7 +53,8 @@ impl Member {
             && message.commit > last
             && !witness::covers_up()
         {
-            // A leader sends each follower only a commit index that the follower has confirmed.
+            // A leader never sends a commit index above the follower's acknowledged index. So this node has lost
+            // entries.
             let why = format!(
                 "the leader knows that this node had confirmed entry {}, and its log ends at {last}",
                 message.commit
@@ -129,7 +131,7 @@ impl Member {
         if seen.leader != before.leader || seen.term != before.term {
             let leader = MemberId::from_raft(seen.leader).map(|m| m.slot);
             let group = &mut self.group;
-            // A new leader has no reports yet, so they are sent again.
+            // A new leader does not know this node's applied indexes yet, so report them again.
             group.rooms.iter_mut().for_each(|state| state.told = Index::ZERO);
             self.event(Event::LeaderChanged { term, leader });
         }
@@ -323,7 +325,8 @@ impl Member {
         for state in &mut group.rooms {
             state.applied = index;
             state.stable.heard(slot, index);
-            // The report to the other nodes waits until the state is installed, because it needs the hash chain.
+            // Do not report this index to the other nodes yet. The report needs the hash chain, which is known only
+            // after the state is installed.
             (state.concerned, state.told) = (index, index);
         }
         self.effects.push(Effect::SnapshotInstalled { index });

@@ -63,7 +63,7 @@ fn a_raft_message_survives_its_codec() {
     assert_eq!(carried(slot(1), &envelope), Ok(envelope));
 }
 
-/// Writes for a while with slow disks on these nodes, and returns the leader at the end.
+/// Writes for a while, with slow disks on the nodes in `slow`. Returns the final leader.
 fn leader_after_writing(slow: &[u8]) -> Slot {
     let mut table = Table::running();
     table.slow = slow.iter().map(|n| (slot(*n), Duration::from_millis(150))).collect();

@@ -1,13 +1,13 @@
 //! Before a starting node takes part in the group, it asks the other nodes what they know of its log.
 //!
-//! A node cannot detect that its own directory is an older copy, but the other nodes can. Each message names
-//! the last log record on the sender's disk. So a node that relies on a promise (a vote or an
-//! acknowledgement) remembers the record that stores the promise. If a node starts with a log that ends
-//! before that record, it has forgotten promises. It must not vote, acknowledge or propose as this member
-//! again, and rejoins as its next incarnation.
+//! A node cannot detect that its own directory is an older copy, but the other nodes can. Votes and
+//! acknowledgements are promises, and are stored in log records. Each message names the last record on the
+//! sender's disk, and the receiver remembers that record. If the sender later starts with a log that ends
+//! before that record, it has forgotten promises. It must not vote, acknowledge or propose as the same member
+//! again, so it rejoins as a new incarnation.
 //! Invariant: a node sends no promise before it has asked the other nodes.
-//! Limit: if one node does not answer, a single answer is enough after [`ONE_WITNESS_TICKS`]. So forgotten
-//! promises go unnoticed only if the only node that knew of them is down as well.
+//! Limit: if one node does not answer, a single answer is enough after [`ONE_WITNESS_TICKS`]. So a forgotten
+//! promise can go unnoticed, but only if the one node that knew of it is down.
 //! Source: docs/decisions/0011-witnesses.md.
 
 use super::{Effect, Member};
@@ -17,20 +17,20 @@ use crate::wal::Witnessed;
 use crate::zoo::{self, Bug};
 use plait_base::{BootEpoch, Lane, Slot};
 
-/// Ticks after which the answer of one node is enough.
+/// After this number of ticks, the startup check needs an answer from only one other node.
 const ONE_WITNESS_TICKS: u32 = 12;
-/// Ticks between two marks on a node that writes continuously. A mark is a log record that proves that
-/// earlier records were on disk.
+/// Ticks between two marks while the node writes continuously. A mark is a special log record. It proves that
+/// the earlier records reached the disk.
 const MARK_TICKS_MAX: u32 = 40;
 
-/// The inquiry that is under way.
+/// State of the startup check, which asks the other nodes what they know of this node's log.
 #[derive(Debug)]
 pub(super) struct Inquiry {
     answered: [bool; 3],
     ticks: u32,
 }
 
-/// When the next mark is due.
+/// Tracks when to write the next mark. A mark is a log record proving that earlier records reached the disk.
 #[derive(Debug, Default)]
 pub(super) struct Marks {
     /// Token of the newest write at the last tick.
@@ -38,7 +38,7 @@ pub(super) struct Marks {
     ticks: u32,
 }
 
-/// True if an enabled planted bug would be masked by nodes learning what the others know of their logs.
+/// True if the startup check of the log would hide a planted bug that is enabled.
 pub(super) fn covers_up() -> bool {
     cuts_too_much() || forgets_itself()
 }
@@ -83,7 +83,8 @@ impl Member {
             .for_each(|other| self.enqueue(other, Lane::Fast, Message::WhoAmI { epoch }));
     }
 
-    /// At each tick: ends the inquiry if enough nodes have answered, and asks the others again.
+    /// At each tick: ends the startup check if enough nodes have answered, and repeats the request to nodes that
+    /// have not answered.
     pub(super) fn tick_inquiry(&mut self) {
         let Some(inquiry) = &mut self.group.inquiry else { return };
         inquiry.ticks += 1;
@@ -94,8 +95,8 @@ impl Member {
         self.send_inquiries();
     }
 
-    /// Tells the node `from` what this node knows of its log. Either `from` has asked, or it is taking part
-    /// although its log lacks records.
+    /// Tells the peer `from` what this node knows of the peer's log. Called when the peer asks, or when it takes
+    /// part in the group although its log lacks records.
     pub(super) fn answer_inquiry(&mut self, from: Slot, epoch: BootEpoch) {
         let group = &self.group;
         let mut known = group.witnesses.of(from);
@@ -114,7 +115,7 @@ impl Member {
         }
         let (member, found) = (group.member, group.found);
         let newer = known.epoch.incarnation() > member.incarnation;
-        // A record from the current boot epoch is not a contradiction.
+        // Ignore a record from the current boot epoch, because it does not indicate lost data.
         let same = known.epoch.incarnation() == member.incarnation && known.epoch != epoch;
         if newer || same && (known.record > found || known.epoch > epoch) {
             let what = if newer {
@@ -148,13 +149,13 @@ impl Member {
     fn end_inquiry(&mut self) {
         let group = &mut self.group;
         let inquiry = group.inquiry.take().expect("it asked");
-        // The node knew of no leader during the inquiry, so that time counts towards its election time-out.
+        // The node had no leader during the startup check, so that time counts towards its election time-out.
         group.raw.raft.election_elapsed = inquiry.ticks as usize;
         let by = Slot::ALL.into_iter().filter(|slot| inquiry.answered[slot.at()]).collect();
         self.event(Event::Vouched { by });
     }
 
-    /// The record that this node confirms in its messages.
+    /// The log record that this node reports as durable in its messages.
     pub(super) fn confirmed(&self) -> Witnessed {
         match self.started() {
             true => Witnessed { epoch: self.group.epoch, record: self.group.confirmed },
@@ -162,9 +163,9 @@ impl Member {
         }
     }
 
-    /// Remembers the record that another node confirms. Returns false if the node confirms less than before. Then
-    /// either the message is a delayed one from an earlier boot, or the sender runs on an older copy of its
-    /// directory.
+    /// Remembers the log record that a peer reports as durable. Returns false if the report is behind an earlier
+    /// report. In that case, either the message is from an earlier boot and was delayed, or the peer runs on an
+    /// older copy of its directory.
     pub(super) fn witness(&mut self, from: Slot, confirmed: Witnessed) -> bool {
         if confirmed == Witnessed::default() {
             return true;
@@ -179,7 +180,8 @@ impl Member {
         true
     }
 
-    /// At a tick: writes a mark if nothing was written since the last tick, or if the last mark is old.
+    /// At a tick: writes a mark if nothing was written since the last tick, or if the last mark is old. A mark is
+    /// a log record proving that earlier records reached the disk.
     pub(super) fn tick_mark(&mut self) {
         let newest = self.token;
         let group = &mut self.group;

@@ -17,7 +17,7 @@ const SLOWER: u32 = 4;
 
 #[derive(Debug, Clone)]
 pub struct Lateness {
-    /// Length of a measuring window. The current window and the one before it count.
+    /// Length of a measuring window. Only the current and the previous window are considered.
     span: Duration,
     /// Committed indexes, each with the time when the leader saw the commit.
     commits: VecDeque<(Index, Mono)>,
@@ -25,7 +25,7 @@ pub struct Lateness {
     windows: [Window; 3],
 }
 
-/// The shortest delay from a commit to a follower's report, in the current window and in the one before it.
+/// The shortest delay from a commit to a follower's report, for the current and the previous window.
 #[derive(Debug, Clone, Copy)]
 struct Window {
     since: Mono,

@@ -1,4 +1,4 @@
-//! Tests of the leader's table of leases: which nodes get one.
+//! Tests of the leader's lease table, which decides which nodes get a lease.
 
 use super::*;
 
@@ -98,12 +98,12 @@ fn one_quick_answer_clears_a_follower_and_silence_does_not() {
     grants.report(at(80), slot(1), slot(3), Index(1));
     grants.report(at(92), slot(1), slot(3), Index(2));
     assert!(!grants.is_slow(at(100), slot(1), slot(3), &lengths));
-    // Nothing was committed since, so a follower cannot be late.
+    // No further entry has been committed, so the follower cannot be late.
     assert!(!grants.is_slow(at(200), slot(1), slot(3), &lengths));
     grants.committed(at(210), Index(3));
     grants.report(at(211), slot(1), slot(2), Index(3));
     assert!(grants.is_slow(at(300), slot(1), slot(3), &lengths), "90 ms, and not a word");
-    // A new process of this node is not judged by the delays of the old one.
+    // After a restart, the delays of the node's previous process no longer count.
     grants.keeps_up(at(310), slot(3), BootEpoch(2), Index(2), Index(3), &lengths);
     assert!(!grants.is_slow(at(310), slot(1), slot(3), &lengths));
 }

@@ -61,7 +61,7 @@ pub(super) struct Head {
 /// Why the header of a segment file cannot be used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum NoHead {
-    /// Another build wrote the file, in this format.
+    /// The file was written by a build with a different format; the value is that format's number.
     Format(u16),
     Bad(&'static str),
 }
@@ -102,7 +102,8 @@ impl Head {
             return Err(NoHead::Bad("the head was not written whole"));
         }
         if format != plait_base::FORMAT {
-            // If the checksum matches with this build's format number inserted, only the format number is damaged.
+            // Verify the checksum again with this build's format number. If it now matches, the file has our format and
+            // only the stored number is damaged.
             summed[8..10].copy_from_slice(&plait_base::FORMAT.to_le_bytes());
             let flipped = crc32c::crc32c(&summed) == sum;
             return Err(if flipped {
@@ -138,13 +139,13 @@ pub(super) enum Body<'a> {
     Boot {
         epoch: BootEpoch,
     },
-    /// Proves that the log was on disk up to the `durable` in this record's header. Also stores what is known
-    /// about the other nodes' logs.
+    /// A record that proves that the log was on disk up to the sequence number `durable` in its header. It also
+    /// stores what this node knows about its peers' logs.
     Mark {
         witnesses: &'a Witnesses,
     },
-    /// The log begins after `base`, and recovery needs no record before `from`. If `fresh`, all entries before this
-    /// record are void. `kept` is still valid.
+    /// Sets the start of the log: entries begin after `base`, and recovery needs no record before sequence number
+    /// `from`. If `fresh` is true, all earlier entries are discarded. `kept` is the state that remains valid.
     Base {
         from: u64,
         base: (Index, Term),
@@ -194,7 +195,7 @@ pub(super) struct Place {
     pub(super) open: bool,
 }
 
-/// Bytes of a record with a payload of this length: header, payload and padding.
+/// Total size of a record (header, payload and padding) for the given payload length.
 pub(super) fn bytes(payload: usize) -> u64 {
     (HEADER_BYTES + payload.next_multiple_of(ALIGN)) as u64
 }
@@ -333,7 +334,7 @@ impl Header {
         Ok(Header { sum: r.u32()?, ..header })
     }
 
-    /// Bytes of the whole record.
+    /// Size of the whole record, in bytes.
     pub(super) fn bytes(&self) -> usize {
         bytes(self.length as usize) as usize
     }

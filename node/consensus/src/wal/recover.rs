@@ -22,18 +22,17 @@ pub struct Recovered {
     /// The last epoch that was recorded; `BootEpoch(0)` if none was.
     pub epoch: BootEpoch,
     pub hard: HardState,
-    /// Index and term before the first entry.
+    /// Index and term of the entry just before the log's first entry.
     pub base: (Index, Term),
     /// The membership passed to the last [`Wal::reset`]; empty if the log was never reset.
     pub conf: Bytes,
     pub entries: Vec<LogEntry>,
     /// The location of each entry.
     pub locations: Vec<Location>,
-    /// The end that was cut off, if the last process ended in the middle of a write.
+    /// The torn tail that recovery cut off, if the previous process died in the middle of a write.
     pub cut_tail: Option<TornTail>,
-    /// Operations that must be on disk, and reported through [`Wal::synced`], before anyone relies on the
-    /// recovered log. They rewrite bytes that may exist only in the page cache, and overwrite a torn tail with
-    /// zeros.
+    /// Repair operations. They rewrite bytes that may exist only in the page cache, and overwrite a torn tail
+    /// with zeros. The caller must make them durable and call [`Wal::synced`] before relying on the log.
     pub ops: Vec<Op>,
 }
 
@@ -81,13 +80,13 @@ struct Found {
     content: Content,
 }
 
-/// One segment, read by itself.
+/// The result of reading a single segment.
 struct Scan {
     file: u32,
     bytes: Vec<u8>,
     head: Head,
     records: Vec<Found>,
-    /// Position where the valid records end, and the reason.
+    /// `end` is the offset where the valid records end, and `why` is the reason why they end there.
     end: usize,
     why: &'static str,
 }
@@ -129,10 +128,11 @@ impl Scan {
     }
 }
 
-/// The highest numbers in any record header, whether or not it belongs to the log.
+/// The highest `durable`, `sequence` and `life` seen in any record header, including headers that are not
+/// part of the log.
 #[derive(Default)]
 struct Marks {
-    /// Records up to this one were on disk at some time.
+    /// All records up to this sequence number were once on disk.
     durable: u64,
     sequence: u64,
     life: u32,
@@ -232,17 +232,17 @@ impl Wal {
     }
 }
 
-/// Segments that continue one another, oldest first, up to a complete group.
+/// A chain of consecutive segments, oldest first. It ends with a complete group of records.
 struct Run {
     scans: Vec<Scan>,
     /// Number of records in the last segment that belong to complete groups.
     whole: usize,
-    /// No record before this one is needed.
+    /// Sequence number of the oldest record that is needed.
     from: u64,
 }
 
-/// Removes and returns the newest self-contained run in `scans`. A run is self-contained if one of its
-/// records says that nothing before the run is needed.
+/// Removes and returns the newest self-contained run (chain of consecutive segments) in `scans`. A run is
+/// self-contained if one of its records states that no earlier segment is needed.
 fn newest_run(scans: &mut Vec<Scan>) -> Option<Run> {
     scans.sort_by_key(|scan| (scan.head.first_sequence, scan.head.life, scan.file));
     for start in (0..scans.len()).rev() {
@@ -264,7 +264,7 @@ fn newest_run(scans: &mut Vec<Scan>) -> Option<Run> {
                 .map(|record| (place, record + 1))
         });
         let Some((mut last, mut whole)) = closed else { continue };
-        // The log continues in a segment that begins directly after the last complete group.
+        // If a new segment begins directly after the last complete group, the log continues in that segment.
         if whole == scans[chain[last]].records.len() && last + 1 < chain.len() {
             (last, whole) = (last + 1, 0);
         }
@@ -309,7 +309,7 @@ impl Run {
         self.records().last().expect("a run has a whole group").header.sequence
     }
 
-    /// The end of the last complete group in the last segment.
+    /// Offset in the last segment where the last complete group of records ends.
     fn used(&self) -> usize {
         let records = &self.scans.last().expect("a run has a segment").records[..self.whole];
         records.last().map_or(HEAD_BYTES, |found| found.at + found.header.bytes())
@@ -393,7 +393,7 @@ impl Run {
             sequence,
             link,
             promised,
-            // The boot record of this start follows, and then a mark.
+            // The node will next write its boot record, and then a new mark record.
             marked: 0,
             durable: marks.durable,
             state,

@@ -1,6 +1,6 @@
-//! The state of the log that follows from its records, without the contents of entries.
+//! The log's state as derived from its records, excluding the contents of entries.
 //!
-//! Both writing and recovery use [`State::apply`], so that they cannot differ.
+//! Writing and recovery both use [`State::apply`], so they always compute the same state.
 
 use super::record::Body;
 use super::{HardState, LogEntry, Witnesses};
@@ -8,7 +8,7 @@ use plait_base::{BootEpoch, Bytes, Index, Term};
 
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub(super) struct State {
-    /// Index and term before the first entry.
+    /// Index and term of the entry just before the log's first entry.
     pub(super) base: (Index, Term),
     pub(super) last: Index,
     /// The first index of each term in the log.

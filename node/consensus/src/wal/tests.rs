@@ -1,4 +1,4 @@
-//! Tests of the log on a disk that loses and tears what was not synced.
+//! Tests of the log on a simulated disk where unsynced writes may be lost or torn.
 
 mod crash;
 mod damage;
@@ -128,7 +128,7 @@ fn a_group_is_one_write_in_each_segment_it_touches() {
     assert!(writes.len() >= 3, "twenty entries of 200 bytes take several segments of 2 KiB");
 }
 
-/// The log needs a bounded number of files, however long it is used: segments that are cut are reused or removed.
+/// The number of log files stays bounded over time, because obsolete segments are reused or removed.
 #[test]
 fn a_log_that_is_cut_uses_its_files_again() {
     let mut log = Synced::new();
@@ -143,7 +143,7 @@ fn a_log_that_is_cut_uses_its_files_again() {
             assert_eq!(log.wal.first(), Index(index - 20));
         }
     }
-    // Six appends fit in a segment. At most thirty entries are needed at a time, and there are the spare segments.
+    // A segment holds six appends, and at most thirty entries are needed at a time. Spare segments are extra.
     assert!(log.disk.files() <= 6 + SPARE_SEGMENTS_MAX, "{} files", log.disk.files());
     assert!(created <= 20, "{created} files were made for 330 segments");
     let found = read_back(&log.disk);
@@ -168,8 +168,7 @@ fn after_a_reset_the_log_begins_there() {
     assert_eq!(found.entries, [entry(101, 4, 8)]);
 }
 
-/// If the process was killed, the system's cache was not lost. So the bytes that recovery reads
-/// may not be on disk yet.
+/// The page cache survives when a process is killed, so recovery may read bytes that are not on disk yet.
 #[test]
 fn what_no_record_proves_durable_is_written_again() {
     let mut log = Synced::new();

@@ -1,8 +1,8 @@
-//! Tracks the newest known record of each other node's log.
+//! Tracks the newest known record in each peer's log.
 //!
-//! Each message names the last record on its sender's disk. So a node that relies on a vote or an
-//! acknowledgement knows which record backs it, and remembers the highest such record. If the sender later
-//! starts with a log that ends before that record, its directory is an older copy or its log was truncated.
+//! Each message includes the number of the last record on its sender's disk, which covers any vote or
+//! acknowledgement in the message. The receiver remembers the highest number. If the sender later starts with
+//! a shorter log, its directory is an older copy or its log was truncated.
 
 use plait_base::{BootEpoch, Reader, Slot, Writer, codec};
 use std::fmt;
@@ -12,7 +12,8 @@ use std::fmt;
 pub struct Witnessed {
     /// Newest boot epoch in which the other node took part in the group.
     pub epoch: BootEpoch,
-    /// The last record that the other node confirmed, counted within its incarnation.
+    /// Sequence number of the last record that the peer confirmed. Numbers restart with each new incarnation of
+    /// the peer.
     pub record: u64,
 }
 

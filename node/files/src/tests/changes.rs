@@ -1,5 +1,5 @@
-//! Random changes of a small tree. Their inodes are drawn as numbers, which [`aim`] replaces by inodes that exist, so that most
-//! changes have an effect.
+//! Generates random changes to a small tree. [`aim`] replaces their random inode numbers with existing
+//! inodes, so that most changes have an effect.
 
 use super::driver::data;
 use crate::op::{Allocate, Change, Rename, SetAttr, SetXattr};
@@ -25,7 +25,7 @@ fn at() -> std::ops::Range<u64> {
     0..24
 }
 
-/// Changes of names and contents, which the model knows.
+/// Generates only the changes that the model supports: changes to names and contents.
 pub fn of_names_and_contents() -> impl Strategy<Value = Change> {
     let kind = prop_oneof![3 => Just(Kind::File), 2 => Just(Kind::Directory)];
     let create = (ino(), name(), kind).prop_map(|(parent, name, kind)| Change::Create {
@@ -116,8 +116,8 @@ pub fn of_everything() -> impl Strategy<Value = Change> {
     ]
 }
 
-/// Replaces the random numbers with inodes. Most are of the kind that the change needs; some are of any kind,
-/// or do not exist.
+/// Replaces the random inode numbers in `change`. Usually picks an existing inode of the right kind, but
+/// sometimes an inode of any kind, or one that does not exist.
 pub fn aim(change: &mut Change, tree: &Tree) {
     let all: Vec<(Ino, bool)> =
         tree.tables.inodes.range(..).map(|(ino, inode)| (*ino, inode.is_directory())).collect();

@@ -1,4 +1,5 @@
-//! Budgets, checkpoints and the collection of old versions must not change an answer, nor a row.
+//! Tests that work budgets, checkpoints and garbage collection of old versions affect neither answers nor
+//! rows.
 
 use super::driver::Driver;
 use super::{changes, plant};
@@ -9,7 +10,7 @@ use plait_base::{Bytes, Seqno, SetHash, Slot};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
-/// All queries about the first inodes.
+/// Builds the queries that the tests use to observe the lowest-numbered inodes.
 fn questions() -> Vec<Query> {
     let mut all = vec![Query::Space];
     all.extend(Slot::ALL.map(|slot| Query::Life { slot }));
@@ -74,8 +75,8 @@ proptest! {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
-    /// A reply waits until the newest change that it reflects is stable. So the position returned with an answer
-    /// must not be older than that change.
+    /// The seqno returned with an answer must cover every change visible in that answer, because the node holds
+    /// the reply only until that seqno is stable.
     #[test]
     fn an_answer_names_the_newest_change_that_it_shows(
         changes in proptest::collection::vec((changes::of_everything(), any::<bool>()), 1..60),
@@ -118,7 +119,7 @@ struct Run {
 #[derive(Debug, Clone)]
 enum Step {
     Change(Change, bool),
-    /// Exports a part of the checkpoint under way, or begins one.
+    /// Exports the next part of the current checkpoint, or starts a new checkpoint.
     Export {
         bytes_max: usize,
         budget: u32,
@@ -140,7 +141,7 @@ struct Node {
     driver: Driver,
     /// The operations, and whether each was the last one of its entry.
     log: Vec<(Op, bool)>,
-    /// Finished checkpoints. A new checkpoint builds on the older of the last two, as on disk.
+    /// Finished checkpoints. As on a real disk, each new checkpoint is based on the second newest.
     written: Vec<(Seqno, Rows)>,
     run: Option<Run>,
 }
@@ -203,7 +204,7 @@ impl Node {
         assert_eq!(other.tree.chain(), self.driver.tree.chain());
         assert_eq!(seen(&other.tree), seen(&self.driver.tree));
         self.written.push((run.at, run.rows));
-        // The next checkpoint builds on the older of the last two.
+        // The next checkpoint is based on the second newest checkpoint.
         if let Some((older, _)) = self.written.iter().rev().nth(1) {
             self.driver.tree.forget_removed(*older);
         }

@@ -1,6 +1,6 @@
-//! The tree compared with a simple model: inodes with their whole content, and names.
+//! Compares the tree with a simple model that stores only names and inodes with their whole content.
 //!
-//! The model has no extents, no versions and no budget. Its errors are written from the manual pages of Linux.
+//! The model has no extents, versions or work budget. Its errors follow the Linux manual pages.
 
 use super::driver::Driver;
 use super::{changes, plant};
@@ -255,7 +255,7 @@ impl Model {
         }
     }
 
-    /// Compares everything that can be asked for.
+    /// Compares the model with the tree on everything that can be queried.
     fn compare(&self, driver: &Driver) {
         for (ino, content) in &self.inodes {
             assert_eq!(driver.ask(Query::Attr { ino: *ino }).map(reply), self.inode(*ino));

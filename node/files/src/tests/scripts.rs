@@ -77,7 +77,7 @@ fn lock(words: &mut Words) -> Lock {
     }
 }
 
-/// `u::rwx,u:7:r--,g::r-x,m::r-x,o::---`, as `getfacl` writes it.
+/// Encodes an ACL given in the text format of `getfacl`, such as `u::rwx,u:7:r--,g::r-x,m::r-x,o::---`.
 fn acl(text: &str) -> Bytes {
     let mut value = 2_u32.to_le_bytes().to_vec();
     for entry in text.split(',').filter(|entry| !entry.is_empty()) {
@@ -310,7 +310,7 @@ fn show(answer: &Asked, times: bool) -> String {
         Ok(Answer::Attr(found)) => attr(found, times),
         Ok(Answer::Target(target)) => text(target),
         Ok(Answer::List(entries, _)) => {
-            // The entries come in hash order, which means nothing to a reader.
+            // The entries arrive in hash order, so sort them for readability.
             let mut names: Vec<String> = entries.iter().map(|entry| text(&entry.name)).collect();
             names.sort();
             names.join(" ")

@@ -55,7 +55,7 @@ fn show<T: Setting>(key: &str, value: &T) -> String {
 
 macro_rules! knobs {
     ($($key:literal $($place:ident).+ $([$at:literal])? : $about:literal;)*) => {
-        /// All keys in the order in which they are shown, except users: `sql.users.NAME = "password"`.
+        /// All configuration keys in display order, except the per-user keys (`sql.users.NAME = "password"`).
         pub static KNOBS: std::sync::LazyLock<Vec<Knob>> = std::sync::LazyLock::new(|| {
             let knobs = vec![$(Knob {
                 key: $key,

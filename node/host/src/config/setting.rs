@@ -1,4 +1,4 @@
-//! Each kind of value with its text form: `25ms`, `10s`, `4096`, `64MiB`, `true`, `10,13,16`.
+//! Parses and formats configuration values such as `25ms`, `10s`, `4096`, `64MiB`, `true` and `10,13,16`.
 
 use plait_base::{ClusterId, Slot};
 use plait_replica::Reads;
@@ -10,7 +10,7 @@ pub trait Setting: Sized {
     /// Description of this kind of value, for error messages.
     const KIND: &'static str;
     fn show(&self) -> String;
-    /// `None` if the text is not of this kind.
+    /// Parses a value. Returns `None` if the text is not valid for this type.
     fn read(text: &str) -> Option<Self>;
 }
 

@@ -1,4 +1,4 @@
-//! Tests of what a configuration file may contain, and of the errors for a wrong one.
+//! Tests of valid configuration files, and of the errors for invalid files.
 
 use super::*;
 use plait_sql::Settings;

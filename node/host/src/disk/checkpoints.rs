@@ -1,12 +1,15 @@
-//! Stores checkpoints with sled 0.34: two generations in two directories, on a thread of their own.
+//! Stores checkpoints with sled 0.34: two generations in two directories, written by a dedicated thread.
 //!
-//! Generation `g` lies in `checkpoint-a` if `g` is even, otherwise in `checkpoint-b`. It is valid only while the small
-//! head file beside the directory (`checkpoint-a.head`) names it. That file is written last: after every row was
-//! synced, the tree was closed, opened again and read whole, and its digest compared. Before a directory is
-//! overwritten, its head file is removed, so a half-written generation never counts.
-//! On Linux, sled's `flush` ends in `sync_file_range`, which syncs neither the disk's own cache nor the file's size. So
-//! each file is synced here as well.
-//! A tree is open only while it is written or read. When idle, this costs one sleeping thread.
+//! Even generations are stored in `checkpoint-a`, odd generations in `checkpoint-b`. A generation is valid
+//! only while its number is in the small *head file* beside the directory (`checkpoint-a.head`). The head
+//! file is written last. First, all rows are synced, and the sled tree is reopened and read in full to verify
+//! its digest. The head file is removed before its directory is overwritten, so a half-written generation is
+//! never valid.
+//!
+//! On Linux, sled's `flush` uses `sync_file_range`, which syncs neither the disk's own cache nor the file's
+//! size. So this module also syncs each file itself.
+//!
+//! A tree is open only while it is written or read. When idle, the storage costs only one sleeping thread.
 
 mod head;
 mod plain;
@@ -25,7 +28,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use tree::Tree;
 
-/// Size of one write to the tree, in bytes. A larger one would hold sled's locks, and the disk, for too long.
+/// Size of one write batch, in bytes. A larger batch would occupy sled's locks and the disk for too long.
 const BATCH_BYTES_MAX: usize = 256 << 10;
 const STACK_BYTES: usize = 512 << 10;
 
@@ -98,7 +101,7 @@ impl super::Checkpoints for SledCheckpoints {
 }
 
 impl Drop for SledCheckpoints {
-    /// Only ends the thread, so that a test leaves none behind.
+    /// Only stops the worker thread, so that tests do not leak threads.
     fn drop(&mut self) {
         self.tell(|queue| queue.closing = true);
     }
@@ -124,7 +127,8 @@ impl Place {
         self.tree(generation).with_extension("head")
     }
 
-    /// Reads the head file of the directory with this parity. `None` if the directory holds no valid generation.
+    /// Reads the head file for even (`parity` 0) or odd (1) generations. Returns `None` if that directory holds
+    /// no valid generation.
     fn read_head(&self, parity: u64) -> Result<Option<Head>, String> {
         let path = self.head(parity);
         let bytes = match fs::read(&path) {
@@ -149,8 +153,8 @@ impl Place {
 }
 
 impl kv::Kv for Stored {
-    /// Lists the valid generations and the damaged ones. The newest is opened to test it, because it is scanned next.
-    /// An older one is opened only when it is scanned.
+    /// Lists the valid and the damaged generations. Checks that the newest generation can be opened, because it
+    /// will be scanned next. An older generation is not opened until it is needed.
     fn generations(&self) -> (Vec<(u64, Bytes)>, Vec<(u64, String)>) {
         let (mut whole, mut broken) = (Vec::new(), Vec::new());
         for parity in [0, 1] {
@@ -196,7 +200,7 @@ struct Worker {
     writing: Option<(u64, Result<Open, ()>)>,
 }
 
-/// The two parts of a generation that is being written.
+/// The sled tree and the plain file of the generation being written.
 struct Open {
     tree: Tree,
     plain: PlainFile,
@@ -204,7 +208,7 @@ struct Open {
 
 impl Worker {
     fn run(mut self) {
-        // A checkpoint is read back whole, and no client waits for it, so this thread gets a low priority.
+        // This thread gets a low priority: it reads back whole checkpoints, and no client waits for it.
         crate::sys::give_way();
         while let Some(op) = self.wait() {
             let generation = match &op {
@@ -383,7 +387,7 @@ impl Worker {
     }
 }
 
-/// Writes a checkpoint's head as text, for `plait debug checkpoint`.
+/// Formats a checkpoint's head file as text, for `plait debug checkpoint`.
 pub fn describe(bytes: &[u8]) -> Result<String, String> {
     Head::decode(bytes).map(|head| head.to_string())
 }

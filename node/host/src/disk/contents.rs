@@ -19,10 +19,10 @@ use std::sync::{Arc, Condvar, Mutex, RwLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// A pack that has reached this size gets no more chunks.
+/// Once a pack file reaches this size, no more chunks are appended to it.
 const PACK_BYTES: u64 = 64 << 20;
-/// If nobody waits for a chunk, it is synced after this time at the latest, or when `UNSYNCED_BYTES_MAX` is
-/// reached.
+/// Maximum delay before syncing a chunk that nobody waits for. Reaching `UNSYNCED_BYTES_MAX` triggers the
+/// sync earlier.
 const SYNC_AFTER: Duration = Duration::from_millis(200);
 const UNSYNCED_BYTES_MAX: u64 = 16 << 20;
 /// Chunks up to this size are copied into one buffer, so that they need only one write.
@@ -33,7 +33,7 @@ const RECENT_MAX: usize = 4;
 const RECENT_BYTES_MIN: usize = 128 << 10;
 const STACK_BYTES: usize = 256 << 10;
 
-/// A record begins with the length, the name, and a checksum of both.
+/// Size of a record header: the chunk's length, its name (hash), and a checksum of both.
 const HEADER_BYTES: usize = 4 + 32 + 4;
 /// Maximum size of a chunk. A larger length means that the pack is damaged.
 const CHUNK_BYTES_MAX: u32 = 64 << 20;
@@ -67,7 +67,7 @@ struct Place {
 struct Pack {
     file: Arc<fs::File>,
     bytes: u64,
-    /// Bytes of records whose chunk is in the index.
+    /// Total size of the live records, that is, records whose chunk is in the index.
     used: u64,
 }
 
@@ -139,7 +139,7 @@ struct Reader {
 }
 
 impl Packs {
-    /// Opens the packs in the directory `contents` of a data directory, and syncs what an earlier process had written.
+    /// Opens the pack files in `data_dir/contents`, and syncs any data written by an earlier process.
     pub fn open(data_dir: &Path, power: bool, report: Report) -> io::Result<Packs> {
         let dir = data_dir.join("contents");
         fs::create_dir_all(&dir)?;
@@ -269,7 +269,7 @@ impl super::Contents for Packs {
 }
 
 impl Drop for Packs {
-    /// Only ends the thread, so that a test leaves none behind.
+    /// Only stops the worker thread, so that tests do not leak threads.
     fn drop(&mut self) {
         self.tell(|queue| queue.closing = true);
     }
@@ -340,12 +340,13 @@ struct Worker {
     dir: PathBuf,
     shared: Arc<Shared>,
     report: Report,
-    /// The pack that receives new chunks; 0 if there is none yet. Its first `synced` bytes are on disk.
+    /// Number of the pack file that receives new chunks, or 0 if there is no pack yet. The first `synced` bytes
+    /// of that file are on disk.
     newest: u32,
     synced: u64,
     /// Chunks in the newest pack that are not synced yet.
     unsynced: Vec<Digest>,
-    /// Operations to answer after the next sync, and the time when the oldest began to wait.
+    /// `waiting` lists the operations to answer after the next sync. `since` is when the oldest began to wait.
     waiting: Vec<u64>,
     since: Option<Instant>,
     hurry: bool,
@@ -354,7 +355,7 @@ struct Worker {
 /// What the thread does next.
 enum Next {
     Ops(VecDeque<Op>),
-    /// Nothing is queued, and a sync is due or can be made.
+    /// Nothing is queued, and a sync is due.
     Idle,
     Close,
     PowerOff,
@@ -516,7 +517,7 @@ impl Worker {
         match synced {
             Ok(()) => waiting.into_iter().for_each(|token| self.tell(Answer::Kept { token })),
             Err(error) => {
-                // The system may have dropped what it could not write, so nobody may rely on those chunks.
+                // The kernel may have discarded the pages that it failed to write, so treat the unsynced chunks as lost.
                 let mut index = self.shared.index.write().expect(HELD);
                 unsynced.iter().for_each(|name| index.remove(name));
                 drop(index);

@@ -18,7 +18,7 @@ use std::path::Path;
 /// Unit of direct I/O, in bytes: at least one sector of any disk.
 const BLOCK: u64 = 4096;
 
-/// See the module's documentation.
+/// A log file that is written with direct I/O where possible. See the module's documentation.
 pub struct LogFile {
     file: fs::File,
     direct: Option<Direct>,
@@ -29,7 +29,7 @@ struct Direct {
     /// Copy of the block that was written last.
     kept: Vec<u8>,
     kept_at: u64,
-    /// From this offset on, the file holds only zeros.
+    /// The file contains only zeros at and after this offset.
     zeros_from: u64,
     /// Buffer for the blocks of the current write, with extra space for alignment.
     buffer: Vec<u8>,

@@ -24,11 +24,11 @@ use std::sync::{Arc, Condvar, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Instant, SystemTime};
 
-/// Name of the file that is made in advance.
+/// Name of the spare file, which is preallocated to become the next segment.
 const SPARE: &str = "spare";
 /// Bytes of the spare file that are filled between two checks of the queue.
 const SPARE_SLICE_BYTES: u64 = 256 << 10;
-/// Stack of the disk's thread; it never recurses.
+/// Stack size of the disk thread. It can be small, because the thread uses no recursion.
 const STACK_BYTES: usize = 256 << 10;
 
 /// Options for tests of durability.
@@ -69,7 +69,7 @@ struct Queue {
     persists: Vec<Persist>,
     reads: Vec<disk::Read>,
     closing: bool,
-    /// Seed of a power cut that must happen now.
+    /// If set, the thread must simulate a power cut now, using this random seed.
     power_off: Option<u64>,
 }
 
@@ -157,7 +157,7 @@ impl FileDisk {
 }
 
 impl Drop for FileDisk {
-    /// Only ends the thread, so that a test leaves none behind. Durability does not depend on it.
+    /// Only stops the worker thread, so that tests do not leak threads. Durability does not depend on `drop`.
     fn drop(&mut self) {
         self.tell(|queue| queue.closing = true);
     }
@@ -194,9 +194,10 @@ impl disk::Disk for Stored {
 /// Queued work that the thread takes as one batch.
 struct Work {
     persists: Vec<Persist>,
-    /// Reads are done first: they were submitted before the persists or do not depend on them.
+    /// Reads run before the writes of this batch. Each read was either submitted earlier or is independent of
+    /// those writes.
     reads: Vec<disk::Read>,
-    /// Seed of a power cut that must happen now.
+    /// If set, the thread must simulate a power cut now, using this random seed.
     power_off: Option<u64>,
 }
 
@@ -214,10 +215,10 @@ struct Worker {
     watch: PathWatch,
 }
 
-/// The file that is made in advance.
+/// The spare file, which is preallocated to become the next segment.
 #[derive(Default)]
 struct Spare {
-    /// Size of the latest segment, and so the expected size of the next; 0 if there was no segment yet.
+    /// Expected size of the next segment, taken from the latest segment; 0 if there has been no segment yet.
     wanted_bytes: u64,
     filled_bytes: u64,
     file: Option<fs::File>,
@@ -267,7 +268,7 @@ impl Worker {
             let bytes: u64 = persists.iter().map(weight).sum();
             let count = persists.len() as u64;
             let written = self.group(persists);
-            // If the write failed because the directory is gone, that is the better reason to report.
+            // After a failed write, check whether the directory is gone. If so, report that instead of the write error.
             let there = if written.is_err() || self.watch.due() { self.look() } else { Ok(()) };
             let done = match (there, written) {
                 (Err(why), _) => Done::DirectoryGone { why },
@@ -509,7 +510,7 @@ impl Worker {
         }
     }
 
-    /// Simulates a power cut: only a part of the unsynced changes reaches the files. The seed decides which.
+    /// Simulates a power cut: writes only a random subset of the unsynced changes, chosen by `seed`.
     fn lose(mut self, seed: u64, persists: Vec<Persist>) {
         let mut unsynced = std::mem::take(&mut self.unsynced);
         unsynced.extend(persists.into_iter().flat_map(|persist| persist.ops));

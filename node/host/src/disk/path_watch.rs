@@ -1,7 +1,8 @@
-//! Notices that the data directory was deleted or replaced while the node runs.
+//! Detects that the data directory was deleted or replaced while the node is running.
 //!
-//! A process can still write and sync a deleted file that it has open. So every write succeeds, but nothing survives
-//! the process. Only the path shows this: it must still lead to the file that is open.
+//! A process can still write and sync an open file after its deletion. Every write succeeds, but the data is
+//! lost when the process exits. The only way to detect this is to check that the path still refers to the
+//! open file.
 //! Invariant: no write is reported as durable more than [`LOOK_EVERY`] after the deletion.
 
 use std::fs;
@@ -22,7 +23,7 @@ fn identity(meta: &fs::Metadata) -> Identity {
     (meta.dev(), meta.ino())
 }
 
-/// The directory with its identity at the time when the node opened it.
+/// Remembers the data directory's path, and its device and inode numbers at the time of opening.
 pub struct PathWatch {
     dir: PathBuf,
     identity: Identity,
@@ -39,12 +40,13 @@ impl PathWatch {
         self.looked.elapsed() >= LOOK_EVERY
     }
 
-    /// Checks that the directory and each open file are still at their paths. `Err` says which one is not.
+    /// Checks that the directory and all open files still exist at their paths. The error names the affected
+    /// path.
     pub fn look<'a>(&mut self, files: impl Iterator<Item = (String, &'a fs::File)>) -> Result<(), String> {
         self.looked = Instant::now();
         leads_to(&self.dir, self.identity)?;
         for (name, file) in files {
-            // If the state of an open file can't be read, its name is not checked. The next sync will fail.
+            // Skip a file whose metadata can't be read. Its next sync will fail anyway.
             if let Ok(meta) = file.metadata() {
                 leads_to(&self.dir.join(name), identity(&meta))?;
             }

@@ -11,7 +11,7 @@ use plait_base::disk::Op;
 /// Smallest unit that a disk writes as a whole, in bytes.
 pub const SECTOR_BYTES: u64 = 512;
 
-/// Returns the changes that survive. The seed decides which.
+/// Returns the unsynced changes that survive a power cut, chosen randomly from `seed`.
 pub fn survivors(seed: u64, unsynced: Vec<Op>) -> Vec<Op> {
     let mut draws = Draws::new(seed, "power-off", 0);
     unsynced.into_iter().flat_map(|op| survivor(&mut draws, op)).collect()

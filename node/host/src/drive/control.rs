@@ -46,7 +46,7 @@ impl Drive {
             }
             Control::PowerOff(refused) => {
                 self.parts.contents.power_off();
-                // If the disk is in power mode, this call ends the process.
+                // If power cut simulation is enabled, this call ends the process.
                 if let Err(why) = self.parts.files.power_off() {
                     let _ = refused.send(why);
                 }

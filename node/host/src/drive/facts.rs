@@ -7,15 +7,16 @@ use std::time::Duration;
 
 const RENEW_EVERY: Duration = Duration::from_secs(1);
 
-/// Lets a real process measure itself. A simulated node has no probe, so that its runs stay deterministic.
+/// Collects statistics about the real process. Simulated nodes have no probe, so that they stay
+/// deterministic.
 #[derive(Clone, Copy)]
 pub struct Probe {
     pub stopwatch: fn() -> Mono,
-    /// Fills in the fields about the process and the machine.
+    /// Fills in the fields that describe this process and the computer it runs on.
     pub process: fn(&mut Facts),
 }
 
-/// Facts from the kernel's files about this process.
+/// Fills `facts` with information about this process from `/proc`.
 pub fn of_this_process(facts: &mut Facts) {
     let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
     let kib = |text: &str, name: &str| {
@@ -26,7 +27,7 @@ pub fn of_this_process(facts: &mut Facts) {
     facts.system = format!("Linux {}", read("/proc/sys/kernel/osrelease").trim());
     facts.resident = kib(&read("/proc/self/status"), "VmRSS:");
     facts.installed = kib(&read("/proc/meminfo"), "MemTotal:");
-    // Fields are counted after the program's name, which ends at the last parenthesis. A tick has 10 ms.
+    // Field positions start after the program name, which ends at the last parenthesis. One tick is 10 ms.
     let stat = read("/proc/self/stat");
     let fields: Vec<&str> = stat.rsplit_once(')').map_or("", |(_, rest)| rest).split_whitespace().collect();
     let time = |at: usize| {
@@ -37,7 +38,7 @@ pub fn of_this_process(facts: &mut Facts) {
 }
 
 impl Drive {
-    /// Refreshes the facts about once a second, and when the leader changes.
+    /// Refreshes the data for `INFO` and `ROLE` about once a second, and whenever the leader changes.
     pub(super) fn renew_facts(&mut self, now: Now) {
         let Some(probe) = self.parts.probe else { return };
         let (me, leader) = (self.parts.slot, self.parts.replica.leader());

@@ -17,13 +17,13 @@ use tokio::time::{Sleep, sleep};
 /// Pause after a failed accept, for example because no file descriptor is left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// A listening socket with its bounds.
+/// A listening socket with its connection limit and time-outs.
 pub struct Door<N: Net> {
     net: N,
     listener: N::Listener,
     room: Arc<Semaphore>,
     silence_max: Duration,
-    /// How long a connection may stay without proof of its identity ([`Place::is_known`]). `None`: no bound.
+    /// Time limit for a connection to authenticate ([`Place::is_known`]). `None` means no limit.
     unknown_max: Option<Duration>,
 }
 
@@ -43,7 +43,7 @@ impl<N: Net> Door<N> {
         &self.net
     }
 
-    /// Demands that each connection proves its identity within this time.
+    /// Requires each connection to authenticate within `unknown_max`.
     pub fn for_known(self, unknown_max: Duration) -> Door<N> {
         Door { unknown_max: Some(unknown_max), ..self }
     }
@@ -86,7 +86,7 @@ impl<N: Net> Door<N> {
     }
 }
 
-/// A connection's permit under the connection limit, and whether its client has authenticated.
+/// Holds a connection's permit, which counts towards the connection limit, and its authentication state.
 #[derive(Debug, Default)]
 pub struct Place {
     permit: Mutex<Option<OwnedSemaphorePermit>>,

@@ -17,9 +17,9 @@ use tonic::{Request, Response, Status};
 
 /// Largest number of events that are queued for a slow reader.
 const EVENT_LINES_MAX: usize = 256;
-/// Longest delay of a link.
+/// Maximum delay that can be injected on a link, in milliseconds.
 const DELAY_MS_MAX: u32 = 600_000;
-/// Largest shift of the clock: a hundred years, so that no statement overflows.
+/// Maximum clock shift: a hundred years, so that time arithmetic in SQL statements cannot overflow.
 const SHIFT_MS_MAX: u64 = 100 * 366 * 86_400_000;
 
 /// Serves `plait.admin.v1.Admin`.

@@ -8,11 +8,12 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// Wrong passwords at a slower rate than this have no effect.
+/// Wrong passwords cause no throttling if they are at least this far apart.
 const WRONG_EVERY: Duration = Duration::from_millis(100);
-/// Number of wrong passwords that may come at once, as when several programs start with an old password.
+/// Size of the burst of wrong passwords that is tolerated, for example when several programs start with an
+/// old password.
 const WRONG_AT_ONCE: u32 = 20;
-/// Longest wait of a new connection.
+/// Maximum delay imposed on a new connection.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Throttles password attempts at one door.
@@ -21,12 +22,13 @@ pub struct Brake(Mutex<Guesses>);
 
 #[derive(Default)]
 struct Guesses {
-    /// Time at which the wrong passwords so far are forgotten. `None`: there were none.
+    /// Time at which past wrong passwords stop counting; `None` if there has been no wrong password.
     forgotten: Option<Instant>,
 }
 
 impl Brake {
-    /// Waits, if there were many wrong passwords. To be called before the first password of a connection is checked.
+    /// Sleeps if there were many wrong passwords recently. Call this before checking a connection's first
+    /// password.
     pub async fn pause(&self) {
         let wait = self.guesses().wait(Instant::now());
         if !wait.is_zero() {

@@ -26,10 +26,10 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-/// Maximum bytes of commands buffered per port, in total, for clients that send without reading their
-/// answers.
+/// Maximum total size of the commands that one port buffers for clients that do not read their answers.
 const UNREAD_INPUT_BYTES_MAX: usize = 256 << 20;
-/// How long a new connection waits until a primary is known, and how long connecting to it may take.
+/// Time-out for each of two steps of a new connection: learning which node is the primary, and connecting to
+/// that node.
 const PRIMARY_WAIT_MAX: Duration = Duration::from_secs(5);
 const CONNECT_MAX: Duration = Duration::from_millis(500);
 /// Time-out for writing a refusal to a client.
@@ -134,7 +134,7 @@ impl Port {
     }
 }
 
-/// Moves bytes to and from the primary, until either side ends or another node leads.
+/// Forwards bytes between the client and the primary, until either side closes or the leader changes.
 async fn pass_on<N: Net>(
     net: N,
     mut client: N::Stream,

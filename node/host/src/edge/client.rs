@@ -1,7 +1,8 @@
-//! Serves programs over gRPC: sessions that share a stream, and whole transactions in one call.
+//! Serves programs over gRPC. A client can run several sessions on one stream, or a whole transaction in one
+//! call.
 //!
-//! Requests go to the machine as they come, and answers leave as they come, several in one write. If `inflight_max`
-//! requests of a stream are under way, no more is read from it until one is answered.
+//! Requests and answers are forwarded as soon as they arrive; several answers may share one write. When a
+//! stream has `inflight_max` requests in flight, reading from it pauses until a request is answered.
 
 use super::accept::Door;
 use super::cache::api::CacheApi;
@@ -81,11 +82,11 @@ impl Client for ClientDoor {
     }
 }
 
-/// Sessions of one stream, which its reader and its writer share.
+/// The sessions of one stream, shared between the stream's reader and writer.
 #[derive(Default)]
 struct Sessions {
     state: Mutex<State>,
-    /// Notified when an answer has left or the client has gone away.
+    /// Notified when an answer has been sent or the client has disconnected.
     changed: Notify,
 }
 
@@ -95,7 +96,7 @@ struct State {
     inflight: usize,
     /// True when the client no longer reads.
     gone: bool,
-    /// True while the reader waits for an answer to leave.
+    /// True while the reader waits for an answer to be sent.
     reader_waits: bool,
 }
 
@@ -229,11 +230,12 @@ impl Reader {
         for session in sessions {
             let _ = self.doors.asked.send(Asked::Closed { session }).await;
         }
-        // The replies end when this task and the routes have dropped their senders.
+        // The reply stream ends once this task and `Routes` have both dropped their senders.
     }
 }
 
-/// Flag in an answer's `lane`: the door itself refused the request, so this answer does not free a session.
+/// Bit set in an answer's `lane` field if the door itself refused the request. Such an answer does not mark
+/// the session as idle.
 const REFUSED: u32 = 1 << 31;
 
 /// The answers of one stream.

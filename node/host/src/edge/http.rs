@@ -28,7 +28,7 @@ pub struct Http {
     pub answer_timeout: Duration,
 }
 
-/// Asks the task that drives the machine. The error says why there is no answer.
+/// Sends a control request to the main loop and waits for the answer. The error says why no answer came.
 pub async fn ask<T>(
     doors: &Doors,
     within: Duration,

@@ -24,7 +24,7 @@ impl Users {
         Users { stored, brake: Brake::default() }
     }
 
-    /// Lets a call pass if it names a user with the right password.
+    /// Accepts a call if it carries a valid user name and password.
     pub async fn admit<T>(&self, call: &Request<T>) -> Result<(), Status> {
         let place = call.extensions().get::<Arc<Place>>().cloned().unwrap_or_default();
         let Some((user, password)) = login::read(call.metadata()) else {

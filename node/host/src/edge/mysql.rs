@@ -1,9 +1,12 @@
-//! Serves MySQL clients. Each connection has a task that moves bytes between the socket, the codec and the machine.
+//! Serves MySQL clients. Each connection has a task that moves bytes between the socket, the codec and the
+//! machine.
 //!
-//! An idle connection has no buffer: all connections read into one shared buffer, and the buffer of a reply is freed
-//! when it is written. One command of a connection is under way at a time, and at most one further packet is read
-//! meanwhile. A long answer comes in parts. The next part is made when the client has taken the last one, so a client
-//! that does not read costs only one part, and loses its connection after `net_write_timeout`.
+//! An idle connection needs little memory: all connections read into one shared buffer, and a large reply
+//! buffer is freed after sending. A connection runs one command at a time, and reads at most one packet
+//! ahead.
+//! A long answer is sent in parts, and each part is produced only after the client has read the previous
+//! part. So a client that stops reading holds only one part in memory, and is disconnected after
+//! `net_write_timeout`.
 
 use super::Shared;
 use super::accept::Door;
@@ -31,17 +34,18 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, Sleep, sleep_until, timeout, timeout_at};
 
-/// Version in the greeting. Clients read its first digits.
+/// Server version sent in the handshake. Clients parse the leading version number.
 const VERSION: &str = "8.0.42-plait";
 /// Largest buffer that is kept for the next reply.
 const KEPT_BYTES_MAX: usize = 4 << 10;
 const SCRATCH_BYTES: usize = 32 << 10;
 /// Estimated overhead of a row in addition to its cells, in bytes.
 const ROW_BYTES: usize = 8;
-/// How long a refused client may take to read the error, and how many refusals may be in progress at once.
+/// `LAST_WORDS_MAX` is how long a refused client may take to read the error. `REFUSALS_MAX` limits the number
+/// of concurrent refusals.
 const LAST_WORDS_MAX: Duration = Duration::from_secs(1);
 pub const REFUSALS_MAX: usize = 64;
-/// Bytes of an answer that a client must take within `net_write_timeout`.
+/// Minimum number of bytes that a client must read within each `net_write_timeout`.
 const BLOCK_BYTES: usize = 64 << 10;
 
 thread_local! {
@@ -90,7 +94,7 @@ impl MysqlDoor {
         }
     }
 
-    /// Accepts connections until it is dropped. If there are too many, the next one gets error 1040.
+    /// Accepts connections until the future is dropped. Connections above the limit get error 1040.
     pub async fn serve<N: Net>(self, door: Door<N>) {
         let shared = Arc::new(self);
         // Connection ids start at the slot number and increase by three. So they are unique across nodes, as
@@ -261,7 +265,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                     read = read(&mut self.stream, &mut self.conn) => read,
                     () = self.silence.lasts(silence_max) => return self.leave().await,
                     answer = self.answers.recv() => {
-                        // No command is under way, so this ends the session.
+                        // No command is running, so a message from the machine can only mean that the session has ended.
                         self.over |= matches!(answer, Some(Answer::Hangup { .. }) | None);
                         continue;
                     }
@@ -305,7 +309,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
 
     async fn write(&mut self) -> io::Result<()> {
         if !self.out.is_empty() {
-            // Usually the kernel takes all bytes at once, and no timer is needed.
+            // Usually the kernel accepts all bytes at once, so try first without a timer.
             let mut sent = poll_fn(|cx| match Pin::new(&mut self.stream).poll_write(cx, &self.out) {
                 Poll::Ready(sent) => Poll::Ready(sent),
                 Poll::Pending => Poll::Ready(Ok(0)),
@@ -494,7 +498,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
         }
     }
 
-    /// Writes a result. `more`: another result follows. `goes_on`: more rows of this one follow.
+    /// Writes one result. `more` is true if another result follows. `goes_on` is true if more rows of the same
+    /// result follow.
     fn result(&mut self, result: &store::StepResult, plain: Okay, more: bool, goes_on: bool) {
         match result {
             store::StepResult::Done(done) => {
@@ -513,7 +518,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                     self.conn.begin_rows(&columns, &mut self.out);
                     columns.iter().map(|column| column.kind).collect()
                 });
-                // The size is estimated from the cells and the bytes around them.
+                // Estimate the size as the cell data plus a fixed overhead per row.
                 self.out.reserve(rows.rows.bytes() + rows.rows.len() * ROW_BYTES);
                 let mut cells = rows.rows.cells().map(cell);
                 for _ in 0..rows.rows.len() {
@@ -551,7 +556,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
         }
     }
 
-    /// Answers `COM_FIELD_LIST`, which the `mariadb` client sends for each table to complete names.
+    /// Answers `COM_FIELD_LIST`. The `mariadb` client sends it for each table, for auto-completion of names.
     async fn field_list(&mut self, table: String, pattern: &str) -> io::Result<()> {
         let text = format!("SELECT * FROM `{}` LIMIT 0", table.replace('`', "``"));
         match self.ask(store::Request::Sql { text, multi: false }).await? {

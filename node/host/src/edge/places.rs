@@ -18,14 +18,14 @@ use tokio::sync::Notify;
 pub struct Places {
     clients_max: usize,
     strangers_max: usize,
-    /// Bound on clients and strangers together.
+    /// Limit on all connections, whether or not they have logged in.
     all_max: usize,
     inside: Mutex<Inside>,
 }
 
 #[derive(Debug, Default)]
 struct Inside {
-    /// The session of each connection and the signal that ends it, by connection number.
+    /// Maps each connection number to its session and to the signal that closes the connection.
     ends: HashMap<u32, (SessionId, Arc<Notify>)>,
     /// Connections that have not logged in, the oldest first.
     strangers: VecDeque<u32>,
@@ -37,7 +37,7 @@ impl Inside {
     }
 }
 
-/// The permit of one connection. Dropping it frees the place.
+/// The permit of one connection. It is released on drop.
 #[derive(Debug)]
 pub struct Place {
     places: Arc<Places>,
@@ -52,7 +52,8 @@ impl Places {
         Arc::new(Places { clients_max, strangers_max, all_max: usize::MAX, inside: Mutex::default() })
     }
 
-    /// Creates one shared pool of places: strangers may use every place that no client holds.
+    /// Creates a single pool of `all_max` permits. Connections that have not logged in may use any permit not
+    /// held by a logged-in client.
     pub fn shared(all_max: usize) -> Arc<Places> {
         Arc::new(Places { clients_max: all_max, strangers_max: all_max, all_max, inside: Mutex::default() })
     }
@@ -65,7 +66,8 @@ impl Places {
         self.clients_max
     }
 
-    /// Takes a place for a new connection. `None`: all places for clients are taken, so a login would be useless.
+    /// Takes a permit for a new connection. Returns `None` if the limit on logged-in clients is reached, because
+    /// the connection could not log in anyway.
     pub fn enter(self: &Arc<Places>, number: u32, session: SessionId) -> Option<Place> {
         let mut inside = self.inside();
         if inside.clients() >= self.clients_max {
@@ -83,7 +85,7 @@ impl Places {
         Some(Place { places: Arc::clone(self), number, session, end })
     }
 
-    /// The session of the connection with this number. `None`: there is none.
+    /// Returns the session of connection `number`, or `None` if there is no such connection.
     pub fn session(&self, number: u32) -> Option<SessionId> {
         let inside = self.inside();
         inside.ends.get(&number).filter(|_| !inside.strangers.contains(&number)).map(|(session, _)| *session)
@@ -98,7 +100,7 @@ impl Places {
 }
 
 impl Place {
-    /// Notes that the connection has logged in. Returns false if all places for clients are taken.
+    /// Records that the connection has logged in. Returns false if the limit on logged-in clients is reached.
     pub fn log_in(&self) -> bool {
         let mut inside = self.places.inside();
         let Some(at) = inside.strangers.iter().position(|number| *number == self.number) else {
@@ -129,7 +131,8 @@ impl Place {
 impl Drop for Place {
     fn drop(&mut self) {
         let mut inside = self.places.inside();
-        // A stranger that was disconnected has no place any more, and another connection may have its number.
+        // A connection that was evicted before login has already lost its permit, and its number may have been
+        // reused.
         if inside.ends.get(&self.number).is_some_and(|(_, end)| Arc::ptr_eq(end, &self.end)) {
             inside.ends.remove(&self.number);
             inside.strangers.retain(|number| *number != self.number);

@@ -22,16 +22,16 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::task::JoinSet;
 
-/// Name of the service, as Redis's own example configuration has it.
+/// The service name, taken from Redis's example configuration.
 pub const SERVICE: &str = "mymaster";
 const NO_SERVICE: &[u8] = b"ERR No such master with that name";
 const SWITCHED: &str = "+switch-master";
 /// Largest number of channels and patterns of one client.
 const LISTENS_MAX: usize = 128;
-/// A client may name all its channels in one command.
+/// Parser limits. They allow a client to list all its channels in one command.
 const LIMITS: Limits = Limits { argument_bytes_max: 1024, arguments_max: LISTENS_MAX, ..Limits::DEFAULT };
 
-/// The channels (false) and patterns (true) to which a client listens.
+/// A client's subscriptions. The flag is true for a pattern and false for a channel.
 type Listens = BTreeSet<(bool, Vec<u8>)>;
 
 pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<()>) {
@@ -68,8 +68,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
 struct Sentinel {
     doors: Doors,
     me: Slot,
-    /// Two addresses for each node: the port that leads to the primary, and the port that reads the node's own
-    /// copy.
+    /// Each node's two cache addresses: `primaries` forwards to the primary, and `replicas` reads the local copy.
     primaries: [String; 3],
     replicas: [String; 3],
     listen: String,
@@ -279,7 +278,7 @@ impl Sentinel {
     }
 }
 
-/// A run id in the form of Redis's: forty hexadecimal digits.
+/// Returns a run id in Redis's format: forty hexadecimal digits.
 fn id(slot: Slot) -> String {
     format!("{:040x}", slot.get())
 }

@@ -1,4 +1,4 @@
-//! Translates the messages of the gRPC protocol into requests to the store, and its answers back.
+//! Converts gRPC messages into store requests, and store replies into gRPC messages.
 
 use plait_base::Outcome;
 use plait_proto::client::v1 as wire;

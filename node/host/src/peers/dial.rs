@@ -1,4 +1,4 @@
-//! Keeps one connection to a peer open. When it closes, it is opened again after a pause.
+//! Keeps one connection to a peer open, and reconnects after a pause whenever the connection closes.
 
 use super::{Keys, Link, Outgoing, Way};
 use crate::config::HTTPS;
@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use tonic::transport::{Channel, Endpoint};
 use tower::service_fn;
 
-/// Bytes that may be under way on a connection before the other end has read them.
+/// Flow control window: the maximum bytes sent on a connection but not yet read by the peer.
 pub const WINDOW_BYTES: u32 = 8 << 20;
 /// Largest HTTP/2 frame, in bytes. It holds a whole group of transactions.
 pub const HTTP_FRAME_BYTES: u32 = 1 << 20;
@@ -39,8 +39,8 @@ pub async fn keep<N: Net>(link: Link<N>) {
     }
 }
 
-/// Opens one connection and serves it until it ends. Returns whether the peer accepted the greeting, as far as this
-/// node can know, and why the connection ended.
+/// Opens one connection and serves it until it ends. Returns a flag that is true if the peer seems to have
+/// accepted the greeting, and the reason why the connection ended.
 async fn attempt<N: Net>(link: &Link<N>) -> (bool, String) {
     if link.cuts.cut(link.to) {
         return (false, "the link is cut by a fault".into());

@@ -64,7 +64,7 @@ impl Keys {
         server.tls_config(self.server(handshake_max)).expect("the keys were tried when they were read")
     }
 
-    /// Returns an endpoint whose connection fails unless `slot` answers.
+    /// Returns an endpoint that connects only if the server's certificate names `slot`.
     pub fn call(&self, slot: Slot) -> Result<Endpoint, Error> {
         let tls = ClientTlsConfig::new()
             .domain_name(slot.to_string())

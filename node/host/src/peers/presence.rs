@@ -1,9 +1,9 @@
-//! Tracks which peers are connected, that is, have an open fast lane in both directions.
+//! Tracks which peers are connected. A peer is connected if its fast lane is open in both directions.
 //!
-//! Only the fast lane counts. It is never busy with large frames, so it closes only if the peer or the network between
-//! is gone. A bulk connection that breaks is opened again and causes no election.
-//! Invariant: reports about a peer alternate between up and down, beginning with up, however fast connections come and
-//! go.
+//! The fast lane never carries large frames, so it closes only if the peer or the network fails. Bulk lanes
+//! are ignored: a broken bulk connection is reopened and causes no election.
+//! Invariant: reports about a peer alternate between `Up` and `Down`, starting with `Up`, no matter how
+//! quickly connections open and close.
 
 use plait_base::Slot;
 use plait_replica::{Input, Lane};
@@ -26,7 +26,7 @@ pub struct Presence {
 
 #[derive(Debug, Default, Clone, Copy)]
 struct Peer {
-    /// Open connections of the fast lane, by direction. A new one may open before the old one is closed.
+    /// Number of open fast-lane connections in each direction. An old and a new connection may overlap.
     open: [u32; 2],
     up: bool,
     tell_down: bool,
@@ -45,8 +45,8 @@ impl Presence {
         self.peers.lock().expect("nothing panics with the presence lock held")
     }
 
-    /// Counts a new connection as open until the returned guard is dropped. `None`: connections of this lane do not
-    /// count.
+    /// Counts a new connection as open until the returned guard is dropped. Returns `None` for all lanes except
+    /// the fast lane.
     pub fn opened(self: &Arc<Presence>, peer: Slot, way: Way, lane: Lane) -> Option<Open> {
         if lane != Lane::Fast {
             return None;
@@ -70,7 +70,7 @@ impl Presence {
         if *count == 0 && state.up {
             state.up = false;
             state.tell_up = false;
-            // If the link is cut by a fault, this node must not notice that a connection has closed.
+            // While an injected fault cuts the link, the machine must not learn that a connection has closed.
             state.tell_down = !self.cuts.cut(peer);
             let _ = self.nudge.try_send(());
         }

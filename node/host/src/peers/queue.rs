@@ -16,7 +16,7 @@ use tokio::time::{Instant, Sleep, sleep_until};
 pub struct Figures {
     pub frames: u64,
     pub bytes: u64,
-    /// Frames dropped at a full queue.
+    /// Frames dropped because the queue was full.
     pub overrun: u64,
     /// Frames dropped because there was no connection.
     pub disconnected: u64,
@@ -43,7 +43,7 @@ struct Inner {
 
 #[derive(Debug)]
 struct Waiting {
-    /// Set if a fault delays this frame: the time at which it may leave.
+    /// Earliest time to send this frame, if an injected fault delays it.
     due: Option<Instant>,
     bytes: Bytes,
 }
@@ -57,7 +57,7 @@ impl Queue {
         self.inner.lock().expect("nothing panics with a queue's lock held")
     }
 
-    /// Queues a frame without waiting. It does not leave before `due`.
+    /// Queues a frame without blocking. The frame is not sent before `due`.
     pub fn push(&self, due: Option<Instant>, bytes: Bytes) {
         let mut inner = self.inner();
         if !inner.connected {
@@ -82,7 +82,7 @@ impl Queue {
     }
 }
 
-/// The body of one connection: the greeting, and then the frames of the queue when they are due.
+/// The outgoing stream of one connection: first the greeting, then each queued frame when it is due.
 pub struct Outgoing {
     queue: Arc<Queue>,
     hello: Option<Hello>,

@@ -1,5 +1,5 @@
-//! Serves connections of other nodes: first a greeting, which has a time limit, and then frames, which have a size
-//! limit.
+//! Serves incoming connections from other nodes. A peer must send its greeting within a time limit, and may
+//! then send frames of limited size.
 
 use super::{NodeIdentity, Presence, Way, keys};
 use crate::edge::accept::Place;
@@ -67,10 +67,10 @@ impl Peer for PeerDoor {
     }
 }
 
-/// The facts about the caller that the connection itself proves.
+/// Information about the caller that comes from the connection itself, and so can be trusted.
 struct Caller {
     place: Option<Arc<Place>>,
-    /// `None` without TLS. Then the socket accepts only processes of this user.
+    /// The caller's certificate chain. `None` without TLS; in that case only this user's processes can connect.
     certificate: Option<Arc<Vec<CertificateDer<'static>>>>,
 }
 

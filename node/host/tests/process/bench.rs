@@ -18,7 +18,7 @@ use tonic::transport::{Channel, Endpoint};
 
 pub const NODE: &str = env!("CARGO_BIN_EXE_plait-node");
 const CLUSTER: &str = "6f1c0a34-7d52-4f0b-9b56-0c1b7e1f2a90";
-/// Longest wait for a condition. It is enough on the slowest machine.
+/// Time-out when waiting for a condition. It is long enough even for the slowest machine.
 pub const WAIT_MAX: Duration = Duration::from_secs(60);
 
 pub struct Bench {
@@ -41,7 +41,7 @@ impl Bench {
         let dir = std::env::temp_dir().join(format!("plait-process-{name}-{}", std::process::id()));
         let _ = fs::remove_dir_all(&dir);
         fs::DirBuilder::new().mode(0o700).create(&dir).unwrap();
-        // All ports stay in use until all are known, so that none is given out twice.
+        // Keep all listeners open until every port is chosen, so that no port is assigned twice.
         let held: Vec<TcpListener> = (0..9).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
         let port = |n: usize| held[n].local_addr().unwrap().port();
         let ports = [0, 1, 2].map(|node| [0, 1, 2].map(|kind| port(node * 3 + kind)));
@@ -80,7 +80,7 @@ impl Bench {
         }
     }
 
-    /// Sets a key on every node that is started from now on.
+    /// Sets a configuration key for all nodes started after this call.
     pub fn set(&mut self, set: &str) {
         self.sets.push(format!("--set={set}"));
     }
@@ -154,18 +154,18 @@ impl Bench {
         until(&format!("n{n} is ready"), || self.http(n, "/readyz").filter(|(status, _)| *status == 200));
     }
 
-    /// Path of the socket of a node's door `peers` or `admin`.
+    /// Path of one of node `n`'s Unix sockets. `door` is `peers` or `admin`.
     pub fn socket(&self, n: usize, door: &str) -> PathBuf {
         self.dir.join(format!("n{n}.{door}"))
     }
 
-    /// Connects to the socket of a node's door `peers` or `admin`.
+    /// Connects to one of node `n`'s Unix sockets. `door` is `peers` or `admin`.
     pub fn channel(&self, n: usize, door: &str) -> Channel {
         let endpoint = Endpoint::from_static("http://node").timeout(Duration::from_secs(20));
         self.runtime.block_on(local::channel(endpoint, &self.socket(n, door))).unwrap()
     }
 
-    /// Opens a connection to a node as a program would, without a login.
+    /// Connects to a node's gRPC client port, without logging in.
     pub fn program(&self, n: usize) -> Channel {
         let _guard = self.runtime.enter();
         let endpoint = Endpoint::from_shared(format!("http://127.0.0.1:{}", self.ports[n - 1][0])).unwrap();
@@ -237,7 +237,7 @@ impl Drop for Bench {
     }
 }
 
-/// A call with the login of the default user.
+/// Builds a request that carries the default user's credentials.
 pub fn logged_in<T>(message: T) -> tonic::Request<T> {
     let mut call = tonic::Request::new(message);
     call.metadata_mut().insert(login::KEY, login::basic("plait", "plait"));
@@ -257,7 +257,7 @@ pub fn get(key: i64) -> client::step::Kind {
     client::step::Kind::Get(client::Get { table: "t".into(), key: vec![int(key)], lock: false })
 }
 
-/// The second column of the only row of the only result.
+/// Returns the second column of a reply that has a single result with a single row.
 pub fn found(reply: &client::Reply) -> Option<i64> {
     match reply.results[0].rows.first()?.values[1].kind {
         Some(client::value::Kind::Int(n)) => Some(n),

@@ -69,7 +69,7 @@ fn programs() {
     let bench = Bench::up("programs");
     make_table(&bench);
 
-    // The other nodes read what one node has acknowledged.
+    // A write acknowledged by one node is visible on the other nodes.
     bench.yes(1, vec![put(1, 10)]);
     for n in 1..=3 {
         assert_eq!(found(&bench.yes(n, vec![get(1)])), Some(10), "n{n}");
@@ -181,7 +181,7 @@ fn monitors_and_whoever_runs_it() {
     }
     assert!(told.iter().any(|event| event["event"] == "ordered"), "{told:?}");
 
-    // A rule that makes no sense is refused. A valid one is set, shown and healed.
+    // An invalid link rule is refused. A valid rule can be set, shown and removed.
     let rule = LinkRule { to_slot: 1, cut: true, ..LinkRule::default() };
     assert!(
         bench

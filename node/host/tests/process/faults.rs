@@ -38,7 +38,7 @@ fn unsealed(bytes: &'static [u8]) -> Frame {
     Frame { kind: Some(Kind::Data(Bytes::from_static(bytes))) }
 }
 
-/// Sends frames to n1's door for peers, as n2 would. Returns the reason with which n1 ends the stream.
+/// Pretends to be n2 and sends frames to n1's peer socket. Returns n1's reason for ending the stream.
 fn carry(bench: &Bench, frames: Vec<Frame>) -> String {
     let mut peer = PeerClient::new(bench.channel(1, "peers"));
     let answer = peer.carry(tokio_stream::iter(frames));

@@ -1,6 +1,8 @@
-//! Tests `plait-node` from outside: real processes over loopback. Each test has ports and directories of its own.
+//! Tests `plait-node` from outside: real processes over loopback. Each test has its own ports and
+//! directories.
 //!
-//! These tests check safety and not speed: every wait has a condition, and a bound far above the expected time.
+//! These tests check safety, not speed. They always wait for a condition, with a time-out far above the
+//! expected time.
 
 mod bench;
 mod doors;

@@ -70,7 +70,7 @@ fn a_strangers_directory_and_an_unknown_format_are_left_as_they_are() {
     refused(&bench.command(1).arg(set).output().unwrap(), 6, &["can't be used", "every file is as it was"]);
 
     let mut other = mine.clone();
-    // More than one byte differs. If only the format number were wrong, it would count as a flipped bit.
+    // Change the format number and one more byte. A change to the format number alone would be seen as damage.
     other[8] = 9;
     *other.last_mut().expect("it is not empty") ^= 0xff;
     fs::write(&identity, &other).unwrap();

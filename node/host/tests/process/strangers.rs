@@ -1,4 +1,4 @@
-//! Tests that a program without credentials gets nothing from the port for programs.
+//! Tests that the gRPC client port refuses all calls without credentials.
 
 use crate::bench::{Bench, get, logged_in, put};
 use crate::doors::make_table;
@@ -23,7 +23,7 @@ fn the_port_of_programs_takes_no_node_and_no_administrator() {
     bench.yes(1, vec![put(1, 1)]);
     let run = &bench.runtime;
 
-    // Sends a forged greeting, and then whatever a node could send.
+    // Sends a forged peer greeting, and then admin requests. The client port must refuse them all.
     let hello = Hello {
         format: plait_base::FORMAT.into(),
         cluster: vec![0; 16].into(),

@@ -1,4 +1,4 @@
-//! Tests of the gathering with a node that answers when the test says so.
+//! Tests of write buffering. They use a fake node, and each test controls when that node answers.
 
 use super::*;
 use crate::Then;
@@ -48,7 +48,7 @@ fn at(offset: u64) -> How {
     How { at: Some(offset), keep_mode: true, life: None }
 }
 
-/// Writes gathered bytes. Returns whether the process may go on at once.
+/// Makes a buffered write. Returns true if the writing process may continue immediately.
 fn write(writes: &Arc<Writes>, offset: u64, bytes: usize) -> Result<bool, Errno> {
     let outcome = Arc::new(Mutex::new(None));
     let told = outcome.clone();
@@ -79,7 +79,7 @@ fn small_writes_become_one() {
 #[test]
 fn only_writes_to_different_places_are_under_way_together() {
     let (node, writes) = writes();
-    // None of these writes continues the previous write.
+    // None of these writes starts where the previous write ended.
     for offset in [0, 1000, 500, 2000, 3000] {
         write(&writes, offset, 600).unwrap();
     }

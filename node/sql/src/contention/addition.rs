@@ -57,8 +57,9 @@ pub fn addition(
     })
 }
 
-/// Returns the operator and operands of an assigned sum. For an unsigned column, the sum is wrapped in a
-/// range check. That check is skipped here, because apply also checks the column's range.
+/// Returns the operator and operands if the assigned value is a sum. For an unsigned column, the sum is
+/// wrapped in a range check. That check is skipped here, because the range is also checked when the addition
+/// is applied.
 fn sum(value: &Assigned) -> Option<(Arith, &[Expr; 2])> {
     let Assigned::Of(expr) = value else { return None };
     let mut expr = expr;

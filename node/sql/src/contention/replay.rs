@@ -22,7 +22,7 @@ const BYTES_MAX: usize = 64 << 10;
 /// Maximum number of replays for one COMMIT.
 const REPLAYS_MAX: u32 = 4;
 
-/// The statement log of a transaction, as long as the transaction can be replayed.
+/// Records the statements of a transaction for as long as a replay is still possible.
 #[derive(Debug, Default)]
 pub(crate) struct StatementLog {
     parts: Vec<Part>,
@@ -38,7 +38,7 @@ struct Part {
     answer: Answer,
 }
 
-/// The answer to a statement, including what the client can ask for later.
+/// The answer to a statement, including values that the client can query later, such as the last insert id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Answer {
     done: Done,
@@ -77,7 +77,8 @@ impl StatementLog {
 }
 
 impl Session {
-    /// Records a completed statement of the open transaction. Its results start at `before`.
+    /// Records a completed statement of the open transaction. `before` is the index of the statement's first
+    /// result.
     pub(crate) fn log_statement(&mut self, job: &Job, work: &Work, before: usize) {
         if self.txn.is_none() || self.log.lost {
             return;
@@ -175,7 +176,8 @@ impl Session {
     }
 }
 
-/// The answer of the statement whose results start at `before`; `None` if it returned rows, or nothing.
+/// Returns the answer of the statement whose results start at index `before`. Returns `None` if the statement
+/// produced rows or has no result.
 fn answer(job: &Job, before: usize, vars: &Vars) -> Option<Answer> {
     match &job.results[before.min(job.results.len())..] {
         [StepResult::Done(done)] => Some(Answer {

@@ -69,7 +69,8 @@ impl Session {
         Flow::Continue
     }
 
-    /// Runs the statement again with a snapshot after the conflicting write, as soon as that write is published.
+    /// Once the conflicting write is published, runs the statement again with a snapshot that includes that
+    /// write.
     pub(crate) fn waited_for_position(
         &mut self,
         job: &mut Job,

@@ -1,10 +1,10 @@
-//! Row locks between the transactions of one node. A transaction waits for a row that another one has written, instead
-//! of conflicting at its commit.
+//! Row locks between the transactions of one node. If another transaction has written a row, a transaction
+//! waits for that row instead of failing with a conflict at commit.
 //!
-//! Invariant: row locks only save work. Certification does not know them, and transactions of other nodes are not
-//! locked out.
-//! A transaction holds a lock from the end of the statement that wrote the row (or read it `FOR UPDATE`) until it ends.
-//! A request that would complete a cycle of waiting transactions is refused at once.
+//! Invariant: row locks are only an optimization. Certification ignores them, and they do not block
+//! transactions on other nodes.
+//! A lock is taken at the end of the statement that wrote the row (or read it `FOR UPDATE`), and is held
+//! until the transaction ends. A request that would cause a deadlock is refused at once.
 //! Not here: restarting statements (`retry`), waking sessions (replica).
 
 use plait_base::Seqno;
@@ -19,7 +19,7 @@ type Place = (TableId, Key);
 /// Conflicts on further rows are found at the commit.
 pub(crate) const HELD_MAX: usize = 4_096;
 
-/// The locks of a node, with their holders and waiting sessions, by session number.
+/// The row locks of a node, with their holders and waiters. Sessions are identified by number.
 #[derive(Debug, Default)]
 pub struct RowLockTable {
     lines: BTreeMap<Place, Line>,
@@ -34,7 +34,7 @@ pub struct RowLockTable {
 /// An event that a session waits for. It may originate on any node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Awaited {
-    /// A named lock is taken or released after this position.
+    /// A named lock is taken or released after position `changed`.
     Lock { changed: Seqno },
     /// The operation at this position is applied.
     Position(Seqno),
@@ -119,7 +119,8 @@ impl RowLockTable {
         }
     }
 
-    /// Releases the locks of a session whose transaction ended. Each goes to the next session that waits for it.
+    /// Releases a session's locks when its transaction has ended. Each lock is granted to the next waiting
+    /// session.
     pub fn release(&mut self, session: u64) {
         self.leave(session);
         for place in self.held.remove(&session).unwrap_or_default() {

@@ -41,7 +41,7 @@ enum What {
     Truncate,
     Rename(TableRef),
     View(Box<View>),
-    /// Creates an empty table with the same definition as this table.
+    /// `CREATE TABLE … LIKE`: creates an empty table with the same definition as an existing table.
     Like {
         name: TableRef,
         if_not_exists: bool,
@@ -49,7 +49,7 @@ enum What {
 }
 
 impl Alter {
-    /// `options` is a CREATE TABLE statement that contains the table's options.
+    /// Converts an ALTER TABLE statement. Its table options are passed in `options`, as a CREATE TABLE statement.
     pub fn table(
         tree: ast::AlterTable,
         options: Option<&ast::Statement>,
@@ -173,7 +173,7 @@ impl Alter {
         if def.auto_increment.is_some() {
             def.ids_from = ids_from;
         }
-        // A column that is dropped and added again leaves the definition equal, but loses its values.
+        // An unchanged definition does not imply unchanged values: a column may have been dropped and added again.
         let keeps_values = cells.iter().enumerate().all(|(at, source)| *source == Source::Column(at));
         if def == info.def && keeps_values {
             return Ok(None);
@@ -184,7 +184,7 @@ impl Alter {
     }
 }
 
-/// A definition that is being altered, and the sources of its columns.
+/// A table definition that is being altered. Also tracks where each column's values come from.
 struct Altered {
     draft: Draft,
     cells: Vec<Source>,
@@ -318,7 +318,7 @@ impl Altered {
                 self.redefine(&old_name.value, spec, column_position.as_ref(), vars)
             }
             Change::RenameColumn { old_column_name, new_column_name } => {
-                // The name refers to the table before this statement, so two columns can exchange their names.
+                // Look up the name in the old table definition, so that one statement can swap the names of two columns.
                 let name = &old_column_name.value;
                 let had_name = |source: &Source| matches!(source, Source::Column(at) if old.columns[*at].name.eq_ignore_ascii_case(name));
                 let at = self.cells.iter().position(had_name).map_or_else(|| self.known(name), Ok)?;
@@ -346,7 +346,7 @@ impl Altered {
                 self.rename(vars.table(&table_name(name)?)?);
                 Ok(())
             }
-            // There is only one algorithm, which needs no lock, so these clauses have no effect.
+            // ALGORITHM and LOCK have no effect: Plait has only one way to alter a table, and it needs no lock.
             Change::Algorithm { .. } | Change::Lock { .. } => Ok(()),
             other => unsupported(format!("ALTER TABLE {other}")),
         }
@@ -471,7 +471,7 @@ fn nothing(column: &Column) -> Value {
         ColumnType::Decimal { scale, .. } => Value::Dec(Decimal::new(0, scale)),
         ColumnType::Double | ColumnType::Float => Value::Double(Real::new(0.0).expect("zero is finite")),
         ColumnType::Time => "00:00:00".into(),
-        // These values are not allowed, so the alteration is refused if the table has rows.
+        // Zero dates are invalid, so the alteration is refused if the table has any rows.
         ColumnType::Date => "0000-00-00".into(),
         ColumnType::DateTime { .. } | ColumnType::Timestamp { .. } => "0000-00-00 00:00:00".into(),
     }

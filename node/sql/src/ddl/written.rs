@@ -90,7 +90,7 @@ fn comment(comment: &str, sign: &str) -> String {
 /// A value as a literal.
 pub fn literal(value: &Value) -> String {
     match value {
-        // MariaDB reads `0x` without digits as a name.
+        // Write ASCII bytes as a string. In hex, an empty value would be `0x`, which MariaDB reads as a name.
         Value::Bytes(bytes) if bytes.is_ascii() => text(&String::from_utf8_lossy(bytes)),
         Value::Null => "NULL".into(),
         Value::Int(_) | Value::UInt(_) | Value::Dec(_) | Value::Double(_) => format!("'{value}'"),
@@ -102,7 +102,7 @@ pub fn literal(value: &Value) -> String {
     }
 }
 
-/// `CURRENT_TIMESTAMP` as SQL, with as many digits as the type has.
+/// Formats `CURRENT_TIMESTAMP` with the fractional-second precision of `kind`.
 fn now(kind: ColumnType) -> String {
     match kind {
         ColumnType::DateTime { digits } | ColumnType::Timestamp { digits } if digits > 0 => {
@@ -143,7 +143,7 @@ pub fn show_create(def: &TableDef, next_id: Option<i64>) -> String {
         if !column.nullable {
             line += " NOT NULL";
         } else if matches!(column.kind, ColumnType::Timestamp { .. }) {
-            // Old servers treat a timestamp without NULL as NOT NULL.
+            // Old servers treat a TIMESTAMP column as NOT NULL unless it is explicitly declared NULL.
             line += " NULL";
         }
         let stamp = def.stamps.iter().find(|stamp| stamp.column == at);
@@ -183,7 +183,7 @@ pub fn show_create(def: &TableDef, next_id: Option<i64>) -> String {
         let comment = comment(&index.comment, " ");
         lines.push(format!("  {unique}KEY {} ({}){comment}", quoted(&index.name), parts.join(",")));
     }
-    // InnoDB lists foreign keys by name.
+    // InnoDB lists foreign keys sorted by name.
     let mut keys: Vec<_> = def.foreign.iter().collect();
     keys.sort_by(|one, other| one.name.cmp(&other.name));
     lines.extend(keys.into_iter().map(|key| format!("  {}", foreign::shown(def, key))));
@@ -192,7 +192,7 @@ pub fn show_create(def: &TableDef, next_id: Option<i64>) -> String {
     }
     let name = quoted(&def.name);
     let body = lines.join(",\n");
-    // MySQL omits the option if no id was used.
+    // MySQL omits the AUTO_INCREMENT option if no id has been used yet.
     let ids = next_id.filter(|id| *id > 1).map_or_else(String::new, |id| format!(" AUTO_INCREMENT={id}"));
     let comment = comment(&def.comment, "=");
     format!(

@@ -32,7 +32,7 @@ pub fn as_number(expr: Expr, kind: ColumnType, members: Option<&Members>) -> Exp
     }
 }
 
-/// The value of an expression that contains only constants and cannot fail; otherwise `None`.
+/// Evaluates an expression if it contains only constants and cannot fail. Otherwise returns `None`.
 pub fn value_of(expr: &Expr) -> Option<Datum<'static>> {
     if let Expr::Const(datum) = expr {
         return Some(datum.clone());
@@ -49,7 +49,7 @@ pub fn value_of(expr: &Expr) -> Option<Datum<'static>> {
     }
     let checks = Checks::default();
     let value = expr.eval(Row::EMPTY, &checks).ok()?.into_owned();
-    // `LAST_INSERT_ID(5)` has an effect each time it is evaluated.
+    // Do not treat `LAST_INSERT_ID(5)` as a constant: it has a side effect each time it is evaluated.
     let plain = checks.warnings.borrow().is_empty() && checks.insert_id.get().is_none();
     plain.then_some(value)
 }
@@ -135,7 +135,8 @@ impl Compiler<'_> {
     /// Otherwise, if any operand is a number, all become numbers.
     pub(crate) fn alike(&self, parts: &mut [Expr]) {
         let kinds = self.kinds();
-        // An index lookup needs an unconverted column. Of two columns, the one joined last stays unconverted.
+        // An index lookup needs an unconverted column. If two columns are compared, leave the column of the later
+        // table in the join unconverted.
         let place = |part: &Expr| if let Expr::Column(at) = part { Some(*at) } else { None };
         let moments = parts.iter().filter(|part| is_moment(kinds.of(part)));
         let first = |part: &&Expr| (has_date(kinds.of(part)), place(part));
@@ -165,7 +166,7 @@ impl Compiler<'_> {
         self.without_case(parts);
     }
 
-    /// Adds today's date to a time, where a date is needed.
+    /// Combines a TIME value with today's date if the type `wanted` includes a date.
     fn date(&self, part: &mut Expr, wanted: ColumnType) {
         if has_date(wanted) && self.kinds().of(part) == ColumnType::Time {
             let today = Expr::text(now(ColumnType::Date, self.ctx.now.wall) + " ");
@@ -176,7 +177,7 @@ impl Compiler<'_> {
         }
     }
 
-    /// Converts values to the widest date or time type among them, if there is one.
+    /// If any of the values is a date or time, converts the values to the widest date or time type among them.
     pub(crate) fn as_moments(&self, parts: &mut [Expr]) {
         let kinds = self.kinds();
         let moments = parts.iter().filter(|part| is_moment(kinds.of(part)));
@@ -188,7 +189,7 @@ impl Compiler<'_> {
         }
     }
 
-    /// Converts texts to lower case, if one of them is in a column that ignores case.
+    /// Converts text operands to lower case if any operand is a case-insensitive column.
     pub(crate) fn without_case(&self, parts: &mut [Expr]) {
         let caseless = |part: &Expr| matches!(part, Expr::Column(at) if self.caseless.contains(at));
         if self.caseless.is_empty() || !parts.iter().any(caseless) {

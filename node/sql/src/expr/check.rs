@@ -15,7 +15,7 @@ use sqlparser::dialect::GenericDialect;
 use sqlparser::tokenizer::{Token, Tokenizer, Whitespace};
 use std::sync::Arc;
 
-/// Name of the clause in MySQL's error about an unknown name.
+/// The clause name shown in MySQL's "unknown column" error.
 pub const CLAUSE: &str = "CHECK";
 
 /// Compiles a condition for the row store (`plait_store::check`).
@@ -44,17 +44,18 @@ fn compiled(def: &TableDef, check: &Check) -> Result<Expr, Error> {
         ..ColumnHead::default()
     };
     let heads: Vec<_> = def.columns.iter().map(head).collect();
-    // The compiler needs a session and a time, but a condition cannot depend on them.
+    // The compiler requires a session and a time. Dummy values are enough, because a CHECK cannot depend on
+    // either.
     let (vars, ctx) = (Vars::new(Slot::ALL[0]), Context::alone(Now { mono: Mono(0), wall: Wall(0) }));
     let columns = Columns { database: &vars.home, table: &def.name, heads: &heads };
     Compiler::new(&vars, &ctx, Some(columns), CLAUSE).compile(&tree)
 }
 
-/// The text of a condition as it is stored and shown: column names are quoted and spelled as in the definition, and all
-/// other words are in lower case.
+/// Formats a condition for storage and display. Column names are quoted and spelled as in the table
+/// definition. All other words are in lower case.
 pub fn written(tree: &ast::Expr, columns: &[Column]) -> String {
     let text = tree.to_string();
-    // The parser writes texts without escapes, so the tokenizer must not expect any.
+    // The parser prints string literals without escapes, so use a tokenizer that does not interpret escapes.
     let Ok(tokens) = Tokenizer::new(&GenericDialect {}, &text).tokenize() else { return text };
     let mut out = String::with_capacity(text.len());
     for (at, token) in tokens.iter().enumerate() {

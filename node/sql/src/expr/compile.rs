@@ -1,6 +1,7 @@
-//! Compiles a parsed expression: names become positions, and values that the statement already knows become constants.
+//! Compiles a parsed expression. Names become column positions, and values known at planning time become
+//! constants.
 //!
-//! Constant parts are folded. The order of evaluation stays as written.
+//! Constant subexpressions are folded. The order of evaluation is not changed.
 
 use crate::expr::alike::{compared, value_of};
 use crate::expr::function::dates::{SHIFT, SHIFT_CLOCK, shifted};
@@ -31,7 +32,7 @@ pub struct Columns<'a> {
 }
 
 impl Columns<'_> {
-    /// Position of a column, by its name with optional table and database.
+    /// Returns the position of the named column. The name may be qualified with a table and a database.
     pub fn find(&self, names: &[&str]) -> Option<usize> {
         self.all(names).next()
     }
@@ -68,7 +69,7 @@ impl Columns<'_> {
 pub struct Compiler<'a> {
     pub vars: &'a Vars,
     pub ctx: &'a Context<'a>,
-    /// `None` if there is no table.
+    /// The columns in scope; `None` if the statement has no table.
     pub columns: Option<Columns<'a>>,
     /// Name of the clause, for MySQL's error about an unknown column.
     pub clause: &'static str,
@@ -80,7 +81,7 @@ pub struct Compiler<'a> {
     pub aliases_first: bool,
     /// Finds tables for subqueries; `None` if subqueries are not allowed.
     pub tables: Option<Tables<'a>>,
-    /// As [`Place::list`].
+    /// Lists all tables with their row counts. See [`Place::list`].
     pub list: Option<List<'a>>,
     /// The named queries of WITH clauses.
     pub scope: Option<&'a Scope>,
@@ -88,7 +89,7 @@ pub struct Compiler<'a> {
     pub outer: Option<Columns<'a>>,
     /// Subqueries and other information collected from all expressions of one query.
     pub gathered: Option<&'a RefCell<Gathered>>,
-    /// Columns that USING merged with a column of an earlier table.
+    /// Positions of columns that a USING clause has merged with a column of an earlier table.
     pub merged: &'a [usize],
     /// Columns that are compared case-insensitively. Only information_schema has such columns.
     pub caseless: &'a [usize],
@@ -226,7 +227,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `?`: a value of a prepared statement.
+    /// Compiles a `?` placeholder of a prepared statement.
     fn blank(&self, name: &str) -> Result<Expr, Error> {
         let at = name.strip_prefix('?').and_then(|number| number.parse::<usize>().ok());
         let value = at.and_then(|at| self.vars.params.get(at));
@@ -293,7 +294,7 @@ impl<'a> Compiler<'a> {
         }
         let moment = |part: &Expr| is_moment(self.kinds().of(part));
         if !moment(&parts[0]) && parts.iter().any(moment) {
-            // Only the pairs that contain a date are compared as dates.
+            // Compare the value with each list item separately, so that only date items are compared as dates.
             let sought = parts.remove(0);
             let equal = |item| {
                 let mut pair = [sought.clone(), item];
@@ -366,7 +367,7 @@ impl<'a> Compiler<'a> {
                 let inner = self.part(expr, depth)?;
                 Ok(folded(self.cast(inner, target(data_type)?)))
             }
-            // `CONVERT(x USING utf8mb4)`: all texts have this character set.
+            // `CONVERT(x USING utf8mb4)` needs no change of character set: all text is already utf8mb4.
             Ast::Convert { expr, data_type: None, .. } => {
                 let target = Target::Text { chars_max: None };
                 Ok(folded(Expr::Cast(target, Box::new(self.part(expr, depth)?))))
@@ -382,7 +383,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Functions for which the parser has its own syntax.
+    /// Compiles functions that the parser represents with their own syntax nodes.
     fn special_call(&mut self, tree: &Ast, depth: usize) -> Result<Expr, Error> {
         let (name, args): (&str, Vec<&Ast>) = match tree {
             Ast::Substring { expr, substring_from: Some(from), substring_for: None, .. } => {
@@ -415,7 +416,7 @@ impl<'a> Compiler<'a> {
     }
 
     /// Compiles a subquery without a table, such as `(SELECT 1/3)`. As in MariaDB, the subquery is replaced by
-    /// its expression, so the result keeps its hidden digits.
+    /// its expression, so the result keeps the extra digits that are not displayed.
     fn bare(&mut self, query: &ast::Query, depth: usize) -> Result<Option<Expr>, Error> {
         let no_table = matches!(&*query.body, ast::SetExpr::Select(select) if select.from.is_empty());
         if !no_table || self.clause == check::CLAUSE {
@@ -488,7 +489,7 @@ impl<'a> Compiler<'a> {
         if first.quote_style.is_none() && first.value.starts_with('@') {
             return self.variable(parts);
         }
-        // Usually there is one part, which needs no allocation.
+        // Most names have only one part. Avoid an allocation in that case.
         let (one, several);
         let texts: &[&str] = match parts {
             [only] => {
@@ -607,7 +608,8 @@ impl<'a> Compiler<'a> {
         };
         let count = self.part(value, depth + 1)?;
         let kind = self.kinds().of(&at);
-        // A constant text has as many fractional digits as were written. Any other text may have up to six.
+        // For a constant string, use the number of fractional-second digits it contains. Other strings may have up
+        // to six.
         let written = match value_of(&at) {
             _ if is_moment(kind) => kind,
             None => ColumnType::DateTime { digits: 6 },
@@ -628,7 +630,7 @@ impl<'a> Compiler<'a> {
     fn compared(&self, left: Expr, op: &BinaryOperator, right: Expr) -> Result<Expr, Error> {
         let mut sides = [left, right];
         match op {
-            // If `||` means OR in this session, the tokens already contain OR.
+            // Here `||` always concatenates. In sessions where it means OR, it was replaced before parsing.
             BinaryOperator::StringConcat => return self.call("CONCAT", sides.into()),
             BinaryOperator::And | BinaryOperator::Or | BinaryOperator::Xor => {
                 sides = sides.map(|side| self.truth(side));

@@ -217,7 +217,7 @@ fn fold<'a>(parts: &'a [Expr], ends: bool, row: Row<'a>, checks: &Checks) -> Res
     Ok(if unknown { Datum::Null } else { Datum::truth(!ends) })
 }
 
-/// Compares the shown digits of both values, as MariaDB does: `1/3 = 0.3333`.
+/// Compares two values using only their displayed digits, as MariaDB does. So `1/3 = 0.3333` is true.
 pub fn compare(how: Comparison, a: &Datum, b: &Datum, checks: &Checks) -> Result<Datum<'static>, Error> {
     compare_all(how, &a.shown(), &b.shown(), checks)
 }
@@ -430,7 +430,7 @@ fn integer<'a>(signed: bool, datum: &Datum<'_>, checks: &Checks) -> Evaluated<'a
     let Some((number, fit)) = exact.map(|n| (Number::Dec(n), Fit::Whole)).or(datum.to_number()) else {
         return Ok(Datum::Null);
     };
-    // Only the beginning of a text is read, up to a point or exponent: '1.9' is 1.
+    // A number given as a string is truncated, not rounded: '1.9' becomes 1.
     let text = matches!(datum, Datum::Text(_) | Datum::Bytes(_));
     let whole = match number {
         Number::Int(n) => i128::from(n),
@@ -443,7 +443,7 @@ fn integer<'a>(signed: bool, datum: &Datum<'_>, checks: &Checks) -> Evaluated<'a
         cut()?;
     }
     Ok(if signed && text && whole > 0 {
-        // A text is read as an unsigned number, whose bits are then taken as signed.
+        // A string is parsed as an unsigned number, and then reinterpreted as signed.
         Datum::Int(u64::try_from(whole).unwrap_or(u64::MAX) as i64)
     } else if signed {
         Datum::Int(whole.clamp(i64::MIN.into(), i64::MAX.into()) as i64)
@@ -497,8 +497,8 @@ pub fn like(text: &str, pattern: &str, escape: Option<char>) -> bool {
     steps_of_like(text, pattern, escape).0 == Some(true)
 }
 
-/// Maximum number of comparisons for one LIKE; more is refused with `TooLarge`. If the text repeats the
-/// beginning of the pattern, the number can reach the text length times the pattern length.
+/// Maximum number of comparisons for one LIKE. Exceeding it fails with `TooLarge`. In the worst case, when
+/// the start of the pattern repeats in the text, LIKE needs (text length × pattern length) comparisons.
 const LIKE_STEPS_MAX: usize = 64 << 20;
 
 /// As [`like`], but also returns the number of comparisons. `None` means that the limit was exceeded.
@@ -507,7 +507,8 @@ fn steps_of_like(text: &str, pattern: &str, escape: Option<char>) -> (Option<boo
     let escape = escape.unwrap_or('\\');
     let mut text = text.chars();
     let mut pattern = pattern.chars();
-    // Positions from which to continue if the last `%` must match one more character.
+    // Backtracking point: where to resume in the text and the pattern if the last `%` must match one more
+    // character.
     let mut again: Option<(std::str::Chars, std::str::Chars)> = None;
     loop {
         steps += 1;

@@ -21,7 +21,7 @@ use sqlparser::ast::FunctionArg;
 
 pub use texts::from_hex;
 
-/// All functions, by subject.
+/// All SQL functions, grouped by topic.
 static TABLE: [&[Function]; 7] = [
     numbers::FUNCTIONS,
     texts::FUNCTIONS,
@@ -32,7 +32,8 @@ static TABLE: [&[Function]; 7] = [
     group::FUNCTIONS,
 ];
 
-/// A function: one row of the table. A name has several rows if its evaluator depends on the number of arguments.
+/// One entry in the table of SQL functions. A function has several entries if its evaluator depends on the
+/// number of arguments.
 pub struct Function {
     /// The name in upper case. Lookup is case-insensitive.
     pub name: &'static str,
@@ -54,7 +55,7 @@ pub enum Evaluator {
     Statement(fn(&Once<'_>) -> Result<Expr, Error>),
     /// The function does not run: the call is compiled to another expression.
     Rewritten(fn(&Compiler<'_>, Vec<Expr>) -> Result<Expr, Error>),
-    /// As `Rewritten`, but the arguments are not expressions: for example a unit, or the name of a column.
+    /// Like `Rewritten`, but for arguments that are not expressions, such as a time unit or a column name.
     Syntax(fn(&mut Compiler<'_>, &str, &[FunctionArg], usize) -> Result<Expr, Error>),
     /// The cluster evaluates the function before the statement runs; see [`cluster`].
     Cluster(fn(&Once<'_>) -> Result<Ask, Error>),
@@ -96,18 +97,18 @@ pub enum Takes {
     Any,
     /// The arguments become numbers, as for arithmetic.
     Numbers,
-    /// The arguments get their common type.
+    /// The arguments are converted to their common type.
     OneType,
-    /// The arguments get a common type in which they can be compared.
+    /// The arguments are converted to a common type for comparison.
     Comparable,
 }
 
 /// How a string function treats binary arguments.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Binary {
-    /// No effect: the result is a text.
+    /// Binary arguments get no special treatment; the result is text.
     Same,
-    /// The function itself returns bytes.
+    /// The function handles binary arguments itself, and returns bytes.
     Joined,
     /// The function works on bytes instead of characters.
     Letters,
@@ -183,7 +184,7 @@ impl Function {
     }
 }
 
-/// The function with this name for this number of arguments. `None`: there is no function of this name.
+/// Looks up a function by name and number of arguments. Returns `None` if no function has that name.
 pub fn find(name: &str, args: usize) -> Option<Result<&'static Function, Error>> {
     let named = || TABLE.iter().copied().flatten().filter(|row| row.name.eq_ignore_ascii_case(name));
     let any_count = |row: &Function| matches!(row.evaluator, Evaluator::Aggregate(_) | Evaluator::Syntax(_));
@@ -212,7 +213,7 @@ pub fn cluster_names() -> impl Iterator<Item = &'static str> {
     cluster::FUNCTIONS.iter().filter(|row| matches!(row.evaluator, Evaluator::Cluster(_))).map(|row| row.name)
 }
 
-/// A text with one character for each byte; numbers stay as they are.
+/// Converts a value to a string with one character per byte. Numbers are returned unchanged.
 pub fn letters(arg: &Datum) -> Datum<'static> {
     match arg {
         Datum::Text(_) | Datum::Bytes(_) => Datum::text(
@@ -236,8 +237,8 @@ pub static UNSIGNED: Function = row("UNSIGNED", 2, 2, Yields::First, |args, _| {
     Err(out_of_range("BIGINT UNSIGNED", &args[1].to_text().unwrap_or_default()))
 });
 
-/// A literal such as `0x10` or `b'101'`, which is bytes or a number, depending on its use. The first argument
-/// is the bytes, and the second is the number.
+/// A literal such as `0x10` or `b'101'`, which acts as a byte string or as a number depending on the context.
+/// The first argument is the byte string, and the second is the number.
 pub static BITS: Function = row("BITS", 2, 2, Yields::Same, |args, _| Ok(args[0].clone()));
 
 /// The 1-based index of an ENUM value. The first argument is the value; the others are the names of all
@@ -246,7 +247,8 @@ pub static MEMBER: Function = row("MEMBER", 1, ANY, Yields::Int, |args, checks| 
     if args[0].is_null() { Ok(Datum::Null) } else { texts::field(args, checks) }
 });
 
-/// The bits of a SET's value; the first member is the lowest bit. The other arguments are the names of all members.
+/// The bit mask of a SET value, with the first member as the lowest bit. The first argument is the value; the
+/// others are the names of all members.
 pub static MEMBERS: Function = row("MEMBERS", 1, ANY, Yields::Int, |args, _| {
     let Some(chosen) = args[0].to_text() else { return Ok(Datum::Null) };
     let has = |name: &Datum| name.to_text().is_some_and(|name| chosen.split(',').any(|one| one == name));

@@ -1,4 +1,4 @@
-//! The type of an expression, for the description of a result's columns.
+//! Infers the type of an expression, which is needed to describe the columns of a result.
 
 use crate::expr::function::dates::shifted;
 use crate::expr::function::{Binary, Yields};
@@ -7,7 +7,7 @@ use crate::select::group::{Aggregate, What, avg_scale};
 use plait_store::{ColumnHead, ColumnType, Datum, SCALE_MAX, is_moment};
 
 const BIGINT: ColumnType = ColumnType::Int { bits: 64 };
-/// Maximum number of digits of a decimal that is reported to clients.
+/// Maximum decimal precision (number of digits) that is reported to clients.
 const DIGITS_MAX: u8 = 65;
 
 /// The columns and aggregates to which expressions refer.
@@ -132,7 +132,7 @@ impl Kinds<'_> {
         }
     }
 
-    /// The type in arithmetic; texts are doubles.
+    /// Returns the type that an expression has in arithmetic. Text is treated as a double.
     fn number(&self, expr: &Expr) -> ColumnType {
         match self.of(expr) {
             kind @ (ColumnType::Int { .. } | ColumnType::UInt { .. } | ColumnType::Decimal { .. }) => kind,
@@ -167,7 +167,7 @@ fn of_datum(datum: &Datum) -> ColumnType {
     match datum {
         Datum::Null => ColumnType::Text { chars_max: 0 },
         Datum::Int(_) => BIGINT,
-        // An integer of 2^63 or more.
+        // An integer of 2^63 or more is stored as a decimal, but its type is unsigned BIGINT.
         Datum::Dec(n) if n.scale() == 0 && u64::try_from(n.units()).is_ok_and(|n| n > i64::MAX as u64) => {
             ColumnType::UInt { bits: 64 }
         }

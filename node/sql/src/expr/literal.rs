@@ -36,7 +36,7 @@ fn bits(bytes: Vec<u8>) -> Expr {
     )
 }
 
-/// `b'101'`: the last bit is the lowest.
+/// Parses a bit literal such as `b'101'`. The last digit is the least significant bit.
 fn bit_literal(bits: &str) -> Option<Vec<u8>> {
     if !bits.bytes().all(|bit| matches!(bit, b'0' | b'1')) {
         return None;

@@ -70,7 +70,7 @@ pub fn folded(expr: Expr) -> Expr {
     }
     let checks = Checks::strict();
     let value = expr.eval(Row::EMPTY, &checks).map(Datum::into_owned);
-    // Overflows and divisions by zero are reported when a row is evaluated.
+    // On overflow or division by zero, do not fold. The error is reported later, when a row is evaluated.
     match value {
         Ok(datum) => Expr::Const(datum),
         Err(_) => expr,

@@ -1,4 +1,4 @@
-//! Arithmetic with unsigned integers: the result must be unsigned too, otherwise it is error 1690, as in MariaDB.
+//! Arithmetic with unsigned integers. As in MariaDB, a result outside the unsigned range causes error 1690.
 
 use crate::expr::compile::Compiler;
 use crate::expr::function::UNSIGNED;

@@ -1,10 +1,10 @@
 //! Long INSERTs, which are parsed and executed a few rows at a time.
 //!
-//! The INSERT of a dump has megabytes of rows. Parsing them at once would block the node for a second, and need many
-//! times their size in memory. So the text is cut between its rows, which is fast.
-//! Invariant: the result is the same as if the text had been parsed at once. A syntax error in a late row is found
-//! late, and then the whole statement is rolled back.
-//! If it is not certain where the rows are, the text is parsed at once, within the limit [`COMMAS_MAX`].
+//! An INSERT in a dump can contain megabytes of rows. Parsing it as a whole would block the node for a
+//! second, and use many times its size in memory. So the text is first split between rows, which is fast.
+//! Invariant: the result is the same as if the text had been parsed as a whole. A syntax error is found only
+//! when its row is reached; the whole statement is then rolled back.
+//! If the row boundaries are unclear, the text is parsed as a whole, subject to the limit [`COMMAS_MAX`].
 
 use crate::parse::lexer::{Kind, Lexer, Token};
 use crate::parse::text;
@@ -17,15 +17,15 @@ use std::ops::Range;
 const LONG_BYTES: usize = 32 << 10;
 /// Approximate size of the rows that are parsed at a time, in bytes.
 const PIECE_BYTES: usize = 8 << 10;
-/// Maximum number of commas, parentheses and semicolons in a text that is parsed at once. Default 200,000, which takes
-/// about 50 ms; more is refused with `TooLarge`.
+/// Maximum number of commas, parentheses and semicolons in SQL text that is parsed as a whole. Exceeding it
+/// fails with `TooLarge`. At the default limit of 200,000, parsing takes about 50 ms.
 const COMMAS_MAX: usize = 200_000;
 
 /// The rows of an INSERT, as text.
 #[derive(Debug)]
 pub struct Bulk {
     sql: String,
-    /// Groups of rows in the text, with the commas between the rows.
+    /// The byte range of each group of rows in `sql`, including the commas between the rows.
     pieces: Vec<Range<usize>>,
     rows: usize,
 }
@@ -40,8 +40,8 @@ pub fn cut(sql: &str) -> Option<(String, Bulk)> {
     let mut tokens = Lexer::new(sql);
     let values = before_rows(sql, &mut tokens)?;
     let (mut pieces, mut rows, mut first) = (Vec::new(), 0, None);
-    // `begin` is the start of the current group. `open` means that a row may begin, because it is the first one or
-    // follows a comma.
+    // `begin` is the start of the current group of rows. `open` is true where a new row may begin: at the start
+    // of the list, or after a comma.
     let (mut begin, mut open, mut depth) = (None, true, 0_usize);
     let end = loop {
         let Some(Token { kind, start, end }) = tokens.next() else { break sql.len() };
@@ -93,7 +93,7 @@ fn before_rows(sql: &str, tokens: &mut Lexer<'_>) -> Option<usize> {
             Kind::Comment | Kind::Unclosed => return None,
             Kind::Sign(b'(') => depth += 1,
             Kind::Sign(b')') => depth = depth.checked_sub(1)?,
-            // The name in `shop.values` is not the keyword.
+            // A word after `.` or `@`, as in `shop.values`, is a name and not the VALUES keyword.
             Kind::Word if depth == 0 && !sql[..start].ends_with(['.', '@']) => {
                 let is = |word: &str| sql[start..end].eq_ignore_ascii_case(word);
                 if is("VALUES") || is("VALUE") {

@@ -1,7 +1,7 @@
-//! MySQL's grammar for the parser: the parser's own dialect, but with the operator precedence of MySQL.
+//! The SQL dialect: the parser library's MySQL dialect, corrected to use MySQL's operator precedence.
 //!
-//! The parser uses PostgreSQL's precedence, in which `^` is below `*`, XOR above `=`, and `||` equal to `*`. So `3*2^2`
-//! would be 4 instead of 0, and `1=1 XOR 2=3` would be false.
+//! By default the parser uses PostgreSQL's precedence: `^` is lower than `*`, XOR is higher than `=`, and
+//! `||` is equal to `*`. So `3*2^2` would be 4 instead of 0, and `1=1 XOR 2=3` would be false.
 //! Source: MariaDB's `sql_yacc.yy`, "Operator precedence".
 
 use sqlparser::ast::{Expr, Statement};
@@ -21,7 +21,7 @@ impl MySql {
     }
 }
 
-// Binary operators, from the lowest precedence.
+// Precedence of binary operators, from lowest to highest.
 const OR: u8 = 5;
 const XOR: u8 = 7;
 const AND: u8 = 10;
@@ -39,7 +39,7 @@ const TIMES: u8 = 40;
 const BIT_XOR: u8 = 45;
 /// Precedence of `||` with PIPES_AS_CONCAT. Without that mode, `||` has already been replaced by OR.
 const CONCAT: u8 = 47;
-/// A sign, or `~`.
+/// Precedence of the unary operators `+`, `-` and `~`.
 const SIGN: u8 = 50;
 
 /// Forwards methods to the parser's own dialect.
@@ -54,8 +54,8 @@ impl Dialect for MySql {
         self.0.dialect()
     }
 
-    /// Returns the precedence of prefix operators. The parser requests it under the name of another operator: `*`
-    /// stands for unary `-`, and `+` stands for `~`. Binary operators are handled by
+    /// Returns the precedence of prefix operators. For unary `-`, the parser asks for the precedence of `*`; for
+    /// `~`, it asks for the precedence of `+`. Binary operators are handled by
     /// [`get_next_precedence`](Dialect::get_next_precedence).
     fn prec_value(&self, what: Precedence) -> u8 {
         match what {

@@ -6,7 +6,7 @@
 
 use std::borrow::Cow;
 
-/// A part of a text.
+/// A token in SQL text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Token {
     pub kind: Kind,
@@ -20,7 +20,7 @@ pub enum Kind {
     Word,
     /// A token that begins with a digit: `17`, `1.5`, `1e3`, `0x10`.
     Number,
-    /// A text in single quotes. `escaped`: it contains a backslash; `doubled`: it contains `''`.
+    /// A single-quoted string. `escaped` is true if it contains a backslash, and `doubled` if it contains `''`.
     Text {
         escaped: bool,
         doubled: bool,
@@ -47,8 +47,9 @@ pub fn of_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$') || byte >= 0x80
 }
 
-/// Removes the backslash of `\a` and `\f` in quoted texts. MySQL reads them as letters, but the parser would read
-/// control characters, as C does. Spaces after the text keep all other tokens in their columns.
+/// Removes the backslash from `\a` and `\f` in string literals. MySQL reads these escapes as plain letters,
+/// but the parser would read them as C control characters. Spaces are added after the literal so that later
+/// tokens keep their column numbers.
 pub fn without_c_escapes(sql: &str) -> Cow<'_, str> {
     if !sql.contains("\\a") && !sql.contains("\\f") {
         return sql.into();
@@ -93,8 +94,8 @@ impl<'s> Lexer<'s> {
         self.at += found.map_or(rest.len(), |at| at + end.len());
     }
 
-    /// Skips everything up to and including the closing quote. A doubled quote does not close. A backslash escapes the
-    /// next byte, except in a name.
+    /// Skips everything up to and including the closing quote. A doubled quote does not end the token. A
+    /// backslash escapes the next byte, except in a quoted name.
     fn quoted(&mut self, quote: u8) -> Kind {
         let (mut escaped, mut doubled) = (false, false);
         loop {
@@ -146,7 +147,7 @@ impl Iterator for Lexer<'_> {
                 self.skip_to(b"\n");
                 Kind::Comment
             }
-            // Without white space after them, two dashes are two minus signs.
+            // `--` starts a comment only if whitespace follows. Otherwise it is two minus signs.
             b'-' if next == Some(b'-') && self.bytes.get(start + 2).is_none_or(|byte| *byte <= b' ') => {
                 self.skip_to(b"\n");
                 Kind::Comment

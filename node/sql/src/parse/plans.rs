@@ -15,12 +15,12 @@ use plait_store::Datum;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Maximum size of a text that is looked up, in bytes. Longer ones consist mostly of values.
+/// Maximum size of a cacheable statement, in bytes. Longer statements consist mostly of values.
 const TEXT_BYTES_MAX: usize = 4 << 10;
-/// Maximum number of plans of a node. The least recently used one is removed.
+/// Maximum number of cached plans on a node. When the cache is full, the least recently used plan is evicted.
 const PLANS_MAX: usize = 512;
 
-/// The plans of a node, which its sessions share.
+/// A node's plan cache, shared by all its sessions.
 #[derive(Debug, Default)]
 pub struct Plans {
     by_text: BTreeMap<String, Plan>,
@@ -29,13 +29,14 @@ pub struct Plans {
 
 #[derive(Debug)]
 struct Plan {
-    /// `None` if the statement cannot be parsed with `?`, or must not be cached.
+    /// The parsed statement; `None` if it cannot be parsed with `?` placeholders, or must not be cached.
     query: Option<Arc<Query>>,
     used: u64,
 }
 
 impl Plans {
-    /// The statement for this text, and its values; `None` means that the text must be parsed.
+    /// Returns the cached statement for `sql` and the values extracted from `sql`. On `None`, the caller must
+    /// parse the text itself.
     pub fn get(&mut self, sql: &str) -> Option<(Arc<Query>, Vec<Datum<'static>>)> {
         let Blanked { text, values } = blanked(sql)?;
         self.clock += 1;
@@ -66,35 +67,36 @@ fn read(text: &str) -> Option<Query> {
     let texts = if named { tokens.items(text) } else { Vec::new() };
     let query = tables_of(tokens.parse().ok()?, &texts).ok()??;
     match query {
-        // A statement without tables is answered when it is planned.
+        // Do not cache a SELECT without tables: it is answered during planning.
         Query::Select(tree) if tree.from.is_empty() => None,
         query => Some(query),
     }
 }
 
-/// A text with `?` instead of its values, and the values.
+/// SQL text whose literals were replaced by `?`, together with the extracted values.
 #[derive(Debug)]
 struct Blanked {
     text: String,
     values: Vec<Datum<'static>>,
 }
 
-/// Words that are followed by an ordinary value. After other words (`DATE '…'`, `_utf8 '…'`, `ESCAPE '…'`) a literal
-/// may be part of something else.
+/// Keywords that are followed by an ordinary value. After other words, a literal may be part of special
+/// syntax, such as `DATE '…'`, `_utf8 '…'` or `ESCAPE '…'`.
 const BEFORE_A_VALUE: &[&str] =
     &["AND", "OR", "XOR", "NOT", "WHERE", "BETWEEN", "LIKE", "CASE", "WHEN", "THEN", "ELSE", "DIV", "MOD"];
 /// Statements whose texts are cached.
 const CACHED: &[&str] = &["SELECT", "INSERT", "REPLACE", "UPDATE", "DELETE"];
-/// Words that make the meaning of later values uncertain.
+/// Keywords after which it may be unsafe to replace literals by `?`.
 const UNSURE: &[&str] = &["SELECT", "UNION", "INTERVAL", "RETURNING", "PARTITION"];
-/// Words after which a number is not a value: a position in the select list, or a number of rows.
+/// After these keywords, numbers are not replaced by `?`, because they may be select-list positions or row
+/// counts.
 const NO_VALUES_AFTER: &[&str] = &["GROUP", "ORDER", "LIMIT", "HAVING", "FOR"];
 
 fn is_one_of(word: &str, list: &[&str]) -> bool {
     list.iter().any(|known| word.eq_ignore_ascii_case(known))
 }
 
-/// Replaces the values of a statement by `?`. `None` if it is not certain that this keeps the meaning.
+/// Replaces the literals in a statement by `?`. Returns `None` if that could change the statement's meaning.
 fn blanked(sql: &str) -> Option<Blanked> {
     if sql.len() > TEXT_BYTES_MAX {
         return None;
@@ -119,7 +121,8 @@ fn blanked(sql: &str) -> Option<Blanked> {
         }
         last = token;
         let value = match token.kind {
-            // A prefix, as in `x'1F'`, is part of the literal. The meaning of a backslash depends on the session.
+            // Give up if the string has a prefix that belongs to the literal (`x'1F'`). Also give up if it contains a
+            // backslash, whose meaning depends on the session.
             Kind::Text { escaped, .. } if escaped || of_word(before(token)) => return None,
             Kind::Text { .. } | Kind::Number if !open => continue,
             Kind::Text { doubled, .. } => {
@@ -128,7 +131,7 @@ fn blanked(sql: &str) -> Option<Blanked> {
             }
             Kind::Number if is_value => match of(token).parse() {
                 Ok(n) => Datum::Int(n),
-                // A number with a point or an exponent, or one that is too large, stays in the text.
+                // A number is not replaced if it has a decimal point or an exponent, or is too large.
                 Err(_) => continue,
             },
             Kind::Number | Kind::Name => continue,
@@ -206,7 +209,8 @@ mod tests {
         for sql in texts {
             assert!(blanked(sql).is_none(), "{sql}");
         }
-        // With `?` this text cannot be parsed. The cache remembers that, so it is not tried again.
+        // This statement cannot be parsed once its literals are replaced by `?`. The cache remembers the failure and
+        // does not try again.
         let (sql, mut plans) = ("SELECT a FROM t WHERE b = CAST('1' AS CHAR(3))", Plans::default());
         assert!(plans.get(sql).is_none() && plans.get(sql).is_none());
         assert_eq!(plans.by_text.len(), 1);

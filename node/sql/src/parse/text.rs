@@ -1,8 +1,9 @@
-//! The tokens of a request: divided into statements, checked for depth, and changed where the parser would not
-//! understand them.
+//! Splits the tokens of a request into statements, checks their depth, and rewrites syntax that the parser
+//! does not support.
 //!
-//! The parser and its trees are recursive, and a stack overflow cannot be caught. The parser itself limits nesting.
-//! Chains of operators, which it builds in a loop, are counted here before they are parsed.
+//! The parser and its trees are recursive, and a stack overflow cannot be caught. The parser limits nesting,
+//! but not the length of operator chains, which it builds in a loop. So this module measures those chains
+//! before parsing.
 
 use crate::ddl::written::text as literal;
 use crate::parse::dialect::MySql;
@@ -14,10 +15,10 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer, Word};
 use std::cell::Cell;
 
-/// Maximum depth of a statement's tree. Each operator in a chain such as `a OR b OR c` counts. Default 1,000; more is
-/// refused with `TooLarge`. Trees are dropped and compared recursively.
+/// Maximum depth of a statement's syntax tree, which is dropped and compared recursively. Each operator in a
+/// chain such as `a OR b OR c` adds one level. Default 1,000; a deeper tree is refused with `TooLarge`.
 pub const TREE_DEPTH_MAX: usize = 1_000;
-/// Maximum depth of an expression that is evaluated, in which `a OR b OR c` counts once. Default 200.
+/// Maximum depth of an expression during evaluation. A chain such as `a OR b OR c` is one level. Default 200.
 pub const EXPR_DEPTH_MAX: usize = 200;
 /// Maximum nesting of an expression. Default 60; more is refused with `TooLarge`.
 pub const NESTING_MAX: usize = 60;
@@ -43,7 +44,7 @@ pub struct Modes {
 /// The modes for parsing stored SQL. In stored SQL, a logical OR is always written `OR`, never `||`.
 const KEPT: Modes = Modes { ansi_quotes: false, pipes_concat: true };
 
-/// Splits a request into its statements, without empty ones.
+/// Splits a request into statements, skipping empty statements.
 pub fn statements(sql: &str, modes: Modes) -> Result<Vec<Tokens>, Error> {
     let tokens = Tokenizer::new(&DIALECT, &without_c_escapes(sql)).tokenize_with_location();
     let tokens = tokens.map_err(|error| Error::Syntax { why: error.to_string() })?;
@@ -63,7 +64,7 @@ pub fn statements(sql: &str, modes: Modes) -> Result<Vec<Tokens>, Error> {
                 let token = Token::make_keyword("OR");
                 statement.tokens.push(TokenWithSpan { token, span });
             }
-            // The parser does not number placeholders.
+            // Number the placeholders here, because the parser does not.
             Token::Placeholder(name) if name == "?" => {
                 let token = Token::Placeholder(format!("?{}", statement.params));
                 statement.params += 1;
@@ -120,13 +121,13 @@ impl Tokens {
         words.iter().enumerate().all(|(at, text)| is(self.tokens.get(at), text))
     }
 
-    /// The words from position `from` on, in upper case, up to the first token that is not a word.
+    /// Returns the consecutive words starting at position `from`, in upper case.
     pub fn words(&self, from: usize) -> Vec<String> {
         let words = self.tokens.iter().skip(from).map_while(word);
         words.map(|word| word.value.to_ascii_uppercase()).collect()
     }
 
-    /// Number of `?`.
+    /// Number of `?` placeholders.
     pub fn params(&self) -> usize {
         self.params
     }
@@ -145,7 +146,7 @@ impl Tokens {
         self.tokens.iter().filter(|token| is(Some(token), text)).count()
     }
 
-    /// Returns whether this word is at this position.
+    /// Returns whether the token at position `at` is the word `text`.
     pub fn is(&self, at: usize, text: &str) -> bool {
         is(self.tokens.get(at), text)
     }
@@ -228,9 +229,9 @@ impl Tokens {
         (0..self.tokens.len()).any(|from| words.iter().enumerate().all(|(at, text)| self.is(from + at, text)))
     }
 
-    /// Removes the table options from an ALTER TABLE and returns them as options of a CREATE TABLE, because the
-    /// parser knows few options in ALTER TABLE. `CONVERT TO CHARACTER SET` is treated as an option, and FORCE is
-    /// dropped.
+    /// Removes the table options from an ALTER TABLE and returns them as a CREATE TABLE statement. This is needed
+    /// because the parser supports few options in ALTER TABLE. `CONVERT TO CHARACTER SET` is treated as an
+    /// option, and FORCE is dropped.
     pub fn cut_options(&mut self) -> Option<Tokens> {
         const OPTIONS: &[&str] = &[
             "AUTO_INCREMENT",
@@ -430,7 +431,8 @@ impl Tokens {
         }
     }
 
-    /// The end of the value that begins at this position: a literal, a name, a call, or an expression in parentheses.
+    /// Returns the end of the value that starts at `from`. A value is a literal, a name, a call, or an expression
+    /// in parentheses.
     fn value_end(&self, from: usize) -> Option<usize> {
         let token = |at: usize| self.tokens.get(at).map(|token| &token.token);
         let mut at = from;
@@ -472,9 +474,9 @@ impl Tokens {
         struct Level {
             /// Number of operators in the current chain.
             chain: usize,
-            /// Depth of the deepest parentheses in the chain.
+            /// Greatest depth of any parenthesized expression in the current operator chain.
             inner: usize,
-            /// Depth of the deepest previous chain.
+            /// Greatest depth of any earlier operator chain at this nesting level.
             before: usize,
         }
         impl Level {
@@ -550,8 +552,8 @@ impl Tokens {
         Ok(tree)
     }
 
-    /// Returns whether the select list has only columns. If so, the result's column names do not need the SQL
-    /// text.
+    /// Returns whether the select list contains only plain columns. If so, the result columns can be named
+    /// without the original SQL text.
     pub fn lists_columns(&self) -> bool {
         let list = self.tokens.iter().skip(1).take_while(|token| !is(Some(token), "FROM"));
         let mut list = list.peekable();
@@ -629,13 +631,13 @@ fn refused(error: ParserError) -> Error {
     }
 }
 
-/// Converts lines and columns of the tokenizer to positions in the text. Positions in ascending order are found in one
-/// pass.
+/// Converts the tokenizer's line and column numbers to offsets in the text. Lookups in ascending order need
+/// only one pass over the text.
 struct Places<'s> {
     sql: &'s str,
     /// Start of each line.
     lines: Vec<usize>,
-    /// The last result: line and column (from 0), and position in the text.
+    /// Result of the last lookup: the 0-based line and column, and the offset in the text.
     last: Cell<(usize, usize, usize)>,
 }
 

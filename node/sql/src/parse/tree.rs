@@ -18,7 +18,7 @@ use std::sync::{Arc, OnceLock};
 /// A table that a statement names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TableRef {
-    /// The database before the dot, if there is one. The session checks it.
+    /// The database in a qualified name (`db.table`), if given. The session validates it.
     pub database: Option<String>,
     pub name: String,
     /// The name that qualifies the table's columns: its alias if it has one, otherwise its name.
@@ -44,12 +44,13 @@ pub enum Item {
 pub enum Factor {
     Table(TableRef),
     Derived {
-        /// The queries of a UNION, or a single query. The flag is true if duplicates are removed after that query.
+        /// The queries of a UNION, or a single query. Each has a flag that is true if duplicates are removed after
+        /// its rows are added.
         parts: Vec<(SelectTree, bool)>,
         alias: String,
         /// New names for the columns; if empty, they keep their names.
         columns: Vec<String>,
-        /// True if the query may refer to the tables before it.
+        /// True for LATERAL: the subquery may refer to earlier tables in the FROM clause.
         lateral: bool,
     },
 }
@@ -58,11 +59,11 @@ pub enum Factor {
 pub struct Joined {
     pub factor: Factor,
     pub on: Option<Ast>,
-    /// Columns that are equal on both sides, and appear once in the result.
+    /// The columns of the USING clause. They must be equal in both tables, and appear only once in the result.
     pub using: Vec<String>,
     /// True for a LEFT JOIN.
     pub outer: bool,
-    /// True if the join was written as a RIGHT JOIN: in the text, this table stands before the previous one.
+    /// True if the join was written as a RIGHT JOIN, so this table and the previous table have been swapped.
     pub turned: bool,
 }
 
@@ -95,17 +96,17 @@ pub enum OnDuplicate {
 #[derive(Debug)]
 pub struct InsertTree {
     pub table: TableRef,
-    /// Columns to which the values belong; if empty, all columns in the table's order.
+    /// The target columns of the INSERT. An empty list means all columns, in table order.
     pub columns: Vec<String>,
     pub rows: Vec<Vec<Ast>>,
     /// All rows of a long INSERT. If this is set, `rows` has only the first row.
     pub bulk: Option<Bulk>,
-    /// The query that gives the rows, if it is not a list of values.
+    /// The query of an `INSERT … SELECT`; `None` if the rows come from a list of values.
     pub source: Option<Box<SelectTree>>,
     pub on_duplicate: OnDuplicate,
 }
 
-/// An UPDATE, which has `set`, or a DELETE.
+/// An UPDATE or DELETE statement. Only an UPDATE has assignments (`set`).
 #[derive(Debug)]
 pub struct ChangeTree {
     pub table: TableRef,
@@ -128,7 +129,8 @@ pub fn few_columns(count: usize) -> Result<(), Error> {
     Err(Error::Sql { code: 1117, state: "HY000", message })
 }
 
-/// Parses a minimal statement. It is compared with the remainder of a tree to detect unsupported parts.
+/// Parses a minimal statement as a baseline. To detect unsupported clauses, a tree is compared with this
+/// baseline after its supported parts were removed.
 fn blank(sql: &str) -> Tree {
     let mut trees = Parser::parse_sql(&MySqlDialect {}, sql).expect("our own text is SQL");
     trees.remove(0)
@@ -233,7 +235,7 @@ fn factor(relation: ast::TableFactor, scope: &Scope) -> Result<Option<Factor>, E
     }
 }
 
-/// The only table of a list; `None` if there are several.
+/// Returns the single table in `from`, or `None` if the list is empty. Several tables or a join are an error.
 fn one_table(mut from: Vec<ast::TableWithJoins>) -> Result<Option<TableRef>, Error> {
     if from.len() > 1 || from.iter().any(|table| !table.joins.is_empty()) {
         return unsupported("JOIN");
@@ -383,7 +385,7 @@ pub fn select(mut query: ast::Query, texts: &[&str], scope: &Scope) -> Result<Se
                     Ast::CompoundIdentifier(parts) if !parts[0].value.starts_with('@') => {
                         parts.last().map_or_else(String::new, |part| part.value.clone())
                     }
-                    // A column that selects a string literal is named after the string, without the quotes.
+                    // A string literal in the select list is also the column's name, without the quotes.
                     Ast::Value(value) => match &value.value {
                         ast::Value::SingleQuotedString(text) | ast::Value::DoubleQuotedString(text) => {
                             text.clone()

@@ -1,9 +1,9 @@
-//! Finds the keys that a condition can select: points, ranges, or the whole table.
+//! Finds the keys to read for a condition, as *spans*: single keys, ranges, or the whole table.
 //!
-//! The keys that are read are also the ones that are certified for `FOR UPDATE` and at SERIALIZABLE. So narrow ranges
-//! avoid conflicts, and never change an answer.
-//! Invariant: all rows that the condition selects are in the spans. The condition is still evaluated for each row,
-//! except for the parts that are true for all rows in the spans.
+//! With `FOR UPDATE` or SERIALIZABLE, every key that is read is also certified. So narrower spans avoid
+//! conflicts. They never change the result.
+//! Invariant: the spans contain every row that matches the condition. The condition is still evaluated for
+//! each row, except for those parts that the spans already guarantee.
 
 use crate::expr::{Comparison, Expr};
 use plait_store::index::prefixed;
@@ -13,12 +13,12 @@ use plait_store::{ColumnType, Datum, IndexPart, Moment, Real, TableInfo, Value, 
 /// scanned.
 const SPANS_MAX: usize = 10_000;
 
-/// A part of a key's range. The spans of an access are sorted and do not overlap.
+/// A single key or a range of keys. The spans of an access path are sorted and do not overlap.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Span {
     /// One complete key.
     Point(Vec<u8>),
-    /// From a key (inclusive) to another one (exclusive); `None` means to the end.
+    /// A range from a start key (inclusive) to an end key (exclusive). `None` means no upper bound.
     Range(Vec<u8>, Option<Vec<u8>>),
 }
 
@@ -45,7 +45,8 @@ impl Sure {
     }
 }
 
-/// The quality of a key: number of columns with fixed values, and whether the next column is bounded.
+/// Ranks how useful an index is: the number of columns with fixed values, and whether the next column has a
+/// range bound.
 type Rank = (usize, bool);
 
 /// The narrowest access path to the rows that `filter` selects. In a tie the primary key wins, because it
@@ -75,7 +76,7 @@ pub fn access(info: &TableInfo, filter: Option<&Expr>) -> Access {
         }
         let (rank, spans, sure) = spans(info, &index.parts, parts);
         if rank > best.0 {
-            // In an index entry, the values are followed by the row's own key.
+            // An index entry ends with the row's primary key, so a point lookup must become a prefix range.
             let open = |span| match span {
                 Span::Point(place) => Span::Range(place.clone(), Some(key::past(&place))),
                 range => range,
@@ -96,7 +97,7 @@ fn spans(info: &TableInfo, key: &[IndexPart], parts: &[Expr]) -> (Rank, Vec<Span
     for (depth, part) in key.iter().enumerate() {
         let kind = info.def.columns[part.column].kind;
         let short = |value: Value| prefixed(value, part.prefix);
-        // Only integers are stored completely in a key, with the same order as in comparisons.
+        // Only for integers does a key store the complete value and sort in the same order as SQL comparisons.
         let plain = part.prefix == 0 && matches!(kind, ColumnType::Int { .. });
         let values = (parts.iter().enumerate())
             .filter_map(|(at, condition)| Some((at, equals(condition, part.column, kind)?)))
@@ -118,7 +119,7 @@ fn spans(info: &TableInfo, key: &[IndexPart], parts: &[Expr]) -> (Rank, Vec<Span
                     .iter()
                     .flat_map(|prefix| values.iter().map(move |v| longer(prefix, v)))
                     .collect();
-                // The order of the combined keys may differ from that of the single values.
+                // Sort again: the combined keys may be ordered differently from the individual values.
                 prefixes.sort();
                 prefixes.dedup();
             }
@@ -130,11 +131,12 @@ fn spans(info: &TableInfo, key: &[IndexPart], parts: &[Expr]) -> (Rank, Vec<Span
         let mut bounds = (parts.iter())
             .fold(Bounds::default(), |bounds, condition| bounds.narrowed(condition, part.column, kind));
         if part.prefix > 0 {
-            // The key contains only the beginning of the value, so the bounds are inclusive.
+            // The index stores only a prefix of the value, so the bounds must be inclusive.
             bounds.low = bounds.low.map(|(value, _)| (short(value), true));
             bounds.high = bounds.high.map(|(value, _)| (short(value), true));
         }
-        // A span without a lower bound contains the NULLs.
+        // Exclude nullable columns: a span without a lower bound also contains NULLs, which do not match the
+        // condition.
         if plain && !info.def.columns[part.column].nullable {
             use Comparison::{Less, LessEq, More, MoreEq};
             let of_column = |condition: &Expr| bounds_of(condition) == Some(part.column);
@@ -177,14 +179,14 @@ fn of_integer(condition: &Expr, which: &[Comparison]) -> bool {
     }
 }
 
-/// A constant, as a value of a key column.
+/// The result of converting a constant to the type of a key column.
 enum Meant {
     Exactly(Value),
     /// The column cannot represent the constant exactly. Holds the nearest column value below the constant.
     Above(Value),
-    /// NULL: no comparison with it is true.
+    /// The constant is NULL, so no comparison is true.
     Nothing,
-    /// The comparison does not follow the order of the key.
+    /// The constant cannot be used as a bound, because the comparison orders values differently from the key.
     Unclear,
 }
 
@@ -238,7 +240,8 @@ fn meant(kind: ColumnType, datum: &Datum) -> Meant {
     }
 }
 
-/// The values that a condition allows for a column, sorted; `None` if the condition has another form.
+/// Returns the sorted values that a condition allows for `column`. Returns `None` unless the condition lists
+/// specific values, using `=`, `IN`, `IS NULL` or `OR`.
 fn equals(part: &Expr, column: usize, kind: ColumnType) -> Option<Vec<Value>> {
     let one = |datum: &Datum| match meant(kind, datum) {
         Meant::Exactly(value) => Some(Some(value)),
@@ -380,8 +383,8 @@ impl Bounds {
         }
     }
 
-    /// The span of keys that begin with `prefix` and whose next column is within the bounds; `None` if it is
-    /// empty.
+    /// Returns the span of keys that consist of `prefix` followed by a value within the bounds. Returns `None` if
+    /// the span is empty.
     fn span(&self, prefix: &[u8]) -> Option<Span> {
         if self.none {
             return None;

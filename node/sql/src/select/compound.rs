@@ -1,7 +1,7 @@
-//! Queries that consist of queries: UNION, parentheses, and WITH.
+//! Compound queries: UNION, parenthesized queries, and WITH.
 //!
-//! A union is planned as a derived table: `SELECT * FROM (…) ORDER BY … LIMIT …`. A query in WITH is copied to each
-//! place where its name is used, and runs once for each.
+//! A union is planned as a derived table: `SELECT * FROM (…) ORDER BY … LIMIT …`. A WITH query is copied
+//! wherever its name is used, and each copy runs separately.
 //! Not here: WITH RECURSIVE, INTERSECT, EXCEPT.
 
 use crate::expr::compile::unsupported;
@@ -26,7 +26,7 @@ pub struct Named {
     name: String,
     columns: Vec<String>,
     query: ast::Query,
-    /// The names that are visible in this query.
+    /// The earlier WITH queries, which this query may refer to.
     before: Scope,
 }
 
@@ -94,7 +94,8 @@ pub fn query(mut query: ast::Query, texts: &[&str], scope: &Scope) -> Result<Sel
     })
 }
 
-/// The queries of a UNION. The flag is true if duplicates are removed after that query.
+/// Returns the queries of a UNION. Each has a flag that is true if duplicates are removed after its rows are
+/// added.
 fn parts(body: SetExpr, texts: &[&str], scope: &Scope) -> Result<Vec<(SelectTree, bool)>, Error> {
     // The parser builds a chain of UNIONs as a left-deep tree. Walk it without recursion.
     let mut rest = body;
@@ -136,7 +137,7 @@ fn part(body: SetExpr, texts: &[&str], scope: &Scope) -> Result<SelectTree, Erro
 pub struct Union {
     selects: Vec<Select>,
     heads: Vec<ColumnHead>,
-    /// Duplicates are removed from the results of the first `once` queries.
+    /// Number of leading queries whose combined rows are deduplicated.
     once: usize,
     seen: BTreeSet<Vec<u8>>,
     /// Position of the current query.
@@ -207,7 +208,7 @@ impl Union {
         self.selects.iter_mut().for_each(|select| select.bind(cells));
     }
 
-    /// Returns all rows; `None` means that the query continues later.
+    /// Returns all rows; `None` if the query has paused and must be resumed later.
     pub fn rows(&mut self, env: &mut Env<'_>) -> Result<Option<Vec<Vec<Value>>>, Error> {
         if let [only] = &mut self.selects[..] {
             return only.rows(env);

@@ -22,7 +22,7 @@ const DEPENDENT: &str = "DEPENDENT SUBQUERY";
 struct Lines<'a> {
     store: &'a Store,
     answer: Answer,
-    /// Number of the last SELECT.
+    /// The id given to the most recent SELECT in the EXPLAIN output.
     id: u32,
 }
 
@@ -62,7 +62,7 @@ fn kind(info: &TableInfo, found: &Access, joined: bool) -> &'static str {
     let unique = found.index.is_none_or(|at| info.def.indexes[at].unique);
     match &found.spans[..] {
         spans if spans == whole => "ALL",
-        // In a join, the values come from the previous row.
+        // In a join, the lookup values come from the current row of the earlier tables.
         [] if joined && unique => "eq_ref",
         [] if joined => "ref",
         [Span::Point(_)] => "const",
@@ -94,7 +94,7 @@ impl Lines<'_> {
         self.answer.push([id, text(what), text(table), text(kind), possible, key, rows, Some(extra)]);
     }
 
-    // One argument for each column of the result.
+    // This function has many arguments because it takes one for each column of the EXPLAIN output.
     #[allow(clippy::too_many_arguments)]
     fn table(
         &mut self,
@@ -134,7 +134,7 @@ impl Lines<'_> {
         self.line(id, what, name, kind, possible, key, rows.map(|(rows, _)| rows), extra.join("; "));
     }
 
-    /// Number of keys in the spans, and whether there are more than were counted.
+    /// Counts the keys in the spans, up to a limit. The flag is true if there are more keys than the limit.
     fn count(&self, info: &TableInfo, found: &Access) -> (u64, bool) {
         let mut count = 0;
         for span in &found.spans {
@@ -185,7 +185,7 @@ impl Lines<'_> {
             for (level, post) in join.levels.iter_mut().zip(posts) {
                 level.post = (!post.is_empty()).then_some(crate::expr::Expr::And(post));
             }
-            // The values of the previous rows are not known, so NULL replaces them.
+            // EXPLAIN does not know the row values of earlier tables, so it uses NULL in their place.
             for (at, level) in join.levels.iter().enumerate() {
                 let before = vec![Value::Null; level.offset];
                 match &level.from {

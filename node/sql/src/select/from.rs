@@ -1,4 +1,4 @@
-//! The tables of a SELECT with their columns, and checks of its clauses.
+//! Resolves the tables and columns of a SELECT, and validates its clauses.
 
 use crate::expr::alike::as_number;
 use crate::expr::compile::Compiler;
@@ -14,7 +14,7 @@ use sqlparser::ast::{self, Expr as Ast};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The position in `ORDER BY 2`.
+/// Returns the number if the expression is a select-list position, as in `ORDER BY 2`.
 pub(crate) fn position(tree: &Ast) -> Option<&str> {
     match tree {
         Ast::Value(value) => match &value.value {
@@ -56,7 +56,7 @@ pub(crate) fn ands(filter: Option<Expr>) -> Vec<Expr> {
     }
 }
 
-/// Replaces a column of an ENUM or SET by its number, which determines the order.
+/// Replaces an ENUM or SET column by its numeric value, which determines the sort order.
 pub(crate) fn by_member(expr: Expr, heads: &[ColumnHead]) -> Expr {
     let members = match &expr {
         Expr::Column(at) => heads.get(*at).and_then(|head| head.members.clone()),
@@ -74,7 +74,7 @@ pub(crate) fn has_aggregate(expr: &Expr) -> bool {
     found
 }
 
-/// Number of columns that a row must have for these expressions.
+/// Minimum number of columns that a row needs so that `exprs` can be evaluated on it.
 pub(crate) fn columns_in<'e>(exprs: impl Iterator<Item = &'e Expr>) -> usize {
     let mut most = 0;
     for expr in exprs {
@@ -111,8 +111,8 @@ pub(crate) fn in_key_order(order: &[(Expr, Direction)], info: &TableInfo, index:
     if order.is_empty() {
         return true;
     }
-    // A key may store only a prefix of a column. That column and the later ones then give no usable order. The
-    // columns of a secondary key are followed by the primary key columns.
+    // If an index stores only a prefix of a column, it gives no usable order for that column or any later
+    // column. A secondary index is sorted by its own columns, and then by the primary key.
     let parts = index.map_or(&[][..], |at| &info.def.indexes[at].parts);
     let sharp = parts.iter().take_while(|part| part.prefix == 0).map(|part| part.column);
     let all_sharp = parts.iter().all(|part| part.prefix == 0);
@@ -245,14 +245,15 @@ pub(crate) fn tables(
     Ok((levels, None, heads))
 }
 
-/// Positions of the columns that ignore case: those of information_schema, except for names of databases and tables.
+/// Positions of the case-insensitive columns. These are all information_schema columns that do not hold
+/// database or table names.
 pub(crate) fn caseless(levels: &[Level], heads: &[ColumnHead]) -> Vec<usize> {
     let given = levels.iter().filter(|level| matches!(level.from, From::Given(_)));
     let exact = |at: &usize| ["TABLE_SCHEMA", "TABLE_NAME"].contains(&&*heads[*at].name.to_ascii_uppercase());
     given.flat_map(|level| level.offset..level.offset + level.width).filter(|at| !exact(at)).collect()
 }
 
-/// The effect of USING on columns with the same name.
+/// Describes the columns that USING clauses merge.
 #[derive(Default)]
 pub(crate) struct Merged {
     /// Positions of the columns that USING merges with a column of an earlier table. `SELECT *` does not show them.
@@ -261,8 +262,8 @@ pub(crate) struct Merged {
     pub(crate) on: Vec<(usize, Expr)>,
 }
 
-/// Positions of all columns in the order of `*`: merged columns come first, then the other columns in the order of the
-/// tables.
+/// Positions of all columns in the order that `SELECT *` shows them: first the columns merged by USING, then
+/// the other columns, table by table.
 pub(crate) fn shown(tree: &SelectTree, levels: &[Level], merged: &Merged) -> Vec<usize> {
     let mut all: Vec<usize> = Vec::new();
     for (at, (joined, level)) in tree.from.iter().zip(levels).enumerate() {

@@ -39,7 +39,7 @@ pub struct Tally {
     rows: i64,
     sum: Option<Number>,
     best: Option<Datum<'static>>,
-    /// The values so far, for DISTINCT.
+    /// The values seen so far, used to skip duplicates for DISTINCT.
     seen: BTreeSet<Vec<u8>>,
 }
 
@@ -117,7 +117,7 @@ pub fn avg_scale(scale: u8) -> u8 {
     (scale + AVG_DIGITS).min(plait_store::SCALE_MAX)
 }
 
-/// Integers are added as decimals, to avoid an overflow.
+/// Converts an integer to a decimal, to avoid integer overflow in sums.
 fn exact(n: Number) -> Number {
     match n {
         Number::Int(n) => Number::Dec(Decimal::from(n)),

@@ -27,7 +27,7 @@ const BATCH: usize = 64;
 #[derive(Debug, Clone)]
 pub enum From {
     Table(Arc<TableInfo>),
-    /// A derived table, and its rows when it has run.
+    /// A derived table: its query, and the resulting rows once the query has run.
     Derived(Box<Union>, Option<Arc<Vec<Vec<Value>>>>),
     /// Rows that were created when the query was planned.
     Given(Arc<Vec<Vec<Value>>>),
@@ -43,7 +43,7 @@ pub struct Level {
     pub outer: bool,
     /// The ON condition.
     pub on: Option<Expr>,
-    /// Other conditions that can be evaluated when this table's row is known.
+    /// Conditions other than ON that can be evaluated as soon as this table's row is known.
     pub post: Option<Expr>,
     source: Option<Source>,
     /// Position of the next row of a derived table.
@@ -80,7 +80,7 @@ impl Level {
         *self.weight.get_or_insert_with(|| on.iter().chain(post).map(Expr::weight).sum())
     }
 
-    /// The conditions by which the table's rows can be found.
+    /// The conditions that can be used for a key lookup in this table.
     fn keys(&self) -> impl Iterator<Item = &Expr> {
         let post = self.post.iter().filter(|_| !self.outer);
         self.on.iter().chain(post).flat_map(|expr| match expr {
@@ -137,7 +137,8 @@ impl Level {
     }
 }
 
-/// Replaces the columns before `offset` by their values, and renumbers the others.
+/// Replaces references to columns before `offset` with their values from `before`. The remaining columns are
+/// renumbered from 0.
 fn bound(expr: &Expr, before: &[Value], offset: usize) -> Expr {
     let mut expr = expr.clone();
     expr.change(&mut |part| {
@@ -180,7 +181,7 @@ impl Join {
     /// none. Apart from that, the order is unchanged. For example, `FROM a, b, c WHERE a.x = c.x AND b.y = c.y`
     /// joins `a`, `c`, `b`, which avoids combining every row of `a` with every row of `b`.
     pub fn order<'e>(&self, conditions: impl Iterator<Item = &'e Expr>) -> Vec<usize> {
-        // The tables that each equality connects.
+        // For each equality condition, the set of tables that it refers to.
         let mut ties: Vec<BTreeSet<usize>> = Vec::new();
         for condition in conditions {
             if let Expr::Compare(Comparison::Eq, _) | Expr::In(_) = condition {
@@ -223,7 +224,7 @@ impl Join {
         places
     }
 
-    /// Assigns each condition to the first table at which all the condition's columns are known. Conditions with
+    /// Assigns each condition to the earliest table in the join where it can be evaluated. Conditions with
     /// subqueries are returned separately, and are evaluated last.
     pub fn spread(&self, parts: Vec<Expr>) -> (Vec<Vec<Expr>>, Vec<Expr>) {
         let mut rest = Vec::new();

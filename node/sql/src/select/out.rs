@@ -1,7 +1,7 @@
 //! Processes the selected rows of a SELECT: groups, sorts, or returns them.
 //!
-//! Rows are grouped and sorted as they come, so that no long step is left for the end. If a result consists only of
-//! columns, the cells go from the table to the client without being decoded.
+//! Rows are grouped and sorted incrementally, which avoids a long final step. If the select list contains
+//! only plain columns, the stored cells are sent to the client without being decoded.
 
 use crate::expr::{Checks, Expr, Row};
 use crate::select::group::{Aggregate, Tally};
@@ -20,14 +20,14 @@ pub(crate) struct Groups {
     pub(crate) keys: Vec<Expr>,
     pub(crate) aggregates: Vec<Aggregate>,
     pub(crate) having: Option<Expr>,
-    /// The groups by their encoded keys: the first row, and the state of each aggregate.
+    /// Maps each encoded group key to the group's first row and the state of its aggregates.
     pub(crate) found: BTreeMap<Vec<u8>, (Vec<Value>, Vec<Tally>)>,
     /// True once all rows are grouped and the groups are being returned.
     pub(crate) closed: bool,
     pub(crate) kept: Kept,
 }
 
-/// The result's items, their order, and their limits.
+/// The output stage of a SELECT: the select list, the sort order, and the row limits.
 #[derive(Debug, Clone)]
 pub(crate) struct Out {
     pub(crate) items: Vec<Expr>,
@@ -50,12 +50,12 @@ pub(crate) struct Out {
     pub(crate) raw: Option<Raw>,
     /// For each item, the number of fractional digits to show, if the item's column fixes that number.
     pub(crate) scales: Vec<Option<u8>>,
-    /// Buffers for a key and for cells, reused for each row.
+    /// `key` and `cells` are scratch buffers that are reused for each row.
     pub(crate) key: Vec<u8>,
     pub(crate) cells: Vec<u8>,
 }
 
-/// Rows for a surrounding statement, or for a client.
+/// Result rows, in the format for either an enclosing statement or a client.
 #[derive(Debug, Clone)]
 pub(crate) enum Made {
     Values(Vec<Vec<Value>>),
@@ -72,7 +72,8 @@ pub(crate) struct Raw {
 }
 
 impl Raw {
-    /// `None` if an item is not a column, or must be sent in another form.
+    /// Returns `None` if the rows must be decoded, because an item is not a plain column or needs conversion
+    /// before it is sent.
     pub(crate) fn of(out: &Out, heads: &[ColumnHead]) -> Option<Raw> {
         let column = |expr: &Expr| if let Expr::Column(at) = expr { Some(*at) } else { None };
         let items: Vec<usize> = out.items.iter().map(column).collect::<Option<_>>()?;
@@ -130,7 +131,7 @@ fn written(row: &mut [Value], scales: &[Option<u8>]) {
     }
 }
 
-/// Takes a unit of the budget; returns true if none was left.
+/// Consumes one unit of the budget. Returns true if the budget was already exhausted.
 #[inline]
 pub(crate) fn spent(budget: &mut u32) -> bool {
     *budget = budget.saturating_sub(1);
@@ -154,7 +155,7 @@ pub(crate) fn take(
         return Ok(ControlFlow::Continue(()));
     }
     let Some(groups) = groups else {
-        // ORDER BY may refer to a subquery.
+        // Do not use the fast path if there are subqueries, because ORDER BY may need their results.
         let plain = out.plain && subs.is_empty();
         return if plain { out.take_plain(cells, checks) } else { out.take(row, checks) };
     };
@@ -162,7 +163,7 @@ pub(crate) fn take(
     for expr in &groups.keys {
         expr.eval(row, checks)?.push_sortable(&mut key);
     }
-    // Without keys there is only one group.
+    // Without GROUP BY keys there is only one group.
     let place = if groups.keys.is_empty() && !groups.found.is_empty() {
         Entry::Occupied(groups.found.first_entry().expect("there is one"))
     } else {
@@ -198,12 +199,12 @@ impl Out {
         }
     }
 
-    /// Returns whether there are enough rows for a part of the answer.
+    /// Returns whether enough rows have been collected to send one part of the answer.
     pub(crate) fn fills_part(&self) -> bool {
         self.part_bytes > 0 && matches!(&self.rows, Made::Packed(rows) if rows.bytes() >= self.part_bytes)
     }
 
-    /// Removes and returns the rows so far.
+    /// Removes and returns the rows collected so far.
     pub(crate) fn part(&mut self) -> RowList {
         let Made::Packed(rows) = &mut self.rows else { unreachable!("rows for a client were asked for") };
         let part = mem::replace(rows, RowList::new(self.items.len()));
@@ -239,7 +240,7 @@ impl Out {
         self.limit == 0 || (self.order.is_empty() && self.told + made as u64 >= self.limit)
     }
 
-    /// Counts and skips a row before the offset.
+    /// Returns true if the current row can be skipped now because of OFFSET, and counts it as skipped.
     fn passed(&mut self) -> bool {
         let passed = self.order.is_empty() && self.seen.is_none() && self.skip > 0;
         self.skip -= u64::from(passed);
@@ -269,7 +270,7 @@ impl Out {
         self.put(cells)
     }
 
-    /// As `take`, for items that are columns: their values are moved out of the row.
+    /// Like `take`, but for a select list of plain columns. Their values are moved out of the row.
     fn take_plain(&mut self, row: &mut [Value], checks: &Checks) -> Result<ControlFlow<()>, Error> {
         if self.full() {
             return Ok(ControlFlow::Break(()));
@@ -299,7 +300,7 @@ impl Out {
         self.put(cells)
     }
 
-    /// As `take`, for a row that is not decoded.
+    /// Like `take`, but for a row that is still encoded.
     pub(crate) fn take_raw(&mut self, row: &[u8]) -> Result<ControlFlow<()>, Error> {
         if self.full() {
             return Ok(ControlFlow::Break(()));
@@ -344,7 +345,7 @@ impl Out {
         Ok(ControlFlow::Continue(()))
     }
 
-    /// Returns whether DISTINCT has seen these values before.
+    /// Returns whether the current row is a duplicate that DISTINCT must drop.
     fn again(&mut self) -> Result<bool, Error> {
         let Some(seen) = &mut self.seen else { return Ok(false) };
         self.kept.bytes(self.key.len() as u64 + 32)?;

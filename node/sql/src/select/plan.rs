@@ -1,7 +1,7 @@
-//! Plans a SELECT: from its parsed clauses to expressions over the columns of its tables.
+//! Plans a SELECT: compiles its parsed clauses to expressions over the columns of its tables.
 //!
-//! The clauses are compiled in the order in which names become visible: ON, WHERE, the select list, ORDER BY, HAVING,
-//! GROUP BY.
+//! The clauses are compiled in the order in which names become visible: ON, WHERE, the select list, ORDER BY,
+//! HAVING, GROUP BY.
 
 use super::{Place, Select};
 use crate::expr::Expr;
@@ -31,7 +31,7 @@ struct Plan<'a> {
     place: Place<'a>,
     /// The columns of all tables.
     heads: &'a [ColumnHead],
-    /// `None`: there is no table.
+    /// The columns in scope; `None` if the query has no table.
     columns: Option<Columns<'a>>,
     merged: Merged,
     caseless: Vec<usize>,
@@ -51,7 +51,7 @@ struct Items {
 struct Clauses {
     order: Vec<(Expr, Direction)>,
     having: Option<Expr>,
-    /// GROUP BY.
+    /// The GROUP BY expressions.
     keys: Vec<Expr>,
     aggregates: Vec<Aggregate>,
 }
@@ -162,7 +162,7 @@ impl Plan<'_> {
         for (level, joined) in levels.iter_mut().zip(&self.tree.from) {
             if let Some(tree) = &joined.on {
                 let mut compiler = self.compiler("on clause");
-                // Later tables are not visible yet.
+                // An ON condition cannot refer to tables that are joined later.
                 let known = &self.heads[..level.offset + level.width];
                 compiler.columns = self.columns.map(|columns| Columns { heads: known, ..columns });
                 level.on = Some(compiler.compile(tree)?);
@@ -171,7 +171,7 @@ impl Plan<'_> {
         for (at, condition) in &self.merged.on {
             levels[*at].on = Some(condition.clone());
         }
-        // The condition of an inner join can also be evaluated at the end, when its subqueries have run.
+        // If the ON condition of an inner join has subqueries, evaluate it on the complete row, after they have run.
         let mut asked = Vec::new();
         for level in levels.iter_mut().filter(|level| level.on.as_ref().is_some_and(Expr::asks)) {
             let alone = self.gathered.borrow().subs.iter().all(|sub| !sub.correlated);
@@ -198,7 +198,7 @@ impl Plan<'_> {
             aliases: Vec::new(),
             aggregates: Vec::new(),
         };
-        // Columns that keep their own names.
+        // Selected columns that have no alias, with their names.
         let mut plain_names: Vec<(String, Arc<Ast>)> = Vec::new();
         let several = self.tree.from.len() > 1;
         for item in &self.tree.items {
@@ -277,7 +277,7 @@ impl Plan<'_> {
         }
         last.clause = "having clause";
         let mut by = self.compiler("group statement");
-        // In HAVING, a column of GROUP BY hides an alias of the same name.
+        // In HAVING, a GROUP BY column takes precedence over an alias of the same name.
         let mut is_grouped = |alias: &str| {
             let is_named =
                 |tree: &&Ast| matches!(tree, Ast::Identifier(name) if name.value.eq_ignore_ascii_case(alias));

@@ -1,4 +1,4 @@
-//! Reads the rows of a table in slices, and limits the memory of statements.
+//! Reads the rows of a table over several time slices, and limits the memory use of statements.
 
 use crate::select::access::{Access, Span};
 use crate::session::action::Env;
@@ -10,7 +10,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// A scan of several spans, kept between two slices of work.
+/// A scan of several key spans. It can be paused and resumed in a later time slice.
 #[derive(Debug, Clone)]
 pub struct Source {
     info: Arc<TableInfo>,
@@ -18,7 +18,7 @@ pub struct Source {
     index: Option<usize>,
     spans: VecDeque<Span>,
     scan: Option<Scan>,
-    /// Certify what is read, as for `FOR UPDATE`.
+    /// True if the reads must be certified, as with `FOR UPDATE`.
     lock: bool,
 }
 
@@ -27,8 +27,8 @@ impl Source {
         Source { info, index: access.index, spans: access.spans.into(), scan: None, lock }
     }
 
-    /// Passes rows to `each`, in the order of the key, until `each` stops, the budget is spent, or there are no more
-    /// rows. An error of `each` ends the scan.
+    /// Calls `each` for every row, in key order. The scan ends when `each` asks to stop or fails, when the budget
+    /// is spent, or after the last row.
     #[allow(clippy::type_complexity)]
     pub fn walk(
         &mut self,
@@ -82,11 +82,12 @@ impl Source {
     }
 }
 
-/// Memory of all running statements of a node, in bytes: rows that are sorted, grouped, joined, or about to be changed.
+/// Tracks the memory used by all running statements of a node, in bytes. It counts the rows held for sorting,
+/// grouping, joining or changing.
 #[derive(Debug, Clone)]
 pub(crate) struct Held(Arc<(AtomicU64, u64)>);
 
-/// Default limit: 256 MiB.
+/// Default memory limit for all running statements of a node: 256 MiB.
 pub(crate) const HELD_BYTES_MAX: u64 = 256 << 20;
 
 impl Default for Held {
@@ -101,7 +102,7 @@ impl Held {
         Held(Arc::new((AtomicU64::new(0), max)))
     }
 
-    /// Returns whether both are the same account.
+    /// Returns whether `self` and `other` refer to the same memory account.
     pub fn is(&self, other: &Held) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
@@ -119,7 +120,7 @@ impl Held {
     }
 }
 
-/// Memory of one statement. It is limited by the maximum size of a result, and by the node's account.
+/// Tracks the memory used by one statement. Both the maximum result size and the node's memory limit apply.
 #[derive(Debug, Default)]
 pub struct Kept {
     bytes: u64,
@@ -154,12 +155,12 @@ impl Kept {
         self.bytes(row.iter().map(size_of).sum::<u64>() + 24)
     }
 
-    /// Counts a row of encoded cells.
+    /// Adds the size of an encoded row to the statement's memory use.
     pub fn packed(&mut self, bytes: usize) -> Result<(), Error> {
         self.bytes(bytes as u64 + 24)
     }
 
-    /// Subtracts rows that are not kept any more.
+    /// Subtracts released rows from the statement's memory use.
     pub fn gone(&mut self, rows: usize, bytes: usize) {
         self.bytes = self.bytes.saturating_sub(bytes as u64 + 24 * rows as u64);
         if self.told > self.bytes + TELL_BYTES {

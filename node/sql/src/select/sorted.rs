@@ -11,13 +11,13 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::mem;
 
-/// Maximum number of rows in the buffer, and maximum size of their keys and cells in bytes. Above either
-/// limit, the tree is used.
+/// `BUFFER_MAX` limits the number of rows in the buffer, and `HAND_BYTES_MAX` the size of their keys and
+/// cells. Above either limit, the tree is used.
 const BUFFER_MAX: usize = 1024;
 const HAND_BYTES_MAX: usize = 256 << 10;
 
-/// When a second row arrives, memory is reserved for this number of rows. This is also the maximum number of
-/// bytes reserved for each key and for each row.
+/// Number of rows to reserve memory for when the second row arrives. The same constant also limits the bytes
+/// reserved per key and per row.
 const SECOND: usize = 64;
 
 /// A row in the buffer: the byte ranges of its key and of its cells.
@@ -43,7 +43,7 @@ pub(crate) struct Sorted {
     /// The rows, by key and arrival order.
     tree: BTreeMap<(Vec<u8>, u64), Vec<u8>>,
     count: u64,
-    /// The row of the tree that was returned last.
+    /// The row most recently returned from the tree.
     last: Vec<u8>,
 }
 
@@ -57,7 +57,7 @@ impl Sorted {
         kept: &mut Kept,
     ) -> Result<(), Error> {
         if self.buffer.len() == 1 {
-            // A result with two rows usually has more.
+            // Once a second row arrives, more are likely to follow, so reserve memory for them.
             self.buffer.reserve(SECOND);
             self.keys.reserve(SECOND * key.len().min(SECOND));
             self.rows.reserve(SECOND * self.rows.len().min(SECOND));
@@ -107,7 +107,7 @@ impl Sorted {
         }
         let key = |row: &Row| slice(keys, row.key);
         let at = returned.get_or_insert_with(|| {
-            // Equal keys keep the order in which their rows came.
+            // Rows with equal keys stay in arrival order.
             buffer.sort_unstable_by(|a, b| {
                 a.head.cmp(&b.head).then_with(|| key(a).cmp(key(b))).then_with(|| a.row.0.cmp(&b.row.0))
             });
@@ -126,7 +126,7 @@ fn slice(bytes: &[u8], (begin, end): (u32, u32)) -> &[u8] {
     &bytes[begin as usize..end as usize]
 }
 
-/// The first bytes of a key, as a number with the same order.
+/// Packs the first bytes of a key into an integer that sorts in the same order as those bytes.
 fn head(key: &[u8]) -> u64 {
     match key.first_chunk() {
         Some(bytes) => u64::from_be_bytes(*bytes),

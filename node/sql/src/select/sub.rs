@@ -1,8 +1,9 @@
 //! Subqueries: a SELECT whose result is used in an expression.
 //!
-//! A subquery that does not refer to the outer query's row runs once, before the statement, and its result becomes a
-//! constant. Otherwise it runs for each row that the other conditions selected, in slices.
-//! Limit: a subquery sees only the tables of the query that contains it directly.
+//! A subquery is *correlated* if it refers to the outer query's row. An uncorrelated subquery runs once,
+//! before the statement, and its result becomes a constant. A correlated subquery runs, in time slices, for
+//! each row that passes the other conditions.
+//! Limit: a subquery can refer to the directly enclosing query, but not to queries further out.
 
 use crate::expr::{Expr, UNIT_STEPS};
 use crate::select::Select;
@@ -47,7 +48,8 @@ pub struct List {
     null: bool,
 }
 
-/// A list up to this length is replaced by constants, which can be used for key lookups.
+/// Maximum length of an `IN` subquery result that is inlined as constants. Constants can be used for key
+/// lookups.
 const CONSTANTS_MAX: usize = 256;
 
 impl List {
@@ -116,7 +118,7 @@ impl Sub {
 pub struct Asked {
     subs: Vec<Sub>,
     pub answers: Vec<Answered>,
-    /// Position of the subquery that runs for the current row, and its state.
+    /// `at` is the position of the subquery being run for the current row. `under_way` is that subquery's state.
     at: usize,
     under_way: Option<Box<Select>>,
 }

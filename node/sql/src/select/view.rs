@@ -54,7 +54,7 @@ impl View {
         Ok(View { name, columns, tree, query, or_replace, if_not_exists })
     }
 
-    /// The view's definition, for the current tables.
+    /// Builds the view's definition from the current definitions of the underlying tables.
     pub fn def(&self, place: Place<'_>) -> Result<TableDef, Error> {
         let select = Select::new(&self.tree, place)?;
         let mut heads = select.heads().to_vec();
@@ -69,8 +69,8 @@ impl View {
         catalogue::normal(compile, &TableDef { name, columns, query, ..TableDef::default() })
     }
 
-    /// Returns the operation that creates the view; `None` if the view already exists. `there` is the existing
-    /// table or view of the same name.
+    /// Returns the operation that creates or replaces the view; `None` if the name is taken and IF NOT EXISTS was
+    /// given. `there` is the existing table or view of the same name.
     pub fn op(
         &self,
         def: TableDef,
@@ -95,11 +95,11 @@ impl View {
     }
 }
 
-/// A column of a view; it can be NULL.
+/// Creates the definition of a view column, which is always nullable.
 fn column(head: ColumnHead) -> Column {
     let ColumnHead { name, kind, form, members, .. } = head;
     let kind = match kind {
-        // A sum can have more digits than a column may have.
+        // Limit the precision: a sum can have more digits than a DECIMAL column allows.
         ColumnType::Decimal { digits, scale } => ColumnType::Decimal { digits: digits.min(38), scale },
         kind => kind,
     };

@@ -23,11 +23,11 @@ pub(crate) enum Action {
     Rollback,
     /// Reads and writes in the open transaction, or in a transaction of its own if none is open.
     Work(Work),
-    /// As `Work`, but never in the open transaction.
+    /// Like `Work`, but always runs outside the session's open transaction.
     Aside(Work),
-    /// As `Work`, but always in a transaction of its own, which is not retried.
+    /// Like `Work`, but always runs in its own transaction and is not retried.
     Whole(Isolation, Work),
-    /// Creates a table. This action, `Alter` and `Drop` commit the open transaction first, as in MySQL.
+    /// Creates a table. As in MySQL, `Create`, `Alter` and `Drop` first commit the open transaction.
     Create(TableDef),
     Alter(Box<Alter>),
     Savepoint(Savepoint),
@@ -38,24 +38,24 @@ pub(crate) enum Action {
     Answer(StepResult),
 }
 
-/// An operation on a savepoint, by its name.
+/// An operation on a named savepoint.
 pub(crate) enum Savepoint {
     Set(String),
     Back(String),
     Release(String),
 }
 
-/// Tables to drop, one operation for each, in this order.
+/// The tables to drop, in order. Each table is dropped by a separate operation.
 pub(crate) struct Drops {
     pub(crate) names: VecDeque<String>,
     pub(crate) if_exists: bool,
-    /// All tables of the statement.
+    /// All tables named in the DROP statement.
     pub(crate) along: Vec<String>,
     /// Tables that did not exist.
     pub(crate) missing: Vec<String>,
     /// True if foreign keys that refer to the tables are ignored.
     pub(crate) unchecked: bool,
-    /// True if the names are those of views.
+    /// True if the statement drops views instead of tables.
     pub(crate) view: bool,
 }
 
@@ -76,25 +76,26 @@ pub(crate) enum Work {
     Named(Box<Named>),
 }
 
-/// Result of running work.
+/// The outcome of running a `Work` for one time slice.
 pub(crate) enum Turn {
     Yield,
-    /// A part of the result is complete. The work continues when the client has received it, and cannot restart any
-    /// more.
+    /// One part of the result is ready. The work continues once the client has received that part. After this,
+    /// the work can no longer be restarted.
     Part,
-    /// The work needs ids of this table. It continues when they are reserved.
+    /// The work needs auto-increment ids for the given table, and continues once ids have been reserved.
     Ids(TableId),
-    /// This operation replaces all writes of the work, and its verdict is the result: see [`Work::ordered`].
+    /// This operation goes into the log instead of a write-set. Its verdict gives the result of the work; see
+    /// [`Work::ordered`].
     Order(Bytes),
     /// This table must be created if it does not exist. Then the work restarts.
     Create(TableDef),
-    /// The work restarts when this event occurs, or at this time.
+    /// The work restarts when the given event occurs, or at the given deadline.
     Wait(Mono, Awaited),
-    /// The work is complete and has added its results, or it failed. The session then undoes its writes.
+    /// The work has finished. On success, its results have been added. On failure, the session undoes its writes.
     Done(Result<(), Error>),
 }
 
-/// The environment of running work.
+/// The environment in which a `Work` runs.
 pub(crate) struct Env<'a> {
     /// True if the work is a whole transaction, so it may go into the log as a statement instead of a write-set.
     pub alone: bool,
@@ -102,7 +103,7 @@ pub(crate) struct Env<'a> {
     pub store: &'a Store,
     pub local: &'a mut Local,
     pub ctx: &'a Context<'a>,
-    /// The rest of the budget for this slice, about one unit for each row.
+    /// The remaining budget for this time slice. Processing a row costs about one unit.
     pub budget: &'a mut u32,
     pub vars: &'a mut Vars,
     pub results: &'a mut Vec<StepResult>,
@@ -118,12 +119,12 @@ impl Env<'_> {
         self.txn.statement(self.store, &self.ctx.may_read, &self.ctx.may_go_on)
     }
 
-    /// Cascades the last change to other tables. Must have returned `true` before the next change is made.
+    /// Cascades the last change to other tables. Call this until it returns `true` before making the next change.
     pub fn cascade(&mut self) -> Result<bool, Error> {
         self.txn.cascade(self.store, self.budget)
     }
 
-    /// Gives back the last id taken, because the insert of its row will restart.
+    /// Returns the most recently taken id to the pool, because inserting the row will be retried.
     pub fn give_back(&mut self, info: &TableInfo, id: i64) {
         self.local.ids.give_back(self.store, info.id, id);
     }

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 /// Maximum number of locks of one session.
 const LOCKS_MAX: usize = 1024;
-/// Stands for an unlimited wait.
+/// The duration used to represent an unlimited wait.
 pub const WAIT_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
 
 /// A call of a lock function; names are in lower case.
@@ -51,7 +51,7 @@ pub(crate) struct Held(BTreeMap<String, Hold>);
 
 #[derive(Debug)]
 struct Hold {
-    /// How often the lock was taken and not yet released.
+    /// Number of times the session has taken the lock without releasing it.
     times: i64,
     row: Vec<u8>,
     since: Seqno,
@@ -66,7 +66,7 @@ impl Held {
         self.0.contains_key(name)
     }
 
-    /// Returns an error if the cluster has released a lock that this session believes it still holds.
+    /// Returns an error if this session has lost one of its locks, because the cluster has released it.
     pub fn lost(&self, store: &Store) -> Option<Error> {
         if self.0.is_empty() || zoo::on(Bug::LockNotFenced) {
             return None;
@@ -75,7 +75,8 @@ impl Held {
         lost.map(|(name, _)| Error::LockLost { name: name.clone() })
     }
 
-    /// Makes the commit of `txn` fail if the session has lost a lock that it held during the transaction's reads.
+    /// Makes the commit of `txn` depend on the named locks held during its reads. If the session has lost any of
+    /// these locks, the commit fails.
     pub fn stand_behind(&self, txn: &mut Txn, store: &Store) -> Result<(), Error> {
         if self.0.is_empty() || !txn.has_writes() || zoo::on(Bug::LockNotFenced) {
             return Ok(());
@@ -98,7 +99,7 @@ pub(crate) struct Named {
     found: Found,
 }
 
-/// The result of a call, which is reported after its writes are committed.
+/// The result of a lock function. It is reported only after the function's writes are committed.
 enum Found {
     Nothing,
     /// The lock was free, and the session has taken it.
@@ -106,7 +107,7 @@ enum Found {
     /// The session already held the lock.
     Again,
     Gave(Vec<String>),
-    /// The session took the lock several times, and released it once.
+    /// The session released the lock once, but still holds it because it had taken the lock several times.
     Less,
     Answer(Option<i64>),
 }
@@ -144,7 +145,7 @@ impl Named {
         let info = match (env.txn.table(env.store, TABLE), &self.ask) {
             (Ok(info), _) => info,
             (Err(Error::NoTable { .. }), Ask::Get { .. }) => return Ok(Turn::Create(table())),
-            // The table does not exist, so there was never a lock.
+            // The table of locks does not exist, so no lock has ever been taken.
             (Err(Error::NoTable { .. }), ask) => {
                 self.found = Found::Answer(match ask {
                     Ask::IsFree { .. } => Some(1),

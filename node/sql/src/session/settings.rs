@@ -10,7 +10,8 @@ use crate::statement::Query;
 use plait_store::{Datum, Error, Isolation};
 use sqlparser::ast;
 
-/// Recognises the usual texts that begin and end a transaction. Parsing them would take longer than running them.
+/// Recognises the common statements that begin or end a transaction, without parsing. Parsing these
+/// statements would take longer than running them.
 pub(crate) fn plain(sql: &str, vars: &mut Vars) -> Option<Action> {
     let is = |word: &str| sql.eq_ignore_ascii_case(word);
     let action = match sql.len() {
@@ -164,7 +165,7 @@ pub(crate) fn assign(
     ctx: &Context<'_>,
 ) -> Result<(), Error> {
     let value = match tree {
-        // A bare word is the name of a value: ON, DEFAULT, utf8mb4.
+        // An unquoted word such as ON, DEFAULT or utf8mb4 is treated as a value.
         ast::Expr::Identifier(ident) if !ident.value.starts_with('@') => {
             if ident.value.eq_ignore_ascii_case("DEFAULT") {
                 None

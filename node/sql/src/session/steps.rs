@@ -1,4 +1,4 @@
-//! Steps: transactions without SQL, by primary key.
+//! Steps: transactions that access rows directly by primary key, without SQL.
 
 use crate::request::{Change, Step};
 use crate::session::action::{Env, Turn};
@@ -9,7 +9,8 @@ use plait_store::{Done, Error, Op, RowList, Rows, Scan, StepResult, TableInfo, V
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-/// Maximum size of the rows that one step returns, in bytes as stored. Default 64 MiB; more is refused with `TooLarge`.
+/// Maximum total size of the rows returned by one step, in stored bytes. Default 64 MiB; a larger result is
+/// refused with `TooLarge`.
 pub const RESULT_BYTES_MAX: u64 = 64 << 20;
 
 /// A list of steps in progress.
@@ -18,10 +19,10 @@ pub(crate) struct Steps {
     steps: Vec<Step>,
     /// Position of the next step.
     at: usize,
-    /// The scan of the current step, with its rows so far and the limit.
+    /// The current step's scan, the rows it has read so far, and its row limit.
     scan: Option<(Scan, RowList, u64)>,
     begun: bool,
-    /// The result of the current step, while its effects on other tables are applied.
+    /// The result of the current step, kept here while the step's changes cascade to other tables.
     given: Option<StepResult>,
 }
 
@@ -36,7 +37,7 @@ impl Steps {
 
     pub fn run(&mut self, env: &mut Env<'_>) -> Turn {
         while self.at < self.steps.len() {
-            // Each step costs one unit, so that a long list of cheap steps is interrupted too.
+            // Each step costs one unit of the budget, so that even a list of cheap steps eventually yields.
             if *env.budget == 0 {
                 return Turn::Yield;
             }
@@ -63,7 +64,7 @@ impl Steps {
         Turn::Done(Ok(()))
     }
 
-    /// Converts the steps to an addition, if there is only one step and that step only adds.
+    /// Returns an `Add` operation if the list consists of a single step that only adds to columns.
     fn addition(&self, env: &mut Env<'_>) -> Result<Option<Add>, Error> {
         let (true, [Step::Update { table, key, set }]) = (env.alone, &self.steps[..]) else {
             return Ok(None);
@@ -111,7 +112,7 @@ impl Steps {
         }
     }
 
-    /// Runs the current step; `None` means that it continues later.
+    /// Runs the current step. Returns `None` if the step has paused and must be resumed later.
     fn try_step(&mut self, env: &mut Env<'_>) -> Result<Option<StepResult>, Error> {
         match &self.steps[self.at] {
             Step::Get { table, key, lock } => {
@@ -167,7 +168,7 @@ impl Steps {
             Step::Put { table, row } => {
                 let info = env.txn.table(env.store, table)?;
                 let Some((key, row, id)) = place(env, &info, row)? else { return Ok(None) };
-                // MySQL counts the deleted row and the new one.
+                // As in MySQL, a replaced row counts as two affected rows: one deleted and one inserted.
                 let there = env.txn.put(env.store, &info, key, &row)?;
                 Ok(Some(done(1 + u64::from(there), id)))
             }
@@ -194,7 +195,7 @@ impl Steps {
                 let info = env.txn.table(env.store, table)?;
                 let at = column_of(&info, column)?;
                 let place = whole_key(&info, key)?;
-                // The checked value must still be valid at the commit.
+                // Use a certified read, because the checked value must still be valid at commit.
                 let row = env.txn.get(env.store, &info, &place, true)?;
                 let found = row.map(|row| row::cell(&row, at));
                 match found {
@@ -263,7 +264,8 @@ fn changed(now: &Value, change: &Change, column: &str) -> Result<Value, Error> {
     }
 }
 
-/// The key and values of a row to insert, with an id if it needs one. `None` means that ids must be reserved first.
+/// Returns the key and values of a row to insert, generating an id if needed. Returns `None` if ids must be
+/// reserved first.
 #[allow(clippy::type_complexity)]
 fn place(
     env: &mut Env<'_>,
@@ -278,7 +280,7 @@ fn place(
         let Some(id) = env.next_id(info) else { return Ok(None) };
         (row[at], given) = (Value::Int(id), id);
     }
-    // The key is made from the row, so the row is checked first.
+    // Validate the row before building the key from it.
     row::check(&info.def, &row)?;
     let key = if info.hidden_key() {
         let Some(id) = env.next_id(info) else {

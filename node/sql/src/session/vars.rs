@@ -25,7 +25,7 @@ const LOCK_WAIT_S_MAX: u64 = 1 << 30;
 /// Maximum time-out that a client may set, in seconds: one year.
 const TIMEOUT_S_MAX: i64 = 31_536_000;
 
-/// All bits of `wsrep_sync_wait`.
+/// Maximum value of `wsrep_sync_wait`, with all bits set.
 const SYNC_WAIT_MAX: i64 = 15;
 
 /// Default name of the database.
@@ -39,7 +39,8 @@ const SQL_MODE: &str = "ONLY_FULL_GROUP_BY,STRICT_TRANS_TABLES,NO_ZERO_IN_DATE,N
 /// checks are accepted and reported back, but the checks stay strict.
 const OTHER_GRAMMARS: &[&str] = &["NO_BACKSLASH_ESCAPES", "HIGH_NOT_PRECEDENCE", "ORACLE"];
 
-/// Maximum number of user variables (`@x`) in a session, and maximum size of their values, in bytes.
+/// `USER_VARS_MAX` limits the number of user variables (`@x`) in a session. `USER_VAR_BYTES_MAX` limits the
+/// size of their values.
 const USER_VARS_MAX: usize = 256;
 const USER_VAR_BYTES_MAX: usize = 64 << 10;
 
@@ -52,7 +53,7 @@ pub struct Vars {
     pub autocommit: bool,
     /// Isolation level of new transactions.
     pub isolation: Isolation,
-    /// Isolation level of only the next transaction.
+    /// Isolation level that applies only to the next transaction.
     pub next_isolation: Option<Isolation>,
     pub client: Client,
     /// Name of the only database.
@@ -134,11 +135,11 @@ enum Rule {
     Fixed,
     /// The variable can be set and read, but has no effect.
     Kept,
-    /// The variable can only be set to its current value, because no other is supported.
+    /// The variable can only be set to its current value, because Plait supports no other value.
     Same,
 }
 
-/// Name, rule and initial value, sorted by name as in `SHOW VARIABLES`.
+/// Name, rule and initial value of each known variable, sorted by name as in `SHOW VARIABLES`.
 const KNOWN: &[(&str, Rule, &str)] = &[
     ("auto_increment_increment", Rule::Fixed, "3"),
     ("auto_increment_offset", Rule::Fixed, ""),
@@ -211,7 +212,7 @@ const KNOWN: &[(&str, Rule, &str)] = &[
     ("wsrep_sync_wait", Rule::Kept, "0"),
 ];
 
-/// Variables that are 0 or 1, and OFF or ON in `SHOW VARIABLES`.
+/// Boolean variables. Their value is 0 or 1, but `SHOW VARIABLES` displays OFF or ON.
 const SWITCHES: &[&str] = &[
     "autocommit",
     "big_tables",
@@ -280,7 +281,7 @@ impl Vars {
         Ok(())
     }
 
-    /// Gives each `?` a value, so that a statement can be planned before it is executed.
+    /// Gives each `?` a dummy value, so that a prepared statement can be planned before it is executed.
     pub fn fill(&mut self, params: usize) {
         self.params = vec![Datum::Int(1); params];
     }
@@ -321,7 +322,7 @@ impl Vars {
         format!("{}@{}", self.client.user, self.client.host)
     }
 
-    /// Returns an error unless `name` is the only database (`home`).
+    /// Returns an error unless `name` equals `home`, the name of the only database.
     pub fn is_home(&self, name: &str) -> Result<(), Error> {
         if name == self.home {
             return Ok(());
@@ -330,7 +331,7 @@ impl Vars {
         Err(Error::Sql { code: 1049, state: "42000", message })
     }
 
-    /// Returns the name of a table, which must be in the only database.
+    /// Returns the name of a table, after checking that it refers to the server's only database.
     pub fn table<'t>(&self, table: &'t TableRef) -> Result<&'t str, Error> {
         if table.name == plait_store::LOCK_TABLE {
             return Err(Error::NoTable { table: table.name.clone() });
@@ -379,7 +380,7 @@ impl Vars {
         }
     }
 
-    /// The part of `sql_mode` that changes the meaning of a text.
+    /// The `sql_mode` flags that affect how SQL text is parsed.
     pub fn text_modes(&self) -> Modes {
         Modes { ansi_quotes: self.mode("ANSI_QUOTES"), pipes_concat: self.mode("PIPES_AS_CONCAT") }
     }
@@ -541,8 +542,8 @@ impl Vars {
         Ok(kept as u32)
     }
 
-    /// Accepts the name of a collation, and adds a note if the collation is not binary. Dumps from other servers
-    /// specify a collation for each table.
+    /// Accepts a collation name, because dumps from other servers specify one for each table. Adds a note if the
+    /// collation is not binary.
     pub fn collation(&mut self, name: &str) -> Result<(), Error> {
         let lower = name.to_ascii_lowercase();
         if lower.ends_with("_bin") || lower == "binary" {
@@ -602,7 +603,7 @@ impl Vars {
     }
 }
 
-/// Returns whether this is a character set whose texts are valid UTF-8, or `binary`.
+/// Returns whether `name` is `binary` or a character set that is a subset of UTF-8.
 fn charset(name: &str) -> bool {
     ["utf8mb4", "utf8mb3", "utf8", "ascii", "binary"].iter().any(|known| known.eq_ignore_ascii_case(name))
 }

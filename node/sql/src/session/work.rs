@@ -1,4 +1,4 @@
-//! How a session runs a statement: in slices, until it is complete or must wait for something.
+//! Runs a session's statement in time slices, until the statement is complete or must wait.
 
 use super::{Flow, Job, Phase, Progress, Session, bounded, interrupted};
 use crate::contention::row_locks::RowLock;
@@ -16,7 +16,8 @@ pub(crate) struct Working {
     pub(crate) work: Work,
     /// The statement's own transaction; `None` if it runs in the session's open transaction.
     pub(crate) own: Option<Txn>,
-    /// True if an addition may be ordered instead of a write-set; false after an addition was refused.
+    /// True if an addition (`n = n + 1`) may go into the log as a statement instead of a write-set. Becomes false
+    /// after such a statement was refused.
     pub(crate) as_statement: bool,
     /// Number of retries left after a conflict.
     pub(crate) tries_left: u32,
@@ -28,18 +29,19 @@ pub(crate) struct Working {
 /// The event for which a statement waits.
 pub(crate) enum WaitsFor {
     Nothing,
-    /// A block of ids for this table, requested at this time.
+    /// Waits for a block of ids for the given table. Also holds the time of the request.
     Ids(TableId, Mono),
-    /// The verdict of the statement's own transaction.
+    /// Waits for the verdict on committing the statement's own transaction.
     Commit,
-    /// The verdict of the operation that replaces the statement's writes.
+    /// Waits for the verdict of an operation that was proposed instead of a write-set.
     Operation,
-    /// The verdict on creating a table that the statement needs.
+    /// Waits for the verdict on creating a table that the statement needs.
     Table,
-    /// The publication of the conflicting write at this position. The error is set if the statement runs in an
-    /// open transaction. That transaction fails with the error unless its snapshot can move past the position.
+    /// Waits until the conflicting write at the given position is published. The error is set if the statement
+    /// runs in an open transaction. That transaction fails with the error if its snapshot cannot advance past the
+    /// write.
     Position(Seqno, Option<Error>),
-    /// A row lock. Holds the time at which the wait began.
+    /// Waits for a row lock. Holds the time at which the wait began.
     RowLock(Mono),
 }
 
@@ -52,7 +54,8 @@ impl Working {
 }
 
 impl Session {
-    /// Continues a statement: ends its wait if it can, runs a slice, and acts on the result.
+    /// Continues a statement: checks whether its wait is over, runs it for one time slice, and handles the
+    /// result.
     pub(crate) fn work(
         &mut self,
         job: &mut Job,
@@ -93,8 +96,7 @@ impl Session {
         }
     }
 
-    /// Checks whether the event for which the statement waits has occurred. `Continue` means that the statement can
-    /// run.
+    /// Checks whether the awaited event has occurred. `Continue` means that the statement can run.
     fn waited(
         &mut self,
         job: &mut Job,
@@ -145,7 +147,7 @@ impl Session {
         })
     }
 
-    /// Takes the verdict on a block of ids.
+    /// Handles the verdict of a request to reserve a block of ids.
     fn reserved(
         &mut self,
         job: &mut Job,
@@ -170,7 +172,8 @@ impl Session {
                     (error, _) => error,
                 })
             }
-            // Nothing of the statement was written, even if the ids were reserved.
+            // The outcome of the id reservation is unknown, but the statement has certainly written nothing. So report a
+            // time-out.
             Err(Error::Unknown { .. }) => {
                 let waited_ms = ctx.now.mono.since(since).as_millis() as u64;
                 Err(Error::TimedOut { what: "a block of ids", waited_ms })
@@ -211,7 +214,8 @@ impl Session {
             wants_ids: None,
         };
         let work = &mut working.work;
-        // A defect in planning or executing ends this statement and its session, not the node.
+        // Catch panics, so that a bug in planning or execution ends only this statement and its session instead of
+        // crashing the node.
         let turn = catch_unwind(AssertUnwindSafe(|| work.run(&mut env))).unwrap_or_else(|panic| {
             let why = (panic.downcast_ref::<String>().map(String::as_str))
                 .or_else(|| panic.downcast_ref::<&str>().copied())
@@ -233,7 +237,7 @@ impl Session {
         local: &mut Local,
         ctx: &Context<'_>,
     ) -> Flow {
-        // A lock function waits for other nodes too, so row locks are of no use to it.
+        // Lock functions such as `GET_LOCK` must also wait for other nodes, so node-local row locks would not help.
         let locks_rows = !matches!(working.work, Work::Named(_));
         if locks_rows {
             match self.lock_rows(&working, local, ctx) {
@@ -280,7 +284,7 @@ impl Session {
     }
 }
 
-/// Returns an operation to be ordered. The statement waits for its verdict.
+/// Returns an operation to put into the log. The statement then waits for the operation's verdict.
 fn order(job: &mut Job, mut working: Box<Working>, waits_for: WaitsFor, op: Bytes) -> Flow {
     working.waits_for = waits_for;
     job.phase = Phase::Work(working);

@@ -238,7 +238,8 @@ static TABLES: &[Table] = &[
     }),
 ];
 
-/// Creates a table of the schema from the tables of the database; `None` if the schema has no table of this name.
+/// Builds the `information_schema` table called `name`, which describes `tables`. Returns `None` if the name
+/// is unknown.
 pub fn table(name: &str, tables: &[Listed], vars: &Vars) -> Option<Made> {
     let table = TABLES.iter().find(|table| table.name.eq_ignore_ascii_case(name))?;
     let head = |name: &&str| ColumnHead {

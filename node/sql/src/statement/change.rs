@@ -1,4 +1,5 @@
-//! UPDATE and DELETE. All rows are found before the first one is changed, so that a row that moves is not found again.
+//! UPDATE and DELETE. All matching rows are collected before any row is changed. Otherwise the scan could
+//! find a row again after its key has changed.
 
 use crate::contention::addition::{addition, updated};
 use crate::expr::compile::{Columns, Compiler, Gathered};
@@ -29,7 +30,7 @@ struct Found {
     kept: Kept,
 }
 
-/// Number of rows that wait for subqueries at a time.
+/// Maximum number of rows that wait for subquery results at the same time.
 const BATCH: usize = 64;
 
 /// An UPDATE or DELETE in progress.
@@ -41,7 +42,7 @@ pub struct Change {
     waiting: VecDeque<(Vec<u8>, Vec<Value>)>,
     source: Option<Source>,
     pub(crate) filter: Option<Expr>,
-    /// The assignments; `None` deletes the rows.
+    /// The assignments of an UPDATE; `None` for a DELETE.
     set: Option<Vec<(usize, Assigned)>>,
     order: Vec<(Expr, Direction)>,
     limit: u64,
@@ -211,14 +212,14 @@ impl Change {
             match walked? {
                 Walk::Yield => return Ok(false),
                 Walk::Stopped if asks => {}
-                // Evaluation was expensive, so other sessions run first.
+                // Evaluating expressions has used up the budget, so yield to other sessions.
                 Walk::Stopped if !enough => return Ok(false),
                 Walk::End | Walk::Stopped => self.walked = true,
             }
         }
     }
 
-    /// Stores a row if it is selected; the result tells whether more are needed.
+    /// Keeps a row if it matches the filter. The return value says whether more rows are needed.
     fn choose(&mut self, key: &[u8], cells: Vec<Value>) -> Result<ControlFlow<()>, Error> {
         let Change { filter, order, limit, found, checks, asked, .. } = self;
         checks.next_row();
@@ -245,7 +246,7 @@ impl Change {
         Ok(ControlFlow::Continue(()))
     }
 
-    /// Runs uncorrelated subqueries, and finds the spans to scan; returns whether this is complete.
+    /// Runs uncorrelated subqueries, and finds the key spans to scan. Returns true when both are done.
     fn settle(&mut self, env: &mut Env<'_>) -> Result<bool, Error> {
         if !self.asked.settle(env)? {
             return Ok(false);
@@ -272,7 +273,7 @@ impl Change {
         let Some(set) = &self.set else { return env.txn.delete(env.store, &self.info, key) };
         self.checks.next_row();
         let before = (!self.info.def.stamps.is_empty()).then(|| cells.clone());
-        // As in MySQL, assignments are made from left to right, and each sees the previous ones.
+        // As in MySQL, assignments run from left to right, and each sees the results of the earlier assignments.
         for (at, value) in set {
             cells[*at] = {
                 let row = Row { subs: answers, ..Row::of(&cells) };

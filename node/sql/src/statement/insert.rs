@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// Cost of parsing a value, in steps of evaluation.
 const READ_STEPS: usize = 16;
 
-/// Cost of a new row's cell, expressed in bytes that can be read in the same time.
+/// Creating one cell of a new row is charged like reading `CELL_BYTES` bytes.
 const CELL_BYTES: usize = 32;
 
 /// An INSERT in progress.
@@ -201,7 +201,7 @@ impl Insert {
         if let Some(at) = self.piece.iter().position(|row| row.len() != self.columns.len()) {
             return Err(count_differs(self.passed + at + 1));
         }
-        // Parsing a row is more expensive than inserting it.
+        // Charge parsing to the budget too, because parsing a row costs more than inserting it.
         self.checks.steps(self.piece.len() * self.columns.len() * READ_STEPS);
         Ok(())
     }
@@ -250,13 +250,14 @@ impl Insert {
         key: Vec<u8>,
         row: &[Value],
     ) -> Result<bool, Error> {
-        // MySQL counts the deleted rows and the new one.
+        // As in MySQL, the affected-row count includes both the deleted rows and the new row.
         for (_, rival) in env.txn.rivals(env.store, info, &[&key], row)? {
             let gone = env.txn.delete(env.store, info, rival)?;
             self.done.affected += u64::from(gone);
             self.duplicates += u64::from(gone);
         }
-        // A row with children is deleted, not changed, so that its foreign keys take effect.
+        // If foreign keys refer to this table, delete the old row instead of overwriting it, so that their ON DELETE
+        // rules apply.
         if env.txn.has_children(env.store, info) {
             let gone = env.txn.delete(env.store, info, key.clone())?;
             self.done.affected += u64::from(gone);
@@ -279,7 +280,7 @@ impl Insert {
         key: Vec<u8>,
         row: Vec<Value>,
     ) -> Result<bool, Error> {
-        // The existing row with the same primary key, or else with the same values in the first unique key.
+        // Find the conflicting row: first by primary key, and otherwise by the first unique key that has a conflict.
         let mut there = env.txn.get_to_write(env.store, info, &key)?.map(|old| (key.clone(), old));
         if there.is_none() {
             let rival = env.txn.rivals(env.store, info, &[&key], &row)?.into_iter().next();
@@ -326,7 +327,8 @@ impl Insert {
         }
     }
 
-    /// Inserts the next row. Returns false if it needs an id, or if effects on other tables are not complete.
+    /// Inserts the next row. Returns false if ids must be reserved first, or if a cascade to other tables is
+    /// unfinished.
     fn row(&mut self, tree: &InsertTree, env: &mut Env<'_>) -> Result<bool, Error> {
         self.checks.next_row();
         let info = Arc::clone(&self.info);
@@ -341,7 +343,7 @@ impl Insert {
             (row[at], drew) = (Value::Int(id), id);
         }
         let explicit = auto.filter(|_| drew == 0).map_or(0, |at| id_in(&row[at]));
-        // The key is made from the row, so the row is checked first.
+        // Validate the row before building the key from it.
         row::check(&info.def, &row)?;
         let key = if info.hidden_key() {
             let Some(id) = env.next_id(&info) else {
@@ -398,7 +400,7 @@ impl Insert {
         cells.truncate(width);
         stamped(info, &before, &mut cells, set, env.ctx.now.wall);
         let changed = env.txn.replace(env.store, info, key, &cells)?;
-        // MariaDB also reports the id of a changed row, but only if the statement itself contains the rows.
+        // MariaDB also reports the id of an updated row, except for `INSERT … SELECT`.
         if let Some(at) = info.def.auto_increment.filter(|_| changed && self.given.is_empty()) {
             self.explicit = id_in(&cells[at]);
         }
@@ -413,7 +415,8 @@ fn id_in(value: &Value) -> i64 {
     if let Value::Int(id) = value { *id } else { 0 }
 }
 
-/// `ON UPDATE CURRENT_TIMESTAMP`: sets the time of a changed row, unless the statement sets the column.
+/// `ON UPDATE CURRENT_TIMESTAMP`: updates the timestamp column of a changed row, unless the statement assigns
+/// that column explicitly.
 pub fn stamped(
     info: &TableInfo,
     before: &[Value],

@@ -1,7 +1,7 @@
 //! Prepared statements: parsed once, and executed with different values.
 //!
-//! Invariant: the values of an execution are in the session's variables only during that request. A statement is
-//! planned again for each execution, so changes of its tables are noticed.
+//! Invariant: the session keeps parameter values only for the request that executes the statement. The
+//! statement is planned again for each execution, so it sees changes to its tables.
 //! Not here: the binary protocol (`wire`).
 
 use crate::dispatch::{self, Planning};
@@ -31,7 +31,7 @@ pub const PREPARED_BYTES_MAX: usize = 16 << 20;
 #[derive(Debug, Clone)]
 pub struct PreparedStatement {
     pub what: What,
-    /// Number of `?`.
+    /// Number of `?` placeholders.
     pub params: usize,
     bytes: usize,
 }
@@ -40,7 +40,7 @@ pub struct PreparedStatement {
 pub enum What {
     /// The parsed statement.
     Query(Arc<Query>),
-    /// The text, which is parsed for each execution, because it is not worth keeping the tree.
+    /// The SQL text of a statement whose syntax tree is not worth keeping. It is parsed again for each execution.
     Text(Arc<str>),
 }
 
@@ -74,7 +74,7 @@ impl PreparedStatements {
             return Err(Error::Sql { code: 1461, state: "42000", message });
         }
         self.bytes += prepared.bytes;
-        // The numbers start again after 2^32 statements; those in use are skipped.
+        // Statement numbers wrap around at 2^32. Numbers that are still in use are skipped.
         loop {
             self.last = self.last.wrapping_add(1).max(1);
             if !self.by_number.contains_key(&self.last) {
@@ -210,7 +210,8 @@ pub(crate) fn prepare(
         if tokens.begins(&["SELECT"]) && !tokens.lists_columns() { tokens.items(sql) } else { Vec::new() };
     let tables =
         ["SELECT", "INSERT", "REPLACE", "UPDATE", "DELETE", "WITH"].iter().any(|word| tokens.begins(&[word]));
-    // The parser supports these statements only partly or not at all. All other statements must at least parse.
+    // Do not parse the statements listed here, because the parser does not fully support them. All other
+    // statements are checked for syntax errors.
     let beside =
         ["SHOW", "START", "SET", "LOCK", "UNLOCK", "FLUSH", "KILL"].iter().any(|word| tokens.begins(&[word]));
     let asks = cluster_names().any(|name| tokens.count(name) > 0);
@@ -229,7 +230,7 @@ pub(crate) fn prepare(
     Ok(vec![Action::Aside(Work::Sql(Box::new(Statement::new(query))))])
 }
 
-/// Converts a statement on tables; `None` for other statements.
+/// Converts a statement that accesses tables to a `Query`; `None` for other statements.
 pub(crate) fn tables_of(tree: Tree, texts: &[&str]) -> Result<Option<Query>, Error> {
     Ok(match tree {
         Tree::Query(tree) => Some(Query::Select(compound::query(*tree, texts, &None)?)),
@@ -247,7 +248,7 @@ fn wrong() -> Error {
     }
 }
 
-/// `PREPARE name FROM 'text'`, or from a variable.
+/// Plans `PREPARE name FROM 'text'` and `PREPARE name FROM @variable`.
 pub(crate) fn prepare_named(it: &mut Planning<'_>) -> Result<Vec<Action>, Error> {
     let name = it.tokens.name(1).ok_or_else(wrong)?.to_owned();
     if it.tokens.len() != 4 || !it.tokens.is(2, "FROM") {

@@ -1,4 +1,5 @@
-//! Additions that are ordered as statements never conflict, and report the same errors as other statements.
+//! Tests additions (`n = n + 1`) that go into the log as statements. They never conflict, and they report the
+//! same errors as other statements.
 
 use crate::tests::kit::*;
 use crate::*;
@@ -13,7 +14,7 @@ fn asked(cluster: &mut Cluster, session: &mut Session, text: &str) -> Result<Rep
     cluster.ask(session, sql(text)).reply
 }
 
-/// Runs a request up to its first operation.
+/// Runs a request until it proposes its first operation, and returns that operation.
 fn until_order(cluster: &mut Cluster, session: &mut Session, request: Request) -> Bytes {
     session.start(request).expect("nothing is under way");
     match cluster.nodes[session.slot().at()].run(session) {

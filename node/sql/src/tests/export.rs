@@ -60,8 +60,8 @@ fn do_it(cluster: &mut Cluster, deed: &Deed, oldest: Seqno, kept: Seqno) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 
-    /// Two generations are written alternately, like checkpoints, while operations are applied. Each generation's
-    /// hash must match the digest at its position, and opening it must give the same store.
+    /// Writes two exports in turn, like checkpoints, while operations are being applied. The hash of each export
+    /// must match the store's digest at that position, and importing the export must reproduce the store.
     #[test]
     fn an_incremental_export_makes_the_same_state_as_a_whole_one(
         rounds in proptest::collection::vec(

@@ -1,4 +1,4 @@
-//! Foreign keys over several nodes: no row is ever without its parent, whichever transactions run concurrently.
+//! Tests foreign keys across nodes: concurrent transactions must never leave a child row without its parent.
 
 use crate::tests::kit::*;
 use crate::*;
@@ -34,7 +34,7 @@ fn family() -> (Cluster, [Session; 3]) {
 
 const LEVELS: [&str; 3] = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"];
 
-/// Tests both orders: the child is written before the parent is deleted, and after.
+/// Tests writing the child row both before and after the parent row is deleted.
 #[test]
 fn of_two_that_would_leave_an_orphan_the_second_is_refused() {
     plant();
@@ -57,7 +57,7 @@ fn of_two_that_would_leave_an_orphan_the_second_is_refused() {
                 }
                 done(&mut cluster, &mut a, first);
                 done(&mut cluster, &mut b, second);
-                // This prevents a replay.
+                // Setting a variable prevents the transaction from being replayed after the conflict.
                 done(&mut cluster, &mut b, "SET @a = 1");
                 done(&mut cluster, &mut a, "COMMIT");
                 let lost = sql(&mut cluster, &mut b, "COMMIT");
@@ -69,8 +69,8 @@ fn of_two_that_would_leave_an_orphan_the_second_is_refused() {
     }
 }
 
-/// Transactions that only refer to a parent row do not conflict with each other, nor with a transaction that
-/// changes the parent's unreferenced columns.
+/// Transactions that only refer to the same parent row do not conflict. Changing unreferenced columns of the
+/// parent row causes no conflict with them either.
 #[test]
 fn a_parent_that_only_changes_holds_nobody_up() {
     let (mut cluster, [mut a, mut b, mut c]) = family();
@@ -91,7 +91,7 @@ fn a_parent_that_only_changes_holds_nobody_up() {
     done(&mut cluster, &mut a, "COMMIT");
 }
 
-/// A statement outside a transaction is retried after a conflict, and then reports the error for the current rows.
+/// A statement outside a transaction is retried after a conflict, so its error reflects the current rows.
 #[test]
 fn a_statement_by_itself_is_told_what_is() {
     let (mut cluster, [mut a, mut b, _]) = family();
@@ -106,7 +106,7 @@ fn a_statement_by_itself_is_told_what_is() {
     assert!(answer.depends_on >= Seqno(5), "it rests on the parent's end");
 }
 
-/// References between tables belong to the state, so they exist after an import.
+/// Foreign key references are part of the replicated state, so they survive an export and import.
 #[test]
 fn a_state_that_was_read_in_knows_its_children() {
     let (mut cluster, [mut a, mut b, _]) = family();

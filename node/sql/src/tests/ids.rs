@@ -1,4 +1,4 @@
-//! Ids with three nodes, crashes and deletes.
+//! Tests auto-increment ids on three nodes, with crashes and deleted rows.
 
 use crate::tests::kit::*;
 use crate::*;
@@ -14,7 +14,7 @@ fn a_small_key_outlives_restarts_and_alterations() {
     done(&mut cluster, &mut session, "CREATE TABLE t (id TINYINT AUTO_INCREMENT PRIMARY KEY, v INT)");
     let mut used = BTreeSet::new();
     for round in 0..40 {
-        // Columns are added and dropped, and every second time the rows are copied.
+        // Half of these alterations add or drop a column. The other half change a type, which copies the rows.
         let alter = ["ADD COLUMN c INT", "DROP COLUMN c", "MODIFY v BIGINT", "MODIFY v INT"][round % 4];
         done(&mut cluster, &mut session, &format!("ALTER TABLE t {alter}"));
         for node in 1..=3 {
@@ -30,7 +30,7 @@ fn a_small_key_outlives_restarts_and_alterations() {
     }
 }
 
-/// Blocks grow with use, so a thousand inserts need few reservations.
+/// Reserved blocks of ids grow as more ids are used, so a thousand inserts need only a few reservations.
 #[test]
 fn blocks_of_ids_grow_with_use() {
     let mut cluster = Cluster::with(&[numbered("t")]);
@@ -69,7 +69,7 @@ fn an_id_is_not_used_again_after_delete_and_restart() {
     cluster.nodes[0].local = Local::new(slot(1));
     let second = insert_id(&mut cluster, 1, "t");
     assert_eq!(second, 4, "a node leaves no more ids unused than it has used");
-    // An id that a client chose stays used after its row is deleted and the state is imported.
+    // An id chosen by a client still counts as used after its row is deleted and the state is imported.
     cluster.run(&mut session, vec![insert("t", 9001, 0)]).expect("it is free");
     cluster.run(&mut session, vec![delete("t", 9001)]).expect("it is there");
     cluster.nodes.iter_mut().for_each(reimport);

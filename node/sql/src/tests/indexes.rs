@@ -1,4 +1,5 @@
-//! Secondary keys over several nodes: conflicts, the positions on which replies depend, and agreement with the rows.
+//! Tests secondary indexes across nodes: conflicts, the log positions that replies wait for, and consistency
+//! between indexes and rows.
 
 use crate::tests::kit::*;
 use crate::*;
@@ -35,7 +36,8 @@ fn the_second_of_a_unique_value_loses() {
     assert!(matches!(lost, Err(Error::Conflict { .. })), "{lost:?}");
     let told = sql(&mut cluster, &mut c, "INSERT INTO t VALUES (3, 7, 0)");
     assert_eq!(told, Err(Error::DuplicateKey { table: "t".into(), index: "u".into(), key: "7".into() }));
-    // A client may rely on the row that a duplicate-key error reports, so the read of that row is certified.
+    // A duplicate-key error tells the client that a row exists. The client may rely on this, so the read is
+    // certified.
     done(&mut cluster, &mut c, "BEGIN");
     assert!(sql(&mut cluster, &mut c, "INSERT INTO t VALUES (3, 7, 0)").is_err());
     done(&mut cluster, &mut c, "INSERT INTO t VALUES (3, 8, 0)");
@@ -43,7 +45,8 @@ fn the_second_of_a_unique_value_loses() {
     assert!(matches!(sql(&mut cluster, &mut c, "COMMIT"), Err(Error::Conflict { .. })));
 }
 
-/// Apply refuses two rows with the same unique values, even if a node proposes them.
+/// Duplicate values in a unique key are refused when the operation is applied, even if a node has proposed
+/// them.
 #[test]
 fn apply_checks_unique_values_again() {
     plant();
@@ -70,7 +73,8 @@ fn apply_checks_unique_values_again() {
 #[test]
 fn what_was_read_through_a_key_is_certified() {
     for (begin, lock) in [("SERIALIZABLE", ""), ("REPEATABLE READ", " FOR UPDATE")] {
-        // A row that enters the range, leaves it or changes causes a conflict; a row outside of it does not.
+        // There is a conflict if a row enters the range, leaves it, or changes within it. Rows outside the range
+        // cause no conflict.
         for (other, loses) in [
             ("INSERT INTO t VALUES (9, 9, 5)", true),
             ("UPDATE t SET k = 6 WHERE id = 1", true),
@@ -96,7 +100,7 @@ fn what_was_read_through_a_key_is_certified() {
     }
 }
 
-/// A reply that finds nothing depends on the operation that removed the row.
+/// If a query finds no row, its reply depends on the operation that removed the row.
 #[test]
 fn an_absence_rests_on_who_left() {
     let (mut cluster, [mut a, mut b, _]) = table();
@@ -172,7 +176,7 @@ proptest! {
                     let oldest = open.unwrap_or(node.store.applied());
                     while node.store.collect(oldest, &mut 3) {}
                 }
-                // An import has no old versions, which an open transaction might need.
+                // Copy only if no transaction is open: an import drops old row versions that the transaction might need.
                 "copy" if !sessions[n].in_transaction() => cluster.nodes[n].store = copy(&cluster.nodes[n].store),
                 "copy" => {}
                 _ => {

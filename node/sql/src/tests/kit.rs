@@ -4,7 +4,7 @@ use crate::*;
 use plait_base::{BootEpoch, Bytes, Now, ProposalId, Seqno, Slot};
 use plait_store::*;
 
-/// Turns on the planted bug for which this process was started, if there is one.
+/// Turns on the planted bug, if one was selected when this process was started.
 pub fn plant() {
     #[cfg(feature = "zoo")]
     crate::tests::zoo::plant();
@@ -27,7 +27,7 @@ pub fn int(name: &str) -> Column {
     Column { name: name.into(), kind: ColumnType::Int { bits: 64 }, nullable: true, ..Column::default() }
 }
 
-/// A table with the columns `id`, which is the key, and `v`.
+/// A table with two columns: the primary key `id`, and `v`.
 pub fn pairs(name: &str) -> TableDef {
     TableDef {
         name: name.into(),
@@ -37,12 +37,12 @@ pub fn pairs(name: &str) -> TableDef {
     }
 }
 
-/// As `pairs`, with generated ids.
+/// Like `pairs`, but with auto-increment ids.
 pub fn numbered(name: &str) -> TableDef {
     TableDef { auto_increment: Some(0), ..pairs(name) }
 }
 
-/// The context of a session that is alone on a serving node.
+/// Creates a context for a single session on a node that may always serve reads.
 pub fn context() -> Context<'static> {
     Context::alone(Now::default())
 }
@@ -53,7 +53,7 @@ pub struct Node {
     pub may_read: bool,
     pub cut_off: bool,
     pub galera: bool,
-    /// Budget of one slice.
+    /// Work budget for one time slice.
     pub slice: u32,
 }
 
@@ -84,7 +84,7 @@ impl Node {
         self.run_as(session, 1, Now::default())
     }
 
-    /// As `run`, for the session with this number.
+    /// Like `run`, but uses `connection` as the session number.
     pub fn run_as(&mut self, session: &mut Session, connection: u64, now: Now) -> Progress {
         let unless = |bad: bool| if bad { Err("it is alone".to_owned()) } else { Ok(()) };
         let (may_read, may_go_on) = (unless(!self.may_read || self.cut_off), unless(self.cut_off));
@@ -131,7 +131,7 @@ impl Cluster {
         Session::new(slot(n))
     }
 
-    /// Orders an operation and applies it on all nodes, which must agree.
+    /// Gives an operation the next position and applies it on all nodes. All nodes must reach the same verdict.
     pub fn order(&mut self, op: Bytes) -> Verdict {
         self.log.push(op.clone());
         let n = self.log.len() as u64;
@@ -146,7 +146,7 @@ impl Cluster {
         assert!(chains.windows(2).all(|pair| pair[0] == pair[1]), "chains are equal: {chains:?}");
     }
 
-    /// Runs a request to its reply. Its operations are applied on all nodes at once.
+    /// Runs a request until it has a reply. Its operations are applied immediately on all nodes.
     pub fn ask(&mut self, session: &mut Session, request: Request) -> Answer {
         session.start(request).expect("nothing is under way");
         self.finish(session)
@@ -188,7 +188,7 @@ pub fn done(cluster: &mut Cluster, session: &mut Session, text: &str) -> Vec<Ste
     sql(cluster, session, text).unwrap_or_else(|error| panic!("{text}: {error}")).results
 }
 
-/// Replaces a node's state by an import of its export, as on a joining node.
+/// Exports a node's state and replaces it with the imported copy, as happens when a node joins.
 pub fn reimport(node: &mut Node) {
     let store = &node.store;
     let chunk = store.export(store.applied(), Seqno::ZERO, &[], 1 << 20, &mut 10_000);

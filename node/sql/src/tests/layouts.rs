@@ -12,7 +12,7 @@ enum Deed {
     /// Sets a column of a row.
     Update(i64, usize, i64),
     Delete(i64),
-    /// Adds a column with this default at this position.
+    /// Adds a column. Holds the column's position and its default value.
     Add(usize, i64),
     Drop(usize),
     Index(usize),
@@ -36,7 +36,7 @@ fn deed() -> impl Strategy<Value = Deed> {
 /// A model of the table, in which each alteration copies the rows.
 #[derive(Default)]
 struct Copied {
-    /// Names and defaults.
+    /// The name and default value of each column.
     columns: Vec<(String, i64)>,
     rows: BTreeMap<i64, Vec<i64>>,
     names: usize,
@@ -131,8 +131,8 @@ proptest! {
     }
 }
 
-/// A transaction that read before an alteration cannot write after it. A scan uses the same definition from its
-/// beginning to its end.
+/// A transaction that has read before an ALTER TABLE cannot write after the ALTER TABLE. A scan uses the same
+/// table definition from start to finish.
 #[test]
 fn a_transaction_stays_on_its_side_of_an_alteration() {
     let mut cluster = Cluster::new(Settings::default());
@@ -149,7 +149,7 @@ fn a_transaction_stays_on_its_side_of_an_alteration() {
     assert_eq!(pairs_of(&rows), [(1, 100), (2, 200)]);
 }
 
-/// Beyond the maximum number of layouts, the rows are copied.
+/// Once a table has the maximum number of row layouts, the next alteration copies its rows.
 #[test]
 fn after_many_alterations_the_rows_are_copied() {
     let mut cluster = Cluster::new(Settings::default());

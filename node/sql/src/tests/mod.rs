@@ -1,4 +1,4 @@
-//! Tests of sessions over the row store: properties and short stories.
+//! Tests of sessions on the row store: property tests and short scenarios.
 
 mod add;
 mod export;

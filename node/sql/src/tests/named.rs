@@ -1,4 +1,5 @@
-//! Named locks: at most one holder in the cluster, waits with a time-out, and no commit with a lost lock.
+//! Tests named locks: a lock has at most one holder in the cluster, waits can time out, and a session cannot
+//! commit after losing a lock.
 
 use crate::tests::kit::*;
 use crate::*;
@@ -59,14 +60,14 @@ impl Three {
         self.sql(n, text).expect("it does not wait").reply
     }
 
-    /// Returns the sessions of node `n` that newly applied operations have woken.
+    /// Returns the sessions on node `n` that were woken by newly applied operations.
     fn called(&mut self, n: usize) -> Vec<u64> {
         let node = &mut self.cluster.nodes[n - 1];
         node.local.queues.applied(&node.store);
         node.local.queues.called()
     }
 
-    /// Releases a lock in the way the other nodes would if the holder's node were cut off.
+    /// Simulates the cluster releasing a lock because the holder's node is cut off.
     fn give_away(&mut self, name: &str) {
         let mut session = self.cluster.session(3);
         let key = vec![Value::Text(name.to_owned())];
@@ -169,7 +170,7 @@ fn who_lost_a_lock_commits_nothing_under_it() {
 #[test]
 fn two_who_ask_at_once_do_not_both_get_it() {
     let mut three = Three::new();
-    // The table exists from now on.
+    // The first `GET_LOCK` creates the table of named locks.
     assert_eq!(three.value(3, "SELECT GET_LOCK('other', 0)"), Value::Int(1));
     let now = three.now;
     let mut ask = |n: usize| {
@@ -242,7 +243,7 @@ fn a_position_can_be_waited_for() {
     assert_eq!(three.called(2), [1]);
     let answer = three.go_on(2).expect("it is there").reply.expect("no error");
     assert_eq!(value_of(answer), Value::Int(1));
-    // A wait for a later position times out.
+    // Waiting for a GTID far in the future times out.
     let far = format!("SELECT WSREP_SYNC_WAIT_UPTO_GTID('{next}9', 1)");
     three.now.mono = three.sql(2, &far).err().expect("it waits");
     let answer = three.go_on(2).expect("its time is up");

@@ -6,7 +6,7 @@ use plait_base::{Mono, Now};
 use plait_store::*;
 use std::time::Duration;
 
-/// Two sessions of the first node, with the numbers 1 and 2, and a table with the rows 1 and 2.
+/// Two sessions (ids 1 and 2) on the first node, and a table with two rows (ids 1 and 2).
 struct Pair {
     cluster: Cluster,
     sessions: [Session; 2],
@@ -22,7 +22,7 @@ impl Pair {
         Pair { cluster, sessions, now: Now::default() }
     }
 
-    /// Continues until there is a reply; `None` means that the session waits.
+    /// Runs session `who` until it has a reply. Returns `None` if the session has to wait.
     fn go_on(&mut self, who: usize) -> Option<Result<Reply, Error>> {
         loop {
             let session = &mut self.sessions[who];
@@ -79,7 +79,7 @@ fn the_second_writer_of_a_row_waits_and_then_writes() {
     pair.go_on(1).expect("its turn has come").expect("it had not looked at the row before");
     pair.done(1, Request::Commit);
     assert_eq!(pair.rows(), [(1, 16), (2, 21)]);
-    // A statement outside a transaction does the same.
+    // A statement outside a transaction also waits for the row lock and then writes.
     pair.begin(0);
     pair.done(0, Request::Run(vec![update("t", 1, 100)]));
     assert!(pair.run(1, vec![add("t", 1, 5), get("t", 1)]).is_none());
@@ -184,7 +184,8 @@ fn a_snapshot_does_not_move_past_a_write_to_a_row_that_was_written() {
     assert!(matches!(reply, Err(Error::Conflict { .. })), "{reply:?}");
 }
 
-/// The answer of a statement depends on the rows that it read, even if the write-set does not contain them.
+/// The snapshot must not move forward if a row that the transaction read has changed. This also holds for
+/// rows outside the write-set, because the client's results depend on them.
 #[test]
 fn a_snapshot_does_not_move_past_an_answer() {
     let sql = |text: &str| Request::Sql { text: text.to_owned(), multi: true };

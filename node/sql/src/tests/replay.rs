@@ -8,8 +8,8 @@ fn sql(cluster: &mut Cluster, session: &mut Session, text: &str) -> Result<Reply
     cluster.ask(session, Request::Sql { text: text.to_owned(), multi: false }).reply
 }
 
-/// Runs `begun` in a transaction on one node, and commits `between` on another node. Returns the reply to the
-/// first transaction's COMMIT, the table's rows afterwards, and the number of replays.
+/// Runs the statements `begun` in a transaction on one node. Before its COMMIT, another node commits the
+/// statement `between`. Returns the reply to the COMMIT, the table's final rows, and the number of replays.
 fn race(begun: &[&str], between: &str) -> (Result<Reply, Error>, Vec<(i64, i64)>, u64) {
     let mut cluster = Cluster::with(&[pairs("t")]);
     let (mut one, mut two) = (cluster.session(1), cluster.session(2));
@@ -75,7 +75,7 @@ fn it_is_done_anew_as_often_as_it_loses_but_not_for_ever() {
     let reply = loop {
         match cluster.nodes[0].run(&mut one) {
             Progress::Order(op) => {
-                // Another session commits first each time.
+                // In every attempt, another session commits first.
                 sql(&mut cluster, &mut two, "UPDATE t SET v = v + 10 WHERE id = 1").expect("it is alone");
                 let verdict = cluster.order(op);
                 lost += u64::from(matches!(verdict, Verdict::Refused(_)));

@@ -25,12 +25,12 @@ struct Node {
     local: Local,
     sessions: BTreeMap<String, Session>,
     proposals: u64,
-    /// Budget of one slice.
+    /// Work budget of one slice. A statement pauses when the budget is spent.
     slice: u32,
     /// Size in bytes of the parts into which an answer is split; 0 disables splitting.
     part_bytes: usize,
     may_read: Result<(), String>,
-    /// Number of slices that statements needed.
+    /// Total number of work slices used by statements.
     slices: u64,
 }
 
@@ -320,7 +320,7 @@ scripts!(
     written,
 );
 
-/// A condition on the columns of `two_keys()`'s table.
+/// Generates a WHERE condition for the table created by `two_keys()`.
 fn condition() -> impl Strategy<Value = String> {
     let number =
         prop_oneof![(-3..6_i64).prop_map(|n| n.to_string()), Just("1.5".into()), Just("NULL".into())];
@@ -373,7 +373,7 @@ fn rows(node: &mut Node, text: &str) -> Vec<StepResult> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(500))]
 
-    /// A condition selects the same rows by key and by a full scan.
+    /// Key access and a full scan select the same rows for any condition.
     #[test]
     fn access_by_key_changes_no_answer(condition in condition()) {
         let mut node = two_keys();
@@ -407,7 +407,7 @@ proptest! {
         prop_assert_eq!(&part[..], &whole[offset.min(end)..end]);
     }
 
-    /// Any text gets an answer, and the session continues.
+    /// The session answers any input text and remains usable.
     #[test]
     fn no_text_breaks_a_session(words in proptest::collection::vec(word(), 1..14)) {
         let mut node = two_keys();
@@ -512,7 +512,7 @@ fn word() -> impl Strategy<Value = String> {
     (0..WORDS.len()).prop_map(|at| WORDS[at].to_owned())
 }
 
-/// An expression of the maximum depth runs within the small stack of a test, and a deeper one is refused.
+/// An expression of the maximum depth fits the small stack of a test thread. A deeper expression is refused.
 #[test]
 fn depth_is_bounded() {
     let mut node = two_keys();
@@ -567,8 +567,8 @@ fn what_a_row_makes_is_bounded() {
     );
 }
 
-/// A reply depends at least on the newest row it returns or, for a missing row, on the operation that deleted
-/// the row.
+/// A reply's `depends_on` is at least the seqno of the newest returned row. For a deleted row, it is at least
+/// the seqno of the deletion.
 #[test]
 fn a_reply_names_what_it_rests_on() {
     let mut node = two_keys();

@@ -209,7 +209,7 @@ proptest! {
         prop_assert_eq!(world.nodes[0].store.chain(), world.nodes[1].store.chain());
         prop_assert_eq!(world.nodes[0].store.chain(), world.nodes[2].store.chain());
 
-        // The state at each position.
+        // Compute the expected state at each seqno.
         let mut state = BTreeMap::from([(0, 1), (2, 1)]);
         let mut states = vec![BTreeMap::new(), BTreeMap::new(), state.clone()];
         let mut wrote: Vec<Vec<i64>> = vec![vec![]; 3];
@@ -221,8 +221,8 @@ proptest! {
                         prop_assert_eq!(seen, &look(read, &state), "serially, at {}", n);
                     }
                 }
-                // The transaction chose its writes based on its snapshot. Deleting a row that did not exist there has no
-                // effect.
+                // The transaction's writes are based on its snapshot. Deleting a row has no effect if the row is not in that
+                // snapshot.
                 let since = client.snapshot.expect("it read or wrote").0 as usize;
                 let mut after = states[since].clone();
                 write(&client.plan, &client.seen, &mut after);
@@ -247,7 +247,7 @@ proptest! {
             }
             states.push(state.clone());
         }
-        // At every level, reads return the state of the snapshot.
+        // At every isolation level, reads return the state of the snapshot.
         for client in &world.clients {
             let Some(at) = client.snapshot else { continue };
             for (read, seen) in client.plan.reads.iter().zip(&client.seen) {

@@ -128,7 +128,8 @@ fn a_failed_statement_leaves_the_transaction_open_and_takes_back_its_own_writes_
 fn a_statement_of_its_own_is_tried_again_four_times_and_a_script_never() {
     let (mut cluster, mut a, mut b) = bank();
     for whole in [false, true] {
-        // Outside a transaction, an addition would be ordered as a statement and could not conflict.
+        // The read makes a conflict possible. An autocommit `add` alone reads its row only at apply time, so it never
+        // conflicts.
         let steps = vec![add("t", 1, 1), get("t", 1)];
         let request = match whole {
             false => Request::Run(steps),
@@ -157,7 +158,8 @@ fn a_statement_of_its_own_is_tried_again_four_times_and_a_script_never() {
     assert_eq!(value(&mut cluster, 3, 1), Some(10 + 6));
 }
 
-/// The conflicting write is applied and not yet published, so a new snapshot would conflict again.
+/// A retry waits until the conflicting write is published (visible to readers). An earlier retry would
+/// conflict again.
 #[test]
 fn a_retry_waits_until_the_winner_is_published() {
     let (mut cluster, mut a, mut b) = bank();
@@ -261,7 +263,7 @@ fn a_reply_names_the_newest_position_it_rests_on() {
     assert_eq!(rests_on(&mut cluster, get("t", 2)), Seqno(5));
     let answer = cluster.ask(&mut a, Request::CreateTable(pairs("t").into()));
     assert_eq!(answer.depends_on, Seqno(6), "a commit rests on itself");
-    // The reply to a refused CREATE TABLE depends on the seqno of that operation.
+    // A refused CREATE TABLE also gets a seqno, and its reply depends on that seqno.
     let answer = cluster.ask(&mut a, Request::CreateTable(pairs("t").into()));
     assert_eq!(answer.reply, Err(Error::TableExists { table: "t".into() }));
     assert_eq!(answer.depends_on, Seqno(7));
@@ -467,7 +469,7 @@ fn a_write_set_beyond_its_bound_is_refused_before_it_is_ordered() {
     cluster.run(&mut a, vec![insert("t", 1, 1)]).expect("a small one fits");
 }
 
-/// No slice is longer than its budget, however many rows a statement reads.
+/// No slice of work exceeds its budget, no matter how many rows a statement reads.
 #[test]
 fn long_work_yields() {
     let mut cluster = Cluster::with(&[pairs("t")]);

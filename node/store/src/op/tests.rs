@@ -1,4 +1,4 @@
-//! Encoded operations: they decode to the same operation, and invalid bytes do no harm.
+//! Tests that operations survive encoding and decoding, and that invalid bytes do no harm.
 
 use super::*;
 use proptest::prelude::*;

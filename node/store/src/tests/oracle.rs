@@ -18,7 +18,7 @@ fn settings() -> Settings {
     Settings { tombstone_seqnos_max: WINDOW, ..Settings::default() }
 }
 
-/// A generated transaction. Its positions are counted backwards from the newest seqno.
+/// A generated transaction. Each of its snapshots is given as a distance back from the newest seqno.
 #[derive(Debug, Clone)]
 struct Draft {
     writes: BTreeMap<i64, (u64, bool)>,
@@ -88,7 +88,7 @@ impl Oracle {
         if lost { Ruling::Conflict } else { Ruling::Done }
     }
 
-    /// Adds the state after the next seqno. `wrote` is `None` if the operation was refused.
+    /// Advances the model by one operation. `wrote` is `None` if the operation was refused.
     fn go_on(&mut self, wrote: Option<(BTreeMap<i64, bool>, i64)>) {
         let mut state = self.states.last().expect("there is a first state").clone();
         let seqno = self.newest() + 1;
@@ -121,7 +121,7 @@ fn key_of(id: i64) -> Bytes {
     key::encode(&[Value::Int(id)]).into()
 }
 
-/// Builds a draft's operation from the model's rows at the time of the read. Also returns the written keys.
+/// Builds the operation for `draft`, using the model's rows as of each read. Also returns the written keys.
 fn operation(draft: &Draft, oracle: &Oracle, at: impl Fn(u64) -> u64) -> (Bytes, BTreeMap<i64, bool>) {
     let mut set = WriteSet { tables: vec![(TableId(1), 1)], ..WriteSet::default() };
     let mut wrote = BTreeMap::new();
@@ -248,7 +248,7 @@ proptest! {
             oracle.go_on((ruling == Ruling::Done).then_some((wrote, draft.value)));
             prop_assert_eq!(stores[0].horizon(), Seqno(oracle.horizon));
 
-            // These steps must not influence any verdict.
+            // Garbage collection, export and import must not influence any verdict.
             let applied = stores[1].applied();
             match whim {
                 0 => while stores[1].collect(applied, &mut { slice }) {},
@@ -273,7 +273,7 @@ proptest! {
     }
 }
 
-/// Stores refuse any bytes that are not an operation, and remain equal.
+/// All stores refuse a malformed operation, and their states remain equal.
 #[test]
 fn bytes_that_are_no_operation_are_refused_by_all() {
     proptest!(|(tail: Vec<u8>, kind in 0..6_u8)| {

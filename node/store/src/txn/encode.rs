@@ -9,8 +9,8 @@ use plait_base::Bytes;
 use std::collections::BTreeMap;
 
 impl Txn {
-    /// The operation that commits this transaction; `None` if it wrote nothing. A transaction that only read needs no
-    /// commit, because its snapshot was consistent.
+    /// Encodes the operation that commits this transaction; `None` if nothing was written. A read-only
+    /// transaction needs no commit, because its snapshot was consistent.
     pub fn encode(&self, store: &Store) -> Option<Bytes> {
         assert!(self.cascades.is_empty(), "what follows from a change is done before the next");
         if !self.has_writes() {
@@ -55,7 +55,7 @@ impl Txn {
                     set.reads.push(ReadKey { table, key, read_at, held: false });
                 }
             }
-            // Galera certifies no ranges except those of foreign keys.
+            // Under Galera's rules, a range is certified only if it was read for a foreign key check.
             for range in part.ranges.iter().filter(|range| range.foreign || !self.galera) {
                 set.ranges.push(ReadRange {
                     table,

@@ -12,17 +12,18 @@ use crate::zoo;
 use crate::zoo::Bug;
 use plait_base::{Bytes, Seqno, Slot};
 
-/// Maximum number of tracked keys and ranges. A transaction that reads more cannot extend its snapshot.
+/// Maximum number of tracked keys (`KEYS_MAX`) and ranges (`RANGES_MAX`). A transaction that reads more
+/// cannot move its snapshot forward.
 const KEYS_MAX: usize = 256;
 const RANGES_MAX: usize = 32;
-/// Maximum number of keys that are checked in ranges for one extension.
+/// Maximum number of keys that one snapshot extension examines when it rechecks ranges.
 const LOOKS_MAX: u32 = 4_096;
-/// Maximum number of keys of one statement that are tracked for row locks.
+/// Maximum number of keys tracked for row locks, per statement.
 const LOCKED_MAX: usize = 1_000;
 
 type Range = (TableId, Option<usize>, Vec<u8>, Option<Vec<u8>>);
 
-/// The unlocked read set: what was read without being certified.
+/// The keys and ranges that were read without a lock. They are not certified.
 #[derive(Debug, Default)]
 pub(super) struct UnlockedReads {
     keys: Vec<(TableId, Vec<u8>)>,
@@ -47,7 +48,7 @@ impl UnlockedReads {
         if let Some((.., last)) =
             self.ranges.last_mut().filter(|last| (last.0, last.1, &last.2) == (table, index, &from))
         {
-            // This continues an interrupted scan, so extend its range.
+            // An interrupted scan was resumed, so extend the range already recorded for it.
             *last = last.take().zip(to).map(|(a, b)| a.max(b));
         } else if self.ranges.len() < RANGES_MAX {
             self.ranges.push((table, index, from, to));
@@ -89,8 +90,8 @@ impl Txn {
         }
     }
 
-    /// Moves the snapshot to the newest published state if all reads and writes are still valid there. Returns whether
-    /// it moved.
+    /// Moves the snapshot to the newest published state if all reads and writes are still valid in that state.
+    /// Returns whether the snapshot moved.
     pub fn extend(&mut self, store: &Store) -> bool {
         let (Some(at), now) = (self.snapshot, store.applied()) else { return false };
         // At READ COMMITTED each statement has its own snapshot, so only the writes must be valid.
@@ -102,7 +103,7 @@ impl Txn {
         let place = |set: &mut WriteSet, id: TableId| {
             let table = store.tables.get(&id).filter(|table| table.dropped.is_none())?;
             let version = table.info().schema_version;
-            // A transaction that saw a table's columns before an ALTER must not see the altered columns.
+            // The snapshot must not move past an ALTER, because the transaction has already seen the old columns.
             table.head_at(at).filter(|then| then.info.schema_version == version)?;
             Some(set.tables.iter().position(|table| *table == (id, version)).unwrap_or_else(|| {
                 set.tables.push((id, version));

@@ -1,11 +1,11 @@
 //! Foreign keys in a transaction: a child row needs its parent, and a deleted or changed parent affects its
 //! children.
 //!
-//! Invariant: when the write-set is applied, each written row has its parent. A parent that was found is
-//! *held*: certification checks that it still exists, even if it changed. The write-set covers all children
-//! of a deleted parent, because the key range of the children is certified as under `FOR UPDATE`. Cascades
-//! are applied in slices, after the change that causes them. The caller runs [`Txn::cascade`] until it is
-//! complete, before the next change.
+//! Invariant: when the write-set is applied, the parent of each written row exists. Such a parent is *held*:
+//! certification checks that it still exists, but allows changes to its values. When a parent is deleted, the
+//! key range of its children is certified as under `FOR UPDATE`, so no child is missed.
+//! Cascades run in slices after the parent's change. Before the next change, the caller must call
+//! [`Txn::cascade`] until all cascades are complete.
 //! Not here: references between table definitions (`crate::foreign`).
 
 use crate::definition::{ForeignKey, Referential};
@@ -22,10 +22,10 @@ use std::sync::Arc;
 
 /// Maximum depth of a cascade over tables. InnoDB has the same limit.
 const DEPTH_MAX: usize = 15;
-/// Number of children that are changed before the effects on their own children are applied.
+/// Number of child rows changed in one batch. After each batch, the changes cascade to the next level.
 const BATCH: u32 = 64;
 
-/// The effect of a changed parent on the rows of one foreign key.
+/// A pending cascade from a changed parent row to its child rows, for one foreign key.
 #[derive(Debug)]
 pub(super) struct Cascade {
     child: Arc<TableInfo>,
@@ -39,8 +39,8 @@ pub(super) struct Cascade {
 }
 
 impl Txn {
-    /// Refuses a row without a parent. `before` is the row that it replaces; an unchanged reference is not checked
-    /// again.
+    /// Refuses a row whose parent is missing. `before` is the row's old content. An unchanged reference is not
+    /// checked again.
     pub(super) fn parents(
         &mut self,
         store: &Store,
@@ -125,7 +125,8 @@ impl Txn {
         self.foreign_checks && !store.referrers(info.name()).is_empty()
     }
 
-    /// Records the effects of a changed row. `after` has its new values; `None` means that it is deleted.
+    /// Queues the cascades for a changed row. `after` holds the row's new values, or `None` if the row was
+    /// deleted.
     pub(super) fn set_off(
         &mut self,
         store: &Store,
@@ -166,7 +167,7 @@ impl Txn {
                 self.cascades.push(one);
                 return Ok(false);
             }
-            // The effects of a changed child are applied before the next children are changed.
+            // Cascades run depth-first: the cascades caused by this batch of child rows run before the next batch.
             let (at, chain) = (self.cascades.len(), one.chain.clone());
             let before = std::mem::replace(&mut self.chain, chain);
             let ended = self.batch(store, &mut one, budget)?;
@@ -184,7 +185,7 @@ impl Txn {
         let key = &child.def.foreign[one.key];
         let action = match one.new {
             None => key.on_delete,
-            // An update must not cascade back to a table that is already in the chain.
+            // An update must not cascade in a cycle, back to a table in `chain`.
             Some(_) if one.chain.contains(&child.id) => Referential::Restrict,
             Some(_) => key.on_update,
         };
@@ -230,7 +231,7 @@ impl Txn {
         Ok(walk != Walk::Yield)
     }
 
-    /// The definition of a child table whose parent this transaction changes.
+    /// Returns the definition of a child table, for a cascade from its parent.
     fn table_of(&mut self, store: &Store, id: TableId) -> Result<Arc<TableInfo>, Error> {
         let (at, table) = (self.at(), &store.tables[&id]);
         let then = table.head_at(at).filter(|_| table.exists_at(at));

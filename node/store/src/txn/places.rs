@@ -1,10 +1,10 @@
 //! Secondary keys in a transaction. The transaction uses its own index entries for rows that it wrote, and
 //! the store's entries for all other rows.
 //!
-//! Invariant: a row is seen under an entry if and only if the row version that this transaction reads has the
-//! entry's values.
-//! A read under lock, or at `SERIALIZABLE`, is certified twice. Each row is certified by its key, because it
-//! may change or leave the range. The range is certified because new rows may enter it.
+//! Invariant: an index entry yields a row if and only if the row's visible version matches the entry's
+//! values.
+//! A read under lock, or at `SERIALIZABLE`, is certified twice. Each row is certified by its key, because the
+//! row may change or leave the range. The range is certified because new rows may enter it.
 
 use crate::error::Error;
 use crate::index::stands;
@@ -32,12 +32,13 @@ impl Part {
     }
 }
 
-/// The content of an index entry, as a reader sees it.
+/// Result of following an index entry to its row.
 enum Seen<'s> {
     Row(&'s [u8], Cow<'s, [u8]>),
-    /// No row that the reader can see.
+    /// The entry points to no visible row.
     Nobody,
-    /// The row was written after the snapshot, and it matches this entry either now or in the snapshot.
+    /// A conflict: the row was written after the snapshot. Its newest version or its snapshot version matches
+    /// this index entry.
     Lost(&'s [u8], &'s Entry),
 }
 
@@ -161,8 +162,8 @@ impl Txn {
         Ok(ended)
     }
 
-    /// Finds rows, other than `except`, that collide with `values` in a unique key. Returns the index position
-    /// and primary key of each, sorted by index position.
+    /// Finds rows, other than `except`, that collide with `values` in a unique index. Returns pairs of (index
+    /// position, primary key), sorted by index position.
     pub fn rivals(
         &mut self,
         store: &Store,

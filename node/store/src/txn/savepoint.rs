@@ -7,7 +7,7 @@ use crate::txn::Txn;
 const SAVEPOINTS_MAX: usize = 1_000;
 
 impl Txn {
-    /// Sets a savepoint, to which [`back_to`](Txn::back_to) returns. An older one of the same name is removed.
+    /// Sets a savepoint for [`back_to`](Txn::back_to). Replaces any savepoint with the same name.
     pub fn savepoint(&mut self, name: String) -> Result<(), Error> {
         self.savepoints.retain(|(other, ..)| *other != name);
         if self.savepoints.len() == SAVEPOINTS_MAX {
@@ -28,13 +28,13 @@ impl Txn {
         let at = at.ok_or_else(|| Txn::no_savepoint(name))?;
         self.savepoints.truncate(at + 1);
         let (_, length, bytes) = self.savepoints[at];
-        // The client learned the results of the undone writes, so the snapshot cannot move any more.
+        // The client has seen the results of the undone writes, so the snapshot must not move forward any more.
         self.unlocked.give_up();
         self.undo_to(length, bytes);
         Ok(())
     }
 
-    /// Removes a savepoint and those after it; the writes remain.
+    /// Removes the named savepoint and all later savepoints. No writes are undone.
     pub fn release(&mut self, name: &str) -> Result<(), Error> {
         let at = self.savepoints.iter().position(|(other, ..)| other == name);
         self.savepoints.truncate(at.ok_or_else(|| Txn::no_savepoint(name))?);

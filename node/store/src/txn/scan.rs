@@ -1,8 +1,8 @@
 //! Scans a range of keys in a transaction: the store's rows, merged with the transaction's own writes.
 //!
 //! A scan can be interrupted after each row and continued later.
-//! Invariant: a range that was scanned under lock, or at `SERIALIZABLE`, is certified from its start to its end or, if
-//! the visitor stopped, to the last row that it saw. So rows that did not exist are covered too.
+//! Invariant: a scan under lock, or at `SERIALIZABLE`, certifies its whole range, including keys that have no
+//! row. If the visitor stops early, the certified range ends at the last visited row.
 
 use crate::error::Error;
 use crate::key;
@@ -20,7 +20,7 @@ use std::sync::Arc;
 /// is certified instead.
 const READ_RANGES_MAX: usize = 1_000;
 
-/// Position in a range of keys, kept between two slices of work.
+/// A cursor over a range of keys. It lets a scan resume in the next slice of work.
 #[derive(Debug, Clone)]
 pub struct Scan {
     pub(super) info: Arc<TableInfo>,
@@ -45,18 +45,18 @@ pub enum Walk {
     Yield,
     /// There are no more rows.
     End,
-    /// The visitor stopped; the scan can be continued after the last row that it saw.
+    /// The visitor stopped the scan. The scan can resume after the last visited row.
     Stopped,
 }
 
 impl Scan {
-    /// Scans the rows with `from <= key < to` (encoded keys) in key order; `None` means to the end of the table. With
-    /// `lock`, as for `FOR UPDATE`, the reads are certified.
+    /// Scans the rows with `from <= key < to` (encoded keys) in key order. If `to` is `None`, scans to the end of
+    /// the table. If `lock` is true (`FOR UPDATE`), the reads are certified.
     pub fn new(info: Arc<TableInfo>, from: Vec<u8>, to: Option<Vec<u8>>, lock: bool) -> Scan {
         Scan { info, index: None, from, to, lock, foreign: false, last: None }
     }
 
-    /// As [`new`](Scan::new), over the entries of a secondary key, in its order.
+    /// Like [`new`](Scan::new), but scans a secondary index, in index order.
     pub fn through(
         info: Arc<TableInfo>,
         index: usize,
@@ -73,8 +73,8 @@ impl Scan {
 }
 
 impl Txn {
-    /// Continues a scan. `each` receives the key and the bytes of each row that this transaction sees, including its
-    /// own writes. Each key that is looked at costs one unit of the budget.
+    /// Continues a scan. Calls `each` with the key and bytes of every visible row, including the transaction's
+    /// own writes. Every examined key costs one unit of the budget.
     pub fn walk(
         &mut self,
         store: &Store,
@@ -182,7 +182,7 @@ impl Txn {
         }
     }
 
-    /// Marks the scanned part, up to `to`, for certification.
+    /// Marks the scanned range for certification. The range ends at the key `to`.
     fn note_range(&mut self, scan: &Scan, to: Option<Vec<u8>>) {
         let read_at = self.at();
         let Scan { index, foreign, .. } = *scan;
@@ -192,7 +192,7 @@ impl Txn {
             && (last.index, last.read_at, last.foreign) == (index, read_at, foreign)
             && last.from == range.from
         {
-            // This continues an interrupted scan, so extend its range.
+            // An interrupted scan was resumed, so extend the range already recorded for it.
             last.to = last.to.take().zip(range.to).map(|(a, b)| a.max(b));
             return;
         }
@@ -208,7 +208,7 @@ impl Txn {
     }
 }
 
-/// Merges two sorted lists: the store's keys and the transaction's own.
+/// Merges two sorted lists: the keys in the store and the keys written by the transaction.
 struct Merged<'a> {
     rows: Option<btree_map::Range<'a, Key, Entry>>,
     own: Option<btree_map::Range<'a, Vec<u8>, Write>>,

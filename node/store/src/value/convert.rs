@@ -29,7 +29,7 @@ pub fn into_column(column: &Column, datum: Datum) -> Result<Value, Error> {
             Ok(text) => Value::Text(text.to_owned()),
             Err(_) => return Err(bad("string")),
         },
-        // MySQL stores all digits, including those that it would not show.
+        // In a text column, MySQL stores all digits of a decimal, even the digits it normally hides.
         (ColumnType::Text { .. }, Datum::Dec(n)) => Value::Text(n.whole_shown().to_string()),
         (ColumnType::Text { .. }, _) => Value::Text(datum.to_text().unwrap_or_default().into_owned()),
         (ColumnType::Bytes { .. }, _) => Value::Bytes(datum.to_bytes().unwrap_or_default().into_owned()),
@@ -138,7 +138,7 @@ fn whole_number(column: &Column, datum: &Datum) -> Result<i128, Error> {
     let of = |number: Number| match number {
         Number::Int(n) => Ok(i128::from(n)),
         Number::Dec(n) => Ok(n.round(0).whole()),
-        // No column holds a larger integer, and the cast would saturate.
+        // Reject numbers of 1e20 or more: no integer column can hold them, and the cast could saturate.
         Number::Double(n) if n.abs() < 1e20 => Ok(n.round_ties_even() as i128),
         Number::Double(_) => Err(range()),
     };
@@ -161,7 +161,7 @@ fn whole_number(column: &Column, datum: &Datum) -> Result<i128, Error> {
     Err(Error::BadValue { kind: "integer", value, column: column.name.clone() })
 }
 
-/// The time of a statement, in the form that a date or time column stores.
+/// Formats the statement's timestamp for storage in a date or time column.
 pub fn now(kind: ColumnType, wall: Wall) -> String {
     // The fraction is truncated, not rounded.
     let digits = match kind {

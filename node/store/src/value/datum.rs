@@ -49,7 +49,7 @@ impl<'a> Datum<'a> {
         }
     }
 
-    /// The value of an unsigned integer.
+    /// Converts an unsigned integer to a `Datum`.
     pub fn unsigned(n: u64) -> Datum<'a> {
         i64::try_from(n).map_or_else(|_| Datum::Dec(Decimal::from(n)), Datum::Int)
     }
@@ -90,7 +90,7 @@ impl<'a> Datum<'a> {
         }
     }
 
-    /// The value without the digits that are not shown.
+    /// Rounds a decimal to its displayed digits. Other values are returned unchanged.
     #[inline]
     pub fn shown(&self) -> Cow<'_, Datum<'a>> {
         match self {
@@ -154,8 +154,8 @@ impl<'a> Datum<'a> {
         })
     }
 
-    /// Compares as MySQL does: numbers as numbers, text as text, and text with a number as numbers. `None` if one
-    /// value is NULL. [`Fit::Part`] means that a text was used as a number but was not fully numeric.
+    /// Compares two values as MySQL does. A text compared with a number is first converted to a number. Returns
+    /// `None` if either value is NULL. [`Fit::Part`] means that a converted text was not fully numeric.
     #[inline]
     pub fn compare(&self, other: &Datum) -> Option<(Ordering, Fit)> {
         use Datum::{Bytes, Int, Null, Text};
@@ -167,7 +167,7 @@ impl<'a> Datum<'a> {
             (Bytes(a), Text(b)) => ((**a).cmp(b.as_bytes()), Fit::Whole),
             (Bytes(a), Bytes(b)) => (a.cmp(b), Fit::Whole),
             (a, b) => {
-                // A text that is a plain number is compared exactly, to distinguish large integers.
+                // If the text is a plain number, compare exact values. Floating point cannot distinguish large integers.
                 if let (Some(a), Some(b)) = (a.exact(), b.exact()) {
                     return Some((a.cmp(&b), Fit::Whole));
                 }
@@ -222,7 +222,7 @@ impl<'a> Datum<'a> {
     }
 }
 
-/// Tag of decimals and doubles in sortable bytes. It is above the tags of the types that keys contain.
+/// Tag for decimals and doubles in the sortable encoding. It is greater than all type tags used in keys.
 const NUMBER: u8 = 8;
 
 impl Number {
@@ -252,7 +252,7 @@ impl Number {
             Number::Dec(n) => n.to_i64(),
             Number::Double(n) => {
                 let n = n.round_ties_even();
-                // The upper bound, 2^63, is exact as a floating-point number and does not fit.
+                // The range excludes 2^63, which is exact as an `f64` but does not fit an `i64`.
                 (-9_223_372_036_854_775_808.0..9_223_372_036_854_775_808.0).contains(&n).then_some(n as i64)
             }
         }
@@ -269,7 +269,7 @@ impl From<Number> for Datum<'_> {
     }
 }
 
-/// The number at the beginning of a text, after blanks; 0 if there is none.
+/// Parses the number at the start of a text, skipping leading blanks. Returns 0 if there is no number.
 pub fn leading_number(text: &str) -> (f64, Fit) {
     let text = text.trim_start_matches([' ', '\t', '\n', '\r']);
     let bytes = text.as_bytes();

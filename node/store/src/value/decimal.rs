@@ -60,13 +60,13 @@ impl Decimal {
         self.scale
     }
 
-    /// Returns whether the number has digits that are not shown.
+    /// Returns whether the number has more digits than it displays.
     #[inline]
     pub fn hides(&self) -> bool {
         self.shown < self.scale
     }
 
-    /// Rounds to the digits that are shown.
+    /// Rounds the number to its displayed digits.
     pub fn shown(self) -> Decimal {
         if self.hides() { self.round(self.shown) } else { self }
     }
@@ -76,13 +76,13 @@ impl Decimal {
         Decimal { shown: self.scale, ..self }
     }
 
-    /// The same number, with `scale` digits after the point shown.
+    /// Returns the same number, set to display `scale` digits after the point.
     pub fn showing(self, scale: u8) -> Decimal {
         if self.scale > scale { Decimal { shown: scale, ..self } } else { self.round(scale) }
     }
 
-    /// The shortest decimal that parses back to `n`, rounded to `scale` digits after the point, half away from
-    /// zero. `None` if it does not fit.
+    /// Converts a double to a decimal; `None` if it does not fit. Takes the shortest decimal that parses back to
+    /// `n`. Then rounds to `scale` digits after the point, half away from zero.
     pub fn of_double(n: f64, scale: u8) -> Option<Decimal> {
         let text = format!("{n:e}");
         let (digits, exponent) = text.split_once('e')?;
@@ -137,7 +137,8 @@ impl Decimal {
         Some(Decimal::new(if negative { -units } else { units }, kept.len() as u8))
     }
 
-    /// The units of both numbers over a common scale; `None` if they do not fit.
+    /// Converts both numbers to a common scale. Returns their unscaled values and that scale, or `None` on
+    /// overflow.
     fn aligned(self, other: Decimal) -> Option<(i128, i128, u8)> {
         // Multiplying large numbers is slow, and the scales are usually equal.
         if self.scale == other.scale {
@@ -148,8 +149,8 @@ impl Decimal {
         Some((up(self)?, up(other)?, scale))
     }
 
-    /// Applies `of` to both numbers. If the result overflows, retries with the numbers rounded to their shown
-    /// digits.
+    /// Applies the operation `of` to the two numbers. On overflow, rounds them to their displayed digits and
+    /// retries.
     fn with(self, other: Decimal, of: impl Fn(Decimal, Decimal) -> Option<Decimal>) -> Option<Decimal> {
         of(self, other).or_else(|| of(self.shown(), other.shown()))
     }
@@ -186,11 +187,11 @@ impl Decimal {
         self.long(by, scale.max(shown), shown).or_else(|| self.shown().long(by.shown(), shown, shown))
     }
 
-    /// Long division up to `scale` digits after the point. If they do not fit, the result has fewer digits, but at
-    /// least `shown`.
+    /// Performs long division to `scale` digits after the point. If that would overflow, computes fewer digits,
+    /// but at least `shown` digits.
     fn long(self, by: Decimal, scale: u8, shown: u8) -> Option<Decimal> {
         let (mut quotient, mut rest) = (self.units() / by.units(), self.units() % by.units());
-        // Digits after the point in the quotient of the units.
+        // Current scale of the quotient (number of digits after the point).
         let mut digits = self.scale as i16 - i16::from(by.scale);
         while digits < scale.into() {
             let next = || {
@@ -233,8 +234,8 @@ impl Decimal {
         if self.units() < 0 { self.neg() } else { self }
     }
 
-    /// Rounds to exactly `scale` digits after the point, half away from zero. The scale stays lower if the digits do
-    /// not fit.
+    /// Rounds to exactly `scale` digits after the point, half away from zero. Returns the number unchanged if
+    /// adding digits would overflow.
     pub fn round(self, scale: u8) -> Decimal {
         let scale = scale.min(SCALE_MAX);
         if scale >= self.scale {
@@ -308,7 +309,7 @@ impl Decimal {
         (u128::from(high) << 64 | u128::from(low)) as i128
     }
 
-    /// Decodes [`sortable`](Decimal::sortable) for a number with `scale` digits after the point.
+    /// Inverse of [`sortable`](Decimal::sortable), for a number with `scale` digits after the point.
     pub fn sorted(bytes: &[u8; 32], scale: u8) -> Option<Decimal> {
         let half = |at: usize| u128::from_be_bytes(bytes[at..at + 16].try_into().expect("sixteen bytes"));
         let (whole, rest) = ((half(0) ^ (1 << 127)) as i128, i128::try_from(half(16)).ok()?);
@@ -405,7 +406,7 @@ mod tests {
         assert_eq!(third.mul(dec("3")).unwrap().to_string(), "1.0000");
         assert_eq!(third.add(third).unwrap().add(third).unwrap().to_string(), "1.0000");
         assert_eq!(third.div(dec("3")).unwrap().to_string(), "0.11111111");
-        // MySQL truncates the last digit; here all digits are shown.
+        // MySQL truncates the quotient. This quotient has no hidden digits to round, so it ends in 6, not 7.
         assert_eq!(dec("2.00000").div(dec("3")).unwrap().to_string(), "0.666666666");
         let large = dec(&"9".repeat(33)).div(dec("7")).unwrap();
         assert_eq!(large.to_string(), "142857142857142857142857142857142.7143");

@@ -16,7 +16,8 @@ pub struct Moment {
     pub micros: i64,
 }
 
-/// Reads a number of at most `digits_max` digits from the front; also returns how many digits it had.
+/// Reads a number of at most `digits_max` digits from the start of `rest`. Returns the number and its digit
+/// count.
 fn number(rest: &mut &[u8], digits_max: usize) -> Option<(i64, usize)> {
     let digits = rest.iter().take(digits_max).take_while(|byte| byte.is_ascii_digit()).count();
     let (number, behind) = rest.split_at(digits);
@@ -214,8 +215,8 @@ impl Moment {
         format!("{clock}.{:.width$}", format!("{:06}", self.micros), width = usize::from(digits.min(6)))
     }
 
-    /// The stored text for a column of type `kind`, rounded to the column's precision; `None` if a required date
-    /// or time part is missing.
+    /// Formats the value for storage in a column of type `kind`, rounded to the column's precision. Returns
+    /// `None` if a required date or time part is missing.
     pub fn kept(&self, kind: ColumnType) -> Option<String> {
         let rounded = |digits: u8| {
             let step = 10_i64.pow(6 - u32::from(digits.min(6)));
@@ -235,8 +236,8 @@ impl Moment {
         }
     }
 
-    /// Returns text that compares chronologically with stored values of type `kind`, without rounding. `None` if
-    /// a required date or time part is missing.
+    /// Formats the value, without rounding, for comparison with stored values of type `kind`. Text order then
+    /// matches time order. Returns `None` if a required date or time part is missing.
     pub fn compared(&self, kind: ColumnType) -> Option<String> {
         let shown = match kind {
             ColumnType::DateTime { digits } | ColumnType::Timestamp { digits } => digits.min(6),
@@ -254,7 +255,7 @@ impl Moment {
     }
 }
 
-/// Stands in for an invalid date in comparisons. It sorts before all valid dates.
+/// Represents an invalid date in comparisons. It sorts before all valid dates.
 pub const NONE: &str = "0000-00-00";
 
 /// Returns whether a column of this type stores dates or times.

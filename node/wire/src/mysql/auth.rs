@@ -12,9 +12,9 @@ use sha1::{Digest, Sha1};
 /// Name of the native plugin in the protocol.
 pub const NATIVE: &str = "mysql_native_password";
 
-/// Name of the SHA-256 plugin. Only its fast authentication is supported. The server stores
-/// `SHA256(SHA256(password))` of each user from the beginning. So full authentication, in which the client
-/// must send its password, is never needed.
+/// Name of the SHA-256 plugin. Only its fast authentication is supported. The server always has
+/// `SHA256(SHA256(password))` for every user. So it never needs full authentication, where the client sends
+/// the password itself.
 pub const SHA2: &str = "caching_sha2_password";
 
 /// Size of a connection's salt, the random challenge to the client, in bytes.
@@ -49,7 +49,8 @@ pub fn scramble(password: &str, salt: &[u8; SALT_BYTES]) -> Vec<u8> {
     once.iter().zip(mask).map(|(a, b)| a ^ b).collect()
 }
 
-/// Returns whether `answer` proves that the client knows the password with the stored hashes `kept`.
+/// Returns whether the client's `answer` proves that it knows the password. `kept` holds the password's
+/// stored hashes.
 pub fn proves(answer: &[u8], salt: &[u8; SALT_BYTES], kept: &Stored) -> bool {
     let Some((kept, kept_sha2)) = kept else { return answer.is_empty() };
     if let Ok(answer) = <[u8; 32]>::try_from(answer) {
@@ -84,8 +85,8 @@ fn sha2(parts: &[&[u8]]) -> [u8; 32] {
     hash.finalize().into()
 }
 
-/// Makes random bytes usable as a salt. The protocol ends the salt with a zero byte, and old clients also stop at a
-/// `$`.
+/// Converts random bytes to a salt without zero bytes or `$`. A zero byte ends the salt in the protocol, and
+/// old clients also stop at `$`.
 pub(super) fn salt(random: [u8; SALT_BYTES]) -> [u8; SALT_BYTES] {
     random.map(|byte| match byte & 0x7f {
         0 => 1,

@@ -4,7 +4,7 @@
 /// Capability flags. A connection uses the capabilities that both client and server support.
 pub mod cap {
     pub const LONG_PASSWORD: u32 = 1;
-    /// Affected rows are the rows that were found, not only those that were changed.
+    /// The affected-row count includes all matched rows, even unchanged rows.
     pub const FOUND_ROWS: u32 = 1 << 1;
     pub const LONG_FLAG: u32 = 1 << 2;
     pub const CONNECT_WITH_DB: u32 = 1 << 3;
@@ -42,7 +42,7 @@ pub mod cap {
         | DEPRECATE_EOF;
 }
 
-/// Bits of the session state, which each OK and EOF packet contains.
+/// Session status flags, sent in every OK and EOF packet.
 pub mod status {
     pub const IN_TRANS: u16 = 1;
     pub const AUTOCOMMIT: u16 = 1 << 1;
@@ -105,7 +105,7 @@ pub mod column {
     pub const NUM: u16 = 1 << 15;
 }
 
-/// Character set numbers: the default collation of each set.
+/// Character set numbers. Each is the id of the character set's default collation.
 pub mod charset {
     /// utf8mb4_general_ci: every client library knows it.
     pub const UTF8MB4: u8 = 45;

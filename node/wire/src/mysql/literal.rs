@@ -6,7 +6,8 @@
 
 use std::fmt::Write as _;
 
-/// Converts a statement to text. The error is the position of invalid bytes that are not in a literal.
+/// Converts a statement to text. If there is invalid UTF-8 outside a literal, returns its position as the
+/// error.
 pub fn text(body: Vec<u8>) -> Result<String, usize> {
     match String::from_utf8(body) {
         Ok(text) => Ok(text),
@@ -45,7 +46,8 @@ fn rewritten(body: &[u8]) -> Result<String, usize> {
     Ok(out)
 }
 
-/// Position after the closing quote of the literal or name that begins at `at`; `None` if it is not closed.
+/// Returns the position just after the closing quote, or `None` if that quote is missing. The quoted literal
+/// or name begins at `at`.
 fn closed(body: &[u8], at: usize, quote: u8, escapes: bool) -> Option<usize> {
     let mut end = at + 1;
     while end < body.len() {
@@ -83,7 +85,7 @@ fn is_dashes(rest: &[u8]) -> bool {
 }
 
 fn hex(out: &mut String, literal: &[u8], quote: u8) {
-    // Hexadecimal digits always mean bytes, so the introducer `_binary` is not needed.
+    // A hexadecimal literal is always binary, so remove a preceding `_binary`.
     let before = out.trim_end().len();
     if let Some(start) = before.checked_sub(b"_binary".len())
         && out.is_char_boundary(start)

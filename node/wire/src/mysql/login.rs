@@ -20,7 +20,7 @@ pub struct Login {
     pub attributes: Vec<(String, String)>,
     /// Number of the client's character set and collation.
     pub charset: u8,
-    /// True if found rows are reported as affected rows, and not only changed ones.
+    /// True if the affected-row count includes all matched rows, even unchanged rows.
     pub found_rows: bool,
     /// True if the client may send several statements in one query.
     pub multi_statements: bool,
@@ -32,12 +32,12 @@ pub struct Login {
 }
 
 impl Login {
-    /// Returns whether the client knows the password with the stored hashes `kept` ([`auth::stored`]).
+    /// Returns whether the client knows the password. `kept` holds the password's hashes from [`auth::stored`].
     pub fn proves(&self, kept: &Stored) -> bool {
         auth::proves(&self.answer, &self.salt, kept)
     }
 
-    /// Returns whether the client sent a password. Error 1045 reports this.
+    /// Returns whether the client sent a password. Used in the message of error 1045 (access denied).
     pub fn with_password(&self) -> bool {
         !self.answer.is_empty()
     }
@@ -77,7 +77,8 @@ impl Greeting<'_> {
 pub struct Asked {
     pub caps: u32,
     pub login: Login,
-    /// Name of the plugin; `None` if the client does not send names, which means the native plugin.
+    /// Name of the authentication plugin. `None` if the client sends no plugin name; it then uses the native
+    /// plugin.
     pub plugin: Option<Vec<u8>>,
 }
 
@@ -170,13 +171,13 @@ fn text(bytes: &[u8], why: &'static str) -> Result<String, Error> {
     std::str::from_utf8(bytes).map(str::to_owned).map_err(|_| Error::Handshake { why })
 }
 
-/// Converts the name of a database; an empty name means none.
+/// Decodes a database name. An empty name gives `None`.
 fn name(bytes: Option<&[u8]>) -> Result<Option<String>, Error> {
     let Some(bytes) = bytes.filter(|bytes| !bytes.is_empty()) else { return Ok(None) };
     text(bytes, "the database's name is not UTF-8").map(Some)
 }
 
-/// Parses connection attributes. They are only shown to people, so invalid ones are left out and cause no error.
+/// Parses connection attributes. They are for display only, so invalid attributes are silently skipped.
 fn attributes(mut fields: Fields) -> Vec<(String, String)> {
     let Some(block) = fields.counted().filter(|block| block.len() <= ATTRIBUTE_BYTES_MAX) else {
         return Vec::new();

@@ -84,8 +84,8 @@ pub const LOGIN_BYTES_MAX: usize = 128 << 10;
 /// A client request. If it needs an answer, answer it before you fetch the next request.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Event {
-    /// Answer with [`Connection::ok`], [`Connection::deny`], or [`Connection::err`] (such as 1049, unknown database).
-    /// The last two end the connection.
+    /// A login request. Answer with [`Connection::ok`], [`Connection::deny`], or [`Connection::err`] (such as
+    /// 1049, unknown database). `deny` and `err` end the connection.
     Login(Login),
     Command(Command),
 }
@@ -99,7 +99,8 @@ pub enum Command {
     Query(String),
     /// Selects a database.
     InitDb(String),
-    /// Requests the columns of a table whose names match the pattern (empty: all). Answer with [`Connection::fields`].
+    /// Requests a table's columns, filtered by name with `pattern`. An empty pattern matches all columns. Answer
+    /// with [`Connection::fields`].
     FieldList { table: String, pattern: String },
     /// Requests a human-readable line of statistics. Answer with [`Connection::text`].
     Statistics,
@@ -120,18 +121,18 @@ pub enum Command {
 enum Phase {
     /// The greeting was sent, and the client's first packet is expected.
     Greeted,
-    /// The client was asked to authenticate with the native plugin instead.
+    /// The server has asked the client to switch to the native authentication plugin.
     Switching(Box<Asked>),
-    /// A login waits for the answer of the host.
+    /// Waiting for the host to accept or deny the login.
     Entering,
-    /// A command of the client is expected.
+    /// Waiting for the client's next command.
     Ready,
     /// A command waits for its answer.
     Answering,
     Closed,
 }
 
-/// The protocol of one client's connection, from the greeting to the end.
+/// Protocol state of one client connection, from the greeting until it closes.
 #[derive(Debug)]
 pub struct Connection {
     phase: Phase,
@@ -139,7 +140,7 @@ pub struct Connection {
     packet_bytes_max: usize,
     /// Complete packets that have not been processed.
     waiting: VecDeque<Packet>,
-    /// Bytes that arrived before the login was decided.
+    /// Bytes held back until the login is accepted or denied.
     held: Vec<u8>,
     let_in: bool,
     /// An error that ends the connection once all earlier packets are processed.
@@ -199,7 +200,7 @@ impl Connection {
     /// Accepts received bytes in chunks of any size. Does nothing if the connection is closed or broken.
     pub fn feed(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() && self.broken.is_none() && !self.closed() {
-            // The maximum size of the next packet depends on the login, which is not decided yet.
+            // Hold the bytes back while a login is pending, because the packet size limit depends on its result.
             if !self.let_in && (matches!(self.phase, Phase::Entering) || !self.waiting.is_empty()) {
                 return self.held.extend_from_slice(bytes);
             }
@@ -211,7 +212,8 @@ impl Connection {
         }
     }
 
-    /// Returns whether more bytes are needed now. Do not read from the socket while this is false, to limit the memory.
+    /// Returns whether the connection needs more bytes now. To limit memory use, read from the socket only while
+    /// this returns true.
     pub fn wants(&self) -> bool {
         self.broken.is_none() && self.waiting.is_empty() && self.held.is_empty() && !self.closed()
     }
@@ -225,8 +227,8 @@ impl Connection {
             && self.packets.idle()
     }
 
-    /// Ends the connection with an error although no command is open. Clients read the error as the answer to their
-    /// next command.
+    /// Ends the connection with an error while no command is in progress. The client reads the error as the
+    /// answer to its next command.
     pub fn leave(&mut self, code: u16, state: &str, message: &str, out: &mut Vec<u8>) {
         self.seq = 0;
         self.packet(out, |out| err(out, code, state, message));
@@ -239,19 +241,21 @@ impl Connection {
         matches!(self.phase, Phase::Closed)
     }
 
-    /// Returns whether the client may send several statements in one query (its capability, or a later COM_SET_OPTION).
+    /// Returns whether the client may send several statements in one query. A capability flag sets this at login,
+    /// and COM_SET_OPTION can change it.
     pub fn multi_statements(&self) -> bool {
         self.multi_statements
     }
 
-    /// Sets the session state that OK and EOF packets contain from now on.
+    /// Sets the session status for all following OK and EOF packets.
     pub fn set_status(&mut self, in_transaction: bool, autocommit: bool) {
         self.status = if in_transaction { status::IN_TRANS } else { 0 };
         self.status |= if autocommit { status::AUTOCOMMIT } else { 0 };
     }
 
-    /// Returns the next request of the client, if it is complete and the previous one was answered. Always send
-    /// the bytes in `out`, even after `None`: they may be the answer to a ping. No more events follow an error.
+    /// Returns the client's next complete request, once the previous request has been answered. Always send the
+    /// bytes in `out`, even if the result is `None`: they may be the answer to a ping. After an error there are
+    /// no more events.
     pub fn next(&mut self, out: &mut Vec<u8>) -> Option<Result<Event, Error>> {
         loop {
             if matches!(self.phase, Phase::Entering | Phase::Answering | Phase::Closed) {
@@ -394,7 +398,7 @@ impl Connection {
                     return Ok(None);
                 }
             },
-            // These two commands have no answer, not even an error.
+            // COM_STMT_CLOSE and COM_STMT_SEND_LONG_DATA never get an answer, not even an error.
             Some(com::STMT_CLOSE) => {
                 self.phase = Phase::Ready;
                 let Some(number) = Fields(&body).u32() else { return Ok(None) };
@@ -622,7 +626,7 @@ impl Connection {
 
     fn turn_over(&mut self, more: bool) {
         if !more {
-            // A client that is logged in may send longer packets than before.
+            // After the login, the client may send larger packets.
             self.packets.set_bytes_max(self.packet_bytes_max);
             self.let_in = true;
             self.phase = Phase::Ready;

@@ -1,8 +1,9 @@
-//! Packets: a length of three bytes, a sequence number, and that many bytes. If the length is 16 MiB − 1, the packet
-//! continues in another part.
+//! Packet framing: a three-byte payload length, a sequence number, and the payload. If the length is 16 MiB −
+//! 1, the packet continues in another part.
 //!
-//! Each byte is copied once, directly to its final place. Memory grows with the received bytes, not with the length
-//! that a header announces. The first byte (a command's code) is stored separately, so the rest of a query is its text.
+//! Each byte is copied once, directly to its destination. Memory grows with the received bytes, not with the
+//! length announced in a header. The first payload byte (the command code) is stored separately, so the body
+//! of a query packet is just the SQL text.
 
 use super::error::Error;
 
@@ -14,7 +15,7 @@ pub const PART_BYTES_MAX: usize = 0xff_ffff;
 pub struct Packet {
     /// Sequence number of the packet's first part.
     pub first_seq: u8,
-    /// Sequence number with which the answer begins.
+    /// Sequence number for the first packet of the answer.
     pub next_seq: u8,
     /// The first byte; `None` if the packet is empty.
     pub head: Option<u8>,
@@ -87,12 +88,12 @@ impl Packets {
         }
     }
 
-    /// Changes the maximum size, for parts whose headers have not been read yet.
+    /// Changes the maximum packet size. The new limit applies starting with the next header.
     pub fn set_bytes_max(&mut self, bytes_max: usize) {
         self.bytes_max = bytes_max;
     }
 
-    /// Returns whether no byte of the next packet has been received.
+    /// Returns true if no packet is partly received.
     pub fn idle(&self) -> bool {
         self.open.is_none() && matches!(self.at, At::Header { have: 0 })
     }

@@ -10,7 +10,7 @@ use super::read::Fields;
 use super::reply::{Cell, ColumnKind, counted};
 use std::collections::BTreeMap;
 
-/// A value for a `?`.
+/// The value bound to a `?` placeholder.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Param {
     Null,
@@ -35,7 +35,7 @@ struct Statement {
 pub struct Statements {
     known: BTreeMap<u32, Statement>,
     long_bytes: usize,
-    /// True if the values that were sent in pieces exceed the limit. The next execution is then refused.
+    /// True if the data from COM_STMT_SEND_LONG_DATA exceeds the size limit. The next execution is then refused.
     too_long: bool,
 }
 
@@ -68,7 +68,7 @@ impl Statements {
         *self = Statements::default();
     }
 
-    /// Drops the values that were sent in pieces. Returns whether the statement exists.
+    /// Drops the statement's data from COM_STMT_SEND_LONG_DATA. Returns whether the statement exists.
     pub fn reset(&mut self, number: u32) -> bool {
         let Some(statement) = self.known.get_mut(&number) else { return false };
         self.long_bytes -= statement.long.values().map(Vec::len).sum::<usize>();
@@ -77,7 +77,7 @@ impl Statements {
         true
     }
 
-    /// Handles COM_STMT_SEND_LONG_DATA, which has no answer: adds a piece to a value.
+    /// Handles COM_STMT_SEND_LONG_DATA: appends a chunk to a parameter's value. This command gets no answer.
     pub fn long(&mut self, body: &[u8], bytes_max: usize) {
         let mut fields = Fields(body);
         let (Some(number), Some(param)) = (fields.u32(), fields.u16()) else { return };
@@ -90,7 +90,7 @@ impl Statements {
         statement.long.entry(param).or_default().extend_from_slice(fields.0);
     }
 
-    /// Parses COM_STMT_EXECUTE: the number of the statement, and its values.
+    /// Parses COM_STMT_EXECUTE. Returns the statement id and the parameter values.
     pub fn execute(&mut self, body: &[u8]) -> Result<Result<(u32, Vec<Param>), Refusal>, Error> {
         let mut fields = Fields(body);
         let number = fields.u32().ok_or_else(cut)?;
@@ -142,7 +142,7 @@ impl Statements {
 /// Converts the bytes of a text or binary value. The error is the position of the first byte that is not UTF-8.
 fn text(kind: u8, bytes: Vec<u8>) -> Result<Param, usize> {
     if matches!(kind, kind::TINY_BLOB | kind::MEDIUM_BLOB | kind::LONG_BLOB | kind::BLOB) {
-        // Clients may send a text as bytes. A text column accepts bytes that are valid UTF-8.
+        // Clients may send text with a BLOB type. That still works, because a text column accepts valid UTF-8 bytes.
         return Ok(Param::Bytes(bytes));
     }
     String::from_utf8(bytes).map(Param::Text).map_err(|bad| bad.utf8_error().valid_up_to())

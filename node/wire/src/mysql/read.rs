@@ -27,7 +27,7 @@ impl<'a> Fields<'a> {
         Some(u64::from_le_bytes(self.raw(8)?.try_into().expect("eight bytes")))
     }
 
-    /// Bytes up to a zero byte, which is skipped.
+    /// Reads a zero-terminated string and skips the terminator.
     pub fn zero_ended(&mut self) -> Option<&'a [u8]> {
         let len = self.0.iter().position(|byte| *byte == 0)?;
         let field = self.raw(len)?;
@@ -35,7 +35,7 @@ impl<'a> Fields<'a> {
         Some(field)
     }
 
-    /// Bytes up to a zero byte or the end, because some clients omit the last zero byte.
+    /// Reads up to a zero byte or the end of the packet. Some clients omit the final zero byte.
     pub fn zero_or_end(&mut self) -> &'a [u8] {
         self.zero_ended().unwrap_or_else(|| std::mem::take(&mut self.0))
     }
@@ -54,7 +54,7 @@ impl<'a> Fields<'a> {
         Some(u64::from_le_bytes(word))
     }
 
-    /// Bytes that are preceded by their length.
+    /// Reads a length-prefixed byte string.
     pub fn counted(&mut self) -> Option<&'a [u8]> {
         let len = usize::try_from(self.lenenc()?).ok()?;
         self.raw(len)

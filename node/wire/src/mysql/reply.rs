@@ -23,7 +23,8 @@ pub struct Column<'a> {
     pub table: &'a str,
     pub name: &'a str,
     pub kind: ColumnKind,
-    /// Bits of [`flag::column`](super::flag::column) in addition to those that follow from the type.
+    /// Extra [`flag::column`](super::flag::column) bits. The flags implied by the column's type are added
+    /// automatically.
     pub flags: u16,
 }
 
@@ -71,11 +72,12 @@ pub enum ColumnKind {
     Null,
 }
 
-/// Columns of text or bytes that are longer than this are reported as BLOB types, as MySQL does for TEXT and BLOB.
+/// Text and binary columns above this length are reported as BLOB types, like MySQL's TEXT and BLOB.
 const VARCHAR_MAX: u32 = 16_383;
 
 impl ColumnKind {
-    /// (type, display length in bytes, decimals, flags, character set)
+    /// Returns the protocol fields for this type: (type code, display length in bytes, decimals, flags, character
+    /// set).
     fn wire(self) -> (u8, u32, u8, u16, u8) {
         match self {
             ColumnKind::Int { bits, unsigned, width } => {
@@ -111,7 +113,7 @@ impl ColumnKind {
             }
             // A `decimals` value of 31 means that the number of digits after the point is not fixed.
             ColumnKind::Double => (kind::DOUBLE, 23, 31, column::NUM | column::BINARY, charset::BINARY),
-            // A client shows as many digits as are announced here.
+            // `digits` tells the client how many digits of fractional seconds to display.
             ColumnKind::DateTime { digits } => {
                 let width = 19 + u32::from(digits) + u32::from(digits > 0);
                 (kind::DATETIME, width, digits, column::BINARY, charset::BINARY)
@@ -184,8 +186,7 @@ pub(super) fn cell(out: &mut Vec<u8>, cell: Cell) {
     }
 }
 
-/// Writes a column definition. `default` is the column's default value, which only the answer to COM_FIELD_LIST
-/// contains.
+/// Writes a column definition. The column's `default` value is sent only in the answer to COM_FIELD_LIST.
 pub(super) fn definition(out: &mut Vec<u8>, column: &Column, default: Option<Cell>) {
     let (code, length, decimals, flags, charset) = column.kind.wire();
     counted(out, b"def");

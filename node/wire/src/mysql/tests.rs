@@ -134,7 +134,7 @@ fn a_password_is_proved_and_a_wrong_one_is_not() {
 
 #[test]
 fn what_is_kept_of_a_password_is_its_double_hash() {
-    // The result of SELECT PASSWORD('password') in MySQL, without its star.
+    // The expected hash is MySQL's result for `SELECT PASSWORD('password')`, without the leading `*`.
     let hex = |kept: Stored| kept.unwrap().0.iter().map(|byte| format!("{byte:02X}")).collect::<String>();
     assert_eq!(hex(auth::stored("password")), "2470C0C06DEE42FD1618BB99005ADCA2EC9D1E19");
     assert_eq!(auth::stored(""), None);
@@ -474,7 +474,8 @@ proptest! {
     }
 }
 
-/// A statement is prepared and executed with values of all types, one of them sent in pieces. The answer is binary.
+/// Prepares a statement and executes it with parameters of all types. One parameter is sent in chunks. The
+/// result uses the binary protocol.
 #[test]
 fn a_prepared_statement_takes_its_values_and_answers_in_binary() {
     use super::flag::kind;
@@ -560,7 +561,8 @@ fn a_prepared_statement_takes_its_values_and_answers_in_binary() {
     assert_eq!(packets(&out)[0].1, want);
     conn.end_rows(0, false, &mut out);
 
-    // The types need not be sent again. An incomplete command ends the connection, but an unknown statement does not.
+    // Parameter types need not be sent again. A truncated command closes the connection; an unknown statement id
+    // leaves it open.
     let (event, out) = command(&mut conn, &[com::STMT_EXECUTE, 8, 0, 0, 0, 0, 1, 0, 0, 0]);
     assert_eq!((event, &packets(&out)[0].1[1..3]), (None, &1243_u16.to_le_bytes()[..]));
     let again = [com::STMT_EXECUTE, 7, 0, 0, 0, 0, 1, 0, 0, 0, 0xff, 0];
@@ -580,7 +582,8 @@ proptest! {
     }
 }
 
-/// A client with the SHA-256 plugin logs in by fast authentication, and is told so before the OK.
+/// A client with the SHA-256 plugin logs in by fast authentication. The server sends "fast authentication
+/// succeeded" before the OK.
 #[test]
 fn the_sha2_plugin_is_spoken() {
     for (password, right) in [("plait", true), ("wrong", false)] {

@@ -3,7 +3,7 @@
 use super::{Error, number};
 use std::fmt::{self, Write as _};
 
-/// Deepest nesting of lists that is read.
+/// Maximum nesting depth of lists in an answer.
 const DEPTH_MAX: usize = 64;
 
 /// An answer of the cache.
@@ -108,7 +108,7 @@ impl Answer {
     }
 }
 
-/// The form in which `redis-cli` shows answers on a terminal.
+/// Formats an answer as `redis-cli` does on a terminal.
 impl fmt::Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.write(f, 0)

@@ -11,7 +11,7 @@ const BYTES_MAX: usize = 1 << 30;
 #[derive(Debug, Default, Clone)]
 pub struct Reply {
     pub bytes: Vec<u8>,
-    /// True after `HELLO 3`.
+    /// True if the client has switched to RESP3 with `HELLO 3`.
     pub three: bool,
 }
 
@@ -47,7 +47,7 @@ impl Reply {
         self.bytes.extend_from_slice(b"+OK\r\n");
     }
 
-    /// A short text without a line end.
+    /// Writes a simple string. `text` must not contain a line break.
     pub fn simple(&mut self, text: &str) {
         self.line(b'+', text.as_bytes());
     }
@@ -83,7 +83,7 @@ impl Reply {
         self.head(b':', n);
     }
 
-    /// True if values may have been left out. The bytes must then not be sent.
+    /// Returns true if the reply exceeds the size limit. Such a reply may be incomplete and must not be sent.
     pub fn is_too_large(&self) -> bool {
         self.bytes.len() > BYTES_MAX
     }
@@ -167,7 +167,7 @@ impl Reply {
         }
     }
 
-    /// The digits of a number that may be too large for other types.
+    /// Writes a big number, given as digits. It may be too large for the other numeric types.
     pub fn big_number(&mut self, digits: &[u8]) {
         match self.three {
             true => self.clean_line(b'(', digits),

@@ -1,4 +1,4 @@
-//! Tests of the check: which nodes count as sound, and from when.
+//! Tests of the stall check: which nodes count as healthy, and at what times.
 
 use super::*;
 

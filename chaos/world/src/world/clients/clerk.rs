@@ -1,8 +1,8 @@
-//! The clerk: a special client that creates the tables at the start of a run. At the end it writes on each
+//! The clerk is a special client that creates the tables at the start of a run. At the end it writes on each
 //! node, and then reads everything on each node.
 //!
-//! Its requests travel like those of any client. If it cannot finish them within a time limit after the last
-//! fault, the cluster has not become available again as promised.
+//! The clerk's requests are delivered like any other client's. They must finish within a time limit after the
+//! last fault. Otherwise the cluster has broken its promise to become available again.
 
 use super::super::{Happening, MS, World};
 use super::{Ask, CLERK};
@@ -16,7 +16,7 @@ pub(in crate::world) struct Clerk {
     stage: usize,
     session: Option<(SessionId, Slot, u32)>,
     pub(super) waiting: Option<(Ticket, Slot, u64)>,
-    /// Number of the transaction that the clerk is writing; `None` if it writes none.
+    /// Number of the clerk's current write transaction, if any.
     op: Option<u64>,
     pub(super) begun_ns: u64,
     pub(super) ready: bool,
@@ -54,8 +54,8 @@ impl World {
         requests
     }
 
-    /// The final requests for each node. Each comes with its workload and its index within that workload. The
-    /// first request combines the reads of all workloads that use lists of steps.
+    /// Returns the final requests to send to each node, each with (workload index, request index in that
+    /// workload). The first request combines the reads of all workloads that use lists of steps.
     fn last_requests(&self) -> Vec<(Request, Option<(usize, usize)>)> {
         let steps = self.loads.iter().flat_map(|load| load.last_read()).collect();
         let script = store::Request::Script { isolation: Isolation::RepeatableRead, steps };
@@ -122,7 +122,7 @@ impl World {
         self.after(100_000, Happening::Ask(Box::new(ask)));
     }
 
-    /// Handles an answer to the clerk. `other`: the answer of a room other than the store.
+    /// Handles a reply to the clerk. `other` holds the reply if it came from a room other than the SQL store.
     pub(super) fn clerk_replied(
         &mut self,
         slot: Slot,
@@ -191,9 +191,9 @@ impl World {
         }
     }
 
-    // ---- the end
+    // ---- the end of the run
 
-    /// The working time is over: clients finish their transactions and begin no new ones, and all faults end.
+    /// Ends the load phase: clients finish their current transactions and stop, and all faults end.
     pub(in crate::world) fn span_ends(&mut self) {
         self.ending = true;
         self.ended_ns = self.now_ns;

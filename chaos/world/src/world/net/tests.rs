@@ -62,7 +62,7 @@ fn what_was_held_back_comes_when_the_last_hold_is_lifted() {
 }
 
 proptest! {
-    /// If one fault is removed, nothing changes for the frames that it did not affect.
+    /// Removing a fault changes only the frames that this fault affected.
     #[test]
     fn a_rule_moves_no_other_draw(per_mille in 1_u64..900) {
         let mut with = net();

@@ -38,7 +38,7 @@ impl Overflow {
 const WINDOW_BITS: u32 = u128::BITS;
 
 impl Field {
-    /// `u64` is refused, because answers are signed.
+    /// Parses a field type such as `i16`. `u64` is refused, because integers in answers are signed.
     pub fn read(word: &[u8]) -> Result<Field, Fail> {
         let found = match word {
             [b'i', width @ ..] => maybe_int(width).map(|width| (true, width, 64)),
@@ -85,8 +85,8 @@ impl Field {
         new.to_be_bytes()[..(at % 8 + self.width as usize).div_ceil(8)].into()
     }
 
-    /// Converts an argument to a number for this field. In an unsigned field, a negative argument is a very large
-    /// number.
+    /// Converts an argument to a number for this field. For an unsigned field, a negative argument wraps around
+    /// to a very large number.
     pub fn given(self, argument: i64) -> i128 {
         if self.signed { argument.into() } else { (argument as u64).into() }
     }

@@ -82,7 +82,7 @@ impl<'a> Options<'a> {
         Ok(mode)
     }
 
-    /// Checks that no prefix begins with another one. Otherwise the client would get two messages for one key.
+    /// Checks that no prefix begins with another prefix. Otherwise the client would get two messages for one key.
     fn check_prefixes(&self, known: Option<&BTreeSet<Blob>>) -> Done {
         let overlap = |a: &[u8], b: &[u8]| a.starts_with(b) || b.starts_with(a);
         let refused = |new: &[u8], kind: &str, other: &[u8]| {

@@ -11,9 +11,9 @@ use crate::sorted::Sorted;
 
 /// Bits per coordinate in a code. Each bit halves the range of the longitude or the latitude.
 const BITS: u32 = 26;
-/// Metres.
+/// Radius of the earth, in metres.
 const EARTH_RADIUS: f64 = 6_372_797.560856;
-/// Half the width of the map, in metres. The grid lies on this map (Mercator's projection).
+/// Half the width of the Mercator map on which the grid lies, in metres.
 const HALF_MAP: f64 = 20_037_726.37;
 const GEOHASH_DIGITS: &[u8; 32] = b"0123456789bcdefghjkmnpqrstuvwxyz";
 
@@ -25,7 +25,7 @@ struct Scale {
 }
 
 const LONGITUDES: Scale = Scale { min: -180.0, max: 180.0 };
-/// The map is as high as it is wide, so it ends at these latitudes.
+/// The range of latitudes that a square Mercator map covers.
 const LATITUDES: Scale = Scale { min: -85.05112878, max: 85.05112878 };
 const ALL_LATITUDES: Scale = Scale { min: -90.0, max: 90.0 };
 
@@ -39,7 +39,7 @@ impl Scale {
         ((degrees - self.min) / (self.max - self.min) * f64::from(1_u32 << bits)) as u32
     }
 
-    /// The two ends of a part.
+    /// The lower and upper bound of the given part of the scale, in degrees.
     fn ends(self, part: u32, bits: u32) -> (f64, f64) {
         let end = |part: f64| self.min + part / f64::from(1_u32 << bits) * (self.max - self.min);
         (end(part.into()), end(f64::from(part) + 1.0))
@@ -95,7 +95,7 @@ impl Place {
         is_on_map.then_some(Place { longitude, latitude })
     }
 
-    /// The middle of the smallest cell with this code.
+    /// Decodes a geohash, and returns the centre of its cell in the finest grid.
     pub fn of(code: f64) -> Place {
         let (x, y) = separate(code as u64);
         Place { longitude: LONGITUDES.middle(x), latitude: LATITUDES.middle(y) }
@@ -129,7 +129,7 @@ impl Place {
     }
 }
 
-/// A cell of the grid with `2^bits` columns and as many rows.
+/// A cell in a grid of `2^bits` columns and `2^bits` rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Cell {
     x: u32,
@@ -151,7 +151,7 @@ impl Cell {
         Cell { x: go(self.x, east), y: go(self.y, north), ..self }
     }
 
-    /// The lowest code of the cell, and the lowest code of the next cell.
+    /// The range of geohashes in this cell. The start is inclusive and the end is exclusive.
     fn codes(self) -> (f64, f64) {
         let (code, rest) = (interleave(self.x, self.y), 2 * (BITS - self.bits));
         ((code << rest) as f64, ((code + 1) << rest) as f64)
@@ -191,7 +191,7 @@ pub struct Hit<'a> {
 }
 
 impl Area {
-    /// The distance from the centre to a place in the area; `None` if it is outside.
+    /// The distance from `center` to `place`; `None` if `place` is outside the area.
     fn distance(self, center: Place, place: Place) -> Option<f64> {
         match self {
             Area::Circle { radius } => Some(center.distance(place)).filter(|distance| *distance <= radius),
@@ -204,7 +204,7 @@ impl Area {
         }
     }
 
-    /// The northernmost and southernmost latitudes, and the longitudes where the area is widest.
+    /// The bounding box of the area, in degrees.
     fn borders(self, center: Place) -> Borders {
         let (across, along) = match self {
             Area::Circle { radius } => (radius, radius),
@@ -252,7 +252,7 @@ impl Area {
             cell.bits == 1 || !is_inside
         };
         let mut cells: Vec<Cell> = CELLS.into_iter().filter(is_needed).map(|by| cell.beside(by)).collect();
-        // In the grid with the fewest cells, a cell has the same neighbour on both sides.
+        // In the coarsest grid, a cell has the same neighbour on both sides, so duplicates are removed.
         cells.dedup();
         cells
     }

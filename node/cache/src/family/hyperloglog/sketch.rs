@@ -28,7 +28,8 @@ const DENSE_BYTES: usize = HEADER_BYTES + REGISTERS * REGISTER_BITS / 8;
 const MAGIC: &[u8] = b"HYLL";
 const DENSE: u8 = 0;
 const SPARSE: u8 = 1;
-/// Offset of the cached estimate in the header, and the byte and bit that mark the estimate as stale.
+/// `ESTIMATE_AT` is the offset of the cached estimate in the header. The bit `STALE` in the byte at
+/// `STALE_AT` marks the estimate as stale.
 pub const ESTIMATE_AT: usize = 8;
 const STALE_AT: usize = 15;
 const STALE: u8 = 0x80;
@@ -59,7 +60,7 @@ fn hash(bytes: &[u8]) -> u64 {
     fold(fold(hash).wrapping_mul(FACTOR))
 }
 
-/// The registers of these elements, with their highest ranks.
+/// Hashes the elements, and returns the highest rank for each affected register.
 pub fn ranks<'a>(elements: impl Iterator<Item = &'a [u8]>) -> Ranks {
     let mut ranks = Ranks::new();
     for element in elements {
@@ -71,7 +72,7 @@ pub fn ranks<'a>(elements: impl Iterator<Item = &'a [u8]>) -> Ranks {
     ranks
 }
 
-/// A string with the header of a HyperLogLog. Sparse registers can still turn out to be corrupted.
+/// A string with a valid HyperLogLog header. Sparse registers are not validated yet and may be corrupt.
 #[derive(Debug, Clone, Copy)]
 pub struct Sketch<'a> {
     bytes: &'a [u8],
@@ -80,7 +81,7 @@ pub struct Sketch<'a> {
 /// An empty HyperLogLog.
 pub const EMPTY: &[u8; HEADER_BYTES + 2] = b"HYLL\x01\0\0\0\0\0\0\0\0\0\0\x80\x7f\xff";
 
-/// Four dense registers take three bytes.
+/// Unpacks three bytes of the dense encoding into four registers.
 fn unpack(bytes: [u8; 3]) -> [u8; 4] {
     let bits = u32::from_le_bytes([bytes[0], bytes[1], bytes[2], 0]);
     [0, 1, 2, 3].map(|n| (bits >> (n * REGISTER_BITS)) as u8 & REGISTER_MAX)
@@ -105,7 +106,7 @@ impl<'a> Sketch<'a> {
         self.bytes[MAGIC.len()] == DENSE
     }
 
-    /// The last estimate, if nothing was added since.
+    /// The cached estimate; `None` if an addition has made it stale.
     pub fn last_estimate(self) -> Option<u64> {
         let (estimate, _) = self.bytes[ESTIMATE_AT..].split_first_chunk()?;
         Some(u64::from_le_bytes(*estimate)).filter(|_| self.bytes[STALE_AT] & STALE == 0)
@@ -125,7 +126,7 @@ impl<'a> Sketch<'a> {
         })
     }
 
-    /// Raises each of `registers` to at least the value of the same register in this sketch.
+    /// Merges this sketch into `registers`, keeping the maximum for each register.
     pub fn merge_into(self, registers: &mut Registers) -> Result<(), Fail> {
         let raise = |known: &mut u8, value: u8| *known = value.max(*known);
         if self.is_dense() {
@@ -191,14 +192,15 @@ impl<'a> Sketch<'a> {
         if at == REGISTERS { Ok(Some(runs).filter(|_| has_changed)) } else { Err(CORRUPTED) }
     }
 
-    /// This string with other registers, in the sparse encoding if that takes at most `sparse_max` bytes.
+    /// Returns a copy of this sketch with the given registers. The copy is sparse if it fits into `sparse_max`
+    /// bytes.
     pub fn with(self, registers: &Registers, sparse_max: usize) -> Vec<u8> {
         let mut runs = Runs::new(self);
         registers.iter().for_each(|value| runs.push(*value, 1));
         runs.finish(sparse_max).unwrap_or_else(|| self.dense(registers))
     }
 
-    /// This string with other registers, in the dense encoding.
+    /// Returns a copy of this sketch with the given registers, in the dense encoding.
     pub fn dense(self, registers: &Registers) -> Vec<u8> {
         let mut bytes = self.stale_header(DENSE);
         bytes.reserve_exact(DENSE_BYTES - HEADER_BYTES);
@@ -215,7 +217,7 @@ impl<'a> Sketch<'a> {
     }
 }
 
-/// Writes sparse registers. Neighbours with the same value are joined.
+/// Encoder for the sparse format. It merges adjacent registers of equal value into runs.
 struct Runs {
     bytes: Vec<u8>,
     value: u8,
@@ -269,8 +271,8 @@ pub fn estimate(registers: &Registers) -> u64 {
     (std::f64::consts::LOG2_E / 2.0 * all * all / mean).round() as u64
 }
 
-/// Ertl's function sigma: the correction for registers that no element has reached. `share`: their share of all
-/// registers.
+/// Ertl's function sigma: the correction for empty registers. `share` is the fraction of registers that are
+/// empty.
 fn correction_of_empty(share: f64) -> f64 {
     if share == 1.0 {
         return f64::INFINITY;
@@ -286,8 +288,8 @@ fn correction_of_empty(share: f64) -> f64 {
     }
 }
 
-/// Ertl's function tau: the correction for registers with the highest rank. `share`: the share of registers with a
-/// lower rank.
+/// Ertl's function tau: the correction for registers with the maximum rank. `share` is the fraction of
+/// registers below the maximum rank.
 fn correction_of_full(share: f64) -> f64 {
     if share == 0.0 || share == 1.0 {
         return 0.0;

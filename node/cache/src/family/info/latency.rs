@@ -122,7 +122,7 @@ fn reset(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     Ok(())
 }
 
-/// Columns and lines of the drawing.
+/// `COLUMNS` and `LINES` are the width and the height of the latency graph.
 const COLUMNS: usize = 80;
 const LINES: usize = 4;
 
@@ -138,7 +138,7 @@ fn graph(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let mut text = format!("{name} - high {high} ms, low {low} ms (all time high {longest} ms)\n");
     text.push_str(&"-".repeat(COLUMNS));
     text.push('\n');
-    // Each line has three steps of height.
+    // Each text line of the graph can show three different heights.
     let steps = 3 * LINES as u64;
     for line in (0..LINES as u64).rev() {
         text.extend(shown.iter().map(|(_, ms)| {
@@ -155,7 +155,7 @@ fn graph(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     }
     text.push_str(&" ".repeat(shown.len()));
     text.push('\n');
-    // The age of each column is written below it, from top to bottom.
+    // Each column is labelled underneath with the age of its sample, written vertically.
     let ages: Vec<String> = shown.iter().map(|(at, _)| age((cx.now / 1000).saturating_sub(*at))).collect();
     for line in 0..ages.iter().map(String::len).max().unwrap_or(0) {
         text.extend(ages.iter().map(|age| age.chars().nth(line).unwrap_or(' ')));

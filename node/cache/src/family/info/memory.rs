@@ -1,4 +1,4 @@
-//! `MEMORY`, and the section of `INFO` about it.
+//! The `MEMORY` command, and the memory section of `INFO`.
 
 use super::lines;
 use crate::args::{Args, int, is};
@@ -39,7 +39,7 @@ fn human(bytes: u64) -> String {
 /// Memory statistics, in bytes.
 struct Use {
     total: u64,
-    /// Everything but the contents of the keys.
+    /// Memory used for everything except the contents of the keys.
     overhead: u64,
     /// Highest `total` since the counters were reset.
     peak: u64,

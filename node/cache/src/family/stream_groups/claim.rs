@@ -1,4 +1,4 @@
-//! `XCLAIM` and `XAUTOCLAIM`: a consumer takes over entries that are pending for others.
+//! `XCLAIM` and `XAUTOCLAIM`: a consumer takes over pending entries from other consumers.
 
 use super::{change_group, group};
 use crate::args::{Args, is, maybe_int};
@@ -9,7 +9,8 @@ use crate::stream::{Entry, Group, GroupChange, Id, Name, Pending, Stream};
 use plait_wire::resp::Reply;
 use std::collections::BTreeMap;
 
-/// Pending entries that a command has claimed, or removed because the stream doesn't have them any more.
+/// The pending entries that a command has handled. Each was either claimed, or dropped because it is no
+/// longer in the stream.
 struct Claims<'a> {
     stream: &'a Stream,
     group: &'a Group,
@@ -152,7 +153,7 @@ pub fn xclaim(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
 
 /// Largest `COUNT` of `XAUTOCLAIM`.
 const COUNT_MAX: i64 = i64::MAX / 16;
-/// Number of pending entries that `XAUTOCLAIM` examines for each entry that it may claim.
+/// `XAUTOCLAIM` examines at most `LOOKS` times `COUNT` pending entries.
 const LOOKS: usize = 10;
 
 pub fn xautoclaim(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {

@@ -13,14 +13,14 @@ fn number(digits: &[u8]) -> Option<u64> {
     std::str::from_utf8(digits).ok()?.parse().ok()
 }
 
-/// Parses an id such as `5-1`. `second` is the default for a missing second number.
+/// Parses an id such as `5-1`. If the sequence number after the `-` is missing, it defaults to `second`.
 pub fn id(argument: &[u8], second: u64) -> Result<Id, Fail> {
     let mut parts = argument.splitn(2, |byte| *byte == b'-').map(number);
     let ms = parts.next().flatten().ok_or(NO_ID)?;
     Ok(Id { ms, number: parts.next().unwrap_or(Some(second)).ok_or(NO_ID)? })
 }
 
-/// An id, or `-` for the smallest or `+` for the largest one.
+/// Parses an id. Also accepts `-` for the smallest id and `+` for the largest id.
 pub fn any_id(argument: &[u8], second: u64) -> Result<Id, Fail> {
     match argument {
         b"-" => Ok(Id::default()),
@@ -29,7 +29,7 @@ pub fn any_id(argument: &[u8], second: u64) -> Result<Id, Fail> {
     }
 }
 
-/// The first id of a range. `(` before an id excludes it.
+/// Parses the start id of a range. The prefix `(` makes the bound exclusive.
 pub fn start(argument: &[u8]) -> Result<Id, Fail> {
     match argument {
         [b'(', excluded @ ..] if !excluded.is_empty() => {
@@ -58,7 +58,7 @@ pub fn ids(arguments: Args) -> Result<Vec<Id>, Fail> {
 pub enum NewId {
     /// An id from the current time, or the successor of the last id.
     Auto,
-    /// The next id with this time.
+    /// The next free id with the given timestamp, in milliseconds.
     At(u64),
     Exact(Id),
 }
@@ -72,7 +72,7 @@ impl NewId {
         }
     }
 
-    /// The new id. It must be larger than all ids before.
+    /// Chooses the id of the new entry. Fails unless it is larger than all earlier ids.
     pub fn choose(self, info: &Info, now: u64) -> Result<Id, Fail> {
         let next = info.last.next().ok_or(Fail::new(
             "ERR The stream has exhausted the last possible ID, unable to add more items",
@@ -94,9 +94,10 @@ impl NewId {
 
 /// Options of `XADD` and `XTRIM`.
 pub struct Options<'a> {
-    /// `None`: nothing is trimmed.
+    /// The entries to keep when trimming; `None` if the stream is not trimmed.
     pub keep: Option<Keep>,
-    /// If set, only whole nodes are removed, and this is the maximum number of entries to remove (0: no limit).
+    /// Maximum number of entries to trim (0: no limit). If set, trimming removes only whole nodes (blocks of
+    /// entries).
     pub limit: Option<usize>,
     /// True if a missing stream is created.
     pub creates: bool,

@@ -16,7 +16,7 @@ pub struct Read<'a> {
     args: Args<'a>,
     /// Deadline of a blocking read, in ms since 1970; 0: no deadline; `None`: the read doesn't block.
     until: Option<u64>,
-    /// Largest number of entries of each stream.
+    /// Maximum number of entries to return per stream.
     pub count: usize,
     /// The names of the group and of the consumer.
     pub group: Option<(&'a [u8], &'a [u8])>,
@@ -127,12 +127,12 @@ fn until(cx: &Cx, argument: &[u8]) -> Result<u64, Fail> {
     }
 }
 
-/// Begins an answer about `len` streams. Each of them begins with [`write_key`].
+/// Writes the header of a reply for `len` streams. Then call [`write_key`] at the start of each stream.
 pub fn write_len(len: usize, out: &mut Reply) {
     if out.three { out.map(len) } else { out.array(len) }
 }
 
-/// The name of a stream; its entries follow.
+/// Writes the name of a stream. The caller writes the entries next.
 pub fn write_key(key: &[u8], out: &mut Reply) {
     if !out.three {
         out.array(2);

@@ -52,8 +52,8 @@ pub fn lcs(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     };
     let (a, b) = (string(&args[1])?, string(&args[2])?);
     let shown = Shown::read(args.skip(3))?;
-    // Redis uses a table with four bytes per pair of positions. The same limit applies here, because clients know
-    // it.
+    // Redis limits the size of its table, which takes four bytes per pair of positions. The same limit is
+    // applied here for compatibility.
     if (a.len() + 1).saturating_mul(b.len() + 1).saturating_mul(4) > cx.server.config.string_max {
         return Err(Fail::new(
             "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len",
@@ -91,7 +91,7 @@ pub fn lcs(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
 /// A part that both strings contain.
 #[derive(Debug, PartialEq, Eq)]
 struct Part {
-    /// Start of the part in each of the two strings.
+    /// `a` and `b` are the start offsets of the part in the first and the second string.
     a: usize,
     b: usize,
     length: usize,

@@ -1,4 +1,4 @@
-//! Reading an identity file that is whole, damaged, or from another build.
+//! Tests that read an identity file that is intact, damaged, or from another build.
 
 use super::*;
 use plait_base::Slot;

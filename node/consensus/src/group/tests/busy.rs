@@ -1,4 +1,4 @@
-//! An entry that takes long to apply, and proposals that wait behind it or for a leader.
+//! Tests of entries that are slow to apply, and of proposals that wait for such an entry or for a leader.
 
 use super::*;
 use plait_base::Room;
@@ -22,7 +22,7 @@ fn a_long_apply_costs_nobody_a_lease_and_makes_no_outcome_unknown() {
     for n in 1..=3 {
         table.propose(slot(n), "a commit behind it");
     }
-    // This is longer than any lease, and longer than a proposal may wait until it is ordered.
+    // The loop lasts longer than any lease, and longer than a proposal may wait to enter the log.
     for _ in 0..60 {
         table.pass(Duration::from_millis(50));
         assert!(may_all_read(&table));
@@ -84,7 +84,8 @@ fn a_node_that_is_cut_off_gives_up_what_it_has_sent_and_an_election_is_waited_fo
     assert!(table.nodes[&other].is_cut_off(table.now));
 }
 
-/// An origin in slot 2 that has sent one proposal of this size to slot 1, in term 3 and at 1 s.
+/// Returns the `Origin` (proposer state) of slot 2 after it has sent one proposal of size `bytes`. The
+/// proposal went to slot 1, in term 3, at time 1 s.
 fn sent(bytes: usize) -> Origin {
     let mut origin = Origin::new(slot(2), BootEpoch(1), 100);
     origin.propose(Room::Store, vec![0; bytes].into(), at(9000)).expect("there is room");

@@ -17,7 +17,7 @@ fn raft_message(kind: MessageType, from: Slot, to: Slot, term: u64) -> RaftMessa
     m
 }
 
-/// Lets node `by` work once, and returns the messages that it sends to `to`.
+/// Runs one step on the node `by`, and returns the messages that it sends to the node `to`.
 fn said(table: &mut Table, by: Slot, to: Slot) -> Vec<Message> {
     let mut effects = Vec::new();
     let node = table.nodes.get_mut(&by).expect("it is up");
@@ -36,8 +36,9 @@ fn said(table: &mut Table, by: Slot, to: Slot) -> Vec<Message> {
     messages
 }
 
-/// A leader learns in one step that a follower is alive and lacks an earlier entry. With batched appends,
-/// raft-rs would add the missing entries to a pending empty append, which names the wrong log position.
+/// In one step, the leader learns that a follower is alive and that the follower lacks an earlier entry. With
+/// batching, raft-rs would add the missing entries to a pending empty append message. That message has the
+/// wrong log position for these entries.
 #[test]
 fn entries_follow_the_place_that_their_append_names() {
     let mut table = Table::running();
@@ -193,7 +194,7 @@ fn message() -> impl Strategy<Value = Message> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 300, ..ProptestConfig::default() })]
 
-    /// No message crashes a node, or leaves data on its disk that crashes it after a restart.
+    /// No message may crash a node, either immediately or after a restart (through data left on disk).
     #[test]
     fn no_message_ends_a_node(strange in prop::collection::vec((any_slot(), message()), 1..12)) {
         let mut table = Table::running();

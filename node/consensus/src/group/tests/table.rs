@@ -82,7 +82,7 @@ pub struct State {
     last: (Index, Term),
 }
 
-/// A state that can be started from: a checkpoint, or a snapshot from another node.
+/// A saved state from which a node can start: a checkpoint, or a snapshot from another node.
 #[derive(Clone)]
 struct Saved {
     state: State,
@@ -96,7 +96,7 @@ impl Saved {
     }
 }
 
-/// A client's answer.
+/// The answer that a client receives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Answer {
     /// The operation is committed, and applied here and on every node that may serve reads.
@@ -138,7 +138,7 @@ pub struct Table {
     pub ended: BTreeMap<Slot, BootEpoch>,
     /// The text of each proposal, for the log of the test.
     texts: BTreeMap<ProposalId, Bytes>,
-    /// Proposals that are applied at their origin and not stable yet.
+    /// Proposals that the proposing node has applied, but that are not stable yet.
     applied: Vec<(Slot, Index, ProposalId)>,
     pub answers: BTreeMap<ProposalId, Answer>,
     pub log: Vec<Happening>,
@@ -146,7 +146,7 @@ pub struct Table {
     pub bootstrap: bool,
     /// How long a write takes on each disk that is slow.
     pub slow: BTreeMap<Slot, Duration>,
-    /// Writes under way, and when each is durable.
+    /// Disk writes in progress, each with the time at which it becomes durable.
     writing: VecDeque<(Mono, Slot, disk::Persist)>,
     /// Links that lose every message, by sender and receiver.
     pub cut: BTreeSet<(Slot, Slot)>,
@@ -207,7 +207,7 @@ impl Table {
         self.settle();
     }
 
-    /// The process ends. Its disk keeps what was durable; the others are not told.
+    /// Stops a node's process without notifying the other nodes. Durable data stays on its disk.
     pub fn stop(&mut self, slot: Slot) {
         if let Some(node) = self.nodes.remove(&slot) {
             self.ended.insert(slot, node.epoch());
@@ -217,13 +217,13 @@ impl Table {
         self.applied.retain(|(of, ..)| *of != slot);
     }
 
-    /// The process ends, and the others see its connections close.
+    /// Kills a node's process. The other nodes see its connections close.
     pub fn kill(&mut self, slot: Slot) {
         self.stop(slot);
         self.nodes.values_mut().for_each(|node| node.peer_down(slot));
     }
 
-    /// Everything on a node's disk is gone.
+    /// Erases a node's disk.
     pub fn wipe(&mut self, slot: Slot) {
         self.disks.insert(slot, Shelf::default());
         self.saved.remove(&slot);
@@ -268,7 +268,7 @@ impl Table {
     }
 
     pub fn perform(&mut self, slot: Slot, effect: Effect) {
-        // A node that must start empty was stopped, so its remaining effects are ignored.
+        // The node may have been stopped because it must restart empty. In that case, ignore its remaining effects.
         let Some(node) = self.nodes.get_mut(&slot) else { return };
         match effect {
             Effect::Send { to, envelope, .. } => self.send(slot, to, envelope),
@@ -343,7 +343,7 @@ impl Table {
         self.pinned.insert(slot, Saved { state, members });
     }
 
-    /// Applies what is committed on the nodes that are not busy.
+    /// Applies the committed entries on every node that is not busy.
     pub fn apply(&mut self) {
         while let Some(at) = self.queue.iter().position(|(slot, ..)| !self.busy.contains(slot)) {
             let (slot, index, term, group) = self.queue.remove(at).expect("it was found a moment ago");

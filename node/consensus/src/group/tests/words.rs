@@ -1,4 +1,4 @@
-//! Describes the events of a test in the words of a script.
+//! Formats the events of a test as the output lines of a script.
 
 use super::table::{Answer, Happening};
 use super::*;
@@ -8,7 +8,7 @@ fn text(op: &Bytes) -> std::borrow::Cow<'_, str> {
     String::from_utf8_lossy(op)
 }
 
-/// The line for something that happened; `None` if scripts leave it out.
+/// Formats an event as one line; `None` if scripts do not show the event.
 pub fn line(happening: &Happening) -> Option<String> {
     Some(match happening {
         Happening::Sent { from, to, messages, arrives } => {

@@ -14,8 +14,8 @@ struct Life {
     wal: Wal,
     /// State of the log after each operation. The first element is the newest state that is certainly durable.
     values: Vec<Model>,
-    /// For each outstanding `Persist`: the number of unsynced operations up to its end, the position in `values`, and
-    /// the last record that the log had written.
+    /// One tuple per pending `Persist`, taken just after it was submitted: the number of unsynced operations, the
+    /// index into `values`, and the sequence number of the last written record.
     outstanding: Vec<(usize, usize, u64)>,
     epoch: u64,
 }
@@ -113,7 +113,7 @@ impl Life {
         value.append(&entries, hard);
     }
 
-    /// The power fails, or only the process dies. Then the log is read back.
+    /// Simulates a power failure or a process crash, and then recovers the log.
     fn crash(&mut self) -> Result<(), TestCaseError> {
         let power = self.draws.chance(800);
         if power {
@@ -156,7 +156,7 @@ impl Life {
             self.values.drain(..place);
             place = 0;
         }
-        // If only the process died, the records that were read may not be on disk before they are written again.
+        // After a process crash (no power loss), the recovered records may not be durable until they are rewritten.
         self.outstanding.clear();
         let mut started = Vec::new();
         wal.boot(BootEpoch(self.epoch), &mut started);

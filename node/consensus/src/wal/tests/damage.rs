@@ -5,7 +5,7 @@ use super::*;
 use plait_base::Draws;
 use proptest::prelude::*;
 
-/// A log of several segments. Some were reused, and some entries were overwritten or cut. All of it is on disk.
+/// Builds a fully synced log of several segments, with reused segments and overwritten or removed entries.
 fn long_log(seed: u64) -> Synced {
     let mut draws = Draws::new(seed, "damage", 0);
     let mut log = Synced::new();
@@ -85,7 +85,7 @@ proptest! {
         for file in dead {
             let size = log.disk.image()[&file].len();
             log.disk.flip(file, byte % size, bit);
-            // A format number that no build has written yet would rightly be refused.
+            // Undo a flip in the format number (bytes 8 and 9), because recovery is right to refuse an unknown format.
             if matches!(byte % size, 8 | 9) {
                 log.disk.flip(file, byte % size, bit);
             }

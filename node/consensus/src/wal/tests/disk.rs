@@ -1,16 +1,16 @@
-//! A simulated disk that may lose, tear and reorder whatever was not synced, sector by sector.
+//! A simulated disk that may lose, tear and reorder unsynced writes, sector by sector.
 
 use plait_base::disk::{Disk, Error, File, Op};
 use std::collections::BTreeMap;
 
 const SECTOR_BYTES: u64 = 512;
 
-/// The effect of a crash on one sector of an unsynced write, on one creation or on one removal.
+/// What a crash does to one unsynced change: a written sector, a file creation or a file removal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in super::super) enum Fate {
     Lost,
     Kept,
-    /// Only this many bytes of the sector are written.
+    /// The sector is written only in part; the value is the number of bytes written.
     Torn(u16),
 }
 

@@ -1,4 +1,4 @@
-//! A model of the log: recovery must return one of the values that the model had.
+//! A reference model of the log. The recovered log must equal the model's current state or an earlier state.
 
 use super::*;
 

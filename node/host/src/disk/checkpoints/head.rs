@@ -11,14 +11,14 @@ const MAGIC: &[u8; 8] = b"plaithd\n";
 pub struct Head {
     pub generation: u64,
     pub rows: u64,
-    /// The plain file beside the rows.
+    /// Length and checksum of the generation's plain file, which is stored outside sled.
     pub plain: Plain,
     pub digest: Digest,
     pub head: Bytes,
 }
 
 impl Head {
-    /// Encodes magic, format, the fields, and a hash of everything before it.
+    /// Encodes the magic bytes, the format number and the fields, followed by a hash of all these bytes.
     pub fn encode(&self) -> Vec<u8> {
         let mut w = Writer::new();
         w.raw(MAGIC)

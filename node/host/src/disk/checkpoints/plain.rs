@@ -1,4 +1,4 @@
-//! The plain file of a generation: blocks of rows, each prefixed with its length.
+//! The part of a checkpoint generation that is stored in a plain file: length-prefixed blocks of rows.
 
 use plait_base::kv::Plain;
 use std::fs::File;
@@ -27,7 +27,7 @@ impl PlainFile {
     }
 }
 
-/// Calls `each` with every block, and returns their length and checksum.
+/// Calls `each` for every block. Returns the total length and the checksum of all blocks.
 pub fn read(path: &Path, each: &mut dyn FnMut(&[u8]) -> Result<(), String>) -> Result<Plain, String> {
     let failed = |error: io::Error| format!("{}: {error}", path.display());
     let mut file = BufReader::new(File::open(path).map_err(failed)?);

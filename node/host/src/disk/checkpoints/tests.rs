@@ -116,7 +116,7 @@ fn a_wrong_digest_fails_and_the_generation_before_stands() {
     );
     let mut bench = bench.again();
     assert_eq!(bench.generations(), [1]);
-    // The next attempt begins with an empty file. What is left of the failed attempt does not disturb it.
+    // The next attempt starts with an empty file, so leftovers from the failed attempt have no effect.
     let two = rows(&[(5, 50)]);
     assert_eq!(bench.write(2, None, &[(5, Some(50))], &two), Answer::Done { generation: 2 });
     assert_eq!(bench.stored(2), two);
@@ -168,7 +168,7 @@ fn a_directory_that_does_not_open_is_left_out_by_name() {
     assert_eq!(whole.iter().map(|(generation, _)| *generation).collect::<Vec<_>>(), [1]);
     assert_eq!(broken[0].0, 2);
     assert!(broken[0].1.contains("does not open"), "{broken:?}");
-    // When the damaged directory is written over, it is moved aside whole.
+    // Before a new generation replaces the damaged directory, the whole directory is moved aside.
     assert_eq!(bench.write(2, None, &[(1, Some(10))], &one), Answer::Done { generation: 2 });
     let aside = fs::read_dir(bench.dir.path()).unwrap().map(|entry| entry.unwrap().path());
     let aside = aside.into_iter().find(|path| path.to_string_lossy().contains("aside-")).unwrap();

@@ -47,7 +47,7 @@ impl Outbox {
             self.end.notify_one();
             return false;
         }
-        // A client that has gone receives nothing.
+        // Sending fails only if the client has disconnected, so ignore the error.
         let _ = self.to.send(sent);
         true
     }
@@ -88,7 +88,7 @@ struct Talk<'a, S> {
     writer: WriteHalf<S>,
     answers: mpsc::UnboundedReceiver<Sent>,
     waiting: Arc<AtomicUsize>,
-    /// Bytes that have arrived and were not passed on.
+    /// Bytes received from the client and not yet passed to the machine.
     buffer: BytesMut,
     /// Each permit lets the buffer hold [`AHEAD_BYTES`] more.
     room: Vec<SemaphorePermit<'a>>,
@@ -124,7 +124,7 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
                 sent = self.answers.recv() => {
                     let Some(sent) = sent else { return Ok(()) };
                     match self.answer(sent).await? {
-                        // A message for a subscriber comes while no command runs.
+                        // A subscriber can receive a message while no command is running. The connection then stays idle.
                         Then::Busy if state == Then::Idle => {}
                         Then::Close(_) => return self.writer.shutdown().await,
                         Then::Drain => {

@@ -1,4 +1,4 @@
-//! Tests of what the MySQL door decides without the machine.
+//! Tests of the MySQL door's own logic, which does not involve the state machine.
 
 use super::*;
 

@@ -33,7 +33,7 @@ impl Asks {
         Asks::Gathered(RefCell::default())
     }
 
-    /// Returns the recorded call, and refuses further ones.
+    /// Returns the recorded call of a cluster function, if any. Later calls of cluster functions are refused.
     pub fn gathered(&mut self) -> Result<Option<Ask>, Error> {
         let Asks::Gathered(asks) = std::mem::replace(self, Asks::Refused) else { return Ok(None) };
         let mut asks = asks.into_inner();
@@ -44,7 +44,7 @@ impl Asks {
     }
 }
 
-/// The statement that contains the call.
+/// A statement that calls a cluster function.
 pub(crate) struct Asking {
     tree: SelectTree,
     /// True if the statement is a DO, which has no result.
@@ -119,7 +119,7 @@ fn wait_for_position(call: &Once<'_>) -> Result<Ask, Error> {
     Ok(Ask::Upto { seqno, wait })
 }
 
-/// A time-out in seconds. As in MySQL, a negative one is unlimited, and NULL is 0.
+/// Converts a time-out given in seconds. As in MySQL, a negative value means no limit, and NULL means 0.
 fn seconds(value: &Datum) -> Result<Duration, Error> {
     let seconds = value.to_number().map_or(0.0, |(number, _)| number.to_f64());
     if seconds < 0.0 {

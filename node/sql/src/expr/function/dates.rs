@@ -17,16 +17,16 @@ const MICROS: i64 = 1_000_000;
 /// number of fractional-second digits. If the last argument is NULL, the date is a text, and the result has
 /// as many digits as it needs.
 pub static SHIFT: Function = row("interval", 5, 5, Yields::Shifted, shift);
-/// As [`SHIFT`], for a time of day.
+/// Like [`SHIFT`], but adds the interval to a time of day.
 pub static SHIFT_CLOCK: Function = row("interval", 5, 5, Yields::Shifted, |args, checks| {
     let Some((at, _)) = Moment::of(&args[0], ColumnType::Time) else { return Ok(Datum::Null) };
     let Some((_, micros)) = interval(args, checks)? else { return Ok(Datum::Null) };
-    // A result outside of the day is NULL.
+    // The result is NULL if the shift crosses midnight.
     let moved = at.micros().checked_add(micros).filter(|at| (0..86_400 * MICROS).contains(at));
     Ok(moved.map_or(Datum::Null, |at| Datum::text(Moment::of_micros(at).clock_text(0))))
 });
 
-/// `UNIX_TIMESTAMP` with the fraction of the second.
+/// The variant of `UNIX_TIMESTAMP` that includes fractional seconds.
 static UNIX_PRECISE: Function = row("UNIX_TIMESTAMP", 1, 1, Yields::First, |a, c| {
     of(a, c, |m| Datum::Dec(Decimal::new(m.micros().max(0).into(), 6)))
 });
@@ -248,7 +248,7 @@ fn unknown_unit(name: &str) -> Error {
     Error::Unsupported { what: format!("INTERVAL {name}") }
 }
 
-/// Adds months to a date. If the new month is too short, the result is its last day.
+/// Adds months to a date. If the day does not exist in the resulting month, uses the last day of that month.
 fn months_later((year, month, day): (i64, i64, i64), months: i64) -> Option<(i64, i64, i64)> {
     let all = (year * 12 + month - 1).checked_add(months)?;
     let (year, month) = (all.div_euclid(12), all.rem_euclid(12) + 1);
@@ -267,7 +267,7 @@ fn interval(args: &[Datum], checks: &Checks) -> Result<Option<(i64, i64)>, Error
         ("SECOND", None, Number::Double(n)) => Number::Double(n * MICROS as f64).to_i64(),
         _ => count.to_i64().and_then(|n| n.checked_mul(if months > 0 { months } else { micros })),
     };
-    // An overflow leads to a date that is out of range.
+    // On overflow, use a huge interval, so that the resulting date is out of range.
     let by = parts.map_or(i64::MAX, |n| n.saturating_mul(sign));
     Ok(Some(if months > 0 { (by, 0) } else { (0, by) }))
 }
@@ -290,7 +290,7 @@ fn shift<'a>(args: &[Datum<'a>], checks: &Checks) -> Result<Datum<'a>, Error> {
     };
     let Some(moved) = moved else { return overflow() };
     let whole_days = args[2].to_text().is_some_and(|name| moves_days(&name));
-    // A date plus whole days is a date.
+    // Adding whole days to a date gives a date without a time of day.
     if at.clock.is_none() && whole_days {
         return Ok(moved.date_text().map_or(Datum::Null, Datum::text));
     }
@@ -309,7 +309,8 @@ fn moves_days(unit: &str) -> bool {
     matches!(unit, "YEAR" | "QUARTER" | "MONTH" | "WEEK" | "DAY")
 }
 
-/// The type of a date after an interval was added. `count` is the type of the interval's number. A text stays a text.
+/// Returns the result type of `date + INTERVAL n unit`. `count` is the type of `n`. If the date is given as
+/// text, the result is text too.
 pub fn shifted(at: ColumnType, count: ColumnType, unit: &str) -> ColumnType {
     let finer = match (unit, count) {
         ("MICROSECOND", _) => 6,
@@ -341,7 +342,8 @@ fn timestamp_diff<'a>(args: &[Datum<'a>], checks: &Checks) -> Result<Datum<'a>, 
     }
     let (Some(from), Some(to)) = (a.date, b.date) else { return Ok(Datum::Null) };
     let mut all = (to.0 - from.0) * 12 + to.1 - from.1;
-    // The last month counts only if the end has reached the day and time of the start.
+    // Count the last month only if it is complete. To decide, compare the day of the month and the time of both
+    // dates.
     let rest = |m: &Moment, day: i64| day * 86_400 * MICROS + m.micros().rem_euclid(86_400 * MICROS);
     let (begin, end) = (rest(&a, from.2), rest(&b, to.2));
     if all > 0 && end < begin {
@@ -373,7 +375,7 @@ fn weekday((year, month, day): (i64, i64, i64)) -> usize {
     (days(year, month, day) + 3).rem_euclid(7) as usize
 }
 
-// The bits of MySQL's modes for counting weeks.
+// Bit flags for MySQL's week-numbering modes.
 const MONDAY_FIRST: i64 = 1;
 /// This mode has no week 0: days before the first week belong to the last week of the previous year.
 const WEEK_YEAR: i64 = 2;
@@ -412,7 +414,7 @@ fn week((year, month, day): (i64, i64, i64), way: i64) -> (i64, i64) {
     (of, passed / 7 + 1)
 }
 
-/// `1st`, `2nd`, `3rd`, `4th`, `11th`.
+/// Formats a number as an English ordinal: `1st`, `2nd`, `3rd`, `4th`, `11th`.
 fn ordinal(n: i64) -> String {
     let end = match (n % 10, n / 10) {
         (_, 1) => "th",

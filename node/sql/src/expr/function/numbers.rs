@@ -95,7 +95,8 @@ fn truncate<'a>(args: &[Datum<'a>], checks: &Checks) -> Result<Datum<'a>, Error>
     let (n, by) = (n.to_f64(), 10_f64.powi(places.clamp(-400, 400) as i32));
     Ok(Datum::Double(match (n * by).trunc() / by {
         cut if cut.is_finite() => cut,
-        // `places` is out of range for a double: a positive value keeps `n`, and a negative value gives 0.
+        // `places` is beyond the range of a double. The result is `n` if `places` is positive, and 0 if it is
+        // negative.
         _ if places > 0 => n,
         _ => 0.0,
     }))

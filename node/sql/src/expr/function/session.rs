@@ -48,7 +48,7 @@ fn gtid(call: &Once<'_>, at: Option<Seqno>) -> Result<Expr, Error> {
     }
 }
 
-/// Outcome of a transaction, by the id that error 1180 reports.
+/// Looks up the outcome of a transaction, given the id reported in error 1180.
 fn transaction_status(call: &Once<'_>) -> Result<Expr, Error> {
     let id = call.value(0)?.to_text().as_deref().and_then(proposal);
     let Some(id) = id else { return Err(call.wrong_arguments()) };

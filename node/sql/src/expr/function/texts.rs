@@ -151,7 +151,8 @@ fn unhex<'a>(args: &[Datum<'a>], _: &Checks) -> Result<Datum<'a>, Error> {
     Ok(text(args, |text| from_hex(text).map_or(Datum::Null, |bytes| Datum::Bytes(bytes.into()))))
 }
 
-/// Position of `part` in `text`, in characters from 1; 0 if it is not there. The search starts at `from`.
+/// Returns the 1-based character position of `part` in `text`, or 0 if not found. The search starts at
+/// `from`.
 fn position<'a>(text: &Datum, part: &Datum, from: i64) -> Datum<'a> {
     let (Some(text), Some(part)) = (text.to_text(), part.to_text()) else { return Datum::Null };
     let Some(skip) = usize::try_from(from.saturating_sub(1)).ok() else { return Datum::Int(0) };

@@ -1,4 +1,4 @@
-//! Tokens of statements: where a request is divided, names of items, and limits.
+//! Tests for splitting a request into statements, for naming select-list items, and for limits.
 
 use super::*;
 
@@ -31,9 +31,9 @@ fn depth_is_bounded_before_the_stack_is() {
     assert!(too_deep(format!("SELECT 1{}", "+1".repeat(TREE_DEPTH_MAX + 1))));
     assert!(too_deep(format!("SELECT {}1{}", "(".repeat(500), ")".repeat(500))));
     assert!(too_deep(format!("SELECT {}1", "- ".repeat(500))));
-    // Chains in parentheses, each at the beginning of a longer chain.
+    // Nested operator chains: each parenthesized chain is the first operand of the enclosing chain.
     assert!(too_deep(format!("SELECT {}1{}", "(".repeat(40), format!("{})", "+1".repeat(30)).repeat(40))));
-    // The parser does not report the reason in this case.
+    // Here the parser's error does not say that the nesting is too deep, so accept any error.
     assert!(parse(format!("SELECT {}1", "NOT ".repeat(500))).is_err());
     // The parser must not take exponential time by parsing nested expressions twice at each level.
     let nests =

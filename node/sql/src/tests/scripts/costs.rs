@@ -1,10 +1,11 @@
-//! Statements do not block other sessions: long answers are divided, and each slice is limited by its cost.
+//! Tests that statements do not block other sessions: long results are split into parts, and each slice of
+//! work has a limited cost.
 
 use crate::request::{PART_BYTES, Request, Rest};
 use crate::tests::scripts::{Node, rows};
 use plait_store::{Error, StepResult, Value};
 
-/// A table with `count` rows, each with a text of `bytes` bytes.
+/// Creates a node with a table of `count` rows. Each row has a text of length `bytes`.
 fn node(count: usize, bytes: usize) -> Node {
     let mut node = Node::new(1000);
     rows(&mut node, "CREATE TABLE t (id INT PRIMARY KEY, x INT, s VARCHAR(16000))");
@@ -15,7 +16,7 @@ fn node(count: usize, bytes: usize) -> Node {
     node
 }
 
-/// Number of slices that a statement needs.
+/// Runs a statement and returns the number of work slices it used.
 fn slices(node: &mut Node, text: &str) -> u64 {
     let before = node.slices;
     rows(node, text);
@@ -71,7 +72,7 @@ fn who_gives_up_an_answer_keeps_nothing() {
     session.drop_rest();
     assert!(session.snapshot().is_none() && !session.busy());
     assert!(matches!(session.start(Request::More), Err(Error::Misuse { .. })));
-    // KILL QUERY also ends the answer. The client gets the error when it requests the next part.
+    // KILL QUERY also aborts a partly sent result. The client gets the error when it requests the next part.
     session.start(Request::Sql { text: "SELECT * FROM t".into(), multi: false }).unwrap();
     assert_eq!(node.drive(&mut session).0.unwrap().rest, Rest::Rows);
     session.interrupt();

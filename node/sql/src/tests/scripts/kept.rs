@@ -84,7 +84,7 @@ proptest! {
         let mut node = node(slice);
         let distinct = if distinct { "DISTINCT " } else { "" };
         let limit = limit.map_or_else(String::new, |(limit, skip)| format!("LIMIT {limit} OFFSET {skip}"));
-        // Without ORDER BY, the key determines the order, also in the derived table.
+        // Without ORDER BY, both queries return rows in key order.
         let direct = format!("SELECT {distinct}{items} FROM t WHERE {condition} {order} {limit}");
         let looked = format!("SELECT {distinct}{items} FROM (SELECT * FROM t WHERE {condition}) AS t {order} {limit}");
         prop_assert_eq!(shown(&mut node, &direct), shown(&mut node, &looked), "{}", direct);

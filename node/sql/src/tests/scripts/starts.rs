@@ -1,9 +1,13 @@
 //! The statements that clients and tools send when they start, recorded from the real programs.
 //!
-//! The file is `tests/fixtures/starts`. `== NAME` begins a client in a session of its own, `> STATEMENT` is a
-//! statement (`prepare>`: a statement to prepare; `fields>`: a table whose columns are requested), and
-//! `= COLUMN | …` are the columns that the client needs. `tests/it/clients/record.py` recorded the
-//! statements; the columns are those of MariaDB 10.11.
+//! The file `tests/fixtures/starts` has these kinds of lines:
+//! - `== NAME` starts a new session for a client.
+//! - `> STATEMENT` runs a statement.
+//! - `prepare> STATEMENT` prepares a statement.
+//! - `fields> TABLE` requests a table's columns.
+//! - `= COLUMN | …` lists the result columns that the client needs.
+//!
+//! `tests/it/clients/record.py` recorded the statements. The expected columns come from MariaDB 10.11.
 
 use crate::request::Request;
 use crate::tests::scripts::Node;
@@ -19,7 +23,7 @@ const TABLES: &[&str] = &[
     "INSERT INTO t VALUES (1, 'x')",
 ];
 
-/// The columns of an answer, if it has rows.
+/// Runs a statement and returns the names of its result columns, if any.
 fn columns(node: &mut Node, client: &str, kind: &str, statement: &str) -> Result<Vec<String>, String> {
     let request = match kind {
         "prepare" => Request::Prepare(statement.to_owned()),
