@@ -73,6 +73,7 @@ impl Writer {
         self
     }
 
+    #[inline]
     pub fn bool(&mut self, v: bool) -> &mut Self {
         self.u8(u8::from(v))
     }
@@ -154,6 +155,7 @@ impl<'a> Reader<'a> {
         Ok(i64::from_le_bytes(self.array()?))
     }
 
+    #[inline]
     pub fn bool(&mut self) -> Result<bool, Error> {
         match self.u8()? {
             0 => Ok(false),

@@ -5,7 +5,7 @@
 //! that loses its role uses the inverses to undo uncommitted changes.
 
 use crate::stream::{Stream, StreamChange};
-use crate::value::{Blob, Fields, Members, Value};
+use crate::value::{Blob, Value};
 use plait_base::{Reader, Writer, codec};
 use std::collections::VecDeque;
 
@@ -132,8 +132,8 @@ impl Change {
             Change::Put { .. } | Change::Delete | Change::Expires(_) => return None,
             Change::Bytes { .. } => Value::Bytes(Vec::new()),
             Change::Items { .. } | Change::Scattered { .. } => Value::List(VecDeque::new()),
-            Change::Field { .. } => Value::Hash(Fields::default()),
-            Change::Member { .. } => Value::Set(Members::default()),
+            Change::Field { .. } => Value::Hash(Box::default()),
+            Change::Member { .. } => Value::Set(Box::default()),
             Change::Score { .. } => Value::Sorted(Default::default()),
             Change::Stream(_) => Value::Stream(Box::<Stream>::default()),
         })

@@ -71,7 +71,7 @@ pub struct Client {
     /// `since` is the time when the client connected. `last` is the time when its last command arrived.
     pub since: Mono,
     pub last: Mono,
-    pub last_command: &'static str,
+    pub last_command: Option<&'static crate::command::Row>,
     /// Size of the most recently received commands, in bytes.
     pub received: usize,
     /// The context in which the running command was called.
@@ -178,7 +178,7 @@ impl Client {
             closes: false,
             since: now,
             last: now,
-            last_command: "NULL",
+            last_command: None,
             received: 0,
             context: Context::Toplevel,
             replies: Replies::On,
@@ -306,7 +306,7 @@ impl Client {
             self.received,
             self.received,
             size_of::<Client>() + self.received + queued_bytes + room,
-            self.last_command,
+            self.last_command.map_or("NULL", |row| crate::table::full_name(crate::table::number(row))),
             text(self.user_name()),
             if self.out.three { 3 } else { 2 },
         );

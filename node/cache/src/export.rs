@@ -252,7 +252,7 @@ impl Keyspace {
                             Some(entry)
                         }
                     };
-                    export.saved[place].insert(key.clone(), before);
+                    export.saved[place].insert(key[..].into(), before);
                 }
                 Undo::Rename { from, to, old } => {
                     let ([from_place, to_place], old) = ([from.0, to.0].map(usize::from), old.as_deref());

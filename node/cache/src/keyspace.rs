@@ -5,9 +5,10 @@
 //! Not here: which changes are committed (`cache`), and what a command does (`command`).
 
 use crate::change::Change;
+use crate::dense_map::DenseMap;
 use crate::export::Exports;
 use crate::tracking::ChangedKeys;
-use crate::value::{Blob, Hashing, KEY_BYTES, Value};
+use crate::value::{Blob, Hashing, KEY_BYTES, Key, Value};
 use plait_base::{Reader, Writer};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -43,7 +44,7 @@ pub const USES_AT_FIRST: u8 = 5;
 
 #[derive(Debug, Default, Clone)]
 pub struct Db {
-    keys: indexmap::IndexMap<Blob, Entry, Hashing>,
+    keys: DenseMap<Entry>,
     /// The keys that have an expiry time, ordered by that time.
     expiring: BTreeSet<(u64, Blob)>,
     /// Approximate memory use of the keys, in bytes.
@@ -59,7 +60,7 @@ pub struct Db {
 pub enum Undo {
     Key {
         place: u8,
-        key: Blob,
+        key: Key,
         was: Was,
     },
     /// `old` is the entry that the rename overwrote, if any.
@@ -152,20 +153,18 @@ impl Db {
 
     /// The key at position `at`. Positions have no gaps: when a key is removed, the last key takes its position.
     pub fn nth(&self, at: usize) -> Option<(&[u8], &Entry)> {
-        self.keys.get_index(at).map(|(key, entry)| (&key[..], entry))
+        self.keys.nth(at)
     }
 
     /// The position of a key.
     pub fn find(&self, key: &[u8]) -> Option<usize> {
-        self.keys.get_index_of(key)
+        self.keys.find(key)
     }
 
     /// Records an access to the key at position `at`. `used` is the access time, in seconds.
     pub fn touch(&mut self, at: usize, used: u32, uses: impl FnOnce(&Entry) -> u8) {
-        if let Some((_, entry)) = self.keys.get_index_mut(at) {
-            entry.uses = uses(entry);
-            entry.used = used;
-        }
+        let entry = self.keys.nth_mut(at);
+        (entry.uses, entry.used) = (uses(entry), used);
     }
 
     /// Returns the number of keys that have an expiry time, and the earliest expiry time with its key.
@@ -196,14 +195,17 @@ impl Db {
         }
         let old = match self.keys.get_mut(key) {
             Some(place) => Some(std::mem::replace(place, entry)),
-            None => self.keys.insert(key.into(), entry),
+            None => {
+                self.keys.push(key, entry);
+                None
+            }
         };
         self.forget(key, old.as_ref(), expires);
         old
     }
 
     fn take(&mut self, key: &[u8]) -> Option<Entry> {
-        let entry = self.keys.swap_remove(key)?;
+        let entry = self.keys.swap_remove(self.keys.find(key)?);
         self.forget(key, Some(&entry), 0);
         Some(entry)
     }
@@ -253,17 +255,17 @@ impl Db {
     }
 
     fn change_element(&mut self, key: &[u8], change: Change, wave: u64, now: u32) -> Was {
-        let (at, is_new) = match self.keys.get_index_of(key) {
+        let (at, is_new) = match self.keys.find(key) {
             Some(at) => (at, false),
             None => {
                 let value = change.creates().expect("it is a change of an element");
                 let size = KEY_BYTES + key.len();
                 let entry = Entry { value, expires: 0, wave, size, used: now, uses: USES_AT_FIRST };
                 self.bytes += size;
-                (self.keys.insert_full(key.into(), entry).0, true)
+                (self.keys.push(key, entry), true)
             }
         };
-        let (_, entry) = self.keys.get_index_mut(at).expect("it is there");
+        let entry = self.keys.nth_mut(at);
         let came = change.weight(&entry.value);
         let inverse = change.apply(&mut entry.value);
         let went = inverse.weight(&entry.value);
@@ -295,14 +297,16 @@ impl Db {
 
     /// Frees some keys and elements. Returns true if nothing is left.
     fn free(&mut self, budget: &mut u32) -> bool {
-        while *budget > 0 && !(self.keys.is_empty() && self.expiring.is_empty()) {
+        while *budget > 0
+            && let Some(last) = self.keys.len().checked_sub(1)
+        {
             *budget -= 1;
-            if !self.keys.last_mut().is_some_and(|(_, entry)| entry.value.shrink()) {
-                self.keys.pop();
+            if !self.keys.nth_mut(last).value.shrink() {
+                self.keys.discard_last();
                 self.expiring.pop_last();
             }
         }
-        self.keys.is_empty() && self.expiring.is_empty()
+        self.keys.is_empty()
     }
 }
 
@@ -331,7 +335,7 @@ impl Keyspace {
     pub(crate) fn difference(&self, other: &Keyspace) -> Option<String> {
         for number in 0..DATABASES {
             let (mine, theirs) = (self.db(number), other.db(number));
-            for (key, entry) in &mine.keys {
+            for (key, entry) in mine.keys.iter() {
                 let found = theirs.get(key);
                 if !found
                     .is_some_and(|found| found.expires == entry.expires && found.value.equals(&entry.value))
@@ -400,7 +404,7 @@ impl Keyspace {
     pub(crate) fn change(&mut self, number: usize, key: &[u8], change: Change, wave: u64, now: u32) -> Undo {
         let place = self.before_change(number, key, change.is_noticed());
         let was = self.dbs[usize::from(place)].change(key, change, wave, now);
-        Undo::Key { place, key: key.into(), was }
+        Undo::Key { place, key: Key::from_slice(key), was }
     }
 
     /// Like [`change`](Self::change), for a committed change, which needs no inverse.

@@ -356,7 +356,7 @@ impl Server {
         let start = out.bytes.len();
         let mut refused = true;
         let result = self.admit(client, role, args).and_then(|row| {
-            client.last_command = table::full_name(table::number(row));
+            client.last_command = Some(row);
             if client.queued.is_some() && !row.has(flag::IN_MULTI) {
                 return self.queue(cache, client, row, args, &mut out);
             }

@@ -11,6 +11,8 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// Bytes of a key or of an element.
 pub type Blob = Box<[u8]>;
+/// A key. A short one is stored inline, which saves an allocation and a cache miss.
+pub type Key = smallvec::SmallVec<[u8; 24]>;
 pub type Fields = indexmap::IndexMap<Blob, Blob, Hashing>;
 pub type Members = indexmap::IndexSet<Blob, Hashing>;
 
@@ -46,8 +48,8 @@ impl std::hash::BuildHasher for Hashing {
 pub enum Value {
     Bytes(Vec<u8>),
     List(VecDeque<Blob>),
-    Hash(Fields),
-    Set(Members),
+    Hash(Box<Fields>),
+    Set(Box<Members>),
     Sorted(Box<Sorted>),
     Stream(Box<Stream>),
 }
@@ -187,7 +189,7 @@ impl Value {
                 for _ in 0..n {
                     fields.insert(r.bytes()?.into(), r.bytes()?.into());
                 }
-                Value::Hash(fields)
+                Value::Hash(Box::new(fields))
             }
             4 => {
                 let n = r.count("members")?;
@@ -195,7 +197,7 @@ impl Value {
                 for _ in 0..n {
                     members.insert(r.bytes()?.into());
                 }
-                Value::Set(members)
+                Value::Set(Box::new(members))
             }
             5 => {
                 let mut sorted = Sorted::default();

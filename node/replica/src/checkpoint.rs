@@ -47,6 +47,9 @@ pub(crate) struct Checkpoints {
     run: Option<Run>,
     pub wanted: bool,
     log_bytes_at_last: u64,
+    /// Largest size of the cache since the last checkpoint. With its present size, FLUSHALL would start a
+    /// checkpoint while the node is busy freeing the keys.
+    plain_bytes_peak: u64,
     /// Checkpoint number under which an incoming snapshot is being stored.
     pub receiving: Option<u64>,
     /// Position of the next checkpoint. Set until every room has applied the log up to that position.
@@ -158,7 +161,7 @@ pub(crate) fn store_rows(
 }
 
 impl Replica {
-    fn is_checkpoint_due(&self) -> bool {
+    fn is_checkpoint_due(&mut self) -> bool {
         let grown = self.consensus.log_appended_bytes().saturating_sub(self.checkpoints.log_bytes_at_last);
         let alone = self.checkpoints.alone(self.consensus.first_index());
         if self.checkpoints.wanted || !alone && grown < self.config.limits.checkpoint_log_bytes {
@@ -169,7 +172,9 @@ impl Replica {
             bytes => (STATES * self.rooms.hash().bytes()).clamp(bytes, bytes.saturating_mul(LATER_MAX)),
         };
         // Each checkpoint rewrites the whole plain file, so wait until the log has grown by the size of that file.
-        let whole = self.rooms.plain_bytes().min(self.config.limits.log_bytes_max / 2);
+        let peak = &mut self.checkpoints.plain_bytes_peak;
+        *peak = self.rooms.plain_bytes().max(*peak);
+        let whole = (*peak).min(self.config.limits.log_bytes_max / 2);
         grown >= bytes_max.max(whole)
     }
 
@@ -231,6 +236,7 @@ impl Replica {
         let over = over.filter(|g| g.seqno >= known_from && g.number + 2 == number);
         let since = over.map_or(Seqno::ZERO, |g| g.seqno);
         self.checkpoints.log_bytes_at_last = self.consensus.log_appended_bytes();
+        self.checkpoints.plain_bytes_peak = 0;
         self.checkpoints.run = Some(Run {
             made: Generation { number, index, seqno },
             since,

@@ -97,7 +97,7 @@ fn set_fields(cx: &mut Cx, args: Args, command: &str) -> Result<usize, Fail> {
     if cx.hash(key)?.is_none() {
         let fields: Fields = pairs.collect();
         new = fields.len();
-        cx.put(key, Value::Hash(fields), 0);
+        cx.put(key, Value::Hash(Box::new(fields)), 0);
     } else {
         for (field, value) in pairs {
             new += usize::from(!cx.hash(key)?.is_some_and(|fields| fields.contains_key(&field)));

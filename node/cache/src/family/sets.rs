@@ -89,7 +89,7 @@ fn sadd(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     if cx.set(key)?.is_none() {
         let set: Members = members.iter().map(Blob::from).collect();
         added = set.len();
-        cx.put(key, Value::Set(set), 0);
+        cx.put(key, Value::Set(Box::new(set)), 0);
     } else {
         for member in members.iter() {
             if !cx.set(key)?.is_some_and(|set| set.contains(member)) {
@@ -175,7 +175,7 @@ fn spop_several(cx: &mut Cx, key: &[u8], n: usize, out: &mut Reply) -> Done {
         cx.change(key, Change::Delete);
     } else if chosen.len() > set.len() / 2 {
         let left = set.iter().enumerate().filter(|(at, _)| !chosen.contains(at));
-        let left = Value::Set(left.map(|(_, member)| member.clone()).collect());
+        let left = Value::Set(Box::new(left.map(|(_, member)| member.clone()).collect()));
         let expires = cx.entry(key).map_or(0, |entry| entry.expires);
         cx.put(key, left, expires);
     } else {
@@ -238,7 +238,7 @@ fn smismember(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
 fn sets<'a>(cx: &'a mut Cx, keys: Args) -> Result<Vec<Option<&'a Members>>, Fail> {
     let sets = cx.values(keys).into_iter().map(|value| match value {
         None => Ok(None),
-        Some(Value::Set(set)) => Ok(Some(set)),
+        Some(Value::Set(set)) => Ok(Some(&**set)),
         Some(_) => Err(WRONG_TYPE),
     });
     sets.collect()
@@ -310,7 +310,7 @@ fn store(cx: &mut Cx, args: Args, combine: Combine, event: &str, out: &mut Reply
     let found: Members = combine(sets(cx, args.skip(2))?).into_iter().cloned().collect();
     let (key, length) = (&args[1], found.len());
     if length > 0 {
-        cx.put(key, Value::Set(found), 0);
+        cx.put(key, Value::Set(Box::new(found)), 0);
         cx.notify('s', event, key);
     } else if cx.delete(key) {
         cx.notify('g', "del", key);

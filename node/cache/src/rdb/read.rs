@@ -69,7 +69,7 @@ fn set(members: impl Iterator<Item = Option<Blob>>) -> Option<Value> {
     for member in members {
         set.insert(member?).then_some(())?;
     }
-    Some(Value::Set(set))
+    Some(Value::Set(Box::new(set)))
 }
 
 fn hash(pairs: impl Iterator<Item = Option<(Blob, Blob)>>) -> Option<Value> {
@@ -78,7 +78,7 @@ fn hash(pairs: impl Iterator<Item = Option<(Blob, Blob)>>) -> Option<Value> {
         let (field, value) = pair?;
         fields.insert(field, value).is_none().then_some(())?;
     }
-    Some(Value::Hash(fields))
+    Some(Value::Hash(Box::new(fields)))
 }
 
 fn sorted(pairs: impl Iterator<Item = Option<(Blob, f64)>>) -> Option<Value> {

@@ -54,9 +54,10 @@ fn value() -> impl Strategy<Value = Value> {
     prop_oneof![
         blob().prop_map(|bytes| Value::Bytes(bytes.into())),
         prop::collection::vec(blob(), 1..100).prop_map(|items| Value::List(items.into())),
-        prop::collection::vec(blob(), 1..100).prop_map(|members| Value::Set(members.into_iter().collect())),
+        prop::collection::vec(blob(), 1..100)
+            .prop_map(|members| Value::Set(Box::new(members.into_iter().collect()))),
         prop::collection::vec((blob(), blob()), 1..50)
-            .prop_map(|fields| Value::Hash(fields.into_iter().collect())),
+            .prop_map(|fields| Value::Hash(Box::new(fields.into_iter().collect()))),
         prop::collection::vec((blob(), score), 1..100).prop_map(|members| {
             let mut sorted = Sorted::default();
             for (member, score) in members {

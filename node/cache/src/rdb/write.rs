@@ -26,7 +26,7 @@ pub fn value(value: &Value) -> Vec<u8> {
         }
         Value::Hash(fields) => {
             out.kind(kind::HASH).length(fields.len() as u64);
-            for (field, value) in fields {
+            for (field, value) in fields.iter() {
                 out.string(field);
                 out.string(value);
             }
