@@ -9,20 +9,23 @@
 use plait_base::room::{Checkpointed, Chunk, Place, Replicated};
 use plait_base::{Bytes, Digest, Index, ProposalId, Reader, Room, Seqno, SetHash, Term, Writer, codec};
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Bound::{Excluded, Unbounded};
 
-/// A counter's value after each operation that changed it, oldest first.
-type Versions = Vec<(Seqno, i64)>;
+/// Each counter's value, and the operation that wrote it.
+type Counters = BTreeMap<Bytes, (i64, Seqno)>;
 
 #[derive(Debug, Default)]
 pub struct Tally {
-    counters: BTreeMap<Bytes, Versions>,
-    /// `newest` is the last applied operation. `visible` is the last operation that readers may see.
-    newest: Seqno,
-    visible: Seqno,
-    /// Number of terms whose `Begin` operation was applied.
+    counters: Counters,
+    /// Changes of the current log entry, which readers do not see yet.
+    unpublished: Counters,
+    /// Copies of the counters for exports.
+    pins: BTreeMap<Seqno, Counters>,
+    term: Term,
+    /// Number of terms whose `BEGIN` operation was applied.
     terms: u64,
     chain: Digest,
-    /// The term for which this node, as leader, must still propose `Begin`.
+    /// The term for which this node, as leader, must still propose `BEGIN`.
     begins: Option<Term>,
     /// Entries with unfinished background work, each with its remaining units of work.
     work: VecDeque<(Index, u32)>,
@@ -33,57 +36,25 @@ const WORK: u32 = 8;
 /// First byte of an exported counter's key.
 const COUNTER: u8 = Room::Tally.tag(1);
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Op {
-    Add {
-        name: Bytes,
-        n: i64,
-    },
-    /// Marks the start of a leader's term. The operation takes effect only if its entry was proposed in that
-    /// term.
-    Begin {
-        term: Term,
-    },
+/// The first byte of an operation.
+const ADD: u8 = 1;
+const BEGIN: u8 = 2;
+
+/// Encodes the operation that adds `n` to a counter.
+pub fn add(name: &[u8], n: i64) -> Bytes {
+    [&[ADD], &n.to_le_bytes()[..], name].concat().into()
 }
 
-impl Op {
-    pub fn encode(&self) -> Bytes {
-        let mut w = Writer::new();
-        match self {
-            Op::Add { name, n } => w.u8(1).bytes(name).i64(*n),
-            Op::Begin { term } => w.u8(2).u64(term.0),
-        };
-        w.finish()
-    }
-
-    fn decode(bytes: &[u8]) -> Result<Op, codec::Error> {
-        let mut r = Reader::new(bytes);
-        match r.u8()? {
-            1 => Ok(Op::Add { name: Bytes::copy_from_slice(r.bytes()?), n: r.i64()? }),
-            2 => Ok(Op::Begin { term: Term(r.u64()?) }),
-            tag => Err(codec::Error::Tag { what: "an operation of the tally", tag: tag.into() }),
-        }
-    }
+fn row(name: &[u8], (value, seqno): (i64, Seqno)) -> (Bytes, Bytes) {
+    let mut w = Writer::new();
+    w.i64(value).u64(seqno.0);
+    ([&[COUNTER], name].concat().into(), w.finish())
 }
 
 impl Tally {
-    /// A counter's value, and the position of the operation that wrote it.
+    /// Returns a counter's value, and the operation that wrote it.
     pub fn read(&self, name: &[u8]) -> (i64, Seqno) {
-        self.read_at(name, self.visible)
-    }
-
-    fn read_at(&self, name: &[u8], at: Seqno) -> (i64, Seqno) {
-        let versions = self.counters.get(name).into_iter().flatten();
-        versions
-            .rev()
-            .find(|(seqno, _)| *seqno <= at)
-            .map_or((0, Seqno::ZERO), |(seqno, value)| (*value, *seqno))
-    }
-
-    fn row(key: &[u8], (seqno, value): (Seqno, i64)) -> (Bytes, Bytes) {
-        let mut w = Writer::new();
-        w.u64(seqno.0).i64(value);
-        ([&[COUNTER], key].concat().into(), w.finish())
+        self.counters.get(name).copied().unwrap_or_default()
     }
 }
 
@@ -91,27 +62,28 @@ impl Replicated for Tally {
     /// The new value of the counter.
     type Verdict = i64;
 
+    fn enter(&mut self, term: Term) {
+        self.term = term;
+    }
+
     fn apply(&mut self, place: Place, _: ProposalId, op: &Bytes, budget: &mut u32) -> Option<i64> {
         *budget = budget.checked_sub(1)?;
-        let value = match Op::decode(op).expect("only this room makes its operations") {
-            Op::Add { name, n } => {
-                let value = self.read_at(&name, place.seqno).0 + n;
-                self.counters.entry(name).or_default().push((place.seqno, value));
-                self.work.push_back((place.index, WORK));
-                value
-            }
-            Op::Begin { term } => {
-                self.terms += u64::from(term == place.term);
-                0
-            }
-        };
-        self.newest = place.seqno;
+        let (mut value, name) =
+            (i64::from_le_bytes(op[1..9].try_into().expect("eight bytes")), op.slice(9..));
+        if op[0] == ADD {
+            value += self.unpublished.get(&name).map_or(self.read(&name).0, |(value, _)| *value);
+            self.unpublished.insert(name, (value, place.seqno));
+            self.work.push_back((place.index, WORK));
+        } else {
+            // `BEGIN` counts only in an entry of the term that it names.
+            self.terms += u64::from(value as u64 == self.term.0);
+        }
         self.chain = Digest::of(&[&self.chain.0, &place.seqno.0.to_le_bytes(), op, &value.to_le_bytes()]);
         Some(value)
     }
 
     fn publish(&mut self) {
-        self.visible = self.newest;
+        self.counters.append(&mut self.unpublished);
     }
 
     fn encode_verdict(value: &i64) -> Bytes {
@@ -127,7 +99,7 @@ impl Replicated for Tally {
     }
 
     fn propose(&mut self) -> Option<Bytes> {
-        self.begins.take().map(|term| Op::Begin { term }.encode())
+        self.begins.take().map(|term| [&[BEGIN], &term.0.to_le_bytes()[..]].concat().into())
     }
 
     fn work(&mut self, budget: &mut u32) -> bool {
@@ -158,8 +130,7 @@ impl Checkpointed for Tally {
 
     fn hash(&self) -> SetHash {
         let mut hash = SetHash::default();
-        for (name, versions) in &self.counters {
-            let (key, value) = Tally::row(name, *versions.last().expect("a counter has a value"));
+        for (key, value) in self.counters.iter().map(|(name, counter)| row(name, *counter)) {
             hash.add(&key, &value);
         }
         hash
@@ -171,14 +142,14 @@ impl Checkpointed for Tally {
         w.finish()
     }
 
+    fn pin(&mut self, at: Seqno) {
+        self.pins.insert(at, self.counters.clone());
+    }
+
     fn export(&mut self, at: Seqno, _: Seqno, cursor: &[u8], bytes_max: usize, budget: &mut u32) -> Chunk {
-        let mut chunk = Chunk::default();
-        let mut bytes = 0;
-        for (name, versions) in
-            self.counters.range::<[u8], _>((std::ops::Bound::Excluded(cursor), std::ops::Bound::Unbounded))
-        {
-            let Some(version) = versions.iter().rfind(|(seqno, _)| *seqno <= at) else { continue };
-            let (key, value) = Tally::row(name, *version);
+        let (mut chunk, mut bytes) = (Chunk::default(), 0);
+        for (name, counter) in self.pins[&at].range::<[u8], _>((Excluded(cursor), Unbounded)) {
+            let (key, value) = row(name, *counter);
             bytes += key.len() + value.len();
             *budget = budget.saturating_sub(1);
             chunk.rows.push((key, Some(value)));
@@ -198,11 +169,7 @@ impl Checkpointed for Tally {
     fn forget_removed(&mut self, _: Seqno) {}
 
     fn collect(&mut self, oldest: Seqno, _: &mut u32) -> bool {
-        let oldest = oldest.min(self.visible);
-        for versions in self.counters.values_mut() {
-            let first = versions.iter().rposition(|(seqno, _)| *seqno <= oldest).unwrap_or(0);
-            versions.drain(..first);
-        }
+        self.pins.retain(|at, _| *at >= oldest);
         false
     }
 }
@@ -214,12 +181,8 @@ pub(crate) struct Importer(Tally);
 impl Importer {
     pub fn row(&mut self, key: &[u8], value: &[u8]) -> Result<(), codec::Error> {
         let mut r = Reader::new(value);
-        let version = (Seqno(r.u64()?), r.i64()?);
-        r.end()?;
-        self.0.newest = self.0.newest.max(version.0);
-        self.0.visible = self.0.newest;
-        self.0.counters.insert(Bytes::copy_from_slice(&key[1..]), vec![version]);
-        Ok(())
+        self.0.counters.insert(Bytes::copy_from_slice(&key[1..]), (r.i64()?, Seqno(r.u64()?)));
+        r.end()
     }
 
     pub fn finish(mut self, head: &[u8]) -> Result<Tally, codec::Error> {

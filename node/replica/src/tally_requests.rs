@@ -6,7 +6,7 @@ use crate::apply_queue::Outcome;
 use crate::event::Event;
 use crate::node::Replica;
 use crate::replies::Held;
-use crate::tally::{Op, Tally};
+use crate::tally::{self, Tally};
 use crate::{Output, TallyRequest};
 use plait_base::{Bytes, Index, Mono, Now, ProposalId, Room};
 use plait_consensus::Reads;
@@ -42,7 +42,7 @@ impl Replica {
                 self.read_tally(now, ticket, &name);
             }
             TallyRequest::Add { name, n } => {
-                match self.consensus.propose(now, Room::Tally, Op::Add { name, n }.encode()) {
+                match self.consensus.propose(now, Room::Tally, tally::add(&name, n)) {
                     Ok(id) => drop(self.adding.insert(id, ticket)),
                     Err(refusal) => self.tell(ticket, Reply::Refused(refusal.into())),
                 }
