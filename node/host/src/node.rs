@@ -173,7 +173,12 @@ pub async fn run<N: Net>(config: Config, world: World<N>, doors: Doors, queued: 
         answer_timeout: config.host.answer_timeout,
     };
     let shared_files = SharedFiles::new(doors.clone(), world.contents.reader(), Handle::current());
-    let shared = Shared { config: &config, doors: &doors, files: &shared_files };
+    let shared = Shared {
+        config: &config,
+        doors: &doors,
+        files: &shared_files,
+        cache_places: edge::cache::places(&config.host),
+    };
     serve(&shared, sockets, peer, keys.as_deref(), events.ring(), &mut tasks);
 
     let drive = Drive::new(Parts {

@@ -16,6 +16,9 @@ use raft::{Progress, ProgressState, StateRole};
 /// A sync counts as slow after `SLOW_TICKS` ticks, and as very slow after `VERY_SLOW_TICKS` ticks.
 const SLOW_TICKS: u32 = 4;
 const VERY_SLOW_TICKS: u32 = 16;
+/// Minimum ticks between two transfers of this node for a slow disk: one minute. Each transfer disconnects the
+/// cache's clients, and if all disks are slow, it gains nothing.
+const PAUSE_TICKS: u32 = 2400;
 
 /// How long the latest syncs of this node took.
 #[derive(Debug, Default)]
@@ -24,10 +27,13 @@ pub(super) struct Syncs {
     ticks: u32,
     /// True if the last completed write was slow.
     was_slow: bool,
+    /// Ticks until a slow disk may cause another transfer.
+    pause: u32,
 }
 
 impl Syncs {
     pub fn tick(&mut self, busy: bool) {
+        self.pause = self.pause.saturating_sub(1);
         self.ticks = if busy { self.ticks.saturating_add(1) } else { 0 };
     }
 
@@ -54,9 +60,11 @@ impl Member {
     pub(super) fn tick_leadership(&mut self) {
         let group = &mut self.group;
         group.syncs.tick(!group.in_flight.is_empty());
-        if group.raw.raft.state == StateRole::Leader && group.syncs.slow() {
+        if group.raw.raft.state == StateRole::Leader && group.syncs.slow() && group.syncs.pause == 0 {
             let durable = group.durable_last;
-            self.hand_over(durable, "its disk is slow");
+            if self.hand_over(durable, "its disk is slow") {
+                self.group.syncs.pause = PAUSE_TICKS;
+            }
         }
     }
 
@@ -84,7 +92,7 @@ impl Member {
         self.form_groups(usize::MAX);
         let group = &mut self.group;
         group.raw.transfer_leader(to.raft());
-        group.syncs = Syncs::default();
+        group.syncs = Syncs { pause: group.syncs.pause, ..Syncs::default() };
         self.event(Event::HandedOver { to: to.slot, why });
         true
     }

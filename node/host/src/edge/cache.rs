@@ -37,6 +37,11 @@ const LAST_WORDS_MAX: Duration = Duration::from_millis(100);
 const TOO_MANY: &[u8] = b"-ERR max number of clients reached\r\n";
 const NO_PRIMARY: &[u8] = b"-MASTERDOWN no node is the primary now; ask `plait status`\r\n";
 
+/// The connection limit of both ports together. One port may use what the other leaves free.
+pub fn places(host: &crate::config::Host) -> Arc<Places> {
+    Places::shared(host.connections_max["cache"] + host.connections_max["replica"])
+}
+
 pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, tasks: &mut JoinSet<()>) {
     let port = Arc::new(Port {
         doors: shared.doors.clone(),
@@ -45,7 +50,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, t
         auth: shared.config.cache.auth,
         local: shared.config.listen.doors[name(kind)].clone(),
         kind,
-        places: Places::shared(shared.config.host.connections_max[name(kind)]),
+        places: Arc::clone(&shared.cache_places),
         brake: Brake::default(),
         input_room: Semaphore::new(UNREAD_INPUT_BYTES_MAX),
     });
