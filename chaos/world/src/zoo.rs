@@ -1,7 +1,7 @@
-//! The zoo: all planted bugs by name, and the switch for them.
+//! The zoo: lists all planted bugs by name, and switches them on and off.
 //!
-//! A simulator that misses these bugs would miss real ones too. The bugs in the nodes exist only in a build
-//! with the feature `zoo` (and debug assertions). The world's own bugs make the simulated environment break a
+//! A simulator that misses these bugs would miss real bugs too. Bugs in the nodes exist only in a build with
+//! the feature `zoo` (and debug assertions). Other bugs are in the simulated environment, where they break a
 //! guarantee that nodes rely on.
 
 use plait_consensus::zoo as order;
@@ -14,9 +14,9 @@ use plait_replica::tree::zoo as files;
 pub enum WorldBug {
     /// The disk reports a sync that did not happen.
     NoSync,
-    /// Lease mutation k3: the clock stands still during a pause.
+    /// The clock stops while the process is paused (planted lease bug k3).
     ClockStandsStill,
-    /// Lease mutation k1: the clock is read before the input is received.
+    /// The clock is read before the input is received (planted lease bug k1).
     ClockReadBefore,
 }
 
@@ -54,7 +54,8 @@ impl Bug {
         let cache = cache::Bug::ALL.iter().copied().map(Bug::Cache);
         let files = files::Bug::ALL.iter().copied().map(Bug::Files);
         for bug in world.chain(order).chain(store).chain(cache).chain(files) {
-            // The consensus crate also lists `ClockStandsStill`, but the simulated world causes it.
+            // Skips duplicates: `ClockStandsStill` is implemented by the simulator, but the consensus crate lists it
+            // too.
             if !all.iter().any(|b| b.name() == bug.name()) {
                 all.push(bug);
             }
@@ -86,8 +87,8 @@ impl Bug {
         Bug::all().into_iter().find(|bug| bug.name().eq_ignore_ascii_case(name))
     }
 
-    /// The checks that are meant to find this bug. At least one of them must fail: the failure of some other
-    /// check does not prove that they work.
+    /// The checks that should detect this bug. At least one listed check must fail. A failure of any other check
+    /// does not count, because it does not prove that the listed checks work.
     pub fn must_be_seen_by(self) -> &'static [&'static str] {
         use order::Bug as O;
         use store::Bug as S;
@@ -134,6 +135,11 @@ impl Bug {
             Bug::Cache(cache::Bug::LossNotCounted) => &["loss"],
             // A node may also detect that a change cannot be applied to its keys.
             Bug::Cache(_) => &["cache", "panic", HISTORY],
+            Bug::Files(
+                files::Bug::CachedBeyondLease
+                | files::Bug::AttributesStayCached
+                | files::Bug::KernelNotAwaited,
+            ) => &["kernel"],
             Bug::Files(_) => &["files"],
             Bug::Store(bug) => match bug {
                 S::LastSeenAtCommit | S::SameOriginSkipped | S::CertWindowOffByOne => {
@@ -154,14 +160,14 @@ impl Bug {
         }
     }
 
-    /// True if the failed check `invariant` is meant to find this bug.
+    /// True if the check named `invariant` is expected to detect this bug.
     pub fn is_seen_by(self, invariant: &str) -> bool {
-        // The name of an anomaly in a history consists of the workload and the class of the anomaly.
+        // Anomalies found in a history are named `workload/class`.
         let check = if invariant.contains('/') { HISTORY } else { invariant };
         self.must_be_seen_by().contains(&check)
     }
 
-    /// The profile whose plans can show this bug. For most bugs it is `asked`.
+    /// Returns a profile whose plans can expose this bug. For most bugs, this is the requested profile, `asked`.
     pub fn profile(self, asked: &str) -> &str {
         match self {
             Bug::Order(order::Bug::LeaseByCommit) => "rebuild",

@@ -1,15 +1,17 @@
 //! Rooms: the replicated states of a node, and the contract between them and the log.
 //!
-//! A room owns one replicated state, for example the SQL store. The log carries the operations of all rooms in one
-//! order. Each room has its own apply queue, so a long operation of one room does not delay the others. A room
-//! implements [`Replicated`], and [`Checkpointed`] for checkpoints and snapshots. Both are called by `plait-replica`
-//! only.
-//! Invariant: a room's state depends only on the operations that were applied before. It must not depend on a clock, on
-//! the node, on the budget, or on the order in which a map iterates.
-//! Not here: how clients reach a room. An interpreter, a command table and a file system have little in common there.
+//! A room owns one replicated state, for example the SQL store. The log carries the operations of all rooms
+//! in one order. Each room has its own apply queue, so a long operation of one room does not delay the
+//! others. A room implements [`Replicated`], and [`Checkpointed`] for checkpoints and snapshots. Both are
+//! called by `plait-replica` only.
+//! Invariant: a room's state depends only on the operations that were applied before. It must not depend on a
+//! clock, on the node, on the budget, or on the order in which a map iterates.
+//! The contract does not cover client access, because a SQL interpreter, a command table and a file system
+//! need very different interfaces.
 
 use crate::{Bytes, Index, ProposalId, Seqno, SetHash, Term};
 use std::fmt;
+use std::time::Duration;
 
 /// Names a room, in the log, in messages and in exported keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -21,7 +23,7 @@ pub enum Room {
     Cache = 2,
     /// The shared files.
     Files = 3,
-    /// Counters, for tests: the smallest room that uses the whole contract.
+    /// A room of counters, used in tests. It is the smallest room that uses the whole room interface.
     Tally = 15,
 }
 
@@ -44,10 +46,15 @@ impl Room {
         self == Room::Cache
     }
 
-    /// True if checkpoints keep this room's rows in a plain file, which is written whole each time. The rows of other rooms
-    /// are in a tree, in which only changed rows are written.
+    /// True if each checkpoint writes all rows of this room to a plain file. Other rooms store their rows in a
+    /// tree, and write only the changed rows.
     pub fn is_sequential(self) -> bool {
         self == Room::Cache
+    }
+
+    /// How long the kernel may go on using an answer of this room, even after the node's process has ended.
+    pub fn cached_max(self, lease: Duration) -> Duration {
+        if self == Room::Files { lease / 3 } else { Duration::ZERO }
     }
 
     /// First byte of this room's exported keys. `kind` is below 16 and chosen by the room.
@@ -75,11 +82,12 @@ impl fmt::Display for Room {
 /// Position of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Place {
-    /// Index of the log entry that contains the operation, and the term in which that entry was proposed.
+    /// `index` identifies the log entry that contains the operation. `term` is the term in which that entry was
+    /// proposed.
     pub index: Index,
     pub term: Term,
-    /// Sequence number of the operation, counted across all rooms. It increases with each operation. A room sees
-    /// gaps where numbers went to other rooms or to duplicates.
+    /// Sequence number of the operation, counted across all rooms. It increases with each operation. A single
+    /// room sees gaps, because other rooms' operations and duplicates also use up numbers.
     pub seqno: Seqno,
 }
 
@@ -89,7 +97,7 @@ pub trait Replicated: Checkpointed {
     /// client.
     type Verdict: Clone;
 
-    /// Announces the term of the next entry. That entry may contain no operation for this room.
+    /// Tells the room the term of the next log entry, even if that entry has no operation for this room.
     fn enter(&mut self, term: Term) {
         let _ = term;
     }
@@ -109,15 +117,15 @@ pub trait Replicated: Checkpointed {
     /// Decodes a verdict. The bytes are from this cluster's state, so an error is a defect and panics.
     fn decode_verdict(bytes: &[u8]) -> Self::Verdict;
 
-    /// Called when this node becomes the leader of a term, and with `None` when it stops being the leader. This
-    /// matters to rooms that have a primary.
+    /// Called with `Some(term)` when this node becomes the leader, and with `None` when it loses leadership.
+    /// Needed by rooms that have a primary.
     fn leads(&mut self, term: Option<Term>) {
         let _ = term;
     }
 
-    /// Returns an operation that the room itself proposes while its node is the leader. Called in each step until
-    /// it returns `None`. The operation is never sent again, and it is not in the duplicate table. It is lost if
-    /// another node becomes the leader, and it may appear in an entry of a later term.
+    /// Returns the next operation that the room itself wants to propose. On the leader, each step calls this
+    /// method until it returns `None`. The operation is never resent and is not recorded in the duplicate table.
+    /// It is lost if another node becomes the leader. It may also appear in an entry of a later term.
     fn propose(&mut self) -> Option<Bytes> {
         None
     }
@@ -129,21 +137,22 @@ pub trait Replicated: Checkpointed {
         false
     }
 
-    /// The first log entry whose work is not finished; `None` if all work is finished. This node does not report that
-    /// entry as applied, so no client of any node gets an answer that depends on it.
+    /// The first log entry whose work is not finished; `None` if all work is finished. This node does not report
+    /// that entry as applied yet. So all nodes hold back the answers that depend on the entry.
     fn unfinished(&self) -> Option<Index> {
         None
     }
 
-    /// The first log entry whose effect this node could restore only from the log; `None` if there is none.
-    /// Checkpoints that would include that entry are delayed, and so is the truncation of the log.
+    /// The first log entry that this node still needs for recovery, because its effect can be restored only from
+    /// the log. `None` if there is no such entry. Checkpoints and log truncation are delayed if they would
+    /// include that entry.
     fn needs_log_from(&self) -> Option<Index> {
         None
     }
 }
 
-/// A state that is saved in checkpoints and snapshots. It can be exported as of an earlier position while it
-/// keeps changing.
+/// A state that is saved in checkpoints and snapshots. An earlier version of the state can be exported while
+/// new operations are being applied.
 pub trait Checkpointed {
     /// Hash of everything that was applied, in order. Two nodes with the same chain have the same state.
     fn chain(&self) -> u64;
@@ -166,20 +175,22 @@ pub trait Checkpointed {
     fn export(&mut self, at: Seqno, since: Seqno, cursor: &[u8], bytes_max: usize, budget: &mut u32)
     -> Chunk;
 
-    /// The earliest `since` for which removed rows are still known.
+    /// The lowest `since` that `export` supports. Rows removed before that position have been forgotten.
     fn exports_since(&self) -> Seqno;
 
     /// Forgets the rows that were removed up to `through`. No later export needs them.
     fn forget_removed(&mut self, through: Seqno);
 
-    /// Drops the versions that only readers before `oldest` could see. Returns true if the budget was used up first.
+    /// Drops row versions that are visible only at positions before `oldest`. Returns true if the budget ran out
+    /// before the work was finished.
     fn collect(&mut self, oldest: Seqno, budget: &mut u32) -> bool;
 }
 
 /// Part of an export.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Chunk {
-    /// Rows in key order. A value of `None` removes a row that existed at `since`.
+    /// Rows in key order. A value of `None` means that the row existed at the export's `since` position and was
+    /// then removed.
     pub rows: Vec<(Bytes, Option<Bytes>)>,
     /// The cursor for the next call; `None` after the last chunk.
     pub next: Option<Vec<u8>>,

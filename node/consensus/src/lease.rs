@@ -34,8 +34,9 @@ use lateness::Lateness;
 use plait_base::{BootEpoch, Index, Mono, Slot, Term};
 use std::time::Duration;
 
-/// How much longer than the leader a follower may take to apply a slow entry without losing its lease. The
-/// unit is the lease length, so 8 means 2.4 s. Writes wait for the follower meanwhile.
+/// Maximum extra time that a follower gets to apply a slow entry without losing its lease. The time starts
+/// when the leader has applied the entry. The unit is the lease length, so 8 means 2.4 s. Writes wait for the
+/// follower meanwhile.
 const EXCUSED_LEASES_MAX: u32 = 8;
 
 /// Time spans and bounds of the lease protocol. They are the same on all three nodes.
@@ -43,7 +44,7 @@ const EXCUSED_LEASES_MAX: u32 = 8;
 pub struct Lengths {
     /// Length of a lease (L), on the clock of its holder.
     pub lease: Duration,
-    /// Bound on the difference between the rates of two clocks (d), per mille.
+    /// Maximum drift between the rates of two clocks (d), in parts per thousand.
     pub drift_per_mille: u32,
     /// How many entries a node may lag behind the leader's applied index and still get a lease.
     pub lag_max: u64,
@@ -85,7 +86,7 @@ pub struct Grants {
     progress: Progress,
     /// Boot epoch of each node that has caught up; see [`Grants::has_caught_up`].
     caught_up: [Option<BootEpoch>; 3],
-    /// For each node: its boot epoch and the leader's commit index, both at the node's last lease request.
+    /// For each node: its boot epoch and the leader's commit index, recorded at the node's last lease request.
     committed_at_ask: [Option<(BootEpoch, Index)>; 3],
 }
 
@@ -99,7 +100,8 @@ struct Progress {
     excused_until: Mono,
 }
 
-/// The leader's applied index at a node's last two lease requests, within one boot epoch.
+/// The leader's applied index at the time of a node's last lease request (`last`), and at the time of the
+/// previous request (`before`). Both requests are from the same boot epoch.
 #[derive(Debug, Clone, Copy)]
 struct Pace {
     epoch: BootEpoch,
@@ -127,9 +129,9 @@ impl Grants {
         }
     }
 
-    /// Records the leader's applied index in each step. If the leader needed more than L/3 for an entry,
-    /// followers get the same amount as extra time, up to `EXCUSED_LEASES_MAX` lease lengths. This is because
-    /// nodes that all copy a large table do not finish at the same moment.
+    /// Records the leader's applied index in each step. Nodes finish a slow entry, such as a large table copy, at
+    /// different times. So if an entry took the leader more than a third of the lease length, followers get a
+    /// grace period. It is as long as the leader took, but at most `EXCUSED_LEASES_MAX` lease lengths.
     pub fn leader_applied(&mut self, now: Mono, applied: Index, commit: Index, lengths: &Lengths) {
         let progress = &mut self.progress;
         let moved = applied > progress.applied;
@@ -145,8 +147,8 @@ impl Grants {
         };
     }
 
-    /// True if the leader is applying a long entry, or finished one so recently that followers may
-    /// still be busy with it.
+    /// True if the leader is applying a slow entry, or if followers may still be applying a slow entry that the
+    /// leader has just finished.
     fn is_excused(&self, now: Mono, lengths: &Lengths) -> bool {
         let busy = self.progress.busy_since.is_some_and(|since| now.since(since) > lengths.lease / 3);
         busy || now < self.progress.excused_until
@@ -190,17 +192,18 @@ impl Grants {
         }
     }
 
-    /// True if this process of the node (`epoch`) has applied up to a commit index that was read after the
-    /// process started. Then all reports of the node are from this process, and it has applied at least as much
-    /// as the leader believes.
+    /// True if the node's process with boot epoch `epoch` has caught up: it has applied up to a commit index
+    /// observed after its start. From then on, the leader relies only on reports from this process, so it cannot
+    /// overestimate the node's applied index.
     pub fn has_caught_up(&self, slot: Slot, epoch: BootEpoch) -> bool {
         self.caught_up[slot.at()] == Some(epoch)
     }
 
-    /// True if the requesting node keeps up: it has applied what the leader had applied two requests (two thirds
-    /// of L) ago. A restarted node whose previous process had a lease must first show that it keeps up. Otherwise
-    /// a node that crashes repeatedly would get a lease each time, and would delay all writes. `reached` is the
-    /// leader's applied index.
+    /// True if the requesting node keeps up with the leader. `reached` is the leader's applied index. The node
+    /// must have applied up to the value that `reached` had two requests ago (two thirds of the lease length).
+    ///
+    /// If a node had a lease and then restarted, it must first show that it keeps up. Otherwise a repeatedly
+    /// crashing node would get a lease after each restart, and would delay all writes.
     pub fn keeps_up(
         &mut self,
         now: Mono,
@@ -226,7 +229,8 @@ impl Grants {
         keeps_up
     }
 
-    /// True if this follower is always late while the other one is not. Call it after [`keeps_up`](Self::keeps_up).
+    /// True if this follower is always late and the other follower is not. Call this after
+    /// [`keeps_up`](Self::keeps_up).
     pub fn is_slow(&mut self, now: Mono, leader: Slot, slot: Slot, lengths: &Lengths) -> bool {
         let slow = slot != leader
             && !self.is_excused(now, lengths)
@@ -245,18 +249,18 @@ impl Grants {
         self.epoch[slot.at()] = Some(epoch);
     }
 
-    /// Ends the lease of a process that has certainly ended, if this leader granted the lease to exactly that process.
-    /// Returns true if a lease was ended.
-    pub fn dead(&mut self, now: Mono, slot: Slot, epoch: BootEpoch) -> bool {
-        if self.epoch[slot.at()] != Some(epoch) || self.expiry[slot.at()] <= now {
+    /// Shortens the lease of a dead process so that it expires at `end`. Returns false if this leader did not grant
+    /// the lease to exactly that process, or if the lease expires earlier.
+    pub fn dead(&mut self, end: Mono, slot: Slot, epoch: BootEpoch) -> bool {
+        if self.epoch[slot.at()] != Some(epoch) || self.expiry[slot.at()] <= end {
             return false;
         }
-        self.expiry[slot.at()] = now;
+        self.expiry[slot.at()] = end;
         true
     }
 
-    /// True if the leader's applied index is not yet stable only because an earlier leader's lease may still be
-    /// valid.
+    /// True if the leader's applied index would be stable, except that a lease granted by an earlier leader may
+    /// still be valid.
     pub fn waits_for_predecessor(&self, now: Mono, leader: Slot, applied: Index) -> bool {
         leader.others().any(|slot| {
             self.expiry[slot.at()] > now
@@ -287,15 +291,16 @@ impl Stable {
         self.known
     }
 
-    /// Takes a stable index that a leader announced. It remains stable in every later term. Returns true if it is new.
+    /// Records a stable index announced by a leader. The index remains stable in all later terms. Returns true if
+    /// the known stable index increased.
     pub fn announced(&mut self, index: Index) -> bool {
         let news = index > self.known;
         self.known = self.known.max(index);
         news
     }
 
-    /// Takes a node's applied index. An index that all three nodes have applied is stable, even without an
-    /// announcement by the leader. Returns true if this raised the stable index.
+    /// Records a node's applied index. Once all three nodes have applied an index, it is stable even without an
+    /// announcement by the leader. Returns true if the stable index increased.
     pub fn heard(&mut self, slot: Slot, applied: Index) -> bool {
         let heard = &mut self.heard[slot.at()];
         *heard = (*heard).max(applied);
@@ -324,7 +329,7 @@ pub struct Holder {
     until: Mono,
     floor: Index,
     last_tick: Mono,
-    /// The node asks for no lease before this time, because the invariant was broken.
+    /// After a violation of the lease invariant, the node requests no lease before this time.
     barred_until: Mono,
 }
 
@@ -344,8 +349,8 @@ impl Holder {
         }
     }
 
-    /// True if a read may be served from the state at `applied`. `now` must have been read after the
-    /// request was received.
+    /// True if a read may be served from the state at `applied`. The caller must read the clock (`now`) after
+    /// receiving the request.
     pub fn usable(&self, now: Mono, applied: Index) -> bool {
         now < self.until && (applied >= self.floor || zoo::on(Bug::NoFloor))
     }
@@ -358,8 +363,9 @@ impl Holder {
         self.floor
     }
 
-    /// Call this at each tick. A gap of more than L/2 since the last tick means that the process was paused, so
-    /// the lease is dropped. Returns true if a lease or an outstanding request was dropped.
+    /// Call this at each tick. A gap of more than half the lease length since the last tick means that the
+    /// process was paused, so the lease is dropped. Returns true if a lease or an outstanding request was
+    /// dropped.
     pub fn tick(&mut self, now: Mono) -> bool {
         let gap = now.since(self.last_tick);
         self.last_tick = now;
@@ -375,15 +381,15 @@ impl Holder {
         had
     }
 
-    /// Drops the lease because the invariant is broken: this node has not applied a stable index. The node asks
-    /// again after a third of L.
+    /// Drops the lease because the invariant is broken: this node has not applied a stable index. The node
+    /// requests a new lease after a third of the lease length.
     pub fn broken(&mut self, now: Mono) {
         self.forget();
         self.barred_until = now + self.lengths.lease / 3;
     }
 
-    /// Returns a request for a lease if one is due: a third of L after the last one, or at once if there is neither a
-    /// lease nor a request in this term.
+    /// Returns a lease request if it is time to send one. The interval between requests is a third of the lease
+    /// length. A request is due immediately if the node has neither a lease nor a request in this term.
     pub fn ask(&mut self, now: Mono, term: Term) -> Option<Ask> {
         let fresh = self.asked.is_some_and(|(ask, _)| ask.term == term) || self.until > now;
         if now < self.barred_until || fresh && now.since(self.last_asked) < self.lengths.lease / 3 {
@@ -401,7 +407,7 @@ impl Holder {
         self.last_asked + self.lengths.lease / 3
     }
 
-    /// Takes a grant, if it answers the outstanding request. Returns true if it was taken.
+    /// Accepts a lease grant if it answers the outstanding request. Returns true if the grant was accepted.
     pub fn granted(&mut self, now: Mono, ask: Ask, floor: Index, applied: Index) -> bool {
         let Some((outstanding, since)) = self.asked else { return false };
         if outstanding != ask {

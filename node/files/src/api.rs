@@ -3,7 +3,7 @@
 //! Modes, error numbers and the meaning of each call follow Linux, because the mount passes them on.
 
 use crate::op::Change;
-use plait_base::{Bytes, Digest, Slot};
+use plait_base::{Bytes, Digest, Mono, Slot};
 use std::fmt;
 
 /// Number of an inode. It is the same on all nodes and is never used again.
@@ -19,7 +19,7 @@ impl Ino {
         self < crate::tree::NEXT
     }
 
-    /// True for the read-only directories above the writable ones.
+    /// True for the read-only ancestors of the writable directories.
     pub fn never_changes(self) -> bool {
         crate::Tree::writable(self).is_err()
     }
@@ -63,7 +63,7 @@ pub struct Attr {
     /// Device number, for block and character devices.
     pub device: u32,
     pub size: u64,
-    /// Bytes that are not holes.
+    /// Size in bytes, excluding holes.
     pub stored: u64,
     pub accessed: Time,
     pub modified: Time,
@@ -82,7 +82,7 @@ pub struct Entry {
 /// An immutable piece of content.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Chunk {
-    /// BLAKE3 of its bytes.
+    /// BLAKE3 hash of the chunk's bytes.
     pub name: Digest,
     pub bytes: u32,
 }
@@ -109,7 +109,7 @@ pub struct Lock {
     /// True for an `flock` lock, which covers the whole file and does not conflict with `fcntl` locks.
     pub flock: bool,
     pub exclusive: bool,
-    /// First and last byte.
+    /// `from` and `to` are the first and last byte of the locked range.
     pub from: u64,
     pub to: u64,
 }
@@ -117,10 +117,10 @@ pub struct Lock {
 /// What `statfs` shows.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub struct Space {
-    /// Current and maximum number of inodes.
+    /// Current (`files`) and maximum (`files_max`) number of inodes.
     pub files: u64,
     pub files_max: u64,
-    /// Current and maximum size of all chunks, in bytes. Each chunk is counted once.
+    /// Current (`bytes`) and maximum (`bytes_max`) total size of all chunks. Each chunk is counted once.
     pub bytes: u64,
     pub bytes_max: u64,
 }
@@ -129,12 +129,20 @@ pub struct Space {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
     Ask(Query),
+    /// Like `Ask`, but the kernel would like to cache the answer. If it may, the answer is [`Answer::Cacheable`].
+    AskToCache(Query),
+    /// The kernel has dropped the old name of this directory; see [`Stale::Name`](crate::Stale).
+    Invalidated {
+        ino: Ino,
+    },
     /// Changes the tree. To write content, use `Write` instead.
-    /// `life` is the node's session in which the same descriptor took a lock. If that session has ended, the lock
-    /// is lost, and the request fails with `Io` and changes nothing.
+    /// If the file descriptor holds a lock, `life` is the node session in which the lock was taken. If that
+    /// session has ended, the lock is lost: the request fails with `Io` and changes nothing.
     Change {
         change: Change,
         life: Option<u32>,
+        /// True if this node's kernel makes the change. It then updates its cached names from the answer.
+        by_kernel: bool,
     },
     /// Writes `bytes` at offset `at`, or appends them if `at` is `None`. `name` is their hash.
     Write {
@@ -145,7 +153,8 @@ pub enum Request {
         keep_mode: bool,
         life: Option<u32>,
     },
-    /// A process on this node has opened a file, or closed it. A removed file lives until it is closed everywhere.
+    /// `Open` and `Close` report that a process on this node has opened or closed a file. A removed file is kept
+    /// until it is closed on all nodes.
     Open {
         ino: Ino,
     },
@@ -190,7 +199,8 @@ pub enum Query {
     Target {
         ino: Ino,
     },
-    /// The entries of a directory after this cookie (0: from the first), without `.` and `..`.
+    /// Lists a directory's entries after the given cookie, excluding `.` and `..`. Cookie 0 starts at the
+    /// beginning.
     List {
         ino: Ino,
         after: u64,
@@ -236,6 +246,8 @@ pub enum Query {
 pub enum Answer {
     Done,
     Attr(Attr),
+    /// Attributes, and the time until which the kernel may cache the answer; see [`KernelCache`](crate::KernelCache).
+    Cacheable(Attr, Mono),
     Target(Bytes),
     /// The entries, and whether there are more.
     List(Vec<Entry>, bool),

@@ -11,6 +11,7 @@ mod attributes;
 mod codec;
 mod content;
 mod export;
+mod kernel;
 mod locks;
 mod names;
 pub mod op;
@@ -24,5 +25,6 @@ mod tests;
 
 pub use api::{Answer, Attr, Chunk, Entry, Errno, Ino, Kind, Lock, Part, Query, Request, Space, Time};
 pub use export::Importer;
+pub use kernel::{KernelCache, Stale};
 pub use op::{Change, Data, Op};
 pub use tree::{News, Tree};

@@ -9,7 +9,7 @@ use crate::op::Rename;
 use crate::rows::{File, Inode, Name, Node, Place, Removed, Slots, XattrKey};
 use crate::tree::{Done, Tree, spend};
 use crate::zoo::{self, Bug};
-use plait_base::{Digest, Slot};
+use plait_base::{Bytes, Digest, Slot};
 
 /// Longest name, in bytes.
 pub(crate) const NAME_BYTES_MAX: usize = 255;
@@ -33,8 +33,8 @@ pub(crate) struct New {
     pub gid: u32,
 }
 
-/// The possible cookies of a name. They are positive as `i64` and at least 256, so a mount can use smaller
-/// values for `.` and `..`.
+/// Returns the range of directory cookies that a name can get. Cookies are positive as `i64` and at least
+/// 256, so a mount can use smaller values for `.` and `..`.
 pub(crate) fn cookies(name: &[u8]) -> std::ops::RangeInclusive<u64> {
     let hash = (Digest::of(&[name]).short() >> (SAME_HASH_BITS + 1)).max(1);
     let first = hash << SAME_HASH_BITS;
@@ -100,6 +100,14 @@ impl Tree {
         self.tables.names.put(self.newest, place, Name { name: name.into(), ino });
         self.grow_directory(parent, 1);
         Ok(())
+    }
+
+    /// Must be called before a name is removed or gets another inode. Kernels cache the names of directories.
+    fn note_move(&mut self, place: Place) {
+        let Name { name, ino } = self.tables.names.get(&place).expect("the operation has found the name");
+        if self.tables.inodes.get(ino).is_some_and(Inode::is_directory) {
+            self.coming.moved.push((self.newest, *ino, place.parent, Bytes::copy_from_slice(name)));
+        }
     }
 
     fn leave(&mut self, place: Place) {
@@ -228,13 +236,14 @@ impl Tree {
             Node::Directory { .. } => return Err(Errno::NotEmpty.into()),
             _ => return Err(Errno::NotDirectory.into()),
         }
+        self.note_move(place);
         self.drop_name(ino, budget)?;
         self.leave(place);
         self.changed_names(parent, -1);
         Ok(Answer::Done)
     }
 
-    /// An existing name that can be removed from its directory.
+    /// Looks up a name that is about to be removed. Fails if it does not exist or the directory is read-only.
     fn named(&self, parent: Ino, name: &[u8]) -> Result<(Place, Ino), Errno> {
         check_name(name)?;
         self.directory(parent)?;
@@ -242,8 +251,8 @@ impl Tree {
         self.find(parent, name).ok_or(Errno::NotFound)
     }
 
-    /// Removes one link of an inode; the caller removes the name next. After its last link, the inode is kept
-    /// until every node has closed it. If the budget runs out, only the inode's content has changed.
+    /// Decrements an inode's link count; the caller then removes the name. An inode without links is kept until
+    /// every node has closed it. If the work budget runs out, only the inode's content has changed so far.
     fn drop_name(&mut self, ino: Ino, budget: &mut u32) -> Done<()> {
         let inode = self.inode(ino)?;
         if !inode.is_directory() && inode.links > 1 {
@@ -337,15 +346,17 @@ impl Tree {
             _ if is_directory => return Err(Errno::NotDirectory.into()),
             _ => {}
         }
+        self.note_move(target_place);
         self.drop_name(target, budget)?;
         self.tables.names.change(self.newest, &target_place, |entry| entry.ino = ino);
         self.moved(place, to.0, ino, -i32::from(target_is_directory));
         Ok(Answer::Done)
     }
 
-    /// Removes an inode's old name after it got a new name in the directory `to`. `links` is the change in the
-    /// number of subdirectories of `to`, not counting this inode.
+    /// Finishes moving an inode into directory `to` by removing its old name. `links` is the change in that
+    /// directory's subdirectory count, excluding the moved inode.
     fn moved(&mut self, old: Place, to: Ino, ino: Ino, links: i32) {
+        self.note_move(old);
         if !zoo::on(Bug::RenameKeepsOldName) {
             self.leave(old);
         }
@@ -366,6 +377,7 @@ impl Tree {
 
     fn exchange(&mut self, a: (Place, Ino, bool), b: (Place, Ino, bool)) {
         for ((place, ..), (_, ino, _)) in [(a, b), (b, a)] {
+            self.note_move(place);
             self.tables.names.change(self.newest, &place, |entry| entry.ino = ino);
             self.touch(ino, |inode| {
                 if let Node::Directory { parent, .. } = &mut inode.node {

@@ -13,7 +13,7 @@ use std::collections::btree_map::{BTreeMap, Range};
 use std::iter::Peekable;
 use std::ops::{Bound, RangeBounds};
 
-/// The key of a table. The encoded keys must have the same order as the keys.
+/// The key type of a table. Its encoding must preserve the sort order.
 pub(crate) trait Key: Ord + Clone {
     /// First byte of the exported keys.
     const TAG: u8;
@@ -36,7 +36,7 @@ struct Row<V> {
 #[derive(Debug)]
 pub(crate) struct Table<K, V> {
     rows: BTreeMap<K, Row<V>>,
-    /// Keys that have no row, and the operations that removed them.
+    /// The keys of removed rows, each with the seqno of the removal.
     removed: BTreeMap<K, Seqno>,
     /// Earlier versions, indexed by key and by the operation that wrote them; `None`: there was no row.
     old: BTreeMap<(K, Seqno), Option<V>>,
@@ -44,19 +44,20 @@ pub(crate) struct Table<K, V> {
     replaced: VecDeque<(Seqno, K, Seqno)>,
     /// The keys in `removed`, oldest first. A key stays in this queue even if it is inserted again.
     removals: VecDeque<(Seqno, K)>,
-    /// The newest change, and the newest operation that readers may see.
+    /// `newest` is the seqno of the latest change. `published` is the latest seqno visible to readers.
     newest: Seqno,
     published: Seqno,
     hash: SetHash,
-    /// Rows that have changed and are not in `hash` until [`AnyTable::settle`]. An operation often changes a row several times.
+    /// Keys of changed rows that [`AnyTable::settle`] has yet to add to `hash`. Hashing is deferred because an
+    /// operation often changes a row several times.
     unhashed: Vec<K>,
 }
 
 /// Maximum number of changed rows whose hashing is deferred.
 const UNHASHED_MAX: usize = 16;
 
-/// The state of one key at an earlier position: the operation that wrote this version, and the value if there
-/// was a row. `None` if the key did not exist yet.
+/// One version of a row: the seqno that wrote it, and its value (`None` if the row was removed). The outer
+/// `None` means that the key did not exist yet.
 pub(crate) type Version<'a, V> = Option<(Seqno, Option<&'a V>)>;
 
 impl<K: Key, V: Value> Default for Table<K, V> {
@@ -88,7 +89,7 @@ fn encoded<V: Value>(value: &V) -> Vec<u8> {
     w.0
 }
 
-/// The newest state, which operations read and change.
+/// Methods that read and change the newest state. Used by operations.
 impl<K: Key, V: Value> Table<K, V> {
     pub fn len(&self) -> usize {
         self.rows.len()
@@ -165,9 +166,9 @@ impl<K: Key, V: Value> Table<K, V> {
     }
 }
 
-/// Earlier states, which queries and exports read.
+/// Methods that read earlier states. Used by queries and exports.
 impl<K: Key, V: Value> Table<K, V> {
-    /// The row as of `at`, and the operation that wrote or removed it (0: it is not remembered).
+    /// Returns the row as of seqno `at`, and the seqno that wrote or removed the row (0 if unknown).
     pub fn get_at(&self, at: Seqno, key: &K) -> (Option<&V>, Seqno) {
         match self.rows.get(key) {
             Some(row) if row.since <= at => return (Some(&row.value), row.since),
@@ -180,6 +181,11 @@ impl<K: Key, V: Value> Table<K, V> {
         let from = (key.clone(), Seqno::ZERO)..=(key.clone(), at);
         let version = self.old.range(from).next_back();
         version.map_or((None, Seqno::ZERO), |((_, since), value)| (value.as_ref(), *since))
+    }
+
+    /// The keys of published rows that have been changed or removed since the last `publish`.
+    pub fn unpublished(&self) -> impl Iterator<Item = &K> {
+        self.replaced.iter().rev().take_while(|(now, ..)| *now > self.published).map(|(_, key, _)| key)
     }
 
     /// The rows as of `at`, starting at the given key, each with the operation that wrote it.
@@ -225,7 +231,7 @@ impl<K: Key, V: Value> Table<K, V> {
     }
 }
 
-/// The part of a table that does not depend on its types.
+/// The table methods that do not depend on the key and value types.
 pub(crate) trait AnyTable {
     /// First byte of the exported keys.
     fn tag(&self) -> u8;
@@ -239,8 +245,8 @@ pub(crate) trait AnyTable {
     /// the last exported key if the export stopped before the end of the table.
     fn export(&self, at: Seqno, since: Seqno, after: Option<&[u8]>, out: &mut Filling<'_>)
     -> Option<Vec<u8>>;
-    /// Drops the versions that only readers before `oldest` could see, and the removals up to `forgotten`, which no later
-    /// export needs. Returns true if the budget was used up first.
+    /// Drops row versions that are not visible at `oldest` or later. Also drops tombstones up to seqno
+    /// `forgotten`, because no future export needs them. Returns true if the budget ran out before the end.
     fn collect(&mut self, oldest: Seqno, forgotten: Seqno, budget: &mut u32) -> bool;
     /// Imports one exported row.
     fn import(&mut self, key: &[u8], value: &[u8]) -> Result<(), Error>;
@@ -333,7 +339,7 @@ impl<K: Key, V: Value> AnyTable for Table<K, V> {
     }
 }
 
-/// Iterator over all keys that have a row at, before or after position `at`.
+/// Iterator over all known keys, including removed keys. Yields each key with its version as of seqno `at`.
 pub(crate) struct Versions<'a, K, V> {
     at: Seqno,
     rows: Peekable<Range<'a, K, Row<V>>>,

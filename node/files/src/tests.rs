@@ -3,12 +3,13 @@
 mod changes;
 mod driver;
 mod exports;
+mod kernel;
 mod oracle;
 mod scripts;
 #[cfg(feature = "zoo")]
 mod zoo;
 
-/// Turns on the planted bug for which this process was started, if there is one.
+/// Enables the planted bug selected for this process, if any.
 fn plant() {
     #[cfg(feature = "zoo")]
     zoo::plant();

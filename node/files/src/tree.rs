@@ -26,10 +26,10 @@ const FIRST: [(Ino, Ino, &[u8]); 6] = [
     (Ino(7), Ino(6), b"etc"),
 ];
 const WRITABLE: [Ino; 4] = [Ino(2), Ino(4), Ino(5), Ino(7)];
-/// The first inode that is made by an operation.
+/// The first inode number available for newly created inodes.
 pub(crate) const NEXT: Ino = Ino(8);
 
-/// Bounds of a new tree.
+/// `BYTES_MAX` and `FILES_MAX` are the initial limits of a new tree.
 const BYTES_MAX: u64 = 64 << 30;
 const FILES_MAX: u64 = 4_000_000;
 
@@ -44,7 +44,7 @@ pub(crate) struct Tables {
 }
 
 impl Tables {
-    /// All tables, in the order of their rows.
+    /// Returns all tables, in export order.
     pub fn list(&self) -> [&dyn AnyTable; 6] {
         [&self.inodes, &self.names, &self.extents, &self.xattrs, &self.locks, &self.removed]
     }
@@ -72,11 +72,11 @@ pub(crate) struct Bounds {
 /// Everything in the state that is not a row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Facts {
-    /// The next new inode.
+    /// The next inode number to assign.
     pub next: Ino,
     pub lives: [Life; 3],
     pub bounds: Bounds,
-    /// Bytes of all chunks, each counted once, and of the ranges that are reserved.
+    /// Total size of all chunks and reserved ranges, in bytes. A shared chunk is counted once.
     pub bytes: u64,
     /// Number of inodes.
     pub files: u64,
@@ -87,9 +87,9 @@ pub(crate) struct Facts {
 /// The effects of applied operations that the node must act on.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct News {
-    /// Contents that came in the log: the entry, the chunk's name and its bytes. The node stores them.
+    /// File contents received through the log, as (entry index, chunk hash, bytes). The node must store them.
     pub contents: Vec<(Index, Digest, Bytes)>,
-    /// Chunks that got their first reference, and those that lost their last one.
+    /// `referenced` lists chunks that gained their first reference; `dropped` lists chunks that lost their last.
     pub referenced: Vec<Chunk>,
     pub dropped: Vec<Digest>,
     /// Files whose locks have changed. Requests that wait for these locks should be retried.
@@ -98,6 +98,10 @@ pub struct News {
     pub written: Vec<(Seqno, Ino)>,
     /// Files that lost their last name. They are kept until every node has reported them closed.
     pub removed: Vec<Ino>,
+    /// Inodes whose attributes have changed.
+    pub changed: Vec<Ino>,
+    /// Directories that were renamed or removed: the operation, the directory, its old parent and its old name.
+    pub moved: Vec<(Seqno, Ino, Ino, Bytes)>,
 }
 
 /// A chunk that the tree refers to.
@@ -109,7 +113,7 @@ pub(crate) struct Uses {
 
 /// Why an operation stopped before it was complete.
 pub(crate) enum Stop {
-    /// It is refused, and has changed nothing.
+    /// The operation was refused and has changed nothing.
     Refused(Errno),
     /// The budget is used up. The operation will be called again.
     Budget,
@@ -123,9 +127,8 @@ impl From<Errno> for Stop {
 
 pub(crate) type Done<T = Answer> = Result<T, Stop>;
 
-/// Takes one unit from the budget. If a piece of work can itself run out of budget, call this after the work,
-/// not before. Otherwise each retry would be charged again, and a budget of 1 must be enough to make
-/// progress.
+/// Takes one unit from the work budget. If the work being charged can itself run out of budget, call this
+/// after the work. Otherwise each retry would be charged again, and a budget of 1 would never make progress.
 pub(crate) fn spend(budget: &mut u32) -> Done<()> {
     *budget = budget.checked_sub(1).ok_or(Stop::Budget)?;
     Ok(())
@@ -136,19 +139,21 @@ pub struct Tree {
     /// The chunks in use, derived from the extents.
     pub(crate) chunks: BTreeMap<Digest, Uses>,
     pub(crate) facts: Facts,
-    /// The facts as readers may see them.
+    /// The version of `facts` that is visible to readers.
     pub(crate) shown: Facts,
-    /// The current or most recently applied operation, its time, and the last operation visible to readers.
+    /// `newest` and `time` are the seqno and time of the current or last operation. `visible` is the seqno of the
+    /// last operation visible to readers.
     pub(crate) newest: Seqno,
     pub(crate) time: Time,
     pub(crate) visible: Seqno,
-    /// The part of a long operation that is done. See [`Tree::clone_range`].
+    /// Progress of the current operation, if it takes several steps. See [`Tree::clone_range`].
     pub(crate) progress: u64,
-    /// True once the current operation has passed its checks. Its own first steps could change their result, so
-    /// they are not repeated. See [`Tree::check_once`].
+    /// True once the current operation has passed its checks. The checks are not repeated on resuming, because
+    /// the operation's partial work could make them fail. See [`Tree::check_once`].
     pub(crate) checked: bool,
     pub(crate) chain: Digest,
-    /// Removals up to this seqno are included in every checkpoint on which an export may build.
+    /// Tombstones up to this seqno can be dropped: every possible base checkpoint of an export already reflects
+    /// these removals.
     pub(crate) forgotten: Seqno,
     pub(crate) news: News,
     /// Effects of operations that are not yet visible to readers.
@@ -217,7 +222,7 @@ impl Tree {
         self.tables.list_mut().into_iter().for_each(AnyTable::settle);
     }
 
-    /// Fails if the inode is one of the read-only directories above the writable ones.
+    /// Fails if the inode is a read-only ancestor of the writable directories.
     pub(crate) fn writable(ino: Ino) -> Result<(), Errno> {
         let around =
             ino == Ino::ROOT || FIRST.iter().any(|(first, ..)| *first == ino) && !WRITABLE.contains(&ino);
@@ -227,7 +232,7 @@ impl Tree {
     /// Returns the effects of the operations since the last call.
     pub fn take_news(&mut self) -> News {
         let mut news = std::mem::take(&mut self.news);
-        // A chunk may have lost its last reference and got another one since.
+        // A dropped chunk may have been referenced again in the meantime.
         news.dropped.retain(|name| !self.chunks.contains_key(name));
         news.referenced.retain(|chunk| self.chunks.contains_key(&chunk.name));
         news
@@ -243,18 +248,23 @@ impl Tree {
         self.chunks.iter().map(|(name, uses)| Chunk { name: *name, bytes: uses.bytes })
     }
 
+    /// The chunk with this name; `None` if the tree does not refer to it.
+    pub fn chunk(&self, name: &Digest) -> Option<Chunk> {
+        self.chunks.get(name).map(|uses| Chunk { name: *name, bytes: uses.bytes })
+    }
+
     pub fn refers_to(&self, name: &Digest) -> bool {
         self.chunks.contains_key(name)
     }
 
-    /// Removed files that wait until this slot has closed them.
+    /// Returns the removed files that node `slot` has not yet reported as closed.
     pub fn removed(&self, slot: Slot) -> impl Iterator<Item = Ino> {
         let all = self.tables.removed.range(..);
         all.filter(move |(_, waits)| waits.contains(slot)).map(|(file, _)| file.0)
     }
 
-    /// Runs `check` only in the first call of an operation. A resumed operation has already changed the checked
-    /// state, and must no longer be refused.
+    /// Runs `check` when an operation starts, but not when it resumes. A resumed operation has already changed
+    /// the state, so it must not be refused.
     pub(crate) fn check_once(&mut self, check: impl FnOnce(&Tree) -> Result<(), Errno>) -> Result<(), Errno> {
         if !self.checked {
             check(self)?;
@@ -304,8 +314,11 @@ impl Tree {
         self.facts.files = self.tables.inodes.len() as u64;
         self.shown = self.facts;
         let through = self.newest;
+        self.news.changed.extend(self.tables.inodes.unpublished());
         self.tables.list_mut().into_iter().for_each(|table| table.publish(through));
-        let News { contents, referenced, dropped, unlocked, written, removed } = &mut self.coming;
+        let News { contents, referenced, dropped, unlocked, written, removed, moved, changed: _ } =
+            &mut self.coming;
+        self.news.moved.append(moved);
         self.news.contents.append(contents);
         self.news.referenced.append(referenced);
         self.news.dropped.append(dropped);

@@ -1,9 +1,9 @@
 //! Planted bugs of the files. See [`plait_base::zoo`].
 
 plait_base::planted_bugs! {
-    /// Content is appended where the file ended before this log entry.
+    /// An append uses the file size from before the current log entry, instead of the current size.
     AppendAtOldEnd,
-    /// A rename leaves the old name.
+    /// A rename does not remove the old name.
     RenameKeepsOldName,
     /// A removed file is freed as soon as one node has closed it.
     FreedTooEarly,
@@ -11,8 +11,14 @@ plait_base::planted_bugs! {
     LockOutlivesNode,
     /// A hole keeps the old content.
     HoleKeepsContent,
-    /// A write under a lock takes effect although the lock has ended with its node's session (`life`).
+    /// A write made under a lock succeeds even though the lock was lost when the node's session (`life`) ended.
     EndedLockWrites,
     /// A large write is in the log before another node has its content.
     ContentOnOneDisk,
+    /// The kernel may cache an answer beyond the end of the node's lease.
+    CachedBeyondLease,
+    /// Cached attributes are not invalidated when their inode changes.
+    AttributesStayCached,
+    /// A change is reported as applied while the kernel may still use a directory's old name.
+    KernelNotAwaited,
 }

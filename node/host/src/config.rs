@@ -128,8 +128,8 @@ pub struct Files {
     pub mount: bool,
     /// The mount point. If empty, the files are not mounted.
     pub directory: PathBuf,
-    /// How long the kernel may cache names and attributes without asking the node again.
-    pub cache: Duration,
+    /// For lessons: the kernel caches names and attributes for one second, even if they change.
+    pub classic: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -269,7 +269,7 @@ impl Default for Config {
                 classic: false,
                 password: "plait".to_owned(),
             },
-            files: Files { mount: true, directory: PathBuf::new(), cache: Duration::ZERO },
+            files: Files { mount: true, directory: PathBuf::new(), classic: false },
             tls: Tls::default(),
             sql: Sql {
                 database: "shop".to_owned(),

@@ -1,14 +1,14 @@
-//! The main loop of a node: takes what is ready, lets the machine work, and does what it returns.
+//! The main loop of a node: collects ready inputs, passes them to the machine, and executes its outputs.
 //!
-//! Everything that arrives during one round is taken together in the next. So the busier a node is, the more
-//! transactions share a frame, a write and a sync, and an idle node answers at once.
+//! All inputs that arrive during one round are handled as a batch in the next round. So the busier a node is,
+//! the more transactions share a frame, a write and a sync. An idle node answers at once.
 //! Invariants:
-//! - The time is read after an input is taken, never before.
-//! - Outputs are done in their order.
-//! - The loop never waits for a disk, a peer or a client. While too much waits for the disk, it takes no requests and
-//!   no bulk frames: they stay in their queues, which are bounded.
+//! - The clock is read after an input is received, never before.
+//! - Outputs are executed in order.
+//! - The loop never waits for a disk, a peer or a client. While the disk queue is too long, requests and bulk
+//!   frames are left in their bounded queues.
 //!
-//! A panic of the machine means a broken invariant, and ends the node.
+//! A panic in the machine means that an invariant is broken, and stops the node.
 
 mod control;
 mod facts;
@@ -37,7 +37,7 @@ use std::task::Poll;
 use std::time::Duration;
 use tokio::time::{Instant, Sleep, sleep_until};
 
-/// Requests to the files have no session of their own.
+/// Placeholder session id for file requests, which have no session.
 const FILES_SESSION: SessionId = SessionId(0);
 
 /// The queues of outgoing frames, by peer and lane. `None` for this node's own slot.
@@ -71,7 +71,8 @@ pub struct Parts {
 pub struct Drive {
     parts: Parts,
     routes: Routes,
-    /// When to refresh the facts shown to cache clients, and the leader at the last refresh.
+    /// `facts_due` is when to refresh the server information shown to cache clients. `facts_for` is the leader at
+    /// the last refresh.
     facts_due: Mono,
     facts_for: Option<Slot>,
     /// Where the answers for each client of the cache go.
@@ -106,7 +107,7 @@ impl Drive {
         }
     }
 
-    /// Runs the node until it ends. Its files are closed then, unless the machine has panicked.
+    /// Runs the node until it stops. Then closes its files, unless the machine has panicked.
     pub async fn run(mut self) -> Exit {
         let exit = loop {
             // The machine is not used after a panic, because its state may be inconsistent.
@@ -135,7 +136,7 @@ impl Drive {
         let deadline = self.parts.replica.deadline();
         let eager = deadline == Mono(0);
         if eager {
-            // The machine has more work. New inputs go first.
+            // The machine has more work, but yield first so that new inputs can arrive.
             tokio::task::yield_now().await;
         } else {
             let left = deadline.since(self.parts.clock.now().mono).min(Duration::from_secs(3600));
@@ -156,7 +157,7 @@ impl Drive {
         .await;
     }
 
-    /// One round of the loop. Returns how the node ends, if it does.
+    /// Runs one round of the main loop. Returns the exit reason if the node must stop.
     fn round(&mut self) -> Option<Exit> {
         let begin = self.parts.clock.now().mono;
         let mut ready = std::mem::take(&mut self.ready);
@@ -167,7 +168,7 @@ impl Drive {
         for done in ready.done.drain(..) {
             match done.try_into() {
                 Ok(input) => inputs += self.take(input),
-                // No further output is done, because an answer would rely on a disk that is gone.
+                // Skip the remaining outputs: a reply could confirm data that was lost with the directory.
                 Err(why) => return Some(self.directory_gone(why)),
             }
         }
@@ -192,7 +193,7 @@ impl Drive {
         let now = self.parts.clock.now();
         let deadline = self.parts.replica.deadline();
         if deadline <= now.mono {
-            // Deadline 0 means unfinished work, and deadline 1 means a first lease request. Neither counts as late.
+            // Deadlines 0 (unfinished work) and 1 (first lease request) are not real times, so they are never late.
             if deadline > Mono(1) {
                 self.steps.late(now.mono.since(deadline));
             }
@@ -260,7 +261,7 @@ impl Drive {
             Output::Read(read) => self.parts.files.read_range(read),
             Output::Checkpoint(op) => self.parts.checkpoints.submit(op),
             Output::Contents(op) => self.parts.contents.submit(op),
-            Output::ContentChanged(ino) => self.parts.mounted.changed(ino),
+            Output::Invalidate(stale) => self.parts.mounted.invalidate(stale),
             Output::Reply { ticket, reply } => self.routes.answer(ticket, reply),
             Output::Hangup { session } => self.routes.hang_up(session),
             Output::Cache(sent) => {
@@ -276,7 +277,7 @@ impl Drive {
             Output::Event(event) => {
                 let now = self.parts.clock.now();
                 if event.class() == plait_replica::event::Class::State {
-                    // An empty node gets its epoch when it joins, and that is a state event.
+                    // An empty node gets its boot epoch when it joins. Joining emits a state event, so refresh the epoch here.
                     self.parts.me.set_epoch(self.parts.replica.epoch());
                 }
                 self.parts.events.add(now, event);

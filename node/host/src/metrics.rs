@@ -83,7 +83,7 @@ impl Scrape<'_> {
         let s = &self.account.status;
         let c = &s.counters;
         let ready = u8::from(self.account.unready().is_none());
-        let gauges: [(&str, u64, &str); 20] = [
+        let gauges: [(&str, u64, &str); _] = [
             ("ready", ready.into(), "1 if the node takes traffic"),
             ("state", s.state as u64, "Galera's wsrep_local_state"),
             (
@@ -108,6 +108,10 @@ impl Scrape<'_> {
             ("cache_keys", s.cache.keys, "keys of the cache"),
             ("cache_bytes", s.cache.bytes, "bytes of memory that they take, about"),
             ("cache_clients", s.cache.clients, "clients of the cache"),
+            ("files_inodes", s.files.files, "inodes of the shared files"),
+            ("files_bytes", s.files.bytes, "bytes of their contents, each chunk counted once"),
+            ("files_chunks_missing", s.files.missing, "chunks that this node must still fetch"),
+            ("files_open", s.files.open, "files that are open on this node"),
         ];
         for (name, value, help) in gauges {
             text.one(name, "gauge", help, value);

@@ -81,7 +81,7 @@ fn done(reply: ReplyEmpty) -> impl FnOnce(Result<Answer, Errno>) + Send + 'stati
     }
 }
 
-/// Replies with an extended attribute, or with its size if the process asks for that (`bytes_max` 0).
+/// Replies with an extended attribute's value, or with only its size if `bytes_max` is 0.
 fn reply_xattr(reply: ReplyXattr, bytes_max: u32, value: &[u8]) {
     match bytes_max {
         0 => reply.size(value.len() as u32),
@@ -122,7 +122,7 @@ impl Filesystem for Front {
         let _ = config.add_capabilities(InitFlags::FUSE_DIRECT_IO_ALLOW_MMAP);
         let size = GATHERED_BYTES_MAX as u32;
         config.set_max_write(size).map_err(|_| io::Error::other("writes of 1 MiB are not possible"))?;
-        // The kernel may offer less.
+        // If the kernel's maximum read-ahead is smaller, use that maximum.
         if let Err(most) = config.set_max_readahead(size) {
             config.set_max_readahead(most).map_err(|_| io::Error::other("the kernel can't read ahead"))?;
         }
@@ -135,7 +135,7 @@ impl Filesystem for Front {
     fn lookup(&self, _: &fuser::Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         let server = self.0.clone();
         let query = Query::Lookup { parent: convert::ino(parent), name: bytes(name) };
-        self.0.query(query, move |answer| server.entry(answer, reply));
+        self.0.query_to_cache(query, move |answer| server.entry(answer, reply));
     }
 
     fn forget(&self, _: &fuser::Request, ino: INodeNo, _: u64) {
@@ -143,9 +143,7 @@ impl Filesystem for Front {
     }
 
     fn getattr(&self, _: &fuser::Request, ino: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
-        let ino = convert::ino(ino);
-        let cache = self.0.attr_cache(ino);
-        self.0.attr(ino, move |attr| match attr {
+        self.0.attr(convert::ino(ino), move |attr, cache| match attr {
             Ok(attr) => reply.attr(&cache, &attr),
             Err(errno) => reply.error(stale(errno)),
         });
@@ -455,7 +453,7 @@ impl Filesystem for Front {
                     if reply.add(attr.ino, entry.cookie, name, &server.cache, &attr, GENERATION) {
                         break;
                     }
-                    // If these attributes hide a change to an open file, the next attribute query detects the change.
+                    // The result can be ignored: if an open file has stale pages, the next attribute query detects them.
                     server.pages.show(&entry.attr);
                 }
                 reply.ok();

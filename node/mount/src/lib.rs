@@ -4,16 +4,16 @@
 //! back. Replication, and the decision whether this node may answer, are behind the trait [`Backend`].
 //!
 //! # What other nodes see, and when
-//! If `cache` is 0, the kernel asks for names and attributes each time. So an operation sees everything that
-//! another node has already confirmed. Writes are buffered (module `writes`); they are confirmed at `close`,
-//! `fsync`, or the next operation on the file. Writes with `O_APPEND`, `O_SYNC` or `O_DIRECT` are confirmed
-//! one by one.
+//! The kernel caches a name or attributes only if the node allows it, and the node invalidates them before a
+//! change is confirmed (`plait_files::KernelCache`). So an operation sees everything that another node has
+//! confirmed. Writes are buffered (module `writes`); they are confirmed at `close`, `fsync`, or the next operation
+//! on the file. Writes with `O_APPEND`, `O_SYNC` or `O_DIRECT` are confirmed one by one.
 //!
 //! The kernel caches pages of file contents. Before it reads from them, it asks for the file's attributes,
 //! and drops the pages if the size or modification time has changed. The module `pages` handles changes that
 //! affect neither.
 //! A memory-mapped file is the exception, because the kernel reads mapped pages without asking. They are
-//! refreshed when the node calls [`Mount::changed`].
+//! refreshed when the node calls [`Mount::invalidate`].
 //!
 //! # Limits of the library `fuser` 0.18
 //! - It does not distinguish `flock` from `fcntl`. Both become byte-range locks, as on NFS, so they exclude
@@ -22,6 +22,7 @@
 
 mod convert;
 mod front;
+mod invalidate;
 mod locks;
 mod pages;
 mod serve;
@@ -29,8 +30,8 @@ mod system;
 mod tasks;
 mod writes;
 
-use plait_base::Bytes;
-use plait_files::{Answer, Errno, Ino, Part, Request};
+use plait_base::{Bytes, Mono};
+use plait_files::{Answer, Errno, Part, Request, Stale};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -43,13 +44,16 @@ pub type Then<T> = Box<dyn FnOnce(Result<T, Errno>) + Send>;
 
 /// Answers the requests of a mount.
 ///
-/// Both methods may be called on any thread, even from a `then` callback, and must return at once.
+/// All methods may be called on any thread, even from a `then` callback, and must return at once.
 pub trait Backend: Send + Sync + 'static {
     /// Passes a request on. `then` is called exactly once.
     fn ask(&self, request: Request, then: Then<Answer>);
 
     /// Reads consecutive parts of a file. `then` receives their concatenated bytes; holes read as zeros.
     fn read(&self, parts: Vec<Part>, then: Then<Bytes>);
+
+    /// The time on the node's monotonic clock.
+    fn now(&self) -> Mono;
 }
 
 /// How a tree is mounted.
@@ -57,7 +61,7 @@ pub trait Backend: Send + Sync + 'static {
 pub struct Options {
     /// The mount point, which is created if missing. Its own contents are hidden while the tree is mounted.
     pub directory: PathBuf,
-    /// How long the kernel may use names and attributes without asking again. Default 0: no answer is ever stale.
+    /// How long the kernel may use names and attributes, even if they change. Default 0: no answer is stale.
     /// With one second, other nodes' changes become visible with the same delay as in GlusterFS.
     pub cache: Duration,
 }
@@ -83,20 +87,20 @@ pub enum Error {
 /// A mounted tree. It is unmounted when this is dropped.
 pub struct Mount {
     directory: PathBuf,
-    pages: Arc<pages::Pages>,
+    invalidator: invalidate::Invalidator,
     mounted: bool,
 }
 
-/// Mounts the files of a node. A mount that a dead process has left in the directory is removed first.
+/// Mounts a node's files. First removes any stale mount left in the directory by a dead process.
 pub fn mount(backend: Arc<dyn Backend>, options: Options) -> Result<Mount, Error> {
     available()?;
     clear(&options.directory)?;
     let failed = |why| Error::Mount { directory: options.directory.clone(), why };
     std::fs::create_dir_all(&options.directory).map_err(failed)?;
     let directory = options.directory.canonicalize().map_err(failed)?;
-    let pages = serve::start(backend, &directory, options.cache).map_err(failed)?;
+    let invalidator = serve::start(backend, &directory, options.cache).map_err(failed)?;
     system::read_ahead(&directory);
-    Ok(Mount { directory, pages, mounted: true })
+    Ok(Mount { directory, invalidator, mounted: true })
 }
 
 impl Mount {
@@ -104,13 +108,12 @@ impl Mount {
         &self.directory
     }
 
-    /// Another node has changed the content of this file. Returns at once; soon after, processes of this machine that have
-    /// mapped the file into memory see the new content. Processes that use `read` see it without this call.
-    pub fn changed(&self, ino: Ino) {
-        self.pages.renew(ino);
+    /// Drops something from the kernel's caches. Does not block.
+    pub fn invalidate(&self, stale: Stale) {
+        self.invalidator.invalidate(stale);
     }
 
-    /// Unmounts the tree. Processes that have files open there can use them until they close them.
+    /// Unmounts the tree. Files that are already open remain usable until they are closed.
     pub fn end(mut self) -> Result<(), Error> {
         self.unmount()
     }

@@ -1,6 +1,7 @@
 //! Code shared by the request handlers: queries, changes, open files, and attributes for the kernel.
 
 use crate::front::{Front, bytes, try_or_reply};
+use crate::invalidate::Invalidator;
 use crate::locks::Locks;
 use crate::pages::Pages;
 use crate::tasks::Task;
@@ -24,7 +25,7 @@ use std::time::{Duration, Instant};
 
 /// Maximum number of directory entries per query.
 const ENTRIES_MAX: usize = 128;
-/// Cookies of `.` and `..` in a listing. Those of other entries are larger.
+/// `DOT` and `DOT_DOT` are the directory cookies of `.` and `..`. All other entries have larger cookies.
 const DOT: u64 = 1;
 const DOT_DOT: u64 = 2;
 /// Minimum time between two warnings about changes to a read-only directory.
@@ -46,14 +47,14 @@ pub(crate) struct Server {
     pub read_only: Mutex<Option<Instant>>,
 }
 
-/// Mounts the tree, and starts the threads that serve it. They end when it is unmounted and no process uses it.
-pub(crate) fn start(backend: Arc<dyn Backend>, directory: &Path, cache: Duration) -> io::Result<Arc<Pages>> {
+/// Mounts the tree and starts its server threads. The threads end once the tree is unmounted and unused.
+pub(crate) fn start(backend: Arc<dyn Backend>, directory: &Path, cache: Duration) -> io::Result<Invalidator> {
     let (pages, orders) = Pages::new();
     let pages = Arc::new(pages);
     let (tasks, inbox) = channel();
     let server = Arc::new(Server {
         writes: Writes::new(backend.clone(), pages.clone(), tasks.clone()),
-        backend,
+        backend: backend.clone(),
         cache,
         pages: pages.clone(),
         locks: Locks::default(),
@@ -64,6 +65,7 @@ pub(crate) fn start(backend: Arc<dyn Backend>, directory: &Path, cache: Duration
     let attendant = Arc::downgrade(&server);
     let session = Session::new(Front(server), directory, &config())?;
     pages::start(&pages, orders, session.notifier())?;
+    let invalidator = Invalidator::start(session.notifier(), pages, backend)?;
     thread::Builder::new().name("mount-tasks".to_owned()).spawn(move || tasks::attend(&attendant, &inbox))?;
     let run = move || {
         if let Err(error) = session.run() {
@@ -71,7 +73,7 @@ pub(crate) fn start(backend: Arc<dyn Backend>, directory: &Path, cache: Duration
         }
     };
     thread::Builder::new().name("mount".to_owned()).spawn(run)?;
-    Ok(pages)
+    Ok(invalidator)
 }
 
 fn config() -> Config {
@@ -107,6 +109,12 @@ impl Server {
         self.backend.ask(Request::Ask(query), Box::new(then));
     }
 
+    /// Like `query`, but the answer may be `Cacheable`.
+    pub fn query_to_cache(&self, query: Query, then: impl FnOnce(Result<Answer, Errno>) + Send + 'static) {
+        let request = if self.cache.is_zero() { Request::AskToCache(query) } else { Request::Ask(query) };
+        self.backend.ask(request, Box::new(then));
+    }
+
     /// Sends a change to the node. `handle` is the descriptor through which the change is made, if any.
     pub fn change(
         self: &Arc<Self>,
@@ -122,7 +130,7 @@ impl Server {
             }
             then(answer);
         };
-        self.backend.ask(Request::Change { change, life }, Box::new(answered));
+        self.backend.ask(Request::Change { change, life, by_kernel: true }, Box::new(answered));
     }
 
     pub fn explain_read_only(&self) {
@@ -135,20 +143,27 @@ impl Server {
         }
     }
 
-    /// Gives the attributes of an inode to the kernel, after all writes of this mount.
-    pub fn attr(self: &Arc<Self>, ino: Ino, then: impl FnOnce(Result<FileAttr, Errno>) + Send + 'static) {
-        let server = self.clone();
+    /// Gets the attributes of an inode after all writes of this mount, and the time for which they may be cached.
+    pub fn attr(
+        self: &Arc<Self>,
+        ino: Ino,
+        then: impl FnOnce(Result<FileAttr, Errno>, Duration) + Send + 'static,
+    ) {
+        let (server, usual) = (self.clone(), self.attr_cache(ino));
         self.writes.settled(ino, move || {
             let asked = server.clone();
-            asked.query(Query::Attr { ino }, move |answer| match answer.map(attr_of) {
-                Ok(attr) => server.show(attr, then),
-                Err(errno) => then(Err(errno)),
+            asked.query_to_cache(Query::Attr { ino }, move |answer| match answer {
+                Ok(Answer::Cacheable(attr, until)) => {
+                    then(Ok(convert::attr(&attr)), usual.max(until.since(server.backend.now())));
+                }
+                Ok(answer) => server.show(attr_of(answer), move |shown| then(shown, usual)),
+                Err(errno) => then(Err(errno), usual),
             });
         });
     }
 
-    /// Gives attributes to the kernel, which compares them with its cached values. First drops the file's pages
-    /// if that comparison would not show that they are stale.
+    /// Sends attributes to the kernel, which compares them with its cached values to detect changes. If that
+    /// comparison would miss a change, drops the file's cached pages first.
     pub fn show(self: &Arc<Self>, attr: Attr, then: impl FnOnce(Result<FileAttr, Errno>) + Send + 'static) {
         if self.pages.show(&attr) {
             return then(Ok(convert::attr(&attr)));
@@ -161,21 +176,30 @@ impl Server {
     }
 
     /// How long the kernel may use the attributes of an inode.
-    pub fn attr_cache(&self, ino: Ino) -> Duration {
+    fn attr_cache(&self, ino: Ino) -> Duration {
         if ino.never_changes() { FOREVER } else { self.cache }
     }
 
-    /// Gives the attributes of a name's inode to the kernel.
+    /// Replies to the kernel with the attributes of a directory entry's inode.
     pub fn entry(self: &Arc<Self>, answer: Result<Answer, Errno>, reply: ReplyEntry) {
-        let attr = attr_of(try_or_reply!(reply, answer));
+        let (attr, allowed) = match try_or_reply!(reply, answer) {
+            Answer::Cacheable(attr, until) => (attr, until.since(self.backend.now())),
+            answer => (attr_of(answer), Duration::ZERO),
+        };
         let ino = attr.ino;
-        let (attr_cache, name_cache) =
+        let (mut attr_cache, mut name_cache) =
             (self.attr_cache(ino), if ino.keeps_name() { FOREVER } else { self.cache });
+        let extended = if attr.kind == Kind::Directory { &mut name_cache } else { &mut attr_cache };
+        *extended = allowed.max(*extended);
         let then = move |shown| {
             let attr = try_or_reply!(reply, shown);
             reply.entry_with_ttls(&attr_cache, &name_cache, &attr, GENERATION);
         };
-        if self.writes.is_settled(ino) { self.show(attr, then) } else { self.attr(ino, then) }
+        if self.writes.is_settled(ino) {
+            self.show(attr, then)
+        } else {
+            self.attr(ino, |shown, _| then(shown))
+        }
     }
 
     pub fn create(
@@ -233,7 +257,8 @@ impl Server {
         (attr, handle, if valid { FopenFlags::FOPEN_KEEP_CACHE } else { FopenFlags::empty() })
     }
 
-    /// Reads parts of a file. If a chunk is gone because the file has changed meanwhile, its new content is read.
+    /// Reads parts of a file. If a concurrent change has removed a needed chunk, reads the file's new content
+    /// instead.
     pub fn read(
         self: &Arc<Self>,
         ino: Ino,

@@ -1,13 +1,14 @@
-//! Real mounts of a tree without replication. Two mounts of one tree act as two nodes.
+//! Tests with real mounts of a tree, without replication. Two mounts of one tree act as two nodes.
 //!
-//! Each test needs `/dev/fuse` and the right to mount. Without them it says so in a line that begins with `skipped: `.
+//! Each test needs `/dev/fuse` and permission to mount. If either is missing, the test prints a line that
+//! begins with `skipped: `.
 
 mod cluster;
 
 use cluster::Node;
 use plait_base::Draws;
 use plait_files::op::Change;
-use plait_files::{Ino, Request};
+use plait_files::{Ino, Request, Stale};
 use plait_mount::{Backend, Mount, Options};
 use rustix::fs::{FallocateFlags, Timestamps};
 use rustix::io::Errno;
@@ -35,7 +36,7 @@ fn folder(test: &str, node: usize) -> PathBuf {
 }
 
 impl Two {
-    /// `None`: nothing can be mounted here.
+    /// Returns `None` if mounting is not possible on this machine.
     fn new(test: &str, cache: Duration) -> Option<Two> {
         if let Err(why) = plait_mount::available() {
             println!("skipped: {why}");
@@ -51,7 +52,7 @@ impl Two {
         Some(Two { nodes: [a, b], mounts, folders })
     }
 
-    /// A file in the writable directory `var`, as a node shows it.
+    /// Path of a file in the writable directory `var`, under the given node's mount.
     fn path(&self, node: usize, name: &str) -> PathBuf {
         self.folders[node].join("var").join(name)
     }
@@ -169,7 +170,7 @@ fn a_cache_with_a_time_is_stale_until_the_node_reports_a_change() {
     assert_eq!(&read(), b"old");
     fs::write(two.path(0, "page"), "new").unwrap();
     assert_eq!(&read(), b"old");
-    two.mounts[1].changed(Ino(reader.metadata().unwrap().ino()));
+    two.mounts[1].invalidate(Stale::Pages(Ino(reader.metadata().unwrap().ino())));
     wait_until("the kernel still has the old page", || &read() == b"new");
 }
 
@@ -266,7 +267,8 @@ fn a_write_that_fails_later_is_reported_once() {
     fs::write(&page, "ten bytes!").unwrap();
     let file = two.open(0, "page");
     let change = Change::Bound { bytes_max: 10, files_max: 1000 };
-    two.nodes[0].ask(Request::Change { change, life: None }, Box::new(|done| drop(done.unwrap())));
+    two.nodes[0]
+        .ask(Request::Change { change, life: None, by_kernel: false }, Box::new(|done| drop(done.unwrap())));
     file.write_all_at(b"new words.", 0).unwrap();
     assert_eq!(file.sync_all().unwrap_err().kind(), io::ErrorKind::StorageFull);
     file.sync_all().unwrap();
@@ -298,7 +300,7 @@ fn a_mount_ends_while_it_is_used() {
     fs::remove_dir(&folder).unwrap();
 }
 
-/// This test starts itself as another process, which mounts the directory and is killed.
+/// This test runs itself in a child process. The child mounts the directory and is then killed.
 #[test]
 fn a_dead_process_leaves_a_mount_that_can_be_cleared() {
     const FOLDER: &str = "PLAIT_TEST_MOUNT";
@@ -330,11 +332,12 @@ fn a_dead_process_leaves_a_mount_that_can_be_cleared() {
     fs::remove_dir(&folder).unwrap();
 }
 
-/// Largest file of the random test, and largest range of one operation.
+/// Limits of the random test: `FILE_BYTES_MAX` for the file size, `RANGE_BYTES_MAX` for one operation's
+/// range.
 const FILE_BYTES_MAX: u64 = 300_000;
 const RANGE_BYTES_MAX: u64 = 70_000;
 
-/// Makes one random change through a descriptor, and the same one in memory.
+/// Applies one random change to both `file` and the in-memory `model`.
 fn change(draws: &mut Draws, file: &File, model: &mut Vec<u8>) -> String {
     let at = draws.below(FILE_BYTES_MAX);
     let bytes = draws.between(1, RANGE_BYTES_MAX);
@@ -348,7 +351,7 @@ fn change(draws: &mut Draws, file: &File, model: &mut Vec<u8>) -> String {
     match draws.below(8) {
         0..4 => {
             let content: Vec<u8> = (0..bytes).map(|_| draws.next_u64() as u8).collect();
-            // Several small writes are gathered.
+            // Write in small pieces, which the mount merges.
             for (piece, content) in content.chunks(9_000).enumerate() {
                 file.write_all_at(content, at + piece as u64 * 9_000).unwrap();
             }
@@ -422,7 +425,7 @@ fn two_nodes_agree_about_random_changes() {
             files[reader] = two.open(reader, "page");
         }
         // A real node makes this call when another node has changed a file.
-        two.mounts[1 - writer].changed(Ino(before.ino()));
+        two.mounts[1 - writer].invalidate(Stale::Pages(Ino(before.ino())));
         // A process may read without asking for the size first.
         if draws.chance(500) {
             assert_eq!(files[reader].metadata().unwrap().len(), model.len() as u64, "{case}");

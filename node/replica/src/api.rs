@@ -22,7 +22,7 @@ pub struct SessionId(pub u64);
 pub enum Input {
     /// The deadline was reached: timers run, and unfinished work continues.
     Tick,
-    /// A frame has arrived. `bytes` are those of the peer's `Output::Send`.
+    /// A frame has arrived. `bytes` is the payload of the peer's `Output::Send`.
     Recv {
         from: Slot,
         lane: Lane,
@@ -32,7 +32,7 @@ pub enum Input {
     Up {
         peer: Slot,
     },
-    /// The peer closed a connection, so its process has probably ended. This is no proof.
+    /// The peer closed a connection. Its process has probably ended, but that is not certain.
     Down {
         peer: Slot,
     },
@@ -106,8 +106,8 @@ pub enum Output {
     Read(disk::Read),
     Checkpoint(kv::Op),
     Contents(contents::Op),
-    /// Another node has changed the content of this file, which processes of this node have open.
-    ContentChanged(plait_files::Ino),
+    /// The kernel must drop something from its cache of the mounted files.
+    Invalidate(plait_files::Stale),
     Reply {
         ticket: Ticket,
         reply: Reply,
@@ -129,32 +129,33 @@ pub enum Output {
 /// Why a node stops itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Stop {
-    /// The log or the state is wrong. The caller must move all files of the node aside and start it empty. It then
-    /// joins as its next incarnation.
+    /// The log or the state is invalid. The caller must move all the node's files aside and restart the node
+    /// empty. The node then rejoins as a new incarnation.
     Reseed { why: String },
     /// The disk failed, so nothing more can be acknowledged. After a restart the node continues with what is on disk.
     Disk { why: String },
 }
 
-/// A client's request. A session has one request at a time: a second one before the reply is refused with `Misuse`.
+/// A client's request. A session may have only one request in flight; a second request is refused with
+/// `Misuse`.
 #[derive(Debug, Clone)]
 pub enum Request {
     /// A request to the SQL store: SQL text, steps, begin or commit. The first request of a session creates it.
     Store(plait_sql::Request),
-    /// Commands of the cache, for programs that do not speak its protocol. They run as the user `default`, and are
-    /// answered with [`Reply::Cache`].
+    /// Cache commands from programs that do not use the Redis protocol. The commands run as the user `default`,
+    /// and are answered with [`Reply::Cache`].
     Cache {
         door: plait_cache::Door,
         commands: plait_cache::Pipeline,
     },
     Files(plait_files::Request),
-    /// A request to the room of counters, which only tests have (see [`Config::tally`]).
+    /// A request to the replicated counters, a room that exists only in tests (see [`Config::tally`]).
     Tally(TallyRequest),
     /// Begins a checkpoint now, without waiting for the log to grow. Answered at once with [`Reply::Done`].
     Checkpoint,
 }
 
-/// A client's request to the room of counters.
+/// A client's request to the replicated counters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TallyRequest {
     /// Adds to a counter, which is 0 before its first addition. The answer is the new value.
@@ -175,7 +176,7 @@ pub enum Reply {
     Cache(Bytes),
     Files(Result<plait_files::Answer, plait_files::Errno>),
     Tally(i64),
-    /// The node itself refuses the request, independently of the room that it was for.
+    /// The request was refused by the node itself, not by the target room.
     Refused(Refusal),
     Done,
 }
@@ -194,7 +195,7 @@ impl Reply {
     }
 }
 
-/// Why the node refuses a request. All but `Unknown` are a definite *no*: nothing was changed.
+/// Why the node refuses a request. Every variant except `Unknown` guarantees that nothing was changed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     #[error("{what} is {max}, and as many are there")]
@@ -242,17 +243,17 @@ pub struct Config {
     pub cluster: ClusterId,
     /// A random number that differs at each start. It distinguishes the join attempts of an empty node.
     pub nonce: u64,
-    /// Forced recovery, for when the two other nodes are lost for ever: this node goes on alone with what it has, and
-    /// removes the others from the group. They can join again empty. Commits that only they had are lost.
+    /// Enables forced recovery after both other nodes are permanently lost. This node continues alone with its
+    /// own data, and removes the lost nodes from the group; they can rejoin empty. Commits stored only on those
+    /// nodes are lost.
     pub bootstrap: bool,
-    /// A log entry that has crashed this node twice while being applied. The node does not try the entry again.
-    /// On reaching it, the node stays up, but no longer takes part in the cluster, and refuses clients with the
-    /// reason.
+    /// A log entry that has crashed this node twice, and must not be applied again. When the node reaches this
+    /// entry, it keeps running but stops taking part in the cluster. Clients get an error that explains why.
     pub avoid: Option<Index>,
     /// How this node serves reads.
     pub reads: Reads,
-    /// Transactions that begin on this node follow Galera's weaker rules, to demonstrate its anomalies. Reads are then
-    /// local, whatever `reads` says.
+    /// If true, transactions that begin on this node follow Galera's weaker rules, to demonstrate its anomalies.
+    /// Reads are then always local, and `reads` is ignored.
     pub galera_compat: bool,
     pub cache: CacheMode,
     /// True if nodes also have the room [`Tally`](crate::tally::Tally). Only tests set this.
@@ -264,10 +265,12 @@ pub struct Config {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CacheMode {
     Safe,
-    /// For tests: like `Safe`, and the primary checks its effects ([`plait_cache::Cache::keep_shadow`]).
+    /// For tests: like `Safe`, but the primary also verifies the effects of its commands
+    /// ([`plait_cache::Cache::keep_shadow`]).
     Checked,
-    /// For lessons: the rules of Redis with Sentinel. All databases are `async`, replicas answer without asking, and a
-    /// primary that is cut off takes writes until it hears of its successor.
+    /// For teaching: behaves like Redis with Sentinel. All databases are `async`, and replicas serve reads
+    /// without checking that they are up to date. An isolated primary accepts writes until it learns of a new
+    /// primary.
     Classic,
 }
 
@@ -282,30 +285,31 @@ pub struct Limits {
     pub heartbeat_ticks: u32,
     /// Length of a read lease (L), on the holder's clock. Default 300 ms. A lease is renewed every L/3.
     pub lease: Duration,
-    /// Bound on the difference between the rates of two nodes' clocks (d), per mille. Default 25, which
-    /// allows each clock ±1 %.
+    /// Maximum difference between two nodes' clock rates (d), in thousandths. Default 25, which allows each clock
+    /// to drift by ±1 %.
     pub clock_drift_per_mille: u32,
     /// How many entries a node may lag behind the leader's applied index and still get a lease. Default 8,192.
     /// After a refusal, the lag must fall to a quarter of this limit.
     pub lease_lag_max: u64,
-    /// Limit on the time from an entry's commit until a follower reports it as applied. A follower gets no lease
-    /// if it always exceeds this limit and the other follower is more than four times as fast. So a slow node
-    /// does not delay everybody's writes. Default 20 ms.
+    /// Maximum delay between an entry's commit and a follower's report that it has applied the entry. A follower
+    /// gets no lease if it always exceeds this limit while the other follower is over four times as fast. This
+    /// keeps one slow node from delaying all writes. Default 20 ms.
     pub lease_late_max: Duration,
-    /// How long a node waits for a commit to be ordered. It then answers *unknown*, or *no* if the proposal was
-    /// never sent. Default 10 s.
+    /// How long a node waits for a commit to be ordered in the log. After this time the outcome is reported as
+    /// *unknown*, or as a definite failure if the proposal was never sent. Default 10 s.
     pub commit_timeout: Duration,
-    /// How long a commit that is already ordered may wait to be applied, before it is answered *unknown*. An ALTER
-    /// that copies a large table may be ahead of it. Default 10 min.
+    /// How long a commit that is already ordered in the log may wait to be applied. After this time the outcome
+    /// is reported as *unknown*. Default 10 min, because the commit may wait behind an ALTER that copies a large
+    /// table.
     pub apply_timeout: Duration,
     /// How long a reply may wait for its log position to become stable, after the leader has applied that
     /// position. Default 5 s.
     pub stable_timeout: Duration,
     /// How long a request waits for a lease or a read index before it is refused. Default 2 s.
     pub lease_timeout: Duration,
-    /// How long a node may know of no leader before it considers itself cut off from the majority. Until then there
-    /// may be an election, so requests wait. After that the node refuses connections and statements at once, and
-    /// answers *unknown* to commits under way. Default 600 ms; an election takes up to 500 ms.
+    /// After this time without a known leader, a node considers itself cut off from the majority. It then refuses
+    /// connections and statements at once, and reports pending commits as *unknown*. Before this time, requests
+    /// wait, because an election may be running. Default 600 ms; an election takes up to 500 ms.
     pub leaderless_max: Duration,
     /// A leader releases a node's named locks (`GET_LOCK`) after hearing nothing from that node for
     /// this long. Default 5 s.
@@ -315,8 +319,8 @@ pub struct Limits {
     /// Maximum size of the proposals in one log entry, in bytes. Default 1 MiB. A larger proposal gets
     /// an entry of its own.
     pub entry_bytes_max: usize,
-    /// A checkpoint begins when the log has grown by this many bytes since the last one. If the state is large, the
-    /// log may grow by twice the state's size, but at most by eight times this value. Default 4 MiB.
+    /// Log growth, in bytes, that triggers the next checkpoint. For a large state, the threshold rises to twice
+    /// the state's size, up to eight times this value. Default 4 MiB.
     pub checkpoint_log_bytes: u64,
     /// Maximum bytes of cache changes in one log operation. Larger batches are split, so that they do not delay
     /// SQL. Default 64 KiB.
@@ -335,11 +339,12 @@ pub struct Limits {
     pub log_memory_bytes: u64,
     /// Size of one chunk of a snapshot, in bytes. Default 256 KiB.
     pub chunk_bytes: usize,
-    /// Maximum work in one go, in units of about one row, before the node looks for more urgent work. Default 1,024.
+    /// Maximum work per step, in units of about one row. Between steps, the node checks for more urgent work.
+    /// Default 1,024.
     pub step_work_max: u32,
     pub sessions_max: usize,
-    /// Maximum bytes of rows that this node's running statements may together keep in memory for sorting,
-    /// grouping, joining or changing. Default 256 MiB. A statement that would exceed the limit is refused (1038).
+    /// Limit on the total memory, in bytes, that this node's statements use to sort, group, join or change rows.
+    /// Default 256 MiB. A statement that would exceed the limit fails with error 1038.
     pub held_bytes_max: u64,
     pub store: plait_sql::Settings,
 }
@@ -378,7 +383,8 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Multiplies the time spans that depend on punctual ticks, for machines so busy that ticks come late. CI uses 4.
+    /// Multiplies the durations that are sensitive to late ticks by `factor`. Meant for overloaded computers; CI
+    /// uses a factor of 4.
     pub fn scaled(mut self, factor: u32) -> Limits {
         self.tick *= factor;
         self.lease *= factor;
@@ -406,8 +412,8 @@ pub enum State {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Status {
     pub member: Option<MemberId>,
-    /// Boot epoch of this start. It is 0 until the epoch is durable, because an earlier restart could reuse the
-    /// number.
+    /// Boot epoch of this start. Reported as 0 until it is on disk, because after a crash before that point the
+    /// node could reuse the number.
     pub epoch: BootEpoch,
     pub state: State,
     pub term: u64,
@@ -415,7 +421,8 @@ pub struct Status {
     pub voters: Vec<MemberId>,
     pub learners: Vec<MemberId>,
     pub commit_index: u64,
-    /// Index of the last entry that the store has applied. `stable_index` and `lease_until` are about the store too.
+    /// Index of the last entry that the SQL store has applied. `stable_index` and `lease_until` also refer to the
+    /// SQL store.
     pub applied_index: u64,
     /// Index of the last entry that is on this node's disk.
     pub durable_index: u64,
@@ -439,10 +446,10 @@ pub struct Status {
     pub files: FilesStatus,
 }
 
-/// The files on one node.
+/// Status of the shared files on one node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FilesStatus {
-    /// Number of inodes, and bytes of all chunks.
+    /// `files` is the number of inodes, and `bytes` is the total size of all chunks.
     pub files: u64,
     pub bytes: u64,
     /// Chunks that this node should have and must still fetch.
@@ -451,7 +458,7 @@ pub struct FilesStatus {
     pub open: u64,
 }
 
-/// The cache on one node.
+/// Status of the cache on one node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CacheStatus {
     pub primary: bool,
@@ -472,13 +479,12 @@ pub struct Counters {
     pub local_commits: u64,
     /// Write-sets of this node that failed certification.
     pub local_cert_failures: u64,
-    /// Transactions that failed certification, gave the same answers when they were run again, and
-    /// were proposed again.
+    /// Transactions that failed certification and were proposed again, after a replay gave the same results.
     pub local_replays: u64,
-    /// Number of write-sets that this node proposed, and their size in bytes.
+    /// Number (`replicated`) and total size (`replicated_bytes`) of the write-sets that this node proposed.
     pub replicated: u64,
     pub replicated_bytes: u64,
-    /// Number of operations of other nodes that were applied here, and their size in bytes.
+    /// Number (`received`) and total size (`received_bytes`) of other nodes' operations that this node applied.
     pub received: u64,
     pub received_bytes: u64,
     pub unknown: u64,

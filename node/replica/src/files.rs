@@ -6,6 +6,7 @@
 //! when it no longer has the file open.
 
 pub(crate) mod contents;
+mod missing;
 
 use crate::api::{FilesStatus, Output, Refusal, Reply, Ticket};
 use crate::apply_queue::Outcome;
@@ -15,7 +16,9 @@ use crate::replies::Held;
 use contents::Contents;
 use plait_base::{Index, Mono, Now, ProposalId, Room, Seqno, Slot};
 use plait_consensus::Reads;
-use plait_files::{Answer, Change, Data, Errno, Ino, Lock, News, Op, Query, Request, Time, Tree};
+use plait_files::{
+    Answer, Change, Data, Errno, Ino, KernelCache, Lock, News, Op, Query, Request, Stale, Time, Tree,
+};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,7 +29,7 @@ const CLOSED_MAX: usize = 1024;
 /// Another file may replace that file between the two steps.
 const REMOVED_KEPT: Duration = Duration::from_secs(1);
 
-/// The files' clients on this node, and what they wait for.
+/// This node's file system clients and their pending requests.
 pub(crate) struct FilesClients {
     /// Requests whose change is not applied yet.
     changing: BTreeMap<ProposalId, Changing>,
@@ -38,18 +41,21 @@ pub(crate) struct FilesClients {
     open: BTreeMap<Ino, u32>,
     /// Removed files that this node has not yet reported as closed, each with the time of its removal.
     removed: BTreeMap<Ino, Mono>,
-    /// This node's session (`life`), which owns its locks and open files. The first lock or open request begins
-    /// it.
+    /// This node's session (`life`), which owns the node's locks and open files. The session begins with the
+    /// first request to lock or open a file.
     life: Option<u32>,
     /// Requests that wait for this node's session (`life`) to begin.
     starting: Vec<(Ticket, Request)>,
     /// True while a proposal from `tidy_files` is under way.
     tidying: bool,
     pub contents: Contents,
+    pub kernel: KernelCache,
 }
 
 enum Changing {
     Client(Ticket),
+    /// A process requested the change through the mount.
+    Kernel(Ticket),
     Lock(Locking),
     /// The node itself requested the change, not a client.
     Own,
@@ -75,7 +81,7 @@ struct Locking {
 }
 
 impl FilesClients {
-    pub fn new(contents: Contents) -> FilesClients {
+    pub fn new(contents: Contents, lease: Duration) -> FilesClients {
         FilesClients {
             changing: BTreeMap::new(),
             asking: Vec::new(),
@@ -86,6 +92,7 @@ impl FilesClients {
             starting: Vec::new(),
             tidying: false,
             contents,
+            kernel: KernelCache::new(lease),
         }
     }
 }
@@ -112,8 +119,17 @@ impl Replica {
         }
         match request {
             Request::Ask(query) => self.ask_files(now, ticket, query),
-            Request::Change { change, life } => {
-                self.change_files(now, Changing::Client(ticket), change, life)
+            Request::AskToCache(query) => match self.cacheable_answer(now, &query) {
+                Some(answer) => self.tell(ticket, Reply::Files(Ok(answer))),
+                None => self.ask_files(now, ticket, query),
+            },
+            Request::Invalidated { ino } => {
+                self.files.kernel.invalidated(ino);
+                self.tell(ticket, Reply::Files(Ok(Answer::Done)));
+            }
+            Request::Change { change, life, by_kernel } => {
+                let whose = if by_kernel { Changing::Kernel(ticket) } else { Changing::Client(ticket) };
+                self.change_files(now, whose, change, life);
             }
             Request::Write { ino, at, name, bytes, keep_mode, life } => {
                 if bytes.len() > self.config.limits.files_logged_bytes {
@@ -155,6 +171,43 @@ impl Replica {
             },
             Request::Fetch { chunks } => self.fetch_for(now, ticket, chunks),
         }
+    }
+
+    /// Answers a query, if the answer can be sent at once and the kernel may cache it.
+    fn cacheable_answer(&mut self, now: Now, query: &Query) -> Option<Answer> {
+        let lease_until = self.consensus.lease_until(now, Room::Files)?;
+        let (Ok(Answer::Attr(attr)), depends_on) = self.tree().ask(query) else { return None };
+        // A snapshot replaces the tree without telling which inodes have changed.
+        let expects_snapshot = self.offer.is_some() || self.incoming.is_some();
+        if expects_snapshot
+            || self.files.open.contains_key(&attr.ino)
+            || depends_on > self.stable_seqno(Room::Files)
+        {
+            return None;
+        }
+        let is_lookup = matches!(query, Query::Lookup { .. });
+        Some(Answer::Cacheable(attr, self.files.kernel.allow(now.mono, lease_until, &attr, is_lookup)?))
+    }
+
+    fn invalidate_attributes(&mut self, ino: Ino) {
+        if self.files.kernel.take_attributes(ino) {
+            self.out.push(Output::Invalidate(Stale::Attributes(ino)));
+        }
+    }
+
+    /// Tells the kernel what the applied operations have made stale. `own` has this node's operations, each with
+    /// true if the kernel requested it and still waits for the answer.
+    fn invalidate(&mut self, now: Mono, news: &News, own: &BTreeMap<Seqno, bool>) {
+        news.changed.iter().for_each(|ino| self.invalidate_attributes(*ino));
+        for (seqno, ino, parent, name) in news.moved.iter().cloned() {
+            if own.get(&seqno) != Some(&true) && self.files.kernel.take_name(now, ino) {
+                self.out.push(Output::Invalidate(Stale::Name { parent, name, ino }));
+            }
+        }
+        let foreign = news.written.iter().filter(|(seqno, _)| !own.contains_key(seqno));
+        let open: BTreeSet<Ino> =
+            foreign.map(|(_, ino)| *ino).filter(|ino| self.files.open.contains_key(ino)).collect();
+        self.out.extend(open.into_iter().map(|ino| Output::Invalidate(Stale::Pages(ino))));
     }
 
     fn ask_files(&mut self, now: Now, ticket: Ticket, query: Query) {
@@ -220,6 +273,7 @@ impl Replica {
         if attr.links == 0 && !kept {
             return Err(Errno::NotFound);
         }
+        self.invalidate_attributes(ino);
         *self.files.open.entry(ino).or_default() += 1;
         Ok(Answer::Attr(attr))
     }
@@ -265,7 +319,7 @@ impl Replica {
 
     fn refuse_change(&mut self, whose: Changing, refusal: Refusal) {
         match whose {
-            Changing::Client(ticket) | Changing::Lock(Locking { ticket, .. }) => {
+            Changing::Client(ticket) | Changing::Kernel(ticket) | Changing::Lock(Locking { ticket, .. }) => {
                 self.tell(ticket, Reply::Refused(refusal));
             }
             Changing::Own => self.files.tidying = false,
@@ -281,16 +335,16 @@ impl Replica {
     pub(crate) fn apply_files(&mut self, now: Now) {
         let me = self.config.slot;
         let mut budget = self.config.limits.step_work_max;
-        let mut own_changes = BTreeSet::new();
+        let mut own_changes = BTreeMap::new();
         while budget > 0 {
-            let out = &mut self.out;
+            let (out, changing) = (&mut self.out, &self.files.changing);
             let mut newest = Seqno::ZERO;
             let each = |_: &Tree, outcome: Outcome<'_, Result<Answer, Errno>>| {
                 let Outcome { place, proposal, verdict, duplicate } = outcome;
                 newest = place.seqno;
                 let (index, id) = (place.index, proposal.id);
                 if id.slot == me {
-                    own_changes.insert(place.seqno);
+                    own_changes.insert(place.seqno, matches!(changing.get(&id), Some(Changing::Kernel(_))));
                 }
                 out.push(Output::Event(match duplicate {
                     true => Event::DuplicateAnswered { index, id },
@@ -313,12 +367,11 @@ impl Replica {
             }
         }
         let news = self.rooms.files.state.take_news();
-        let foreign = news.written.iter().filter(|(seqno, _)| !own_changes.contains(seqno));
-        let open: BTreeSet<Ino> =
-            foreign.map(|(_, ino)| *ino).filter(|ino| self.files.open.contains_key(ino)).collect();
-        self.out.extend(open.into_iter().map(Output::ContentChanged));
+        self.invalidate(now.mono, &news, &own_changes);
         self.hear_news(now, news);
-        self.report(now, Room::Files);
+        if !self.files.kernel.has_stale_name(now.mono) {
+            self.report(now, Room::Files);
+        }
         self.ask_again(now);
     }
 
@@ -333,7 +386,9 @@ impl Replica {
     ) {
         let Some(answer) = answer else { return self.refuse_change(whose, Refusal::Unknown { id }) };
         match whose {
-            Changing::Client(ticket) => self.hold_files(now, ticket, Some(id), answer, seqno),
+            Changing::Client(ticket) | Changing::Kernel(ticket) => {
+                self.hold_files(now, ticket, Some(id), answer, seqno)
+            }
             Changing::Lock(locking) if answer == Err(Errno::Again) && locking.waits.is_some() => {
                 match locking.interrupted {
                     true => self.tell(locking.ticket, Reply::Files(Err(Errno::Interrupted))),
@@ -388,8 +443,8 @@ impl Replica {
         }
     }
 
-    /// Returns the change that begins this node's session (`life`) if a request needs one, or that ends a session
-    /// left over from before a restart.
+    /// Returns a change that begins or ends this node's session (`life`). A session is begun if a request needs
+    /// it, and ended if it is left over from before a restart.
     fn own_life(&mut self) -> Option<Change> {
         let slot = self.config.slot;
         let life = self.life_of(slot);
@@ -431,7 +486,7 @@ impl Replica {
         }
     }
 
-    /// A snapshot has replaced the tree, so the outcome of changes under way is unknown.
+    /// Called after a snapshot has replaced the file tree. The outcome of pending changes is then unknown.
     pub(crate) fn reset_files(&mut self, now: Mono) {
         for (id, whose) in std::mem::take(&mut self.files.changing) {
             self.refuse_change(whose, Refusal::Unknown { id });

@@ -41,7 +41,7 @@ pub struct Replica {
     pub(crate) adding: Adding,
     pub(crate) reading: Vec<Reading>,
     pub(crate) replies: Replies,
-    /// The term in which this node leads, as the rooms were last told; `None` if it does not lead.
+    /// This node's term as leader, as last reported to the rooms; `None` if this node is not the leader.
     leads: Option<Term>,
     /// Set while this leader waits for the cache before it transfers leadership. Holds the reason and the
     /// deadline.
@@ -64,7 +64,8 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// Opens a node from its disk. It reads only `boot`; the first flush returns what must be written.
+    /// Opens a node from the disk contents in `boot`, and reads nothing else. The first flush returns any
+    /// required writes.
     pub fn open(config: Config, boot: Boot) -> Result<Replica, OpenError> {
         let map_key = map_key(&config);
         let settings = config.limits.store.clone();
@@ -132,7 +133,7 @@ impl Replica {
                 map_key ^ config.nonce ^ u64::from(config.slot.get()),
                 config.cache,
             ),
-            files: FilesClients::new(Contents::new(here)),
+            files: FilesClients::new(Contents::new(config.slot, here), config.limits.lease),
             adding: Adding::new(),
             reading: Vec::new(),
             replies: Replies::default(),
@@ -211,15 +212,16 @@ impl Replica {
 
     fn tick(&mut self, now: Now) {
         if self.consensus.deadline() <= now.mono {
-            // At a tick, a leader with a slow disk may transfer leadership. Acknowledged cache writes must be in its log
-            // by then.
+            // A leader with a slow disk may transfer leadership at a tick. So first put all acknowledged cache writes
+            // into the log.
             self.rooms.cache.state.end_wave(now.mono, true);
             self.propose_for_rooms(now);
         }
         self.consensus.tick(now);
         self.collecting = true;
         for queue in self.rooms.list_mut() {
-            // This also forgets the entries before the stable one. A node without clients would keep them for ever.
+            // `stable_seqno` also drops the history before the stable entry. Without this call, the history of a node
+            // without clients would grow forever.
             let stable = self.consensus.stable(queue.room());
             queue.history().stable_seqno(stable);
         }
@@ -228,6 +230,7 @@ impl Replica {
         self.tick_transfers(now);
         self.tick_cache(now);
         self.tidy_files(now);
+        self.files.kernel.tick(now.mono);
     }
 
     /// Processes the inputs taken so far, within a budget, and appends the outputs to `out`.
@@ -255,7 +258,7 @@ impl Replica {
         out.append(&mut self.out);
     }
 
-    /// Lets consensus do what is due, and handles its effects.
+    /// Runs the pending work of consensus, and handles the resulting effects.
     fn consult(&mut self, now: Now) {
         let mut effects = std::mem::take(&mut self.effects);
         self.consensus.flush(now, &mut effects);
@@ -309,7 +312,8 @@ impl Replica {
         self.consensus.leader()
     }
 
-    /// The current boot epoch, even if it is not on disk yet. A proof of death must use `Status::epoch` instead.
+    /// The current boot epoch, which may not be on disk yet. To prove that a process has died, use
+    /// `Status::epoch` instead.
     pub fn epoch(&self) -> plait_base::BootEpoch {
         self.consensus.epoch()
     }
@@ -438,7 +442,7 @@ impl Replica {
                 || self.collecting)
     }
 
-    /// The latest time for the next [`Input::Tick`]; `Mono(0)` if work is left that can continue at once.
+    /// The deadline for the next [`Input::Tick`]; `Mono(0)` if more work is ready to run now.
     pub fn deadline(&self) -> Mono {
         match () {
             _ if self.stopped => Mono::MAX,
@@ -462,12 +466,12 @@ impl Replica {
     }
 }
 
-/// The SQL state of a node that just started, or whose replicated state was replaced.
+/// Creates the node-local SQL state. Called at startup, and after the replicated state was replaced.
 pub(crate) fn local(config: &Config) -> Local {
     Local::new(config.slot).with_held_max(config.limits.held_bytes_max)
 }
 
-/// Key of the hash maps in the rooms. It is the same on all nodes.
+/// Returns the hash seed for the rooms' hash maps. It is the same on all nodes.
 pub(crate) fn map_key(config: &Config) -> u64 {
     u64::from_le_bytes(config.cluster.0[..8].try_into().expect("eight of sixteen bytes"))
 }

@@ -1,5 +1,7 @@
 //! Tests with three whole nodes in one process. Messages arrive at once and in order, and disks lose nothing.
 
+mod files;
+
 use crate::*;
 use plait_base::disk::{self, Disk, File};
 use plait_base::{Bytes, ClusterId, Digest, Incarnation, Index, SetHash, Wall, contents, kv};
@@ -146,8 +148,10 @@ struct Table {
     bootstrap: bool,
     avoid: Option<Index>,
     reads: Reads,
-    /// All messages to this node are lost.
+    /// The node that is cut off, if any. All messages sent to it are lost.
     cut: Option<Slot>,
+    /// If set, operations on file contents are collected here and not performed.
+    delayed: Option<Vec<(Slot, contents::Op)>>,
     now: Now,
 }
 
@@ -169,6 +173,7 @@ impl Table {
             avoid: None,
             reads,
             cut: None,
+            delayed: None,
             now: Now { mono: Mono(1_000_000_000), wall: Wall(1_700_000_000_000_000) },
         };
         for slot in Slot::ALL {
@@ -242,12 +247,13 @@ impl Table {
                 self.replies.insert(ticket, reply);
             }
             Output::Event(event) => self.events.push((slot, event)),
+            Output::Contents(op) if let Some(delayed) = &mut self.delayed => delayed.push((slot, op)),
             Output::Contents(op) => {
                 if let Some(answer) = self.cellars.get_mut(&slot).expect("each has one").perform(op) {
                     node.take(self.now, Input::Contents(answer));
                 }
             }
-            Output::Hangup { .. } | Output::Cache(_) | Output::CacheLoss(_) | Output::ContentChanged(_) => {}
+            Output::Hangup { .. } | Output::Cache(_) | Output::CacheLoss(_) | Output::Invalidate(_) => {}
             Output::Stop(stop) => panic!("{slot} stopped: {stop:?}"),
         }
     }
@@ -351,7 +357,7 @@ fn another_room_has_answers_of_its_own_and_shares_the_log() {
         table.script(writer as u8, vec![put(1, round)]).expect("nobody else writes");
         assert_eq!(table.tally(reader as u8, TallyRequest::Read { name: name() }), round * 2);
     }
-    // Both rooms are in the same checkpoint, and in the same snapshot for a node that lost its disk.
+    // One checkpoint contains both rooms. The snapshot sent to a node that lost its disk also contains both.
     for _ in 0..2 {
         for node in table.nodes.values_mut() {
             let ask =
@@ -361,7 +367,7 @@ fn another_room_has_answers_of_its_own_and_shares_the_log() {
         table.settle();
         table.tally(1, TallyRequest::Add { name: name(), n: 1 });
     }
-    // The log is cut at a tick.
+    // Wait for a tick, which truncates the log.
     table.pass(Duration::from_millis(50));
     table.nodes.clear();
     table.shelves.insert(slot(3), Shelf::default());
@@ -540,8 +546,8 @@ fn by_the_read_index_no_read_is_old_and_no_write_waits_for_a_silent_node() {
     table.cut = Some(follower);
     let before = table.now;
     table.script(writer, vec![put(1, 99)]).expect("a majority is there");
-    // If the leader was waiting for the disk of the cut-off follower, the other follower writes only at its next
-    // tick.
+    // Allow a delay of one tick. The leader may have been waiting for the cut-off follower's disk write. In that
+    // case, the other follower does not write until its next tick.
     assert!(table.now.mono.since(before.mono) <= Duration::from_millis(25), "it was answered at once");
     let get = Step::Get { table: "t".to_owned(), key: vec![Value::Int(1)], lock: false };
     match table.script(follower.get(), vec![get]) {

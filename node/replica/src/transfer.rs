@@ -43,7 +43,8 @@ impl Message {
         };
     }
 
-    /// Reads the rest of `r`. The rows are slices of `whole`, the buffer that `r` reads; they are not copied.
+    /// Decodes a message from the rest of `r`. `whole` is the buffer that `r` reads from; the rows are slices of
+    /// that buffer, not copies.
     pub(crate) fn decode(mut r: Reader, whole: &Bytes) -> Result<Message, codec::Error> {
         let (tag, index) = (r.u8()?, Index(r.varint()?));
         let mut bytes = || r.bytes().map(|found| whole.slice_ref(found));
@@ -87,10 +88,10 @@ enum Then {
     Finish(Bytes),
 }
 
-/// A pinned state is released after this number of ticks without a fetch.
+/// Number of ticks without a fetch request after which the donor releases its pinned state.
 const PINNED_TICKS: u32 = 400;
-/// The receiver repeats its request after this number of ticks without an answer. It stops after
-/// `GIVE_UP_TICKS`.
+/// If no answer arrives, the receiver repeats its request after `FETCH_AGAIN_TICKS` ticks, and gives up after
+/// `GIVE_UP_TICKS` ticks.
 const FETCH_AGAIN_TICKS: u32 = 20;
 const GIVE_UP_TICKS: u32 = 400;
 
@@ -109,7 +110,7 @@ fn encode_chunk(rows: &[(Bytes, Option<Bytes>)], next: Option<&[u8]>, head: &Byt
 
 type Rows = Vec<(Bytes, Option<Bytes>)>;
 
-/// Reads a chunk. The rows are slices of it; they are not copied.
+/// Decodes a chunk. The returned rows are slices of `chunk`, not copies.
 fn decode_chunk(chunk: &Bytes) -> Result<(Rows, Then), codec::Error> {
     let mut r = Reader::new(chunk);
     let own = |bytes: &[u8]| chunk.slice_ref(bytes);
@@ -185,9 +186,9 @@ impl Replica {
             }
             self.drop_incoming("a newer one was offered");
         }
-        // A checkpoint is being written to the only free storage location. Keep the offer, because the next offer
-        // would not come soon.
-        if self.checkpoints.is_busy() {
+        // The snapshot needs a free storage location, and the kernel's cache of the files must have expired. Keep the
+        // offer, because the next one would not come soon.
+        if self.checkpoints.is_busy() || !self.files.kernel.is_empty(now.mono) {
             self.offer = Some((from, index, term));
             return;
         }
@@ -216,8 +217,7 @@ impl Replica {
         self.transfer(from, Message::Fetch { index, cursor: Bytes::new() });
     }
 
-    /// Called when a checkpoint location becomes free. Accepts the pending snapshot offer, unless the commit
-    /// index has already reached the snapshot.
+    /// Tries again to accept the pending snapshot offer, unless the commit index has already reached the snapshot.
     pub(crate) fn take_up_offer(&mut self, now: Now) {
         if let Some((from, index, term)) = self.offer.take().filter(|o| o.1 > self.consensus.commit()) {
             self.snapshot_offered(now, from, index, term);
@@ -280,7 +280,7 @@ impl Replica {
 
     pub(crate) fn received_answered(&mut self, now: Now, answer: kv::Answer) {
         let Some(incoming) = &mut self.incoming else {
-            // The transfer was given up while this write was under way.
+            // The transfer was abandoned while this write was in progress.
             self.checkpoints.receiving = None;
             return self.take_up_offer(now);
         };
@@ -309,7 +309,7 @@ impl Replica {
         }
     }
 
-    /// Makes the snapshot's state this node's state, after the snapshot has replaced the log.
+    /// Replaces this node's state with the snapshot's state. Called after the snapshot has replaced the log.
     pub(crate) fn snapshot_installed(&mut self, now: Now, index: Index) {
         let ready = self.incoming.take_if(|i| i.index == index).and_then(|i| i.ready);
         let Some((head, rooms)) = ready else {
@@ -343,8 +343,9 @@ impl Replica {
         self.event(Event::SnapshotFailed { from: incoming.from, index: incoming.index, why: why.to_owned() });
     }
 
-    /// At a tick: asks again for a chunk that did not come, and releases a pinned state that nobody fetches.
+    /// At a tick: repeats an unanswered chunk request, and releases the pinned state if no node is fetching it.
     pub(crate) fn tick_transfers(&mut self, now: Now) {
+        self.take_up_offer(now);
         let tick = self.config.limits.tick;
         if self.prepared.as_ref().is_some_and(|p| now.mono.since(p.last_used) > tick * PINNED_TICKS) {
             let prepared = self.prepared.take().expect("it was there a moment ago");

@@ -81,8 +81,7 @@ pub enum Progress {
     /// The session waits for a row lock or another event. Run it again at the given time, or earlier if
     /// [`RowLockTable::called`](crate::RowLockTable::called) lists the session.
     Wait(Mono),
-    /// The caller must put this operation into the log, pass the verdict to [`Session::resume`], and run the
-    /// session again.
+    /// The caller must propose this operation, pass its verdict to [`Session::resume`], and run the session again.
     Order(Bytes),
     /// The reply is ready, either in full or in part ([`Reply::rest`]). [`Request::More`] fetches the next part.
     /// `depends_on` is the newest position on which the reply depends. With `hangup`, the client's connection
@@ -428,8 +427,7 @@ impl Session {
             }
             Action::Aside(work) => {
                 let own = Some(Txn::new(Isolation::ReadCommitted));
-                // Lock functions have no retry limit. They keep trying until their time-out, even if other sessions
-                // repeatedly get the lock first.
+                // Lock functions retry until their time-out, however often other sessions get the lock first.
                 let tries = if matches!(work, Work::Named(_)) { u32::MAX } else { RETRIES_MAX };
                 job.phase = Phase::Work(Working::new(work, own, tries, job.results.len()));
                 Flow::Continue
@@ -532,9 +530,8 @@ impl Session {
         }
     }
 
-    /// Returns the operation that drops the next table. After the last table, reports any tables that did not
-    /// exist: as a note with IF EXISTS, and as an error otherwise. As in MySQL, the existing tables are dropped
-    /// in both cases.
+    /// Returns the operation that drops the next table. At the end, missing tables are reported: as a note with
+    /// IF EXISTS, otherwise as an error. As in MySQL, the existing tables are dropped in both cases.
     fn drop_next(&mut self, job: &mut Job, drops: Drops) -> Flow {
         if let Some(name) = drops.names.front() {
             let (name, along, unchecked) = (name.clone(), drops.along.clone(), drops.unchecked);
@@ -557,8 +554,7 @@ impl Session {
         Flow::Continue
     }
 
-    /// Continues after a commit. Runs `then`, the action that caused an implicit commit, or else reports the
-    /// result of COMMIT.
+    /// After an implicit commit, runs the action `then` that caused it. Otherwise reports the result of COMMIT.
     fn committed(&mut self, job: &mut Job, store: &Store, ctx: &Context<'_>, then: Option<Action>) -> Flow {
         match then {
             Some(action) => self.act(job, action, store, ctx),
@@ -671,9 +667,8 @@ impl Job {
         self.depends_on = self.depends_on.max(seqno);
     }
 
-    /// Takes the verdict and returns its `first` and `last` fields (reserved ids, or the row counts of an
-    /// addition). If the operation was refused, the reply must wait until the newest published position is
-    /// stable.
+    /// Takes the verdict and returns its `first` and `last` fields: reserved ids, or row counts of an addition.
+    /// If the operation was refused, the reply must wait until the newest published position is stable.
     fn ruled(&mut self, store: &Store) -> Result<(i64, i64), Error> {
         match self.verdict.take().expect("it was waited for") {
             Ok(Verdict::Done { seqno, first, last }) => {

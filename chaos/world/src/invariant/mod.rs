@@ -11,6 +11,7 @@ pub mod chain;
 pub mod commit;
 pub mod count;
 pub mod ids;
+pub mod kernel;
 pub mod leader;
 pub mod lease;
 pub mod ledger;
@@ -28,7 +29,7 @@ pub mod whole;
 use plait_replica::Status;
 use std::fmt;
 
-/// A promise that was broken.
+/// A violation of an invariant.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Violation {
     /// Name of the broken invariant: the name of its source file, or another name such as `panic` or `defect`.
@@ -43,8 +44,7 @@ impl fmt::Display for Violation {
     }
 }
 
-/// True if two violations are the same finding, which means that the same check has failed. They may
-/// differ in time and place.
+/// True if both violations come from the same check. Their times and locations may differ.
 pub fn same(a: &Violation, b: &Violation) -> bool {
     a.invariant == b.invariant
 }
@@ -65,8 +65,9 @@ pub struct Judge {
     pub commits: commit::Commits,
     pub acks: ack::Acks,
     pub stalls: stall::Stalls,
+    pub kernels: kernel::Kernels,
     pub losses: loss::Losses,
-    /// Hashes of the file contents whose writes were just confirmed. The simulator checks that they are on disk.
+    /// Hashes of recently confirmed file contents. The simulator checks that these contents are on disk.
     pub confirmed: Vec<plait_base::Digest>,
 }
 
@@ -105,7 +106,7 @@ impl Judge {
         id: plait_base::ProposalId,
         verdict: &str,
     ) {
-        // Operations proposed by the rooms themselves have no unique id.
+        // An operation proposed by a room itself, rather than by a client, has no unique id.
         if id.counter == plait_base::ProposalId::UNNAMED {
             return;
         }
@@ -113,7 +114,8 @@ impl Judge {
         self.report("chain", found);
     }
 
-    /// Checks all nodes at one instant. A node that is down has no status, and a paused node has its last one.
+    /// Checks all nodes at one instant. The entry is `None` for a node that is down. For a paused node, it is the
+    /// status from before the pause.
     pub fn look(&mut self, nodes: &[Option<Look>; 3]) {
         for look in nodes.iter().flatten() {
             let found = self.names.look(look);
@@ -135,11 +137,11 @@ impl Judge {
     }
 }
 
-/// The status of a node at one instant, with facts that only the world knows.
+/// The status of a node at one instant, plus facts that only the simulator knows.
 #[derive(Debug, Clone)]
 pub struct Look {
     pub slot: plait_base::Slot,
-    /// Number of starts of the process, counted by the world.
+    /// Number of times that the simulator has started this node's process.
     pub life: u32,
     /// Time on the node's clock at this instant.
     pub mono: plait_base::Mono,

@@ -21,17 +21,17 @@ use plait_replica::{Reply, Request};
 use scene::Scene;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Size of one record in a log file. `CONTENT_BYTES` is the size of a content that is too large for the Raft
-/// log; see `Limits::files_logged_bytes`.
+/// `RECORD_BYTES` is the size of one record in a log file. `CONTENT_BYTES` is the size of a file content,
+/// chosen to be too large for the Raft log (see `Limits::files_logged_bytes`).
 const RECORD_BYTES: usize = 8;
 const CONTENT_BYTES: usize = 64;
-/// The directories `/var` and `/app/etc`.
+/// Inodes of the directories `/var` (`VAR`) and `/app/etc` (`ETC`).
 const VAR: Ino = Ino(2);
 const ETC: Ino = Ino(7);
-/// The names that are exchanged, in `/app/etc`.
+/// The two file names in `/app/etc` that clients swap.
 const PAIR: [&str; 2] = ["one", "other"];
-/// The files of each key, in `/var`. Clients append to `log`, overwrite `blob`, and count in `count` under a
-/// lock.
+/// Each key has these three files in `/var`. Clients append to `log`, overwrite `blob`, and extend `count`
+/// while holding a lock.
 const FILES: [&str; 3] = ["log", "blob", "count"];
 const LOG: usize = 0;
 const BLOB: usize = 1;
@@ -40,7 +40,7 @@ const COUNT: usize = 2;
 pub struct Files {
     plan: LoadPlan,
     keys: Vec<Key>,
-    /// Maps the hash of each written record or content to the transaction number that it contains.
+    /// Maps the hash of each written record or file content to the transaction number stored in that data.
     written: BTreeMap<Digest, u64>,
     /// Locks that clients could not release: (node, key, owner).
     left: Vec<(Slot, usize, u64)>,
@@ -51,20 +51,20 @@ pub struct Files {
 /// The clients' knowledge of the objects that belong to one key.
 #[derive(Default)]
 struct Key {
-    /// Inodes of the key's files, once an answer has returned them.
+    /// Inodes of the key's files. Each is `None` until a node has returned it.
     files: [Option<Ino>; FILES.len()],
     log: List,
     count: List,
-    /// Operations on the log file's owner, which is checked as a register.
+    /// History of reads and changes of the `log` file's owner. The owner is checked as a linearizable register.
     owners: Vec<Done>,
-    /// Operations on the blob's whole content, which is checked as a register.
+    /// History of reads and writes of the whole `blob` file. The content is checked as a linearizable register.
     contents: Vec<Done>,
     /// For each name in `PAIR`: true once it is known to exist.
     paired: [bool; 2],
     lock: Lock,
 }
 
-/// A directory that one client at a time can create.
+/// A directory used as a lock: only one client at a time can create it.
 #[derive(Default)]
 struct Lock {
     /// Transaction number and time of the last confirmed creation. `None` if the directory may have been removed
@@ -99,10 +99,11 @@ enum What {
     MakePair(usize),
     Exchange,
     ListPair,
+    FindPair,
     Lock,
     Unlock,
     ReadCount,
-    /// Counts under a lock.
+    /// Locks the `count` file and writes a number at its end.
     Count,
     /// Releases the lock of an earlier transaction that ended without a definite answer.
     Release(u64),
@@ -113,11 +114,11 @@ enum What {
 impl What {
     fn writes(self) -> bool {
         use What::*;
-        !matches!(self, Find(_) | ReadLog | GetOwner | ReadBlob | ListPair | ReadCount)
+        !matches!(self, Find(_) | ReadLog | GetOwner | ReadBlob | ListPair | FindPair | ReadCount)
     }
 }
 
-/// Builds a content by repeating the eight-byte transaction number `n`. Returns its hash and its bytes.
+/// Builds file content by repeating the eight-byte transaction number `n`. Returns the hash and the bytes.
 fn content_of(n: u64, bytes: usize) -> (Digest, Bytes) {
     let bytes: Bytes = n.to_le_bytes().repeat(bytes / RECORD_BYTES).into();
     (name_of(&bytes), bytes)
@@ -134,7 +135,7 @@ impl Files {
     }
 
     fn change(change: Change) -> Request {
-        Request::Files(Files_::Change { change, life: None })
+        Request::Files(Files_::Change { change, life: None, by_kernel: false })
     }
 
     fn create(parent: Ino, name: String, kind: Kind, uid: u64) -> Request {
@@ -154,7 +155,8 @@ impl Files {
         Request::Files(Files_::Write { ino, at, name, bytes, keep_mode: false, life: None })
     }
 
-    /// The numbers in a file, one for each part; `None` if there is a hole or foreign content.
+    /// Returns the transaction number stored in each part of a file. Returns `None` if a part is a hole or
+    /// contains data that no client wrote.
     fn numbers(&self, parts: &[Part]) -> Option<Vec<u64>> {
         let number = |part: &Part| part.from.and_then(|(chunk, _)| self.written.get(&chunk.name)).copied();
         parts.iter().map(number).collect()
@@ -176,7 +178,7 @@ impl Files {
             2 => (Some(BLOB), What::WriteBlob, What::ReadBlob),
             3 => match paired.iter().position(|there| !there) {
                 Some(i) => (None, What::MakePair(i), What::MakePair(i)),
-                None => (None, What::Exchange, What::ListPair),
+                None => (None, What::Exchange, if makes { What::ListPair } else { What::FindPair }),
             },
             4 => (None, What::Lock, What::Unlock),
             5 => (Some(COUNT), What::Count, What::ReadCount),
@@ -210,7 +212,10 @@ impl Files {
             (What::ReadLog, Answer::Parts(..)) => key.log.read(op.floors[0], &numbers)?,
             (What::ReadCount, Answer::Parts(..)) => key.count.read(op.floors[1], &numbers)?,
             (What::SetOwner, Answer::Attr(_)) => key.owners.push(done(Did::Write(n as i64))),
-            (What::GetOwner, Answer::Attr(attr)) => key.owners.push(done(Did::Read(attr.uid.into()))),
+            (What::FindPair, Answer::Attr(_) | Answer::Cacheable(..)) => {}
+            (What::GetOwner, Answer::Attr(attr) | Answer::Cacheable(attr, _)) => {
+                key.owners.push(done(Did::Read(attr.uid.into())))
+            }
             (What::WriteBlob, Answer::Offset(_)) => {
                 key.contents.push(done(Did::Write(n as i64)));
                 judge.confirmed.push(content_of(n, CONTENT_BYTES).0);
@@ -297,6 +302,9 @@ impl Workload for Files {
         let [file, blob, count] = self.keys[k].files.map(|file| file.unwrap_or(Ino::ROOT));
         let parts = |ino| Files::ask(Query::Parts { ino, at: 0, bytes: u64::MAX });
         let find = |name: String| Files::ask(Query::Lookup { parent: VAR, name: name.into() });
+        let find_to_cache = |parent, name: &str| {
+            Request::Files(Files_::AskToCache(Query::Lookup { parent, name: format!("{name}-{k}").into() }))
+        };
         Next::Request(match op.kind {
             What::Make(file) => Files::create(VAR, format!("{}-{k}", FILES[file]), Kind::File, 0),
             What::Find(file) => find(format!("{}-{k}", FILES[file])),
@@ -306,10 +314,11 @@ impl Workload for Files {
                 let set = op::SetAttr { uid: Some(n as u32), ..op::SetAttr::default() };
                 Files::change(Change::SetAttr { ino: file, set })
             }
-            What::GetOwner => Files::ask(Query::Attr { ino: file }),
+            What::GetOwner => find_to_cache(VAR, FILES[LOG]),
+            What::FindPair => find_to_cache(ETC, PAIR[0]),
             What::WriteBlob => self.write(blob, Some(0), n, CONTENT_BYTES),
             What::ReadBlob => parts(blob),
-            What::MakePair(i) => Files::create(ETC, format!("{}-{k}", PAIR[i]), Kind::File, 0),
+            What::MakePair(i) => Files::create(ETC, format!("{}-{k}", PAIR[i]), Kind::Directory, 0),
             What::Exchange => {
                 let [from, to] = PAIR.map(|name| (ETC, Bytes::from(format!("{name}-{k}"))));
                 Files::change(Change::Rename { from, to, how: op::Rename::Exchange })
@@ -418,7 +427,8 @@ impl Workload for Files {
             let [log, _, count] = key.files;
             [of_file(parts, log), of_file(parts, count), of_file(|ino| Query::Locks { ino }, count)]
         };
-        // Every content that is part of a file must come from the disk of another node. The others are not fetched.
+        // Request all written chunks. Each chunk that belongs to a file must be available from another node's disk.
+        // Chunks that belong to no file are not fetched.
         let bytes = CONTENT_BYTES as u32;
         let chunks = self.written.keys().map(|name| Chunk { name: *name, bytes }).collect();
         let fetch = Request::Files(Files_::Fetch { chunks });

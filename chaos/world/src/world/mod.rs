@@ -1,10 +1,11 @@
-//! The simulated world: three real nodes, with a simulated network, simulated disks and clocks, and their clients.
+//! The simulated world: three real nodes, with a simulated network, simulated disks and clocks, and their
+//! clients.
 //!
-//! The world handles one event at a time, in the order of simulated time. This is called *true time*, because each
-//! node sees only its own, inexact clock.
-//! Invariant: a run depends only on its plan. There is no real clock, no thread, no entropy, and no map
-//! with a random order.
-//! Left to others: what must hold (`invariant`), and what clients do (`workload`).
+//! The world handles one event at a time, in the order of simulated time. This is called *true time*, because
+//! each node sees only its own, inexact clock.
+//! Invariant: a run depends only on its plan. There is no real clock, no thread, no entropy, and no map with
+//! a random order.
+//! The correctness checks are in `invariant`, and the behaviour of clients is in `workload`.
 
 mod clients;
 pub mod clock;
@@ -39,7 +40,7 @@ use queue::Queue;
 use story::{Level, Story};
 use trace::Trace;
 
-/// An event that happens at one instant of true time.
+/// An event that happens at one instant of simulation time.
 enum Happening {
     Frame(Box<Frame>),
     Connect { a: Slot, b: Slot },
@@ -51,6 +52,7 @@ enum Happening {
     ReadDone { slot: Slot, life: u32, token: u64, found: Result<Bytes, String> },
     Checkpoint { slot: Slot, life: u32, op: Box<base_kv::Op> },
     Contents { slot: Slot, life: u32, op: Box<plait_base::contents::Op> },
+    Invalidated { slot: Slot, life: u32, ino: plait_replica::tree::Ino },
     Start { slot: Slot },
     Ask(Box<Ask>),
     Wake { client: usize },
@@ -70,7 +72,8 @@ pub struct Counts {
     pub no: u64,
     pub unknown: u64,
     pub reads: u64,
-    /// Number of write transactions that began and ended in fault-free periods, and how many of them succeeded.
+    /// `calm` counts the write transactions that began and ended in fault-free periods. `calm_yes` counts how
+    /// many of these transactions succeeded.
     pub calm: u64,
     pub calm_yes: u64,
     pub frames: u64,
@@ -89,7 +92,8 @@ pub struct Counts {
     pub acks_checked: u64,
     pub leases_seen: u64,
     pub healed_after_ms: u64,
-    /// Number of requests to a pair of healthy nodes whose waiting time was checked, and the longest such wait.
+    /// `waits_judged` counts the requests whose waiting time was checked: requests to a pair of healthy nodes.
+    /// `longest_wait_ms` is the longest of these waiting times.
     pub waits_judged: u64,
     pub longest_wait_ms: u64,
 }
@@ -99,7 +103,7 @@ pub struct Counts {
 pub struct Options {
     pub hash: bool,
     pub story: Option<Level>,
-    /// True: record what a diagram of the run needs.
+    /// If true, the data for a diagram of the run is recorded.
     pub diagram: bool,
     pub bug: Option<WorldBug>,
     /// If true, each transaction is listed in the format of a plan.
@@ -129,12 +133,12 @@ pub struct World {
     ordered: [u64; 3],
     /// For each fault of the plan: true if it had an effect.
     effect: Vec<bool>,
-    /// The fault that will cut the power of all machines, and the point at which it strikes.
+    /// A pending fault that cuts the power of all machines, and the protocol point that triggers it.
     site_off: Option<(usize, Point)>,
     active: Vec<bool>,
     /// The rolling restarts and their progress.
     rolling: Vec<Rolling>,
-    /// How often a fault struck at each named point.
+    /// Number of faults triggered at each protocol point.
     pub(crate) at_point: [u32; Point::ALL.len()],
     calm: Vec<(u64, u64)>,
     ending: bool,
@@ -152,7 +156,7 @@ pub struct World {
 
 /// Interval between two checks of all nodes.
 const LOOK_NS: u64 = 40_000_000;
-/// Time after a fault before the world counts as calm again.
+/// Time that must pass after a fault before the simulation counts as fault-free (calm) again.
 const CALM_AFTER_NS: u64 = 2_000_000_000;
 /// Maximum number of events in one run. A run that needs more is in an endless loop.
 const EVENTS_MAX: u64 = 20_000_000;
@@ -280,6 +284,7 @@ impl World {
             }
             Happening::Checkpoint { slot, life, op } => self.checkpointed(slot, life, *op),
             Happening::Contents { slot, life, op } => self.contents_done(slot, life, *op),
+            Happening::Invalidated { slot, life, ino } => self.invalidated(slot, life, ino),
             Happening::Start { slot } => self.start(slot),
             Happening::Ask(ask) => self.ask(*ask),
             Happening::Wake { client } => self.wake(client),
@@ -304,7 +309,7 @@ impl World {
         self.hosts[slot.at()].clock.now(self.now_ns)
     }
 
-    /// Random draws for one action of a host. Their key is the host and the number of its actions so far.
+    /// Returns random numbers for one action of a host. They are derived from the host and its action counter.
     fn draws(&mut self, slot: Slot, stream: &str) -> Draws {
         let host = &mut self.hosts[slot.at()];
         host.counter += 1;
@@ -359,7 +364,7 @@ impl World {
         }
     }
 
-    /// The recorded histories of the workloads that are judged as a whole.
+    /// The recorded histories, for workloads whose checker needs the whole history.
     pub fn histories(&self) -> Vec<workload::recorded::Recorded> {
         self.loads.iter().filter_map(|load| load.history()).collect()
     }
@@ -389,7 +394,7 @@ impl World {
     }
 }
 
-/// The time spans in which no fault is active or has recently ended.
+/// The fault-free time spans. They exclude each fault and a short recovery period after it.
 fn calm_spans(plan: &Plan) -> Vec<(u64, u64)> {
     let mut faults: Vec<(u64, u64)> =
         plan.faults.iter().map(|f| (f.at_ms * MS, f.until_ms * MS + CALM_AFTER_NS)).collect();

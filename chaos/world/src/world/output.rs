@@ -1,4 +1,4 @@
-//! Performs the outputs of a node, in their order.
+//! Executes a node's outputs in order.
 
 use super::process::brief;
 use super::story::Level;
@@ -7,7 +7,11 @@ use crate::marks::Mark;
 use crate::plan::Point;
 use plait_base::{Index, Now, Room, Slot, contents, disk, kv};
 use plait_consensus::Event as Consensus;
-use plait_replica::{Event, Output};
+use plait_replica::tree::{self, Answer, Ino, Stale};
+use plait_replica::{Event, Input, Output, Reply, Request, SessionId, Ticket};
+
+/// The ticket of the simulated kernel's requests. No client uses it.
+const KERNEL: Ticket = Ticket(1);
 
 impl World {
     pub(super) fn output(&mut self, slot: Slot, now: Now, output: Output) {
@@ -34,9 +38,12 @@ impl World {
             Output::Read(read) => self.read_later(slot, &read),
             Output::Checkpoint(op) => self.checkpoint_later(slot, op),
             Output::Contents(op) => self.contents_later(slot, op),
-            // Only a mount needs this output, and a simulated node has no mount.
-            Output::ContentChanged(_) => {}
+            Output::Invalidate(stale) => self.invalidate(slot, &stale),
+            Output::Reply { ticket: KERNEL, .. } => {}
             Output::Reply { ticket, reply } => {
+                if let Reply::Files(Ok(answer)) = &reply {
+                    self.show_to_kernel(slot, now, answer);
+                }
                 self.host(slot).ids_untold = None;
                 self.replied(slot, ticket, reply);
             }
@@ -50,6 +57,37 @@ impl World {
         }
         for point in points.into_iter().flatten().filter(|point| *point != Point::VoteDurable) {
             self.crash_point(slot, point);
+        }
+    }
+
+    fn show_to_kernel(&mut self, slot: Slot, now: Now, answer: &Answer) {
+        if let Err(why) = self.judge.kernels.shown(self.now_ns, answer) {
+            self.judge.broken("kernel", why);
+        }
+        if let Answer::Cacheable(attr, until) = answer {
+            // The kernel starts the time-out almost as late as it may.
+            let left = (*until + self.limits.lease / 5).since(now.mono);
+            self.judge.kernels.cache(slot, attr, self.now_ns + left.as_nanos() as u64);
+        }
+    }
+
+    fn invalidate(&mut self, slot: Slot, stale: &Stale) {
+        match *stale {
+            Stale::Attributes(ino) => self.judge.kernels.invalidate(slot, ino),
+            // In the other cases, a process holds the lock of the parent directory.
+            Stale::Name { ino, .. } if self.draws(slot, "kernel").chance(500) => {
+                let life = self.hosts[slot.at()].life;
+                self.after(50_000, Happening::Invalidated { slot, life, ino });
+            }
+            Stale::Name { .. } | Stale::Pages(_) => {}
+        }
+    }
+
+    pub(super) fn invalidated(&mut self, slot: Slot, life: u32, ino: Ino) {
+        if self.hosts[slot.at()].life == life && self.hosts[slot.at()].runs() {
+            self.judge.kernels.invalidate(slot, ino);
+            let request = Request::Files(tree::Request::Invalidated { ino });
+            self.input(slot, Input::Request { ticket: KERNEL, session: SessionId(0), request });
         }
     }
 
@@ -91,8 +129,8 @@ impl World {
         }
         match event {
             Event::Ordered { index, seqno, id, verdict } => {
-                // Other rooms may apply earlier operations later. Only answers of the store are
-                // compared with this seqno.
+                // Tracks only the store's seqno, because it is compared only with answers of the store. Other rooms may lag
+                // behind and apply lower seqnos later.
                 if id.room == Room::Store {
                     self.ordered[slot.at()] = seqno.0;
                 }

@@ -51,6 +51,7 @@ impl World {
         host.life += 1;
         let life = host.life;
         self.judge.losses.started(slot);
+        self.judge.kernels.started(slot);
         let host = self.host(slot);
         let avoid = host.bad_entry.map(|(_, index)| index);
         let config = Config {
@@ -92,9 +93,9 @@ impl World {
         }
     }
 
-    /// True if both other nodes are intact and connected to this node. A node that starts from an older copy of
-    /// its directory needs them, because they remember what it has promised. If the only node that remembers were
-    /// unreachable, that would be two failures at once, which the cluster is not required to survive.
+    /// True if both peers are intact and connected to this node. A node that starts from an older copy of its
+    /// directory has forgotten some promises, and must learn them from its peers. Possibly only one peer
+    /// remembers a promise. Losing that peer too would be a double failure, which the cluster need not survive.
     fn can_be_told(&self, slot: Slot) -> bool {
         let others = || slot.others();
         others().all(|other| self.hosts[other.at()].caught_up && !self.hosts[other.at()].still())
@@ -143,8 +144,8 @@ impl World {
         }
         self.counts.deaths += 1;
         self.judge.stalls.changed(slot, false, self.now_ns);
-        // When the supervisor reports a death, it takes the epoch from the node's last status. In the worst case
-        // that status is from just before the death.
+        // The supervisor reports a dead process with the boot epoch from the node's last status. This simulates the
+        // worst case: a status read just before the process died.
         let now = self.node_now(slot);
         let epoch = self.hosts[slot.at()].machine.as_ref().map_or(BootEpoch(0), |m| m.status(now).epoch);
         self.mark_death(slot, epoch);
@@ -188,7 +189,7 @@ impl World {
         true
     }
 
-    /// Records the coverage marks reached by the death of this process.
+    /// Records which coverage goals are reached when this process dies.
     fn mark_death(&mut self, slot: Slot, epoch: BootEpoch) {
         let host = &self.hosts[slot.at()];
         let status = self.look_at(slot).map(|look| look.status);
@@ -236,8 +237,9 @@ impl World {
         }
     }
 
-    /// A node panicked. No plan makes a correct node panic, so this is a violation. A real host would restart the
-    /// node, and would not retry an entry that has caused two panics; the fault `bad_entry` tests that.
+    /// Reports a node's panic as a violation, because a correct node never panics under any plan. A real host
+    /// would restart the node, and would not retry an entry that has caused two panics. The fault `bad_entry`
+    /// tests that behaviour.
     fn panicked(&mut self, slot: Slot, when: &str) {
         let text = crate::run::last_panic();
         self.hosts[slot.at()].clear();
@@ -275,7 +277,8 @@ impl World {
         host.flush_due = None;
         let now = host.clock.now(self.now_ns);
         if host.machine.as_ref().is_some_and(|machine| machine.deadline() == Mono(0)) {
-            // If the node has work left, no timer is set. As in a real host, each round then contains a tick.
+            // No timer is set while the node has work left. Instead, the node gets a tick in each round, as in a real
+            // host.
             self.take(slot, now, Input::Tick);
         }
         let Some(machine) = &mut self.hosts[slot.at()].machine else { return };
@@ -303,8 +306,8 @@ impl World {
         let host = &mut self.hosts[slot.at()];
         let stable = host.machine.as_ref().map_or(0, |m| m.stable_index());
         if std::mem::replace(&mut host.stable, stable) != stable {
-            // The stable index has changed, so clients may now be told of newer data. Every node with a lease
-            // must have these data.
+            // The stable index has changed, so clients may now see newer data. Every node that holds a lease must
+            // already have that data.
             let looks = Slot::ALL.map(|slot| self.look_at(slot));
             self.judge.look_at_leases(&looks);
         }
@@ -392,7 +395,7 @@ impl World {
         }
         self.hosts[slot.at()].flush_due = None;
         if stale && self.hosts[slot.at()].runs() {
-            // Planted bug: the clock is read only once, before the inputs, and the same time is used for the work.
+            // Planted bug: the clock is read only once, before the inputs, and the flush reuses that stale time.
             self.flush_stale(slot, now);
         }
         self.hosts[slot.at()].timer_ns = u64::MAX;

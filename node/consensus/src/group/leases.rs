@@ -9,8 +9,8 @@ use plait_base::{BootEpoch, Index, Lane, MemberId, Mono, Now, Room, Slot, Term};
 use raft::StateRole;
 
 impl Member {
-    /// Checks that a read may be served here and now. `now` must have been read after the request was received, and
-    /// the snapshot must be taken after this call. The error says why not.
+    /// Checks that this node may serve a read now; the error gives the reason if it may not. The caller must read
+    /// the clock (`now`) after receiving the request, and take the snapshot after this call.
     pub fn may_read(&self, now: Now, room: Room) -> Result<(), &'static str> {
         if !self.started() {
             return Err("it has not joined the cluster");
@@ -59,8 +59,9 @@ impl Member {
     pub fn dead(&mut self, now: Now, slot: Slot, epoch: BootEpoch) {
         let group = &mut self.group;
         let mut proved = false;
-        for grants in group.rooms.iter_mut().filter_map(|s| s.grants.as_mut()) {
-            proved |= grants.dead(now.mono, slot, epoch);
+        for state in &mut group.rooms {
+            let end = now.mono + state.room.cached_max(self.config.lengths.lease);
+            proved |= state.grants.as_mut().is_some_and(|grants| grants.dead(end, slot, epoch));
         }
         if proved {
             self.event(Event::DeathProved { slot, epoch });
@@ -81,7 +82,8 @@ impl Member {
         let group = &mut self.group;
         let term = Term(group.raw.raft.term);
         let commit = Index(group.raw.raft.raft_log.committed);
-        // A committed entry that this leader has not applied cannot be stable. So a node may serve reads without it.
+        // A committed entry cannot be stable until this leader has applied it. Until then, a node may serve reads
+        // without that entry.
         let reached = if zoo::on(Bug::LeaseByCommit) { commit } else { group.room(room).applied };
         let own_term = group.raw.raft.commit_to_current_term();
         let state = group.room_mut(room);
@@ -182,8 +184,8 @@ impl Member {
         let group = &mut self.group;
         let commit = Index(group.raw.raft.raft_log.committed);
         let applied = group.room(room).applied;
-        // Entries that this leader has not applied did not become stable in its term. Entries that became stable
-        // earlier come before the first entry of its own term.
+        // In the current term, an entry becomes stable only after this leader has applied it. Entries that became
+        // stable in earlier terms precede the first entry of the current term.
         let applied_own_term = group.raw.store().term_at(applied) == Some(Term(group.raw.raft.term));
         let state = group.room_mut(room);
         state.round = None;
@@ -238,8 +240,8 @@ impl Member {
         }
     }
 
-    /// Leader: computes the stable index. If all three nodes have applied up to that index, each node learns it
-    /// from the reports of the other two. Otherwise the leader announces the index at once.
+    /// Leader: computes the stable index and announces it at once. No announcement is needed if all three nodes
+    /// have applied that index, because they learn this from each other's reports.
     fn raise_stable(&mut self, now: Now, room: Room) {
         let (me, lengths) = (self.config.slot, self.config.lengths);
         let group = &mut self.group;
@@ -266,8 +268,8 @@ impl Member {
         }
     }
 
-    /// Leader: resends the stable index for nodes that missed it: at the first tick after an increase, and with
-    /// each heartbeat.
+    /// Leader: resends the stable index in case a node missed it. This happens at the first tick after the index
+    /// increases, and with each heartbeat.
     pub(super) fn repeat_stable(&mut self, beats: bool) {
         let me = self.config.slot;
         for at in 0..self.config.rooms.len() {

@@ -307,7 +307,7 @@ fn show(answer: &Asked, times: bool) -> String {
     match answer {
         Err(errno) => format!("{errno:?}"),
         Ok(Answer::Done) => "done".into(),
-        Ok(Answer::Attr(found)) => attr(found, times),
+        Ok(Answer::Attr(found) | Answer::Cacheable(found, _)) => attr(found, times),
         Ok(Answer::Target(target)) => text(target),
         Ok(Answer::List(entries, _)) => {
             // The entries arrive in hash order, so sort them for readability.

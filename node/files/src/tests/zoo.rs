@@ -25,7 +25,10 @@ fn every_planted_bug_is_seen() {
             Bug::FreedTooEarly | Bug::LockOutlivesNode => {
                 "tests::scripts::scripts_give_the_answers_that_they_say"
             }
-            // These need more than one node. The simulator must find them.
+            Bug::CachedBeyondLease | Bug::AttributesStayCached | Bug::KernelNotAwaited => {
+                "tests::kernel::no_schedule_is_stale_or_stuck"
+            }
+            // These bugs appear only with several nodes, so the simulator must find them.
             Bug::EndedLockWrites | Bug::ContentOnOneDisk => continue,
         };
         let run = Command::new(&binary)

@@ -93,7 +93,7 @@ knobs! {
     "cache.classic" cache.classic: "the cache loses writes and shows old values, as Redis with Sentinel does";
     "files.mount" files.mount: "mount the shared files, where the system has FUSE";
     "files.directory" files.directory: "directory at which this node mounts them";
-    "files.cache" files.cache: "how long the system may use old names and attributes of files; 1s is what GlusterFS does";
+    "files.classic" files.classic: "a mount may show names and attributes that are a second old, as GlusterFS does";
     "tls.ca" tls.ca: "file with the certificate of the cluster's authority; for https://";
     "tls.cert" tls.cert: "file with this node's certificate";
     "tls.key" tls.key: "file with this node's private key";

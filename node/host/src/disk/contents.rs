@@ -449,9 +449,11 @@ impl Worker {
             let index = self.shared.index.read().expect(HELD);
             chunks.iter().filter(|(name, _)| !index.chunks.contains_key(name)).collect()
         };
-        if new.is_empty() {
-            return Ok(());
-        }
+        if new.is_empty() { Ok(()) } else { self.append(new) }
+    }
+
+    /// Appends the chunks to the newest pack. After an error, their older copies remain in the index.
+    fn append(&mut self, new: Vec<&(Digest, Bytes)>) -> io::Result<()> {
         let (number, file, mut at) = self.room()?;
         let (mut buffer, mut written) = (Vec::new(), at);
         let mut places = Vec::with_capacity(new.len());
@@ -521,6 +523,7 @@ impl Worker {
                 let mut index = self.shared.index.write().expect(HELD);
                 unsynced.iter().for_each(|name| index.remove(name));
                 drop(index);
+                unsynced.into_iter().for_each(|name| self.tell(Answer::Lost { name }));
                 let why = self.failed(&error);
                 waiting.into_iter().for_each(|token| self.tell(Answer::Failed { token, why: why.clone() }));
             }
@@ -544,13 +547,7 @@ impl Worker {
             for name in left {
                 // A damaged chunk is reported, and fetched from another node.
                 if let Some(bytes) = self.shared.find_or_lose(&name, &self.report) {
-                    let mut index = self.shared.index.write().expect(HELD);
-                    index.remove(&name);
-                    // The chunk stays readable while it is moved.
-                    index.coming.insert(name, bytes.clone());
-                    drop(index);
-                    self.keep(&[(name, bytes)])?;
-                    self.shared.index.write().expect(HELD).coming.remove(&name);
+                    self.append(vec![&(name, bytes)])?;
                 }
             }
             self.sync();

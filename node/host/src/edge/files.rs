@@ -5,7 +5,7 @@ pub mod mounted;
 
 use crate::disk::ReadContents;
 use crate::inbox::{Asked, Doors};
-use plait_base::Bytes;
+use plait_base::{Bytes, Mono};
 use plait_mount::{Backend, Then};
 use plait_replica::Reply;
 use plait_replica::tree::{Answer, Chunk, Errno, Ino, Part, Query, Request};
@@ -57,14 +57,14 @@ impl Files {
         Files(Arc::new(Inner { doors, contents, runtime }))
     }
 
-    /// Asks, and waits for the answer.
+    /// Sends a request to the node and waits for the answer.
     async fn request(&self, request: Request) -> Result<Answer, Errno> {
         let (to, answer) = oneshot::channel();
         self.ask(request, Box::new(move |answer| drop(to.send(answer))));
         answer.await.unwrap_or(Err(Errno::NotConnected))
     }
 
-    /// Reads a range of a file. The result is shorter at the end of the file.
+    /// Reads a range of a file. Returns fewer bytes if the range extends past the end of the file.
     async fn read(&self, ino: Ino, at: u64, bytes: u64) -> Result<Bytes, Errno> {
         let Answer::Parts(_, parts) = self.request(Request::Ask(Query::Parts { ino, at, bytes })).await?
         else {
@@ -142,6 +142,10 @@ impl Backend for Files {
 
     fn read(&self, parts: Vec<Part>, then: Then<Bytes>) {
         self.read_later(parts, false, then);
+    }
+
+    fn now(&self) -> Mono {
+        Mono(crate::sys::boottime_ns())
     }
 }
 

@@ -23,6 +23,10 @@ impl Backend for Node {
     fn read(&self, _: Vec<Part>, _: Then<Bytes>) {
         panic!("nothing is read")
     }
+
+    fn now(&self) -> plait_base::Mono {
+        panic!("nothing is cached")
+    }
 }
 
 impl Node {

@@ -2,7 +2,7 @@
 //! (`life`), open files and waiting lock requests.
 
 use plait_base::room::{Place, Replicated};
-use plait_base::{BootEpoch, Bytes, Digest, Index, ProposalId, Room, Seqno, Slot, Term, contents};
+use plait_base::{BootEpoch, Bytes, Digest, Index, Mono, ProposalId, Room, Seqno, Slot, Term, contents};
 use plait_files::op::{Change, Data, Op};
 use plait_files::{Answer, Chunk, Errno, Ino, Lock, Part, Query, Request, Time, Tree};
 use plait_mount::{Backend, Then};
@@ -10,10 +10,10 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Units of work between two looks at the clock, as in a node.
+/// Units of work per step. A real node checks its clock between such steps.
 const BUDGET: u32 = 1000;
 
-/// A request for a lock that another owner has.
+/// A request that waits for a lock held by another owner.
 struct Waiting {
     ino: Ino,
     lock: Lock,
@@ -53,7 +53,7 @@ impl Node {
         self.shared.lock().unwrap().entries
     }
 
-    /// Number of requests of all nodes that wait for a lock.
+    /// Number of waiting lock requests, across all nodes.
     pub fn waiting_locks(&self) -> usize {
         self.shared.lock().unwrap().waiting.len()
     }
@@ -123,7 +123,7 @@ impl Shared {
         }
     }
 
-    /// Answers a request; `None`: it waits.
+    /// Answers a request. Returns `None` if the request must wait.
     fn answer(
         &mut self,
         slot: Slot,
@@ -131,8 +131,8 @@ impl Shared {
         then: &mut Option<Then<Answer>>,
     ) -> Option<Result<Answer, Errno>> {
         Some(match request {
-            Request::Ask(query) => self.tree.ask(&query).0,
-            Request::Change { change, life } => self.apply(change, life.map(|life| (slot, life))),
+            Request::Ask(query) | Request::AskToCache(query) => self.tree.ask(&query).0,
+            Request::Change { change, life, .. } => self.apply(change, life.map(|life| (slot, life))),
             Request::Write { ino, at, name, bytes, keep_mode, life } => {
                 assert_eq!(name, contents::name_of(&bytes));
                 let data = Data { chunk: Chunk { name, bytes: bytes.len() as u32 }, bytes: Some(bytes) };
@@ -164,7 +164,7 @@ impl Shared {
                     (answer, _) => answer.map(|_| Answer::Life(lock.life)),
                 }
             }
-            Request::Interrupt { .. } => Ok(Answer::Done),
+            Request::Interrupt { .. } | Request::Invalidated { .. } => Ok(Answer::Done),
             Request::Unlock { ino, lock } => {
                 let lock = Lock { slot, life: self.life(slot), ..lock };
                 self.apply(Change::Unlock { ino, lock }, None)
@@ -175,6 +175,10 @@ impl Shared {
 }
 
 impl Backend for Node {
+    fn now(&self) -> Mono {
+        unreachable!("these nodes let the kernel cache nothing")
+    }
+
     fn ask(&self, request: Request, then: Then<Answer>) {
         let mut shared = self.shared.lock().unwrap();
         let mut answered = Vec::new();

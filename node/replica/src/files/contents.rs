@@ -6,30 +6,26 @@
 //! Invariants:
 //! - A chunk's name is proposed only when two nodes have the chunk on disk.
 //! - A chunk is removed only when the tree has not referred to it for [`UNUSED_MAX`]. No proposal can be
-//!   under way for that long.
+//!   under way for that long. A node that is behind the log removes nothing.
 //!
 //! Not here: how chunks are stored (`plait_base::contents`).
 
+use super::missing::{Missing, PATIENCE, SEND_AGAIN};
 use crate::api::{Output, Refusal, Reply, Ticket};
 use crate::event::Event;
 use crate::mail::Frame;
 use crate::node::Replica;
 use plait_base::contents::{Answer, Op};
-use plait_base::{Bytes, Digest, Index, Lane, Mono, Now, Reader, Slot, Writer, codec};
+use plait_base::{Bytes, Digest, Index, Lane, Mono, Now, Reader, Room, Slot, Writer, codec};
 use plait_files::zoo::{self, Bug};
 use plait_files::{Chunk, Errno, Ino};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// How long an unreferenced chunk is kept. `SWEEP` is the interval between checks.
+/// `UNUSED_MAX` is how long an unreferenced chunk is kept. `SWEEP` is the interval between checks for such
+/// chunks.
 const UNUSED_MAX: Duration = Duration::from_secs(60);
 const SWEEP: Duration = Duration::from_secs(1);
-/// How long this node waits for a referenced chunk to arrive before it requests the chunk.
-const PATIENCE: Duration = Duration::from_millis(100);
-/// After this time without an answer, a message about a chunk is sent again.
-const SEND_AGAIN: Duration = Duration::from_millis(500);
-/// Number of chunks that are fetched at the same time.
-const FETCHES_MAX: usize = 16;
 
 /// A message between two nodes about a chunk.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,7 +68,8 @@ impl Message {
         };
     }
 
-    /// Reads the rest of `r`. The chunk's bytes are a slice of `whole`, the buffer that `r` reads.
+    /// Decodes a message from the rest of `r`. `whole` is the buffer that `r` reads from; the chunk's bytes are a
+    /// slice of that buffer.
     pub(crate) fn decode(mut r: Reader, whole: &Bytes) -> Result<Message, codec::Error> {
         let tag = r.u8()?;
         let name = Digest(r.raw(32)?.try_into().expect("thirty-two bytes"));
@@ -104,7 +101,7 @@ struct Storing {
     write: Write,
     name: Digest,
     bytes: Bytes,
-    /// True once the chunk is on this node's disk (`here`), or on another node's disk (`there`).
+    /// `here` is true once the chunk is on this node's disk, and `there` once it is on another node's disk.
     here: bool,
     there: bool,
     sent: Mono,
@@ -113,27 +110,28 @@ struct Storing {
 
 /// The purpose of a disk write.
 enum Keeping {
-    /// Chunks that came in the log, up to this entry.
+    /// Chunks that came in the log. `first` is the entry of the oldest one.
     Logged {
-        through: Index,
+        first: Index,
         chunks: Vec<(Digest, Bytes)>,
     },
-    /// A chunk of a client of this node.
+    /// Stores a chunk written by one of this node's clients.
     Own(Digest),
-    /// A chunk that another node asked this node to store (`Sent`), or that this node fetched (`Fetched`).
+    /// `Sent` stores a chunk at another node's request. `Fetched` stores a chunk that this node has fetched.
     Sent(Slot, Digest),
     Fetched(Digest),
 }
 
-#[derive(Clone, Copy)]
-struct Missing {
-    /// When to request the chunk next. `from` is the node to ask.
-    due: Mono,
-    from: Slot,
-    asked: bool,
+impl Keeping {
+    fn names(&self) -> Vec<Digest> {
+        match self {
+            Keeping::Logged { chunks, .. } => chunks.iter().map(|(name, _)| *name).collect(),
+            Keeping::Own(name) | Keeping::Sent(_, name) | Keeping::Fetched(name) => vec![*name],
+        }
+    }
 }
 
-/// A client that waits until these chunks are here.
+/// A client that is waiting for chunks to arrive on this node.
 struct Waiting {
     ticket: Ticket,
     chunks: Vec<Digest>,
@@ -145,30 +143,36 @@ pub(crate) struct Contents {
     here: BTreeSet<Digest>,
     token: u64,
     keeping: BTreeMap<u64, Keeping>,
-    /// Chunks that are read for another node.
+    /// The chunks in `keeping`, each with the token of its write.
+    coming: BTreeSet<(Digest, u64)>,
+    /// The `first` entries of all logged chunks that are not durable yet.
+    unkept: BTreeSet<Index>,
+    /// Pending chunk reads, each with the node that requested the chunk.
     finding: BTreeMap<u64, Slot>,
     storing: Vec<Storing>,
-    missing: BTreeMap<Digest, Missing>,
+    missing: Missing,
     waiting: Vec<Waiting>,
     /// Unreferenced chunks, each with the time at which it became unreferenced.
     unused: BTreeMap<Digest, Mono>,
     next_sweep: Mono,
-    /// The last entry whose contents went to the disk.
+    /// Index of the last log entry whose file contents were handed to the disk.
     logged_through: Index,
-    /// Chunks of the log that could not be stored, because the disk was full.
+    /// Chunks from log entries that must be written again, because the disk was full.
     again: Vec<(Index, Vec<(Digest, Bytes)>)>,
 }
 
 impl Contents {
     /// `here`: the chunks that are on disk when the node starts.
-    pub fn new(here: BTreeSet<Digest>) -> Contents {
+    pub fn new(me: Slot, here: BTreeSet<Digest>) -> Contents {
         Contents {
             here,
             token: 0,
             keeping: BTreeMap::new(),
+            coming: BTreeSet::new(),
+            unkept: BTreeSet::new(),
             finding: BTreeMap::new(),
             storing: Vec::new(),
-            missing: BTreeMap::new(),
+            missing: Missing::new(me),
             waiting: Vec::new(),
             unused: BTreeMap::new(),
             next_sweep: Mono(0),
@@ -183,13 +187,19 @@ impl Contents {
     }
 
     fn is_on_its_way(&self, name: &Digest) -> bool {
-        self.keeping.values().any(|keeping| match keeping {
-            Keeping::Logged { chunks, .. } => chunks.iter().any(|(chunk, _)| chunk == name),
-            Keeping::Own(chunk) | Keeping::Sent(_, chunk) | Keeping::Fetched(chunk) => chunk == name,
-        })
+        self.coming.range((*name, 0)..=(*name, u64::MAX)).next().is_some()
     }
 
-    /// True if a chunk is on the disk or on its way there.
+    /// Forgets a disk write that has been answered, and returns its purpose.
+    fn answered(&mut self, token: u64) -> Option<Keeping> {
+        let keeping = self.keeping.remove(&token)?;
+        for name in keeping.names() {
+            self.coming.remove(&(name, token));
+        }
+        Some(keeping)
+    }
+
+    /// True if a chunk is on disk or is being written to disk.
     fn has(&self, name: &Digest) -> bool {
         self.here.contains(name) || self.is_on_its_way(name)
     }
@@ -211,6 +221,7 @@ impl Replica {
     fn keep(&mut self, chunks: Vec<(Digest, Bytes)>, hurry: bool, keeping: Keeping) {
         let contents = &mut self.files.contents;
         contents.token += 1;
+        contents.coming.extend(chunks.iter().map(|(name, _)| (*name, contents.token)));
         contents.keeping.insert(contents.token, keeping);
         self.out.push(Output::Contents(Op::Keep { token: contents.token, chunks, hurry }));
     }
@@ -259,32 +270,29 @@ impl Replica {
                 contents.finding.insert(contents.token, from);
                 self.out.push(Output::Contents(Op::Find { token: contents.token, name }));
             }
-            Message::Fetched { name, bytes } => self.fetched(now, from, name, bytes),
+            Message::Fetched { name, bytes } => self.fetched(now, name, bytes),
         }
     }
 
-    fn fetched(&mut self, now: Now, from: Slot, name: Digest, bytes: Option<Bytes>) {
+    fn fetched(&mut self, now: Now, name: Digest, bytes: Option<Bytes>) {
         let contents = &mut self.files.contents;
-        if !contents.missing.contains_key(&name) || contents.has(&name) {
-            return;
+        match bytes {
+            _ if !contents.missing.contains(&name) || contents.has(&name) => {}
+            Some(bytes) => self.keep(vec![(name, bytes)], true, Keeping::Fetched(name)),
+            None => contents.missing.failed(now.mono + PATIENCE, name),
         }
-        if let Some(bytes) = bytes {
-            return self.keep(vec![(name, bytes)], false, Keeping::Fetched(name));
-        }
-        let from = self.config.slot.others().find(|slot| *slot != from).expect("there are three slots");
-        contents.missing.insert(name, Missing { due: now.mono + PATIENCE, from, asked: false });
     }
 
     /// Handles an answer from the chunk storage.
     pub(crate) fn contents_answered(&mut self, now: Now, answer: Answer) {
         match answer {
             Answer::Kept { token } => {
-                if let Some(keeping) = self.files.contents.keeping.remove(&token) {
+                if let Some(keeping) = self.files.contents.answered(token) {
                     self.kept(now, keeping);
                 }
             }
             Answer::Failed { token, why } => {
-                if let Some(keeping) = self.files.contents.keeping.remove(&token) {
+                if let Some(keeping) = self.files.contents.answered(token) {
                     self.not_kept(now, keeping, why);
                 }
             }
@@ -302,9 +310,9 @@ impl Replica {
 
     fn kept(&mut self, now: Now, keeping: Keeping) {
         match keeping {
-            Keeping::Logged { chunks, .. } => {
+            Keeping::Logged { first, chunks } => {
                 chunks.into_iter().for_each(|(name, _)| self.chunk_is_here(now, name));
-                self.logged_contents_kept();
+                self.logged_contents_kept(first);
             }
             Keeping::Own(name) => {
                 self.chunk_is_here(now, name);
@@ -331,7 +339,7 @@ impl Replica {
         self.fetch_missing(now);
     }
 
-    /// Answers the clients whose chunks have arrived, or no longer belong to any file.
+    /// Answers each waiting client once its chunks have arrived or no longer belong to any file.
     fn answer_waiting(&mut self) {
         let contents = &mut self.files.contents;
         let (here, tree) = (&contents.here, &self.rooms.files.state);
@@ -344,22 +352,17 @@ impl Replica {
         }
     }
 
-    /// Gives the tree the index up to which all file contents carried in the log are on disk.
-    fn logged_contents_kept(&mut self) {
-        let contents = &self.files.contents;
-        let under_way = contents.keeping.values().filter_map(|keeping| match keeping {
-            Keeping::Logged { through, .. } => Some(*through),
-            _ => None,
-        });
-        let first = under_way.chain(contents.again.iter().map(|(through, _)| *through)).min();
-        // Contents are written in log order: a later storage operation only has contents of later entries.
-        let through = first.map_or(contents.logged_through, |first| Index(first.0 - 1));
+    /// Tells the file tree how far the file contents from log entries have been written to disk, as a log index.
+    fn logged_contents_kept(&mut self, first: Index) {
+        let contents = &mut self.files.contents;
+        contents.unkept.remove(&first);
+        let through = contents.unkept.first().map_or(contents.logged_through, |next| Index(next.0 - 1));
         self.rooms.files.state.kept(through);
     }
 
     fn not_kept(&mut self, now: Now, keeping: Keeping, why: String) {
         match keeping {
-            Keeping::Logged { through, chunks } => self.files.contents.again.push((through, chunks)),
+            Keeping::Logged { first, chunks } => self.files.contents.again.push((first, chunks)),
             Keeping::Own(name) => {
                 let failed = |storing: &mut Storing| storing.name == name;
                 for storing in self.files.contents.storing.extract_if(.., failed).collect::<Vec<_>>() {
@@ -372,7 +375,8 @@ impl Replica {
         self.event(Event::ContentsRefused { why });
     }
 
-    /// Handles the chunks that applied operations have carried in the log, referenced, or dropped.
+    /// Handles the chunks affected by applied operations: chunks carried in the log, referenced chunks and
+    /// dropped chunks.
     pub(super) fn hear_contents(
         &mut self,
         now: Now,
@@ -380,15 +384,15 @@ impl Replica {
         referenced: &[Chunk],
         dropped: &[Digest],
     ) {
-        if let Some((through, ..)) = logged.last() {
-            let through = *through;
+        if let Some((&(first, ..), &(through, ..))) = logged.first().zip(logged.last()) {
+            self.files.contents.unkept.insert(first);
             self.files.contents.logged_through = through;
             let chunks: Vec<_> = logged.into_iter().map(|(_, name, bytes)| (name, bytes)).collect();
-            self.keep(chunks.clone(), false, Keeping::Logged { through, chunks });
+            self.keep(chunks.clone(), false, Keeping::Logged { first, chunks });
         }
-        for Chunk { name, .. } in referenced {
-            if !self.files.contents.has(name) {
-                self.miss(now.mono + PATIENCE, *name);
+        for chunk in referenced {
+            if !self.files.contents.has(&chunk.name) {
+                self.files.contents.missing.add(now.mono + PATIENCE, *chunk);
             }
         }
         for name in dropped {
@@ -400,20 +404,15 @@ impl Replica {
         }
     }
 
-    fn miss(&mut self, due: Mono, name: Digest) {
-        let from = self.config.slot.others().next().expect("there are three slots");
-        self.files.contents.missing.entry(name).or_insert(Missing { due, from, asked: false });
-    }
-
     /// Handles a chunk that should be on this node but could not be read.
     fn lost_chunk(&mut self, now: Now, name: Digest) {
         self.files.contents.here.remove(&name);
-        if self.rooms.files.state.refers_to(&name) {
-            self.miss(now.mono, name);
+        if let Some(chunk) = self.rooms.files.state.chunk(&name) {
+            self.files.contents.missing.add(now.mono, chunk);
         }
     }
 
-    /// Fetches chunks that a client could not read, and answers when they are here.
+    /// Fetches the chunks that a client could not read, and answers the client once they have arrived.
     pub(super) fn fetch_for(&mut self, now: Now, ticket: Ticket, chunks: Vec<Chunk>) {
         let deadline = now.mono + self.config.limits.commit_timeout;
         let chunks: Vec<Digest> = chunks.into_iter().map(|chunk| chunk.name).collect();
@@ -421,6 +420,7 @@ impl Replica {
             // The client found the chunk missing or damaged. This overrides the node's own records.
             if !self.files.contents.is_on_its_way(name) {
                 self.lost_chunk(now, *name);
+                self.files.contents.missing.hurry(*name);
             }
         }
         self.files.contents.waiting.push(Waiting { ticket, chunks, deadline });
@@ -430,27 +430,7 @@ impl Replica {
 
     /// Asks other nodes for missing chunks, a few at a time.
     fn fetch_missing(&mut self, now: Now) {
-        let contents = &mut self.files.contents;
-        let mut under_way =
-            contents.missing.values().filter(|missing| missing.asked && missing.due > now.mono).count();
-        let mut asks = Vec::new();
-        for (name, missing) in &mut contents.missing {
-            if under_way >= FETCHES_MAX {
-                break;
-            }
-            if missing.due > now.mono {
-                continue;
-            }
-            if missing.asked {
-                // The peer did not answer, so ask the other peer.
-                let me = self.config.slot;
-                missing.from = me.others().find(|slot| *slot != missing.from).expect("there are three slots");
-            }
-            (missing.asked, missing.due) = (true, now.mono + SEND_AGAIN);
-            asks.push((missing.from, *name));
-            under_way += 1;
-        }
-        for (from, name) in asks {
+        while let Some((from, name)) = self.files.contents.missing.next_request(now.mono) {
             self.tell_about_chunk(from, Message::Fetch { name });
         }
     }
@@ -476,20 +456,27 @@ impl Replica {
                 self.tell_about_chunk(peer, Message::Store { name, bytes: bytes.clone() });
             }
         }
-        for (through, chunks) in std::mem::take(&mut self.files.contents.again) {
-            self.keep(chunks.clone(), false, Keeping::Logged { through, chunks });
+        for (first, chunks) in std::mem::take(&mut self.files.contents.again) {
+            self.keep(chunks.clone(), false, Keeping::Logged { first, chunks });
         }
         let late = |waiting: &mut Waiting| waiting.deadline <= now.mono;
         for waiting in self.files.contents.waiting.extract_if(.., late).collect::<Vec<_>>() {
             self.tell(waiting.ticket, Reply::Files(Err(Errno::Io)));
         }
+        let Contents { missing, waiting, .. } = &mut self.files.contents;
+        missing.expire(now.mono);
+        waiting.iter().flat_map(|waiting| &waiting.chunks).for_each(|name| missing.hurry(*name));
         self.fetch_missing(now);
         self.drop_unused(now);
     }
 
     fn drop_unused(&mut self, now: Now) {
         let contents = &mut self.files.contents;
-        if now.mono < contents.next_sweep {
+        // Entries that are not applied yet may refer to a chunk, and this node may have its only copy.
+        let is_current = self.consensus.may_read(now, Room::Files).is_ok()
+            && self.consensus.applied_in(Room::Files)
+                >= self.consensus.commit().max(self.consensus.stable(Room::Files));
+        if now.mono < contents.next_sweep || !is_current {
             return;
         }
         contents.next_sweep = now.mono + SWEEP;
@@ -509,10 +496,10 @@ impl Replica {
     pub(crate) fn compare_contents(&mut self, now: Mono) {
         let tree = &self.rooms.files.state;
         let contents = &mut self.files.contents;
-        let from = self.config.slot.others().next().expect("there are three slots");
-        let missing = tree.chunks().filter(|chunk| !contents.here.contains(&chunk.name));
-        contents.missing =
-            missing.map(|chunk| (chunk.name, Missing { due: now, from, asked: false })).collect();
+        contents.missing = Missing::new(self.config.slot);
+        for chunk in tree.chunks().filter(|chunk| !contents.here.contains(&chunk.name)) {
+            contents.missing.add(now, chunk);
+        }
         let unused = contents.here.iter().filter(|name| !tree.refers_to(name));
         contents.unused = unused.map(|name| (*name, now)).collect();
     }

@@ -1,5 +1,5 @@
-//! Scenes: sequences of requests from one client on one file. The client either counts under a lock, or uses
-//! a file after removing it.
+//! A *scene* is a sequence of requests from one client on one file. The client either appends a number while
+//! holding a lock, or uses a file after removing it.
 
 use plait_base::{Bytes, Digest};
 use plait_replica::Request;
@@ -7,11 +7,11 @@ use plait_replica::tree::{Answer, Change, Errno, Ino, Kind, Lock, Part, Query, R
 
 /// The directory `/var`.
 const VAR: Ino = Ino(2);
-/// Bytes of a number in a file.
+/// Size of one number in a file, in bytes.
 const BYTES: u64 = 8;
 
 pub struct Scene {
-    /// Number of the transaction. It is the content that is written, and the owner of the lock.
+    /// The transaction number. It also serves as the content to write and as the lock's owner id.
     n: u64,
     slot: plait_base::Slot,
     ino: Ino,
@@ -20,7 +20,7 @@ pub struct Scene {
     asked: Asked,
     /// The content that the client writes, with its hash.
     content: (Digest, Bytes),
-    /// End of the file after this client had appended its number.
+    /// Size of the file after this client appended its number.
     pub counted: Option<u64>,
     /// True if the lock may still be held.
     pub locked: bool,
@@ -51,7 +51,7 @@ pub fn lock(owner: u64, slot: plait_base::Slot) -> Lock {
 }
 
 fn change(change: Change) -> Request {
-    Request::Files(Ask::Change { change, life: None })
+    Request::Files(Ask::Change { change, life: None, by_kernel: false })
 }
 
 impl Scene {
@@ -163,7 +163,7 @@ impl Scene {
         Ok(Some(request))
     }
 
-    /// True if the file has a hole instead of the first number, followed by the second number.
+    /// True if the file has the expected content: a hole where the first number was, and then the second number.
     fn is_content(&self, size: u64, parts: &[Part]) -> bool {
         match parts {
             [hole, rest] => {

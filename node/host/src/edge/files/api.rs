@@ -17,7 +17,7 @@ use tokio_stream::Stream;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Response, Status, Streaming};
 
-/// Bytes of content per gRPC message, and per write to the log or to the other nodes.
+/// Size of the pieces in which file content is transferred: in gRPC messages, to the log and to other nodes.
 const PIECE_BYTES: usize = 1 << 20;
 /// Number of directory entries fetched per query.
 const PAGE_ENTRIES: usize = 1000;
@@ -81,7 +81,7 @@ fn parent(path: &str) -> Result<(String, String), Status> {
     Ok((names.join("/"), last.to_owned()))
 }
 
-/// Builds a `Create` change. The user that runs this node stands in for the caller, and owns the new inode.
+/// Builds a `Create` change. The new inode is owned by the user that runs this node, not by the caller.
 fn create(parent: Ino, name: &str, kind: Kind, mode: u16) -> Change {
     let (uid, gid) = crate::sys::user();
     let (name, target) = (Bytes::copy_from_slice(name.as_bytes()), Bytes::new());
@@ -108,7 +108,7 @@ impl Files {
     }
 
     async fn change(&self, change: Change) -> Result<Answer, Errno> {
-        self.request(Asked::Change { change, life: None }).await
+        self.request(Asked::Change { change, life: None, by_kernel: false }).await
     }
 
     async fn create(&self, parent: Ino, name: &str, kind: Kind, mode: u16) -> Result<Attr, Errno> {

@@ -3,9 +3,10 @@
 use super::Files;
 use crate::config;
 use plait_mount::{Mount, Options};
-use plait_replica::tree::Ino;
+use plait_replica::tree::Stale;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The mount of this node, or the reason why there is none. Dropping this value unmounts the files.
 pub struct Mounted(Result<Mount, String>);
@@ -18,7 +19,8 @@ impl Mounted {
                 "the configuration does not ask for it (`files.mount`, `files.directory`)".into()
             ));
         }
-        let options = Options { cache: config.cache, ..Options::new(&config.directory) };
+        let cache = if config.classic { Duration::from_secs(1) } else { Duration::ZERO };
+        let options = Options { cache, ..Options::new(&config.directory) };
         let mounted = plait_mount::mount(Arc::new(files.clone()), options).map_err(|error| error.to_string());
         if let Err(why) = &mounted {
             tracing::warn!(why, "the files are not mounted; `plait files` and gRPC work without a mount");
@@ -31,10 +33,9 @@ impl Mounted {
         self.0.as_ref().map(|mount| mount.directory().to_owned()).map_err(Clone::clone)
     }
 
-    /// Tells the mount that another node has changed the content of a file that is open on this node.
-    pub fn changed(&self, ino: Ino) {
+    pub fn invalidate(&self, stale: Stale) {
         if let Ok(mount) = &self.0 {
-            mount.changed(ino);
+            mount.invalidate(stale);
         }
     }
 }
