@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// Starts a replicated SQL database of three nodes on this machine, for you to use and to break.
+/// Starts three nodes with a replicated SQL database, cache and files on this machine, for you to use and to break.
 #[derive(Debug, Parser)]
 #[command(name = "plait", version, disable_help_subcommand = true, max_term_width = 100)]
 #[command(

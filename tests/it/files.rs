@@ -1,10 +1,12 @@
 //! Tests of the shared files on real processes: mounts of all nodes, a node that is killed, and a power cut.
 
+mod gluster;
+
 use plait_tests::cluster::Cluster;
 use plait_tests::{need, wait};
 use std::fs::{self, File, OpenOptions};
 use std::io::{ErrorKind, Write};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
@@ -35,6 +37,18 @@ fn mounted(cluster: &Cluster) {
             fs::metadata(&var).map(drop).map_err(|error| format!("{}: {error}", var.display()))
         });
     }
+}
+
+/// Waits until every node has all contents.
+fn healed(cluster: &Cluster) {
+    wait::until("nothing is missing", Duration::from_secs(30), || {
+        let missing = cluster.plait(&["files", "heal", "--json"]).ok().json()["missing"].clone();
+        if missing == serde_json::json!({ "n1": 0, "n2": 0, "n3": 0 }) {
+            Ok(())
+        } else {
+            Err(missing.to_string())
+        }
+    });
 }
 
 fn write(path: &Path, text: &str) -> std::io::Result<()> {
@@ -90,16 +104,72 @@ fn a_file_that_is_replaced_can_always_be_opened() {
     cluster.down();
 }
 
+/// The kernel caches names of directories, and attributes. Each change here follows a use that fills those caches.
+#[test]
+fn the_kernels_cache_is_never_stale() {
+    let Some(cluster) = up("files-cached") else { return };
+    let [here, there] = [1, 2].map(|node| mount(&cluster, node).join("var"));
+    let mode = |name: &str| fs::metadata(there.join(name)).map(|found| found.mode() & 0o777).ok();
+    let stop = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        // This writer often holds the kernel's lock of the directory, which an invalidation needs.
+        scope.spawn(|| {
+            while !stop.load(Relaxed) {
+                fs::create_dir(there.join("busy")).and_then(|()| fs::remove_dir(there.join("busy"))).unwrap();
+            }
+        });
+        let probes = scope.spawn(|| {
+            for _ in 0..need::rounds(300) {
+                fs::create_dir(here.join("a")).and_then(|()| write(&here.join("a/file"), "text")).unwrap();
+                for (name, new) in [("a", 0o750), ("a/file", 0o600), ("a", 0o700), ("a/file", 0o640)] {
+                    fs::set_permissions(here.join(name), fs::Permissions::from_mode(new)).unwrap();
+                    assert_eq!([mode(name), mode(name)], [Some(new); 2]);
+                }
+                fs::rename(here.join("a"), here.join("b")).unwrap();
+                assert_eq!((mode("a/file"), mode("b/file")), (None, Some(0o640)));
+                fs::remove_dir_all(here.join("b")).unwrap();
+                assert_eq!(mode("b"), None);
+            }
+        });
+        let probes = probes.join();
+        stop.store(true, Relaxed);
+        probes.expect("no probe was stale");
+    });
+    cluster.down();
+}
+
+#[test]
+fn long_names_deep_trees_and_open_files_harm_nobody() {
+    let Some(cluster) = up("files-extremes") else { return };
+    let [here, there] = [1, 2].map(|node| mount(&cluster, node).join("var"));
+    let deep = "d/".repeat(300);
+    fs::create_dir_all(here.join(&deep)).unwrap();
+    let longest = deep + &"x".repeat(255);
+    assert_eq!(write(&here.join(format!("{longest}x")), "").unwrap_err().kind(), ErrorKind::InvalidFilename);
+    let mut never_closed = File::create(here.join(&longest)).unwrap();
+    never_closed.write_all(b"text").unwrap();
+    wait::until("buffered writes reach other nodes", Duration::from_secs(30), || {
+        let text = fs::read_to_string(there.join(&longest)).unwrap();
+        if text == "text" { Ok(()) } else { Err(text) }
+    });
+    fs::remove_dir_all(there.join("d")).unwrap();
+    assert_eq!(never_closed.metadata().unwrap().nlink(), 0);
+    cluster.plait(&["kill", "n1"]).ok();
+    cluster.plait(&["doctor"]);
+    assert_eq!(fs::metadata(&here).unwrap_err().kind(), ErrorKind::NotFound, "the stale mount is gone");
+    cluster.down();
+}
+
 #[test]
 fn three_nodes_append_to_one_file() {
-    const LINES: usize = 500;
+    let lines = need::rounds(500) as usize;
     let Some(cluster) = up("files-append") else { return };
     std::thread::scope(|scope| {
         for node in NODES {
             let path = mount(&cluster, node).join("var/log");
             scope.spawn(move || {
                 let mut file = OpenOptions::new().append(true).create(true).open(path).unwrap();
-                for line in 0..LINES {
+                for line in 0..lines {
                     file.write_all(format!("n{node} line {line}\n").as_bytes()).unwrap();
                 }
             });
@@ -109,10 +179,10 @@ fn three_nodes_append_to_one_file() {
     for node in NODES {
         let prefix = format!("n{node} ");
         let own: Vec<&str> = text.lines().filter(|line| line.starts_with(&prefix)).collect();
-        let expected: Vec<String> = (0..LINES).map(|line| format!("n{node} line {line}")).collect();
+        let expected: Vec<String> = (0..lines).map(|line| format!("n{node} line {line}")).collect();
         assert_eq!(own, expected);
     }
-    assert_eq!(text.lines().count(), NODES.len() * LINES);
+    assert_eq!(text.lines().count(), NODES.len() * lines);
     cluster.note();
     cluster.down();
 }
@@ -171,7 +241,7 @@ fn closed_files_outlive_their_node_and_the_others_go_on() {
             longest
         });
         wait::until("files are written", Duration::from_secs(60), || match done.load(Relaxed) {
-            0..200 => Err("too few".to_owned()),
+            count if count < need::rounds(200) => Err("too few".to_owned()),
             _ => Ok(()),
         });
         cluster.plait(&["kill", "n1"]).ok();
@@ -223,7 +293,10 @@ fn a_node_that_was_away_gets_everything() {
     for number in 0..50 {
         write(&here.join(number.to_string()), &text(number)).unwrap();
     }
-    cluster.plait(&["start", "n3"]).ok();
+    // A node that starts empty gets a snapshot, so it must also fetch all small contents.
+    let small = need::rounds(3000);
+    (0..small).for_each(|n| write(&here.with_file_name(n.to_string()), &format!("file {n}")).unwrap());
+    cluster.plait(&["start", "n3", "--refill"]).ok();
     cluster.whole();
     mounted(&cluster);
     let there = mount(&cluster, 3).join("var/new");
@@ -231,14 +304,8 @@ fn a_node_that_was_away_gets_everything() {
     (0..50).for_each(|number| {
         assert_eq!(fs::read_to_string(there.join(number.to_string())).unwrap(), text(number))
     });
-    wait::until("nothing is missing", Duration::from_secs(30), || {
-        let missing = cluster.plait(&["files", "heal", "--json"]).ok().json()["missing"].clone();
-        if missing == serde_json::json!({ "n1": 0, "n2": 0, "n3": 0 }) {
-            Ok(())
-        } else {
-            Err(missing.to_string())
-        }
-    });
+    healed(&cluster);
+    assert_files(&mount(&cluster, 3).join("var"), small);
     cluster.note();
     cluster.down();
 }

@@ -48,6 +48,7 @@ pub async fn run(ctx: &Ctx) -> Res<ExitCode> {
         }
     }
     machine_checks(ctx, &mut put);
+    mount_checks(ctx, &mut put);
     if ctx.place.exists() {
         match Cluster::load(&ctx.place).and_then(|cluster| {
             let env = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
@@ -135,6 +136,28 @@ fn machine_checks(ctx: &Ctx, put: &mut impl FnMut(Mark, &'static str, String, Op
     );
     let cpus = std::thread::available_parallelism().map_or(1, usize::from);
     put(if cpus < 2 { Mark::Warn } else { Mark::Good }, "processors", format!("{cpus}"), None);
+}
+
+/// Checks that FUSE is available, and removes the mounts of nodes that have ended.
+fn mount_checks(ctx: &Ctx, put: &mut impl FnMut(Mark, &'static str, String, Option<String>)) {
+    match plait_mount::available() {
+        Ok(()) => put(Mark::Good, "mounts", "FUSE is available".into(), None),
+        Err(why) => put(Mark::Warn, "mounts", why.to_string(), Some(ctx.command("files --help"))),
+    }
+    // The mount of a paused node would not answer.
+    let nodes = talk::Pids::read(&ctx.place).nodes;
+    for slot in Slot::ALL
+        .into_iter()
+        .filter(|slot| !nodes.get(&slot.to_string()).is_some_and(|process| process.alive()))
+    {
+        match plait_mount::clear(&ctx.place.mount(slot)) {
+            Ok(false) => {}
+            Ok(true) => {
+                put(Mark::Good, "mounts", format!("{slot} has ended; its stale mount is removed now"), None)
+            }
+            Err(why) => put(Mark::Bad, "mounts", why.to_string(), Some(ctx.command("down"))),
+        }
+    }
 }
 
 fn show(ctx: &Ctx, checks: &[Check], fit: bool) {

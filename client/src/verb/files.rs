@@ -63,7 +63,11 @@ pub enum FilesVerb {
     /// Show who has locked a file
     Locks { path: String },
     /// Show how many contents each node still has to fetch from the others
-    Heal,
+    Heal {
+        /// Accepted as in GlusterFS; nodes heal by themselves, so the command only ever shows the state
+        #[arg(value_parser = ["info"])]
+        info: Option<String>,
+    },
     /// Compare all contents on the disks of all nodes with their hashes; damaged ones are fetched again
     Scrub,
 }
@@ -72,7 +76,7 @@ type Client = FilesClient<Channel>;
 
 pub async fn run(ctx: &Ctx, node: Option<Slot>, verb: &FilesVerb) -> Res<()> {
     match verb {
-        FilesVerb::Heal => return heal(ctx).await,
+        FilesVerb::Heal { .. } => return heal(ctx).await,
         FilesVerb::Scrub => return scrub(ctx).await,
         _ => {}
     }
@@ -107,7 +111,7 @@ pub async fn run(ctx: &Ctx, node: Option<Slot>, verb: &FilesVerb) -> Res<()> {
         FilesVerb::Stat { path } => stat(ctx, client, path).await,
         FilesVerb::Df => df(ctx, client).await,
         FilesVerb::Locks { path } => locks(ctx, client, path).await,
-        FilesVerb::Heal | FilesVerb::Scrub => unreachable!("done before a node was chosen"),
+        FilesVerb::Heal { .. } | FilesVerb::Scrub => unreachable!("done before a node was chosen"),
     }
 }
 

@@ -1,8 +1,9 @@
 //! `plait kill`, `start`, `stop`, `pause` and `resume`: commands for one node's process.
 
+use crate::account;
 use crate::cli::Ctx;
 use crate::cluster::Cluster;
-use crate::fail::Res;
+use crate::fail::{Fail, Res};
 use crate::say;
 use crate::slot::Slot;
 use crate::supervise::talk::{self, Ask, Done};
@@ -49,8 +50,24 @@ pub async fn stop(ctx: &Ctx, slot: Slot) -> Res<()> {
     Ok(())
 }
 
+/// Fails if this node may have the only copy of a file's content, because both other nodes lack contents.
+async fn check_copies(ctx: &Ctx, slot: Slot) -> Res<()> {
+    let accounts = account::all(&ctx.place, talk::ANSWER_MAX).await;
+    let mut others = accounts.iter().filter(|account| account.slot != slot);
+    if others.all(|account| account.number("files_chunks_missing") > Some(0)) {
+        let why = format!("both other nodes lack contents of files, and {slot} may have the only copies");
+        return Err(Fail::state(format!("{slot} is not emptied"), why)
+            .next(format!("start it with its data: {}", ctx.command(&format!("start {slot}"))))
+            .next(ctx.command("files heal")));
+    }
+    Ok(())
+}
+
 pub async fn start(ctx: &Ctx, slot: Slot, no_wait: bool, refill: bool) -> Res<()> {
     let began = Instant::now();
+    if refill {
+        check_copies(ctx, slot).await?;
+    }
     let empty = refill || ctx.place.is_empty(slot);
     let done = talk::deed(&ctx.place, &Ask::Start { slot, alone: false, refill }, DEED_MAX).await?;
     if empty {

@@ -229,6 +229,21 @@ impl Picture {
         let main = view.front().main.map_or_else(|| "no node".into(), |slot| slot.to_string());
         text.push_str(&format!("\nThe SQL front door, port {}, leads to {main}.\n", block.door()));
         text.push_str(&self.cache(block.front(&doors::CACHE_FRONT)));
+        text + &self.files()
+    }
+
+    /// Describes the shared files: their size, and the contents that nodes lack.
+    fn files(&self) -> String {
+        let newest = self.accounts.iter().max_by_key(|account| account.number("cache_applied"));
+        let size = newest.and_then(|account| account.number("files").zip(account.number("files_bytes")));
+        let Some((inodes, bytes)) = size else { return String::new() };
+        let mut text =
+            format!("The shared files have {} inodes and {}.\n", say::count(inodes), say::bytes(bytes));
+        for account in &self.accounts {
+            if let Some(missing @ 1..) = account.number("files_chunks_missing") {
+                text += &format!("  {} must still fetch {} contents.\n", account.slot, say::count(missing));
+            }
+        }
         text
     }
 
