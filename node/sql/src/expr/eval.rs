@@ -426,6 +426,12 @@ fn cast<'a>(target: Target, datum: &'a Datum<'a>, checks: &Checks) -> Result<Dat
 /// `CAST(x AS SIGNED)` and `CAST(x AS UNSIGNED)`.
 fn integer<'a>(signed: bool, datum: &Datum<'_>, checks: &Checks) -> Evaluated<'a> {
     let cut = || checks.doubt(1292, "22007", || truncated("INTEGER", datum));
+    // The exponent of a string is ignored: '1e3' becomes 1.
+    let mantissa = match datum {
+        Datum::Text(text) => text.split_once(['e', 'E']).map(|(before, _)| Datum::Text(before.into())),
+        _ => None,
+    };
+    let datum = mantissa.as_ref().unwrap_or(datum);
     let exact = datum.exact();
     let Some((number, fit)) = exact.map(|n| (Number::Dec(n), Fit::Whole)).or(datum.to_number()) else {
         return Ok(Datum::Null);
@@ -439,7 +445,7 @@ fn integer<'a>(signed: bool, datum: &Datum<'_>, checks: &Checks) -> Evaluated<'a
         Number::Double(n) if text => n.trunc() as i128,
         Number::Double(n) => n.round_ties_even() as i128,
     };
-    if fit == Fit::Part || (text && exact.is_none_or(|n| n.as_whole().is_none())) {
+    if fit == Fit::Part || mantissa.is_some() || (text && exact.is_none_or(|n| n.as_whole().is_none())) {
         cut()?;
     }
     Ok(if signed && text && whole > 0 {

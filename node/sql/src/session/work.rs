@@ -37,9 +37,8 @@ pub(crate) enum WaitsFor {
     Operation,
     /// Waits for the verdict on creating a table that the statement needs.
     Table,
-    /// Waits until the conflicting write at the given position is published. The error is set if the statement
-    /// runs in an open transaction. That transaction fails with the error if its snapshot cannot advance past the
-    /// write.
+    /// Waits until the conflicting write at this position is published. In an open transaction, also holds the
+    /// error to return if the snapshot cannot advance past that write.
     Position(Seqno, Option<Error>),
     /// Waits for a row lock. Holds the time at which the wait began.
     RowLock(Mono),
