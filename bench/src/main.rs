@@ -1,4 +1,4 @@
-//! `plait-bench` makes measurements, and says for each whether the machine was quiet enough for a reliable result.
+//! `plait-bench` runs benchmarks. It reports if other load on the machine has made a result unreliable.
 //!
 //! It measures a cluster that `plait up` has started. It is a separate program, because most users do not need it.
 

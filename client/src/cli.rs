@@ -169,7 +169,7 @@ pub enum Verb {
     /// Show events: commands of users, faults, elections, leases
     Events {
         node: Option<Slot>,
-        /// Only events of this last time, as in 10m
+        /// Show only events from the last SPAN, for example 10m
         #[arg(long, value_name = "SPAN", value_parser = faults::span)]
         since: Option<Duration>,
         /// Number of events to show, the newest ones

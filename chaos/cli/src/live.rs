@@ -56,7 +56,7 @@ pub struct LiveArgs {
     /// Choose all keys equally often; otherwise some are chosen far more often
     #[arg(long)]
     uniform: bool,
-    /// How the bank reads before it writes: for-update, plain or mixed
+    /// How the workload `bank` reads rows before it updates them: for-update, plain or mixed
     #[arg(long, value_parser = lock, default_value = "mixed")]
     lock: Lock,
     /// Longest time for one statement

@@ -171,7 +171,8 @@ impl Bug {
     pub fn profile(self, asked: &str) -> &str {
         match self {
             Bug::Order(order::Bug::LeaseByCommit) => "rebuild",
-            Bug::Cache(cache::Bug::LossNotCounted) | Bug::Files(files::Bug::EndedLockWrites) => "failover",
+            Bug::Cache(cache::Bug::LossNotCounted)
+            | Bug::Files(files::Bug::EndedLockWrites | files::Bug::CachedBeyondLease) => "failover",
             _ => asked,
         }
     }

@@ -136,6 +136,7 @@ impl MemberId {
     }
 
     /// Converts a Raft id to a member id; `None` if the Raft id is invalid.
+    #[inline]
     pub fn from_raft(id: u64) -> Option<MemberId> {
         let slot = Slot::new((id & 0xff) as u8)?;
         let incarnation = u32::try_from(id >> 8).ok().filter(|n| *n > 0 && *n <= Incarnation::MAX.0)?;

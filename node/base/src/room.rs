@@ -114,7 +114,7 @@ pub trait Replicated: Checkpointed {
     /// applied.
     fn encode_verdict(verdict: &Self::Verdict) -> Bytes;
 
-    /// Decodes a verdict. The bytes are from this cluster's state, so an error is a defect and panics.
+    /// Decodes an operation's result. Panics on invalid bytes: this cluster wrote them, so that would be a bug.
     fn decode_verdict(bytes: &[u8]) -> Self::Verdict;
 
     /// Called with `Some(term)` when this node becomes the leader, and with `None` when it loses leadership.

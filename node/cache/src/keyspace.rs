@@ -407,7 +407,7 @@ impl Keyspace {
         Undo::Key { place, key: Key::from_slice(key), was }
     }
 
-    /// Like [`change`](Self::change), for a committed change, which needs no inverse.
+    /// Like [`change`](Self::change), but records no undo information, because the change is already committed.
     pub(crate) fn change_committed(&mut self, number: usize, key: &[u8], change: Change, now: u32) {
         let place = self.before_change(number, key, change.is_noticed());
         if let Was::Whole(old) = self.dbs[usize::from(place)].change(key, change, 0, now) {

@@ -28,8 +28,8 @@ pub fn run(what: &What) -> Exit {
     }
 }
 
-/// Lists the files in a directory whose names match `fits`, sorted. If `path` is a file, lists only that
-/// file.
+/// Returns a sorted list of the files in `path`, filtered by name with `fits`. If `path` is a file, returns
+/// only that file.
 fn files(path: &Path, fits: impl Fn(&str) -> bool) -> Result<Vec<PathBuf>, Exit> {
     let unfit = |error: std::io::Error| Exit::Environment(format!("{}: {error}", path.display()));
     if !std::fs::metadata(path).map_err(unfit)?.is_dir() {

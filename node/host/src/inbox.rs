@@ -99,7 +99,7 @@ pub enum Control {
     },
 }
 
-/// The status of the node, with the facts that only the host knows.
+/// The state machine's status, and details about its connections, disk and mount.
 #[derive(Debug, Clone)]
 pub struct Account {
     pub slot: Slot,
@@ -266,19 +266,31 @@ impl Inbox {
     /// Takes all ready inputs, and returns true if there were any. `open` is false while the disk queue is too
     /// long. In that case no requests are taken, and frames are taken only from the fast lane.
     pub fn poll(&mut self, cx: &mut Context<'_>, ready: &mut Ready, open: bool, each_max: usize) -> bool {
-        let mut any = false;
-        any |= matches!(self.control.poll_recv_many(cx, &mut ready.control, each_max), Poll::Ready(1..));
-        any |= matches!(self.done.poll_recv_many(cx, &mut ready.done, each_max), Poll::Ready(1..));
-        any |= matches!(self.presence.poll_recv_many(cx, &mut ready.presence, each_max), Poll::Ready(1..));
-        for (lane, frames) in Lane::ALL.into_iter().zip(&mut self.frames) {
-            if open || lane == Lane::Fast {
-                any |= matches!(frames.poll_recv_many(cx, &mut ready.frames, each_max), Poll::Ready(1..));
+        // Polling an empty queue registers a waker. That is needed only if the node has nothing else to do.
+        for may_wait in [false, true] {
+            let mut any = false;
+            macro_rules! take {
+                ($queue:expr, $taken:expr) => {
+                    any |= (may_wait || !$queue.is_empty())
+                        && matches!($queue.poll_recv_many(cx, &mut $taken, each_max), Poll::Ready(1..))
+                };
+            }
+            take!(self.control, ready.control);
+            take!(self.done, ready.done);
+            take!(self.presence, ready.presence);
+            for (lane, frames) in Lane::ALL.into_iter().zip(&mut self.frames) {
+                if open || lane == Lane::Fast {
+                    take!(frames, ready.frames);
+                }
+            }
+            if open {
+                take!(self.asked, ready.asked);
+            }
+            if any {
+                return true;
             }
         }
-        if open {
-            any |= matches!(self.asked.poll_recv_many(cx, &mut ready.asked, each_max), Poll::Ready(1..));
-        }
-        any
+        false
     }
 }
 

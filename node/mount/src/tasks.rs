@@ -25,10 +25,10 @@ pub(crate) fn attend(server: &Weak<Server>, inbox: &Receiver<Task>) {
         let Some(server) = server.upgrade() else { return };
         match task {
             Ok(Task::Write(ino)) => server.writes.run(ino),
-            Ok(Task::Watch) => {}
-            Err(RecvTimeoutError::Timeout) => server.writes.pass_on_old(),
+            Ok(Task::Watch) | Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return,
         }
+        server.writes.pass_on_old();
         for ticket in server.locks.interrupted() {
             server.backend.ask(Request::Interrupt { ticket }, Box::new(|_| {}));
         }

@@ -9,7 +9,7 @@ pub(crate) mod contents;
 mod missing;
 
 use crate::api::{FilesStatus, Output, Refusal, Reply, Ticket};
-use crate::apply_queue::Outcome;
+use crate::apply_queue::{Outcome, Queue};
 use crate::event::Event;
 use crate::node::Replica;
 use crate::replies::Held;
@@ -333,6 +333,16 @@ impl Replica {
     }
 
     pub(crate) fn apply_files(&mut self, now: Now) {
+        if self.rooms.files.has_work() {
+            self.apply_file_entries(now);
+        }
+        if !self.files.kernel.has_stale_name(now.mono) {
+            self.report(now, Room::Files);
+        }
+        self.ask_again(now);
+    }
+
+    fn apply_file_entries(&mut self, now: Now) {
         let me = self.config.slot;
         let mut budget = self.config.limits.step_work_max;
         let mut own_changes = BTreeMap::new();
@@ -369,10 +379,6 @@ impl Replica {
         let news = self.rooms.files.state.take_news();
         self.invalidate(now.mono, &news, &own_changes);
         self.hear_news(now, news);
-        if !self.files.kernel.has_stale_name(now.mono) {
-            self.report(now, Room::Files);
-        }
-        self.ask_again(now);
     }
 
     /// Called when a change that this node proposed has been applied.

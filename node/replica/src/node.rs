@@ -211,12 +211,14 @@ impl Replica {
     }
 
     fn tick(&mut self, now: Now) {
-        if self.consensus.deadline() <= now.mono {
-            // A leader with a slow disk may transfer leadership at a tick. So first put all acknowledged cache writes
-            // into the log.
-            self.rooms.cache.state.end_wave(now.mono, true);
-            self.propose_for_rooms(now);
+        // The caller also sends a tick whenever work is left. No timer is due then.
+        if now.mono < self.consensus.deadline() {
+            return;
         }
+        // A leader with a slow disk may transfer leadership at a tick. So first put all acknowledged cache writes
+        // into the log.
+        self.rooms.cache.state.end_wave(now.mono, true);
+        self.propose_for_rooms(now);
         self.consensus.tick(now);
         self.collecting = true;
         for queue in self.rooms.list_mut() {

@@ -31,8 +31,7 @@ pub const SETTLED_NS: u64 = 1_500_000_000;
 /// steps of a few rows.
 pub const ANSWER_NS_MAX: u64 = 1_500_000_000;
 
-/// A wait appears in the run's story (event log) only if it is the longest so far and reaches this threshold,
-/// in nanoseconds.
+/// Minimum waiting time that is logged, in nanoseconds. It must also be the longest so far.
 pub const TOLD_NS_MIN: u64 = 400_000_000;
 
 #[derive(Debug, Default, Clone, Copy)]

@@ -10,7 +10,7 @@ pub struct Op {
     to: u64,
 }
 
-/// Number of transactions that one read covers.
+/// Number of transactions that one audit query checks.
 const LOOK: u64 = 30;
 
 impl Workload for Audit {

@@ -84,7 +84,7 @@ impl Workload for Locks {
             Error::After { error, .. } => matches!(**error, Error::LockLost { .. }),
             error => matches!(error, Error::LockLost { .. }),
         };
-        // An error about a lost lock is expected. Check any other error for a defect.
+        // An error about a lost lock is expected. Any other error may indicate a bug.
         if !end.error.is_some_and(lost) {
             defect(end, judge);
         }

@@ -149,11 +149,12 @@ impl Member {
     /// committed.
     fn begin_round(&mut self, now: Now, room: Room) {
         let group = &mut self.group;
-        let own_term = group.raw.raft.commit_to_current_term();
-        let state = group.room_mut(room);
+        let state = group.room(room);
         if state.grants.is_none() || state.round.is_some() || state.next_round.is_empty() {
             return;
         }
+        let own_term = group.raw.raft.commit_to_current_term();
+        let state = group.room_mut(room);
         if !own_term && !zoo::on(Bug::GrantsTooSoon) {
             return;
         }

@@ -481,6 +481,9 @@ impl Member {
     }
 
     pub fn frames(&mut self, out: &mut Vec<Effect>) {
+        if self.outbox.is_empty() {
+            return;
+        }
         let from = self.member();
         let (confirmed, stored) = (self.confirmed(), self.durable_index().min(self.commit()));
         self.share_frames();

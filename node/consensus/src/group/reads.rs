@@ -110,10 +110,10 @@ impl Member {
                 reads.caught_up = CaughtUp::Asked(reads.next());
             }
             // Raft ignores a leader's read-index request until the leader has committed an entry in its own term.
-            let deaf = raft.state == StateRole::Leader && !raft.commit_to_current_term();
+            let deaf = || raft.state == StateRole::Leader && !raft.commit_to_current_term();
             let under_way = reads.answered < reads.begun;
             let lost = under_way && now.mono >= reads.began_at + patience;
-            if deaf || !(lost || reads.wanted && !under_way) {
+            if !(lost || reads.wanted && !under_way) || deaf() {
                 continue;
             }
             reads.wanted = false;

@@ -109,7 +109,7 @@ pub enum Answer {
 
 /// An event in the log of a test.
 pub enum Happening {
-    /// Messages left a node; `arrives` is false if they were lost.
+    /// A node sent messages. `arrives` is false if they were lost.
     Sent {
         from: Slot,
         to: Slot,
