@@ -240,9 +240,11 @@ fn closed_files_outlive_their_node_and_the_others_go_on() {
             }
             longest
         });
-        wait::until("files are written", Duration::from_secs(60), || match done.load(Relaxed) {
-            count if count < need::rounds(200) => Err("too few".to_owned()),
-            _ => Ok(()),
+        wait::until("files are written", Duration::from_millis(300 * need::rounds(200)), || {
+            match done.load(Relaxed) {
+                count if count < need::rounds(200) => Err("too few".to_owned()),
+                _ => Ok(()),
+            }
         });
         cluster.plait(&["kill", "n1"]).ok();
         let closed = writer.join().expect("the writer does not panic");

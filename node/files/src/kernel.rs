@@ -101,7 +101,13 @@ impl KernelCache {
         self.recent.get_mut(&ino).or_else(|| self.older.get_mut(&ino))
     }
 
-    /// Call this when an inode has changed, or a file is opened. Returns true if its attributes must be invalidated.
+    /// Call this when a file is opened. Returns true if its attributes must be invalidated. An earlier
+    /// invalidation is not enough: it had no effect if the kernel had not yet created the inode from the lookup.
+    pub fn take_file(&mut self, ino: Ino) -> bool {
+        self.recent.remove(&ino).or_else(|| self.older.remove(&ino)).is_some()
+    }
+
+    /// Call this when an inode has changed. Returns true if its attributes must be invalidated.
     pub fn take_attributes(&mut self, ino: Ino) -> bool {
         self.find(ino).is_some_and(|cached| std::mem::take(&mut cached.attributes))
             && !zoo::on(Bug::AttributesStayCached)

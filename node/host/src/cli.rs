@@ -245,6 +245,7 @@ fn release_bug() -> bool {
     if let Ok(name) = std::env::var("PLAIT_ZOO") {
         use plait_replica::consensus_zoo::{Bug, set};
         set(Bug::ALL.iter().copied().find(|bug| bug.name() == name));
+        plait_replica::tree::zoo::set(plait_replica::tree::zoo::Bug::parse(&name));
         eprintln!("plait-node: PLAIT_ZOO={name}: this node has a planted bug");
         return name == "NoSync";
     }

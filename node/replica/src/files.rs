@@ -189,16 +189,11 @@ impl Replica {
         Some(Answer::Cacheable(attr, self.files.kernel.allow(now.mono, lease_until, &attr, is_lookup)?))
     }
 
-    fn invalidate_attributes(&mut self, ino: Ino) {
-        if self.files.kernel.take_attributes(ino) {
-            self.out.push(Output::Invalidate(Stale::Attributes(ino)));
-        }
-    }
-
     /// Tells the kernel what the applied operations have made stale. `own` has this node's operations, each with
     /// true if the kernel requested it and still waits for the answer.
     fn invalidate(&mut self, now: Mono, news: &News, own: &BTreeMap<Seqno, bool>) {
-        news.changed.iter().for_each(|ino| self.invalidate_attributes(*ino));
+        let cached = news.changed.iter().filter(|ino| self.files.kernel.take_attributes(**ino));
+        self.out.extend(cached.map(|ino| Output::Invalidate(Stale::Attributes(*ino))));
         for (seqno, ino, parent, name) in news.moved.iter().cloned() {
             if own.get(&seqno) != Some(&true) && self.files.kernel.take_name(now, ino) {
                 self.out.push(Output::Invalidate(Stale::Name { parent, name, ino }));
@@ -273,7 +268,9 @@ impl Replica {
         if attr.links == 0 && !kept {
             return Err(Errno::NotFound);
         }
-        self.invalidate_attributes(ino);
+        if self.files.kernel.take_file(ino) {
+            self.out.push(Output::Invalidate(Stale::Attributes(ino)));
+        }
         *self.files.open.entry(ino).or_default() += 1;
         Ok(Answer::Attr(attr))
     }

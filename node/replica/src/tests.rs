@@ -144,6 +144,7 @@ struct Table {
     cellars: BTreeMap<Slot, Cellar>,
     replies: BTreeMap<Ticket, crate::Reply>,
     events: Vec<(Slot, Event)>,
+    stale: Vec<plait_files::Stale>,
     tickets: u64,
     bootstrap: bool,
     avoid: Option<Index>,
@@ -168,6 +169,7 @@ impl Table {
             cellars: BTreeMap::new(),
             replies: BTreeMap::new(),
             events: Vec::new(),
+            stale: Vec::new(),
             tickets: 0,
             bootstrap: false,
             avoid: None,
@@ -253,7 +255,8 @@ impl Table {
                     node.take(self.now, Input::Contents(answer));
                 }
             }
-            Output::Hangup { .. } | Output::Cache(_) | Output::CacheLoss(_) | Output::Invalidate(_) => {}
+            Output::Hangup { .. } | Output::Cache(_) | Output::CacheLoss(_) => {}
+            Output::Invalidate(stale) => self.stale.push(stale),
             Output::Stop(stop) => panic!("{slot} stopped: {stop:?}"),
         }
     }

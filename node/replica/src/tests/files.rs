@@ -1,8 +1,8 @@
-//! Tests that a node keeps the contents of files, in its chunk store or in its log.
+//! Tests of the files: a node keeps their contents, and invalidates its kernel's cache.
 
 use super::*;
 use plait_base::room::Replicated;
-use plait_files::{Answer, Change, Ino, Kind, Request as Ask};
+use plait_files::{Answer, Attr, Change, Ino, Kind, Query, Request as Ask, Stale};
 
 /// Creates a file with this content through n1. Returns the log entry of the write.
 fn write_file(table: &mut Table, name: &'static str, bytes: Bytes) -> Index {
@@ -15,6 +15,22 @@ fn write_file(table: &mut Table, name: &'static str, bytes: Bytes) -> Index {
     let write = Ask::Write { ino: attr.ino, at: None, name, bytes, keep_mode: false, life: None };
     assert!(matches!(table.request(1, 0, Request::Files(write)), crate::Reply::Files(Ok(_))));
     table.nodes[&slot(1)].consensus.commit()
+}
+
+/// The kernel may process the answer to the lookup only after the change, and would then read with the old size.
+#[test]
+fn opening_a_file_invalidates_its_cached_attributes_once() {
+    let mut table = Table::laid();
+    write_file(&mut table, "a", "text".into());
+    let lookup = Ask::AskToCache(Query::Lookup { parent: Ino(2), name: "a".into() });
+    let found = table.request(2, 0, Request::Files(lookup.clone()));
+    let crate::Reply::Files(Ok(Answer::Cacheable(Attr { ino, .. }, _))) = found else { panic!("{found:?}") };
+    let change = Change::Link { ino, parent: Ino(2), name: "b".into() };
+    table.request(1, 0, Request::Files(Ask::Change { change, life: None, by_kernel: false }));
+    for request in [Ask::Open { ino }, lookup, Ask::Open { ino }] {
+        table.request(2, 0, Request::Files(request));
+    }
+    assert_eq!(table.stale, vec![Stale::Attributes(ino); 2], "at the change, and at the first open");
 }
 
 /// After its restart, n2 does not know that the write is committed, so its tree does not refer to the chunk.
