@@ -28,7 +28,8 @@ pub struct Shared<'a> {
     /// The queues of requests to the machine.
     pub doors: &'a Doors,
     pub files: &'a files::Files,
-    pub cache_places: std::sync::Arc<places::Places>,
+    /// The connection limit of the cache's replica port.
+    pub replica_places: std::sync::Arc<places::Places>,
 }
 
 /// Starts the task that serves the door of this name.

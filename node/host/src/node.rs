@@ -177,7 +177,7 @@ pub async fn run<N: Net>(config: Config, world: World<N>, doors: Doors, queued: 
         config: &config,
         doors: &doors,
         files: &shared_files,
-        cache_places: edge::cache::places(&config.host),
+        replica_places: edge::places::Places::shared(config.host.connections_max["replica"]),
     };
     serve(&shared, sockets, peer, keys.as_deref(), events.ring(), &mut tasks);
 

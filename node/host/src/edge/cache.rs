@@ -37,11 +37,6 @@ const LAST_WORDS_MAX: Duration = Duration::from_millis(100);
 const TOO_MANY: &[u8] = b"-ERR max number of clients reached\r\n";
 const NO_PRIMARY: &[u8] = b"-MASTERDOWN no node is the primary now; ask `plait status`\r\n";
 
-/// The connection limit of both ports together. One port may use what the other leaves free.
-pub fn places(host: &crate::config::Host) -> Arc<Places> {
-    Places::shared(host.connections_max["cache"] + host.connections_max["replica"])
-}
-
 pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, tasks: &mut JoinSet<()>) {
     let port = Arc::new(Port {
         doors: shared.doors.clone(),
@@ -50,14 +45,18 @@ pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, t
         auth: shared.config.cache.auth,
         local: shared.config.listen.doors[name(kind)].clone(),
         kind,
-        places: Arc::clone(&shared.cache_places),
+        places: match kind {
+            cache::Door::Primary => Places::shared(shared.config.host.connections_max["cache"]),
+            cache::Door::Replica => Arc::clone(&shared.replica_places),
+        },
+        outgoing: Arc::clone(&shared.replica_places),
         brake: Brake::default(),
         input_room: Semaphore::new(UNREAD_INPUT_BYTES_MAX),
     });
     tasks.spawn(async move {
         loop {
             let (stream, from) = door.accept().await;
-            let Some(place) = port.enter() else {
+            let Some(place) = port.enter(&port.places) else {
                 refuse(stream).await;
                 continue;
             };
@@ -99,15 +98,18 @@ struct Port {
     /// True if clients need a password.
     auth: bool,
     places: Arc<Places>,
+    /// Permits for connections to the primary. They are taken from the replica port's limit, so that a follower
+    /// accepts as many clients as the primary does.
+    outgoing: Arc<Places>,
     brake: Brake,
     /// The part of [`UNREAD_INPUT_BYTES_MAX`] that is free.
     input_room: Semaphore,
 }
 
 impl Port {
-    fn enter(&self) -> Option<Place> {
+    fn enter(&self, places: &Arc<Places>) -> Option<Place> {
         let session = self.doors.session();
-        self.places.enter(session.0 as u32, session)
+        places.enter(session.0 as u32, session)
     }
 
     async fn carry<N: Net>(
@@ -131,7 +133,7 @@ impl Port {
         // The primary checks the login. The connection to the primary needs its own file descriptor, so it takes a
         // second permit (`Place`).
         place.log_in();
-        let Some(_second) = self.enter().filter(Place::log_in) else {
+        let Some(_second) = self.enter(&self.outgoing).filter(Place::log_in) else {
             refuse(stream).await;
             return Ok(());
         };
