@@ -17,8 +17,17 @@ fn any_flipped_bit_makes_it_unreadable_and_never_foreign() {
         damaged[bit / 8] ^= 1 << (bit % 8);
         assert!(matches!(read_identity(&damaged), Err(NoIdentity::Unreadable)), "bit {bit}");
     }
+}
+
+#[test]
+fn a_torn_write_makes_it_unreadable_and_never_foreign() {
+    let whole = file();
     for length in 0..whole.len() {
-        assert!(matches!(read_identity(&whole[..length]), Err(NoIdentity::Unreadable)), "{length} bytes");
+        let lost = whole.len() - length;
+        for rest in [Vec::new(), vec![0; lost], vec![0xa5; lost]] {
+            let torn = [&whole[..length], &rest].concat();
+            assert!(matches!(read_identity(&torn), Err(NoIdentity::Unreadable)), "{torn:?}");
+        }
     }
 }
 
