@@ -18,7 +18,7 @@ fn mount(cluster: &Cluster, node: u8) -> PathBuf {
 }
 
 /// Starts a cluster whose nodes mount the files; `None`: this machine can't mount them.
-fn up(test: &str) -> Option<Cluster> {
+pub fn up(test: &str) -> Option<Cluster> {
     let cluster = Cluster::new(test);
     let card = cluster.start();
     if !need::met("fuse", card["files"].is_string(), "can't be used here, so the files are not mounted") {

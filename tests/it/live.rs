@@ -147,3 +147,20 @@ fn the_cache_is_linearizable_while_nodes_are_killed() {
     assert_eq!(ran.ok().out.matches("valid (at linearizable)").count(), 2);
     cluster.down();
 }
+
+#[test]
+fn the_files_are_linearizable_while_nodes_are_killed_paused_and_cut_off() {
+    let Some(cluster) = crate::files::up("live-files") else { return };
+    let out = cluster.home.join("out");
+    // The clients of `files-counter` wait for a lock, so they have files open when their node is paused.
+    for (workload, faults) in [("files-counter", "pause"), ("files-register", "kill,cut")] {
+        let words =
+            format!("--workload {workload} --faults {faults} --every 3s --for 6s --seed 1 --json --out");
+        let ran = live(&cluster, &words.split(' ').chain(out.to_str()).collect::<Vec<_>>());
+        cluster.note();
+        let result = &ran.ok().json()["workloads"][0];
+        assert!(result["verdict"] == "valid" && result["faults_made"].as_u64() > Some(0), "{result}");
+        assert_eq!(result["troubles"], Value::Array(Vec::new()), "{result}");
+    }
+    cluster.down();
+}

@@ -175,6 +175,9 @@ enum Verb {
     List,
     /// Run workloads and faults on real processes: a cluster that `plait up` started, or any MySQL servers.
     Live(Box<live::LiveArgs>),
+    /// A child process of `live` that runs its commands.
+    #[command(hide = true)]
+    Launcher { program: PathBuf },
 }
 
 fn seeds(text: &str) -> Result<Range<u64>, String> {
@@ -246,6 +249,9 @@ pub fn main() -> ExitCode {
             Ok(ExitCode::SUCCESS)
         }
         Verb::Live(args) => Ok(live::live(*args, json)),
+        Verb::Launcher { program } => {
+            plait_live::launcher(&program).map(|()| ExitCode::SUCCESS).map_err(|why| Usage(why.to_string()))
+        }
     };
     answer.unwrap_or_else(|Usage(why)| {
         eprintln!("plait-chaos: {why}");

@@ -26,7 +26,7 @@ impl Connection {
             Ok::<_, String>(match target.service {
                 Service::Sql => Link::Sql(sql::open(node, &target.login).await?),
                 Service::Cache => Link::Cache(Box::new(cache::Link::open(node, &target.login).await?)),
-                Service::Files => Link::Files(files::open(target.mounts.join(&node.name)).await?),
+                Service::Files => Link::Files(files::open(node, &target.mounts).await?),
             })
         };
         match tokio::time::timeout(limit, link).await {

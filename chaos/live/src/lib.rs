@@ -30,4 +30,5 @@ mod target;
 pub use fail::{Code, Fail, Res};
 pub use fault::WORDS as FAULTS;
 pub use judge::{Verdict, Word, judge};
+pub use plait::launcher;
 pub use run::{Cluster, Faults, Options, Summary, run};

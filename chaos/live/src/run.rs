@@ -89,7 +89,10 @@ pub fn run(options: &Options) -> Res<Summary> {
         .enable_all()
         .build()
         .map_err(|why| Fail::unfit("can't make a runtime", why.to_string()))?;
-    runtime.block_on(all(options))
+    let summary = runtime.block_on(all(options));
+    // Don't wait for threads that are still blocked on a mount.
+    runtime.shutdown_background();
+    summary
 }
 
 fn check(options: &Options) -> Res<()> {

@@ -6,6 +6,8 @@ use crate::plait::Plait;
 use plait_load::Service;
 use serde_json::Value;
 use std::path::PathBuf;
+use std::sync::Arc;
+use tokio::sync::Mutex;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Login {
@@ -14,7 +16,7 @@ pub struct Login {
     pub database: String,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct Node {
     /// Name in histories, as in `n1`.
     pub name: String,
@@ -22,6 +24,9 @@ pub struct Node {
     pub port: u16,
     /// Port of the node's local cache replica. `None` if the node has only one port.
     pub replica_port: Option<u16>,
+    /// Held while a thread checks the node's mount. Without it, the attempts to reach a paused node would block
+    /// all threads, and the other nodes would seem to be unavailable too.
+    pub mount_check: Arc<Mutex<()>>,
 }
 
 #[derive(Debug, Clone)]
@@ -125,7 +130,13 @@ fn nodes(list: &str) -> Result<Vec<Node>, String> {
         .map(|(address, number)| {
             let (host, port) = address.rsplit_once(':').ok_or_else(|| format!("'{address}' has no port"))?;
             let port = port.parse().map_err(|_| format!("'{port}' is no port"))?;
-            Ok(Node { name: format!("n{number}"), host: host.to_owned(), port, replica_port: None })
+            Ok(Node {
+                name: format!("n{number}"),
+                host: host.to_owned(),
+                port,
+                replica_port: None,
+                mount_check: Arc::default(),
+            })
         })
         .collect()
 }

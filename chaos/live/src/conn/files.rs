@@ -3,6 +3,7 @@
 //! Each request runs in its own thread, because a call to a frozen node blocks. After any unexpected error,
 //! the outcome is unknown.
 
+use crate::target::Node;
 use plait_load::{Answer, Got};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
@@ -11,11 +12,13 @@ use std::path::{Path, PathBuf};
 use tokio::task::spawn_blocking;
 
 /// Checks that the node's files are mounted, and returns the directory in which the workloads work.
-pub async fn open(mount: PathBuf) -> Result<PathBuf, String> {
-    let directory = mount.join("var");
-    let look = move || match fs::metadata(&directory) {
-        Ok(_) => Ok(directory),
-        Err(why) => Err(format!("{} is not mounted: {why}", directory.display())),
+pub async fn open(node: &Node, mounts: &Path) -> Result<PathBuf, String> {
+    let directory = mounts.join(&node.name).join("var");
+    let turn = node.mount_check.clone().lock_owned().await;
+    let look = move || {
+        let _turn = turn;
+        fs::metadata(&directory).map_err(|why| format!("{} is not mounted: {why}", directory.display()))?;
+        Ok(directory)
     };
     spawn_blocking(look).await.expect("a system call does not panic")
 }
