@@ -5,7 +5,7 @@ mod gluster;
 use plait_tests::cluster::Cluster;
 use plait_tests::{need, wait};
 use std::fs::{self, File, OpenOptions};
-use std::io::{ErrorKind, Write};
+use std::io::{ErrorKind, Read, Write};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -160,6 +160,20 @@ fn long_names_deep_trees_and_open_files_harm_nobody() {
     cluster.down();
 }
 
+/// Reads a growing file as `tail -f` does, until it has `lines` lines. Every read must return only written text.
+fn follow(mut file: File, mut lines: usize) {
+    let mut grew = Instant::now();
+    while lines > 0 {
+        let mut text = String::new();
+        if file.read_to_string(&mut text).unwrap() > 0 {
+            grew = Instant::now();
+        }
+        assert!(!text.contains('\0'), "nobody has written zeros: {text:?}");
+        assert!(grew.elapsed() < Duration::from_secs(30), "{lines} lines are missing");
+        lines -= text.matches('\n').count();
+    }
+}
+
 #[test]
 fn three_nodes_append_to_one_file() {
     let lines = need::rounds(500) as usize;
@@ -167,6 +181,9 @@ fn three_nodes_append_to_one_file() {
     std::thread::scope(|scope| {
         for node in NODES {
             let path = mount(&cluster, node).join("var/log");
+            let reader =
+                OpenOptions::new().read(true).write(true).create(true).truncate(false).open(&path).unwrap();
+            scope.spawn(move || follow(reader, NODES.len() * lines));
             scope.spawn(move || {
                 let mut file = OpenOptions::new().append(true).create(true).open(path).unwrap();
                 for line in 0..lines {

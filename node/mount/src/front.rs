@@ -21,6 +21,7 @@ use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::SystemTime;
 
 /// Maximum number of the kernel's background requests, such as read-ahead. No process waits for them.
@@ -118,8 +119,12 @@ impl Filesystem for Front {
                 tracing::warn!(?flag, "this Linux kernel is too old for a feature of the mount");
             }
         }
-        // Without this capability (since Linux 6.6), a file opened with O_APPEND can't be mapped for writing.
-        let _ = config.add_capabilities(InitFlags::FUSE_DIRECT_IO_ALLOW_MMAP);
+        // Without this capability, a file that bypasses the page cache can't have a shared mapping.
+        if config.add_capabilities(InitFlags::FUSE_DIRECT_IO_ALLOW_MMAP).is_ok() {
+            self.0.bypasses_pages.store(self.0.cache.is_zero(), Relaxed);
+        } else {
+            tracing::warn!("before Linux 6.6, a reader may see zeros at the end of a file that is growing");
+        }
         let size = GATHERED_BYTES_MAX as u32;
         config.set_max_write(size).map_err(|_| io::Error::other("writes of 1 MiB are not possible"))?;
         // If the kernel's maximum read-ahead is smaller, use that maximum.

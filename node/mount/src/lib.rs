@@ -9,11 +9,10 @@
 //! confirmed. Writes are buffered (module `writes`); they are confirmed at `close`, `fsync`, or the next operation
 //! on the file. Writes with `O_APPEND`, `O_SYNC` or `O_DIRECT` are confirmed one by one.
 //!
-//! The kernel caches pages of file contents. Before it reads from them, it asks for the file's attributes,
-//! and drops the pages if the size or modification time has changed. The module `pages` handles changes that
-//! affect neither.
-//! A memory-mapped file is the exception, because the kernel reads mapped pages without asking. They are
-//! refreshed when the node calls [`Mount::invalidate`].
+//! Each `read` goes to the node, and bypasses the kernel's page cache. When a file grows, Linux sets the new size
+//! before it drops the cached last page, so a concurrent reader of that page would see zeros.
+//! The page cache is still used for memory mappings, for `sendfile`, and for all reads before Linux 6.6. The module `pages`
+//! refreshes it.
 //!
 //! # Limits of the library `fuser` 0.18
 //! - It does not distinguish `flock` from `fcntl`. Both become byte-range locks, as on NFS, so they exclude

@@ -10,7 +10,7 @@
 //!
 //! An invalidation makes the kernel ignore the answer to an attribute request in flight. A process that reads
 //! at that moment would see the old end of the file. So no invalidation is sent if the kernel detects the
-//! change itself, as it does at each `read`. An invalidation is needed only if a file is read solely through
+//! change itself, as it does at each cached `read`. An invalidation is needed only if a file is read solely through
 //! a mapping, and that case is not urgent.
 
 use fuser::{INodeNo, Notifier};

@@ -17,7 +17,7 @@ use plait_files::{Answer, Attr, Entry, Errno, Ino, Kind, Lock, Part, Query, Requ
 use std::ffi::OsStr;
 use std::io;
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
@@ -40,6 +40,8 @@ pub(crate) struct Server {
     pub cache: Duration,
     pub writes: Arc<Writes>,
     pub pages: Arc<Pages>,
+    /// True if `read` and `write` bypass the page cache. Set when the kernel has told its capabilities.
+    pub bypasses_pages: AtomicBool,
     pub locks: Locks,
     pub handles: AtomicU64,
     pub tasks: Sender<Task>,
@@ -57,6 +59,7 @@ pub(crate) fn start(backend: Arc<dyn Backend>, directory: &Path, cache: Duration
         backend: backend.clone(),
         cache,
         pages: pages.clone(),
+        bypasses_pages: AtomicBool::new(false),
         locks: Locks::default(),
         handles: AtomicU64::new(1),
         tasks,
@@ -253,8 +256,10 @@ impl Server {
 
     pub fn opened(&self, attr: Attr) -> (Attr, FileHandle, FopenFlags) {
         let handle = FileHandle(self.handles.fetch_add(1, Ordering::Relaxed));
-        let valid = self.pages.open(&attr);
-        (attr, handle, if valid { FopenFlags::FOPEN_KEEP_CACHE } else { FopenFlags::empty() })
+        let mut flags = FopenFlags::empty();
+        flags.set(FopenFlags::FOPEN_KEEP_CACHE, self.pages.open(&attr));
+        flags.set(FopenFlags::FOPEN_DIRECT_IO, self.bypasses_pages.load(Ordering::Relaxed));
+        (attr, handle, flags)
     }
 
     /// Reads parts of a file. If a concurrent change has removed a needed chunk, reads the file's new content

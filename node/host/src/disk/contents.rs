@@ -1,7 +1,7 @@
 //! Stores file contents as immutable chunks in large append-only files, called *packs*.
 //!
 //! Each record of a pack holds a chunk's length, its name (the hash of its bytes) and its bytes. An in-memory
-//! index locates each chunk. The hash is verified each time a chunk is read. When less than half of a pack is
+//! index locates each chunk. Every read is verified, by the hash or by block checksums. When less than half of a pack is
 //! still in use, its live chunks are copied to the newest pack, and the old pack is removed.
 //! Invariant: a chunk is reported as kept only when it is synced. Only the newest pack has unsynced bytes, so
 //! a power loss can tear only the end of that pack.
@@ -27,10 +27,8 @@ const SYNC_AFTER: Duration = Duration::from_millis(200);
 const UNSYNCED_BYTES_MAX: u64 = 16 << 20;
 /// Chunks up to this size are copied into one buffer, so that they need only one write.
 const COPIED_BYTES_MAX: usize = 64 << 10;
-/// Number of recently read chunks kept in memory. The parts of a large chunk are often read one after the
-/// other.
-const RECENT_MAX: usize = 4;
-const RECENT_BYTES_MIN: usize = 128 << 10;
+/// A part of a large chunk is read and verified in blocks of this size.
+const BLOCK_BYTES: usize = 16 << 10;
 const STACK_BYTES: usize = 256 << 10;
 
 /// Size of a record header: the chunk's length, its name (hash), and a checksum of both.
@@ -54,6 +52,10 @@ fn parse(header: &[u8; HEADER_BYTES]) -> Option<(Digest, u32)> {
     let length = number(0);
     let whole = number(36) == crc32c::crc32c(&header[..36]) && length <= CHUNK_BYTES_MAX;
     whole.then(|| (Digest(header[4..36].try_into().expect("thirty-two bytes")), length))
+}
+
+fn block_sums(bytes: &[u8]) -> impl Iterator<Item = u32> {
+    bytes.chunks(BLOCK_BYTES).map(crc32c::crc32c)
 }
 
 /// Where a chunk's bytes are.
@@ -87,6 +89,8 @@ struct Index {
     packs: BTreeMap<u32, Pack>,
     /// Chunks that are not written yet.
     coming: HashMap<Digest, Bytes>,
+    /// Checksums of the blocks of each large chunk that has been read. They are computed after its hash is verified.
+    block_sums: HashMap<Digest, Arc<[u32]>>,
 }
 
 impl Index {
@@ -97,6 +101,7 @@ impl Index {
     }
 
     fn remove(&mut self, name: &Digest) {
+        self.block_sums.remove(name);
         if let Some(place) = self.chunks.remove(name)
             && let Some(pack) = self.packs.get_mut(&place.pack)
         {
@@ -108,7 +113,6 @@ impl Index {
 #[derive(Default)]
 struct Shared {
     index: RwLock<Index>,
-    recent: Mutex<VecDeque<(Digest, Bytes)>>,
     queue: Mutex<Queue>,
     more: Condvar,
 }
@@ -293,6 +297,21 @@ impl Shared {
         }
     }
 
+    /// Reads only the blocks of a chunk that `out` needs. Returns `None` if they can't be verified.
+    fn read_blocks(&self, name: &Digest, from: usize, out: &mut [u8]) -> Option<()> {
+        let (sums, file, place) = {
+            let index = self.index.read().expect(HELD);
+            let (sums, place) = (index.block_sums.get(name)?.clone(), index.chunks[name]);
+            (sums, index.packs[&place.pack].file.clone(), place)
+        };
+        let start = from - from % BLOCK_BYTES;
+        let end = (from + out.len()).next_multiple_of(BLOCK_BYTES).min(place.bytes as usize);
+        let mut blocks = vec![0; end.checked_sub(start)?];
+        file.read_exact_at(&mut blocks, u64::from(place.at) + start as u64).ok()?;
+        out.copy_from_slice(blocks.get(from - start..from - start + out.len())?);
+        block_sums(&blocks).zip(&sums[start / BLOCK_BYTES..]).all(|(found, sum)| found == *sum).then_some(())
+    }
+
     /// Like `find`, but removes a damaged chunk from the index and reports it.
     fn find_or_lose(&self, name: &Digest, report: &Report) -> Option<Bytes> {
         self.find(name).unwrap_or_else(|()| {
@@ -305,20 +324,18 @@ impl Shared {
 
 impl ReadContents for Reader {
     fn read(&self, name: &Digest, from: u32, out: &mut [u8]) -> bool {
-        let recent = self.shared.recent.lock().expect(HELD).iter().find(|(other, _)| other == name).cloned();
-        let bytes = match recent {
-            Some((_, bytes)) => bytes,
-            None => {
-                let Some(bytes) = self.shared.find_or_lose(name, &self.report) else { return false };
-                if bytes.len() >= RECENT_BYTES_MIN && out.len() < bytes.len() {
-                    let mut recent = self.shared.recent.lock().expect(HELD);
-                    recent.truncate(RECENT_MAX - 1);
-                    recent.push_front((*name, bytes.clone()));
-                }
-                bytes
-            }
-        };
         let from = from as usize;
+        if self.shared.read_blocks(name, from, out).is_some() {
+            return true;
+        }
+        let Some(bytes) = self.shared.find_or_lose(name, &self.report) else { return false };
+        if bytes.len() > BLOCK_BYTES {
+            let sums = block_sums(&bytes).collect();
+            let mut index = self.shared.index.write().expect(HELD);
+            if index.chunks.contains_key(name) {
+                index.block_sums.insert(*name, sums);
+            }
+        }
         let Some(part) = bytes.get(from..from + out.len()) else { return false };
         out.copy_from_slice(part);
         true

@@ -122,6 +122,26 @@ fn a_damaged_chunk_is_reported_and_can_be_kept_again() {
 }
 
 #[test]
+fn a_part_of_a_chunk_is_verified_at_every_read() {
+    let dir = Scratch::new("contents-blocks");
+    let (mut packs, mut reports) = open(&dir);
+    let (name, bytes) = chunk(5, 3 * BLOCK_BYTES + 7);
+    keep(&mut packs, 1, &[(name, bytes.clone())]);
+    next(&mut reports);
+    let reads = |from: usize| {
+        let mut part = [0; 10];
+        let found = packs.reader().read(&name, from as u32, &mut part);
+        assert!(!found || part == bytes[from..from + 10]);
+        found
+    };
+    assert!(reads(0) && reads(BLOCK_BYTES - 5) && reads(bytes.len() - 10) && !reads(bytes.len() - 9));
+    damage(&dir, 1, record_bytes(2 * BLOCK_BYTES as u32));
+    assert!(reads(0), "only the first block is read");
+    assert!(!reads(2 * BLOCK_BYTES - 5));
+    assert_eq!(next(&mut reports), Answer::Lost { name });
+}
+
+#[test]
 fn space_of_dropped_chunks_is_given_back_and_the_others_stay() {
     const EACH: usize = 4 << 20;
     let dir = Scratch::new("contents-drop");
