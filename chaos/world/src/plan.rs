@@ -174,7 +174,7 @@ impl LimitsPlan {
             stable_timeout: Duration::from_millis(self.stable_timeout_ms),
             entry_bytes_max: self.entry_bytes_max,
             // If `entry_bytes_max` is small, a batch is too small to hold the changes of two commands.
-            cache_batch_bytes: self.entry_bytes_max / 64,
+            cache_batch_bytes: (self.entry_bytes_max / 64).max(8),
             files_logged_bytes: 32,
             checkpoint_log_bytes: self.checkpoint_log_bytes,
             segment_bytes: self.segment_bytes,

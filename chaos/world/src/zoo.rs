@@ -171,7 +171,7 @@ impl Bug {
     pub fn profile(self, asked: &str) -> &str {
         match self {
             Bug::Order(order::Bug::LeaseByCommit) => "rebuild",
-            Bug::Cache(cache::Bug::LossNotCounted)
+            Bug::Cache(cache::Bug::LossNotCounted | cache::Bug::OldBatchAccepted)
             | Bug::Files(files::Bug::EndedLockWrites | files::Bug::CachedBeyondLease) => "failover",
             _ => asked,
         }

@@ -459,7 +459,9 @@ impl Replicated for Cache {
             return;
         }
         // Discards an incomplete wave of changes from the previous term, because no node will complete it.
-        if let Some(counted) = self.counted.get_mut(&self.entered).filter(|_| !self.held.is_empty()) {
+        if let Some(counted) = self.counted.get_mut(&self.entered).filter(|_| !self.held.is_empty())
+            && !zoo::on(Bug::OldBatchAccepted)
+        {
             *counted -= self.held.len() as u64;
             self.held.clear();
         }

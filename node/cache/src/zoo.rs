@@ -7,6 +7,8 @@ plait_base::planted_bugs! {
     DeposedKeepsChanges,
     /// When a large wave of changes is split into batches, the first batch is applied without the other batches.
     HalfWave,
+    /// Batches of an old term, whose wave was never completed, are applied with the next wave.
+    OldBatchAccepted,
     /// An answer is sent before the changes that it shows are committed.
     ReplyBeforeCommit,
     /// A primary that lost its role sends answers that show undone changes.

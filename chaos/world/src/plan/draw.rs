@@ -124,6 +124,10 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
 
 /// Sets up many cache and file clients, so that most faults interrupt at least one client.
 fn failing_over(mut plan: Plan) -> Plan {
+    // With tiny entries, one command of the cache needs several of them, and a failover can cut it in two.
+    if plan.seed.is_multiple_of(2) {
+        plan.limits.entry_bytes_max = 64;
+    }
     let audit = plan.loads.pop().expect("each plan has an audit");
     let like = |kind: &str, clients: u32, keys: u32| LoadPlan {
         kind: kind.to_owned(),
