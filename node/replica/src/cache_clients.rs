@@ -242,7 +242,9 @@ impl Replica {
             self.cache_clients.share.spend(now.mono, usual, |budget| server.run(cache, now, role, budget));
             self.cache_clients.working |= server.has_work(cache, role);
         }
-        cache.end_wave(now.mono, role != Role::Primary || server.waits_for(cache.wave()));
+        // While an earlier wave is being committed, this one keeps growing. More commands then share each sync.
+        let is_next = cache.wave() == cache.settled() + 1;
+        cache.end_wave(now.mono, role != Role::Primary || is_next && server.waits_for(cache.wave()));
         if std::mem::take(&mut server.wants_failover) {
             self.resign(now, "a client of the cache has sent FAILOVER");
         }

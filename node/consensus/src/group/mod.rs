@@ -487,7 +487,8 @@ impl Member {
         let from = self.member();
         let (confirmed, stored) = (self.confirmed(), self.durable_index().min(self.commit()));
         self.share_frames();
-        for ((to, lane), messages) in std::mem::take(&mut self.outbox) {
+        let waiting = self.waiting_appends();
+        for ((to, lane), messages) in self.outbox.extract_if(.., |(to, _), _| Some(*to) != waiting) {
             let envelope = Envelope { from, confirmed, stored, messages };
             out.push(Effect::Send { to, lane, envelope });
         }

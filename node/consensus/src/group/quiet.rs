@@ -2,11 +2,20 @@
 //!
 //! In a room with a primary, clients get their answers from the leader. So followers can learn of a commit
 //! from the next append. This saves two messages and their replies per entry. The leader still announces the
-//! commit at the next tick, and before it gives a follower a lease or a read index. Quiet commits affect only
-//! performance.
+//! commit at the next tick, and before it gives a follower a lease or a read index.
+//!
+//! The third node, whose disk no commit waits for (`fast_quorum`), does not need these entries at once either. Its
+//! appends stay in the outbox until the next tick, or until any other message goes to that node.
+//! Both rules only delay messages, so they affect only performance.
 
-use super::Member;
+use super::{Member, fast_quorum};
+use crate::message::Message;
+use plait_base::{Lane, Slot};
 use std::ops::Range;
+
+/// Maximum number and size of the appends that wait to be sent to the third node.
+const WAITING_MAX: usize = 64;
+const WAITING_BYTES_MAX: usize = 64 << 10;
 
 #[derive(Debug, Default)]
 pub(super) struct Quiet {
@@ -14,6 +23,8 @@ pub(super) struct Quiet {
     entries: Range<u64>,
     /// The commit index at the last announcement.
     announced: u64,
+    /// True if the appends that wait for the third node must be sent now.
+    is_due: bool,
 }
 
 impl Quiet {
@@ -32,8 +43,29 @@ impl Member {
         self.group.raw.skip_bcast_commit(is_quiet);
     }
 
+    /// Leader: returns the follower whose messages can stay in the outbox. No commit needs that follower, and the
+    /// messages only append quiet entries.
+    pub(super) fn waiting_appends(&mut self) -> Option<Slot> {
+        let is_due = std::mem::take(&mut self.group.quiet.is_due);
+        let third = self.config.slot.others().find(|slot| !self.group.fast_quorum.needs(*slot))?;
+        let appends = self.outbox.get(&(third, Lane::Bulk))?;
+        let quiet = &self.group.quiet.entries;
+        let can_wait = |message: &Message| {
+            matches!(message, Message::Raft(append) if fast_quorum::may_defer(append)
+                && quiet.contains(&append.commit)
+                && append.entries.last().is_some_and(|entry| quiet.contains(&entry.index)))
+        };
+        let waits = !is_due
+            && !self.outbox.contains_key(&(third, Lane::Fast))
+            && appends.len() < WAITING_MAX
+            && appends.iter().all(can_wait)
+            && appends.iter().filter_map(Message::entry_bytes).sum::<usize>() < WAITING_BYTES_MAX;
+        waits.then_some(third)
+    }
+
     /// Leader: sends the commit index to the followers if it may have advanced without an announcement.
     pub(super) fn announce_commit(&mut self) {
+        self.group.quiet.is_due = true;
         let committed = self.commit().0;
         if self.leads()
             && self.group.quiet.entries.contains(&committed)

@@ -126,3 +126,51 @@ fn a_large_proposal_is_given_time_for_its_way() {
     origin.lost(slot(1));
     assert_eq!(origin.hand_over(slot(1), Term(3), at(5601), PATIENCE).len(), 1, "the connection broke");
 }
+
+#[test]
+fn quiet_entries_reach_the_third_node_at_the_next_tick_or_with_any_other_entry() {
+    let mut table = Table::running();
+    table.pass(Duration::from_millis(500));
+    // Nothing is applied, because this harness would report each entry as a change of the store.
+    table.busy.extend(Slot::ALL);
+    let lag = |table: &Table| table.nodes[&slot(1)].commit().0 - table.nodes[&slot(3)].commit().0;
+    let append_five = |table: &mut Table| {
+        for _ in 0..5 {
+            table.nodes.get_mut(&slot(1)).expect("it is up").append(Room::Cache, "a batch".into());
+            table.settle();
+        }
+        assert_eq!(lag(table), 5, "two nodes commit them");
+    };
+    append_five(&mut table);
+    table.pass(Duration::from_millis(25));
+    assert_eq!(lag(&table), 0);
+    append_five(&mut table);
+    table.propose(slot(1), "a transaction");
+    table.settle();
+    assert_eq!(lag(&table), 0);
+}
+
+#[test]
+fn a_slow_disk_makes_a_node_hand_over_at_most_once_a_minute() {
+    let mut table = Table::running();
+    for (rest, hands_over) in [(1, true), (1, false), (60, true)] {
+        table.slow.clear();
+        table.pass(Duration::from_secs(rest));
+        if table.leader() != slot(1) {
+            // With the other follower behind, only n1 can take over.
+            let leader = table.leader();
+            let other = leader.others().find(|other| *other != slot(1)).expect("there are three");
+            table.kill(other);
+            table.propose(leader, "ahead");
+            table.pass(Duration::from_millis(100));
+            table.nodes.get_mut(&leader).expect("it is up").hand_over(plait_base::Index::ZERO, "a test");
+            table.start(other);
+            table.pass(Duration::from_secs(1));
+        }
+        assert_eq!(table.leader(), slot(1));
+        table.slow.insert(slot(1), Duration::from_millis(500));
+        table.propose(slot(1), "slow");
+        table.pass(Duration::from_secs(1));
+        assert_eq!(table.leader() != slot(1), hands_over);
+    }
+}
