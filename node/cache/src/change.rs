@@ -5,7 +5,7 @@
 //! that loses its role uses the inverses to undo uncommitted changes.
 
 use crate::stream::{Stream, StreamChange};
-use crate::value::{Blob, Value};
+use crate::value::{Blob, ByteString, Value};
 use plait_base::{Reader, Writer, codec};
 use std::collections::VecDeque;
 
@@ -28,7 +28,7 @@ pub enum Change {
     Bytes {
         at: usize,
         remove: usize,
-        insert: Blob,
+        insert: ByteString,
     },
     /// Replaces `remove` items of a list, starting at `at`.
     Items {
@@ -57,7 +57,14 @@ pub enum Change {
         member: Blob,
         score: Option<f64>,
     },
-    Stream(StreamChange),
+    /// Boxed, because it would double the size of every change and every undo record.
+    Stream(Box<StreamChange>),
+}
+
+impl From<StreamChange> for Change {
+    fn from(change: StreamChange) -> Change {
+        Change::Stream(Box::new(change))
+    }
 }
 
 /// Describes the change in readable form, for reports of lost writes.
@@ -130,7 +137,7 @@ impl Change {
     pub(crate) fn creates(&self) -> Option<Value> {
         Some(match self {
             Change::Put { .. } | Change::Delete | Change::Expires(_) => return None,
-            Change::Bytes { .. } => Value::Bytes(Vec::new()),
+            Change::Bytes { .. } => Value::Bytes(ByteString::new()),
             Change::Items { .. } | Change::Scattered { .. } => Value::List(VecDeque::new()),
             Change::Field { .. } => Value::Hash(Box::default()),
             Change::Member { .. } => Value::Set(Box::default()),
@@ -209,7 +216,7 @@ impl Change {
                 };
                 Change::Score { member, score: old }
             }
-            (Change::Stream(change), Value::Stream(stream)) => Change::Stream(change.apply(stream)),
+            (Change::Stream(change), Value::Stream(stream)) => change.apply(stream).into(),
             (change, value) => panic!("{change:?} can't be made to a {}", value.kind()),
         }
     }
@@ -279,7 +286,11 @@ impl Change {
             }
             2 => Change::Delete,
             3 => Change::Expires(r.varint()?),
-            4 => Change::Bytes { at: r.varint()? as usize, remove: r.varint()? as usize, insert: blob(r)? },
+            4 => Change::Bytes {
+                at: r.varint()? as usize,
+                remove: r.varint()? as usize,
+                insert: ByteString::from_slice(r.bytes()?),
+            },
             5 => {
                 let (at, remove) = (r.varint()? as usize, r.varint()? as usize);
                 let insert = (0..r.count("items")?).map(|_| blob(r)).collect::<Result<_, _>>()?;
@@ -291,7 +302,7 @@ impl Change {
             9 => Change::Member { member: blob(r)?, there: false },
             10 => Change::Score { member: blob(r)?, score: Some(f64::from_bits(r.u64()?)) },
             11 => Change::Score { member: blob(r)?, score: None },
-            12 => Change::Stream(StreamChange::decode(r)?),
+            12 => StreamChange::decode(r)?.into(),
             13 => Change::Scattered {
                 at: (0..r.count("positions")?).map(|_| Ok(r.varint()? as usize)).collect::<Result<_, _>>()?,
                 insert: (0..r.count("items")?).map(|_| blob(r)).collect::<Result<_, _>>()?,
@@ -302,22 +313,28 @@ impl Change {
 }
 
 /// Replaces a part of a string, and returns the inverse.
-fn replace_bytes(bytes: &mut Vec<u8>, at: usize, remove: usize, insert: Blob) -> Change {
-    let start = at.min(bytes.len());
-    let removed = Blob::from(&bytes[start..start + remove]);
-    let added = at - start + insert.len();
-    if start + remove == bytes.len() {
-        bytes.truncate(start);
-        bytes.reserve(added);
-        bytes.resize(at, 0);
-        bytes.extend_from_slice(&insert);
-    } else if remove == added {
-        bytes[at..at + remove].copy_from_slice(&insert);
-    } else {
-        bytes.splice(at..at + remove, insert);
+fn replace_bytes(bytes: &mut ByteString, at: usize, remove: usize, insert: ByteString) -> Change {
+    if at == 0 && remove == bytes.len() {
+        return Change::Bytes { at, remove: insert.len(), insert: std::mem::replace(bytes, insert) };
     }
+    let start = at.min(bytes.len());
+    let mut text = std::mem::take(bytes).into_vec();
+    let removed = ByteString::from_slice(&text[start..start + remove]);
+    let added = at - start + insert.len();
+    if start + remove == text.len() {
+        text.truncate(start);
+        text.reserve(added);
+        text.resize(at, 0);
+        text.extend_from_slice(&insert);
+    } else if remove == added {
+        text[at..at + remove].copy_from_slice(&insert);
+    } else {
+        text.splice(at..at + remove, insert);
+    }
+    *bytes = text.into();
     Change::Bytes { at: start, remove: added, insert: removed }
 }
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -331,7 +348,7 @@ mod tests {
         #[test]
         fn bytes_are_replaced_and_restored(length in 0..9_usize, at in 0..12_usize, remove in 0..9_usize, new in 0..4_usize) {
             let mut model = vec![b'o'; length];
-            let before = Value::Bytes(model.clone());
+            let before = Value::Bytes(model.clone().into());
             model.resize(length.max(at), 0);
             let remove = remove.min(length.saturating_sub(at));
             model.splice(at..at + remove, vec![b'n'; new]);
@@ -339,7 +356,7 @@ mod tests {
             let change = Change::Bytes { at, remove, insert: vec![b'n'; new].into() };
             let came = change.weight(&value);
             let inverse = change.apply(&mut value);
-            prop_assert_eq!(format!("{value:?}"), format!("{:?}", Value::Bytes(model)));
+            prop_assert_eq!(format!("{value:?}"), format!("{:?}", Value::Bytes(model.into())));
             prop_assert_eq!(length + came - inverse.weight(&value), value.size());
             inverse.apply(&mut value);
             prop_assert_eq!(format!("{value:?}"), format!("{before:?}"));

@@ -230,7 +230,7 @@ impl Cx<'_> {
     typed! {
         /// Returns the string stored at a key; `None` if the key does not exist. The following functions do the same
         /// for the other types.
-        bytes: Bytes(Vec<u8>);
+        bytes: Bytes([u8]);
         list: List(VecDeque<Blob>);
         hash: Hash(Fields);
         set: Set(Members);

@@ -53,6 +53,8 @@ pub struct Db {
     /// removed a key.
     pub changed: u64,
     pub removed: u64,
+    /// Position of the key that a command accessed last. It is only a hint, and may be outdated.
+    accessed: usize,
 }
 
 /// The inverse of a change. The newest inverse must be applied first.
@@ -165,6 +167,15 @@ impl Db {
     pub fn touch(&mut self, at: usize, used: u32, uses: impl FnOnce(&Entry) -> u8) {
         let entry = self.keys.nth_mut(at);
         (entry.uses, entry.used) = (uses(entry), used);
+        self.accessed = at;
+    }
+
+    /// Like `find`, but faster for the key that was accessed last. Commands read a key before they change it.
+    fn find_again(&self, key: &[u8]) -> Option<usize> {
+        match self.keys.nth(self.accessed) {
+            Some((last, _)) if last == key => Some(self.accessed),
+            _ => self.keys.find(key),
+        }
     }
 
     /// Returns the number of keys that have an expiry time, and the earliest expiry time with its key.
@@ -193,8 +204,8 @@ impl Db {
         if expires != 0 {
             self.expiring.insert((expires, key.into()));
         }
-        let old = match self.keys.get_mut(key) {
-            Some(place) => Some(std::mem::replace(place, entry)),
+        let old = match self.find_again(key) {
+            Some(at) => Some(std::mem::replace(self.keys.nth_mut(at), entry)),
             None => {
                 self.keys.push(key, entry);
                 None
@@ -255,7 +266,7 @@ impl Db {
     }
 
     fn change_element(&mut self, key: &[u8], change: Change, wave: u64, now: u32) -> Was {
-        let (at, is_new) = match self.keys.find(key) {
+        let (at, is_new) = match self.find_again(key) {
             Some(at) => (at, false),
             None => {
                 let value = change.creates().expect("it is a change of an element");

@@ -1,18 +1,27 @@
 //! The table of all commands.
 
-use crate::args::Args;
+use crate::args::{Args, is};
 use crate::command::{Cx, Row};
 use crate::fail::{Done, Fail};
 use crate::family;
+use hashbrown::HashTable;
 use indexmap::IndexMap;
 use plait_wire::resp::Reply;
 use std::sync::LazyLock;
 
-type Table = IndexMap<&'static [u8], &'static Row, foldhash::fast::FixedState>;
-
-static TABLE: LazyLock<Table> = LazyLock::new(|| {
-    family::ALL.iter().flat_map(|(_, rows)| *rows).map(|row| (row.name.as_bytes(), row)).collect()
+static TABLE: LazyLock<HashTable<&'static Row>> = LazyLock::new(|| {
+    let (mut table, hash) = (HashTable::new(), |row: &&Row| hash(row.name.as_bytes()));
+    for row in all() {
+        table.insert_unique(hash(&row), row, hash);
+    }
+    table
 });
+
+/// Hashes the name of a command, ignoring case.
+fn hash(name: &[u8]) -> u64 {
+    let mix = |hash: u64, byte: &u8| (hash ^ u64::from(byte | 0x20)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    name.iter().take(NAME_BYTES_MAX).fold(0, mix)
+}
 
 /// The full name of each command and subcommand, such as `config|get`, keyed by the address of its `Row`.
 static NUMBERS: LazyLock<IndexMap<usize, String, foldhash::fast::FixedState>> = LazyLock::new(|| {
@@ -56,8 +65,8 @@ pub(crate) fn named_in_full(name: &str) -> Option<&'static Row> {
 const NAME_BYTES_MAX: usize = 32;
 
 /// All commands, in the order of their families.
-pub fn all() -> impl ExactSizeIterator<Item = &'static Row> {
-    TABLE.values().copied()
+pub fn all() -> impl Iterator<Item = &'static Row> {
+    family::ALL.iter().flat_map(|(_, rows)| *rows)
 }
 
 /// All commands in the order of their numbers. Each command is followed by its subcommands.
@@ -67,10 +76,7 @@ pub(crate) fn everything() -> impl Iterator<Item = &'static Row> {
 
 /// The command with this name, in upper or lower case.
 pub fn get(name: &[u8]) -> Option<&'static Row> {
-    let mut lower = [0; NAME_BYTES_MAX];
-    let lower = lower.get_mut(..name.len())?;
-    lower.iter_mut().zip(name).for_each(|(to, byte)| *to = byte.to_ascii_lowercase());
-    TABLE.get(&*lower).copied()
+    TABLE.find(hash(name), |row| is(name, row.name)).copied()
 }
 
 /// Finds the command named in `args`. If the command has subcommands, returns the named subcommand.

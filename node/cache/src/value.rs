@@ -13,6 +13,8 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 pub type Blob = Box<[u8]>;
 /// A key. A short one is stored inline, which saves an allocation and a cache miss.
 pub type Key = smallvec::SmallVec<[u8; 24]>;
+/// The value of a string key. A short one, such as a counter, is stored inline.
+pub type ByteString = smallvec::SmallVec<[u8; 16]>;
 pub type Fields = indexmap::IndexMap<Blob, Blob, Hashing>;
 pub type Members = indexmap::IndexSet<Blob, Hashing>;
 
@@ -44,14 +46,28 @@ impl std::hash::BuildHasher for Hashing {
     }
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub enum Value {
-    Bytes(Vec<u8>),
+    Bytes(ByteString),
     List(VecDeque<Blob>),
     Hash(Box<Fields>),
     Set(Box<Members>),
     Sorted(Box<Sorted>),
     Stream(Box<Stream>),
+}
+
+impl Clone for Value {
+    fn clone(&self) -> Value {
+        match self {
+            // `SmallVec::clone` would copy one byte at a time.
+            Value::Bytes(bytes) => Value::Bytes(ByteString::from_slice(bytes)),
+            Value::List(items) => Value::List(items.clone()),
+            Value::Hash(fields) => Value::Hash(fields.clone()),
+            Value::Set(members) => Value::Set(members.clone()),
+            Value::Sorted(sorted) => Value::Sorted(sorted.clone()),
+            Value::Stream(stream) => Value::Stream(stream.clone()),
+        }
+    }
 }
 
 /// Number of elements that are freed in one step.
@@ -179,7 +195,7 @@ impl Value {
     pub fn decode(r: &mut Reader) -> Result<Value, codec::Error> {
         let kind = r.u8()?;
         Ok(match kind {
-            1 => Value::Bytes(r.bytes()?.to_vec()),
+            1 => Value::Bytes(ByteString::from_slice(r.bytes()?)),
             2 => {
                 Value::List((0..r.count("items")?).map(|_| Ok(r.bytes()?.into())).collect::<Result<_, _>>()?)
             }

@@ -16,7 +16,7 @@ pub use reply::{Reply, double, general};
 /// Maximum size of an inline command, or of a line that announces a length, in bytes.
 const LINE_BYTES_MAX: usize = 64 << 10;
 
-/// Maximum number of commands for which space is reserved in advance.
+/// Maximum number of commands or arguments for which space is reserved in advance.
 const EXPECTED_MAX: usize = 256;
 /// Largest command with all its arguments, in bytes.
 const COMMAND_BYTES_MAX: usize = 1 << 30;
@@ -75,6 +75,37 @@ pub struct Parser {
     failed: Option<Error>,
 }
 
+/// The fast path: parses a complete, well-formed command that starts at `at`, and returns its end. For anything
+/// else, it returns `None` and leaves `commands` unchanged.
+fn usual_command(buffer: &[u8], at: usize, limits: Limits, commands: &mut Commands) -> Option<usize> {
+    // Reads a line such as `$12`. Returns its number, from 1 to 99,999, and the start of the next line.
+    let head = |kind: u8, at: usize| {
+        let [first, digit @ b'1'..=b'9', rest @ ..] = buffer.get(at..)? else { return None };
+        let mut number = usize::from(digit - b'0');
+        for (digits, byte) in rest.iter().enumerate().take(5) {
+            match byte {
+                b'0'..=b'9' => number = number * 10 + usize::from(byte - b'0'),
+                b'\r' if *first == kind => return Some((number, at + digits + 4)),
+                _ => break,
+            }
+        }
+        None
+    };
+    let before = commands.arguments.len();
+    let (count, at) = head(b'*', at).filter(|(count, _)| *count <= limits.arguments_max)?;
+    let end = (0..count).try_fold(at, |at, _| {
+        let (length, start) = head(b'$', at).filter(|(length, _)| *length <= limits.argument_bytes_max)?;
+        commands.arguments.push((start as u32, (start + length) as u32));
+        Some(start + length + 2)
+    });
+    let end = end.filter(|end| *end <= buffer.len().min(COMMAND_BYTES_MAX));
+    match end {
+        Some(_) => commands.ends.push(commands.arguments.len() as u32),
+        None => commands.arguments.truncate(before),
+    }
+    end
+}
+
 impl Parser {
     /// Parses a batch of complete commands from `buffer`, appends them to `commands`, and returns the number of
     /// bytes consumed. The caller must remove these bytes before the next call and leave the rest unchanged.
@@ -88,7 +119,15 @@ impl Parser {
             return Err(why);
         }
         let (mut taken, before) = (0, commands.ends.len());
+        commands.arguments.reserve((buffer.len() / 8).min(EXPECTED_MAX));
+        commands.ends.reserve((buffer.len() / 24).min(EXPECTED_MAX));
         while taken < limits.batch_bytes || commands.ends.len() == before {
+            if self.left == 0
+                && let Some(end) = usual_command(buffer, self.at, limits, commands)
+            {
+                (self.at, taken) = (end, end);
+                continue;
+            }
             match self.one(buffer, limits) {
                 Ok(true) => {}
                 Ok(false) => break,
@@ -102,12 +141,6 @@ impl Parser {
                 }
             }
             if !self.open.is_empty() {
-                if commands.ends.is_empty() {
-                    // Reserve space, assuming that all commands in the buffer are about as large as the first command.
-                    let expected = (buffer.len() / self.at).min(EXPECTED_MAX);
-                    commands.ends.reserve(expected);
-                    commands.arguments.reserve(expected * self.open.len());
-                }
                 commands.arguments.append(&mut self.open);
                 commands.ends.push(commands.arguments.len() as u32);
             }

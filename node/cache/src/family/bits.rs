@@ -74,7 +74,7 @@ fn set_bit(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let was_on = old.is_some_and(|byte| byte & mask(at) != 0);
     if old.is_none() || was_on != is_on {
         let byte = old.unwrap_or(0) & !mask(at) | if is_on { mask(at) } else { 0 };
-        cx.change(key, Change::Bytes { at: at / 8, remove: old.is_some().into(), insert: [byte].into() });
+        cx.change(key, Change::Bytes { at: at / 8, remove: old.is_some().into(), insert: [byte][..].into() });
         cx.notify('$', "setbit", key);
     }
     out.int(was_on.into());
@@ -194,12 +194,12 @@ fn operation(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     if name == "not" && sources.len() > 1 {
         return Err(Fail::new("ERR BITOP NOT must be called with a single source key."));
     }
-    let mut result = cx.bytes(&sources[0])?.cloned().unwrap_or_default();
+    let mut result = cx.bytes(&sources[0])?.map(<[u8]>::to_vec).unwrap_or_default();
     if name == "not" {
         result.iter_mut().for_each(|byte| *byte = !*byte);
     }
     for key in sources.skip(1).iter() {
-        let other = cx.bytes(key)?.map_or(&[][..], |bytes| bytes);
+        let other = cx.bytes(key)?.unwrap_or_default();
         match name {
             "and" => combine(&mut result, other, |a, b| a & b),
             "or" => combine(&mut result, other, |a, b| a | b),
@@ -208,7 +208,7 @@ fn operation(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     }
     out.int(result.len() as i64);
     if !result.is_empty() {
-        cx.put(target, Value::Bytes(result), 0);
+        cx.put(target, Value::Bytes(result.into()), 0);
         cx.notify('$', "set", target);
     } else if cx.delete(target) {
         cx.notify('g', "del", target);
@@ -273,14 +273,14 @@ fn fields(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
 }
 
 fn run_steps(cx: &mut Cx, key: &[u8], steps: &[Step], out: &mut Reply) -> Done {
-    let length = cx.bytes(key)?.map(Vec::len);
+    let length = cx.bytes(key)?.map(<[u8]>::len);
     let writes = steps.iter().filter(|step| step.action != Action::Get);
     let needed = writes.map(|step| (step.at + step.field.width as usize).div_ceil(8)).max();
     let grows = needed > length;
     let mut has_changed = false;
     out.array(steps.len());
     for Step { field, at, action, overflow } in steps {
-        let bytes = cx.bytes(key)?.map_or(&[][..], |bytes| bytes);
+        let bytes = cx.bytes(key)?.unwrap_or_default();
         let old = field.get(bytes, *at);
         let new = match action {
             Action::Get => Some(old),
@@ -295,15 +295,15 @@ fn run_steps(cx: &mut Cx, key: &[u8], steps: &[Step], out: &mut Reply) -> Done {
         if new != old {
             let (at, insert) = (at / 8, field.set(bytes, *at, new));
             let remove = bytes.len().saturating_sub(at).min(insert.len());
-            cx.change(key, Change::Bytes { at, remove, insert });
+            cx.change(key, Change::Bytes { at, remove, insert: insert.into_vec().into() });
         }
         has_changed |= new != old || grows && *action != Action::Get;
     }
     // Grows the string to the length required by the subcommands, even if no subcommand has stored a value.
     if let Some(at) = needed.filter(|_| grows)
-        && needed > cx.bytes(key)?.map(Vec::len)
+        && needed > cx.bytes(key)?.map(<[u8]>::len)
     {
-        cx.change(key, Change::Bytes { at, remove: 0, insert: [].into() });
+        cx.change(key, Change::Bytes { at, remove: 0, insert: Default::default() });
     }
     if has_changed {
         cx.notify('$', "setbit", key);

@@ -62,13 +62,13 @@ const FLAGS: &[(u32, &str)] = &[
 ];
 
 fn all(_: &mut Cx, _: Args, out: &mut Reply) -> Done {
-    out.array(table::all().len());
+    out.array(table::all().count());
     table::all().for_each(|row| describe(row, out));
     Ok(())
 }
 
 fn count(_: &mut Cx, _: Args, out: &mut Reply) -> Done {
-    out.int(table::all().len() as i64);
+    out.int(table::all().count() as i64);
     Ok(())
 }
 

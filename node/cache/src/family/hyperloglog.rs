@@ -37,7 +37,7 @@ pub(super) const ROWS: &[Row] = &[
 
 /// The HyperLogLog at a key.
 fn sketch<'a>(cx: &'a mut Cx, key: &[u8]) -> Result<Option<Sketch<'a>>, Fail> {
-    cx.bytes(key)?.map(|bytes| Sketch::new(bytes)).transpose()
+    cx.bytes(key)?.map(Sketch::new).transpose()
 }
 
 /// A change that replaces only the bytes of `old` that differ from `new`. `at`: position of `old` in the string.
@@ -53,7 +53,7 @@ fn difference(at: usize, old: &[u8], new: &[u8]) -> Option<Change> {
 /// Replaces a HyperLogLog. Usually only a few bytes differ, so this makes one small change for the header and
 /// another for the registers.
 fn write(cx: &mut Cx, key: &[u8], new: &[u8]) -> Done {
-    let old = cx.bytes(key)?.map_or(&[][..], |bytes| bytes);
+    let old = cx.bytes(key)?.unwrap_or_default();
     let (old_header, old_rest) = old.split_at(HEADER_BYTES.min(old.len()));
     let (header, rest) = new.split_at(HEADER_BYTES);
     let changes = [difference(0, old_header, header), difference(HEADER_BYTES, old_rest, rest)];
@@ -97,7 +97,7 @@ fn count(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let estimate = estimate(&registers);
     if is_single && !is_missing && cx.role == Role::Primary {
         let insert = estimate.to_le_bytes();
-        cx.change(key, Change::Bytes { at: ESTIMATE_AT, remove: insert.len(), insert: insert.into() });
+        cx.change(key, Change::Bytes { at: ESTIMATE_AT, remove: insert.len(), insert: insert[..].into() });
     }
     out.int(estimate as i64);
     Ok(())

@@ -92,7 +92,7 @@ fn change_group(cx: &mut Cx, key: &[u8], name: &[u8], changes: Vec<GroupChange>)
         GroupChange::Consumer { name, seen: Some(_) } => !group.consumers().contains_key(name),
         _ => false,
     });
-    cx.change(key, Change::Stream(StreamChange::InGroup { name: name.into(), changes }));
+    cx.change(key, Change::from(StreamChange::InGroup { name: name.into(), changes }));
     if creates {
         cx.notify('t', "xgroup-createconsumer", key);
     }
@@ -149,7 +149,7 @@ fn create(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
         let groups = [(name.into(), group)].into();
         cx.put(key, Value::Stream(Box::new(Stream { groups, ..Stream::default() })), 0);
     } else {
-        cx.change(key, Change::Stream(StreamChange::Group { name: name.into(), group: Some(group) }));
+        cx.change(key, Change::from(StreamChange::Group { name: name.into(), group: Some(group) }));
     }
     cx.notify('t', "xgroup-create", key);
     out.ok();
@@ -170,7 +170,7 @@ fn destroy(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let (key, name) = (&args[2], &args[3]);
     let found = stream(cx, args)?.groups.contains_key(name);
     if found {
-        cx.change(key, Change::Stream(StreamChange::Group { name: name.into(), group: None }));
+        cx.change(key, Change::from(StreamChange::Group { name: name.into(), group: None }));
         cx.notify('t', "xgroup-destroy", key);
     }
     out.int(found.into());

@@ -74,7 +74,7 @@ fn xadd(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     };
     let id = options.id.choose(&before, now)?;
     let info = Info { last: id, added: before.added + 1, ..before };
-    cx.change(key, Change::Stream(StreamChange::Entry { id, parts: Some(parts), begins, info }));
+    cx.change(key, Change::from(StreamChange::Entry { id, parts: Some(parts), begins, info }));
     cx.notify('t', "xadd", key);
     trim(cx, key, &options)?;
     write_id(id, out);
@@ -86,7 +86,7 @@ fn trim(cx: &mut Cx, key: &[u8], options: &Options) -> Result<usize, Fail> {
     let (Some(keep), Some(stream)) = (options.keep, cx.stream(key)?) else { return Ok(0) };
     let surplus = stream.entries.surplus(keep, options.limit);
     if surplus > 0 {
-        cx.change(key, Change::Stream(StreamChange::Trim(surplus)));
+        cx.change(key, Change::from(StreamChange::Trim(surplus)));
         cx.notify('t', "xtrim", key);
     }
     Ok(surplus)
@@ -109,7 +109,7 @@ fn xdel(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
         let stream = cx.stream(key)?.expect("a stream stays without entries");
         if stream.entries.get(id).is_some() {
             let info = Info { deleted: stream.info.deleted.max(id), ..stream.info };
-            cx.change(key, Change::Stream(StreamChange::Entry { id, parts: None, begins: false, info }));
+            cx.change(key, Change::from(StreamChange::Entry { id, parts: None, begins: false, info }));
             deleted += 1;
         }
     }
@@ -225,7 +225,7 @@ fn xsetid(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let deleted = if deleted == Id::default() { before.deleted } else { deleted };
     cx.change(
         key,
-        Change::Stream(StreamChange::Info(Info { last, deleted, added: added.unwrap_or(before.added) })),
+        Change::from(StreamChange::Info(Info { last, deleted, added: added.unwrap_or(before.added) })),
     );
     cx.notify('t', "xsetid", key);
     out.ok();

@@ -8,7 +8,7 @@ use crate::change::Change;
 use crate::command::{Cx, Row, flag::*, row};
 use crate::fail::{Done, Fail, NOT_A_FLOAT, SYNTAX, TOO_LONG};
 use crate::long_double::LongDouble;
-use crate::value::Value;
+use crate::value::{ByteString, Value};
 use plait_wire::resp::Reply;
 use std::ops::Range;
 
@@ -117,7 +117,7 @@ pub(super) const ROWS: &[Row] = &[
 ];
 
 fn get(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
-    out.maybe(cx.bytes(&args[1])?.map(|bytes| &bytes[..]));
+    out.maybe(cx.bytes(&args[1])?);
     Ok(())
 }
 
@@ -193,7 +193,7 @@ impl<'a> Options<'a> {
 /// Sets a string and sends the notifications. The key expires at `expiry`, or at `kept` if `expiry` is
 /// `None`. Both are in ms since 1970; a `kept` of 0 means no expiry.
 fn put(cx: &mut Cx, key: &[u8], value: &[u8], expiry: Option<u64>, kept: u64) {
-    cx.put(key, Value::Bytes(value.to_vec()), expiry.unwrap_or(kept));
+    cx.put(key, Value::Bytes(ByteString::from_slice(value)), expiry.unwrap_or(kept));
     cx.notify('$', "set", key);
     if expiry.is_some() {
         cx.notify('g', "expire", key);
@@ -205,7 +205,7 @@ fn set(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let options = Options::read(args.skip(3), true)?;
     let expiry = options.expiry.map(|(unit, number)| unit.expiry(number, cx.now, args)).transpose()?;
     if options.get {
-        out.maybe(cx.bytes(key)?.map(|bytes| &bytes[..]));
+        out.maybe(cx.bytes(key)?);
     }
     let old = cx.entry(key).map(|entry| entry.expires);
     let allowed = options.exists.is_none_or(|exists| exists == old.is_some());
@@ -295,27 +295,27 @@ fn check_length(cx: &Cx, start: usize, added: usize) -> Done {
 
 fn append(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let (key, tail) = (&args[1], &args[2]);
-    let at = cx.bytes(key)?.map_or(0, Vec::len);
+    let at = cx.bytes(key)?.map_or(0, <[u8]>::len);
     check_length(cx, at, tail.len())?;
-    cx.change(key, Change::Bytes { at, remove: 0, insert: tail.into() });
+    cx.change(key, Change::Bytes { at, remove: 0, insert: ByteString::from_slice(tail) });
     cx.notify('$', "append", key);
     out.int((at + tail.len()) as i64);
     Ok(())
 }
 
 fn length(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
-    out.int(cx.bytes(&args[1])?.map_or(0, Vec::len) as i64);
+    out.int(cx.bytes(&args[1])?.map_or(0, <[u8]>::len) as i64);
     Ok(())
 }
 
 fn set_range(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let (key, part) = (&args[1], &args[3]);
     let at = usize::try_from(int(&args[2])?).map_err(|_| Fail::new("ERR offset is out of range"))?;
-    let mut length = cx.bytes(key)?.map_or(0, Vec::len);
+    let mut length = cx.bytes(key)?.map_or(0, <[u8]>::len);
     if !part.is_empty() {
         check_length(cx, at, part.len())?;
         let remove = length.saturating_sub(at).min(part.len());
-        cx.change(key, Change::Bytes { at, remove, insert: part.into() });
+        cx.change(key, Change::Bytes { at, remove, insert: ByteString::from_slice(part) });
         cx.notify('$', "setrange", key);
         length = length.max(at + part.len());
     }
@@ -336,7 +336,7 @@ pub(super) fn range(start: i64, end: i64, length: usize) -> Range<usize> {
 
 fn get_range(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let (start, end) = (int(&args[2])?, int(&args[3])?);
-    let bytes = cx.bytes(&args[1])?.map_or(&[][..], |bytes| bytes);
+    let bytes = cx.bytes(&args[1])?.unwrap_or_default();
     out.bulk(&bytes[range(start, end, bytes.len())]);
     Ok(())
 }
@@ -364,7 +364,7 @@ fn add(cx: &mut Cx, key: &[u8], number: i64, out: &mut Reply) -> Done {
         None => (0, 0),
     };
     let sum = old.checked_add(number).ok_or(Fail::new("ERR increment or decrement would overflow"))?;
-    let insert = sum.to_string().into_bytes().into();
+    let insert = ByteString::from_slice(itoa::Buffer::new().format(sum).as_bytes());
     cx.change(key, Change::Bytes { at: 0, remove, insert });
     cx.notify('$', "incrby", key);
     out.int(sum);
@@ -373,7 +373,7 @@ fn add(cx: &mut Cx, key: &[u8], number: i64, out: &mut Reply) -> Done {
 
 fn increment_by_float(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let key = &args[1];
-    let (old, remove) = cx.bytes(key)?.map_or((&b"0"[..], 0), |bytes| (&bytes[..], bytes.len()));
+    let (old, remove) = cx.bytes(key)?.map_or((&b"0"[..], 0), |bytes| (bytes, bytes.len()));
     let old = LongDouble::parse(old).ok_or(NOT_A_FLOAT)?;
     let number = LongDouble::parse(&args[2]).ok_or(NOT_A_FLOAT)?;
     let sum = old.plus(&number).ok_or(Fail::new("ERR increment would produce NaN or Infinity"))?.to_string();

@@ -28,7 +28,7 @@ pub fn value(bytes: &[u8]) -> Option<Value> {
     let mut source = Source { input: Input(bytes), room: EXPANDED_BYTES_MAX };
     let kind = source.input.byte()?;
     let value = match kind {
-        kind::STRING => Value::Bytes(source.string()?),
+        kind::STRING => Value::Bytes(source.string()?.into()),
         kind::LIST => Value::List(source.many(|source| source.blob())?),
         kind::LIST_ZIPLIST => Value::List(items(Packed::ziplist(&source.string()?)?)?),
         kind::LIST_ZIPLISTS | kind::LIST_LISTPACKS => Value::List(source.nodes(kind)?),

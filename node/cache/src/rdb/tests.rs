@@ -52,7 +52,7 @@ fn blob() -> impl Strategy<Value = Blob> {
 fn value() -> impl Strategy<Value = Value> {
     let score = any::<f64>().prop_filter("a score is a number", |score| !score.is_nan());
     prop_oneof![
-        blob().prop_map(|bytes| Value::Bytes(bytes.into())),
+        blob().prop_map(|bytes| Value::Bytes(bytes[..].into())),
         prop::collection::vec(blob(), 1..100).prop_map(|items| Value::List(items.into())),
         prop::collection::vec(blob(), 1..100)
             .prop_map(|members| Value::Set(Box::new(members.into_iter().collect()))),

@@ -23,7 +23,7 @@ fn mutate(words: &mut Words, script: &[Words], draws: &mut Draws) {
     let other = draws.pick(other).clone();
     match draws.below(8) {
         _ if at == 0 => {
-            let row = table::all().nth(draws.below(table::all().len() as u64) as usize);
+            let row = table::all().nth(draws.below(table::all().count() as u64) as usize);
             words[0] = row.expect("the draw is below the length").name.into();
         }
         0 => drop(words.remove(at)),

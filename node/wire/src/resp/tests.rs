@@ -114,6 +114,15 @@ proptest! {
         prop_assert_eq!(read(&parts, Limits::DEFAULT), Ok(commands));
     }
 
+    /// Bytes that arrive one by one never take the fast path, so this compares the two paths.
+    #[test]
+    fn a_damaged_command_is_read_in_the_same_way_on_both_paths(at in 0_usize..31, byte in "[-0-9*$x\r\n]") {
+        let mut bytes = *b"*2\r\n$3\r\nGET\r\n$11\r\nhello world\r\n";
+        bytes[at] = byte.as_bytes()[0];
+        let singly: Vec<&[u8]> = bytes.chunks(1).chain([&[][..]]).collect();
+        prop_assert_eq!(read(&[&bytes, &[]], Limits::DEFAULT), read(&singly, Limits::DEFAULT));
+    }
+
     #[test]
     fn no_bytes_panic(bytes: Vec<u8>) {
         let _ = all(&bytes);

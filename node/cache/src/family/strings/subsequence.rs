@@ -47,7 +47,7 @@ impl Shown {
 
 pub fn lcs(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let mut string = |key| match cx.bytes(key) {
-        Ok(bytes) => Ok(bytes.cloned().unwrap_or_default()),
+        Ok(bytes) => Ok(bytes.map(<[u8]>::to_vec).unwrap_or_default()),
         Err(_) => Err(Fail::new("ERR The specified keys must contain string values")),
     };
     let (a, b) = (string(&args[1])?, string(&args[2])?);
