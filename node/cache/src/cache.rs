@@ -1,7 +1,7 @@
 //! The cache's replicated state, which is a *room* of the log.
 //!
-//! The leader is the primary. It runs a command at once on its own keys and collects the changes. The changes
-//! of one step are a *wave*. When the wave is committed, every other node applies the same changes, and the
+//! The leader is the primary. It runs a command at once on its own keys and collects the changes. They are proposed
+//! in groups called *waves*. When a wave is committed, every other node applies the same changes, and the
 //! primary only marks them as final. If the primary loses leadership before the commit, it undoes the
 //! changes.
 //! Invariants:

@@ -22,7 +22,7 @@ pub struct Entry {
     pub value: Value,
     /// Time at which the key expires, in ms since 1970; 0: never.
     pub expires: u64,
-    /// The last wave (the changes of one step) that changed the key; see [`Cache`](crate::Cache).
+    /// The last wave (group of changes) that changed the key; see [`Cache`](crate::Cache).
     pub wave: u64,
     /// Approximate memory use of this entry, in bytes.
     pub size: usize,
@@ -49,7 +49,7 @@ pub struct Db {
     expiring: BTreeSet<(u64, Blob)>,
     /// Approximate memory use of the keys, in bytes.
     pub bytes: usize,
-    /// `changed` is the last wave (the changes of one step) that changed any key. `removed` is the last wave that
+    /// `changed` is the last wave (group of changes) that changed any key. `removed` is the last wave that
     /// removed a key.
     pub changed: u64,
     pub removed: u64,
@@ -506,7 +506,7 @@ impl Keyspace {
         Undo::Setting { name, value: old }
     }
 
-    /// Undoes a change. `wave` is the current wave (the changes of one step). If the same wave changed the key
+    /// Undoes a change. `wave` is the current wave (group of changes). If the same wave changed the key
     /// earlier, the key stays marked as changed by `wave`.
     pub(crate) fn undo(&mut self, undo: Undo, wave: u64) {
         match undo {

@@ -22,17 +22,23 @@ use answer::{Names, Writer};
 use call::add;
 use corosensei::stack::DefaultStack;
 use corosensei::{Coroutine, CoroutineResult, Yielder};
-use mlua::debug::Debug;
+use mlua::debug::{Debug, DebugEvent};
 use mlua::{
     Function, HookTriggers, Lua, LuaOptions, LuaString, Result, Scope, StdLib, Table, Value, VmState,
 };
+use plait_base::Mono;
 use plait_wire::resp::Reply;
 use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::rc::Rc;
+use std::time::Duration;
 
 /// Number of Lua instructions between two pauses of a script. They take about 50 µs.
-pub(crate) const STEPS: u32 = 10_000;
+const STEPS: u32 = 10_000;
+/// A script also pauses after this time, because a library call or a concatenation can be slow. The time is
+/// checked when a function returns, and every `CHECK_STEPS` instructions.
+const PAUSE_AFTER: Duration = Duration::from_millis(1);
+const CHECK_STEPS: u32 = 250;
 /// Address space reserved for the stack. Only the used part takes memory.
 const STACK_BYTES: usize = 16 << 20;
 /// Memory that all scripts together may use.
@@ -107,6 +113,8 @@ pub(crate) struct Run {
     pub args: Vec<Blob>,
     /// Seed of the random numbers.
     pub seed: u64,
+    /// The host's stopwatch. It decides only when the script pauses.
+    pub stopwatch: fn() -> Mono,
     /// True if the client speaks RESP3.
     pub three: bool,
 }
@@ -288,23 +296,38 @@ impl<'a> World<'a> {
         lua.set_named_registry_value(PAUSE, pause)?;
         lua.load(include_str!("lua/sandbox.lua")).set_name("=sandbox").call::<()>(&sandbox)?;
         let (eval, call_function) = (sandbox.raw_get("eval")?, sandbox.raw_get("call")?);
-        let world = World { lua, host, sandbox, eval, call_function, json, three, random };
-        world.set_hook()?;
-        Ok(world)
+        Ok(World { lua, host, sandbox, eval, call_function, json, three, random })
     }
 
-    fn set_hook(&self) -> Result<()> {
-        self.lua.set_global_hook(HookTriggers::new().every_nth_instruction(STEPS), pause)
+    /// Makes the next job pause regularly.
+    fn set_hook(&self, stopwatch: fn() -> Mono) -> Result<()> {
+        let (steps, resumed) = (Cell::new(0), Cell::new(stopwatch()));
+        let triggers = HookTriggers::ON_RETURNS.every_nth_instruction(CHECK_STEPS);
+        self.lua.set_global_hook(triggers, move |lua, at| {
+            if at.event() == DebugEvent::Count {
+                steps.update(|steps| steps + CHECK_STEPS);
+            }
+            if steps.get() >= STEPS || stopwatch().since(resumed.get()) >= PAUSE_AFTER {
+                match pause(lua, at) {
+                    // `unpack` has filled the stack, so no function can be called. Pause at the next check.
+                    Err(mlua::Error::StackError) => return Ok(VmState::Continue),
+                    paused => paused?,
+                };
+                steps.set(0);
+                resumed.set(stopwatch());
+            }
+            Ok(VmState::Continue)
+        })
     }
 
     fn work(&self, job: Job) -> Result<Done> {
+        self.set_hook(if let Job::Run(run) = &job { run.stopwatch } else { || Mono(0) })?;
         let done = self.begin(&job);
         if self.lua.used_memory() > GARBAGE_BYTES_MAX {
             self.lua.gc_collect()?;
         }
         // If the server has stopped the script, report the server's reason instead of the script's own error.
         let Some((why, place)) = self.host.stopped.take() else { return done };
-        self.set_hook()?;
         let script = if let Job::Run(run) = &job { &run.name } else { "" };
         Ok(Done::failed(located(why.to_owned(), script, place)))
     }

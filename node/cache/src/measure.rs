@@ -133,6 +133,9 @@ const SAMPLES_MAX: usize = 160;
 const SLOW_ARGUMENTS_MAX: usize = 32;
 const SLOW_BYTES_MAX: usize = 128;
 
+/// A step ends after this time even if budget is left, because the budget does not know how slow a command is.
+const STEP_TIME_MAX: Duration = Duration::from_millis(5);
+
 #[derive(Debug)]
 pub struct Measures {
     /// Returns the time since an arbitrary moment in the past.
@@ -145,6 +148,8 @@ pub struct Measures {
     pub rate: Rate,
     /// Time that the running command has spent sleeping.
     slept: Duration,
+    /// Time on the stopwatch at which the current step must end.
+    pub(crate) step_ends: Mono,
 }
 
 impl Default for Measures {
@@ -157,6 +162,7 @@ impl Default for Measures {
             spikes: BTreeMap::new(),
             rate: Rate::default(),
             slept: Duration::ZERO,
+            step_ends: Mono::MAX,
         }
     }
 }
@@ -205,17 +211,21 @@ impl Measures {
         calls.failed += u64::from(failed);
     }
 
-    /// Records a finished command that started at `begin`.
+    pub(crate) fn begin_step(&mut self) {
+        self.step_ends = (self.stopwatch)() + STEP_TIME_MAX;
+    }
+
+    /// Records a finished command that ran for `time`.
     pub fn ran(
         &mut self,
         config: &Config,
         row: &'static Row,
         args: Args,
-        begin: Mono,
+        time: Duration,
         failed: bool,
         caller: Caller,
     ) {
-        let time = (self.stopwatch)().since(begin) + std::mem::take(&mut self.slept);
+        let time = time + std::mem::take(&mut self.slept);
         let calls = self.calls_of(row);
         calls.count += 1;
         calls.time += time;

@@ -250,6 +250,7 @@ impl Server {
     pub fn run(&mut self, cache: &mut Cache, now: Now, role: Role, budget: &mut u32) {
         (self.at, self.role) = (now, role);
         self.started.get_or_insert(now.mono);
+        self.measures.begin_step();
         self.measures.rate.note(now.mono, self.stats.commands);
         self.stats.peak = self.stats.peak.max(Server::used_memory(cache));
         self.refresh(cache);
@@ -408,12 +409,22 @@ impl Server {
 
     pub(crate) fn end_perform(cx: &mut Cx, row: &'static Row, args: Args, begin: Mono, has_failed: bool) {
         cx.after_command(row, args);
+        let end = cx.server.check_time();
         // A blocked command will run again, and is counted then.
         if cx.client.blocked.is_none() {
             let caller = Caller { address: &cx.client.address, name: &cx.client.name, now: cx.now };
             let Server { measures, config, .. } = &mut *cx.server;
-            measures.ran(config, row, args, begin, has_failed, caller);
+            measures.ran(config, row, args, end.since(begin), has_failed, caller);
         }
+    }
+
+    /// Reads the stopwatch, and takes away the remaining budget if this step has used up its time.
+    pub(crate) fn check_time(&mut self) -> Mono {
+        let now = (self.measures.stopwatch)();
+        if now >= self.measures.step_ends {
+            self.scripts.budget = 0;
+        }
+        now
     }
 
     /// Replaces a command's output with its error.

@@ -69,7 +69,15 @@ fn run(cx: &mut Cx, args: Args, reads_only: bool, out: &mut Reply) -> Done {
     let (library, name, declared) = found.ok_or(Fail::new("ERR Function not found"))?;
     let (keys, rest) = keys_and_args(args, Fail::new("ERR Bad number of keys provided"))?;
     let (seed, three) = (cx.draws().next_u64(), out.three);
-    let run = Run { library: Some(library), name, keys, args: rest, seed, three };
+    let run = Run {
+        library: Some(library),
+        name,
+        keys,
+        args: rest,
+        seed,
+        three,
+        stopwatch: cx.server.measures.stopwatch,
+    };
     cx.run_script(run, declared, reads_only, args, out)
 }
 

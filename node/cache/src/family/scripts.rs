@@ -88,7 +88,8 @@ fn run(
     out: &mut Reply,
 ) -> Done {
     let (seed, three) = (cx.draws().next_u64(), out.three);
-    let run = Run { library: None, name, keys, args: rest, seed, three };
+    let run =
+        Run { library: None, name, keys, args: rest, seed, three, stopwatch: cx.server.measures.stopwatch };
     cx.run_script(run, declared, reads_only, args, out)
 }
 

@@ -471,6 +471,7 @@ impl Cx<'_> {
                     Tell::GoOn
                 }
                 Ask::Pause => {
+                    self.server.check_time();
                     cost = PAUSE_COST;
                     Tell::GoOn
                 }

@@ -2,9 +2,11 @@
 
 use super::Pair;
 use super::undo::{command, words};
-use crate::{Pipeline, Role};
+use crate::{Pipeline, Role, Then};
+use plait_base::Mono;
 use plait_base::room::Replicated;
 use proptest::prelude::*;
+use std::cell::Cell;
 
 const LONG: &str =
     "redis.call('SET', 'a', 'begun') for i = 1, 1e6 do end redis.call('SET', 'b', 'ended') return 'done'";
@@ -48,6 +50,42 @@ fn nobody_sees_a_part_of_a_long_script() {
     let answers: Vec<_> = pair.go_on().into_iter().map(|sent| (sent.client, sent.bytes)).collect();
     assert_eq!(answers, [(1, b"$4\r\ndone\r\n".to_vec()), (2, b"$5\r\nbegun\r\n".to_vec())]);
     pair.compare();
+}
+
+/// A stopwatch that advances by a millisecond at each reading.
+fn fast_stopwatch() -> Mono {
+    thread_local!(static TIME: Cell<u64> = const { Cell::new(0) });
+    Mono(TIME.replace(TIME.get() + 1_000_000))
+}
+
+#[test]
+fn a_pause_that_is_due_while_the_stack_is_full_does_not_fail_the_script() {
+    let mut pair = pair();
+    pair.server.measures.stopwatch = fast_stopwatch;
+    let mut sent =
+        pair.send(1, eval("local a = {} for i = 1, 7999 do a[i] = i end return select('#', unpack(a))"));
+    for _ in 0..100 {
+        // The script seems to be slow, so it gets only a share of the time.
+        pair.now_ms += 100;
+        sent.extend(pair.go_on());
+    }
+    assert_eq!(String::from_utf8_lossy(&sent[0].bytes), ":7999\r\n");
+}
+
+#[test]
+fn slow_commands_and_slow_library_calls_end_a_step_although_budget_is_left() {
+    let script = eval("for i = 1, 20 do cjson.encode({}) end return 1");
+    let pipeline = Pipeline::of_lines("KEYS *\n".repeat(20).as_bytes()).expect("no quote is open");
+    for commands in [script, pipeline] {
+        let mut pair = pair();
+        pair.server.measures.stopwatch = fast_stopwatch;
+        let now = pair.now().mono;
+        pair.server.receive(now, 1, commands);
+        pair.work(1000);
+        assert!(pair.release().iter().all(|sent| sent.then != Then::Idle));
+        pair.server.measures.stopwatch = || Mono(0);
+        assert!(pair.go_on().iter().any(|sent| sent.then == Then::Idle));
+    }
 }
 
 #[test]
