@@ -66,26 +66,40 @@ enum NoIdentity {
     Unreadable,
 }
 
-/// Reads an identity file. In every format, the file starts with the magic and the format number, and ends with
-/// its checksum. The checksum is verified first, so a torn or damaged file is never taken for another format.
 fn read_identity(bytes: &[u8]) -> Result<(ClusterId, MemberId, bool), NoIdentity> {
-    let fields = bytes
-        .split_last_chunk()
-        .filter(|(summed, crc)| crc32c::crc32c(summed) == u32::from_le_bytes(**crc))
-        .and_then(|(summed, _)| summed.strip_prefix(b"plait-id"))
-        .ok_or(NoIdentity::Unreadable)?;
-    let read = || {
-        let mut r = Reader::new(fields);
+    let read = || -> Result<_, codec::Error> {
+        let mut r = Reader::new(bytes);
+        let magic = r.raw(8)?;
         let format = r.u16()?;
-        if format != FORMAT {
+        if magic == b"plait-id" && format != FORMAT {
             return Err(codec::Error::Format(format));
         }
         let cluster = ClusterId(r.raw(16)?.try_into().expect("sixteen bytes"));
         let id = r.u64()?;
         let member = MemberId::from_raft(id).ok_or(codec::Error::Tag { what: "a member", tag: id })?;
-        Ok((cluster, member, r.bool()?))
+        let started = r.bool()?;
+        Ok((magic == b"plait-id", cluster, member, started, r.u32()?))
     };
-    read().map_err(|why| NoIdentity::Foreign(format!("the identity file: {why}")))
+    match read() {
+        // No build writes format 0. A new file is filled with zeros, so this write was torn after the magic.
+        Err(codec::Error::Format(0)) => Err(NoIdentity::Unreadable),
+        Err(codec::Error::Format(_)) if is_of_format(bytes) => Err(NoIdentity::Unreadable),
+        Err(why @ codec::Error::Format(_)) => Err(NoIdentity::Foreign(format!("the identity file: {why}"))),
+        Ok((true, cluster, member, started, crc)) if crc == crc32c::crc32c(&bytes[..bytes.len() - 4]) => {
+            Ok((cluster, member, started))
+        }
+        _ => Err(NoIdentity::Unreadable),
+    }
+}
+
+/// Detects a damaged format number. Returns true if the checksum matches once the file's format number is
+/// replaced with the current format number. Such a file is not from another build.
+fn is_of_format(bytes: &[u8]) -> bool {
+    let Some((summed, crc)) = bytes.split_last_chunk::<4>() else { return false };
+    let mut summed = summed.to_vec();
+    let Some(format) = summed.get_mut(8..10) else { return false };
+    format.copy_from_slice(&FORMAT.to_le_bytes());
+    crc32c::crc32c(&summed).to_le_bytes() == *crc
 }
 
 #[cfg(test)]

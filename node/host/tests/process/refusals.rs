@@ -62,7 +62,7 @@ fn surroundings_that_do_not_fit() {
 
 #[test]
 fn a_strangers_directory_and_an_unknown_format_are_left_as_they_are() {
-    let bench = Bench::new("strangers");
+    let bench = Bench::new("unknown-format");
     bench.found();
     let identity = bench.data(1).join("identity");
     let mine = fs::read(&identity).unwrap();
