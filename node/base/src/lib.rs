@@ -30,6 +30,14 @@ pub use outcome::Outcome;
 pub use room::Room;
 pub use time::{Mono, Now, Wall};
 
-/// Format version of all data that Plait writes to disk or sends to a peer. Every file header and peer
-/// handshake contains the version. Data with an unknown version is refused and left unchanged.
-pub const FORMAT: u16 = 7;
+/// Version of the disk format that this build writes. Every file header contains it. A file of an unknown
+/// format is refused and left unchanged.
+pub const FORMAT: u16 = 8;
+
+/// The disk formats that a node opens without a conversion. Each one only adds operations and rows to the one
+/// before it. The crate `plait-upgrade` converts older formats.
+pub const FORMATS: std::ops::RangeInclusive<u16> = 7..=FORMAT;
+
+/// Version of the protocol between nodes. Every greeting and every frame contains it, and all nodes of a
+/// cluster must speak the same one. It is independent of [`FORMAT`].
+pub const PROTOCOL: u16 = 8;

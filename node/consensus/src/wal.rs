@@ -385,6 +385,7 @@ impl Wal {
         }
         let first_sequence = self.sequence + 1;
         let head = Head {
+            format: plait_base::FORMAT,
             file,
             cluster: self.cluster,
             member: self.member,

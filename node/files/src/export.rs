@@ -8,7 +8,7 @@ use crate::rows::digest;
 use crate::tree::{Bounds, Life, Tree};
 use plait_base::codec::{Error, Reader, Writer};
 use plait_base::room::{Checkpointed, Chunk};
-use plait_base::{Bytes, Digest, FORMAT, Seqno, SetHash};
+use plait_base::{Bytes, Digest, FORMAT, FORMATS, Seqno, SetHash};
 
 /// Builds one chunk of an export. The chunk is full at `bytes_max` bytes, or when the work budget runs out.
 pub(crate) struct Filling<'a> {
@@ -132,7 +132,7 @@ impl Tree {
         let (body, check) = head.split_at(head.len().saturating_sub(32));
         let mut r = Reader::new(body);
         match r.u16()? {
-            FORMAT => {}
+            format if FORMATS.contains(&format) => {}
             other => return Err(Error::Format(other)),
         }
         self.newest = Seqno(r.u64()?);

@@ -22,7 +22,7 @@ pub use presence::{Presence, Way};
 pub use queue::{Figures, Outgoing, Queue};
 pub use serve::{Arrival, PeerDoor};
 
-use plait_base::{BootEpoch, Bytes, ClusterId, FORMAT, Slot};
+use plait_base::{BootEpoch, Bytes, ClusterId, PROTOCOL, Slot};
 use plait_proto::peer::v1::Hello;
 use plait_replica::Lane;
 use std::sync::Arc;
@@ -56,7 +56,7 @@ impl NodeIdentity {
 
     fn hello(&self, to: Slot, lane: Lane) -> Hello {
         Hello {
-            format: FORMAT.into(),
+            format: PROTOCOL.into(),
             cluster: Bytes::copy_from_slice(&self.cluster.0),
             from_slot: self.slot.get().into(),
             to_slot: to.get().into(),
@@ -67,9 +67,9 @@ impl NodeIdentity {
 
     /// Validates a greeting, and returns its sender and lane. The error says what is wrong and how to fix it.
     fn check(&self, hello: &Hello) -> Result<(Slot, Lane), String> {
-        if hello.format != u32::from(FORMAT) {
+        if hello.format != u32::from(PROTOCOL) {
             return Err(format!(
-                "format {} was offered and this node speaks {FORMAT}: run the same version on all nodes",
+                "protocol {} was offered and this node speaks {PROTOCOL}: run the same version on all nodes",
                 hello.format
             ));
         }

@@ -40,7 +40,7 @@ impl Head {
     pub fn decode(bytes: &[u8]) -> Result<Head, codec::Error> {
         let mut r = Reader::new(bytes);
         let format = r.u16()?;
-        if format != plait_base::FORMAT {
+        if !plait_base::FORMATS.contains(&format) {
             return Err(codec::Error::Format(format));
         }
         let (index, term, seqno) = (Index(r.u64()?), Term(r.u64()?), Seqno(r.u64()?));

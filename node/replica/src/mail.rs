@@ -9,7 +9,7 @@ use crate::event::Event;
 use crate::files::contents::Message as Contents;
 use crate::node::Replica;
 use crate::transfer::Message as Transfer;
-use plait_base::{Bytes, FORMAT, Now, Reader, Slot, Writer, codec};
+use plait_base::{Bytes, Now, PROTOCOL, Reader, Slot, Writer, codec};
 use plait_consensus::Envelope;
 use plait_consensus::zoo::{self, Bug};
 
@@ -34,7 +34,7 @@ impl Frame {
             Frame::Contents(message) => message.size(),
         };
         let mut w = Writer::with_capacity(size);
-        w.u16(FORMAT);
+        w.u16(PROTOCOL);
         match self {
             Frame::Consensus(envelope) => envelope.encode(w.u8(CONSENSUS)),
             Frame::Snapshot(message) => message.encode(w.u8(SNAPSHOT)),
@@ -65,9 +65,9 @@ impl Frame {
     /// Decodes a frame that arrived on the connection from node `from`.
     pub fn decode(from: Slot, bytes: &Bytes) -> Result<Frame, codec::Error> {
         let mut r = Reader::new(Frame::sound(bytes)?);
-        let format = r.u16()?;
-        if format != FORMAT {
-            return Err(codec::Error::Format(format));
+        let protocol = r.u16()?;
+        if protocol != PROTOCOL {
+            return Err(codec::Error::Protocol(protocol));
         }
         Ok(match r.u8()? {
             CONSENSUS => Frame::Consensus(Envelope::decode(from, r, bytes)?),

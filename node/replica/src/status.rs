@@ -202,7 +202,7 @@ pub(crate) fn wsrep_rows(
         ("wsrep_state_hash", show(chain)),
         ("wsrep_provider_name", "Plait".to_owned()),
         ("wsrep_provider_version", env!("CARGO_PKG_VERSION").to_owned()),
-        ("wsrep_protocol_version", plait_base::FORMAT.to_string()),
+        ("wsrep_protocol_version", plait_base::PROTOCOL.to_string()),
     ];
     list.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }

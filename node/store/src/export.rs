@@ -14,7 +14,7 @@ use crate::table::{Body, Entry, Table, TableId, Version};
 use crate::{Settings, catalogue};
 use plait_base::codec::{self, Reader, Writer};
 use plait_base::room::Chunk;
-use plait_base::{Bytes, Digest, FORMAT, Seqno, SetHash};
+use plait_base::{Bytes, Digest, FORMAT, FORMATS, Seqno, SetHash};
 use std::ops::Bound;
 
 struct Filling<'a> {
@@ -197,7 +197,7 @@ impl Head {
         let read = || -> Result<(Head, Digest), codec::Error> {
             let mut r = Reader::new(bytes);
             match r.u16()? {
-                FORMAT => {}
+                format if FORMATS.contains(&format) => {}
                 other => return Err(codec::Error::Format(other)),
             }
             // An older version of `RULES` is accepted, because importing does not recompute any values.

@@ -13,7 +13,8 @@ use crate::wal::{HardState, Location, LogEntry, RecoverError, Recovered, Wal};
 use crate::zoo::{self, Bug};
 use plait_base::disk::{self, Disk, File, Op};
 use plait_base::{
-    BootEpoch, Bytes, ClusterId, FORMAT, Index, MemberId, Mono, Now, Reader, Room, Term, Writer, codec,
+    BootEpoch, Bytes, ClusterId, FORMAT, FORMATS, Index, MemberId, Mono, Now, Reader, Room, Term, Writer,
+    codec,
 };
 use raft::{RawNode, ReadOnlyOption};
 use std::collections::{BTreeMap, VecDeque};
@@ -66,40 +67,48 @@ enum NoIdentity {
     Unreadable,
 }
 
-fn read_identity(bytes: &[u8]) -> Result<(ClusterId, MemberId, bool), NoIdentity> {
+/// The content of an identity file.
+struct Identity {
+    cluster: ClusterId,
+    member: MemberId,
+    started: bool,
+    format: u16,
+}
+
+fn read_identity(bytes: &[u8]) -> Result<Identity, NoIdentity> {
     let read = || -> Result<_, codec::Error> {
         let mut r = Reader::new(bytes);
         let magic = r.raw(8)?;
         let format = r.u16()?;
-        if magic == b"plait-id" && format != FORMAT {
+        if magic == b"plait-id" && !FORMATS.contains(&format) {
             return Err(codec::Error::Format(format));
         }
         let cluster = ClusterId(r.raw(16)?.try_into().expect("sixteen bytes"));
         let id = r.u64()?;
         let member = MemberId::from_raft(id).ok_or(codec::Error::Tag { what: "a member", tag: id })?;
         let started = r.bool()?;
-        Ok((magic == b"plait-id", cluster, member, started, r.u32()?))
+        Ok((magic == b"plait-id", Identity { cluster, member, started, format }, r.u32()?))
     };
     match read() {
         // No build writes format 0. A new file is filled with zeros, so this write was torn after the magic.
         Err(codec::Error::Format(0)) => Err(NoIdentity::Unreadable),
         Err(codec::Error::Format(_)) if is_of_format(bytes) => Err(NoIdentity::Unreadable),
         Err(why @ codec::Error::Format(_)) => Err(NoIdentity::Foreign(format!("the identity file: {why}"))),
-        Ok((true, cluster, member, started, crc)) if crc == crc32c::crc32c(&bytes[..bytes.len() - 4]) => {
-            Ok((cluster, member, started))
-        }
+        Ok((true, identity, crc)) if crc == crc32c::crc32c(&bytes[..bytes.len() - 4]) => Ok(identity),
         _ => Err(NoIdentity::Unreadable),
     }
 }
 
 /// Detects a damaged format number. Returns true if the checksum matches once the file's format number is
-/// replaced with the current format number. Such a file is not from another build.
+/// replaced with one that this build opens. Such a file is not from another build.
 fn is_of_format(bytes: &[u8]) -> bool {
     let Some((summed, crc)) = bytes.split_last_chunk::<4>() else { return false };
     let mut summed = summed.to_vec();
-    let Some(format) = summed.get_mut(8..10) else { return false };
-    format.copy_from_slice(&FORMAT.to_le_bytes());
-    crc32c::crc32c(&summed).to_le_bytes() == *crc
+    summed.len() >= 10
+        && FORMATS.into_iter().any(|format| {
+            summed[8..10].copy_from_slice(&format.to_le_bytes());
+            crc32c::crc32c(&summed).to_le_bytes() == *crc
+        })
 }
 
 #[cfg(test)]
@@ -125,8 +134,11 @@ impl Consensus {
         };
         // The identity file is rewritten only after the log is on disk. So if the file is damaged, the log gives the
         // member id. If there is no log, this node has never taken part.
-        let by_log = || recovered.as_ref().map(|found| (config.cluster, found.member, false));
-        let Some((cluster, member, started)) = known.or_else(by_log) else {
+        let by_log = || {
+            let member = recovered.as_ref()?.member;
+            Some(Identity { cluster: config.cluster, member, started: false, format: FORMAT })
+        };
+        let Some(Identity { cluster, member, started, format }) = known.or_else(by_log) else {
             return match boot.checkpoint {
                 None => Ok(Consensus::joining(config, boot.now)),
                 Some(_) => {
@@ -152,7 +164,10 @@ impl Consensus {
                 found.member
             )));
         }
-        Member::resume(config, boot.now.mono, found, boot.checkpoint, started).map(Consensus::member_of)
+        // An identity file of an older format is written again before the node takes part. From then on, an older
+        // build refuses the directory, whose log may get operations that it does not know.
+        let noted = started && format == FORMAT;
+        Member::resume(config, boot.now.mono, found, boot.checkpoint, noted).map(Consensus::member_of)
     }
 }
 
@@ -204,13 +219,13 @@ impl Member {
         self.started_at = self.persist(identity_ops(self.config.cluster, self.group.member, true));
     }
 
-    /// Restarts a member from its existing log.
+    /// Restarts a member from its existing log. If `noted` is false, the identity file is written again.
     fn resume(
         config: Config,
         now: Mono,
         found: Recovered,
         checkpoint: Option<Image>,
-        started: bool,
+        noted: bool,
     ) -> Result<Member, OpenError> {
         let Recovered {
             mut wal,
@@ -247,7 +262,7 @@ impl Member {
         let start = Start { member, epoch, wal, hard, base, entries: &entries, locations, checkpoint };
         let mut me = Member::begin(config, now, start);
         me.started_at = me.persist(ops);
-        if !started {
+        if !noted {
             me.note_started_after(me.started_at);
         }
         if let Some(torn) = &cut_tail {

@@ -17,12 +17,7 @@ fn head_line(bytes: &[u8]) -> (String, Option<Head>) {
             let again = if head.reused { ", in a file that was used before" } else { "" };
             let line = format!(
                 "head: format {}, cluster {}, member {}, file {}, from record {} on, opened in life {}{again}",
-                plait_base::FORMAT,
-                head.cluster,
-                head.member,
-                head.file,
-                head.first_sequence,
-                head.life
+                head.format, head.cluster, head.member, head.file, head.first_sequence, head.life
             );
             (line, Some(head))
         }

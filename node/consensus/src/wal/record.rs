@@ -1,4 +1,4 @@
-//! The bytes of a segment's head and of a record, format 7. All numbers are little-endian.
+//! The bytes of a segment's head and of a record, in formats 7 and 8. All numbers are little-endian.
 //!
 //! Head, 512 bytes (one sector) at the start of a file: magic `plaitwal`, format u16, flags u16 (1: the file was
 //! used before), file number u32, cluster 16 bytes, member u64, first sequence u64, checksum of the record before
@@ -14,7 +14,7 @@
 
 use super::state::Kept;
 use super::{HardState, LogEntry, Witnesses};
-use plait_base::{BootEpoch, Bytes, ClusterId, Index, MemberId, Reader, Term, Writer, codec};
+use plait_base::{BootEpoch, Bytes, ClusterId, FORMATS, Index, MemberId, Reader, Term, Writer, codec};
 
 pub(super) const HEAD_BYTES: usize = 512;
 const HEAD_SUMMED_BYTES: usize = 56;
@@ -49,6 +49,7 @@ impl Seed {
 /// The header at the start of a segment file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Head {
+    pub(super) format: u16,
     pub(super) file: u32,
     pub(super) cluster: ClusterId,
     pub(super) member: MemberId,
@@ -69,10 +70,7 @@ pub(super) enum NoHead {
 impl Head {
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut w = Writer::with_capacity(HEAD_BYTES);
-        w.raw(HEAD_MAGIC)
-            .u16(plait_base::FORMAT)
-            .u16(if self.reused { HEAD_REUSED } else { 0 })
-            .u32(self.file);
+        w.raw(HEAD_MAGIC).u16(self.format).u16(if self.reused { HEAD_REUSED } else { 0 }).u32(self.file);
         w.raw(&self.cluster.0).u64(self.member.raft()).u64(self.first_sequence).u32(self.link).u32(self.life);
         assert_eq!(w.0.len(), HEAD_SUMMED_BYTES, "the head's layout is fixed");
         let sum = crc32c::crc32c(&w.0);
@@ -101,11 +99,13 @@ impl Head {
         if format == 0 {
             return Err(NoHead::Bad("the head was not written whole"));
         }
-        if format != plait_base::FORMAT {
-            // Verify the checksum again with this build's format number. If it now matches, the file has our format and
-            // only the stored number is damaged.
-            summed[8..10].copy_from_slice(&plait_base::FORMAT.to_le_bytes());
-            let flipped = crc32c::crc32c(&summed) == sum;
+        if !FORMATS.contains(&format) {
+            // Verify the checksum again with the format numbers that this build opens. If it matches for one, the file
+            // has that format and only the stored number is damaged.
+            let flipped = FORMATS.into_iter().any(|known| {
+                summed[8..10].copy_from_slice(&known.to_le_bytes());
+                crc32c::crc32c(&summed) == sum
+            });
             return Err(if flipped {
                 NoHead::Bad("the head's format number is damaged")
             } else {
@@ -121,13 +121,23 @@ impl Head {
     /// Decodes the fields of the segment header without verifying the checksum.
     pub(super) fn fields(summed: &[u8]) -> Result<Head, codec::Error> {
         let mut r = Reader::new(summed);
-        r.raw(10)?;
+        r.raw(8)?;
+        let format = r.u16()?;
         let reused = r.u16()? & HEAD_REUSED != 0;
         let file = r.u32()?;
         let cluster = ClusterId(r.raw(16)?.try_into().expect("raw gave 16 bytes"));
         let raft = r.u64()?;
         let member = MemberId::from_raft(raft).ok_or(codec::Error::Tag { what: "a member", tag: raft })?;
-        Ok(Head { file, cluster, member, first_sequence: r.u64()?, link: r.u32()?, life: r.u32()?, reused })
+        Ok(Head {
+            format,
+            file,
+            cluster,
+            member,
+            first_sequence: r.u64()?,
+            link: r.u32()?,
+            life: r.u32()?,
+            reused,
+        })
     }
 }
 

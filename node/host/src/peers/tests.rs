@@ -25,7 +25,7 @@ fn refusal(change: impl FnOnce(&mut Hello)) -> String {
 fn a_right_greeting_is_taken_and_each_wrong_one_refused_with_its_reason() {
     assert_eq!(me(N2).check(&me(N1).hello(N2, Lane::Bulk)), Ok((N1, Lane::Bulk)));
     let cases = [
-        (refusal(|hello| hello.format = 9), "format 9 was offered and this node speaks "),
+        (refusal(|hello| hello.format = 99), "protocol 99 was offered and this node speaks "),
         (
             refusal(|hello| hello.cluster = Bytes::from_static(&[8; 16])),
             "08080808-0808-0808-0808-080808080808 was named",

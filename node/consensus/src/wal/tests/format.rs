@@ -1,12 +1,26 @@
-//! Format 7, byte by byte. The files of these tests were written once, and every later build must be able to
+//! Formats 7 and 8, byte by byte. The files of these tests were written once, and every later build must be able to
 //! read them.
 
 use super::model::Model;
 use super::*;
+use plait_base::{FORMAT, FORMATS};
 use std::path::PathBuf;
 
-fn fixture(name: &str) -> PathBuf {
-    PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixtures/format-7")).join(name)
+fn fixture(format: u16, name: &str) -> PathBuf {
+    PathBuf::from(format!("{}/../../tests/fixtures/format-{format}/{name}", env!("CARGO_MANIFEST_DIR")))
+}
+
+fn read(format: u16, name: &str) -> Vec<u8> {
+    std::fs::read(fixture(format, name)).expect("the fixture is in the tree")
+}
+
+fn in_words(disk: &TornDisk) -> String {
+    let mut words = String::new();
+    for (file, bytes) in disk.image() {
+        words += &format!("{file}\n");
+        describe(bytes).for_each(|line| words += &format!("  {line}\n"));
+    }
+    words
 }
 
 fn epoch(starts: u32) -> BootEpoch {
@@ -45,28 +59,39 @@ fn story() -> (Synced, Model) {
 /// If `PLAIT_GOLDEN` is `write` in the environment, the files are written again.
 #[test]
 #[allow(clippy::disallowed_methods, reason = "a test may ask whether to write its golden files")]
-fn the_bytes_are_those_of_format_7() {
-    let (log, value) = story();
-    let mut words = String::new();
-    for (file, bytes) in log.disk.image() {
-        words += &format!("{file}\n");
-        describe(bytes).for_each(|line| words += &format!("  {line}\n"));
-    }
+fn the_bytes_are_those_of_the_current_format() {
+    let (log, _) = story();
     if std::env::var("PLAIT_GOLDEN").is_ok_and(|what| what == "write") {
-        std::fs::create_dir_all(fixture("")).expect("a directory");
+        std::fs::create_dir_all(fixture(FORMAT, "")).expect("a directory");
         for (file, bytes) in log.disk.image() {
-            std::fs::write(fixture(&file.to_string()), bytes).expect("written");
+            std::fs::write(fixture(FORMAT, &file.to_string()), bytes).expect("written");
         }
-        std::fs::write(fixture("wal.txt"), &words).expect("written");
+        std::fs::write(fixture(FORMAT, "wal.txt"), in_words(&log.disk)).expect("written");
     }
-    let read = |name: &str| std::fs::read(fixture(name)).expect("the fixture is in the tree");
-    let mut disk = TornDisk::default();
     for (file, bytes) in log.disk.image() {
-        assert!(read(&file.to_string()) == *bytes, "{file} is not what format 7 writes");
-        disk.image_mut().insert(*file, read(&file.to_string()));
+        assert!(read(FORMAT, &file.to_string()) == *bytes, "{file} is not what format {FORMAT} writes");
     }
-    assert_eq!(words, String::from_utf8(read("wal.txt")).expect("text"));
-    assert_eq!(Model::of(&read_back(&disk)), value);
+}
+
+#[test]
+fn a_log_of_each_format_is_read_and_continued() {
+    for format in FORMATS {
+        let (mut log, mut value) = story();
+        let files: Vec<File> = log.disk.image().keys().copied().collect();
+        for file in files {
+            log.disk.image_mut().insert(file, read(format, &file.to_string()));
+        }
+        assert_eq!(in_words(&log.disk).into_bytes(), read(format, "wal.txt"));
+        let found = read_back(&log.disk);
+        assert_eq!(Model::of(&found), value);
+        log.wal = found.wal;
+        log.sync(found.ops);
+        for index in 15..=20 {
+            log.with(|wal, ops| wal.append(&[entry(index, 4, 700)], None, ops));
+            value.append(&[entry(index, 4, 700)], None);
+        }
+        assert_eq!(Model::of(&read_back(&log.disk)), value);
+    }
 }
 
 #[test]

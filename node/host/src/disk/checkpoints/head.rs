@@ -2,7 +2,7 @@
 //! machine's data that is not stored in rows.
 
 use plait_base::kv::Plain;
-use plait_base::{Bytes, Digest, FORMAT, Reader, Writer};
+use plait_base::{Bytes, Digest, FORMAT, FORMATS, Reader, Writer};
 use std::fmt;
 
 const MAGIC: &[u8; 8] = b"plaithd\n";
@@ -43,7 +43,7 @@ impl Head {
         }
         let mut r = Reader::new(&body[MAGIC.len()..]);
         let format = r.u16().map_err(|error| error.to_string())?;
-        if format != FORMAT {
+        if !FORMATS.contains(&format) {
             return Err(plait_base::codec::Error::Format(format).to_string());
         }
         if Digest::of(&[body]).0 != sum {
