@@ -1,21 +1,21 @@
 //! Parses the command line of `plait-node`, runs the node, and returns its exit code.
 
+use crate::clock::{Clock, Kernel};
+use crate::config::{Config, KNOBS};
 use crate::debug;
+use crate::disk::checkpoints::{Bounds, SledCheckpoints};
+use crate::disk::contents::Packs;
+use crate::disk::file::{FileDisk, Mode};
+use crate::disk::{Checkpoints, Contents, Files, Report};
+use crate::drive::{Probe, of_this_process};
+use crate::exit::Exit;
+use crate::inbox::{Control, Doors};
+use crate::lines::{Lines, Rotation};
+use crate::net::Real;
+use crate::node::{self, World};
+use crate::{aside, dir, ended, sys};
 use clap::{Parser, Subcommand};
 use plait_base::{Incarnation, Mono};
-use plait_host::clock::{Clock, Kernel};
-use plait_host::config::{Config, KNOBS};
-use plait_host::disk::checkpoints::{Bounds, SledCheckpoints};
-use plait_host::disk::contents::Packs;
-use plait_host::disk::file::{FileDisk, Mode};
-use plait_host::disk::{Checkpoints, Contents, Files, Report};
-use plait_host::drive::{Probe, of_this_process};
-use plait_host::exit::Exit;
-use plait_host::inbox::{Control, Doors};
-use plait_host::lines::{Lines, Rotation};
-use plait_host::net::Real;
-use plait_host::node::{self, World};
-use plait_host::{aside, dir, ended, sys};
 use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -356,7 +356,7 @@ async fn watch_signals(doors: Doors) {
 /// removed and the node is serving.
 async fn end_when_alone(doors: Doors, answer_timeout: Duration) {
     loop {
-        match plait_host::edge::http::ask(&doors, answer_timeout, Control::Account).await {
+        match crate::edge::http::ask(&doors, answer_timeout, Control::Account).await {
             Ok(account) if !account.recovering && account.unready().is_none() => {
                 let _ = doors.control.send(Control::Shutdown { why: "the recovery is done".into() }).await;
                 return;

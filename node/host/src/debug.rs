@@ -1,9 +1,9 @@
 //! `plait-node debug` prints a node's files as text. It changes nothing, and the node may be running.
 
+use crate::disk::checkpoints;
+use crate::exit::Exit;
 use clap::Subcommand;
 use plait_base::disk::File;
-use plait_host::disk::checkpoints;
-use plait_host::exit::Exit;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 

@@ -9,8 +9,10 @@ compile_error!("planted bugs (feature zoo) are refused in a build without debug 
 
 pub mod alloc;
 pub mod aside;
+pub mod cli;
 pub mod clock;
 pub mod config;
+mod debug;
 pub mod dir;
 pub mod disk;
 pub mod drive;

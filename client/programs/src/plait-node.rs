@@ -1,13 +1,10 @@
 //! `plait-node` runs one node as one process. Users rarely start it: `plait up` starts three.
 
-mod cli;
-mod debug;
-
 /// A node allocates and frees many small objects on a few threads. With the C library's allocator, this took
 /// a fifth of the node's time.
 #[global_allocator]
 static ALLOCATOR: plait_host::alloc::Allocator = plait_host::alloc::Allocator;
 
 fn main() {
-    std::process::exit(cli::main());
+    std::process::exit(plait_host::cli::main());
 }

@@ -21,9 +21,7 @@ mod shrink;
 mod twin;
 mod zoo_table;
 
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
-fn main() -> std::process::ExitCode {
+/// Runs the program, and returns its exit code.
+pub fn main() -> std::process::ExitCode {
     cli::main()
 }

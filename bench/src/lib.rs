@@ -1,6 +1,6 @@
 //! `plait-bench` runs benchmarks. It reports if other load on the machine has made a result unreliable.
 //!
-//! It measures a cluster that `plait up` has started. It is a separate program, because most users do not need it.
+//! It measures a cluster that `plait up` has started. `plait bench` starts this program.
 
 mod cache;
 mod calibrate;
@@ -121,7 +121,8 @@ fn on_off(text: &str) -> Result<bool, String> {
     }
 }
 
-fn main() -> ExitCode {
+/// Runs the program, and returns its exit code.
+pub fn main() -> ExitCode {
     let cli = match cli::parse::<Cli>() {
         Ok(cli) => cli,
         Err(code) => return code,

@@ -25,7 +25,7 @@ fn the_port_of_programs_takes_no_node_and_no_administrator() {
 
     // Sends a forged peer greeting, and then admin requests. The client port must refuse them all.
     let hello = Hello {
-        format: plait_base::FORMAT.into(),
+        format: plait_base::PROTOCOL.into(),
         cluster: vec![0; 16].into(),
         from_slot: 2,
         to_slot: 1,

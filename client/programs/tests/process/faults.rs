@@ -19,7 +19,7 @@ fn cluster() -> Bytes {
 
 fn hello(change: impl FnOnce(&mut Hello)) -> Frame {
     let mut hello = Hello {
-        format: plait_base::FORMAT.into(),
+        format: plait_base::PROTOCOL.into(),
         cluster: cluster(),
         from_slot: 2,
         to_slot: 1,
@@ -55,7 +55,7 @@ fn hostile_peers_harm_nobody() {
     make_table(&bench);
     bench.yes(1, vec![put(1, 1)]);
     let cases = [
-        (vec![hello(|h| h.format = 99)], "refused: format 99"),
+        (vec![hello(|h| h.format = 99)], "refused: protocol 99"),
         (vec![hello(|h| h.cluster = Bytes::from_static(&[1; 16]))], "refused: cluster 01010101-"),
         (vec![hello(|h| h.to_slot = 3)], "refused: n3 was called"),
         (vec![hello(|h| h.from_slot = 1)], "refused: the caller says it is n1"),
