@@ -4,6 +4,8 @@
 //! The command queries one node, through a socket that only the current user can access. Every node shows the
 //! same files.
 
+mod heal;
+
 use crate::account;
 use crate::cli::Ctx;
 use crate::fail::{Code, Fail, Res};
@@ -76,8 +78,8 @@ type Client = FilesClient<Channel>;
 
 pub async fn run(ctx: &Ctx, node: Option<Slot>, verb: &FilesVerb) -> Res<()> {
     match verb {
-        FilesVerb::Heal { .. } => return heal(ctx).await,
-        FilesVerb::Scrub => return scrub(ctx).await,
+        FilesVerb::Heal { .. } => return heal::heal(ctx).await,
+        FilesVerb::Scrub => return heal::scrub(ctx).await,
         _ => {}
     }
     let client = &mut connect(ctx, node).await?;
@@ -372,50 +374,6 @@ async fn locks(ctx: &Ctx, client: &mut Client, path: &str) -> Res<()> {
             vec![format!("n{}", lock.slot), format!("process {}", lock.pid), kind.to_owned(), range]
         };
         say::table(&locks.iter().map(row).collect::<Vec<_>>())
-    });
-    Ok(())
-}
-
-/// Shows how many chunks each node still has to fetch. A node always knows which chunks it lacks, because the
-/// file tree lists all chunks.
-async fn heal(ctx: &Ctx) -> Res<()> {
-    let accounts = account::all(&ctx.place, ASK_MAX).await;
-    let missing = Slot::ALL.map(|slot| accounts[slot.at()].number("files_chunks_missing"));
-    let documents: serde_json::Map<String, Value> =
-        Slot::ALL.iter().zip(missing).map(|(slot, missing)| (slot.to_string(), missing.into())).collect();
-    ctx.say.result("files", json!({ "missing": documents }), || {
-        let row = |(slot, missing): (&Slot, Option<u64>)| {
-            let text = match missing {
-                Some(0) => "complete".to_owned(),
-                Some(n) => format!("fetches {} contents from the others", say::count(n)),
-                None => "does not answer".to_owned(),
-            };
-            vec![slot.to_string(), text]
-        };
-        say::table(&Slot::ALL.iter().zip(missing).map(row).collect::<Vec<_>>())
-    });
-    Ok(())
-}
-
-async fn scrub(ctx: &Ctx) -> Res<()> {
-    let accounts = account::all(&ctx.place, ASK_MAX).await;
-    let mut found = Vec::new();
-    for slot in Slot::ALL.into_iter().filter(|slot| accounts[slot.at()].answered()) {
-        let reply = client(ctx, slot).await?.scrub(wire::ScrubRequest {}).await;
-        found.push((slot, reply.map_err(|status| refused(&status))?.into_inner()));
-    }
-    let documents = found.iter().map(
-        |(slot, scrubbed)| json!({ "node": slot, "contents": scrubbed.chunks, "damaged": scrubbed.damaged }),
-    );
-    ctx.say.result("files", json!({ "nodes": documents.collect::<Vec<_>>() }), || {
-        let row = |(slot, scrubbed): &(Slot, wire::ScrubReply)| {
-            let damaged = match scrubbed.damaged {
-                0 => "all are sound".to_owned(),
-                n => format!("{} were damaged and are fetched again", say::count(n)),
-            };
-            vec![slot.to_string(), format!("{} contents", say::count(scrubbed.chunks)), damaged]
-        };
-        say::table(&found.iter().map(row).collect::<Vec<_>>())
     });
     Ok(())
 }
