@@ -421,7 +421,16 @@ impl Ran {
     }
 }
 
-impl SqlBenchArgs {
+/// The options with their defaults filled in.
+trait Chosen {
+    fn span(&self) -> Duration;
+    fn rounds(&self) -> u32;
+    fn over(&self) -> Vec<Over>;
+    fn threads(&self) -> Vec<u32>;
+    fn workloads(&self) -> Res<Vec<&'static str>>;
+}
+
+impl Chosen for SqlBenchArgs {
     fn span(&self) -> Duration {
         let default = if self.quick { 3 } else { 10 };
         self.span.unwrap_or(Duration::from_secs(default))

@@ -86,6 +86,16 @@ impl Admin {
         self.call(self.client.clone().checkpoint(wire::CheckpointRequest {})).await.map(drop)
     }
 
+    /// Streams the events that the node has in memory, from position `since` on. With `follow`, the stream goes on
+    /// with new events.
+    pub async fn events(
+        &self,
+        since: u64,
+        follow: bool,
+    ) -> Result<tonic::Streaming<wire::EventLine>, String> {
+        self.call(self.client.clone().events(wire::EventsRequest { since, follow, flow: false })).await
+    }
+
     /// Makes the node discard all unsynced writes and exit. A broken connection counts as success.
     pub async fn power_off(&self) -> Result<(), String> {
         match tokio::time::timeout(self.deadline, self.client.clone().power_off(wire::PowerOffRequest {}))

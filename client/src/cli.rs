@@ -1,5 +1,9 @@
 //! The command line of `plait`: its commands and options, and the functions that carry them out.
 
+mod bench;
+
+pub use bench::{BenchVerb, Over, PeerKind, SqlBenchArgs};
+
 use crate::fail::{Code, Fail, Res, nearest};
 use crate::faults;
 use crate::home::{self, Place};
@@ -7,6 +11,7 @@ use crate::say::{Color, Progress, Say};
 use crate::slot::Slot;
 use crate::supervise::Birth;
 use crate::verb;
+use crate::verb::node_events::Since;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use rustix::fs::Mode;
@@ -169,9 +174,10 @@ pub enum Verb {
     /// Show events: commands of users, faults, elections, leases
     Events {
         node: Option<Slot>,
-        /// Show only events from the last SPAN, for example 10m
-        #[arg(long, value_name = "SPAN", value_parser = faults::span)]
-        since: Option<Duration>,
+        /// Show only events from the last SPAN, for example 10m. A plain number asks the running nodes for
+        /// their events from that position on
+        #[arg(long, value_name = "SPAN")]
+        since: Option<Since>,
         /// Number of events to show, the newest ones
         #[arg(long, short = 'n', default_value_t = 50)]
         lines: usize,
@@ -204,6 +210,12 @@ pub enum Verb {
     /// Run a workload that checks itself
     #[command(subcommand)]
     Load(LoadVerb),
+    /// Measure the cluster (plait-bench)
+    #[command(disable_help_flag = true)]
+    Bench {
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        args: Vec<String>,
+    },
     /// Run the simulator (plait-chaos)
     #[command(disable_help_flag = true)]
     Chaos {
@@ -463,6 +475,7 @@ fn run(cli: Cli) -> Res<ExitCode> {
             return crate::supervise::run(ctx.place, birth).map(|()| ExitCode::SUCCESS);
         }
         Verb::Chaos { args } => return Err(verb::chaos::exec(&args, &ctx.place, ctx.say.json)),
+        Verb::Bench { args } => return Err(verb::chaos::exec_bench(&args)),
         Verb::Completion { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "plait", &mut script);
@@ -506,7 +519,11 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
             verb::bootstrap::run(ctx, node, i_accept_data_loss).await?
         }
         Verb::Logs { who, lines, follow } => verb::logs::run(ctx, who.as_deref(), lines, follow).await?,
+        Verb::Events { node, since: Some(Since::Position(position)), follow, .. } => {
+            verb::node_events::run(ctx, node, position, follow).await?
+        }
         Verb::Events { node, since, lines, follow } => {
+            let since = since.and_then(Since::span);
             verb::events::run(ctx, &verb::events::Wanted { node, since, lines, follow }).await?
         }
         Verb::Wait { what, node } => verb::wait::run(ctx, what, node).await?,
@@ -516,7 +533,11 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Debug(verb) => verb::debug::run(ctx, &verb)?,
         Verb::Drill { what } => return verb::drill::run(ctx, &what).await,
         Verb::Load(verb) => return verb::load::run(ctx, &verb).await,
-        Verb::Chaos { .. } | Verb::Completion { .. } | Verb::Version | Verb::Supervise { .. } => {
+        Verb::Bench { .. }
+        | Verb::Chaos { .. }
+        | Verb::Completion { .. }
+        | Verb::Version
+        | Verb::Supervise { .. } => {
             unreachable!("done before the runtime was made")
         }
     }

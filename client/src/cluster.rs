@@ -106,6 +106,9 @@ impl Cluster {
         flatten("", table, &mut flat);
         match flat.remove("format") {
             Some(toml::Value::Integer(FORMAT)) => {}
+            Some(toml::Value::String(text)) if text.trim() == FORMAT.to_string() => {
+                return Err(wrong(format!("`format` must be a number; drop the quotes: format = {FORMAT}")));
+            }
             Some(other) => {
                 return Err(Fail::state(
                     "this cluster is of another format",
@@ -227,7 +230,7 @@ pub fn sibling(name: &str) -> Res<PathBuf> {
         format!("the program {name} is missing"),
         format!("it must be beside plait, and {} does not exist", beside.display()),
     )
-    .next("build all programs: cargo build --release"))
+    .next("keep all programs of Plait in one directory, as `cargo build --release` and `cargo install` do"))
 }
 
 /// Asks `plait-node` for its configuration keys. Omits the keys that `cluster.toml` can't set.

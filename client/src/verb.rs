@@ -17,6 +17,7 @@ pub mod load;
 pub mod logs;
 pub mod ls;
 pub mod node;
+pub mod node_events;
 pub mod power;
 pub mod sql;
 pub mod status;
