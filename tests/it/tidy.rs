@@ -39,7 +39,11 @@ const MAY_SEE: &[(&str, &[&str])] = &[
     ("plait-host", &["plait-base", "plait-sql", "plait-replica", "plait-wire", "plait-proto", "plait-mount"]),
     // The client needs `plait-mount` to remove mounts left by dead nodes.
     ("plait-client", &["plait-load", "plait-proto", "plait-mount", "plait-wire"]),
-    ("plait", &["plait-bench", "plait-chaos", "plait-client", "plait-host"]),
+    ("plait", &["plait-bench", "plait-chaos", "plait-client", "plait-host", "plait-upgrade"]),
+    (
+        "plait-upgrade",
+        &["plait-base", "plait-consensus", "plait-store", "plait-sql", "plait-replica", "plait-host"],
+    ),
     ("plait-bench", &["plait-client", "plait-proto"]),
     (
         "plait-tier-b",

@@ -6,5 +6,5 @@
 static ALLOCATOR: plait_host::alloc::Allocator = plait_host::alloc::Allocator;
 
 fn main() {
-    std::process::exit(plait_host::cli::main());
+    std::process::exit(plait_host::cli::main(plait_upgrade::run));
 }

@@ -69,6 +69,9 @@ fn plan(copies: &[Copy; 3]) -> Plan {
 pub async fn run(ctx: &Ctx, node: Option<Slot>, accepted: bool) -> Res<()> {
     let place = &ctx.place;
     Cluster::load(place)?;
+    if super::up::from_old_data(ctx, accepted).await? {
+        return Ok(());
+    }
     if talk::view(place).await.is_ok() {
         return Err(Fail::state(
             "the cluster is up",

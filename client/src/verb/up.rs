@@ -8,6 +8,7 @@
 //! started exit too. This holds because the supervisor's standard input is a pipe from this command.
 
 pub mod ready;
+mod upgrade;
 
 use crate::account;
 use crate::cli::{Ctx, UpArgs};
@@ -25,6 +26,7 @@ use crate::verb::{config, down};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
+use upgrade::Formats;
 
 /// Timeout for the nodes to become ready, at a timing scale of 1.
 const READY_MAX: Duration = Duration::from_secs(30);
@@ -44,6 +46,31 @@ pub async fn run(ctx: &Ctx, args: &UpArgs) -> Res<()> {
 /// Starts the cluster from the data of one node. The others join with no data.
 pub async fn from(ctx: &Ctx, node: Slot) -> Res<()> {
     up(ctx, &UpArgs::default(), Some(node)).await
+}
+
+/// `plait bootstrap` for data that must be converted first. Returns false, and does nothing, for other data.
+pub async fn from_old_data(ctx: &Ctx, accepted: bool) -> Res<bool> {
+    let lock = home::make_dir(&ctx.place.run()).and_then(|()| down::only_me(&ctx.place))?;
+    let formats = Formats::of_stopped(ctx).await?;
+    if !formats.convert {
+        return Ok(false);
+    }
+    if !accepted {
+        let why = "the data of an older release is converted even if only one node is readable; confirmed writes \
+                   that this node lacks are then lost";
+        return Err(Fail::new(Code::Unsafe, "bootstrap needs your confirmation", why)
+            .next(format!("with two readable nodes nothing is lost: {}", ctx.command("up")))
+            .next(ctx.command("bootstrap --i-accept-data-loss")));
+    }
+    let cluster = Cluster::load(&ctx.place)?;
+    write_configs(&ctx.place, &cluster, &cluster::settings(&cluster, &cluster::keys()?, &[], &variable)?)?;
+    formats.upgrade(ctx, true).await?;
+    drop(lock);
+    up(ctx, &UpArgs::default(), None).await.map(|()| true)
+}
+
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 async fn up(ctx: &Ctx, args: &UpArgs, from: Option<Slot>) -> Res<()> {
@@ -159,10 +186,10 @@ async fn bring_up(ctx: &Ctx, args: &UpArgs, from: Option<Slot>, mine: &mut Mine)
     flags.extend(args.timing_scale.map(|scale| format!("timing_scale={scale}")));
     let fresh = !place.exists();
     let mut cluster = if fresh { Cluster::new(DEFAULT_BASE)? } else { Cluster::load(place)? };
-    let env = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-    let settings = cluster::settings(&cluster, &known, &flags, &env)?;
+    let settings = cluster::settings(&cluster, &known, &flags, &variable)?;
     let scale = scale(&settings);
     let login = Login::of(&settings);
+    let formats = if fresh { None } else { Some(Formats::of_stopped(ctx).await?) };
 
     if let Ok(view) = talk::view(place).await
         && view.cluster == cluster.id
@@ -188,6 +215,9 @@ async fn bring_up(ctx: &Ctx, args: &UpArgs, from: Option<Slot>, mine: &mut Mine)
     });
     loop {
         write_configs(place, &cluster, &settings)?;
+        if let Some(formats) = &formats {
+            formats.upgrade(ctx, false).await?;
+        }
         if !cluster.born {
             let step = ctx.say.step("genesis", "making the cluster");
             genesis(place)?;

@@ -70,15 +70,35 @@ enum Verb {
         #[arg(long)]
         i_accept_data_loss: bool,
     },
+    /// Converts the data directories of a stopped cluster from an old disk format. `plait up` runs this.
+    Upgrade(Upgrade),
 }
 
+/// The arguments of `plait-node upgrade`.
+#[derive(Debug, clap::Args)]
+pub struct Upgrade {
+    /// The data directories of n1, n2 and n3.
+    #[arg(value_name = "DIR", num_args = 3, required = true, action = clap::ArgAction::Set)]
+    pub dirs: Vec<PathBuf>,
+    /// Only print their formats, as JSON; needs no configuration.
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Go on if only one of them can be read.
+    #[arg(long)]
+    pub i_accept_data_loss: bool,
+}
+
+/// Carries out `plait-node upgrade`, given a function that reads the configuration. The readers of old formats
+/// depend on this crate, so the program passes them in.
+pub type Upgrader = fn(&Upgrade, &dyn Fn() -> Result<Config, Exit>) -> Result<(), Exit>;
+
 /// Runs the program and returns its exit code.
-pub fn main() -> i32 {
+pub fn main(upgrader: Upgrader) -> i32 {
     // Here clap ends the process with 2 for a usage error, and with 0 for --help and --version.
     let args = Args::parse();
     sys::keep_files_private();
     let last_words = args.last_words.clone();
-    let exit = dispatch(args);
+    let exit = dispatch(args, upgrader);
     if exit != Exit::Done {
         eprintln!("plait-node: {exit}");
     }
@@ -98,7 +118,7 @@ fn write_last_words(path: &Path, exit: &Exit) {
     }
 }
 
-fn dispatch(args: Args) -> Exit {
+fn dispatch(args: Args, upgrader: Upgrader) -> Exit {
     let read = || read_config(args.config.as_deref(), &args.sets);
     match args.verb {
         None => read().map_or_else(|exit| exit, |config| run(config, args.lifeline)),
@@ -107,6 +127,16 @@ fn dispatch(args: Args) -> Exit {
         Some(Verb::Config { keys: true, json }) => show_keys(json),
         Some(Verb::Config { keys: false, json }) => {
             read().map_or_else(|exit| exit, |config| show_config(&config, json))
+        }
+        Some(Verb::Upgrade(upgrade)) => {
+            if args.lifeline {
+                // A conversion may be interrupted at any point.
+                std::thread::spawn(|| {
+                    let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+                    std::process::exit(Exit::WrongState(String::new()).code());
+                });
+            }
+            upgrader(&upgrade, &read).err().unwrap_or(Exit::Done)
         }
         Some(Verb::Debug { what }) => debug::run(&what),
         Some(Verb::Bootstrap { i_accept_data_loss: false }) => Exit::Refused(
@@ -193,20 +223,21 @@ fn init(config: &Config) -> Exit {
     }
 }
 
-/// Opens the node's files as at startup, and prints their log positions as one JSON document. Changes
-/// nothing.
+/// Opens the node's files as at startup, and returns its status. Changes nothing.
+pub fn examine(config: &Config) -> Result<plait_replica::Status, Exit> {
+    let _lock = dir::open(&config.data_dir)?;
+    let (report, _done) = Report::new();
+    let (mut files, mut checkpoints, mut contents) = open_disks(config, false, report)?;
+    let found = node::examine(config, (&files, &checkpoints, &contents), Kernel.now());
+    files.close();
+    checkpoints.close();
+    contents.close();
+    found
+}
+
+/// Prints the log positions of the node's files as one JSON document.
 fn check(config: &Config) -> Exit {
-    let opened = (|| {
-        let _lock = dir::open(&config.data_dir)?;
-        let (report, _done) = Report::new();
-        let (mut files, mut checkpoints, mut contents) = open_disks(config, false, report)?;
-        let found = node::examine(config, (&files, &checkpoints, &contents), Kernel.now());
-        files.close();
-        checkpoints.close();
-        contents.close();
-        found
-    })();
-    let status = match opened {
+    let status = match examine(config) {
         Ok(status) => status,
         Err(exit) => return exit,
     };

@@ -18,6 +18,7 @@ mod cache_share;
 mod checkpoint;
 pub mod event;
 mod files;
+mod first_checkpoint;
 mod head;
 mod locks;
 mod mail;
@@ -34,6 +35,7 @@ mod transfer;
 
 pub use api::*;
 pub use event::Event;
+pub use first_checkpoint::FirstCheckpoint;
 pub use mail::Frame;
 pub use node::{OpenError, Replica};
 pub use plait_base::{Index, MemberId, Mono, Now, Seqno, Slot};

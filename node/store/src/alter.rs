@@ -28,6 +28,22 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
 
+/// How an ALTER treats stored rows. A node always uses the default. The log of an old disk format is applied
+/// with the rules under which it was written.
+#[derive(Debug, Clone, Copy)]
+pub struct AlterRules {
+    /// If false, adding, dropping or moving a column copies the table, and a copy counts its ids by itself.
+    pub layouts: bool,
+    /// Converts a value to the type of its new column.
+    pub cast: fn(&Column, &Value) -> Result<Value, Error>,
+}
+
+impl Default for AlterRules {
+    fn default() -> AlterRules {
+        AlterRules { layouts: true, cast: |column, value| convert::into_column(column, Datum::of(value)) }
+    }
+}
+
 /// An alteration in progress.
 pub(crate) struct Altering {
     def: TableDef,
@@ -64,6 +80,10 @@ enum Built {
 }
 
 impl Store {
+    pub fn set_alter_rules(&mut self, rules: AlterRules) {
+        self.alter_rules = rules;
+    }
+
     /// Continues an alteration. `None` means that the budget is spent: call again.
     pub(crate) fn alter(
         &mut self,
@@ -115,7 +135,7 @@ impl Store {
                 }
                 Way::Copy(copy) => table.info().row(&entry.newest).map_or(Ok(()), |row| {
                     let cells = alter.cells.as_deref().unwrap_or_default();
-                    let row = copied(table.info(), copy, cells, key, &row, seqno)?;
+                    let row = copied(self.alter_rules, table.info(), copy, cells, key, &row, seqno)?;
                     meets(def, checks, &row)?;
                     self.have_parents(seqno, def, foreign, &row)
                 }),
@@ -156,7 +176,9 @@ impl Store {
         let new = |key: &&ForeignKey| !unchecked && !old.foreign.iter().any(|old| old.name == key.name);
         let foreign = def.foreign.iter().filter(new).cloned().collect();
         let mut checks = check::added(old, &def);
-        let info = cells.filter(|cells| rows_stay(old, &def, cells));
+        let layouts = self.alter_rules.layouts;
+        let unmoved = |cells: &[Source]| cells.iter().cloned().eq((0..old.columns.len()).map(Source::Column));
+        let info = cells.filter(|cells| rows_stay(old, &def, cells) && (layouts || unmoved(cells)));
         let info = info.map(|cells| table.info().altered(seqno, def.clone(), Some(cells), self.compile));
         let way = if let Some(info) = info.filter(|info| info.layouts.len() <= LAYOUTS_MAX) {
             let cells = cells.unwrap_or_default();
@@ -170,7 +192,7 @@ impl Store {
         } else {
             checks.clone_from(&def.checks);
             let mut info = TableInfo::new(TableId(self.next_table), 1, seqno, def.clone(), self.compile);
-            let counts_on = cells.is_some_and(|cells| same_ids(old, &def, cells));
+            let counts_on = layouts && cells.is_some_and(|cells| same_ids(old, &def, cells));
             if counts_on {
                 info.ids_of = table.info().ids_of;
             }
@@ -366,6 +388,7 @@ fn no_zero_date(column: &Column, zero: &Value) -> Error {
 
 /// Writes a row of the old table into the new one, and returns its new values.
 fn copied(
+    rules: AlterRules,
     old: &TableInfo,
     copy: &mut Table,
     cells: &[Source],
@@ -392,7 +415,7 @@ fn copied(
             {
                 values[*at].clone()
             }
-            Source::Column(at) => convert::into_column(column, Datum::of(&values[*at])).map_err(misfit)?,
+            Source::Column(at) => (rules.cast)(column, &values[*at]).map_err(misfit)?,
         });
     }
     row::check(&info.def, &new).map_err(misfit)?;

@@ -40,6 +40,7 @@ mod verdict;
 pub mod zoo;
 
 pub use add::may_add;
+pub use alter::AlterRules;
 pub use apply::PRIMARY;
 pub use definition::{
     Check, Column, ColumnHead, ColumnType, ForeignKey, Form, IndexDef, IndexPart, Members, Referential,

@@ -9,6 +9,7 @@
 //! (`collect`).
 
 use crate::Settings;
+use crate::alter::AlterRules;
 use crate::apply::Work;
 use crate::check::Compile;
 use crate::key::Key;
@@ -33,6 +34,7 @@ pub struct Store {
     pub(crate) settings: Settings,
     /// Compiles the CHECK conditions of tables.
     pub(crate) compile: Compile,
+    pub(crate) alter_rules: AlterRules,
     /// All tables that a snapshot or checkpoint may need, including dropped ones.
     pub(crate) tables: BTreeMap<TableId, Table>,
     /// Maps a name to all tables with that current or former name, oldest first.
@@ -82,6 +84,7 @@ impl Store {
             chain: Digest::of(&[b"plait chain 1", &w.0]),
             settings,
             compile,
+            alter_rules: AlterRules::default(),
             tables: BTreeMap::new(),
             names: Map::keyed(map_key),
             next_table: 1,

@@ -57,8 +57,8 @@ pub enum RecoverError {
     )]
     DamagedMiddle { file: File, at: u64, why: &'static str, last_valid: u64, later_valid: u64 },
     #[error(
-        "the log is of format {0}, which this build (format {current}) doesn't know; nothing was changed: start \
-         it with the build that wrote it", current = plait_base::FORMAT
+        "the log is of format {0}, which this build (format {current}) doesn't know; nothing was changed: \
+         `plait up` converts format 3, and any other needs the build that wrote it", current = plait_base::FORMAT
     )]
     Format(u16),
     #[error(
