@@ -172,6 +172,7 @@ impl Kind {
                     .collect();
                 Strike { word: "upgrade", on: "n1,n2,n3".to_owned(), deeds, undo: Undo::Up }
             }
+            FaultKind::Sleep {} => return Err("real nodes are paused one at a time; use `pause`"),
             FaultKind::Flip { .. } => return Err("TCP does not deliver changed bits"),
             FaultKind::Full { .. } => return Err("a real disk can't be filled"),
             FaultKind::Clog { .. } => {
@@ -194,6 +195,8 @@ impl Kind {
             FaultKind::Rot { .. }
             | FaultKind::Misdirect { .. }
             | FaultKind::MarkedEnd { .. }
+            | FaultKind::PackRot { .. }
+            | FaultKind::PackSyncError { .. }
             | FaultKind::KvError { .. }
             | FaultKind::KvRot { .. } => {
                 return Err("the files of a real node are not damaged");

@@ -97,6 +97,8 @@ marks! {
     UpgradeDone => "all three restarted one after the other",
     EntryRefused => "took no part from an entry that it cannot apply",
     DonorDied => "donor of a snapshot died",
+    ContentDamaged => "damaged content found by a read",
+    ExtentsMerged => "extents joined for a merge",
 }
 
 /// A set of marks.

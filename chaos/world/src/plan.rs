@@ -176,6 +176,8 @@ impl LimitsPlan {
             // If `entry_bytes_max` is small, a batch is too small to hold the changes of two commands.
             cache_batch_bytes: (self.entry_bytes_max / 64).max(8),
             files_logged_bytes: 32,
+            files_window_bytes: 128,
+            files_merged_extents_min: 4,
             checkpoint_log_bytes: self.checkpoint_log_bytes,
             segment_bytes: self.segment_bytes,
             log_bytes_max: self.log_bytes_max,
@@ -312,6 +314,13 @@ pub enum FaultKind {
     /// When the node is idle and its log ends with a mark record, a bit flips in the preceding record. Then the
     /// node is restarted.
     MarkedEnd { node: u8 },
+    /// On each node, a bit flips in another chunk of the files. With `restart`, all nodes are then restarted. When the
+    /// fault ends, they scrub their packs.
+    PackRot { restart: bool },
+    /// The next sync of a pack fails. Its unsynced bytes stay readable, and never reach the disk.
+    PackSyncError { node: u8 },
+    /// All three processes are paused and their clocks run on, as on a laptop that sleeps.
+    Sleep {},
 }
 
 impl FaultKind {
@@ -350,6 +359,9 @@ impl FaultKind {
         "throttle",
         "old_copy",
         "marked_end",
+        "pack_rot",
+        "pack_sync_error",
+        "sleep",
     ];
 
     /// Position of this kind in [`NAMES`](Self::NAMES).
@@ -388,6 +400,9 @@ impl FaultKind {
             FaultKind::Throttle { .. } => 30,
             FaultKind::OldCopy { .. } => 31,
             FaultKind::MarkedEnd { .. } => 32,
+            FaultKind::PackRot { .. } => 33,
+            FaultKind::PackSyncError { .. } => 34,
+            FaultKind::Sleep {} => 35,
         }
     }
 
@@ -419,12 +434,13 @@ impl FaultKind {
             | Misdirect { node }
             | OldCopy { node, .. }
             | MarkedEnd { node }
+            | PackSyncError { node }
             | Full { node } => vec![node],
             Cut { a, b } => vec![a, b],
             OneWay { from, to } | Clog { from, to } => vec![from, to],
             Slow { from, to, .. } | Throttle { from, to, .. } => vec![from, to],
             Loss { .. } | Duplicate { .. } | Reorder { .. } | Flip { .. } => Vec::new(),
-            KillAll {} | PowerOff { .. } | Upgrade { .. } => Vec::new(),
+            KillAll {} | PowerOff { .. } | Upgrade { .. } | PackRot { .. } | Sleep {} => Vec::new(),
         }
     }
 
@@ -482,6 +498,12 @@ impl FaultKind {
                     "a bit flips in the last record of n{node} that a mark says was on disk; it is restarted"
                 )
             }
+            PackRot { restart: false } => "a bit flips in the contents of each node".to_owned(),
+            PackRot { restart: true } => {
+                "a bit flips in the contents of each node; all are restarted".to_owned()
+            }
+            PackSyncError { node } => format!("the next sync of the contents of n{node} fails"),
+            Sleep {} => "all three nodes sleep".to_owned(),
             Full { node } => format!("the disk of n{node} is full"),
             Upgrade { clean, .. } => {
                 let how = if *clean { "stopped" } else { "killed" };

@@ -140,6 +140,13 @@ impl Bug {
                 | files::Bug::AttributesStayCached
                 | files::Bug::KernelNotAwaited,
             ) => &["kernel"],
+            Bug::Files(
+                files::Bug::DamageCutsPack
+                | files::Bug::FailedSyncRepeated
+                | files::Bug::PackRemovedBeforeSync,
+            ) => &["packs"],
+            Bug::Files(files::Bug::SentAgainBlindly) => &["window"],
+            Bug::Files(files::Bug::SleepCountsAsSilence) => &["silence"],
             Bug::Files(_) => &["files"],
             Bug::Store(bug) => match bug {
                 S::LastSeenAtCommit | S::SameOriginSkipped | S::CertWindowOffByOne => {
@@ -173,6 +180,7 @@ impl Bug {
             Bug::Order(order::Bug::LeaseByCommit) => "rebuild",
             Bug::Cache(cache::Bug::LossNotCounted | cache::Bug::OldBatchAccepted)
             | Bug::Files(files::Bug::EndedLockWrites | files::Bug::CachedBeyondLease) => "failover",
+            Bug::Files(files::Bug::MergeOverwrites | files::Bug::PackRemovedBeforeSync) => "contents",
             _ => asked,
         }
     }

@@ -26,6 +26,7 @@ const CLOSED: u8 = 14;
 const BEGIN: u8 = 15;
 const ENDED: u8 = 16;
 const BOUND: u8 = 17;
+const MERGE: u8 = 18;
 
 fn option<T>(w: &mut Writer, value: Option<T>, put: impl FnOnce(&mut Writer, T) -> &mut Writer) {
     w.bool(value.is_some());
@@ -161,6 +162,9 @@ impl Change {
             Change::Ended { slot, life } => {
                 w.u8(ENDED).u8(slot.get()).u32(*life);
             }
+            Change::Merge { ino, at, was, chunk } => {
+                w.u8(MERGE).varint(ino.0).varint(*at).raw(&was.0).raw(&chunk.name.0).u32(chunk.bytes);
+            }
             Change::Bound { bytes_max, files_max } => {
                 w.u8(BOUND).u64(*bytes_max).u64(*files_max);
             }
@@ -238,6 +242,10 @@ impl Change {
             }
             BEGIN => Change::Begin { slot: slot(r)? },
             ENDED => Change::Ended { slot: slot(r)?, life: r.u32()? },
+            MERGE => {
+                let (ino, at, was) = (ino(r)?, r.varint()?, digest(r)?);
+                Change::Merge { ino, at, was, chunk: Chunk { name: digest(r)?, bytes: r.u32()? } }
+            }
             BOUND => Change::Bound { bytes_max: r.u64()?, files_max: r.u64()? },
             tag => return Err(Error::Tag { what: "a change of the files", tag: tag.into() }),
         };

@@ -40,7 +40,7 @@ impl Extent {
 }
 
 impl Tree {
-    fn file(&self, ino: Ino) -> Result<File, Errno> {
+    pub(crate) fn file(&self, ino: Ino) -> Result<File, Errno> {
         file_of(self.inode(ino)?).copied()
     }
 
@@ -195,7 +195,7 @@ impl Tree {
     }
 
     /// Replaces a range by one chunk.
-    fn replace(&mut self, ino: Ino, at: u64, chunk: Chunk, budget: &mut u32) -> Done<()> {
+    pub(crate) fn replace(&mut self, ino: Ino, at: u64, chunk: Chunk, budget: &mut u32) -> Done<()> {
         self.clear(ino, at, at + u64::from(chunk.bytes), budget)?;
         self.put(ino, at, Extent { bytes: chunk.bytes, from: Some((chunk, 0)) });
         self.change_file(ino, |file| file.stored += u64::from(chunk.bytes));

@@ -3,7 +3,7 @@
 //! A change has the same result or error on all nodes, no matter which node proposed it.
 
 use crate::api::{Chunk, Ino, Kind, Lock, Time};
-use plait_base::{Bytes, Slot};
+use plait_base::{Bytes, Digest, Slot};
 
 /// One operation of the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -122,6 +122,14 @@ pub enum Change {
     Ended {
         slot: Slot,
         life: u32,
+    },
+    /// Replaces the extents of a range by one chunk with the same bytes. `was` is a hash of those extents. If they have
+    /// changed, the merge fails with `Again`.
+    Merge {
+        ino: Ino,
+        at: u64,
+        was: Digest,
+        chunk: Chunk,
     },
     /// Sets the tree's limits on bytes and files. Existing data is kept.
     Bound {

@@ -4,13 +4,14 @@ mod changes;
 mod driver;
 mod exports;
 mod kernel;
+mod merges;
 mod oracle;
 mod scripts;
 #[cfg(feature = "zoo")]
 mod zoo;
 
 /// Enables the planted bug selected for this process, if any.
-fn plant() {
+pub(crate) fn plant() {
     #[cfg(feature = "zoo")]
     zoo::plant();
 }

@@ -301,6 +301,7 @@ impl Tree {
             Change::Closed { slot, life, files } => self.closed(*slot, *life, files, budget),
             Change::Begin { slot } => self.begin(*slot, budget),
             Change::Ended { slot, life } => self.ended(*slot, *life, budget),
+            Change::Merge { ino, at, was, chunk } => self.merge(*ino, *at, *was, *chunk, budget),
             Change::Bound { bytes_max, files_max } => {
                 self.facts.bounds = Bounds { bytes: *bytes_max, files: *files_max };
                 self.facts.changed = self.newest;

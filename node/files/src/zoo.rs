@@ -21,4 +21,16 @@ plait_base::planted_bugs! {
     AttributesStayCached,
     /// A change is reported as applied while the kernel may still use a directory's old name.
     KernelNotAwaited,
+    /// A start cuts a pack off at its first damaged record.
+    DamageCutsPack,
+    /// A failed sync of a pack is repeated, and the second answer is believed.
+    FailedSyncRepeated,
+    /// A compacted pack is removed before the copies of its chunks are synced.
+    PackRemovedBeforeSync,
+    /// A merge replaces its range even if a write has changed the range meanwhile.
+    MergeOverwrites,
+    /// Pieces of a chunk are sent again after a fixed time, although they may still be on their way.
+    SentAgainBlindly,
+    /// A leader counts the time for which it slept as the silence of the other nodes.
+    SleepCountsAsSilence,
 }

@@ -120,4 +120,8 @@ pub trait ReadContents: Send + Sync {
     /// again.
     /// Returns the number of chunks read and the number of damaged chunks.
     fn scrub(&self) -> (u64, u64);
+    /// The space that is left on the disk of the contents; `None` if that is unknown.
+    fn free_bytes(&self) -> Option<u64> {
+        None
+    }
 }

@@ -328,6 +328,11 @@ pub struct Limits {
     /// Largest file write whose bytes are carried in the log. The bytes of a larger write are first stored on two
     /// nodes, and the log holds only their hash. Default 64 KiB.
     pub files_logged_bytes: usize,
+    /// Smallest window for the contents that are sent to one peer, in bytes. On a fast link the window grows to 128
+    /// times this size. Default 64 KiB.
+    pub files_window_bytes: usize,
+    /// Fewest adjacent extents of a file that the leader merges into one; 0 turns merging off. Default 16.
+    pub files_merged_extents_min: usize,
     /// Size of one segment file of the log, in bytes. Default 8 MiB.
     pub segment_bytes: u64,
     /// Maximum size of the log, in bytes, while it keeps entries for a lagging member. Entries are kept if the
@@ -370,6 +375,8 @@ impl Default for Limits {
             checkpoint_log_bytes: 4 << 20,
             cache_batch_bytes: 64 << 10,
             files_logged_bytes: 64 << 10,
+            files_window_bytes: 64 << 10,
+            files_merged_extents_min: 16,
             segment_bytes: 8 << 20,
             log_bytes_max: 256 << 20,
             log_memory_bytes: 32 << 20,
@@ -456,6 +463,29 @@ pub struct FilesStatus {
     pub missing: u64,
     /// Files that processes of this node have open.
     pub open: u64,
+    /// False while this node's tree may be old or empty. The other fields then say little.
+    pub current: bool,
+    /// Number of extents of all files.
+    pub extents: u64,
+    pub lost: LostFiles,
+    /// Set while this node's disk refuses contents.
+    pub refusal: Option<DiskRefusal>,
+}
+
+/// Contents that this node lacks, and that both other nodes have said they lack too.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct LostFiles {
+    pub chunks: u64,
+    /// Number of files that use these chunks, and the paths of the first hundred.
+    pub files: u64,
+    pub paths: Vec<String>,
+}
+
+/// The error with which a disk has refused contents. `full` is true if it has no space.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DiskRefusal {
+    pub why: String,
+    pub full: bool,
 }
 
 /// Status of the cache on one node.

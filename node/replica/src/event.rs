@@ -142,6 +142,15 @@ pub enum Event {
     ContentsRefused {
         why: String,
     },
+    /// This node's copy of a chunk is damaged. It is fetched from another node.
+    ContentDamaged {
+        name: plait_base::Digest,
+    },
+    /// No node has some contents of this many files. `path` is one of them.
+    FilesLost {
+        files: u64,
+        path: String,
+    },
     /// A Lua script has written a line with `redis.log`. Levels are 0 (debug) to 3 (warning).
     ScriptLogged {
         level: u8,
@@ -198,6 +207,8 @@ impl Event {
             Event::CachePrimary { .. } => "cache_primary",
             Event::CacheWritesLost { .. } => "cache_writes_lost",
             Event::ContentsRefused { .. } => "contents_refused",
+            Event::ContentDamaged { .. } => "content_damaged",
+            Event::FilesLost { .. } => "files_lost",
             Event::ScriptLogged { .. } => "script_logged",
         }
     }
@@ -251,6 +262,8 @@ impl Event {
             Event::LockGivenAway { name, slot } => vec![("name", name.clone()), ("slot", slot.to_string())],
             Event::Replayed { session } => vec![("session", session.to_string())],
             Event::StatementPanicked { why } | Event::ContentsRefused { why } => vec![("why", why.clone())],
+            Event::ContentDamaged { name } => vec![("name", name.to_string())],
+            Event::FilesLost { files, path } => vec![("files", files.to_string()), ("path", path.clone())],
             Event::StateChanged { state } => vec![("state", (*state).to_owned())],
             Event::CachePrimary { term } => vec![("term", term.to_string())],
             Event::CacheWritesLost { term, writes } => {

@@ -8,7 +8,7 @@
 pub(crate) mod contents;
 mod missing;
 
-use crate::api::{FilesStatus, Output, Refusal, Reply, Ticket};
+use crate::api::{Output, Refusal, Reply, Ticket};
 use crate::apply_queue::{Outcome, Queue};
 use crate::event::Event;
 use crate::node::Replica;
@@ -133,7 +133,7 @@ impl Replica {
             }
             Request::Write { ino, at, name, bytes, keep_mode, life } => {
                 if bytes.len() > self.config.limits.files_logged_bytes {
-                    let write = contents::Write { ticket, ino, at, keep_mode, life };
+                    let write = contents::Write { ticket, ino, at, keep_mode, life, size_min: 0 };
                     return self.store_write(now, write, name, bytes);
                 }
                 let chunk = plait_files::Chunk { name, bytes: bytes.len() as u32 };
@@ -308,7 +308,7 @@ impl Replica {
 
     /// Proposes a write whose content is already on the disks of two nodes.
     fn propose_stored(&mut self, now: Now, write: contents::Write, chunk: plait_files::Chunk) {
-        let contents::Write { ticket, ino, at, keep_mode, life } = write;
+        let contents::Write { ticket, ino, at, keep_mode, life, .. } = write;
         let data = Data { chunk, bytes: None };
         let change = Change::Write { ino, at, data, keep_mode };
         self.change_files(now, Changing::Client(ticket), change, life);
@@ -417,6 +417,7 @@ impl Replica {
         if self.files.life.is_some() {
             self.files.removed.extend(news.removed.into_iter().map(|ino| (ino, now.mono)));
         }
+        self.note_written(&news.written);
         self.hear_contents(now, news.contents, &news.referenced, &news.dropped);
         if !news.unlocked.is_empty() {
             let free = |locking: &mut Locking| news.unlocked.contains(&locking.ino);
@@ -475,18 +476,6 @@ impl Replica {
             self.files.removed.remove(ino);
         }
         (!files.is_empty()).then_some(Change::Closed { slot, life, files })
-    }
-
-    pub(crate) fn files_status(&self) -> FilesStatus {
-        let Ok(Answer::Space(space)) = self.tree().ask(&Query::Space).0 else {
-            unreachable!("a question for the space is answered with it")
-        };
-        FilesStatus {
-            files: space.files,
-            bytes: space.bytes,
-            missing: self.files.contents.missing() as u64,
-            open: self.files.open.len() as u64,
-        }
     }
 
     /// Called after a snapshot has replaced the file tree. The outcome of pending changes is then unknown.

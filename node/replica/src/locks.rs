@@ -10,8 +10,10 @@ use crate::api::{SessionId, Ticket};
 use crate::event::Event;
 use crate::node::Replica;
 use plait_base::{Mono, Now, Slot};
+use plait_files::zoo::{self, Bug};
 use plait_sql::{Isolation, Request, Step, Value};
 use plait_store::{LOCK_COLUMNS, LOCK_TABLE, Lock};
+use std::time::Duration;
 
 /// The session id and the ticket for the node's own requests. Neither is ever given to a client.
 pub(crate) const OWN_SESSION: SessionId = SessionId(u64::MAX);
@@ -19,22 +21,42 @@ pub(crate) const OWN_TICKET: Ticket = Ticket(u64::MAX);
 /// Maximum number of locks that are released in one transaction.
 const LOCKS_MAX: usize = 64;
 
-/// The time of the last message from each node. Only the leader uses these times.
+/// Measures for how long each node has been silent. Only the leader uses this.
+///
+/// The clock of the measurement advances by at most two ticks between two ticks. So it stands still while this node is
+/// paused or its machine sleeps, and can't hear anybody.
 #[derive(Debug, Default, Clone, Copy)]
-pub(crate) struct Heard([Mono; 3]);
+pub(crate) struct Heard {
+    /// Time of the last tick, and the time for which this node had listened by then.
+    ticked: Mono,
+    listened: Duration,
+    gap_max: Duration,
+    /// The value of that clock at the last message of each node.
+    last: [Duration; 3],
+}
 
 impl Heard {
+    fn listened(&self, now: Now) -> Duration {
+        self.listened + now.mono.since(self.ticked).min(self.gap_max)
+    }
+
+    fn tick(&mut self, now: Now, tick: Duration) {
+        (self.listened, self.ticked) = (self.listened(now), now.mono);
+        self.gap_max = if zoo::on(Bug::SleepCountsAsSilence) { Duration::MAX } else { 2 * tick };
+    }
+
     pub fn from(&mut self, slot: Slot, now: Now) {
-        self.0[slot.at()] = now.mono;
+        self.last[slot.at()] = self.listened(now);
     }
 }
 
 impl Replica {
     /// At a tick: releases the locks whose holder is gone.
     pub(crate) fn tend_locks(&mut self, now: Now) {
+        self.heard.tick(now, self.config.limits.tick);
         if !self.consensus.leads() {
             // Followers rarely hear from each other, so a new leader starts measuring silence when it is elected.
-            self.heard = Heard([now.mono; 3]);
+            self.heard.last = [self.heard.listened; 3];
         }
         if self.rooms.store.state.named_locks_changed().0 == 0
             || self.refused_entry.is_some()
@@ -65,7 +87,7 @@ impl Replica {
 
     /// True if this node is the leader and has not heard from `slot` for a long time.
     pub(crate) fn is_silent(&self, slot: Slot, now: Now) -> bool {
-        let silent = now.mono.since(self.heard.0[slot.at()]);
+        let silent = self.heard.listened(now).saturating_sub(self.heard.last[slot.at()]);
         self.consensus.leads() && silent >= self.config.limits.lock_timeout
     }
 

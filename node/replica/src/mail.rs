@@ -110,8 +110,7 @@ mod tests {
             (Some(MemberId::first(N1)), vec![plait_consensus::Message::Join { nonce: 77 }]);
         let envelope = Envelope { from, confirmed: Default::default(), stored: Index(5), messages };
         let (cursor, chunk) = (Bytes::from_static(b"from here"), Bytes::from_static(b"rows"));
-        let content =
-            Contents::Store { name: plait_base::Digest([7; 32]), bytes: Bytes::from_static(b"text") };
+        let content = Contents::NotStored { name: plait_base::Digest([7; 32]), full: true };
         [
             Frame::Consensus(envelope),
             Frame::Snapshot(Transfer::Chunk { index: Index(9), cursor, chunk }),

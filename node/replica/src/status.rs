@@ -78,7 +78,7 @@ impl Replica {
             checkpoint_seqno: newest.map(|g| g.seqno).unwrap_or_default(),
             counters: self.counters.clone(),
             cache: self.cache_status(now),
-            files: self.files_status(),
+            files: self.files_status(now),
         }
     }
 
@@ -143,6 +143,9 @@ impl Status {
             ("files", self.files.files.to_string()),
             ("files_bytes", self.files.bytes.to_string()),
             ("files_chunks_missing", self.files.missing.to_string()),
+            ("files_chunks_lost", self.files.lost.chunks.to_string()),
+            ("files_lost", self.files.lost.files.to_string()),
+            ("files_extents", self.files.extents.to_string()),
             ("files_open", self.files.open.to_string()),
         ]
     }

@@ -116,6 +116,7 @@ impl Cellar {
             contents::Op::Find { token, name } => {
                 Some(contents::Answer::Found { token, name, bytes: self.0.get(&name).cloned() })
             }
+            contents::Op::Join { token, .. } => Some(contents::Answer::Joined { token, chunk: None }),
             contents::Op::Drop { names } => {
                 names.iter().for_each(|name| drop(self.0.remove(name)));
                 None

@@ -36,7 +36,7 @@ impl Medium {
 struct Stored {
     files: Vec<(disk::File, Vec<u8>)>,
     kv: SimKv,
-    contents: SimContents,
+    contents: plait_replica::tree::packs::Reader,
 }
 
 impl disk::Disk for Stored {
@@ -93,8 +93,8 @@ pub fn open(
         let names = disk.list()?;
         names.into_iter().map(|file| Ok((file, disk.read(file)?))).collect::<Result<_, disk::Error>>()?
     };
-    medium.contents().open();
-    let contents = medium.contents().clone();
+    medium.contents().open().map_err(|why| disk::Error { file: "contents".to_owned(), why })?;
+    let contents = medium.contents().reader().clone();
     let stored = Arc::new(Stored { files, kv: medium.kv().clone(), contents });
     let files = SimFiles {
         who: who.to_owned(),
@@ -187,12 +187,16 @@ impl Contents for SimChunks {
 
     fn submit(&mut self, op: contents::Op) {
         self.trace.add(&self.who, "contents", format!("{op:?}").as_bytes());
-        self.medium.contents().begin(&op);
+        self.stored.contents.announce(&op);
         let (medium, report) = (self.medium.clone(), self.report.clone());
         tokio::spawn(async move {
             sleep(Duration::from_millis(1)).await;
-            let answer = medium.contents().finish(op, false);
-            answer.into_iter().for_each(|answer| report.done(Done::Contents(answer)));
+            let mut contents = medium.contents();
+            let mut answers = contents.perform(op);
+            while contents.has_work() {
+                answers.extend(contents.step());
+            }
+            answers.into_iter().for_each(|answer| report.done(Done::Contents(answer)));
         });
     }
 
@@ -209,9 +213,7 @@ struct SimReader(Medium);
 
 impl ReadContents for SimReader {
     fn read(&self, name: &Digest, from: u32, out: &mut [u8]) -> bool {
-        let chunk = self.0.contents().read(name);
-        let part = chunk.as_ref().and_then(|bytes| bytes.get(from as usize..from as usize + out.len()));
-        part.map(|part| out.copy_from_slice(part)).is_some()
+        self.0.contents().reader().read(name, from, out).is_ok()
     }
 
     fn scrub(&self) -> (u64, u64) {

@@ -181,7 +181,7 @@ fn begin(sim: &mut Sim, fault: Fault, media: &[Medium; 3], draws: &mut Draws) {
         Fault::Power(node) => {
             sim.crash(NODES[node]);
             media[node].disk().power_loss(draws, true);
-            media[node].contents().power_loss();
+            media[node].contents().power_loss(draws);
             media[node].kv().crash();
         }
         Fault::Site => (0..3).for_each(|node| begin(sim, Fault::Power(node), media, draws)),

@@ -21,10 +21,12 @@ pub mod loss;
 pub mod names;
 pub mod orders;
 pub mod seats;
+pub mod silence;
 pub mod skew;
 pub mod stall;
 pub mod total;
 pub mod whole;
+pub mod window;
 
 use plait_replica::Status;
 use std::fmt;
@@ -67,6 +69,10 @@ pub struct Judge {
     pub stalls: stall::Stalls,
     pub kernels: kernel::Kernels,
     pub losses: loss::Losses,
+    pub silences: silence::Silences,
+    pub windows: window::Windows,
+    /// The bytes of each chunk that a merge has made.
+    pub chunks: std::collections::BTreeMap<plait_base::Digest, plait_base::Bytes>,
     /// Hashes of recently confirmed file contents. The simulator checks that these contents are on disk.
     pub confirmed: Vec<plait_base::Digest>,
 }

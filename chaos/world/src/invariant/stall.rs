@@ -65,7 +65,9 @@ fn touched(kind: &FaultKind) -> Vec<Slot> {
         | Duplicate { .. }
         | Reorder { .. }
         | Flip { .. } => Slot::ALL.to_vec(),
-        KillAll {} | PowerOff { .. } | Upgrade { .. } => Slot::ALL.to_vec(),
+        KillAll {} | PowerOff { .. } | Upgrade { .. } | Sleep {} | PackRot { restart: true } => {
+            Slot::ALL.to_vec()
+        }
         other => other.slots().into_iter().filter_map(Slot::new).collect(),
     }
 }

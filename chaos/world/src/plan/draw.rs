@@ -12,8 +12,8 @@ use plait_base::Draws;
 
 /// Names of the profiles. In `rebuild`, applying some entries takes longer than several lease periods. Half
 /// of the `rebuild` seeds also have faults. In `failover`, the cache and the files are busy, and nodes lose their
-/// roles without dying.
-pub const PROFILES: [&str; 4] = ["swarm-std", "calm", "rebuild", "failover"];
+/// roles without dying. In `contents`, the files are busy, and their packs and transfers fail.
+pub const PROFILES: [&str; 5] = ["swarm-std", "calm", "rebuild", "failover", "contents"];
 
 /// Start and end of each storm (a period with faults), in ms.
 const STORMS_MS: [(u64, u64); 3] = [(2500, 8500), (11_000, 17_000), (20_000, 26_500)];
@@ -35,6 +35,9 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
     let loops = kinds.contains(&CRASH_LOOP);
     let faults = match profile {
         "swarm-std" => faults(seed, &kinds),
+        "contents" => {
+            faults(seed, &[PACK_ROT, PACK_SYNC_ERROR, POWER_OFF, PARTITION, SLOW, FULL, WIPE, SLEEP])
+        }
         "rebuild" if seed.is_multiple_of(2) => faults(seed, &kinds),
         "failover" => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW_CPU]),
         "calm" | "rebuild" => Vec::new(),
@@ -118,8 +121,24 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
     Some(match profile {
         "rebuild" => rebuilding(plan),
         "failover" => failing_over(plan),
+        "contents" => with_busy_files(plan),
         _ => plan,
     })
+}
+
+/// Lets many clients write to few files, so that merges meet writes, and packs fill and are compacted.
+fn with_busy_files(mut plan: Plan) -> Plan {
+    let audit = plan.loads.pop().expect("each plan has an audit");
+    let files = LoadPlan {
+        kind: "files".to_owned(),
+        clients: 6,
+        keys: 1,
+        pause_us: 60_000,
+        read_per_mille: 300,
+        ..audit.clone()
+    };
+    plan.loads = vec![files, audit];
+    plan
 }
 
 /// Sets up many cache and file clients, so that most faults interrupt at least one client.
@@ -285,6 +304,7 @@ fn loads(seed: u64) -> Vec<LoadPlan> {
 /// Positions in [`FaultKind::NAMES`] of the kinds that need special treatment.
 const PARTITION: usize = 0;
 const ONE_WAY: usize = 2;
+const SLOW: usize = 4;
 pub(super) const TORN: usize = 10;
 pub(super) const CRASH_ON: usize = 11;
 pub(super) const KILL_ALL: usize = 12;
@@ -304,9 +324,13 @@ pub(super) const UPGRADE: usize = 29;
 pub(super) const THROTTLE: usize = 30;
 pub(super) const OLD_COPY: usize = 31;
 pub(super) const MARKED_END: usize = 32;
+const PACK_ROT: usize = 33;
+const PACK_SYNC_ERROR: usize = 34;
+const SLEEP: usize = 35;
 
 /// Faults that trigger only when a node reaches a specific step. They last at least `WAITING_MS_MIN`.
-const WAITING: [usize; 8] = [TORN, CRASH_ON, POWER_OFF, SYNC_ERROR, KV_ERROR, BAD_ENTRY, FULL, MARKED_END];
+const WAITING: [usize; 9] =
+    [PACK_SYNC_ERROR, TORN, CRASH_ON, POWER_OFF, SYNC_ERROR, KV_ERROR, BAD_ENTRY, FULL, MARKED_END];
 const WAITING_MS_MIN: u64 = 400;
 /// Minimum duration of `old_copy`, and of faults that wait for a rare step such as an election.
 const RARE_MS_MIN: u64 = 3000;
@@ -319,11 +343,18 @@ const LOOP_MS_MIN: u64 = 2000;
 /// two forms of `slow`.
 fn kinds(seed: u64) -> Vec<usize> {
     let mut d = Draws::new(seed, "plan.kinds", 0);
-    let mut kinds: Vec<usize> = (0..FaultKind::NAMES.len()).filter(|kind| *kind != THROTTLE).collect();
+    let mut kinds: Vec<usize> = (0..PACK_ROT).filter(|kind| *kind != THROTTLE).collect();
     let wanted = d.between(KINDS.0, KINDS.1) as usize;
     while kinds.len() > wanted {
         kinds.remove(d.below(kinds.len() as u64) as usize);
     }
+    // These kinds matter to certain workloads only, so they are enabled more often with those.
+    let (mut d, loads) = (Draws::new(seed, "plan.kinds.more", 0), loads(seed));
+    let has = |kind: &str| loads.iter().any(|load| load.kind == kind);
+    let of_packs = if has("files") { 300 } else { 0 };
+    let chances =
+        [(PACK_ROT, of_packs), (PACK_SYNC_ERROR, of_packs), (SLEEP, if has("locks") { 400 } else { 80 })];
+    kinds.extend(chances.into_iter().filter(|(_, per_mille)| d.chance(*per_mille)).map(|(kind, _)| kind));
     kinds
 }
 
@@ -435,6 +466,9 @@ fn one(kind: usize, d: &mut Draws, victim: Option<u8>) -> FaultKind {
         28 => Full { node },
         31 => OldCopy { node, age_ms: *d.pick(&[300, 900, 2000]) },
         32 => MarkedEnd { node },
+        PACK_ROT => PackRot { restart: d.chance(500) },
+        PACK_SYNC_ERROR => PackSyncError { node },
+        SLEEP => Sleep {},
         29 => Upgrade { clean: d.chance(500), down_ms: d.between(5, 200) },
         _ => unreachable!("{kind} is drawn as a kind of slow link"),
     }

@@ -30,18 +30,21 @@ const VAR: Ino = Ino(2);
 const ETC: Ino = Ino(7);
 /// The two file names in `/app/etc` that clients swap.
 const PAIR: [&str; 2] = ["one", "other"];
-/// Each key has these three files in `/var`. Clients append to `log`, overwrite `blob`, and extend `count`
-/// while holding a lock.
-const FILES: [&str; 3] = ["log", "blob", "count"];
+/// Each key has these files in `/var`. Clients append to `log`, overwrite `blob`, extend `count` while holding a lock,
+/// and overwrite single records of `cells`, whose extents are merged meanwhile.
+const FILES: [&str; 4] = ["log", "blob", "count", "cells"];
 const LOG: usize = 0;
 const BLOB: usize = 1;
 const COUNT: usize = 2;
+const CELLS: usize = 3;
+/// Number of records in `cells`.
+const CELLS_IN_FILE: usize = 6;
 
 pub struct Files {
     plan: LoadPlan,
     keys: Vec<Key>,
-    /// Maps the hash of each written record or file content to the transaction number stored in that data.
-    written: BTreeMap<Digest, u64>,
+    /// The bytes of each written record or file content, by their hash.
+    written: BTreeMap<Digest, Bytes>,
     /// Locks that clients could not release: (node, key, owner).
     left: Vec<(Slot, usize, u64)>,
     /// Number of each node's current session (`life`) at the end of the run.
@@ -59,6 +62,8 @@ struct Key {
     owners: Vec<Done>,
     /// History of reads and writes of the whole `blob` file. The content is checked as a linearizable register.
     contents: Vec<Done>,
+    /// History of reads and writes of each record of `cells`. Each is checked as a linearizable register.
+    cells: [Vec<Done>; CELLS_IN_FILE],
     /// For each name in `PAIR`: true once it is known to exist.
     paired: [bool; 2],
     lock: Lock,
@@ -96,6 +101,8 @@ enum What {
     GetOwner,
     WriteBlob,
     ReadBlob,
+    WriteCell(usize),
+    ReadCells,
     MakePair(usize),
     Exchange,
     ListPair,
@@ -114,7 +121,7 @@ enum What {
 impl What {
     fn writes(self) -> bool {
         use What::*;
-        !matches!(self, Find(_) | ReadLog | GetOwner | ReadBlob | ListPair | FindPair | ReadCount)
+        !matches!(self, Find(_) | ReadLog | GetOwner | ReadBlob | ReadCells | ListPair | FindPair | ReadCount)
     }
 }
 
@@ -146,7 +153,7 @@ impl Files {
 
     fn content(&mut self, n: u64, bytes: usize) -> (Digest, Bytes) {
         let content = content_of(n, bytes);
-        self.written.insert(content.0, n);
+        self.written.insert(content.0, content.1.clone());
         content
     }
 
@@ -155,11 +162,20 @@ impl Files {
         Request::Files(Files_::Write { ino, at, name, bytes, keep_mode: false, life: None })
     }
 
-    /// Returns the transaction number stored in each part of a file. Returns `None` if a part is a hole or
-    /// contains data that no client wrote.
-    fn numbers(&self, parts: &[Part]) -> Option<Vec<u64>> {
-        let number = |part: &Part| part.from.and_then(|(chunk, _)| self.written.get(&chunk.name)).copied();
-        parts.iter().map(number).collect()
+    /// Returns the transaction number in each record of a file, and 0 for a hole. Returns `None` if a part is in a chunk
+    /// that neither a client nor a merge has made.
+    fn numbers(&self, parts: &[Part], judge: &Judge) -> Option<Vec<u64>> {
+        let mut content = Vec::new();
+        for part in parts {
+            match part.from {
+                None => content.resize(content.len() + part.bytes as usize, 0),
+                Some((chunk, from)) => {
+                    let whole = self.written.get(&chunk.name).or(judge.chunks.get(&chunk.name))?;
+                    content.extend_from_slice(whole.get(from as usize..from as usize + part.bytes as usize)?);
+                }
+            }
+        }
+        Some(content.as_chunks::<RECORD_BYTES>().0.iter().map(|record| u64::from_le_bytes(*record)).collect())
     }
 
     /// Chooses the next operation for this key. If a required file is not known yet, the operation creates it or
@@ -172,7 +188,7 @@ impl Files {
             let first = if makes { What::Make(file) } else { What::Find(file) };
             files[file].is_none().then_some(first)
         };
-        let (file, write, read) = match draws.below(7) {
+        let (file, write, read) = match draws.below(9) {
             0 => (Some(LOG), What::Append, What::ReadLog),
             1 => (Some(LOG), What::SetOwner, What::GetOwner),
             2 => (Some(BLOB), What::WriteBlob, What::ReadBlob),
@@ -182,6 +198,9 @@ impl Files {
             },
             4 => (None, What::Lock, What::Unlock),
             5 => (Some(COUNT), What::Count, What::ReadCount),
+            6 | 7 => {
+                (Some(CELLS), What::WriteCell(draws.below(CELLS_IN_FILE as u64) as usize), What::ReadCells)
+            }
             _ => (None, What::UseRemoved, What::UseRemoved),
         };
         file.and_then(missing).unwrap_or(if reads { read } else { write })
@@ -194,9 +213,12 @@ impl Files {
     fn judge_answer(&mut self, op: &Op, end: &End, answer: &Answer, judge: &mut Judge) -> Result<(), String> {
         let (begun_ns, n, ended_ns) = (end.begun_ns, end.at.op, judge.now_ns);
         let numbers = match answer {
-            Answer::Parts(_, parts) => self.numbers(parts).ok_or("it has a part that nobody wrote")?,
+            Answer::Parts(_, parts) => self.numbers(parts, judge).ok_or("it has a part that nobody wrote")?,
             _ => Vec::new(),
         };
+        if matches!(op.kind, What::ReadLog | What::ReadCount) && numbers.contains(&0) {
+            return Err("it has a hole".to_owned());
+        }
         let key = &mut self.keys[op.key];
         let done = |kind| Done { op: n, begun_ns, ended_ns, kind };
         match (op.kind, answer) {
@@ -223,6 +245,12 @@ impl Files {
             (What::ReadBlob, Answer::Parts(..)) => {
                 let value = numbers.first().copied().unwrap_or(0) as i64;
                 key.contents.push(done(Did::Read(value)));
+            }
+            (What::WriteCell(cell), Answer::Offset(_)) => key.cells[cell].push(done(Did::Write(n as i64))),
+            (What::ReadCells, Answer::Parts(..)) => {
+                for (cell, history) in key.cells.iter_mut().enumerate() {
+                    history.push(done(Did::Read(numbers.get(cell).copied().unwrap_or(0) as i64)));
+                }
             }
             (What::MakePair(i), Answer::Attr(_)) => key.paired[i] = true,
             (What::Exchange, Answer::Attr(_) | Answer::Done) => {}
@@ -299,7 +327,7 @@ impl Workload for Files {
             self.keys[k].lock.held = None;
             self.keys[k].lock.removals.insert(n);
         }
-        let [file, blob, count] = self.keys[k].files.map(|file| file.unwrap_or(Ino::ROOT));
+        let [file, blob, count, cells] = self.keys[k].files.map(|file| file.unwrap_or(Ino::ROOT));
         let parts = |ino| Files::ask(Query::Parts { ino, at: 0, bytes: u64::MAX });
         let find = |name: String| Files::ask(Query::Lookup { parent: VAR, name: name.into() });
         let find_to_cache = |parent, name: &str| {
@@ -318,6 +346,8 @@ impl Workload for Files {
             What::FindPair => find_to_cache(ETC, PAIR[0]),
             What::WriteBlob => self.write(blob, Some(0), n, CONTENT_BYTES),
             What::ReadBlob => parts(blob),
+            What::WriteCell(cell) => self.write(cells, Some((cell * RECORD_BYTES) as u64), n, RECORD_BYTES),
+            What::ReadCells => parts(cells),
             What::MakePair(i) => Files::create(ETC, format!("{}-{k}", PAIR[i]), Kind::Directory, 0),
             What::Exchange => {
                 let [from, to] = PAIR.map(|name| (ETC, Bytes::from(format!("{name}-{k}"))));
@@ -377,8 +407,8 @@ impl Workload for Files {
             (Some(Reply::Files(Err(errno))), _) => match (op.kind, errno) {
                 (What::Make(_) | What::Lock, Errno::Exists) => Ok(()),
                 (What::Find(_) | What::Unlock, Errno::NotFound) => Ok(()),
-                // The disk of this node is full.
-                (What::WriteBlob, Errno::NoSpace) => Ok(()),
+                // A disk is full, or its sync has failed.
+                (What::WriteBlob, Errno::NoSpace | Errno::Io) => Ok(()),
                 (What::MakePair(i), Errno::Exists) => {
                     self.keys[op.key].paired[i] = true;
                     Ok(())
@@ -400,6 +430,7 @@ impl Workload for Files {
                 match op.kind {
                     What::SetOwner if begun => key.owners.push(done),
                     What::WriteBlob if begun => key.contents.push(done),
+                    What::WriteCell(cell) if begun => key.cells[cell].push(done),
                     _ => {}
                 }
                 Ok(())
@@ -424,7 +455,7 @@ impl Workload for Files {
             |query: fn(Ino) -> Query, file: Option<Ino>| Files::ask(file.map_or(Query::Space, query));
         let parts = |ino| Query::Parts { ino, at: 0, bytes: u64::MAX };
         let of_key = |key: &Key| {
-            let [log, _, count] = key.files;
+            let [log, _, count, _] = key.files;
             [of_file(parts, log), of_file(parts, count), of_file(|ino| Query::Locks { ino }, count)]
         };
         // Request all written chunks. Each chunk that belongs to a file must be available from another node's disk.
@@ -448,7 +479,7 @@ impl Workload for Files {
             return;
         }
         let found = match reply {
-            Reply::Files(Ok(Answer::Parts(_, parts))) => match self.numbers(parts) {
+            Reply::Files(Ok(Answer::Parts(_, parts))) => match self.numbers(parts, judge) {
                 Some(numbers) => {
                     let Key { log, count, .. } = &mut self.keys[k];
                     let list = if which == 0 { log } else { count };
@@ -471,7 +502,10 @@ impl Workload for Files {
 
     fn judged(&mut self, judge: &mut Judge) {
         for (n, key) in self.keys.iter().enumerate() {
-            for (what, history) in [("owner", &key.owners), ("content", &key.contents)] {
+            let cells = key.cells.iter().map(|history| ("record", history));
+            for (what, history) in
+                [("owner", &key.owners), ("content", &key.contents)].into_iter().chain(cells)
+            {
                 if let Verdict::Not(why) = linear::check(0, history) {
                     judge.broken("files", format!("the {what} of the file {n} is not linearizable: {why}"));
                 }

@@ -98,12 +98,10 @@ impl World {
                     self.ask_for_checkpoint(slot(node));
                 }
             }
-            FaultKind::Pause { node } => {
-                if self.hosts[slot(node).at()].runs() {
-                    self.blame(fault);
-                    self.pause(slot(node), fault);
-                }
-            }
+            FaultKind::Pause { node } => self.freeze(fault, &[slot(node)]),
+            FaultKind::Sleep {} => self.freeze(fault, &Slot::ALL),
+            FaultKind::PackRot { restart } => self.rot_packs(fault, restart),
+            FaultKind::PackSyncError { node } => self.host(slot(node)).pack_sync_error = Some(fault),
             FaultKind::SlowCpu { node, step_us } => self.host(slot(node)).slow_cpu = Some((fault, step_us)),
             FaultKind::SlowDisk { node, sync_us } => self.host(slot(node)).slow_disk = Some((fault, sync_us)),
             FaultKind::SyncError { node } => self.host(slot(node)).sync_error = Some(fault),
@@ -199,6 +197,10 @@ impl World {
                 host.crash_on = host.crash_on.filter(|on| on.fault != fault);
             }
             FaultKind::Pause { node } => self.resume(slot(node), fault),
+            FaultKind::Sleep {} => Slot::ALL.into_iter().for_each(|slot| self.resume(slot, fault)),
+            FaultKind::PackSyncError { node } => {
+                self.host(slot(node)).pack_sync_error.take_if(|f| *f == fault);
+            }
             FaultKind::SlowCpu { node, .. } => clear(&mut self.host(slot(node)).slow_cpu, fault),
             FaultKind::SlowDisk { node, .. } => clear(&mut self.host(slot(node)).slow_disk, fault),
             FaultKind::SyncError { node } => {
@@ -231,7 +233,20 @@ impl World {
                 let host = self.host(slot(node));
                 host.disk_full = host.disk_full.filter(|f| *f != fault);
             }
-            FaultKind::WallJump { .. } | FaultKind::CrashLoop { .. } | FaultKind::Upgrade { .. } => {}
+            FaultKind::WallJump { .. }
+            | FaultKind::CrashLoop { .. }
+            | FaultKind::Upgrade { .. }
+            | FaultKind::PackRot { .. } => {}
+        }
+    }
+
+    /// Pauses those of these processes that run.
+    fn freeze(&mut self, fault: usize, slots: &[Slot]) {
+        for slot in slots {
+            if self.hosts[slot.at()].runs() {
+                self.blame(fault);
+                self.pause(*slot, fault);
+            }
         }
     }
 
@@ -350,7 +365,9 @@ impl World {
         let mut members = Vec::new();
         for at in Slot::ALL {
             let Some(look) = self.look_at(at) else { return false };
-            if self.hosts[at.at()].destroyed || look.status.state != State::Synced {
+            let host = &self.hosts[at.at()];
+            let lacks_contents = host.contents.has_unknown_damage || look.status.files.missing > 0;
+            if host.destroyed || lacks_contents || look.status.state != State::Synced {
                 return false;
             }
             members.push(look.status.member);

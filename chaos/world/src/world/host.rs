@@ -24,6 +24,8 @@ pub struct Host {
     pub disk: SimDisk,
     pub kv: SimKv,
     pub contents: SimContents,
+    /// True if a step of the storage for contents is scheduled.
+    pub contents_step_due: bool,
     /// The faults that pause the process.
     pub paused: Vec<usize>,
     pub inbox: VecDeque<Input>,
@@ -39,6 +41,7 @@ pub struct Host {
     pub slow_cpu: Option<(usize, u64)>,
     pub slow_disk: Option<(usize, u64)>,
     pub sync_error: Option<usize>,
+    pub pack_sync_error: Option<usize>,
     pub kv_error: Option<usize>,
     pub disk_full: Option<usize>,
     /// The active `BadEntry` fault: its index in the plan, and the log entry that the node must not try to apply.
@@ -93,7 +96,7 @@ pub struct Copy {
 impl Host {
     /// A copy of the present directory.
     pub fn copied(&self) -> Copy {
-        let (disk, kv, contents) = (self.disk.clone(), self.kv.clone(), self.contents.clone());
+        let (disk, kv, contents) = (self.disk.clone(), self.kv.clone(), self.contents.copied());
         Copy { disk, kv, contents, one_generation: self.one_generation }
     }
 
@@ -105,6 +108,7 @@ impl Host {
             disk: SimDisk::default(),
             kv: SimKv::default(),
             contents: SimContents::default(),
+            contents_step_due: false,
             paused: Vec::new(),
             inbox: VecDeque::new(),
             flush_due: None,
@@ -114,6 +118,7 @@ impl Host {
             slow_cpu: None,
             slow_disk: None,
             sync_error: None,
+            pack_sync_error: None,
             kv_error: None,
             disk_full: None,
             bad_entry: None,
@@ -152,6 +157,7 @@ impl Host {
         self.machine = None;
         self.inbox.clear();
         self.paused.clear();
+        self.contents_step_due = false;
         self.flush_due = None;
         self.timer_ns = u64::MAX;
         self.told_up = [false; 3];

@@ -17,6 +17,7 @@ mod host;
 pub mod kv;
 pub mod net;
 mod output;
+mod packs;
 mod peers;
 pub mod points;
 mod process;
@@ -51,7 +52,7 @@ enum Happening {
     Synced { slot: Slot, life: u32 },
     ReadDone { slot: Slot, life: u32, token: u64, found: Result<Bytes, String> },
     Checkpoint { slot: Slot, life: u32, op: Box<base_kv::Op> },
-    Contents { slot: Slot, life: u32, op: Box<plait_base::contents::Op> },
+    Contents { slot: Slot, life: u32, op: Option<Box<plait_base::contents::Op>> },
     Invalidated { slot: Slot, life: u32, ino: plait_replica::tree::Ino },
     Start { slot: Slot },
     Ask(Box<Ask>),
@@ -241,6 +242,9 @@ impl World {
             }
             self.happen(happening);
         }
+        if self.finished {
+            self.check_packs();
+        }
         let (done, not_done) = self.judge.ledger.unknown_fates();
         if done {
             self.marks.set(Mark::UnknownWasDone);
@@ -283,7 +287,7 @@ impl World {
                 }
             }
             Happening::Checkpoint { slot, life, op } => self.checkpointed(slot, life, *op),
-            Happening::Contents { slot, life, op } => self.contents_done(slot, life, *op),
+            Happening::Contents { slot, life, op } => self.contents_work(slot, life, op.map(|op| *op)),
             Happening::Invalidated { slot, life, ino } => self.invalidated(slot, life, ino),
             Happening::Start { slot } => self.start(slot),
             Happening::Ask(ask) => self.ask(*ask),
@@ -358,6 +362,7 @@ impl World {
                 self.judge.broken("panic", format!("{slot} writes to {file}, which is not on its disk"));
             }
         }
+        self.scrub_packs();
         self.sweep_clients();
         if self.ending {
             self.settle(&looks);

@@ -5,7 +5,7 @@ use super::story::Level;
 use super::{Happening, World};
 use crate::marks::Mark;
 use crate::plan::Point;
-use plait_base::{Index, Now, Room, Slot, contents, disk, kv};
+use plait_base::{Index, Now, Room, Slot, disk, kv};
 use plait_consensus::Event as Consensus;
 use plait_replica::tree::{self, Answer, Ino, Stale};
 use plait_replica::{Event, Input, Output, Reply, Request, SessionId, Ticket};
@@ -29,7 +29,12 @@ impl World {
             }
         }
         match output {
-            Output::Send { to, lane, bytes } => self.send(slot, to, lane, bytes),
+            Output::Send { to, lane, bytes } => {
+                if let Err(why) = self.judge.windows.sent(slot, to, lane, &bytes) {
+                    self.judge.broken("window", why);
+                }
+                self.send(slot, to, lane, bytes);
+            }
             Output::Persist(persist) => {
                 if self.host(slot).disk.persist(persist) {
                     self.sync_later(slot);
@@ -79,7 +84,7 @@ impl World {
                 let life = self.hosts[slot.at()].life;
                 self.after(50_000, Happening::Invalidated { slot, life, ino });
             }
-            Stale::Name { .. } | Stale::Pages(_) => {}
+            _ => {}
         }
     }
 
@@ -98,15 +103,6 @@ impl World {
         let wait_ns = self.draws(slot, "read").between(50_000, 1_000_000);
         let life = self.hosts[slot.at()].life;
         self.after(wait_ns, Happening::ReadDone { slot, life, token, found });
-    }
-
-    /// Operations on file contents finish in order, because they all take the same time.
-    fn contents_later(&mut self, slot: Slot, op: contents::Op) {
-        let host = self.host(slot);
-        host.contents.begin(&op);
-        let life = host.life;
-        let wait_ns = self.plan.disk.sync_us * 1000;
-        self.after(wait_ns, Happening::Contents { slot, life, op: Box::new(op) });
     }
 
     fn checkpoint_later(&mut self, slot: Slot, op: kv::Op) {
@@ -199,6 +195,11 @@ impl World {
             Event::Diverged { index } => {
                 self.judge.broken("chain", format!("{slot} finds itself the odd one at index {index}"));
             }
+            Event::LockGivenAway { slot: of, .. } => {
+                if let Err(why) = self.judge.silences.took_locks(slot, of, self.now_ns, &self.limits) {
+                    self.judge.broken("silence", why);
+                }
+            }
             Event::CachePrimary { term } => self.judge.losses.primary(slot, term),
             Event::StatementPanicked { why } => {
                 self.judge.broken("panic", format!("a statement on {slot} panics: {why}"));
@@ -231,6 +232,7 @@ fn mark(event: &Event) -> Option<Mark> {
         Event::HoldExpired { .. } => Mark::HoldExpired,
         Event::CheckpointFailed { .. } => Mark::CheckpointFailed,
         Event::CheckpointUnreadable { .. } => Mark::CheckpointUnreadable,
+        Event::ContentDamaged { .. } => Mark::ContentDamaged,
         Event::Replayed { .. } => Mark::Replayed,
         Event::LockFreed { earlier: true, .. } => Mark::LockFreedByEpoch,
         Event::LockFreed { .. } => Mark::LockFreed,

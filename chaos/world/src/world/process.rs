@@ -7,7 +7,7 @@ use crate::invariant::ack;
 use crate::marks::Mark;
 use crate::zoo::WorldBug;
 use plait_base::disk::File;
-use plait_base::{BootEpoch, Incarnation, Mono, Slot, contents, draw, kv};
+use plait_base::{BootEpoch, Incarnation, Mono, Slot, draw, kv};
 use plait_replica::{Boot, Config, Input, OpenError, Reads, Replica, Stop};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -66,9 +66,10 @@ impl World {
             tally: self.plan.loads.iter().any(|load| load.kind == "tally"),
             limits: self.limits.clone(),
         };
-        self.host(slot).contents.open();
+        self.open_contents(slot);
+        self.judge.silences.runs(slot, self.now_ns, &self.limits);
         let host = &self.hosts[slot.at()];
-        let boot = Boot { now, disk: &host.disk, kv: &host.kv, contents: &host.contents };
+        let boot = Boot { now, disk: &host.disk, kv: &host.kv, contents: host.contents.reader() };
         let opened = catch_unwind(AssertUnwindSafe(|| Replica::open(config, boot)));
         match opened {
             Err(_) => self.panicked(slot, "while it started"),
@@ -130,7 +131,7 @@ impl World {
         let host = self.host(slot);
         host.disk.wipe();
         host.kv.wipe();
-        host.contents.wipe();
+        host.contents = Default::default();
         host.one_generation = false;
         host.from_copy = false;
         host.destroyed = true;
@@ -152,6 +153,7 @@ impl World {
         let mut d = self.draws(slot, "crash");
         let now_ns = self.now_ns;
         let host = &mut self.hosts[slot.at()];
+        let mut of_packs = plait_base::Draws::new(self.plan.seed, "crash.packs", host.counter);
         host.clear();
         host.ids_lost = host.ids_untold.take().or(host.ids_lost);
         host.kv.crash();
@@ -159,7 +161,7 @@ impl World {
             Death::Kill => host.disk.killed(&mut d),
             Death::Power { tear } => {
                 host.clock.reboot(now_ns, d.between(1, 100_000) * MS);
-                host.contents.power_loss();
+                host.contents.power_loss(&mut of_packs);
                 host.disk.power_loss(&mut d, tear)
             }
         };
@@ -228,8 +230,10 @@ impl World {
             let what = format!("<- {}", brief(&format!("{input:?}")));
             self.tell(slot.to_string(), what, None);
         }
-        if let Input::Request { ticket, .. } = &input {
-            self.asked(slot, *ticket);
+        match &input {
+            Input::Request { ticket, .. } => self.asked(slot, *ticket),
+            Input::Recv { from, .. } => self.judge.silences.heard(slot, *from, self.now_ns),
+            _ => {}
         }
         let Some(machine) = &mut self.hosts[slot.at()].machine else { return };
         if catch_unwind(AssertUnwindSafe(|| machine.take(now, input))).is_err() {
@@ -358,6 +362,7 @@ impl World {
     /// Pauses the process.
     pub(super) fn pause(&mut self, slot: Slot, fault: usize) {
         let (now_ns, stands) = (self.now_ns, self.bug == Some(WorldBug::ClockStandsStill));
+        self.judge.silences.paused(slot, now_ns);
         let host = self.host(slot);
         host.mono_at_pause = Some(host.clock.mono(now_ns));
         host.paused.push(fault);
@@ -384,6 +389,7 @@ impl World {
         if let Some(before) = host.mono_at_pause.take().filter(|_| stale) {
             now.mono = before;
         }
+        self.judge.silences.runs(slot, now_ns, &self.limits);
         let lease = self.limits.lease;
         let host = self.host(slot);
         let inbox = std::mem::take(&mut host.inbox);
@@ -486,22 +492,6 @@ impl World {
             _ => {}
         }
         self.input(slot, Input::Checkpoint(answer));
-    }
-
-    /// Called when the storage for file contents has finished an operation.
-    pub(super) fn contents_done(&mut self, slot: Slot, life: u32, op: contents::Op) {
-        let host = &mut self.hosts[slot.at()];
-        if host.life != life || !host.runs() {
-            return;
-        }
-        let full = host.disk_full.filter(|_| matches!(op, contents::Op::Keep { .. }));
-        let answer = host.contents.finish(op, full.is_some());
-        if let Some(fault) = full {
-            self.blame(fault);
-        }
-        if let Some(answer) = answer {
-            self.input(slot, Input::Contents(answer));
-        }
     }
 
     pub(super) fn stopped(&mut self, slot: Slot, stop: Stop) {

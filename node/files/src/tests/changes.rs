@@ -153,6 +153,6 @@ pub fn aim(change: &mut Change, tree: &Tree) {
         | Change::Lock { ino, .. }
         | Change::Unlock { ino, .. } => pick(ino, false),
         Change::Closed { files, .. } => files.iter_mut().for_each(|ino| pick(ino, false)),
-        Change::Begin { .. } | Change::Ended { .. } | Change::Bound { .. } => {}
+        Change::Begin { .. } | Change::Ended { .. } | Change::Bound { .. } | Change::Merge { .. } => {}
     }
 }

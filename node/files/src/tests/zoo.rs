@@ -29,7 +29,15 @@ fn every_planted_bug_is_seen() {
                 "tests::kernel::no_schedule_is_stale_or_stuck"
             }
             // These bugs appear only with several nodes, so the simulator must find them.
-            Bug::EndedLockWrites | Bug::ContentOnOneDisk => continue,
+            Bug::EndedLockWrites
+            | Bug::ContentOnOneDisk
+            | Bug::SentAgainBlindly
+            | Bug::SleepCountsAsSilence => continue,
+            Bug::DamageCutsPack => "packs::tests::any_flipped_bit_costs_one_chunk_at_most",
+            Bug::FailedSyncRepeated | Bug::PackRemovedBeforeSync => {
+                "packs::tests::kept_chunks_survive_failed_syncs_full_disks_and_power_losses"
+            }
+            Bug::MergeOverwrites => "tests::merges::merges_change_nothing_that_a_reader_sees",
         };
         let run = Command::new(&binary)
             .args(["--exact", test])

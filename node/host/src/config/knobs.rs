@@ -119,6 +119,8 @@ knobs! {
     "limits.checkpoint_log_bytes" limits.checkpoint_log_bytes: "size of the log at which a checkpoint is made";
     "limits.cache_batch_bytes" limits.cache_batch_bytes: "bytes of the cache's changes in one operation of the log";
     "limits.files_logged_bytes" limits.files_logged_bytes: "bytes of the largest write to a file that travels in the log";
+    "limits.files_window_bytes" limits.files_window_bytes: "bytes of contents on their way to one peer, at first and on a slow link";
+    "limits.files_merged_extents_min" limits.files_merged_extents_min: "small writes to a file that are merged into one in the background; 0 = never";
     "limits.segment_bytes" limits.segment_bytes: "bytes of one segment of the log";
     "limits.log_bytes_max" limits.log_bytes_max: "bytes of log that are kept for a node which missed them";
     "limits.log_memory_bytes" limits.log_memory_bytes: "bytes of the newest log that are kept in memory";

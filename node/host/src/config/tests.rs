@@ -154,6 +154,8 @@ fn every_limit_has_a_key() {
         checkpoint_log_bytes: _,
         cache_batch_bytes: _,
         files_logged_bytes: _,
+        files_window_bytes: _,
+        files_merged_extents_min: _,
         segment_bytes: _,
         log_bytes_max: _,
         log_memory_bytes: _,

@@ -1,285 +1,188 @@
-//! Transfers file contents: writes them to this node's disk, sends them to peers, and fetches missing chunks.
+//! Keeps this node's copy of the files' contents complete: stores chunks, fetches missing ones, and drops unused ones.
 //!
-//! A small write carries its bytes in the log. A large write is first stored on this node and on one peer,
-//! and then only the name of its chunk is proposed. So a large file does not delay the log, and confirmed
-//! writes survive the loss of any one node.
-//! Invariants:
-//! - A chunk's name is proposed only when two nodes have the chunk on disk.
-//! - A chunk is removed only when the tree has not referred to it for [`UNUSED_MAX`]. No proposal can be
-//!   under way for that long. A node that is behind the log removes nothing.
+//! A small write carries its bytes in the log. A large write is first stored on two nodes (`storing`), and then only the
+//! name of its chunk is proposed. So a large file does not delay the log, and confirmed writes survive the loss of any
+//! one node.
+//! Invariant: a chunk is removed only when the tree does not refer to it, and no proposal that names it can be under
+//! way (`unused`). A node that is behind the log removes nothing.
 //!
-//! Not here: how chunks are stored (`plait_base::contents`).
+//! Not here: how chunks are stored (`plait_files::packs`).
 
-use super::missing::{Missing, PATIENCE, SEND_AGAIN};
-use crate::api::{Output, Refusal, Reply, Ticket};
+mod assembly;
+mod fetching;
+mod health;
+mod merging;
+mod message;
+mod outbox;
+mod storing;
+mod unused;
+
+pub use message::Message;
+pub(crate) use storing::Write;
+
+use super::missing::{Missing, PATIENCE};
+use crate::api::{Limits, Output};
 use crate::event::Event;
 use crate::mail::Frame;
 use crate::node::Replica;
+use assembly::Assembly;
+use message::Piece;
+use outbox::Outbox;
 use plait_base::contents::{Answer, Op};
-use plait_base::{Bytes, Digest, Index, Lane, Mono, Now, Reader, Room, Slot, Writer, codec};
-use plait_files::zoo::{self, Bug};
-use plait_files::{Chunk, Errno, Ino};
+use plait_base::{Bytes, Digest, Index, Mono, Now, Room, Slot};
+use plait_files::Chunk;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use unused::{FOR_A_WRITE, FOR_READERS, Unused};
 
-/// `UNUSED_MAX` is how long an unreferenced chunk is kept. `SWEEP` is the interval between checks for such
-/// chunks.
-const UNUSED_MAX: Duration = Duration::from_secs(60);
-const SWEEP: Duration = Duration::from_secs(1);
-
-/// A message between two nodes about a chunk.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Message {
-    /// Asks the receiver to store a chunk, and to say when it is on disk.
-    Store {
-        name: Digest,
-        bytes: Bytes,
-    },
-    Stored {
-        name: Digest,
-    },
-    /// Asks for a chunk.
-    Fetch {
-        name: Digest,
-    },
-    /// The answer to `Fetch`. It contains `None` if the sender does not have the chunk.
-    Fetched {
-        name: Digest,
-        bytes: Option<Bytes>,
-    },
-}
-
-impl Message {
-    /// Approximate size of the message in a frame, in bytes.
-    pub(crate) fn size(&self) -> usize {
-        match self {
-            Message::Store { bytes, .. } | Message::Fetched { bytes: Some(bytes), .. } => 64 + bytes.len(),
-            _ => 64,
-        }
-    }
-
-    pub(crate) fn encode(&self, w: &mut Writer) {
-        match self {
-            Message::Store { name, bytes } => w.u8(1).raw(&name.0).bytes(bytes),
-            Message::Stored { name } => w.u8(2).raw(&name.0),
-            Message::Fetch { name } => w.u8(3).raw(&name.0),
-            Message::Fetched { name, bytes: Some(bytes) } => w.u8(4).raw(&name.0).bytes(bytes),
-            Message::Fetched { name, bytes: None } => w.u8(5).raw(&name.0),
-        };
-    }
-
-    /// Decodes a message from the rest of `r`. `whole` is the buffer that `r` reads from; the chunk's bytes are a
-    /// slice of that buffer.
-    pub(crate) fn decode(mut r: Reader, whole: &Bytes) -> Result<Message, codec::Error> {
-        let tag = r.u8()?;
-        let name = Digest(r.raw(32)?.try_into().expect("thirty-two bytes"));
-        let mut bytes = || r.bytes().map(|found| whole.slice_ref(found));
-        let message = match tag {
-            1 => Message::Store { name, bytes: bytes()? },
-            2 => Message::Stored { name },
-            3 => Message::Fetch { name },
-            4 => Message::Fetched { name, bytes: Some(bytes()?) },
-            5 => Message::Fetched { name, bytes: None },
-            tag => return Err(codec::Error::Tag { what: "a message about a chunk", tag: tag.into() }),
-        };
-        r.end()?;
-        Ok(message)
-    }
-}
-
-/// A large write whose content is being stored.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Write {
-    pub ticket: Ticket,
-    pub ino: Ino,
-    pub at: Option<u64>,
-    pub keep_mode: bool,
-    pub life: Option<u32>,
-}
-
-struct Storing {
-    write: Write,
-    name: Digest,
-    bytes: Bytes,
-    /// `here` is true once the chunk is on this node's disk, and `there` once it is on another node's disk.
-    here: bool,
-    there: bool,
-    sent: Mono,
-    deadline: Mono,
-}
+/// While more bytes than this wait for the disk, chunks from other nodes are discarded. They are sent or fetched again.
+const KEEPING_BYTES_MAX: usize = 64 << 20;
 
 /// The purpose of a disk write.
 enum Keeping {
     /// Chunks that came in the log. `first` is the entry of the oldest one.
     Logged {
         first: Index,
-        chunks: Vec<(Digest, Bytes)>,
     },
-    /// Stores a chunk written by one of this node's clients.
-    Own(Digest),
+    /// A chunk of this node's own write.
+    Own,
     /// `Sent` stores a chunk at another node's request. `Fetched` stores a chunk that this node has fetched.
-    Sent(Slot, Digest),
-    Fetched(Digest),
+    Sent(Slot),
+    Fetched,
 }
 
-impl Keeping {
-    fn names(&self) -> Vec<Digest> {
-        match self {
-            Keeping::Logged { chunks, .. } => chunks.iter().map(|(name, _)| *name).collect(),
-            Keeping::Own(name) | Keeping::Sent(_, name) | Keeping::Fetched(name) => vec![*name],
-        }
-    }
-}
-
-/// A client that is waiting for chunks to arrive on this node.
-struct Waiting {
-    ticket: Ticket,
-    chunks: Vec<Digest>,
-    deadline: Mono,
-}
+type Chunks = Vec<(Digest, Bytes)>;
 
 pub(crate) struct Contents {
     /// The chunks that are on this node's disk.
     here: BTreeSet<Digest>,
     token: u64,
-    keeping: BTreeMap<u64, Keeping>,
+    keeping: BTreeMap<u64, (Keeping, Chunks)>,
+    keeping_bytes: usize,
     /// The chunks in `keeping`, each with the token of its write.
     coming: BTreeSet<(Digest, u64)>,
     /// The `first` entries of all logged chunks that are not durable yet.
     unkept: BTreeSet<Index>,
-    /// Pending chunk reads, each with the node that requested the chunk.
-    finding: BTreeMap<u64, Slot>,
-    storing: Vec<Storing>,
-    missing: Missing,
-    waiting: Vec<Waiting>,
-    /// Unreferenced chunks, each with the time at which it became unreferenced.
-    unused: BTreeMap<Digest, Mono>,
-    next_sweep: Mono,
     /// Index of the last log entry whose file contents were handed to the disk.
     logged_through: Index,
-    /// Chunks from log entries that must be written again, because the disk was full.
-    again: Vec<(Index, Vec<(Digest, Bytes)>)>,
+    /// Chunks from log entries that must be written again, because the disk has refused them.
+    again: Vec<(Index, Chunks)>,
+    /// Pending chunk reads, each with the node that requested the chunk.
+    finding: BTreeMap<u64, Slot>,
+    outboxes: [Outbox; 3],
+    assembly: Assembly,
+    storing: Vec<storing::Storing>,
+    missing: Missing,
+    waiting: Vec<fetching::Waiting>,
+    unused: Unused,
+    health: health::Health,
+    merging: merging::Merging,
 }
 
 impl Contents {
     /// `here`: the chunks that are on disk when the node starts.
     pub fn new(me: Slot, here: BTreeSet<Digest>) -> Contents {
+        let limits = Limits::default();
         Contents {
             here,
             token: 0,
             keeping: BTreeMap::new(),
+            keeping_bytes: 0,
             coming: BTreeSet::new(),
             unkept: BTreeSet::new(),
+            logged_through: Index::ZERO,
+            again: Vec::new(),
             finding: BTreeMap::new(),
+            outboxes: Slot::ALL.map(|_| Outbox::new(limits.files_window_bytes)),
+            assembly: Assembly::default(),
             storing: Vec::new(),
             missing: Missing::new(me),
             waiting: Vec::new(),
-            unused: BTreeMap::new(),
-            next_sweep: Mono(0),
-            logged_through: Index::ZERO,
-            again: Vec::new(),
+            unused: Unused::default(),
+            health: health::Health::default(),
+            merging: merging::Merging::default(),
         }
     }
 
-    /// Number of chunks that are missing on this node.
-    pub fn missing(&self) -> usize {
-        self.missing.len()
+    fn next_token(&mut self) -> u64 {
+        self.token += 1;
+        self.token
     }
 
     fn is_on_its_way(&self, name: &Digest) -> bool {
         self.coming.range((*name, 0)..=(*name, u64::MAX)).next().is_some()
     }
 
-    /// Forgets a disk write that has been answered, and returns its purpose.
-    fn answered(&mut self, token: u64) -> Option<Keeping> {
-        let keeping = self.keeping.remove(&token)?;
-        for name in keeping.names() {
-            self.coming.remove(&(name, token));
+    /// Forgets a disk write that has been answered, and returns its purpose and its chunks.
+    fn answered(&mut self, token: u64) -> Option<(Keeping, Chunks)> {
+        let (keeping, chunks) = self.keeping.remove(&token)?;
+        for (name, bytes) in &chunks {
+            self.coming.remove(&(*name, token));
+            self.keeping_bytes -= bytes.len();
         }
-        Some(keeping)
+        Some((keeping, chunks))
     }
 
     /// True if a chunk is on disk or is being written to disk.
     fn has(&self, name: &Digest) -> bool {
         self.here.contains(name) || self.is_on_its_way(name)
     }
-
-    /// Delays the removal of a chunk that is about to be referenced.
-    fn use_soon(&mut self, now: Now, name: &Digest) {
-        if let Some(since) = self.unused.get_mut(name) {
-            *since = now.mono;
-        }
-    }
 }
 
 impl Replica {
     fn tell_about_chunk(&mut self, to: Slot, message: Message) {
-        let bytes = Frame::Contents(message).encode();
-        self.out.push(Output::Send { to, lane: Lane::Transfer, bytes });
+        let lane = message.lane();
+        self.out.push(Output::Send { to, lane, bytes: Frame::Contents(message).encode() });
     }
 
-    fn keep(&mut self, chunks: Vec<(Digest, Bytes)>, hurry: bool, keeping: Keeping) {
+    /// Sends as many pieces to a peer as its window allows.
+    fn send_pieces(&mut self, now: Now, to: Slot) {
+        while let Some(piece) = self.files.contents.outboxes[to.at()].next(now.mono) {
+            self.tell_about_chunk(to, piece);
+        }
+    }
+
+    fn keep(&mut self, chunks: Chunks, keeping: Keeping) {
         let contents = &mut self.files.contents;
-        contents.token += 1;
-        contents.coming.extend(chunks.iter().map(|(name, _)| (*name, contents.token)));
-        contents.keeping.insert(contents.token, keeping);
-        self.out.push(Output::Contents(Op::Keep { token: contents.token, chunks, hurry }));
-    }
-
-    /// Stores the content of a large write on all nodes. The write is proposed once two nodes have stored it.
-    pub(super) fn store_write(&mut self, now: Now, write: Write, name: Digest, bytes: Bytes) {
-        let deadline = now.mono + self.config.limits.commit_timeout;
-        let here = self.files.contents.here.contains(&name);
-        self.files.contents.use_soon(now, &name);
-        if !here {
-            self.keep(vec![(name, bytes.clone())], true, Keeping::Own(name));
-        }
-        for peer in self.config.slot.others() {
-            self.tell_about_chunk(peer, Message::Store { name, bytes: bytes.clone() });
-        }
-        let storing = Storing { write, name, bytes, here, there: false, sent: now.mono, deadline };
-        self.files.contents.storing.push(storing);
-    }
-
-    /// Proposes the large writes whose content is on the disks of two nodes.
-    fn propose_stored_writes(&mut self, now: Now) {
-        let stored =
-            |storing: &mut Storing| storing.here && (storing.there || zoo::on(Bug::ContentOnOneDisk));
-        for Storing { write, name, bytes, .. } in
-            self.files.contents.storing.extract_if(.., stored).collect::<Vec<_>>()
-        {
-            self.propose_stored(now, write, Chunk { name, bytes: bytes.len() as u32 });
-        }
+        let (token, hurry) = (contents.next_token(), !matches!(keeping, Keeping::Logged { .. }));
+        contents.coming.extend(chunks.iter().map(|(name, _)| (*name, token)));
+        contents.keeping_bytes += chunks.iter().map(|(_, bytes)| bytes.len()).sum::<usize>();
+        contents.keeping.insert(token, (keeping, chunks.clone()));
+        self.out.push(Output::Contents(Op::Keep { token, chunks, hurry }));
     }
 
     pub(crate) fn contents_received(&mut self, now: Now, from: Slot, message: Message) {
         match message {
-            Message::Store { name, .. } if self.files.contents.here.contains(&name) => {
-                self.files.contents.use_soon(now, &name);
-                self.tell_about_chunk(from, Message::Stored { name });
+            Message::Piece { number, piece } => {
+                self.tell_about_chunk(from, Message::Got { number });
+                self.files.contents.missing.heard(now.mono, from);
+                self.files.contents.piece_arrived(now.mono + self.config.limits.commit_timeout, &piece);
+                if let Some(whole) = self.files.contents.assembly.add(now.mono, piece) {
+                    self.chunk_arrived(from, whole);
+                }
             }
-            Message::Store { name, bytes } => self.keep(vec![(name, bytes)], true, Keeping::Sent(from, name)),
-            Message::Stored { name } => {
-                let storing = self.files.contents.storing.iter_mut().filter(|storing| storing.name == name);
-                storing.for_each(|storing| storing.there = true);
-                self.propose_stored_writes(now);
+            Message::Probe { number } => self.tell_about_chunk(from, Message::Got { number }),
+            Message::Got { number } => {
+                self.files.contents.outboxes[from.at()].got(now.mono, number);
+                self.send_pieces(now, from);
             }
-            Message::Fetch { name } => {
-                let contents = &mut self.files.contents;
-                contents.token += 1;
-                contents.finding.insert(contents.token, from);
-                self.out.push(Output::Contents(Op::Find { token: contents.token, name }));
-            }
-            Message::Fetched { name, bytes } => self.fetched(now, name, bytes),
+            Message::Stored { name } => self.peer_has_stored(now, from, name),
+            Message::NotStored { name, full } => self.peer_has_refused(from, name, full),
+            Message::Fetch { name } => self.peer_fetches(from, name),
+            Message::Lacks { name } => self.peer_lacks(now, from, name),
         }
     }
 
-    fn fetched(&mut self, now: Now, name: Digest, bytes: Option<Bytes>) {
+    fn chunk_arrived(&mut self, from: Slot, Piece { name, bytes, confirm, .. }: Piece) {
         let contents = &mut self.files.contents;
-        match bytes {
-            _ if !contents.missing.contains(&name) || contents.has(&name) => {}
-            Some(bytes) => self.keep(vec![(name, bytes)], true, Keeping::Fetched(name)),
-            None => contents.missing.failed(now.mono + PATIENCE, name),
+        contents.missing.learn(from, &name, false);
+        if contents.keeping_bytes > KEEPING_BYTES_MAX {
+            return;
+        }
+        // A chunk that is here already goes to the disk too, which verifies its copy before a write relies on it.
+        if confirm {
+            self.keep(vec![(name, bytes)], Keeping::Sent(from));
+        } else if contents.missing.contains(&name) && !contents.has(&name) {
+            self.keep(vec![(name, bytes)], Keeping::Fetched);
         }
     }
 
@@ -287,69 +190,49 @@ impl Replica {
     pub(crate) fn contents_answered(&mut self, now: Now, answer: Answer) {
         match answer {
             Answer::Kept { token } => {
-                if let Some(keeping) = self.files.contents.answered(token) {
-                    self.kept(now, keeping);
+                if let Some((keeping, chunks)) = self.files.contents.answered(token) {
+                    self.kept(now, &keeping, &chunks);
                 }
             }
-            Answer::Failed { token, why } => {
-                if let Some(keeping) = self.files.contents.answered(token) {
-                    self.not_kept(now, keeping, why);
+            Answer::Failed { token, why, full } => {
+                if let Some((keeping, chunks)) = self.files.contents.answered(token) {
+                    self.disk_refused(now, why, full);
+                    self.not_kept(now, &keeping, chunks, full);
                 }
             }
             Answer::Lost { name } => {
+                if self.files.contents.here.contains(&name) {
+                    self.event(Event::ContentDamaged { name });
+                }
                 self.lost_chunk(now, name);
                 self.fetch_missing(now);
             }
-            Answer::Found { token, name, bytes } => {
-                if let Some(peer) = self.files.contents.finding.remove(&token) {
-                    self.tell_about_chunk(peer, Message::Fetched { name, bytes });
-                }
-            }
+            Answer::Found { token, name, bytes } => self.found_for_peer(now, token, name, bytes),
+            Answer::Joined { token, chunk } => self.extents_joined(now, token, chunk),
         }
     }
 
-    fn kept(&mut self, now: Now, keeping: Keeping) {
-        match keeping {
-            Keeping::Logged { first, chunks } => {
-                chunks.into_iter().for_each(|(name, _)| self.chunk_is_here(now, name));
-                self.logged_contents_kept(first);
+    fn kept(&mut self, now: Now, keeping: &Keeping, chunks: &Chunks) {
+        let contents = &mut self.files.contents;
+        for (name, _) in chunks {
+            contents.here.insert(*name);
+            contents.missing.remove(name);
+            if !self.rooms.files.state.refers_to(name) {
+                contents.unused.keep(*name, FOR_READERS);
             }
-            Keeping::Own(name) => {
-                self.chunk_is_here(now, name);
-                let storing = self.files.contents.storing.iter_mut().filter(|storing| storing.name == name);
-                storing.for_each(|storing| storing.here = true);
-                self.propose_stored_writes(now);
-            }
-            Keeping::Sent(from, name) => {
-                self.chunk_is_here(now, name);
+        }
+        let name = chunks[0].0;
+        match *keeping {
+            Keeping::Logged { first } => self.logged_contents_kept(first),
+            Keeping::Own => self.stored_here(now, name),
+            Keeping::Sent(from) => {
+                contents.unused.keep(name, FOR_A_WRITE);
                 self.tell_about_chunk(from, Message::Stored { name });
             }
-            Keeping::Fetched(name) => self.chunk_is_here(now, name),
-        }
-    }
-
-    fn chunk_is_here(&mut self, now: Now, name: Digest) {
-        let contents = &mut self.files.contents;
-        contents.here.insert(name);
-        contents.missing.remove(&name);
-        if !self.rooms.files.state.refers_to(&name) {
-            contents.unused.insert(name, now.mono);
+            Keeping::Fetched => contents.health.disk_works(),
         }
         self.answer_waiting();
         self.fetch_missing(now);
-    }
-
-    /// Answers each waiting client once its chunks have arrived or no longer belong to any file.
-    fn answer_waiting(&mut self) {
-        let contents = &mut self.files.contents;
-        let (here, tree) = (&contents.here, &self.rooms.files.state);
-        let done = |waiting: &mut Waiting| {
-            waiting.chunks.retain(|chunk| !here.contains(chunk) && tree.refers_to(chunk));
-            waiting.chunks.is_empty()
-        };
-        for Waiting { ticket, .. } in contents.waiting.extract_if(.., done).collect::<Vec<_>>() {
-            self.tell(ticket, Reply::Files(Ok(plait_files::Answer::Done)));
-        }
     }
 
     /// Tells the file tree how far the file contents from log entries have been written to disk, as a log index.
@@ -360,19 +243,25 @@ impl Replica {
         self.rooms.files.state.kept(through);
     }
 
-    fn not_kept(&mut self, now: Now, keeping: Keeping, why: String) {
-        match keeping {
-            Keeping::Logged { first, chunks } => self.files.contents.again.push((first, chunks)),
-            Keeping::Own(name) => {
-                let failed = |storing: &mut Storing| storing.name == name;
-                for storing in self.files.contents.storing.extract_if(.., failed).collect::<Vec<_>>() {
-                    self.tell(storing.write.ticket, Reply::Files(Err(Errno::NoSpace)));
-                }
+    fn not_kept(&mut self, now: Now, keeping: &Keeping, chunks: Chunks, full: bool) {
+        let name = chunks[0].0;
+        // An older copy may be on the disk, but nothing would remove it or look for it if it is not.
+        for (name, _) in &chunks {
+            let contents = &mut self.files.contents;
+            contents.unused.keep(*name, FOR_READERS);
+            if let Some(chunk) = self.rooms.files.state.chunk(name).filter(|_| !contents.has(name)) {
+                contents.missing.add(now.mono, chunk);
             }
-            // The sender gets no answer from this node, and relies on the answer of the third node.
-            Keeping::Sent(_, name) | Keeping::Fetched(name) => self.lost_chunk(now, name),
         }
-        self.event(Event::ContentsRefused { why });
+        match *keeping {
+            Keeping::Logged { first } => self.files.contents.again.push((first, chunks)),
+            Keeping::Own => self.refused_here(name, full),
+            Keeping::Sent(from) => self.tell_about_chunk(from, Message::NotStored { name, full }),
+            Keeping::Fetched => {
+                self.files.contents.missing.failed(now.mono, name);
+                self.fail_waiting(|waiting| waiting.chunks.contains(&name));
+            }
+        }
     }
 
     /// Handles the chunks affected by applied operations: chunks carried in the log, referenced chunks and
@@ -387,8 +276,8 @@ impl Replica {
         if let Some((&(first, ..), &(through, ..))) = logged.first().zip(logged.last()) {
             self.files.contents.unkept.insert(first);
             self.files.contents.logged_through = through;
-            let chunks: Vec<_> = logged.into_iter().map(|(_, name, bytes)| (name, bytes)).collect();
-            self.keep(chunks.clone(), false, Keeping::Logged { first, chunks });
+            let chunks = logged.into_iter().map(|(_, name, bytes)| (name, bytes)).collect();
+            self.keep(chunks, Keeping::Logged { first });
         }
         for chunk in referenced {
             if !self.files.contents.has(&chunk.name) {
@@ -397,7 +286,7 @@ impl Replica {
         }
         for name in dropped {
             self.files.contents.missing.remove(name);
-            self.files.contents.unused.insert(*name, now.mono);
+            self.files.contents.unused.keep(*name, FOR_READERS);
         }
         if !dropped.is_empty() {
             self.answer_waiting();
@@ -412,78 +301,42 @@ impl Replica {
         }
     }
 
-    /// Fetches the chunks that a client could not read, and answers the client once they have arrived.
-    pub(super) fn fetch_for(&mut self, now: Now, ticket: Ticket, chunks: Vec<Chunk>) {
-        let deadline = now.mono + self.config.limits.commit_timeout;
-        let chunks: Vec<Digest> = chunks.into_iter().map(|chunk| chunk.name).collect();
-        for name in &chunks {
-            // The client found the chunk missing or damaged. This overrides the node's own records.
-            if !self.files.contents.is_on_its_way(name) {
-                self.lost_chunk(now, *name);
-                self.files.contents.missing.hurry(*name);
-            }
-        }
-        self.files.contents.waiting.push(Waiting { ticket, chunks, deadline });
-        self.answer_waiting();
-        self.fetch_missing(now);
+    /// True if the tree has every change that a client may know of.
+    fn has_current_files(&self, now: Now) -> bool {
+        self.consensus.may_read(now, Room::Files).is_ok()
     }
 
-    /// Asks other nodes for missing chunks, a few at a time.
-    fn fetch_missing(&mut self, now: Now) {
-        while let Some((from, name)) = self.files.contents.missing.next_request(now.mono) {
-            self.tell_about_chunk(from, Message::Fetch { name });
-        }
-    }
-
-    /// At a tick: resends unanswered messages, fails requests that have timed out, and removes unused chunks.
+    /// At a tick: repeats what got no answer, fails requests that have timed out, and does the work of the background.
     pub(super) fn tend_contents(&mut self, now: Now) {
-        let cut_off = self.is_cut_off(now);
-        let late = |storing: &mut Storing| cut_off || storing.deadline <= now.mono;
-        for storing in self.files.contents.storing.extract_if(.., late).collect::<Vec<_>>() {
-            let why = "no other node has confirmed the content of a write in time, and nothing was changed"
-                .to_owned();
-            self.tell(storing.write.ticket, Reply::Refused(Refusal::NotPrimary { why }));
+        self.tend_storing(now);
+        for peer in self.config.slot.others() {
+            if let Some(probe) = self.files.contents.outboxes[peer.at()].tick(now.mono) {
+                self.tell_about_chunk(peer, probe);
+            }
+            self.send_pieces(now, peer);
         }
-        let mut again = Vec::new();
-        for storing in &mut self.files.contents.storing {
-            if !storing.there && now.mono.since(storing.sent) >= SEND_AGAIN {
-                storing.sent = now.mono;
-                again.push((storing.name, storing.bytes.clone()));
+        self.files.contents.assembly.tick(now.mono);
+        if !self.files.contents.health.disk_rests(now.mono) {
+            for (first, chunks) in std::mem::take(&mut self.files.contents.again) {
+                self.keep(chunks, Keeping::Logged { first });
             }
         }
-        for (name, bytes) in again {
-            for peer in self.config.slot.others() {
-                self.tell_about_chunk(peer, Message::Store { name, bytes: bytes.clone() });
-            }
-        }
-        for (first, chunks) in std::mem::take(&mut self.files.contents.again) {
-            self.keep(chunks.clone(), false, Keeping::Logged { first, chunks });
-        }
-        let late = |waiting: &mut Waiting| waiting.deadline <= now.mono;
-        for waiting in self.files.contents.waiting.extract_if(.., late).collect::<Vec<_>>() {
-            self.tell(waiting.ticket, Reply::Files(Err(Errno::Io)));
-        }
-        let Contents { missing, waiting, .. } = &mut self.files.contents;
-        missing.expire(now.mono);
-        waiting.iter().flat_map(|waiting| &waiting.chunks).for_each(|name| missing.hurry(*name));
-        self.fetch_missing(now);
+        self.tend_fetching(now);
         self.drop_unused(now);
+        self.tend_health(now);
+        self.tend_merging(now);
     }
 
     fn drop_unused(&mut self, now: Now) {
-        let contents = &mut self.files.contents;
         // Entries that are not applied yet may refer to a chunk, and this node may have its only copy.
-        let is_current = self.consensus.may_read(now, Room::Files).is_ok()
-            && self.consensus.applied_in(Room::Files)
-                >= self.consensus.commit().max(self.consensus.stable(Room::Files));
-        if now.mono < contents.next_sweep || !is_current {
+        let known = self.consensus.commit().max(self.consensus.stable(Room::Files));
+        if !self.has_current_files(now) || self.consensus.applied_in(Room::Files) < known {
             return;
         }
-        contents.next_sweep = now.mono + SWEEP;
-        let tree = &self.rooms.files.state;
-        contents.unused.retain(|name, _| !tree.refers_to(name));
-        let old = |_: &Digest, since: &mut Mono| now.mono.since(*since) >= UNUSED_MAX;
-        let names: Vec<Digest> = contents.unused.extract_if(.., old).map(|(name, _)| name).collect();
+        let (contents, tree) = (&mut self.files.contents, &self.rooms.files.state);
+        let mut names = contents.unused.expired(now.mono);
+        // The answer to a disk write lists its chunks as unused again.
+        names.retain(|name| !tree.refers_to(name) && !contents.is_on_its_way(name));
         if !names.is_empty() {
             for name in &names {
                 contents.here.remove(name);
@@ -497,10 +350,13 @@ impl Replica {
         let tree = &self.rooms.files.state;
         let contents = &mut self.files.contents;
         contents.missing = Missing::new(self.config.slot);
+        contents.merging = merging::Merging::default();
         for chunk in tree.chunks().filter(|chunk| !contents.here.contains(&chunk.name)) {
             contents.missing.add(now, chunk);
         }
-        let unused = contents.here.iter().filter(|name| !tree.refers_to(name));
-        contents.unused = unused.map(|name| (*name, now)).collect();
+        // An earlier process may have stored them for a write that is still under way.
+        for name in contents.here.iter().filter(|name| !tree.refers_to(name)) {
+            contents.unused.keep(*name, FOR_A_WRITE);
+        }
     }
 }

@@ -222,6 +222,7 @@ impl World {
             let s = &look.status;
             looks[0].as_ref().is_some_and(|first| s.seqno == first.status.seqno)
                 && s.applied_index == s.commit_index
+                && s.files.missing == 0
                 && s.voters.len() == 3
                 && s.learners.is_empty()
         });
@@ -240,8 +241,8 @@ impl World {
                     let s = &look.status;
                     let leader = s.leader.map_or("none".to_owned(), |l| l.to_string());
                     format!(
-                        "{slot} is {:?} (term {}, leader {leader}, commit {}, applied {}, stable {}, {} voters, {} learners)",
-                        s.state, s.term, s.commit_index, s.applied_index, s.stable_index, s.voters.len(), s.learners.len()
+                        "{slot} is {:?} (term {}, leader {leader}, commit {}, applied {}, stable {}, {} voters, {} learners, {} contents missing)",
+                        s.state, s.term, s.commit_index, s.applied_index, s.stable_index, s.voters.len(), s.learners.len(), s.files.missing
                     )
                 }
             });

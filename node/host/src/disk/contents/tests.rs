@@ -4,6 +4,10 @@
 use super::super::Contents as _;
 use super::*;
 use crate::scratch::Scratch;
+use plait_base::Bytes;
+use plait_base::contents::name_of;
+use std::fs;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use tokio::sync::mpsc::UnboundedReceiver;
 
 type Reports = UnboundedReceiver<Done>;
@@ -90,14 +94,14 @@ fn a_power_loss_takes_only_what_was_not_reported_as_kept() {
 }
 
 #[test]
-fn a_torn_end_is_cut_off_and_written_again() {
+fn a_torn_chunk_is_not_listed_and_is_written_again() {
     let dir = Scratch::new("contents-torn");
     let (mut packs, mut reports) = open(&dir);
     let [first, second] = [chunk(1, 1_000), chunk(2, 1_000)];
     keep(&mut packs, 1, &[first.clone(), second.clone()]);
     next(&mut reports);
     packs.close();
-    damage(&dir, 1, record_bytes(1_000) + 500);
+    damage(&dir, 1, 1_500);
     let (mut packs, mut reports) = open(&dir);
     assert_eq!(names(&packs), [first.0]);
     keep(&mut packs, 2, std::slice::from_ref(&second));
@@ -112,33 +116,13 @@ fn a_damaged_chunk_is_reported_and_can_be_kept_again() {
     let [sound, damaged] = [chunk(1, 1_000), chunk(2, 1_000)];
     keep(&mut packs, 1, &[sound.clone(), damaged.clone()]);
     next(&mut reports);
-    damage(&dir, 1, record_bytes(1_000) + 500);
+    damage(&dir, 1, 1_500);
     assert_eq!(packs.reader().scrub(), (2, 1));
     assert_eq!(next(&mut reports), Answer::Lost { name: damaged.0 });
     assert!(!reads_back(&packs, &damaged) && reads_back(&packs, &sound));
     keep(&mut packs, 2, std::slice::from_ref(&damaged));
     assert_eq!(next(&mut reports), Answer::Kept { token: 2 });
     assert!(reads_back(&packs, &damaged));
-}
-
-#[test]
-fn a_part_of_a_chunk_is_verified_at_every_read() {
-    let dir = Scratch::new("contents-blocks");
-    let (mut packs, mut reports) = open(&dir);
-    let (name, bytes) = chunk(5, 3 * BLOCK_BYTES + 7);
-    keep(&mut packs, 1, &[(name, bytes.clone())]);
-    next(&mut reports);
-    let reads = |from: usize| {
-        let mut part = [0; 10];
-        let found = packs.reader().read(&name, from as u32, &mut part);
-        assert!(!found || part == bytes[from..from + 10]);
-        found
-    };
-    assert!(reads(0) && reads(BLOCK_BYTES - 5) && reads(bytes.len() - 10) && !reads(bytes.len() - 9));
-    damage(&dir, 1, record_bytes(2 * BLOCK_BYTES as u32));
-    assert!(reads(0), "only the first block is read");
-    assert!(!reads(2 * BLOCK_BYTES - 5));
-    assert_eq!(next(&mut reports), Answer::Lost { name });
 }
 
 #[test]
@@ -153,9 +137,19 @@ fn space_of_dropped_chunks_is_given_back_and_the_others_stay() {
     }
     let first = dir.path().join("contents/1");
     assert!(first.exists() && dir.path().join("contents/2").exists(), "they need two packs");
-    packs.submit(Op::Drop { names: chunks[1..12].iter().map(|(name, _)| *name).collect() });
+    let mut drop_and_wait = |dropped: &[(Digest, Bytes)], done: &dyn Fn() -> bool| {
+        packs.submit(Op::Drop { names: dropped.iter().map(|(name, _)| *name).collect() });
+        // The thread does one step of tidying after each operation.
+        let ends = (0..100).any(|token| {
+            packs.submit(Op::Find { token, name: Digest::default() });
+            next(&mut reports);
+            done()
+        });
+        assert!(ends);
+    };
+    drop_and_wait(&chunks[1..3], &|| first.metadata().unwrap().blocks() * 512 < 15 * EACH as u64);
+    drop_and_wait(&chunks[3..12], &|| !first.exists());
     packs.close();
-    assert!(!first.exists());
     let left: Vec<_> = chunks[..1].iter().chain(&chunks[12..]).collect();
     let (packs, _reports) = open(&dir);
     assert_eq!(names(&packs).len(), left.len());

@@ -1,0 +1,47 @@
+//! A leader takes a node's locks only after it has listened for that node in vain for the whole `lock_timeout`.
+//!
+//! Why it must hold: the locks belong to living processes until their node is gone. A leader that was paused, or whose
+//! machine slept, has not listened during that time. It can't tell a short pause from a late tick, so each pause may
+//! count as two ticks.
+
+use plait_base::Slot;
+use plait_replica::Limits;
+
+#[derive(Debug, Default)]
+pub struct Silences {
+    /// For each node: the total time for which it was paused, and the beginning of its present pause.
+    asleep_ns: [u64; 3],
+    paused_ns: [Option<u64>; 3],
+    /// For each node and peer: when the node took the peer's last frame, on a clock that stands still during pauses.
+    heard_ns: [[u64; 3]; 3],
+}
+
+impl Silences {
+    pub fn paused(&mut self, slot: Slot, now_ns: u64) {
+        self.paused_ns[slot.at()].get_or_insert(now_ns);
+    }
+
+    /// Notes that a node runs again, after a pause or as a new process.
+    pub fn runs(&mut self, slot: Slot, now_ns: u64, limits: &Limits) {
+        if let Some(since_ns) = self.paused_ns[slot.at()].take() {
+            self.asleep_ns[slot.at()] +=
+                (now_ns - since_ns).saturating_sub(2 * limits.tick.as_nanos() as u64);
+        }
+    }
+
+    pub fn heard(&mut self, slot: Slot, from: Slot, now_ns: u64) {
+        self.heard_ns[slot.at()][from.at()] = now_ns - self.asleep_ns[slot.at()];
+    }
+
+    pub fn took_locks(&self, leader: Slot, of: Slot, now_ns: u64, limits: &Limits) -> Result<(), String> {
+        let listened_ns = now_ns - self.asleep_ns[leader.at()] - self.heard_ns[leader.at()][of.at()];
+        // A tenth allows for a clock that runs fast.
+        if listened_ns >= limits.lock_timeout.as_nanos() as u64 / 10 * 9 {
+            return Ok(());
+        }
+        Err(format!(
+            "{leader} takes a lock from {of}, and has listened for it for {} ms only",
+            listened_ns / 1_000_000
+        ))
+    }
+}

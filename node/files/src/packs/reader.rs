@@ -1,0 +1,144 @@
+//! Reads chunks from the packs, on any thread, and verifies each read.
+//!
+//! A chunk is compared with its name when it is first read. Parts of a large chunk are then verified by checksums of
+//! their blocks, so that a small read does not cost the whole chunk.
+
+use super::index::{Index, Place};
+use super::record::{HEADER_BYTES, Header};
+use plait_base::contents::{Contents, Op, name_of};
+use plait_base::{Bytes, Digest, disk};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+/// A part of a large chunk is read and verified in blocks of this size.
+pub(super) const BLOCK_BYTES: usize = 16 << 10;
+const HELD: &str = "no thread panics with the lock held";
+
+/// Why a chunk could not be read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unread {
+    /// The chunk is not stored, or is shorter than the range.
+    Missing,
+    /// This read has found damage. The chunk no longer counts as stored, and the caller must tell the node.
+    Damaged,
+}
+
+/// The reading side of a node's packs. Cloning is cheap.
+#[derive(Clone)]
+pub struct Reader(Arc<Shared>);
+
+struct Shared {
+    index: RwLock<Index>,
+    /// Chunks that are not written yet. They have a lock of their own, because the node's thread takes it.
+    coming: Mutex<BTreeMap<Digest, Bytes>>,
+}
+
+fn block_sums(bytes: &[u8]) -> impl Iterator<Item = u32> {
+    bytes.chunks(BLOCK_BYTES).map(crc32c::crc32c)
+}
+
+impl Reader {
+    pub(super) fn new(index: Index) -> Reader {
+        Reader(Arc::new(Shared { index: RwLock::new(index), coming: Mutex::default() }))
+    }
+
+    pub(super) fn index(&self) -> RwLockReadGuard<'_, Index> {
+        self.0.index.read().expect(HELD)
+    }
+
+    pub(super) fn index_mut(&self) -> RwLockWriteGuard<'_, Index> {
+        self.0.index.write().expect(HELD)
+    }
+
+    /// Makes the chunks of an operation readable while it waits for [`Packs::perform`](super::Packs::perform).
+    pub fn announce(&self, op: &Op) {
+        if let Op::Keep { chunks, .. } = op {
+            self.0.coming.lock().expect(HELD).extend(chunks.iter().cloned());
+        }
+    }
+
+    pub(super) fn written(&self, chunks: &[(Digest, Bytes)]) {
+        let mut coming = self.0.coming.lock().expect(HELD);
+        chunks.iter().for_each(|(name, _)| drop(coming.remove(name)));
+    }
+
+    /// The names of all stored chunks.
+    pub fn names(&self) -> Vec<Digest> {
+        self.index().chunks.keys().copied().collect()
+    }
+
+    /// Reads a whole chunk.
+    pub fn whole(&self, name: &Digest) -> Result<Bytes, Unread> {
+        let coming = self.0.coming.lock().expect(HELD).get(name).cloned();
+        coming.map_or_else(|| self.stored(name), Ok)
+    }
+
+    /// Reads a whole chunk from its pack.
+    pub fn stored(&self, name: &Digest) -> Result<Bytes, Unread> {
+        loop {
+            let (file, place) = self.index().locate(name).ok_or(Unread::Missing)?;
+            let mut record = vec![0; HEADER_BYTES + place.bytes as usize];
+            if file.read(place.at.into(), &mut record).is_ok() && name_of(&record[HEADER_BYTES..]) == *name {
+                let header = Header::Chunk { name: *name, bytes: place.bytes };
+                if record[..HEADER_BYTES] != header.encode() {
+                    drop(self.put_header(name, place, header));
+                }
+                return Ok(Bytes::from(record).slice(HEADER_BYTES..));
+            }
+            let suspect = Header::Suspect { name: *name, bytes: place.bytes };
+            if let Some(mut index) = self.put_header(name, place, suspect) {
+                index.remove(name);
+                return Err(Unread::Damaged);
+            }
+        }
+    }
+
+    /// Tells the next start what a read has found, by replacing the record's header. Returns the locked index, or
+    /// `None` if the chunk was moved or dropped during the read.
+    fn put_header(&self, name: &Digest, place: Place, header: Header) -> Option<RwLockWriteGuard<'_, Index>> {
+        let index = self.index_mut();
+        let (file, _) = index.locate(name).filter(|(_, now)| *now == place)?;
+        // If this write is lost, a later read finds the damage again.
+        let _ = file.write(place.at.into(), &header.encode());
+        Some(index)
+    }
+
+    /// Fills `out` with the chunk's bytes, starting at offset `from`.
+    pub fn read(&self, name: &Digest, from: u32, out: &mut [u8]) -> Result<(), Unread> {
+        let from = from as usize;
+        if self.read_blocks(name, from, out).is_some() {
+            return Ok(());
+        }
+        let bytes = self.whole(name)?;
+        if bytes.len() > BLOCK_BYTES {
+            let sums = block_sums(&bytes).collect();
+            let mut index = self.index_mut();
+            if index.chunks.contains_key(name) {
+                index.block_sums.insert(*name, sums);
+            }
+        }
+        out.copy_from_slice(bytes.get(from..from + out.len()).ok_or(Unread::Missing)?);
+        Ok(())
+    }
+
+    /// Reads only the blocks of a chunk that `out` needs. Returns `None` if they can't be verified.
+    fn read_blocks(&self, name: &Digest, from: usize, out: &mut [u8]) -> Option<()> {
+        let (sums, (file, place)) = {
+            let index = self.index();
+            (index.block_sums.get(name)?.clone(), index.locate(name)?)
+        };
+        let start = from - from % BLOCK_BYTES;
+        let end = (from + out.len()).next_multiple_of(BLOCK_BYTES).min(place.bytes as usize);
+        let mut blocks = vec![0; end.checked_sub(start)?];
+        file.read(place.start() + start as u64, &mut blocks).ok()?;
+        out.copy_from_slice(blocks.get(from - start..from - start + out.len())?);
+        block_sums(&blocks).zip(&sums[start / BLOCK_BYTES..]).all(|(found, sum)| found == *sum).then_some(())
+    }
+}
+
+impl Contents for Reader {
+    fn list(&self, each: &mut dyn FnMut(Digest, u32)) -> Result<(), disk::Error> {
+        self.index().chunks.iter().for_each(|(name, place)| each(*name, place.bytes));
+        Ok(())
+    }
+}
