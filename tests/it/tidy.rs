@@ -27,7 +27,8 @@ const MAY_SEE: &[(&str, &[&str])] = &[
     ("plait-store", &["plait-base"]),
     ("plait-sql", &["plait-base", "plait-store"]),
     ("plait-wire", &["plait-base"]),
-    ("plait-cache", &["plait-base", "plait-wire"]),
+    ("plait-lua", &[]),
+    ("plait-cache", &["plait-base", "plait-lua", "plait-wire"]),
     ("plait-files", &["plait-base"]),
     (
         "plait-replica",

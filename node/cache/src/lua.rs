@@ -22,7 +22,7 @@ use answer::{Names, Writer};
 use call::add;
 use corosensei::stack::DefaultStack;
 use corosensei::{Coroutine, CoroutineResult, Yielder};
-use mlua::debug::{Debug, DebugEvent};
+use mlua::debug::Debug;
 use mlua::{
     Function, HookTriggers, Lua, LuaOptions, LuaString, Result, Scope, StdLib, Table, Value, VmState,
 };
@@ -36,9 +36,9 @@ use std::time::Duration;
 /// Number of Lua instructions between two pauses of a script. They take about 50 µs.
 const STEPS: u32 = 10_000;
 /// A script also pauses after this time, because a library call or a concatenation can be slow. The time is
-/// checked when a function returns, and every `CHECK_STEPS` instructions.
+/// checked every `CHECK_STEPS` instructions.
 const PAUSE_AFTER: Duration = Duration::from_millis(1);
-const CHECK_STEPS: u32 = 250;
+const CHECK_STEPS: u32 = 500;
 /// Address space reserved for the stack. Only the used part takes memory.
 const STACK_BYTES: usize = 16 << 20;
 /// Memory that all scripts together may use.
@@ -290,6 +290,7 @@ impl<'a> World<'a> {
         sandbox
             .raw_set("is_name", lua.create_function(|_, name: LuaString| Ok(is_name(&name.as_bytes())))?)?;
         sandbox.raw_set("reveal", lua.create_function(redis::reveal)?)?;
+        sandbox.raw_set("set_read_only", plait_lua::set_read_only(lua)?)?;
         sandbox.raw_set("place", lua.create_function(|lua, ()| Ok(place(lua)))?)?;
         add_random(lua, &random)?;
         let pause = scope.create_function(|lua, ()| host.ask(lua, Ask::Pause).map(drop))?;
@@ -302,14 +303,12 @@ impl<'a> World<'a> {
     /// Makes the next job pause regularly.
     fn set_hook(&self, stopwatch: fn() -> Mono) -> Result<()> {
         let (steps, resumed) = (Cell::new(0), Cell::new(stopwatch()));
-        let triggers = HookTriggers::ON_RETURNS.every_nth_instruction(CHECK_STEPS);
+        let triggers = HookTriggers::new().every_nth_instruction(CHECK_STEPS);
         self.lua.set_global_hook(triggers, move |lua, at| {
-            if at.event() == DebugEvent::Count {
-                steps.update(|steps| steps + CHECK_STEPS);
-            }
+            steps.update(|steps| steps + CHECK_STEPS);
             if steps.get() >= STEPS || stopwatch().since(resumed.get()) >= PAUSE_AFTER {
                 match pause(lua, at) {
-                    // `unpack` has filled the stack, so no function can be called. Pause at the next check.
+                    // The stack is full, so no function can be called. Pause at the next check.
                     Err(mlua::Error::StackError) => return Ok(VmState::Continue),
                     paused => paused?,
                 };

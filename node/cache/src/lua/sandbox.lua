@@ -1,69 +1,50 @@
 -- What scripts see. This runs once, when an interpreter starts, and returns the functions that the host calls.
 --
--- Scripts share one interpreter, so nothing that they can reach may be changed: each shared table is hidden behind an
--- empty one. Nothing may depend on addresses either, because the same script must do the same on every machine.
+-- Scripts share one interpreter, so nothing that they can reach may be changed: each shared table is read-only.
+-- Nothing may depend on addresses either, because the same script must do the same on every machine.
 local host = ...
 
 local assert, error, getfenv, getmetatable, ipairs, loadstring, next, pairs, pcall, rawequal, rawget, rawset, select,
   setfenv, setmetatable, tonumber, tostring, type, unpack, xpcall, collectgarbage, gcinfo =
   assert, error, getfenv, getmetatable, ipairs, loadstring, next, pairs, pcall, rawequal, rawget, rawset, select,
   setfenv, setmetatable, tonumber, tostring, type, unpack, xpcall, collectgarbage, gcinfo
-local byte, format, gsub, lower, concat = string.byte, string.format, string.gsub, string.lower, table.concat
-local reveal, place = host.reveal, host.place
+local coroutine, math, string, table, _VERSION = coroutine, math, string, table, _VERSION
+local format, gsub, lower, concat = string.format, string.gsub, string.lower, table.concat
+local reveal, place, set_read_only = host.reveal, host.place, host.set_read_only
 
 -- Tables that cannot be changed ------------------------------------------------------------------------------------
 
-local READONLY = 'Attempt to modify a readonly table'
--- The real tables by those in front of them.
-local behind = {}
+-- `getfenv` shows scripts the environment of any function here, so it must not be Lua's own globals.
+local nothing = set_read_only({}, true)
+setfenv(1, nothing)
 
-local function refuse()
-  error(READONLY, 2)
+local function protect(shared)
+  return set_read_only(shared, true)
 end
-
--- An empty table in front of another one. Returns its metatable too. Scripts see `shown` in the place of that.
-local function front(real, shown)
-  local meta = {__index = real, __newindex = refuse, __metatable = shown or false}
-  local table = setmetatable({}, meta)
-  behind[table] = real
-  return table, meta
-end
-
-local no_metatable = front {}
 
 local function missing(_, name)
   error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
 end
 
-local function strict(table)
-  return setmetatable(table, {__index = missing})
+local function strict(names)
+  return setmetatable(names, protect {__index = missing})
 end
 
 -- Functions of Lua that need care ----------------------------------------------------------------------------------
 
 local safe = {
   _VERSION = _VERSION, assert = assert, error = error, gcinfo = gcinfo, getfenv = getfenv,
-  getmetatable = getmetatable, ipairs = ipairs, next = next, pairs = pairs, rawequal = rawequal,
-  select = select, tonumber = tonumber, type = type, unpack = unpack,
+  getmetatable = getmetatable, ipairs = ipairs, loadstring = loadstring, next = next, pairs = pairs, rawequal = rawequal,
+  rawget = rawget, rawset = rawset, select = select, setmetatable = setmetatable, tonumber = tonumber, type = type,
+  unpack = unpack,
 }
 
-function safe.rawget(table, key)
-  return rawget(behind[table] or table, key)
-end
-
-function safe.rawset(table, key, value)
-  if behind[table] then error(READONLY, 0) end
-  return rawset(table, key, value)
-end
-
-function safe.setmetatable(table, meta)
-  if behind[table] then error(READONLY, 0) end
-  return setmetatable(table, meta)
-end
-
 function safe.setfenv(what, env)
-  if what == 0 then error(READONLY, 0) end
-  if type(what) == 'number' then what = what + 1 end
+  if what == 0 then error('Attempt to modify a readonly table', 0) end
+  if type(what) == 'number' or type(what) == 'string' then what = what + 1 end
+  if (type(what) == 'number' or type(what) == 'function') and getfenv(what) == nothing then
+    error("'setfenv' cannot change environment of given object", 2)
+  end
   -- Without this variable it would be a tail call, and the levels would be wrong.
   local changed = setfenv(what, env)
   return changed
@@ -86,19 +67,13 @@ function safe.tostring(...)
   return format('%s: 0x%012x', kind, numbers[value])
 end
 
--- Compiled chunks are not checked by Lua, so they could do anything.
-function safe.loadstring(code, name)
-  if byte(code) == 27 then return nil, 'attempt to load a binary chunk' end
-  return loadstring(code, name)
-end
-
 function safe.load(reader, name)
   local parts = {}
   for part in reader do
     if part == '' then break end
     parts[#parts + 1] = part
   end
-  return safe.loadstring(concat(parts), name or '=(load)')
+  return loadstring(concat(parts), name or '=(load)')
 end
 
 function safe.collectgarbage(what, ...)
@@ -175,9 +150,9 @@ for name, library in pairs {
   bit = host.bit, cjson = host.cjson, cmsgpack = host.cmsgpack, struct = host.struct,
   coroutine = coroutine, math = math, string = string, table = table,
 } do
-  safe[name] = front(library)
+  safe[name] = protect(library)
 end
-getmetatable('').__metatable = no_metatable
+protect(getmetatable(''))
 
 -- Environments -----------------------------------------------------------------------------------------------------
 
@@ -189,19 +164,21 @@ local function copy(...)
   return all
 end
 
-local script_globals = strict(copy(safe, {
-  redis = front(copy(host.redis, {
+local script_env = strict(copy(safe, {
+  redis = protect(copy(host.redis, {
     breakpoint = function() return false end,
     debug = function() end,
     replicate_commands = function() return true end,
   })),
 }))
-local script_env = front(script_globals, no_metatable)
-script_globals._G = script_env
+script_env._G = script_env
+protect(script_env)
 
-local function_globals = strict(copy(safe, {redis = front(host.redis)}))
-local function_env, function_meta = front(function_globals, no_metatable)
-function_globals._G = function_env
+local function_globals = strict(copy(safe, {redis = protect(host.redis)}))
+function_globals._G = function_globals
+-- Libraries find their globals through this table, because they see other globals while they are loaded.
+local function_meta = {__index = protect(function_globals), __metatable = nothing}
+local function_env = protect(setmetatable({}, function_meta))
 
 -- While a library is loaded it can register functions and write to the log, and nothing else.
 local loading
@@ -210,7 +187,6 @@ for name, value in pairs(host.redis) do
   if type(value) ~= 'function' or name == 'log' then registry[name] = value end
 end
 for _, name in ipairs {'REPL_ALL', 'REPL_AOF', 'REPL_NONE', 'REPL_REPLICA', 'REPL_SLAVE'} do registry[name] = nil end
-local load_globals = strict {redis = front(strict(registry))}
 
 local function raise(why)
   error({err = 'ERR ' .. why})
@@ -282,6 +258,8 @@ function registry.register_function(...)
   loading[#loading + 1] = new
 end
 
+local load_globals = protect(strict {redis = protect(strict(registry))})
+
 -- What the host calls ----------------------------------------------------------------------------------------------
 
 -- Makes the error of a script known to the host: its text, whether it was counted, and where it happened.
@@ -306,13 +284,15 @@ local scripts, libraries = {}, {}
 function host.compile(name, code)
   local script, why = loadstring(code, '@user_script')
   if not script then return why end
-  scripts[name] = setfenv(script, script_env)
+  scripts[name] = script
 end
 
 function host.eval(name, keys, args)
   setfenv(0, script_env)
-  script_globals.KEYS, script_globals.ARGV = keys, args
-  return finish(xpcall(scripts[name], explain))
+  set_read_only(script_env, false)
+  script_env.KEYS, script_env.ARGV = keys, args
+  set_read_only(script_env, true)
+  return finish(xpcall(setfenv(scripts[name], script_env), explain))
 end
 
 function host.forget()

@@ -74,7 +74,7 @@ fn a_pause_that_is_due_while_the_stack_is_full_does_not_fail_the_script() {
 
 #[test]
 fn slow_commands_and_slow_library_calls_end_a_step_although_budget_is_left() {
-    let script = eval("for i = 1, 20 do cjson.encode({}) end return 1");
+    let script = eval("for i = 1, 2000 do cjson.encode({}) end return 1");
     let pipeline = Pipeline::of_lines("KEYS *\n".repeat(20).as_bytes()).expect("no quote is open");
     for commands in [script, pipeline] {
         let mut pair = pair();
