@@ -6,6 +6,7 @@
 
 pub mod doors;
 pub mod local;
+pub mod opening;
 pub mod login;
 
 // Our lints do not apply to generated code.

@@ -15,13 +15,44 @@ use std::os::unix::process::CommandExt;
 use std::time::Duration;
 
 const ANSWER_MAX: Duration = Duration::from_secs(60);
+const DATABASES: u8 = 16;
+
+/// The words after `plait cache`.
+#[derive(Debug, Default, PartialEq)]
+struct Request<'a> {
+    node: Option<Slot>,
+    database: Option<&'a str>,
+    command: &'a [String],
+}
+
+/// Reads a node and a database, in any order, up to the command.
+fn parse(mut words: &[String]) -> Res<Request<'_>> {
+    let mut request = Request::default();
+    while let Some((word, mut rest)) = words.split_first() {
+        let option = ["--db=", "--db", "-n=", "-n"].iter().find_map(|name| word.strip_prefix(name));
+        match (option, word.parse()) {
+            (Some(mut number), _) => {
+                if let Some((next, after)) = rest.split_first().filter(|_| number.is_empty()) {
+                    (number, rest) = (next, after);
+                }
+                if !number.parse().is_ok_and(|number: u8| number < DATABASES) {
+                    let why = format!("-n needs a number from 0 to {}", DATABASES - 1);
+                    let fail = Fail::usage(format!("the cache has no database `{number}`"), why);
+                    return Err(fail.next("for example: plait cache -n 1 GET key"));
+                }
+                request.database = Some(number);
+            }
+            (None, Ok(slot)) if request.node.is_none() => request.node = Some(slot),
+            _ => break,
+        }
+        words = rest;
+    }
+    Ok(Request { command: words, ..request })
+}
 
 pub fn run(ctx: &Ctx, words: &[String]) -> Res<()> {
+    let Request { node, database, command: words } = parse(words)?;
     let block = Cluster::load(&ctx.place)?.block();
-    let (node, words) = match words.split_first() {
-        Some((first, rest)) if first.parse::<Slot>().is_ok() => (first.parse::<Slot>().ok(), rest),
-        _ => (None, words),
-    };
     let port = match node {
         Some(slot) => block.port(&doors::REPLICA, slot),
         None => block.front(&doors::CACHE_FRONT),
@@ -31,6 +62,7 @@ pub fn run(ctx: &Ctx, words: &[String]) -> Res<()> {
         let mut client = std::process::Command::new("redis-cli");
         client
             .args(["-p", &port.to_string()])
+            .args(database.iter().flat_map(|database| ["-n", database]))
             .envs(password.iter().map(|password| ("REDISCLI_AUTH", password)));
         let error = client.exec();
         if error.kind() != std::io::ErrorKind::NotFound {
@@ -42,8 +74,23 @@ pub fn run(ctx: &Ctx, words: &[String]) -> Res<()> {
             .next(ctx.command("status"))
     };
     let mut cache = Connection::open(local(port), ctx.patience(ANSWER_MAX)).map_err(broken)?;
-    if let Some(password) = &password {
-        cache.ask(&["AUTH", password]).map_err(broken)?;
+    let login = password.iter().map(|password| ["AUTH", password]);
+    for command in login.chain(database.map(|database| ["SELECT", database])) {
+        // A refused password is no failure yet: the cache may need none, or the input may log in.
+        match cache.ask(&command).map_err(broken)? {
+            Answer::Error(why) if why.starts_with("MASTERDOWN") => {
+                let what = format!("the cache at port {port} has no primary, or is cut off from it");
+                return Err(Fail::state(what, why).next(ctx.command("status")));
+            }
+            Answer::Error(why) if command[0] == "SELECT" => {
+                return Err(Fail::new(
+                    Code::Invalid,
+                    format!("the cache refused: {}", command.join(" ")),
+                    why,
+                ));
+            }
+            _ => {}
+        }
     }
     if !words.is_empty() {
         let answer = cache.ask(words).map_err(broken)?;
@@ -76,4 +123,26 @@ pub fn run(ctx: &Ctx, words: &[String]) -> Res<()> {
         prompt();
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(line: &str) -> Option<String> {
+        let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
+        let Request { node, database, command } = parse(&words).ok()?;
+        Some(format!("{:?} {database:?} {}", node.map(|node| node.at() + 1), command.join(" ")))
+    }
+
+    #[test]
+    fn a_database_and_a_node_come_before_the_command() {
+        for line in ["-n 1 n2 GET -n", "n2 -n1 GET -n", "n2 --db 1 GET -n", "--db=1 n2 GET -n"] {
+            assert_eq!(read(line).as_deref(), Some("Some(2) Some(\"1\") GET -n"), "{line}");
+        }
+        assert_eq!(read("GET n1").as_deref(), Some("None None GET n1"));
+        for line in ["-n", "-n GET c", "-n 16 GET c", "-n -1 GET c"] {
+            assert_eq!(read(line), None, "{line}");
+        }
+    }
 }

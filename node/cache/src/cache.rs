@@ -155,6 +155,11 @@ impl Cache {
         }
     }
 
+    /// The hash chain after one more operation of the log.
+    pub fn chain_after(chain: u64, op: &[u8]) -> u64 {
+        (chain.rotate_left(17) ^ u64::from(crc32c::crc32c(op))).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+    }
+
     /// The present state. On a primary it contains changes that are not committed.
     pub fn keyspace(&self) -> &Keyspace {
         &self.keyspace
@@ -471,8 +476,7 @@ impl Replicated for Cache {
 
     fn apply(&mut self, place: Place, _id: ProposalId, op: &Bytes, budget: &mut u32) -> Option<()> {
         if self.under_way.is_none() {
-            self.chain = (self.chain.rotate_left(17) ^ u64::from(crc32c::crc32c(op)))
-                .wrapping_mul(0x9e37_79b9_7f4a_7c15);
+            self.chain = Cache::chain_after(self.chain, op);
             let batch = Batch::decode(op).expect("the primary has encoded it");
             let next = self.counted.get(&place.term).copied().unwrap_or(0) + 1;
             let own = self.lead.as_ref().is_some_and(|lead| lead.term == place.term);

@@ -215,11 +215,12 @@ impl Server {
     /// True if commands can run at once on a node with this role.
     pub fn has_work(&self, cache: &Cache, role: Role) -> bool {
         let is_ready = !self.readers.is_empty() || role == Role::Primary && !self.ready.is_empty();
-        match self.scripts.due() {
-            _ if self.asleep.is_some() => false,
-            Some(due) => due <= self.at.mono || is_ready && self.busy().is_some(),
-            None => is_ready && !cache.is_full(),
-        }
+        self.asleep.is_none() && (self.is_suspended() || is_ready && !cache.is_full())
+    }
+
+    /// True if a script or transaction has used up its budget, and continues at the next [`run`](Self::run).
+    pub fn is_suspended(&self) -> bool {
+        self.scripts.is_waiting()
     }
 
     /// True while other clients must wait for an unfinished script or transaction. The log must not change the
@@ -232,6 +233,11 @@ impl Server {
     pub(crate) fn sleep(&mut self, time: Duration) {
         self.asleep = Some(self.at.mono + time);
         self.measures.sleeps(time);
+    }
+
+    /// Ends the sleep that `DEBUG SLEEP` has begun, and returns the time at which it would have ended.
+    pub fn take_sleep(&mut self) -> Option<Mono> {
+        self.asleep.take()
     }
 
     /// Takes the clients that have sent commands to the replica's port. Their commands run only after a call to
@@ -262,9 +268,14 @@ impl Server {
         }
         self.asleep = None;
         self.check_pause(now.mono);
+        let was_suspended = self.is_suspended();
         self.go_on_with_script(cache, budget);
         if self.is_occupied() {
             return;
+        }
+        if was_suspended && (self.measures.stopwatch)() >= self.measures.step_ends && !self.is_suspended() {
+            // `time` is old after a long script, so the next command must not run with it.
+            *budget = 0;
         }
         if role == Role::Primary && !self.is_paused() {
             self.expire_keys(cache, time, budget);

@@ -27,4 +27,6 @@ plait_base::planted_bugs! {
     ReplicaReadsAtOnce,
     /// An acknowledged `async` write that is undone is not counted as lost.
     LossNotCounted,
+    /// A primary that loses its role during a long command does not undo the changes that were not committed.
+    DeposedUnnoticed,
 }

@@ -7,7 +7,7 @@ use crate::disk::checkpoints::{Bounds, SledCheckpoints};
 use crate::disk::contents::Packs;
 use crate::disk::file::{FileDisk, Mode};
 use crate::disk::{Checkpoints, Contents, Files, Report};
-use crate::drive::{Probe, of_this_process};
+use crate::drive::{Probe, of_this_process, run_node};
 use crate::exit::Exit;
 use crate::inbox::{Control, Doors};
 use crate::lines::{Lines, Rotation};
@@ -348,21 +348,18 @@ fn run_on(config: Config, lines: Lines, lifeline: bool) -> Exit {
         nonce: u64::from_le_bytes(nonce),
         probe: Some(Probe { stopwatch: || Mono(sys::boottime_ns()), process: of_this_process }),
     };
-    let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
-        Ok(runtime) => runtime,
-        Err(error) => return Exit::Environment(format!("no runtime: {error}")),
-    };
     let (doors, queued) = node::doors(&config);
     if lifeline {
         watch_lifeline(doors.clone());
     }
-    runtime.block_on(async {
+    let exit = run_node(|runner| async move {
         tokio::spawn(watch_signals(doors.clone()));
         if config.bootstrap {
             tokio::spawn(end_when_alone(doors.clone(), config.host.answer_timeout));
         }
-        node::run(config, world, doors, queued).await
-    })
+        node::run_with(config, world, doors, queued, Some(runner)).await
+    });
+    exit.unwrap_or_else(|error| Exit::Environment(format!("no runtime: {error}")))
 }
 
 /// Shuts the node down gracefully on SIGTERM or SIGINT.

@@ -12,8 +12,10 @@
 
 mod control;
 mod facts;
+mod threads;
 
 pub use facts::{Probe, of_this_process};
+pub use threads::{StepRunner, run_node};
 
 use crate::clock::{Clock, Shifted};
 use crate::disk::{Checkpoints, Contents, Files};
@@ -77,6 +79,11 @@ pub struct Drive {
     facts_for: Option<Slot>,
     /// Where the answers for each client of the cache go.
     cache_clients: HashMap<u64, Outbox>,
+    /// A subscriber is disconnected when more than this number of bytes wait for it.
+    unread_bytes_max: usize,
+    /// Runs the cache's steps; `None` if they run inside the machine. `stepped` is the step that has just run.
+    runner: Option<StepRunner>,
+    stepped: Option<threads::Stepped>,
     steps: Steps,
     ready: Ready,
     news: Vec<Input>,
@@ -97,6 +104,9 @@ impl Drive {
             facts_due: Mono(0),
             facts_for: None,
             cache_clients: HashMap::new(),
+            unread_bytes_max: 0,
+            runner: None,
+            stepped: None,
             steps: Steps::default(),
             ready: Ready::default(),
             news: Vec::new(),
@@ -105,6 +115,14 @@ impl Drive {
             stopping: None,
             timer: Box::pin(sleep_until(Instant::now())),
         }
+    }
+
+    /// Lets `runner`, if there is one, run the cache's steps. The main loop then goes on during a long step.
+    pub fn with_runner(mut self, runner: Option<StepRunner>) -> Drive {
+        if runner.is_some() {
+            self.parts.replica.lend_cache_steps();
+        }
+        Drive { runner, ..self }
     }
 
     /// Runs the node until it stops. Then closes its files, unless the machine has panicked.
@@ -147,8 +165,11 @@ impl Drive {
         let open = self.parts.files.figures().queued_bytes < self.parts.disk_queue_bytes_max;
         let (inbox, ready, timer) = (&mut self.parts.inbox, &mut self.ready, &mut self.timer);
         let each_max = self.parts.wake_inputs_max;
+        let (runner, stepped) = (&mut self.runner, &mut self.stepped);
         std::future::poll_fn(|cx| {
-            if inbox.poll(cx, ready, open, each_max) || eager || timer.as_mut().poll(cx).is_ready() {
+            *stepped = runner.as_mut().and_then(|runner| runner.poll(cx));
+            let has_input = inbox.poll(cx, ready, open, each_max) || stepped.is_some();
+            if has_input || eager || timer.as_mut().poll(cx).is_ready() {
                 Poll::Ready(())
             } else {
                 Poll::Pending
@@ -162,6 +183,11 @@ impl Drive {
         let begin = self.parts.clock.now().mono;
         let mut ready = std::mem::take(&mut self.ready);
         let mut inputs = 0;
+        match self.stepped.take() {
+            Some(Ok(step)) => self.parts.replica.end_cache_step(self.parts.clock.now(), step),
+            Some(Err(exit)) => return Some(exit),
+            None => {}
+        }
         for control in ready.control.drain(..) {
             self.control(control);
         }
@@ -199,7 +225,10 @@ impl Drive {
             }
             inputs += self.take(Input::Tick);
         }
-        self.renew_facts(now);
+        if !self.parts.replica.is_cache_lent() {
+            self.renew_facts(now);
+            self.unread_bytes_max = self.parts.replica.cache_server().config.unread_bytes_max;
+        }
         let mut out = std::mem::take(&mut self.out);
         self.parts.replica.flush(self.parts.clock.now(), &mut out);
         let mut exit = None;
@@ -207,11 +236,15 @@ impl Drive {
             exit = exit.or(self.put_out(output));
         }
         self.out = out;
+        if let Some((runner, step)) = self.runner.as_ref().zip(self.parts.replica.take_cache_step()) {
+            runner.begin(step);
+        }
         let leader = self.parts.replica.cache_primary();
         // During an election, keep reporting the last leader, as Sentinel does, so that clients retry there.
         if leader.is_some() || self.parts.replica.is_cut_off(now) {
             self.parts.doors.set_leader(leader);
         }
+        self.parts.doors.set_primary(self.parts.replica.is_cache_primary(now));
         self.steps.note(self.parts.clock.now().mono.since(begin), inputs);
         exit.or_else(|| self.stopped())
     }
@@ -265,8 +298,7 @@ impl Drive {
             Output::Reply { ticket, reply } => self.routes.answer(ticket, reply),
             Output::Hangup { session } => self.routes.hang_up(session),
             Output::Cache(sent) => {
-                let (client, bytes_max) =
-                    (sent.client, self.parts.replica.cache_server().config.unread_bytes_max);
+                let (client, bytes_max) = (sent.client, self.unread_bytes_max);
                 if self.cache_clients.get(&client).is_some_and(|to| !to.send(sent, bytes_max)) {
                     self.cache_clients.remove(&client);
                     let fields = vec![("client", client.to_string()), ("bytes", bytes_max.to_string())];

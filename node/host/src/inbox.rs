@@ -154,6 +154,7 @@ pub struct Doors {
     pub control: mpsc::Sender<Control>,
     draining: watch::Sender<bool>,
     leader: watch::Sender<Option<Slot>>,
+    is_primary: watch::Sender<bool>,
     sessions: Arc<AtomicU64>,
 }
 
@@ -179,6 +180,15 @@ impl Doors {
 
     pub fn set_leader(&self, leader: Option<Slot>) {
         self.leader.send_if_modified(|known| std::mem::replace(known, leader) != leader);
+    }
+
+    /// True while this node is the cache's primary. A leader is not the primary at the beginning and the end of its term.
+    pub fn is_primary(&self) -> watch::Receiver<bool> {
+        self.is_primary.subscribe()
+    }
+
+    pub fn set_primary(&self, is_primary: bool) {
+        self.is_primary.send_if_modified(|known| std::mem::replace(known, is_primary) != is_primary);
     }
 
     /// Returns when the node begins to stop.
@@ -236,6 +246,7 @@ pub fn doors(inbox_max: usize) -> (Doors, mpsc::Receiver<Control>, mpsc::Receive
         control,
         draining: watch::Sender::new(false),
         leader: watch::Sender::new(None),
+        is_primary: watch::Sender::new(false),
         sessions: Arc::default(),
     };
     (doors, controls, askeds)

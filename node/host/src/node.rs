@@ -3,7 +3,7 @@
 use crate::clock::{Clock, Shifted};
 use crate::config::{Config, HTTPS};
 use crate::disk::{Checkpoints, Contents, Done, Files};
-use crate::drive::{Drive, Parts, Probe};
+use crate::drive::{Drive, Parts, Probe, StepRunner};
 use crate::edge::accept::Door;
 use crate::edge::admin::AdminDoor;
 use crate::edge::files::Files as SharedFiles;
@@ -103,6 +103,17 @@ impl<N: Net> Sockets<N> {
 
 /// Runs a node from its start to its end.
 pub async fn run<N: Net>(config: Config, world: World<N>, doors: Doors, queued: Queued) -> Exit {
+    run_with(config, world, doors, queued, None).await
+}
+
+/// Like [`run`]. With a `runner`, the node goes on while a command of the cache takes long.
+pub async fn run_with<N: Net>(
+    config: Config,
+    world: World<N>,
+    doors: Doors,
+    queued: Queued,
+    runner: Option<StepRunner>,
+) -> Exit {
     let sockets = match Sockets::open(&config, &world.net).await {
         Ok(sockets) => sockets,
         Err(exit) => return exit,
@@ -210,7 +221,7 @@ pub async fn run<N: Net>(config: Config, world: World<N>, doors: Doors, queued: 
         lines_dropped: Box::new(move || lines.as_ref().map_or(0, Lines::dropped)),
     });
     // The main loop runs as a task, because waking the runtime's main future would cost a system call.
-    let exit = match tokio::spawn(drive.run()).await {
+    let exit = match tokio::spawn(drive.with_runner(runner).run()).await {
         Ok(exit) => exit,
         Err(error) => Exit::Bug(error.to_string()),
     };

@@ -33,14 +33,9 @@ impl Share {
         self.contested_until = now + CONTESTED;
     }
 
-    /// Runs `work` with the budget for one step, which is at most `usual`. The budget used is charged to the
-    /// cache.
-    pub fn spend<T>(&mut self, now: Mono, usual: u32, work: impl FnOnce(&mut u32) -> T) -> T {
-        let budget = if now < self.contested_until { usual.min(STEP_WORK_MAX) } else { usual };
-        let mut left = budget;
-        let result = work(&mut left);
-        self.charge(now, budget - left, 0);
-        result
+    /// The budget for one step, which is at most `usual`. The caller must [`charge`](Self::charge) what it uses.
+    pub fn budget(&self, now: Mono, usual: u32) -> u32 {
+        if now < self.contested_until { usual.min(STEP_WORK_MAX) } else { usual }
     }
 
     pub fn charge(&mut self, now: Mono, commands: u32, bytes: u32) {

@@ -175,7 +175,7 @@ impl Replica {
         let peak = &mut self.checkpoints.plain_bytes_peak;
         *peak = self.rooms.plain_bytes().max(*peak);
         let whole = (*peak).min(self.config.limits.log_bytes_max / 2);
-        grown >= bytes_max.max(whole)
+        grown >= bytes_max.max(whole) && !self.rooms.cache.state.is_inside_large_wave()
     }
 
     /// Begins a checkpoint if the log has grown enough, and continues the one that is being written.

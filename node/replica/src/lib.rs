@@ -14,7 +14,9 @@ pub mod api;
 mod apply;
 mod apply_queue;
 mod cache_clients;
+mod cache_room;
 mod cache_share;
+mod cache_step;
 mod checkpoint;
 pub mod event;
 mod files;
@@ -34,6 +36,7 @@ mod tests;
 mod transfer;
 
 pub use api::*;
+pub use cache_step::CacheStep;
 pub use event::Event;
 pub use first_checkpoint::FirstCheckpoint;
 pub use mail::Frame;

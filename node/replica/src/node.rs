@@ -1,8 +1,7 @@
 //! The state machine of a node: it takes inputs, works on them in a fixed order, and returns outputs.
 
 use crate::api::{
-    Boot, CacheInput, CacheMode, Config, Counters, Input, Output, Reply, Request, SessionId, State, Stop,
-    Ticket,
+    Boot, CacheInput, Config, Counters, Input, Output, Reply, Request, SessionId, State, Stop, Ticket,
 };
 use crate::cache_clients::CacheClients;
 use crate::checkpoint::Checkpoints;
@@ -217,8 +216,7 @@ impl Replica {
         }
         // A leader with a slow disk may transfer leadership at a tick. So first put all acknowledged cache writes
         // into the log.
-        self.rooms.cache.state.end_wave(now.mono, true);
-        self.propose_for_rooms(now);
+        self.end_cache_wave(now);
         self.consensus.tick(now);
         self.collecting = true;
         for queue in self.rooms.list_mut() {
@@ -252,7 +250,6 @@ impl Replica {
             }
             self.consult(now);
             self.release();
-            self.release_cache();
             self.note_state(now);
             self.speak(now);
         }
@@ -330,8 +327,8 @@ impl Replica {
     }
 
     fn go_on_resigning(&mut self, now: Now) {
-        let is_settled = self.rooms.cache.state.is_settled();
-        if let Some((why, _)) = self.resigning.take_if(|(_, deadline)| is_settled || *deadline <= now.mono) {
+        if let Some((why, _)) = self.resigning.filter(|(_, deadline)| self.may_leave_cache(now, *deadline)) {
+            self.resigning = None;
             self.consensus.hand_over(Index::ZERO, why);
         }
     }
@@ -342,7 +339,7 @@ impl Replica {
 
     /// The entry that is being applied, if any. After a panic, this is the entry that caused the panic.
     pub fn at_work(&self) -> Option<Index> {
-        self.rooms.list().find_map(|queue| queue.under_way())
+        self.cache_clients.at_work().or_else(|| self.rooms.list().find_map(|queue| queue.under_way()))
     }
 
     /// True if this node is probably cut off from the majority ([`Limits::leaderless_max`](crate::Limits)).
@@ -398,16 +395,12 @@ impl Replica {
     fn lead(&mut self) {
         let leads = (self.consensus.leads() || self.is_classic_primary()).then(|| self.consensus.term());
         if std::mem::replace(&mut self.leads, leads) != leads {
-            self.rooms.cache.state.batch_bytes_max = self.config.limits.cache_batch_bytes;
             self.rooms.list_mut().for_each(|queue| queue.leads(leads));
-            if self.config.cache == CacheMode::Checked {
-                self.rooms.cache.state.keep_shadow();
-            }
         }
     }
 
     /// Puts the rooms' own operations into the log.
-    fn propose_for_rooms(&mut self, now: Now) {
+    pub(crate) fn propose_for_rooms(&mut self, now: Now) {
         for queue in self.rooms.list_mut() {
             while let Some(op) = queue.propose() {
                 if queue.room() == Room::Cache {
@@ -433,14 +426,11 @@ impl Replica {
 
     fn has_work(&self) -> bool {
         !self.stopped
-            && (self
-                .rooms
-                .list()
-                .any(|queue| queue.has_work() && (queue.room() != Room::Cache || self.may_apply_cache()))
+            && (self.rooms.list().any(|queue| queue.has_work())
                 || self.working
-                || self.cache_clients.has_work()
+                || self.cache_has_work()
                 || self.sessions.has_runnable()
-                || self.checkpoints.has_work()
+                || self.checkpoints.has_work() && !self.rooms.cache.state.owes_chunk()
                 || self.collecting)
     }
 
@@ -450,10 +440,7 @@ impl Replica {
             _ if self.stopped => Mono::MAX,
             _ if self.has_work() => Mono(0),
             // Time-outs of replies and sessions are checked at each tick of consensus, which is often enough.
-            _ => {
-                let due = self.rooms.cache.state.due().unwrap_or(Mono::MAX);
-                self.consensus.deadline().min(due).min(self.cache_clients.deadline())
-            }
+            _ => self.consensus.deadline().min(self.cache_deadline()),
         }
     }
 

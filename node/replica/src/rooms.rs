@@ -3,6 +3,7 @@
 //! To add a room, give it a field and a line in each function here, and a kind of request and reply in `api`.
 
 use crate::apply_queue::{ApplyQueue, Entry, Pin, Queue};
+use crate::cache_room::CacheRoom;
 use crate::head::{Head, Part};
 use crate::tally::{self, Tally};
 use plait_base::room::Chunk;
@@ -16,7 +17,7 @@ use std::collections::BTreeMap;
 
 pub(crate) struct Rooms {
     pub store: ApplyQueue<Store>,
-    pub cache: ApplyQueue<Cache>,
+    pub cache: ApplyQueue<CacheRoom>,
     pub files: ApplyQueue<Tree>,
     /// `None` on nodes without this room. Only some tests have it.
     pub tally: Option<ApplyQueue<Tally>>,
@@ -111,6 +112,8 @@ impl Rooms {
             hash.join(&own);
             parts.insert(queue.room(), Part { verdicts, head });
         }
+        let own = parts.get_mut(&Room::Cache).expect("every node has this room");
+        own.head = self.cache.state.head_for(&own.head);
         let Position { index, term, seqno } = at;
         Some(Pinned { head: Head { index, term, seqno, members: mark.members.clone(), parts }, hash })
     }
@@ -147,7 +150,7 @@ impl Rooms {
 
     /// Total size, in bytes, of the rows that every checkpoint rewrites in full.
     pub fn plain_bytes(&self) -> u64 {
-        self.cache.state.keyspace().bytes() as u64
+        self.cache.state.summary.bytes
     }
 
     /// Hash of all rows in all rooms.
@@ -202,7 +205,7 @@ impl Importer {
         let store = ApplyQueue::new(Room::Store, store, own.verdicts.clone(), index, seqno);
         let own = part(Room::Cache)?;
         let cache = self.cache.finish(&own.head).map_err(|why| why.to_string())?;
-        let cache = ApplyQueue::new(Room::Cache, cache, own.verdicts.clone(), index, seqno);
+        let cache = ApplyQueue::new(Room::Cache, CacheRoom::new(cache), own.verdicts.clone(), index, seqno);
         let own = part(Room::Files)?;
         let files = self.files.finish(&own.head).map_err(|why| why.to_string())?;
         let files = ApplyQueue::new(Room::Files, files, own.verdicts.clone(), index, seqno);
@@ -225,7 +228,8 @@ impl Importer {
             .contains(&Room::Tally)
             .then(|| ApplyQueue::new(Room::Tally, Tally::default(), Verdicts::default(), index, seqno));
         let store = ApplyQueue::new(Room::Store, store, Verdicts::default(), index, seqno);
-        let cache = ApplyQueue::new(Room::Cache, Cache::new(map_key), Verdicts::default(), index, seqno);
+        let cache = CacheRoom::new(Cache::new(map_key));
+        let cache = ApplyQueue::new(Room::Cache, cache, Verdicts::default(), index, seqno);
         let files = ApplyQueue::new(Room::Files, Tree::new(), Verdicts::default(), index, seqno);
         Rooms { store, cache, files, tally, last: Position::default() }
     }

@@ -170,6 +170,11 @@ impl Replica {
         let mut budget = self.config.limits.step_work_max;
         let bytes_max = self.config.limits.chunk_bytes;
         let chunk = self.rooms.export(prepared.at.seqno, Seqno::ZERO, cursor, bytes_max, &mut budget);
+        if chunk.rows.is_empty() && chunk.next.as_deref() == Some(cursor) {
+            // The next step of the cache exports these rows.
+            self.cache_clients.fetches[from.at()] = Some(Message::Fetch { index, cursor: cursor.clone() });
+            return;
+        }
         let bytes =
             encode_chunk(&chunk.rows, chunk.next.as_deref(), prepared.head.as_ref().expect("it is ready"));
         if chunk.next.is_none() {
@@ -320,7 +325,7 @@ impl Replica {
         self.reset_sessions();
         self.local = local(&self.config);
         let old = std::mem::replace(&mut self.rooms, rooms);
-        self.reset_cache(old.cache.state);
+        self.reset_cache(now, old.cache.state);
         self.reset_files(now.mono);
         self.prepared = None;
         self.checkpoints.mark = None;

@@ -257,6 +257,24 @@ impl Parser {
     }
 }
 
+/// True if `bytes` are complete commands that only set up a connection. Such commands may be sent to a second
+/// server if the first one does not answer.
+pub fn only_sets_up(bytes: &[u8]) -> bool {
+    const WORDS: [&[&str]; 6] =
+        [&["auth"], &["hello"], &["select"], &["ping"], &["client", "setname"], &["client", "setinfo"]];
+    let (mut bytes, mut commands) = (bytes.to_vec(), Commands::default());
+    if Parser::default().parse(&mut bytes, Limits::DEFAULT, &mut commands) != Ok(bytes.len()) {
+        return false;
+    }
+    let is = |(word, (from, to)): (&&str, &(u32, u32))| {
+        bytes[*from as usize..*to as usize].eq_ignore_ascii_case(word.as_bytes())
+    };
+    std::iter::once(&0).chain(&commands.ends).zip(&commands.ends).all(|(from, to)| {
+        let command = &commands.arguments[*from as usize..*to as usize];
+        WORDS.iter().any(|words| words.len() <= command.len() && words.iter().zip(command).all(is))
+    })
+}
+
 /// Parses an integer as Redis does: digits with an optional minus sign, no leading zeros.
 fn number(text: &[u8]) -> Option<i64> {
     let digits = text.strip_prefix(b"-").unwrap_or(text);

@@ -26,9 +26,6 @@ use std::time::Duration;
 
 /// Budget units that a script uses between two pauses. One unit is about one command.
 const PAUSE_COST: u32 = 20;
-/// How long a script runs at full speed. Afterwards it gets 1/[`SHARES`] of the node's time.
-const FULL_SPEED: Duration = Duration::from_millis(20);
-const SHARES: u32 = 6;
 /// Maximum number of pauses while a library loads. This equals 5 million instructions.
 const LOAD_PAUSES_MAX: u32 = 500;
 /// Maximum total size of one script's changes, in bytes.
@@ -107,9 +104,8 @@ pub(super) struct Running {
     /// `db` and `context` save the client's database and context from before the script started.
     db: usize,
     context: Context,
+    /// Start of the script, plus the time for which the process was frozen since then.
     since: Mono,
-    /// Time that the interpreter has spent on this script.
-    worked: Duration,
 }
 
 /// A suspended script or transaction, which resumes in a later round.
@@ -143,14 +139,6 @@ impl Scripts {
 
     fn running(&self) -> Option<&(Running, Pipeline)> {
         self.waiting.as_ref()?.script.as_ref()
-    }
-
-    /// When the suspended script or transaction may resume; `None` if nothing is suspended.
-    pub(super) fn due(&self) -> Option<Mono> {
-        let due = |(script, _): &(Running, Pipeline)| {
-            script.since + script.worked.saturating_sub(FULL_SPEED) * SHARES
-        };
-        self.is_waiting().then(|| self.running().map_or(Mono(0), due))
     }
 
     /// Bytes of memory that the interpreter used after its last job.
@@ -280,6 +268,13 @@ impl Server {
         }
     }
 
+    /// Notes that the process did not run for some time. That time does not count towards `busy-reply-threshold`.
+    pub fn was_frozen(&mut self, time: Duration) {
+        if let Some((script, _)) = self.scripts.waiting.as_mut().and_then(|waiting| waiting.script.as_mut()) {
+            script.since = script.since + time;
+        }
+    }
+
     /// Error that other clients get while a script takes too long.
     pub(super) fn busy(&self) -> Option<Fail> {
         let (script, _) = self.scripts.running()?;
@@ -311,8 +306,7 @@ impl Server {
 
     /// Resumes the suspended script and then the enclosing transaction, using at most half of the budget.
     pub(super) fn go_on_with_script(&mut self, cache: &mut Cache, budget: &mut u32) {
-        let is_due = self.scripts.due().is_some_and(|due| due <= self.at.mono);
-        let Some(waiting) = self.scripts.waiting.take_if(|_| is_due) else { return };
+        let Some(waiting) = self.scripts.waiting.take() else { return };
         let gone = self.scripts.gone.take();
         let is_gone = gone.is_some();
         let id = waiting.client;
@@ -426,7 +420,6 @@ impl Cx<'_> {
             db: self.client.db,
             context: self.client.context,
             since: self.server.at.mono,
-            worked: Duration::ZERO,
         };
         let may_block = std::mem::replace(&mut self.may_block, false);
         self.advance(script, args, out);
@@ -439,8 +432,6 @@ impl Cx<'_> {
         let mut machine = self.server.scripts.machine.take().expect("it has compiled the script");
         let mut tell = std::mem::replace(&mut script.next, Tell::GoOn);
         self.client.context = Context::Script;
-        let stopwatch = self.server.measures.stopwatch;
-        let begin = stopwatch();
         let done = loop {
             if let Some(why) = script.stop {
                 tell = Tell::Stop(why);
@@ -485,7 +476,6 @@ impl Cx<'_> {
         };
         self.server.scripts.machine = Some(machine);
         let Some(done) = done else {
-            script.worked += stopwatch().since(begin);
             return self.suspend(Some((script, args.to_pipeline())));
         };
         (self.client.db, self.client.context) = (script.db, script.context);

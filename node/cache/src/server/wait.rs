@@ -177,6 +177,11 @@ impl Server {
         is_served
     }
 
+    /// True if a client is blocked in `WAIT`.
+    pub fn waits_for_followers(&self) -> bool {
+        !self.waiting.for_followers.is_empty()
+    }
+
     /// Number of followers that have all writes of this client on disk.
     pub(crate) fn followers_with(&self, cache: &Cache, client: &Client) -> i64 {
         let entry =
@@ -229,9 +234,9 @@ impl Server {
         true
     }
 
-    /// The next time at which a blocked client times out, a sleep ends, or a script may resume.
+    /// The next time at which a blocked client times out, or a sleep ends.
     pub fn next_time_out(&self) -> Option<Mono> {
-        self.asleep.or(self.scripts.due()).or_else(|| self.waiting.until.first().map(|(until, _)| *until))
+        self.asleep.or_else(|| self.waiting.until.first().map(|(until, _)| *until))
     }
 }
 

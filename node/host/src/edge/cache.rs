@@ -16,22 +16,25 @@ use super::places::{Place, Places};
 use crate::inbox::Doors;
 use crate::net::Net;
 use plait_base::Slot;
+use plait_proto::opening::{Opened, Opening};
 use plait_replica::cache;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncWrite, AsyncWriteExt, copy_bidirectional};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 /// Maximum total size of the commands that one port buffers for clients that do not read their answers.
 const UNREAD_INPUT_BYTES_MAX: usize = 256 << 20;
-/// Time-out for each of two steps of a new connection: learning which node is the primary, and connecting to
-/// that node.
+/// How long a new connection waits for a primary, and how long one attempt to connect to that node may take. Both
+/// grow with the timing scale.
 const PRIMARY_WAIT_MAX: Duration = Duration::from_secs(5);
 const CONNECT_MAX: Duration = Duration::from_millis(500);
+/// Pause before the next attempt to find the primary.
+const RETRY_AFTER: Duration = Duration::from_millis(20);
 /// Time-out for writing a refusal to a client.
 const LAST_WORDS_MAX: Duration = Duration::from_millis(100);
 const TOO_MANY: &[u8] = b"-ERR max number of clients reached\r\n";
@@ -43,6 +46,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, t
         me: shared.config.slot,
         primaries: shared.config.cache.primaries.clone(),
         auth: shared.config.cache.auth,
+        scale: shared.config.timing_scale,
         local: shared.config.listen.doors[name(kind)].clone(),
         kind,
         places: match kind {
@@ -97,6 +101,8 @@ struct Port {
     kind: cache::Door,
     /// True if clients need a password.
     auth: bool,
+    /// The timing scale.
+    scale: u32,
     places: Arc<Places>,
     /// Permits for connections to the primary. They are taken from the replica port's limit, so that a follower
     /// accepts as many clients as the primary does.
@@ -122,39 +128,71 @@ impl Port {
         if self.kind == cache::Door::Replica {
             return talk::serve(self, stream, from, place).await;
         }
-        let mut leaders = self.doors.leader();
-        let known = timeout(PRIMARY_WAIT_MAX, leaders.wait_for(Option::is_some)).await;
-        let Some(primary) = known.ok().and_then(|known| known.ok().and_then(|slot| *slot)) else {
-            return stream.write_all(NO_PRIMARY).await;
-        };
-        if primary == self.me {
-            return talk::serve(self, stream, from, place).await;
+        let deadline = Instant::now() + PRIMARY_WAIT_MAX * self.scale;
+        let mut opening = Opening::new(plait_wire::resp::only_sets_up);
+        let mut second = None;
+        while let Ok(primary) = timeout_at(deadline, self.primary()).await {
+            // Bytes that another node has not answered can only be forwarded. This node then connects to itself.
+            if primary == self.me && second.is_none() {
+                return talk::serve(self, stream, from, place).await;
+            }
+            // The primary checks the login. The connection to the primary needs its own file descriptor, so it takes a
+            // second permit (`Place`).
+            place.log_in();
+            second = second.or_else(|| self.enter(&self.outgoing).filter(Place::log_in));
+            if second.is_none() {
+                refuse(stream).await;
+                return Ok(());
+            }
+            if self.pass_on(&net, &mut stream, &mut opening, primary, deadline).await? == Opened::Stays {
+                return Ok(());
+            }
+            sleep(RETRY_AFTER).await;
+            if Instant::now() >= deadline {
+                break;
+            }
         }
-        // The primary checks the login. The connection to the primary needs its own file descriptor, so it takes a
-        // second permit (`Place`).
-        place.log_in();
-        let Some(_second) = self.enter(&self.outgoing).filter(Place::log_in) else {
-            refuse(stream).await;
-            return Ok(());
-        };
-        pass_on(net, stream, &self.primaries[primary.at()], primary, leaders).await
+        stream.write_all(NO_PRIMARY).await
     }
-}
 
-/// Forwards bytes between the client and the primary, until either side closes or the leader changes.
-async fn pass_on<N: Net>(
-    net: N,
-    mut client: N::Stream,
-    address: &str,
-    primary: Slot,
-    mut leaders: watch::Receiver<Option<Slot>>,
-) -> io::Result<()> {
-    let Ok(Ok(mut node)) = timeout(CONNECT_MAX, net.connect(address)).await else {
-        return client.write_all(NO_PRIMARY).await;
-    };
-    tokio::select! {
-        biased;
-        _ = leaders.wait_for(|leader| *leader != Some(primary)) => Ok(()),
-        moved = copy_bidirectional(&mut client, &mut node) => moved.map(drop),
+    /// Waits until this node is the primary, or knows another node as the leader.
+    async fn primary(&self) -> Slot {
+        let (mut leaders, mut is_primary) = (self.doors.leader(), self.doors.is_primary());
+        loop {
+            let (leader, serves) = (*leaders.borrow_and_update(), *is_primary.borrow_and_update());
+            if let Some(leader) = leader.filter(|leader| serves || *leader != self.me) {
+                return leader;
+            }
+            tokio::select! {
+                biased;
+                _ = leaders.changed() => {}
+                _ = is_primary.changed() => {}
+            }
+        }
+    }
+
+    /// Forwards bytes between the client and the primary, until either side closes or the leader changes. Until
+    /// `deadline`, a client that has had no answer can still move to the next primary.
+    async fn pass_on<N: Net>(
+        &self,
+        net: &N,
+        client: &mut N::Stream,
+        opening: &mut Opening,
+        primary: Slot,
+        deadline: Instant,
+    ) -> io::Result<Opened> {
+        let connected = timeout(CONNECT_MAX * self.scale, net.connect(&self.primaries[primary.at()])).await;
+        let Ok(Ok(mut node)) = connected else { return Ok(Opened::Moves) };
+        let replaced =
+            || async { drop(self.doors.leader().wait_for(|leader| *leader != Some(primary)).await) };
+        let opened = timeout_at(deadline, opening.offer(client, &mut node, replaced())).await;
+        if opened.unwrap_or(Ok(Opened::Stays))? == Opened::Moves {
+            return Ok(Opened::Moves);
+        }
+        tokio::select! {
+            biased;
+            () = replaced() => Ok(Opened::Stays),
+            moved = copy_bidirectional(client, &mut node) => moved.map(|_| Opened::Stays),
+        }
     }
 }

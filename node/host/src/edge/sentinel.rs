@@ -24,7 +24,10 @@ use tokio::task::JoinSet;
 
 /// The service name, taken from Redis's example configuration.
 pub const SERVICE: &str = "mymaster";
+const VERSION: &str = "7.0.15";
 const NO_SERVICE: &[u8] = b"ERR No such master with that name";
+const ONLY_LISTENS: &[u8] =
+    b"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
 const SWITCHED: &str = "+switch-master";
 /// Largest number of channels and patterns of one client.
 const LISTENS_MAX: usize = 128;
@@ -55,7 +58,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
                 let end = place.end();
                 tokio::select! {
                     biased;
-                    ended = sentinel.talk(stream) => if let Err(error) = ended {
+                    ended = sentinel.talk(stream, session.0) => if let Err(error) = ended {
                         tracing::debug!(%from, %error, "a Sentinel client's connection ended");
                     },
                     () = end.notified() => {}
@@ -81,7 +84,7 @@ fn parts(address: &str) -> (&str, &str) {
 }
 
 impl Sentinel {
-    async fn talk<S: AsyncRead + AsyncWrite + Unpin>(&self, mut stream: S) -> io::Result<()> {
+    async fn talk<S: AsyncRead + AsyncWrite + Unpin>(&self, mut stream: S, id: u64) -> io::Result<()> {
         let (mut parser, mut buffer) = (Parser::default(), Vec::new());
         let (mut out, mut listens) = (Reply::default(), BTreeSet::new());
         let mut leaders = self.doors.leader();
@@ -99,7 +102,7 @@ impl Sentinel {
                     return stream.write_all(b"+OK\r\n").await;
                 }
                 let leader = *leaders.borrow();
-                self.answer(args, leader, &mut listens, &mut out).await;
+                self.answer(args, id, leader, &mut listens, &mut out).await;
             }
             stream.write_all(&std::mem::take(&mut out.bytes)).await?;
             tokio::select! {
@@ -135,20 +138,31 @@ impl Sentinel {
         }
     }
 
-    async fn answer(&self, args: Args<'_>, leader: Option<Slot>, listens: &mut Listens, out: &mut Reply) {
-        match args[0].to_ascii_lowercase().as_slice() {
-            b"ping" => out.simple("PONG"),
-            b"auth" | b"client" => out.ok(),
-            b"hello" => {
-                out.three = args.get(1) == Some(b"3");
-                out.map(3);
-                out.bulk(b"server");
-                out.bulk(b"redis");
-                out.bulk(b"proto");
-                out.int(if out.three { 3 } else { 2 });
-                out.bulk(b"mode");
-                out.bulk(b"sentinel");
+    async fn answer(
+        &self,
+        args: Args<'_>,
+        id: u64,
+        leader: Option<Slot>,
+        listens: &mut Listens,
+        out: &mut Reply,
+    ) {
+        let name = args[0].to_ascii_lowercase();
+        // In RESP2, a subscriber could not tell other answers from messages.
+        let only_listens = !out.three && !listens.is_empty();
+        match name.as_slice() {
+            b"ping" if args.len() > 2 => out.error(b"ERR wrong number of arguments for 'ping' command"),
+            b"ping" if only_listens => {
+                out.array(2);
+                out.bulk(b"pong");
+                out.bulk(args.get(1).unwrap_or_default());
             }
+            b"ping" if args.len() == 2 => out.bulk(&args[1]),
+            b"ping" => out.simple("PONG"),
+            b"subscribe" | b"psubscribe" => subscribe(&name, args.skip(1), listens, out),
+            b"unsubscribe" | b"punsubscribe" => unsubscribe(&name, args.skip(1), listens, out),
+            other if only_listens => out.error(&[b"ERR Can't execute '", other, ONLY_LISTENS].concat()),
+            b"auth" | b"client" => out.ok(),
+            b"hello" => hello(args.get(1), id, out),
             b"role" => {
                 out.array(2);
                 out.bulk(b"sentinel");
@@ -156,18 +170,6 @@ impl Sentinel {
                 out.bulk(SERVICE.as_bytes());
             }
             b"info" => out.verbatim("txt", self.info(leader).as_bytes()),
-            b"subscribe" | b"psubscribe" if listens.len() >= LISTENS_MAX => {
-                out.error(b"ERR too many subscriptions")
-            }
-            b"subscribe" | b"psubscribe" => {
-                for channel in args.skip(1).iter() {
-                    listens.insert((is(&args[0], "psubscribe"), channel.to_vec()));
-                    out.push(3);
-                    out.bulk(&args[0].to_ascii_lowercase());
-                    out.bulk(channel);
-                    out.int(listens.len() as i64);
-                }
-            }
             b"sentinel" if args.len() > 1 => self.sentinel(args.skip(1), leader, out).await,
             other => out.error(&[b"ERR unknown command '", other, b"'"].concat()),
         }
@@ -252,9 +254,11 @@ impl Sentinel {
     fn describe(&self, address: &str, flags: &str, slot: Slot, out: &mut Reply) {
         let (host, port) = parts(address);
         let name = if flags == "master" { SERVICE.to_owned() } else { address.to_owned() };
-        let mut fields = vec![("name", &name[..]), ("ip", host), ("port", port), ("flags", flags)];
         let id = id(slot);
-        fields.extend([("runid", &id[..]), ("role-reported", flags.split(',').nth(1).unwrap_or(flags))]);
+        // Predis and Credis find these fields by their positions.
+        let mut fields =
+            vec![("name", &name[..]), ("ip", host), ("port", port), ("runid", &id), ("flags", flags)];
+        fields.push(("role-reported", flags.split(',').nth(1).unwrap_or(flags)));
         if flags == "slave" {
             fields.extend([("master-link-status", "ok"), ("slave-priority", "100")]);
         }
@@ -272,9 +276,66 @@ impl Sentinel {
         let address = leader.map_or("none", |leader| &self.primaries[leader.at()]);
         let status = if leader.is_some() { "ok" } else { "odown" };
         format!(
-            "# Server\r\nredis_version:7.0.15\r\nredis_mode:sentinel\r\n\r\n# Sentinel\r\nsentinel_masters:1\r\n\
+            "# Server\r\nredis_version:{VERSION}\r\nredis_mode:sentinel\r\n\r\n# Sentinel\r\nsentinel_masters:1\r\n\
              master0:name={SERVICE},status={status},address={address},slaves=2,sentinels=3\r\n"
         )
+    }
+}
+
+fn hello(version: Option<&[u8]>, id: u64, out: &mut Reply) {
+    out.three = match version {
+        None => out.three,
+        Some(b"2") => false,
+        Some(b"3") => true,
+        Some(_) => return out.error(b"NOPROTO unsupported protocol version"),
+    };
+    out.map(6);
+    for word in ["server", "redis", "version", VERSION, "proto"] {
+        out.bulk(word.as_bytes());
+    }
+    out.int(if out.three { 3 } else { 2 });
+    out.bulk(b"id");
+    out.int(id as i64);
+    for word in ["mode", "sentinel", "modules"] {
+        out.bulk(word.as_bytes());
+    }
+    out.array(0);
+}
+
+/// Confirms a change of the subscriptions.
+fn confirm(command: &[u8], channel: Option<&[u8]>, listens: &Listens, out: &mut Reply) {
+    out.push(3);
+    out.bulk(command);
+    out.maybe(channel);
+    out.int(listens.len() as i64);
+}
+
+fn subscribe(command: &[u8], channels: Args, listens: &mut Listens, out: &mut Reply) {
+    if channels.get(0).is_none() {
+        return out.error(&[b"ERR wrong number of arguments for '", command, b"' command"].concat());
+    }
+    if listens.len() >= LISTENS_MAX {
+        return out.error(b"ERR too many subscriptions");
+    }
+    for channel in channels.iter() {
+        listens.insert((command == b"psubscribe", channel.to_vec()));
+        confirm(command, Some(channel), listens, out);
+    }
+}
+
+/// Ends the named subscriptions, or all of this kind if none is named.
+fn unsubscribe(command: &[u8], channels: Args, listens: &mut Listens, out: &mut Reply) {
+    let is_pattern = command == b"punsubscribe";
+    let mut named: Vec<_> = channels.iter().map(|channel| (is_pattern, channel.to_vec())).collect();
+    if named.is_empty() {
+        named.extend(listens.iter().filter(|(kind, _)| *kind == is_pattern).cloned());
+    }
+    if named.is_empty() {
+        confirm(command, None, listens, out);
+    }
+    for subscription in named {
+        listens.remove(&subscription);
+        confirm(command, Some(&subscription.1), listens, out);
     }
 }
 

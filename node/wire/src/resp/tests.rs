@@ -128,3 +128,14 @@ proptest! {
         let _ = all(&bytes);
     }
 }
+
+#[test]
+fn only_whole_commands_that_set_up_a_connection_may_be_repeated() {
+    for yes in ["*2\r\n$4\r\nAUTH\r\n$1\r\nx\r\n", "hello 3\r\nCLIENT SetName a\r\nselect 1\r\nPING\r\n"] {
+        assert!(only_sets_up(yes.as_bytes()), "{yes}");
+    }
+    for no in ["AUTH x\r\nINCR n\r\n", "AUTH x\r\nIN", "CLIENT\r\n", "CLIENT KILL ID 1\r\n", "PING\r\n*x\r\n"]
+    {
+        assert!(!only_sets_up(no.as_bytes()), "{no}");
+    }
+}

@@ -81,6 +81,13 @@ pub(super) async fn serve<S: AsyncRead + AsyncWrite>(
     talk.run().await
 }
 
+/// Lets the node's other tasks run after a read or write of many bytes, because the next one may be ready at once.
+async fn give_way(bytes: usize) {
+    if bytes >= AHEAD_BYTES / 4 {
+        tokio::task::yield_now().await;
+    }
+}
+
 struct Talk<'a, S> {
     port: &'a Port,
     place: &'a Place,
@@ -116,7 +123,11 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
             }
             let may_read = !self.has_ended && (state == Then::Idle || self.buffer.len() < AHEAD_BYTES);
             if state == Then::Idle {
-                self.buffer.reserve(READ_BYTES);
+                // Growing step by step would copy a large value on this thread.
+                let missing = parser.wanted().saturating_sub(self.buffer.len());
+                if missing == 0 || missing > self.buffer.capacity() - self.buffer.len() {
+                    self.buffer.reserve(missing + READ_BYTES);
+                }
             }
             let login_by = self.login_by;
             tokio::select! {
@@ -134,7 +145,11 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
                         then => state = then,
                     }
                 }
-                read = self.reader.read_buf(&mut self.buffer), if may_read => self.has_ended = read? == 0,
+                read = self.reader.read_buf(&mut self.buffer), if may_read => {
+                    let read = read?;
+                    self.has_ended = read == 0;
+                    give_way(read).await;
+                }
                 Some(()) = async { sleep_until(login_by?).await; Some(()) } => {
                     return Err(io::Error::new(io::ErrorKind::TimedOut, "it did not log in"));
                 }
@@ -177,16 +192,21 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
 
     /// Writes `sent` and the messages queued after it. Returns what the connection must do next.
     async fn answer(&mut self, mut sent: Sent) -> io::Result<Then> {
-        let mut parts = 1;
+        let (mut parts, mut large) = (1, Vec::new());
         while sent.then == Then::Busy
             && sent.bytes.len() < AHEAD_BYTES
+            && large.is_empty()
             && let Ok(next) = self.answers.try_recv()
         {
-            sent.bytes.extend(next.bytes);
+            // A large answer is not copied.
+            match next.bytes.len() < AHEAD_BYTES {
+                true => sent.bytes.extend(next.bytes),
+                false => large = next.bytes,
+            }
             (sent.known, sent.then) = (next.known, next.then);
             parts += 1;
         }
-        self.waiting.fetch_sub(parts * size_of::<Sent>() + sent.bytes.len(), Relaxed);
+        self.waiting.fetch_sub(parts * size_of::<Sent>() + sent.bytes.len() + large.len(), Relaxed);
         if !sent.known {
             self.login_by.get_or_insert_with(|| Instant::now() + LOGIN_TIMEOUT);
             if sent.bytes.starts_with(b"-WRONGPASS") {
@@ -196,6 +216,9 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
             self.place.log_in();
         }
         self.write(&sent.bytes).await?;
+        if !large.is_empty() {
+            self.write(&large).await?;
+        }
         Ok(sent.then)
     }
 
@@ -206,7 +229,11 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
             let may_read = !self.has_ended && self.login_by.is_none() && self.has_room();
             tokio::select! {
                 biased;
-                written = self.writer.write(bytes) => bytes = &bytes[written?..],
+                written = self.writer.write(bytes) => {
+                    let written = written?;
+                    bytes = &bytes[written..];
+                    give_way(written).await;
+                }
                 read = self.reader.read_buf(&mut self.buffer), if may_read => self.has_ended = read? == 0,
                 () = async { sleep(WRITE_TIMEOUT).await } => {
                     return Err(io::Error::new(io::ErrorKind::TimedOut, "it did not read its answer in time"));
