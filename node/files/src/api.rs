@@ -14,6 +14,9 @@ impl Ino {
     /// The root directory of the mount.
     pub const ROOT: Ino = Ino(1);
 
+    /// The directories below which files can be written.
+    pub const WRITABLE: [Ino; 4] = crate::tree::WRITABLE;
+
     /// True for the predefined directories, which can't be renamed.
     pub fn keeps_name(self) -> bool {
         self < crate::tree::NEXT
@@ -153,6 +156,25 @@ pub enum Request {
         keep_mode: bool,
         life: Option<u32>,
     },
+    /// Like `Write` at an offset, but fails with `Again` if the file is shorter than `size_min`; see
+    /// [`Terms`](crate::Terms).
+    WriteAfter {
+        ino: Ino,
+        size_min: u64,
+        at: u64,
+        name: Digest,
+        bytes: Bytes,
+        keep_mode: bool,
+        life: Option<u32>,
+    },
+    /// The kernel is about to cache pages of this open file; see [`Stale::Content`](crate::Stale).
+    Paged {
+        ino: Ino,
+    },
+    /// The kernel has dropped the pages of this file.
+    PagesDropped {
+        ino: Ino,
+    },
     /// `Open` and `Close` report that a process on this node has opened or closed a file. A removed file is kept
     /// until it is closed on all nodes.
     Open {
@@ -162,7 +184,7 @@ pub enum Request {
         ino: Ino,
     },
     /// Takes a lock. On a conflict, a request without a `ticket` fails with `Again`. A request with a `ticket`
-    /// waits until the lock is free or an `Interrupt` with that ticket arrives.
+    /// waits until the lock is free or an `Interrupt` with that ticket arrives, or fails with `Deadlock`.
     /// The answer is the node's session (`life`) in which the lock is valid. The node fills in the lock's `slot`
     /// and `life`.
     Lock {

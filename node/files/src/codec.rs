@@ -4,10 +4,11 @@
 //! left out of the hash chain: the chunk's name is already a hash of the content.
 
 use crate::api::{Answer, Attr, Chunk, Errno, Ino, Kind, Lock, Time};
-use crate::op::{Allocate, Change, Data, Op, Rename, SetAttr, SetXattr};
+use crate::op::{Allocate, Change, Data, Hint, Op, Probe, Rename, SetAttr, SetXattr, Waiter};
 use crate::rows::{digest, slot};
+use crate::terms::Terms;
 use plait_base::codec::Error;
-use plait_base::{Bytes, Reader, Writer};
+use plait_base::{Bytes, Reader, Seqno, Writer};
 
 const CREATE: u8 = 1;
 const LINK: u8 = 2;
@@ -27,6 +28,12 @@ const BEGIN: u8 = 15;
 const ENDED: u8 = 16;
 const BOUND: u8 = 17;
 const MERGE: u8 = 18;
+/// The terms of an operation. The tag of its change follows them.
+const TERMS: u8 = 30;
+const CLOSING: u8 = 31;
+const PROBE: u8 = 32;
+const CREATE_UNNAMED: u8 = 33;
+const NAME: u8 = 34;
 
 fn option<T>(w: &mut Writer, value: Option<T>, put: impl FnOnce(&mut Writer, T) -> &mut Writer) {
     w.bool(value.is_some());
@@ -82,6 +89,10 @@ fn choice<T: Copy>(r: &mut Reader<'_>, what: &'static str, all: &[T]) -> Result<
 
 impl Op {
     pub fn encode(&self) -> Bytes {
+        self.encode_with(None)
+    }
+
+    pub fn encode_with(&self, terms: Option<Terms>) -> Bytes {
         let content = match &self.change {
             Change::Write { data, .. } => data.bytes.as_ref().map_or(0, Bytes::len),
             _ => 0,
@@ -89,17 +100,29 @@ impl Op {
         let mut w = Writer::with_capacity(96 + content);
         w.i64(self.time.0);
         option(&mut w, self.life, |w, (slot, life)| w.u8(slot.get()).u32(life));
+        if let Some(terms) = terms {
+            w.u8(TERMS).varint(terms.size_min);
+        }
         self.change.encode(&mut w);
         w.finish()
     }
 
     pub fn decode(op: &Bytes) -> Result<Op, Error> {
+        Op::decode_with_terms(op).map(|(op, _)| op)
+    }
+
+    pub fn decode_with_terms(op: &Bytes) -> Result<(Op, Option<Terms>), Error> {
         let mut r = Reader::new(op);
         let time = r.i64().map(Time)?;
         let life = read_option(&mut r, |r| Ok((slot(r)?, r.u32()?)))?;
+        let mut terms = None;
+        if op.get(op.len() - r.left()) == Some(&TERMS) {
+            r.u8()?;
+            terms = Some(Terms { size_min: r.varint()? });
+        }
         let change = Change::decode(&mut r, op)?;
         r.end()?;
-        Ok(Op { time, life, change })
+        Ok((Op { time, life, change }, terms))
     }
 }
 
@@ -164,6 +187,19 @@ impl Change {
             }
             Change::Merge { ino, at, was, chunk } => {
                 w.u8(MERGE).varint(ino.0).varint(*at).raw(&was.0).raw(&chunk.name.0).u32(chunk.bytes);
+            }
+            Change::CreateUnnamed { parent, mode, umask, uid, gid } => {
+                w.u8(CREATE_UNNAMED).varint(parent.0).u16(*mode).u16(*umask).u32(*uid).u32(*gid);
+            }
+            Change::Name { ino, parent, name, replace } => {
+                w.u8(NAME).varint(ino.0).varint(parent.0).bytes(name).bool(*replace);
+            }
+            Change::Hint(Hint::Closing(ino)) => {
+                w.u8(CLOSING).varint(ino.0);
+            }
+            Change::Hint(Hint::Probe(Probe { origin, ino, lock })) => {
+                w.u8(PROBE).u64(origin.since.0).u8(origin.slot.get()).u64(origin.ticket).u64(origin.owner);
+                put_lock(w.varint(ino.0), lock);
             }
             Change::Bound { bytes_max, files_max } => {
                 w.u8(BOUND).u64(*bytes_max).u64(*files_max);
@@ -245,6 +281,17 @@ impl Change {
             MERGE => {
                 let (ino, at, was) = (ino(r)?, r.varint()?, digest(r)?);
                 Change::Merge { ino, at, was, chunk: Chunk { name: digest(r)?, bytes: r.u32()? } }
+            }
+            CREATE_UNNAMED => {
+                let (parent, mode, umask) = (ino(r)?, r.u16()?, r.u16()?);
+                Change::CreateUnnamed { parent, mode, umask, uid: r.u32()?, gid: r.u32()? }
+            }
+            NAME => Change::Name { ino: ino(r)?, parent: ino(r)?, name: text(r)?, replace: r.bool()? },
+            CLOSING => Change::Hint(Hint::Closing(ino(r)?)),
+            PROBE => {
+                let origin =
+                    Waiter { since: Seqno(r.u64()?), slot: slot(r)?, ticket: r.u64()?, owner: r.u64()? };
+                Change::Hint(Hint::Probe(Probe { origin, ino: ino(r)?, lock: lock(r)? }))
             }
             BOUND => Change::Bound { bytes_max: r.u64()?, files_max: r.u64()? },
             tag => return Err(Error::Tag { what: "a change of the files", tag: tag.into() }),

@@ -8,14 +8,15 @@
 //!
 //! Invalidating attributes never blocks. Invalidating a name needs the kernel's lock of the parent directory,
 //! and a process that waits for the log may hold that lock. So the node waits until the kernel confirms, or until
-//! the name has expired. Meanwhile it reports no entry as applied.
+//! the name has expired. Meanwhile it reports no entry as applied. It waits as long for the kernel to drop the
+//! pages of an open file, which `sendfile` and memory mappings use.
 //! Limit: Linux starts a time-out when it processes the answer. If the node freezes or the lock is held, safety
 //! assumes that this happens within a quarter of a lease. `tests/kernel.rs` explores these rules.
 
 use crate::api::{Attr, Ino, Kind};
 use crate::zoo::{self, Bug};
 use plait_base::{Bytes, Mono};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// No names are cached for this many leases after a name had to be invalidated. This bounds the time that
@@ -32,8 +33,12 @@ pub enum Stale {
     Attributes(Ino),
     /// The old name of the directory `ino`. The mount confirms with [`Request::Invalidated`](crate::Request).
     Name { parent: Ino, name: Bytes, ino: Ino },
-    /// The pages of an open file that another node has written. Only memory mappings need this.
+    /// The pages of an open file that another node has written. They may be dropped a little later.
     Pages(Ino),
+    /// The content of an open file that another node has written, with its new size. Linux uses the size that it
+    /// has cached for `sendfile`, `copy_file_range`, and the offset after an append. If `paged` is true, the kernel
+    /// has pages of the file, and the mount confirms with [`Request::PagesDropped`](crate::Request).
+    Content { ino: Ino, size: u64, paged: bool },
 }
 
 #[derive(Debug, Default, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,6 +61,10 @@ pub struct KernelCache {
     /// Directories whose old name the kernel may still use, each with the time by which that name has expired.
     invalidating: BTreeMap<Ino, Mono>,
     names_paused_until: Mono,
+    /// Open files whose pages the kernel may have cached.
+    paged: BTreeSet<Ino>,
+    /// Files whose pages are being dropped, oldest first, each with the time until which the node waits for that.
+    dropping: Vec<(Ino, Mono)>,
     /// The time by which all cached answers have expired.
     empty_at: Mono,
     /// The time by which the answers in `older` have expired.
@@ -131,6 +140,36 @@ impl KernelCache {
     pub fn has_stale_name(&mut self, now: Mono) -> bool {
         self.invalidating.retain(|_, until| now < *until);
         !self.invalidating.is_empty() && !zoo::on(Bug::KernelNotAwaited)
+    }
+
+    /// Notes whether the kernel may have cached pages of a file that is open.
+    pub fn set_paged(&mut self, ino: Ino, paged: bool) {
+        match paged {
+            true => self.paged.insert(ino),
+            false => self.paged.remove(&ino),
+        };
+    }
+
+    /// Call this when another node has written an open file. Returns what the kernel must drop.
+    pub fn take_content(&mut self, now: Mono, ino: Ino, size: u64) -> Stale {
+        let paged = self.paged.contains(&ino);
+        if paged {
+            self.dropping.push((ino, now + plait_base::Room::Files.cached_max(self.lease)));
+        }
+        Stale::Content { ino, size, paged }
+    }
+
+    /// Notes that the kernel has dropped the pages of this file.
+    pub fn pages_dropped(&mut self, ino: Ino) {
+        if let Some(oldest) = self.dropping.iter().position(|(other, _)| *other == ino) {
+            self.dropping.remove(oldest);
+        }
+    }
+
+    /// True while the node waits for the kernel to drop pages.
+    pub fn has_stale_pages(&mut self, now: Mono) -> bool {
+        self.dropping.retain(|(_, until)| now < *until);
+        !self.dropping.is_empty()
     }
 
     /// True if all cached answers have expired.

@@ -20,6 +20,7 @@ pub mod packs;
 mod rows;
 mod search;
 mod table;
+mod terms;
 mod tree;
 pub mod zoo;
 
@@ -32,4 +33,5 @@ pub use kernel::{KernelCache, Stale};
 pub use merge::{Merge, Scan};
 pub use op::{Change, Data, Op};
 pub use search::Search;
+pub use terms::Terms;
 pub use tree::{News, Tree};

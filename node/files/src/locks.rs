@@ -10,6 +10,9 @@ use crate::tree::{Done, Life, Tree, spend};
 use crate::zoo::{self, Bug};
 use plait_base::Slot;
 
+/// [`Tree::may_hold_locks`] looks at no more than this number of locks.
+const SEARCHED_MAX: usize = 1024;
+
 pub(crate) fn whole(key: &LockKey, held: &Held) -> Lock {
     let LockKey { flock, from, slot, owner, .. } = *key;
     let Held { life, pid, exclusive, to } = *held;
@@ -26,6 +29,13 @@ pub(crate) fn conflict(wanted: &Lock, other: &Lock) -> bool {
     overlap && (wanted.exclusive || other.exclusive) && !same_owner(wanted, other)
 }
 
+impl Lock {
+    /// Returns whether this lock is in the way of `wanted`, on the same file.
+    pub fn blocks(&self, wanted: &Lock) -> bool {
+        self.flock == wanted.flock && conflict(wanted, self)
+    }
+}
+
 /// The smallest possible key of a lock with this file, kind and first byte.
 pub(crate) fn first_lock(ino: Ino, flock: bool, from: u64) -> LockKey {
     LockKey { ino, flock, from, slot: Slot::ALL[0], owner: 0 }
@@ -36,6 +46,12 @@ impl Tree {
     pub(crate) fn lives(&self, slot: Slot, life: u32) -> Result<(), Errno> {
         let present = self.facts.lives[slot.at()];
         if present == (Life { number: life, ended: false }) { Ok(()) } else { Err(Errno::Io) }
+    }
+
+    /// Returns false if the owner of `lock` certainly holds no lock on any file.
+    pub fn may_hold_locks(&self, lock: &Lock) -> bool {
+        let mut all = self.tables.locks.range(..).enumerate();
+        all.any(|(seen, (key, _))| seen == SEARCHED_MAX || (key.slot, key.owner) == (lock.slot, lock.owner))
     }
 
     /// Returns the file's locks of one kind (`flock` or `fcntl`) that start at or before byte `to`.

@@ -4,7 +4,7 @@
 //! checked in the same order.
 
 use crate::acl::{self, Acl};
-use crate::api::{Answer, Errno, Ino, Kind, Time};
+use crate::api::{Answer, Errno, Ino, Kind};
 use crate::op::Rename;
 use crate::rows::{File, Inode, Name, Node, Place, Removed, Slots, XattrKey};
 use crate::tree::{Done, Tree, spend};
@@ -60,15 +60,10 @@ impl Tree {
         Ok(Answer::Attr(self.inode(ino)?.attr(ino)))
     }
 
-    /// Timestamp for a change of this inode: the current time, but always later than its previous change.
-    fn stamp(&self, inode: &Inode) -> Time {
-        Time(self.time.0.max(inode.changed.0 + 1))
-    }
-
     /// Edits an inode and updates its change time (`ctime`).
     pub(crate) fn touch(&mut self, ino: Ino, edit: impl FnOnce(&mut Inode)) {
         let Some(inode) = self.tables.inodes.get(&ino) else { return };
-        let now = self.stamp(inode);
+        let now = self.stamp(inode.changed);
         self.tables.inodes.change(self.newest, &ino, |inode| {
             inode.changed = now;
             edit(inode);
@@ -130,11 +125,21 @@ impl Tree {
         });
     }
 
-    pub(crate) fn create(&mut self, parent: Ino, name: &[u8], new: New, device: u32, target: &[u8]) -> Done {
-        check_name(name)?;
+    /// Creates an inode. Without a name it counts as removed, which needs a node with a session (`life`) to keep it.
+    pub(crate) fn create(
+        &mut self,
+        parent: Ino,
+        name: Option<&[u8]>,
+        new: New,
+        device: u32,
+        target: &[u8],
+    ) -> Done {
+        name.map_or(Ok(()), check_name)?;
         let directory = self.directory(parent)?;
-        if self.find(parent, name).is_some() {
-            return Err(Errno::Exists.into());
+        match name {
+            Some(name) if self.find(parent, name).is_some() => return Err(Errno::Exists.into()),
+            None if self.living() == Slots::default() => return Err(Errno::Io.into()),
+            _ => {}
         }
         Tree::writable(parent)?;
         if self.tables.inodes.len() as u64 >= self.facts.bounds.files {
@@ -174,7 +179,7 @@ impl Tree {
             }
         };
         let ino = self.facts.next;
-        self.enter(parent, name, ino)?;
+        name.map_or(Ok(()), |name| self.enter(parent, name, ino))?;
         self.facts.next = Ino(ino.0 + 1);
         let now = self.time;
         let links = if is_directory { 2 } else { 1 };
@@ -188,7 +193,10 @@ impl Tree {
                 self.tables.xattrs.put(self.newest, key, acl.encode());
             }
         }
-        self.changed_names(parent, is_directory.into());
+        match name {
+            Some(_) => self.changed_names(parent, is_directory.into()),
+            None => self.keep_removed(ino),
+        }
         self.attr(ino)
     }
 
@@ -214,6 +222,34 @@ impl Tree {
         }
         self.enter(parent, name, ino)?;
         self.touch(ino, |inode| inode.links += 1);
+        self.changed_names(parent, 0);
+        self.attr(ino)
+    }
+
+    /// Gives a name to a file that may have none. With `replace`, first removes the file that has this name.
+    pub(crate) fn name(
+        &mut self,
+        ino: Ino,
+        parent: Ino,
+        name: &[u8],
+        replace: bool,
+        budget: &mut u32,
+    ) -> Done {
+        let inode = self.inode(ino)?;
+        if inode.links > 0 || inode.is_directory() {
+            return self.link(ino, parent, name);
+        }
+        check_name(name)?;
+        self.directory(parent)?;
+        Tree::writable(parent)?;
+        match self.find(parent, name) {
+            Some(_) if replace => drop(self.unlink(parent, name, budget)?),
+            Some(_) => return Err(Errno::Exists.into()),
+            None => {}
+        }
+        self.enter(parent, name, ino)?;
+        self.tables.removed.remove(self.newest, &Removed(ino));
+        self.touch(ino, |inode| inode.links = 1);
         self.changed_names(parent, 0);
         self.attr(ino)
     }
@@ -259,18 +295,25 @@ impl Tree {
             self.touch(ino, |inode| inode.links -= 1);
             return Ok(());
         }
-        let lives = &self.facts.lives;
-        let waits: Slots = Slot::ALL
-            .into_iter()
-            .filter(|slot| lives[slot.at()].number > 0 && !lives[slot.at()].ended)
-            .collect();
-        if waits == Slots::default() {
+        if self.living() == Slots::default() {
             return self.free(ino, budget);
         }
+        self.keep_removed(ino);
+        Ok(())
+    }
+
+    /// The nodes that have a session (`life`), and so may have files open.
+    fn living(&self) -> Slots {
+        let lives = &self.facts.lives;
+        Slot::ALL.into_iter().filter(|slot| lives[slot.at()].number > 0 && !lives[slot.at()].ended).collect()
+    }
+
+    /// Keeps an inode without names until every node with a session has closed it.
+    fn keep_removed(&mut self, ino: Ino) {
         self.touch(ino, |inode| inode.links = 0);
+        let waits = self.living();
         self.tables.removed.put(self.newest, Removed(ino), waits);
         self.coming.removed.push(ino);
-        Ok(())
     }
 
     /// Removes an inode and all that belongs to it.

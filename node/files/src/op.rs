@@ -3,12 +3,12 @@
 //! A change has the same result or error on all nodes, no matter which node proposed it.
 
 use crate::api::{Chunk, Ino, Kind, Lock, Time};
-use plait_base::{Bytes, Digest, Slot};
+use plait_base::{Bytes, Digest, Seqno, Slot};
 
 /// One operation of the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Op {
-    /// Wall-clock time on the proposing node. Even if that clock is behind, file times do not go backwards.
+    /// Wall-clock time on the proposing node. See [`Terms`](crate::Terms) for a clock that is behind.
     pub time: Time,
     /// Set if the change is made under a lock: the node and session that hold the lock. If that session has
     /// ended, the change fails with `Io` and has no effect.
@@ -131,11 +131,56 @@ pub enum Change {
         was: Digest,
         chunk: Chunk,
     },
+    /// Creates a file without a name, as `O_TMPFILE` does. It counts as removed, so it is freed unless a node opens it
+    /// soon. `parent` gives it the group and the ACL that a named file would get.
+    CreateUnnamed {
+        parent: Ino,
+        mode: u16,
+        umask: u16,
+        uid: u32,
+        gid: u32,
+    },
+    /// Like `Link`, but the file may have no name yet. With `replace`, it takes the place of a file with that name.
+    Name {
+        ino: Ino,
+        parent: Ino,
+        name: Bytes,
+        replace: bool,
+    },
+    /// Changes nothing, and is passed to every node in [`News`](crate::News).
+    Hint(Hint),
     /// Sets the tree's limits on bytes and files. Existing data is kept.
     Bound {
         bytes_max: u64,
         files_max: u64,
     },
+}
+
+/// A message to the nodes on which requests wait for locks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Hint {
+    /// A descriptor that holds a lock on this file is being closed. If it is the last of its duplicates, the lock
+    /// is released a moment after `close` has returned.
+    Closing(Ino),
+    Probe(Probe),
+}
+
+/// Looks for a deadlock: `origin` waits, directly or through other owners, for `lock` on the file `ino`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Probe {
+    pub origin: Waiter,
+    pub ino: Ino,
+    pub lock: Lock,
+}
+
+/// A request that waits for a lock. A newer request compares as greater.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Waiter {
+    /// The operation at which the request began to wait.
+    pub since: Seqno,
+    pub slot: Slot,
+    pub ticket: u64,
+    pub owner: u64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

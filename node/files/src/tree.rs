@@ -8,9 +8,10 @@
 
 use crate::api::{Answer, Chunk, Errno, Ino, Time};
 use crate::codec::{chained, decode_answer, encode_answer};
-use crate::op::{Change, Op};
+use crate::op::{Change, Hint, Op};
 use crate::rows::{Extent, Held, Inode, LockKey, Name, Node, Offset, Place, Removed, Slots, XattrKey};
 use crate::table::{AnyTable, Table};
+use crate::terms::Terms;
 use crate::zoo::{self, Bug};
 use plait_base::room::{self, Replicated};
 use plait_base::{Bytes, Digest, Index, ProposalId, Seqno, Slot};
@@ -25,7 +26,7 @@ const FIRST: [(Ino, Ino, &[u8]); 6] = [
     (Ino(6), Ino::ROOT, b"app"),
     (Ino(7), Ino(6), b"etc"),
 ];
-const WRITABLE: [Ino; 4] = [Ino(2), Ino(4), Ino(5), Ino(7)];
+pub(crate) const WRITABLE: [Ino; 4] = [Ino(2), Ino(4), Ino(5), Ino(7)];
 /// The first inode number available for newly created inodes.
 pub(crate) const NEXT: Ino = Ino(8);
 
@@ -94,6 +95,7 @@ pub struct News {
     pub dropped: Vec<Digest>,
     /// Files whose locks have changed. Requests that wait for these locks should be retried.
     pub unlocked: Vec<Ino>,
+    pub hints: Vec<Hint>,
     /// Files whose content has changed, and by which operation.
     pub written: Vec<(Seqno, Ino)>,
     /// Files that lost their last name. They are kept until every node has reported them closed.
@@ -146,6 +148,8 @@ pub struct Tree {
     pub(crate) newest: Seqno,
     pub(crate) time: Time,
     pub(crate) visible: Seqno,
+    /// The terms of the current or last operation.
+    pub(crate) terms: Option<Terms>,
     /// Progress of the current operation, if it takes several steps. See [`Tree::clone_range`].
     pub(crate) progress: u64,
     /// True once the current operation has passed its checks. The checks are not repeated on resuming, because
@@ -187,6 +191,7 @@ impl Tree {
             newest: Seqno::ZERO,
             time: Time::default(),
             visible: Seqno::ZERO,
+            terms: None,
             progress: 0,
             checked: false,
             chain: Digest::default(),
@@ -279,10 +284,26 @@ impl Tree {
         {
             self.lives(slot, life)?;
         }
+        self.check_terms(&op.change)?;
         match &op.change {
             Change::Create { parent, name, kind, mode, umask, uid, gid, device, target } => {
                 let new = crate::names::New { kind: *kind, mode: *mode, umask: *umask, uid: *uid, gid: *gid };
-                self.create(*parent, name, new, *device, target)
+                self.create(*parent, Some(name), new, *device, target)
+            }
+            Change::CreateUnnamed { parent, mode, umask, uid, gid } => {
+                let new = crate::names::New {
+                    kind: crate::Kind::File,
+                    mode: *mode,
+                    umask: *umask,
+                    uid: *uid,
+                    gid: *gid,
+                };
+                self.create(*parent, None, new, 0, &[])
+            }
+            Change::Name { ino, parent, name, replace } => self.name(*ino, *parent, name, *replace, budget),
+            Change::Hint(hint) => {
+                self.coming.hints.push(*hint);
+                Ok(Answer::Done)
             }
             Change::Link { ino, parent, name } => self.link(*ino, *parent, name),
             Change::Unlink { parent, name } => self.unlink(*parent, name, budget),
@@ -317,13 +338,14 @@ impl Tree {
         let through = self.newest;
         self.news.changed.extend(self.tables.inodes.unpublished());
         self.tables.list_mut().into_iter().for_each(|table| table.publish(through));
-        let News { contents, referenced, dropped, unlocked, written, removed, moved, changed: _ } =
+        let News { contents, referenced, dropped, unlocked, hints, written, removed, moved, changed: _ } =
             &mut self.coming;
         self.news.moved.append(moved);
         self.news.contents.append(contents);
         self.news.referenced.append(referenced);
         self.news.dropped.append(dropped);
         self.news.unlocked.append(unlocked);
+        self.news.hints.append(hints);
         self.news.written.append(written);
         self.news.removed.append(removed);
     }
@@ -342,8 +364,8 @@ impl Replicated for Tree {
         if *budget == 0 {
             return None;
         }
-        let op = Op::decode(bytes).expect("only this room makes its operations");
-        (self.newest, self.time) = (place.seqno, op.time);
+        let (op, terms) = Op::decode_with_terms(bytes).expect("only this room makes its operations");
+        (self.newest, self.time, self.terms) = (place.seqno, op.time, terms);
         let answer = match self.run(&op, budget) {
             Ok(answer) => Ok(answer),
             Err(Stop::Refused(errno)) => Err(errno),

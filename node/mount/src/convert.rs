@@ -15,6 +15,11 @@ pub(crate) fn errno(errno: Errno) -> fuser::Errno {
     fuser::Errno::from_i32(errno.number())
 }
 
+/// The twelve bits that `chmod` sets.
+pub(crate) fn mode(mode: u32) -> u16 {
+    (mode & 0o7777) as u16
+}
+
 pub(crate) fn kind(kind: Kind) -> FileType {
     match kind {
         Kind::File => FileType::RegularFile,
@@ -48,17 +53,12 @@ fn system_time(time: Time) -> SystemTime {
 
 /// Converts the time passed to `utimensat`, clamped to the range that the tree can store.
 pub(crate) fn time(time: TimeOrNow) -> Time {
-    let (time, given) = match time {
-        TimeOrNow::Now => (SystemTime::now(), false),
-        TimeOrNow::SpecificTime(time) => (time, true),
+    let time = match time {
+        TimeOrNow::Now => SystemTime::now(),
+        TimeOrNow::SpecificTime(time) => time,
     };
     let nanoseconds = match time.duration_since(UNIX_EPOCH) {
         Ok(after) => after.as_nanos() as i128,
-        // For times before 1970, `fuser` wrongly subtracts the kernel's nanoseconds instead of adding them.
-        Err(before) if given => {
-            let before = before.duration();
-            i128::from(before.subsec_nanos()) - i128::from(before.as_secs()) * 1_000_000_000
-        }
         Err(before) => -(before.duration().as_nanos() as i128),
     };
     Time(nanoseconds.clamp(i64::MIN.into(), i64::MAX.into()) as i64)

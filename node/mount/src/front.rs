@@ -4,24 +4,24 @@
 //! Permissions are not checked here, because the kernel checks them (`default_permissions`).
 
 use crate::convert;
+use crate::descriptors::Creating;
+use crate::locks::{Key, WHOLE_FILE, Wanted};
 use crate::serve::{GENERATION, New, Server};
-use crate::tasks::Task;
 use crate::writes::{GATHERED_BYTES_MAX, How};
 use fuser::{
     AccessFlags, BsdFileFlags, CopyFileRangeFlags, FileHandle, Filesystem, FopenFlags, INodeNo, InitFlags,
-    IoctlFlags, KernelConfig, LockOwner, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData,
+    IoctlFlags, KernelConfig, LockOwner, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData,
     ReplyDirectory, ReplyDirectoryPlus, ReplyEmpty, ReplyEntry, ReplyIoctl, ReplyLock, ReplyLseek, ReplyOpen,
-    ReplyStatfs, ReplyWrite, ReplyXattr, TimeOrNow, WriteFlags,
+    ReplyStatfs, ReplyWrite, ReplyXattr, RequestId, TimeOrNow, WriteFlags,
 };
-use plait_base::{Bytes, Slot};
+use plait_base::Bytes;
 use plait_files::op::{Allocate, Change, Rename, SetAttr, SetXattr};
-use plait_files::{Answer, Errno, Kind, Lock, Query, Request};
+use plait_files::{Answer, Errno, Kind, Query, Request};
 use std::ffi::OsStr;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::SystemTime;
 
 /// Maximum number of the kernel's background requests, such as read-ahead. No process waits for them.
@@ -60,20 +60,6 @@ fn stale(errno: Errno) -> fuser::Errno {
     if errno == Errno::NotFound { fuser::Errno::ESTALE } else { convert::errno(errno) }
 }
 
-fn lock(owner: LockOwner, range: (u64, u64), typ: i32, pid: u32) -> Lock {
-    Lock {
-        // The node fills in `slot` and `life`.
-        slot: Slot::ALL[0],
-        life: 0,
-        owner: owner.0,
-        pid,
-        flock: false,
-        exclusive: typ == libc::F_WRLCK,
-        from: range.0,
-        to: range.1,
-    }
-}
-
 /// Replies to a request whose answer has no content.
 fn done(reply: ReplyEmpty) -> impl FnOnce(Result<Answer, Errno>) + Send + 'static {
     move |answer| match answer {
@@ -89,12 +75,6 @@ fn reply_xattr(reply: ReplyXattr, bytes_max: u32, value: &[u8]) {
         _ if value.len() > bytes_max as usize => reply.error(fuser::Errno::ERANGE),
         _ => reply.data(value),
     }
-}
-
-/// Selects direct I/O for files opened with `O_APPEND`. Otherwise the kernel would split an append at page
-/// boundaries, and another node's record could land between the parts.
-fn for_appends(flags: i32) -> FopenFlags {
-    if flags & libc::O_APPEND != 0 { FopenFlags::FOPEN_DIRECT_IO } else { FopenFlags::empty() }
 }
 
 impl Filesystem for Front {
@@ -120,10 +100,10 @@ impl Filesystem for Front {
             }
         }
         // Without this capability, a file that bypasses the page cache can't have a shared mapping.
-        if config.add_capabilities(InitFlags::FUSE_DIRECT_IO_ALLOW_MMAP).is_ok() {
-            self.0.bypasses_pages.store(self.0.cache.is_zero(), Relaxed);
-        } else {
+        if config.add_capabilities(InitFlags::FUSE_DIRECT_IO_ALLOW_MMAP).is_err() {
             tracing::warn!("before Linux 6.6, a reader may see zeros at the end of a file that is growing");
+        } else if self.0.cache.is_zero() {
+            self.0.pages.bypass();
         }
         let size = GATHERED_BYTES_MAX as u32;
         config.set_max_write(size).map_err(|_| io::Error::other("writes of 1 MiB are not possible"))?;
@@ -135,6 +115,11 @@ impl Filesystem for Front {
             .set_max_background(BACKGROUND_MAX)
             .map_err(|_| io::Error::other("no requests in the background"))?;
         Ok(())
+    }
+
+    /// Only the wait for a lock can be interrupted. After `EAGAIN`, `fuser` asks again while the request is unanswered.
+    fn interrupt(&self, _: &fuser::Request, request: RequestId) -> Result<(), fuser::Errno> {
+        if self.0.locks.interrupt(request.0) { Ok(()) } else { Err(fuser::Errno::EAGAIN) }
     }
 
     fn lookup(&self, _: &fuser::Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
@@ -156,7 +141,7 @@ impl Filesystem for Front {
 
     fn setattr(
         &self,
-        who: &fuser::Request,
+        _: &fuser::Request,
         ino: INodeNo,
         mode: Option<u32>,
         uid: Option<u32>,
@@ -170,15 +155,16 @@ impl Filesystem for Front {
         _: Option<SystemTime>,
         _: Option<SystemTime>,
         _: Option<BsdFileFlags>,
+        clears_set_id: bool,
         reply: ReplyAttr,
     ) {
         let ino = convert::ino(ino);
         let set = SetAttr {
-            mode: mode.map(|mode| (mode & 0o7777) as u16),
+            mode: mode.map(convert::mode),
             uid,
             gid,
             size,
-            keep_mode: who.uid() == 0,
+            keep_mode: !clears_set_id,
             accessed: accessed.map(convert::time),
             modified: modified.map(convert::time),
         };
@@ -207,32 +193,32 @@ impl Filesystem for Front {
 
     fn mknod(
         &self,
-        who: &fuser::Request,
+        _: &fuser::Request,
         parent: INodeNo,
         name: &OsStr,
         mode: u32,
         umask: u32,
         device: u32,
+        owner: Owner,
         reply: ReplyEntry,
     ) {
         let Some(kind) = convert::made_kind(mode) else { return reply.error(fuser::Errno::EINVAL) };
-        let server = self.0.clone();
-        let new = New { kind, mode, umask, device, target: Bytes::new() };
-        self.0.create(who, parent, name, new, move |answer| server.entry(answer, reply));
+        let new = New { kind, mode, umask, device, target: Bytes::new(), owner };
+        self.0.enter(new.named(parent, name), reply);
     }
 
     fn mkdir(
         &self,
-        who: &fuser::Request,
+        _: &fuser::Request,
         parent: INodeNo,
         name: &OsStr,
         mode: u32,
         umask: u32,
+        owner: Owner,
         reply: ReplyEntry,
     ) {
-        let server = self.0.clone();
-        let new = New { kind: Kind::Directory, mode, umask, device: 0, target: Bytes::new() };
-        self.0.create(who, parent, name, new, move |answer| server.entry(answer, reply));
+        let new = New { kind: Kind::Directory, mode, umask, device: 0, target: Bytes::new(), owner };
+        self.0.enter(new.named(parent, name), reply);
     }
 
     fn unlink(&self, _: &fuser::Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
@@ -245,11 +231,18 @@ impl Filesystem for Front {
         self.0.change(change, None, done(reply));
     }
 
-    fn symlink(&self, who: &fuser::Request, parent: INodeNo, name: &OsStr, target: &Path, reply: ReplyEntry) {
-        let server = self.0.clone();
-        let new =
-            New { kind: Kind::Link, mode: 0o777, umask: 0, device: 0, target: bytes(target.as_os_str()) };
-        self.0.create(who, parent, name, new, move |answer| server.entry(answer, reply));
+    fn symlink(
+        &self,
+        _: &fuser::Request,
+        parent: INodeNo,
+        name: &OsStr,
+        target: &Path,
+        owner: Owner,
+        reply: ReplyEntry,
+    ) {
+        let target = bytes(target.as_os_str());
+        let new = New { kind: Kind::Link, mode: 0o777, umask: 0, device: 0, target, owner };
+        self.0.enter(new.named(parent, name), reply);
     }
 
     fn rename(
@@ -260,6 +253,7 @@ impl Filesystem for Front {
         new_parent: INodeNo,
         new_name: &OsStr,
         flags: RenameFlags,
+        _: Option<Owner>,
         reply: ReplyEmpty,
     ) {
         let how = match flags {
@@ -278,56 +272,60 @@ impl Filesystem for Front {
     }
 
     fn link(&self, _: &fuser::Request, ino: INodeNo, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        let server = self.0.clone();
-        let change = Change::Link { ino: convert::ino(ino), parent: convert::ino(parent), name: bytes(name) };
-        self.0.change(change, None, move |answer| server.entry(answer, reply));
+        let (server, ino, parent, name) =
+            (self.0.clone(), convert::ino(ino), convert::ino(parent), bytes(name));
+        let change = match self.0.unnamed().contains_key(&ino) {
+            true => Change::Name { ino, parent, name, replace: false },
+            false => Change::Link { ino, parent, name },
+        };
+        self.0.writes.settled(ino, move || server.enter(change, reply));
     }
 
-    fn open(&self, who: &fuser::Request, ino: INodeNo, flags: OpenFlags, reply: ReplyOpen) {
-        let keep_mode = who.uid() == 0;
-        let truncate = (flags.0 & libc::O_TRUNC != 0).then(|| SetAttr {
-            size: Some(0),
-            keep_mode,
-            ..SetAttr::default()
-        });
-        let (server, ino) = (self.0.clone(), convert::ino(ino));
-        self.0.writes.settled(ino, move || {
-            server.open(ino, truncate, move |opened| match opened {
-                Ok((_, handle, opened)) => reply.opened(handle, opened | for_appends(flags.0)),
-                Err(errno) => reply.error(stale(errno)),
-            });
+    fn open(
+        &self,
+        _: &fuser::Request,
+        ino: INodeNo,
+        flags: OpenFlags,
+        clears_set_id: bool,
+        reply: ReplyOpen,
+    ) {
+        self.0.open(convert::ino(ino), (flags.0, !clears_set_id), move |opened| match opened {
+            Ok((_, handle, opened)) => reply.opened(handle, opened),
+            Err(errno) => reply.error(stale(errno)),
         });
     }
 
     fn create(
         &self,
-        who: &fuser::Request,
+        _: &fuser::Request,
         parent: INodeNo,
         name: &OsStr,
         mode: u32,
         umask: u32,
         flags: i32,
+        clears_set_id: bool,
+        owner: Owner,
         reply: ReplyCreate,
     ) {
-        let server = self.0.clone();
-        let new = New { kind: Kind::File, mode, umask, device: 0, target: Bytes::new() };
-        self.0.create(who, parent, name, new, move |answer| {
-            let ino = match answer {
-                Ok(answer) => crate::serve::attr_of(answer).ino,
-                // Another node created the file first. Linux looks the name up again, and opens that file if permissions
-                // allow.
-                Err(Errno::Exists) if flags & libc::O_EXCL == 0 => return reply.error(fuser::Errno::ESTALE),
-                Err(errno) => return reply.error(convert::errno(errno)),
-            };
-            let cache = server.cache;
-            server.open(ino, None, move |opened| match opened {
-                Ok((attr, handle, opened)) => {
-                    let opened = opened | for_appends(flags);
-                    reply.created(&cache, &convert::attr(&attr), GENERATION, handle, opened);
-                }
-                Err(errno) => reply.error(stale(errno)),
-            });
-        });
+        let change =
+            New { kind: Kind::File, mode, umask, device: 0, target: Bytes::new(), owner }.named(parent, name);
+        self.0.create_and_open(Creating { change, flags, keep_mode: !clears_set_id, tries: 0, reply });
+    }
+
+    fn tmpfile(
+        &self,
+        _: &fuser::Request,
+        parent: INodeNo,
+        mode: u32,
+        umask: u32,
+        flags: i32,
+        _: bool,
+        Owner { uid, gid }: Owner,
+        reply: ReplyCreate,
+    ) {
+        let (parent, mode, umask) = (convert::ino(parent), convert::mode(mode), convert::mode(umask));
+        let change = Change::CreateUnnamed { parent, mode, umask, uid, gid };
+        self.0.create_and_open(Creating { change, flags, keep_mode: true, tries: 0, reply });
     }
 
     fn read(
@@ -338,10 +336,14 @@ impl Filesystem for Front {
         offset: u64,
         size: u32,
         _: OpenFlags,
-        _: Option<LockOwner>,
+        process: Option<LockOwner>,
         reply: ReplyData,
     ) {
         let (server, ino) = (self.0.clone(), convert::ino(ino));
+        // A read for the page cache names no process.
+        if process.is_none() && self.0.pages.read(ino) {
+            self.0.tell(Request::Paged { ino });
+        }
         self.0.writes.settled(ino, move || server.read(ino, (offset, size.into()), None, reply));
     }
 
@@ -360,13 +362,16 @@ impl Filesystem for Front {
         let ino = convert::ino(ino);
         // A page that was changed through a mapping is written at its own offset, even if the file was opened with
         // O_APPEND.
-        let appends = flags.0 & libc::O_APPEND != 0 && !write.contains(WriteFlags::FUSE_WRITE_CACHE);
+        let mapped = write.contains(WriteFlags::FUSE_WRITE_CACHE);
+        let appends = flags.0 & libc::O_APPEND != 0 && !mapped;
         let how = How {
+            handle: handle.0,
             at: (!appends).then_some(offset),
             keep_mode: !write.contains(WriteFlags::FUSE_WRITE_KILL_SUIDGID),
             life: self.0.locks.life(ino, handle.0),
         };
-        let at_once = appends || flags.0 & (libc::O_SYNC | libc::O_DSYNC | libc::O_DIRECT) != 0;
+        // Only the kernel knows who has changed a mapped page, so it must get the error of such a write.
+        let at_once = appends || mapped || flags.0 & (libc::O_SYNC | libc::O_DSYNC | libc::O_DIRECT) != 0;
         let bytes = data.len() as u32;
         let then = move |written| match written {
             Ok(()) => reply.written(bytes),
@@ -375,45 +380,36 @@ impl Filesystem for Front {
         self.0.writes.write(ino, how, data, !at_once, Box::new(then));
     }
 
-    fn flush(&self, _: &fuser::Request, ino: INodeNo, _: FileHandle, owner: LockOwner, reply: ReplyEmpty) {
-        let (server, ino) = (self.0.clone(), convert::ino(ino));
-        self.0.writes.settled(ino, move || {
-            let written = server.writes.take_failure(ino);
-            server.unlock(ino, lock(owner, (0, u64::MAX), libc::F_UNLCK, 0), move |unlocked| {
-                done(reply)(written.and(unlocked).map(|()| Answer::Done));
-            });
-        });
+    fn flush(
+        &self,
+        _: &fuser::Request,
+        ino: INodeNo,
+        handle: FileHandle,
+        owner: LockOwner,
+        reply: ReplyEmpty,
+    ) {
+        self.0.flush(convert::ino(ino), handle.0, owner, reply);
     }
 
     fn release(
         &self,
         _: &fuser::Request,
         ino: INodeNo,
-        _: FileHandle,
+        handle: FileHandle,
         _: OpenFlags,
-        owner: Option<LockOwner>,
+        _: Option<LockOwner>,
         _: bool,
         reply: ReplyEmpty,
     ) {
         // No process waits for the answer.
         reply.ok();
-        let (server, ino) = (self.0.clone(), convert::ino(ino));
-        self.0.writes.settled(ino, move || {
-            if let Err(error) = server.writes.take_failure(ino) {
-                tracing::error!(%error, ino = ino.0, "the last writes to a file are lost: they failed after it was closed");
-            }
-            if let Some(owner) = owner {
-                server.unlock(ino, lock(owner, (0, u64::MAX), libc::F_UNLCK, 0), |_| {});
-            }
-            server.pages.close(ino);
-            server.backend.ask(Request::Close { ino }, Box::new(|_| {}));
-        });
+        self.0.release(convert::ino(ino), handle.0);
     }
 
-    fn fsync(&self, _: &fuser::Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        let (server, ino) = (self.0.clone(), convert::ino(ino));
-        self.0.writes.settled(ino, move || {
-            done(reply)(server.writes.take_failure(ino).map(|()| Answer::Done));
+    fn fsync(&self, _: &fuser::Request, ino: INodeNo, handle: FileHandle, _: bool, reply: ReplyEmpty) {
+        let writes = self.0.writes.clone();
+        self.0.writes.settled(convert::ino(ino), move || {
+            done(reply)(writes.take_failure(handle.0).map(|()| Answer::Done));
         });
     }
 
@@ -514,7 +510,7 @@ impl Filesystem for Front {
     }
 
     fn listxattr(&self, who: &fuser::Request, ino: INodeNo, size: u32, reply: ReplyXattr) {
-        let is_root = who.uid() == 0;
+        let is_root = who.uid() == Some(0);
         self.0.query(Query::Xattrs { ino: convert::ino(ino) }, move |answer| match answer {
             Ok(Answer::Xattrs(names)) => {
                 let seen = names.iter().filter(|name| is_root || !name.starts_with(b"trusted."));
@@ -548,7 +544,8 @@ impl Filesystem for Front {
         pid: u32,
         reply: ReplyLock,
     ) {
-        let query = Query::Blocker { ino: convert::ino(ino), lock: lock(owner, (start, end), typ, pid) };
+        let key = Key { ino: convert::ino(ino), flock: false, owner: owner.0 };
+        let query = Query::Blocker { ino: key.ino, lock: key.lock((start, end), typ == libc::F_WRLCK, pid) };
         self.0.query(query, move |answer| match try_or_reply!(reply, answer) {
             Answer::Blocker(None) => reply.locked(0, 0, libc::F_UNLCK, 0),
             Answer::Blocker(Some(other)) => {
@@ -572,27 +569,27 @@ impl Filesystem for Front {
         sleep: bool,
         reply: ReplyEmpty,
     ) {
-        let (server, ino) = (self.0.clone(), convert::ino(ino));
-        let lock = lock(owner, (start, end), typ, pid);
-        if typ == libc::F_UNLCK {
-            return server.unlock(ino, lock, |answer| done(reply)(answer.map(|()| Answer::Done)));
-        }
-        let ticket = sleep.then(|| who.unique().0);
-        if let Some(ticket) = ticket {
-            server.locks.wait(ticket, who.pid());
-            // Sending fails only after the mount and its task thread have ended.
-            let _ = server.tasks.send(Task::Watch);
-        }
-        let request = Request::Lock { ino, lock, ticket };
-        let locked = move |answer: Result<Answer, Errno>| {
-            ticket.inspect(|ticket| server.locks.waited(*ticket));
-            let Answer::Life(life) = try_or_reply!(reply, answer) else {
-                unreachable!("a request for a lock is answered with a life")
-            };
-            server.locks.take(ino, owner.0, handle.0, life, (start, end));
-            reply.ok();
-        };
-        self.0.backend.ask(request, Box::new(locked));
+        let key = Key { ino: convert::ino(ino), flock: false, owner: owner.0 };
+        let (ticket, range, exclusive) = (who.request_id().0, (start, end), typ == libc::F_WRLCK);
+        let wanted = Wanted { ticket, handle: handle.0, range, exclusive, pid, waits: sleep };
+        self.0.set_lock(key, range, (typ != libc::F_UNLCK).then_some(wanted), reply);
+    }
+
+    fn flock(
+        &self,
+        who: &fuser::Request,
+        ino: INodeNo,
+        handle: FileHandle,
+        owner: LockOwner,
+        typ: i32,
+        pid: u32,
+        sleep: bool,
+        reply: ReplyEmpty,
+    ) {
+        let key = Key { ino: convert::ino(ino), flock: true, owner: owner.0 };
+        let (ticket, range, exclusive) = (who.request_id().0, WHOLE_FILE, typ == libc::F_WRLCK);
+        let wanted = Wanted { ticket, handle: handle.0, range, exclusive, pid, waits: sleep };
+        self.0.set_lock(key, range, (typ != libc::F_UNLCK).then_some(wanted), reply);
     }
 
     fn fallocate(

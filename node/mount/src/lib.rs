@@ -13,21 +13,21 @@
 //! before it drops the cached last page, so a concurrent reader of that page would see zeros.
 //! The page cache is still used for memory mappings, for `sendfile`, and for all reads before Linux 6.6. The module `pages`
 //! refreshes it.
-//!
-//! # Limits of the library `fuser` 0.18
-//! - It does not distinguish `flock` from `fcntl`. Both become byte-range locks, as on NFS, so they exclude
-//!   each other.
-//! - It does not report that a waiting process got a signal. The module `locks` checks for signals itself.
 
 mod convert;
+mod descriptors;
+#[cfg(test)]
+mod fake;
 mod front;
 mod invalidate;
 mod locks;
 mod pages;
+mod point;
 mod serve;
 mod system;
 mod tasks;
 mod writes;
+mod zoo;
 
 use plait_base::{Bytes, Mono};
 use plait_files::{Answer, Errno, Part, Request, Stale};
@@ -36,6 +36,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use point::{block, remove, vacate};
 pub use system::{available, clear};
 
 /// Receives the answer to a request, on any thread. It must not block.
@@ -58,7 +59,8 @@ pub trait Backend: Send + Sync + 'static {
 /// How a tree is mounted.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// The mount point, which is created if missing. Its own contents are hidden while the tree is mounted.
+    /// The mount point, which is created if missing. Its own contents are hidden while the tree is mounted. If it has
+    /// none, it is a regular file at all other times, so that it takes no writes.
     pub directory: PathBuf,
     /// How long the kernel may use names and attributes, even if they change. Default 0: no answer is stale.
     /// With one second, other nodes' changes become visible with the same delay as in GlusterFS.
@@ -86,6 +88,8 @@ pub enum Error {
 /// A mounted tree. It is unmounted when this is dropped.
 pub struct Mount {
     directory: PathBuf,
+    /// The mount point as it was given. It may be a symbolic link to `directory`.
+    point: PathBuf,
     invalidator: invalidate::Invalidator,
     mounted: bool,
 }
@@ -95,11 +99,11 @@ pub fn mount(backend: Arc<dyn Backend>, options: Options) -> Result<Mount, Error
     available()?;
     clear(&options.directory)?;
     let failed = |why| Error::Mount { directory: options.directory.clone(), why };
-    std::fs::create_dir_all(&options.directory).map_err(failed)?;
-    let directory = options.directory.canonicalize().map_err(failed)?;
-    let invalidator = serve::start(backend, &directory, options.cache).map_err(failed)?;
+    let directory = point::open(&options.directory).map_err(failed)?;
+    let started = serve::start(backend, &directory, options.cache);
+    let invalidator = started.inspect_err(|_| point::close(&options.directory)).map_err(failed)?;
     system::read_ahead(&directory);
-    Ok(Mount { directory, invalidator, mounted: true })
+    Ok(Mount { directory, point: options.directory, invalidator, mounted: true })
 }
 
 impl Mount {
@@ -120,6 +124,7 @@ impl Mount {
     fn unmount(&mut self) -> Result<(), Error> {
         if std::mem::take(&mut self.mounted) {
             system::detach(&self.directory)?;
+            point::close(&self.point);
         }
         Ok(())
     }

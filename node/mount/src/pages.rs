@@ -2,11 +2,14 @@
 //!
 //! The kernel drops a file's pages when an answer shows that the size or modification time has changed. This
 //! check can miss a change: a process may overwrite bytes and then restore the old modification time. The
-//! change time (`ctime`) can't be set, and increases with every change of an inode. So this module remembers
+//! change time (`ctime`) can't be set, and differs after every change of an inode. So this module remembers
 //! the attributes last sent to the kernel, and tells the kernel to drop the pages if only `ctime` differs.
 //!
 //! A separate thread sends these invalidations, because the kernel may first write dirty pages and wait for
 //! the answers.
+//!
+//! `read` normally bypasses the pages, and only `sendfile` and mappings use them. The node is told when they do, and
+//! then waits for their invalidation (module `invalidate`). The rest of this text is for mounts where `read` uses pages.
 //!
 //! An invalidation makes the kernel ignore the answer to an attribute request in flight. A process that reads
 //! at that moment would see the old end of the file. So no invalidation is sent if the kernel detects the
@@ -16,6 +19,7 @@
 use fuser::{INodeNo, Notifier};
 use plait_files::{Attr, Ino, Time};
 use std::collections::{HashMap, VecDeque};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
@@ -47,6 +51,10 @@ struct Renewal {
 struct Told {
     /// Number of descriptors.
     open: u32,
+    /// True if the kernel has read pages of the file, although `read` bypasses them.
+    read: bool,
+    /// True if the kernel has forgotten lookups of the file while it was open. It may still have others.
+    forgotten: bool,
     /// All cached pages are at least as new as this `ctime`.
     changed: Time,
     /// The size and modification time that the kernel knows. It compares the next attributes with these values.
@@ -62,12 +70,33 @@ impl Told {
 pub(crate) struct Pages {
     told: Mutex<HashMap<Ino, Told>>,
     orders: Sender<Order>,
+    bypassed: AtomicBool,
 }
 
 impl Pages {
     pub fn new() -> (Pages, Receiver<Order>) {
         let (sender, orders) = channel();
-        (Pages { told: Mutex::default(), orders: sender }, orders)
+        (Pages { told: Mutex::default(), orders: sender, bypassed: AtomicBool::new(false) }, orders)
+    }
+
+    /// True if `read` and `write` bypass the page cache.
+    pub fn are_bypassed(&self) -> bool {
+        self.bypassed.load(Relaxed)
+    }
+
+    pub fn bypass(&self) {
+        self.bypassed.store(true, Relaxed);
+    }
+
+    /// Notes that the kernel reads pages of an open file. Returns true if the node must be told.
+    pub fn read(&self, ino: Ino) -> bool {
+        self.are_bypassed()
+            && self.told().get_mut(&ino).is_some_and(|told| !std::mem::replace(&mut told.read, true))
+    }
+
+    /// True if the node must be told about pages of a file that is being opened.
+    pub fn were_read(&self, ino: Ino) -> bool {
+        self.told().get(&ino).is_some_and(|told| told.read)
     }
 
     fn told(&self) -> std::sync::MutexGuard<'_, HashMap<Ino, Told>> {
@@ -78,7 +107,13 @@ impl Pages {
     /// must drop them now.
     pub fn open(&self, attr: &Attr) -> bool {
         let mut told = self.told();
-        let new = Told { open: 0, changed: Time(i64::MIN), compared: (0, Time(i64::MIN)) };
+        let new = Told {
+            open: 0,
+            read: false,
+            forgotten: false,
+            changed: Time(i64::MIN),
+            compared: (0, Time(i64::MIN)),
+        };
         let told = told.entry(attr.ino).or_insert(new);
         told.open += 1;
         let valid = told.changed == attr.changed;
@@ -87,8 +122,11 @@ impl Pages {
     }
 
     pub fn close(&self, ino: Ino) {
-        if let Some(told) = self.told().get_mut(&ino) {
-            told.open -= 1;
+        let mut all = self.told();
+        let Some(told) = all.get_mut(&ino) else { return };
+        told.open -= 1;
+        if told.open == 0 && told.forgotten {
+            all.remove(&ino);
         }
     }
 
@@ -97,7 +135,7 @@ impl Pages {
     /// files are checked when they are opened.
     pub fn show(&self, attr: &Attr) -> bool {
         let mut told = self.told();
-        let Some(told) = told.get_mut(&attr.ino).filter(|told| told.open > 0 && told.changed < attr.changed)
+        let Some(told) = told.get_mut(&attr.ino).filter(|told| told.open > 0 && told.changed != attr.changed)
         else {
             return true;
         };
@@ -118,14 +156,19 @@ impl Pages {
 
     /// Records that the kernel has dropped the file's pages and is about to receive `attr`.
     pub fn dropped(&self, attr: &Attr) {
-        if let Some(told) = self.told().get_mut(&attr.ino).filter(|told| told.changed < attr.changed) {
+        if let Some(told) = self.told().get_mut(&attr.ino).filter(|told| told.changed != attr.changed) {
             told.update(attr);
         }
     }
 
-    /// Records that the kernel no longer caches any pages of this inode.
+    /// Records that the kernel has forgotten some or all lookups of this inode. The record of an open file stays. Any
+    /// other may go, because the next `open` drops the pages of a file without a record.
     pub fn forget(&self, ino: Ino) {
-        self.told().remove(&ino);
+        let mut all = self.told();
+        match all.get_mut(&ino) {
+            Some(told) if told.open > 0 => told.forgotten = true,
+            _ => drop(all.remove(&ino)),
+        }
     }
 
     /// Tells the kernel to drop all pages of a file, and then calls `then`.

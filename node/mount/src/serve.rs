@@ -1,24 +1,24 @@
-//! Code shared by the request handlers: queries, changes, open files, and attributes for the kernel.
+//! Code shared by the request handlers: queries, changes, and attributes for the kernel.
 
 use crate::front::{Front, bytes, try_or_reply};
 use crate::invalidate::Invalidator;
 use crate::locks::Locks;
 use crate::pages::Pages;
-use crate::tasks::Task;
 use crate::writes::Writes;
 use crate::{Backend, convert, pages, system, tasks};
 use fuser::{
-    Config, FileAttr, FileHandle, FopenFlags, Generation, INodeNo, MountOption, ReplyData, ReplyEntry,
-    Session, SessionACL,
+    Config, FileAttr, FileHandle, Generation, INodeNo, MountOption, ReplyData, ReplyEntry, Session,
+    SessionACL,
 };
 use plait_base::Bytes;
-use plait_files::op::{Change, SetAttr};
-use plait_files::{Answer, Attr, Entry, Errno, Ino, Kind, Lock, Part, Query, Request};
+use plait_files::op::Change;
+use plait_files::{Answer, Attr, Entry, Errno, Ino, Kind, Part, Query, Request};
+use std::collections::HashMap;
 use std::ffi::OsStr;
 use std::io;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc::{Sender, channel};
+use std::sync::atomic::AtomicU64;
+use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -40,11 +40,9 @@ pub(crate) struct Server {
     pub cache: Duration,
     pub writes: Arc<Writes>,
     pub pages: Arc<Pages>,
-    /// True if `read` and `write` bypass the page cache. Set when the kernel has told its capabilities.
-    pub bypasses_pages: AtomicBool,
-    pub locks: Locks,
+    pub locks: Arc<Locks>,
     pub handles: AtomicU64,
-    pub tasks: Sender<Task>,
+    pub unnamed: Mutex<HashMap<Ino, u64>>,
     /// Time of the last warning about a read-only directory.
     pub read_only: Mutex<Option<Instant>>,
 }
@@ -53,16 +51,15 @@ pub(crate) struct Server {
 pub(crate) fn start(backend: Arc<dyn Backend>, directory: &Path, cache: Duration) -> io::Result<Invalidator> {
     let (pages, orders) = Pages::new();
     let pages = Arc::new(pages);
-    let (tasks, inbox) = channel();
+    let (large, inbox) = channel();
     let server = Arc::new(Server {
-        writes: Writes::new(backend.clone(), pages.clone(), tasks.clone()),
+        writes: Writes::new(backend.clone(), pages.clone(), large),
         backend: backend.clone(),
         cache,
         pages: pages.clone(),
-        bypasses_pages: AtomicBool::new(false),
-        locks: Locks::default(),
+        locks: Locks::new(backend.clone()),
         handles: AtomicU64::new(1),
-        tasks,
+        unnamed: Mutex::default(),
         read_only: Mutex::default(),
     });
     let attendant = Arc::downgrade(&server);
@@ -105,9 +102,33 @@ pub(crate) struct New {
     pub umask: u32,
     pub device: u32,
     pub target: Bytes,
+    pub owner: fuser::Owner,
+}
+
+impl New {
+    pub fn named(self, parent: INodeNo, name: &OsStr) -> Change {
+        let New { kind, mode, umask, device, target, owner: fuser::Owner { uid, gid } } = self;
+        let (mode, umask) = (convert::mode(mode), convert::mode(umask));
+        Change::Create {
+            parent: convert::ino(parent),
+            name: bytes(name),
+            kind,
+            mode,
+            umask,
+            uid,
+            gid,
+            device,
+            target,
+        }
+    }
 }
 
 impl Server {
+    /// Sends a request whose answer does not matter.
+    pub fn tell(&self, request: Request) {
+        self.backend.ask(request, Box::new(|_| {}));
+    }
+
     pub fn query(&self, query: Query, then: impl FnOnce(Result<Answer, Errno>) + Send + 'static) {
         self.backend.ask(Request::Ask(query), Box::new(then));
     }
@@ -205,61 +226,10 @@ impl Server {
         }
     }
 
-    pub fn create(
-        self: &Arc<Self>,
-        who: &fuser::Request,
-        parent: INodeNo,
-        name: &OsStr,
-        new: New,
-        then: impl FnOnce(Result<Answer, Errno>) + Send + 'static,
-    ) {
-        let New { kind, mode, umask, device, target } = new;
-        let change = Change::Create {
-            parent: convert::ino(parent),
-            name: bytes(name),
-            kind,
-            mode: (mode & 0o7777) as u16,
-            umask: (umask & 0o7777) as u16,
-            uid: who.uid(),
-            gid: who.gid(),
-            device,
-            target,
-        };
-        self.change(change, None, then);
-    }
-
-    /// Opens a file. The answer contains a new descriptor, and flags that tell the kernel how to treat it.
-    pub fn open(
-        self: &Arc<Self>,
-        ino: Ino,
-        truncate: Option<SetAttr>,
-        then: impl FnOnce(Result<(Attr, FileHandle, FopenFlags), Errno>) + Send + 'static,
-    ) {
+    /// Makes a change that adds a name, and replies with that entry.
+    pub fn enter(self: &Arc<Self>, change: Change, reply: ReplyEntry) {
         let server = self.clone();
-        let opened = move |answer: Result<Answer, Errno>| {
-            let attr = match answer {
-                Ok(answer) => attr_of(answer),
-                Err(errno) => return then(Err(errno)),
-            };
-            let Some(set) = truncate else { return then(Ok(server.opened(attr))) };
-            let changed = server.clone();
-            changed.change(Change::SetAttr { ino, set }, None, move |answer| match answer {
-                Ok(answer) => then(Ok(server.opened(attr_of(answer)))),
-                Err(errno) => {
-                    server.backend.ask(Request::Close { ino }, Box::new(|_| {}));
-                    then(Err(errno));
-                }
-            });
-        };
-        self.backend.ask(Request::Open { ino }, Box::new(opened));
-    }
-
-    pub fn opened(&self, attr: Attr) -> (Attr, FileHandle, FopenFlags) {
-        let handle = FileHandle(self.handles.fetch_add(1, Ordering::Relaxed));
-        let mut flags = FopenFlags::empty();
-        flags.set(FopenFlags::FOPEN_KEEP_CACHE, self.pages.open(&attr));
-        flags.set(FopenFlags::FOPEN_DIRECT_IO, self.bypasses_pages.load(Ordering::Relaxed));
-        (attr, handle, flags)
+        self.change(change, None, move |answer| server.entry(answer, reply));
     }
 
     /// Reads parts of a file. If a concurrent change has removed a needed chunk, reads the file's new content
@@ -291,23 +261,6 @@ impl Server {
                     Err(errno) => server.read(ino, range, Some((parts, errno)), reply),
                 }),
             );
-        });
-    }
-
-    /// Releases an owner's locks in a range. Pending writes are stored first, so that the next owner sees them.
-    pub fn unlock(
-        self: &Arc<Self>,
-        ino: Ino,
-        lock: Lock,
-        then: impl FnOnce(Result<(), Errno>) + Send + 'static,
-    ) {
-        if !self.locks.release(ino, lock.owner, (lock.from, lock.to)) {
-            return then(Ok(()));
-        }
-        let server = self.clone();
-        self.writes.settled(ino, move || {
-            let request = Request::Unlock { ino, lock };
-            server.backend.ask(request, Box::new(move |answer| then(answer.map(drop))));
         });
     }
 

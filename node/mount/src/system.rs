@@ -65,7 +65,7 @@ fn helper() -> Option<PathBuf> {
 pub fn clear(directory: &Path) -> Result<bool, Error> {
     // Use `statfs`, because `stat` could be answered from the kernel's cache.
     match rustix::fs::statfs(directory) {
-        Err(Errno::NOTCONN) => detach(directory).map(|()| true),
+        Err(Errno::NOTCONN) => detach(directory).map(|()| crate::point::close(directory)).map(|()| true),
         _ => Ok(false),
     }
 }
@@ -101,12 +101,22 @@ pub(crate) fn read_ahead(directory: &Path) {
     }
 }
 
-/// Finds a mount's device number without sending a request to the mount.
+/// Returns whether a node's files are mounted on this path, without sending a request to the mount.
+pub(crate) fn is_mounted(point: &Path) -> bool {
+    let parent = point.parent().and_then(|parent| parent.canonicalize().ok());
+    parent.zip(point.file_name()).is_some_and(|(parent, name)| device(&parent.join(name)).is_some())
+}
+
+/// Finds the device number of a node's mount without sending a request to the mount.
 fn device(directory: &Path) -> Option<String> {
     let mounts = std::fs::read_to_string("/proc/self/mountinfo").ok()?;
     // Fields: mount id, parent id, device, root, mount point. If a directory has several mounts, the last line
     // describes the visible mount.
-    let fields = mounts.lines().rev().map(|line| line.split(' ').collect::<Vec<_>>());
+    let lines = mounts
+        .lines()
+        .rev()
+        .filter(|line| line.contains(" - fuse.plait ") || line.contains(" - fuse plait "));
+    let fields = lines.map(|line| line.split(' ').collect::<Vec<_>>());
     let mut own = fields.filter(|fields| fields.get(4).is_some_and(|field| unescaped(field) == directory));
     own.next().map(|fields| fields[2].to_owned())
 }

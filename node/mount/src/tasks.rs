@@ -1,37 +1,30 @@
-//! The mount's background thread. Other threads hand it the work that they can't do themselves.
+//! The mount's background thread. It hashes large writes for the node's thread, and does what is due by the clock.
 
 use crate::serve::Server;
-use crate::writes::GATHERED_FOR_MAX;
-use plait_files::{Ino, Request};
+use plait_files::Ino;
 use std::sync::Weak;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-/// How often the threads that wait for a lock are checked for signals.
-const SIGNALS_EVERY: Duration = Duration::from_millis(50);
+/// How often old buffered writes are sent, and failed releases of locks are repeated.
+const TICK: Duration = Duration::from_millis(250);
 
-pub(crate) enum Task {
-    /// The next write of this file is large, and must be hashed.
-    Write(Ino),
-    /// A process waits for a lock.
-    Watch,
-}
-
-/// Runs until the mount ends.
-pub(crate) fn attend(server: &Weak<Server>, inbox: &Receiver<Task>) {
-    let mut every = GATHERED_FOR_MAX;
+/// Runs until the mount ends. `large` names the files whose next write must be hashed.
+pub(crate) fn attend(server: &Weak<Server>, large: &Receiver<Ino>) {
+    let mut tick = Instant::now() + TICK;
     loop {
-        let task = inbox.recv_timeout(every);
+        let file = large.recv_timeout(tick.saturating_duration_since(Instant::now()));
         let Some(server) = server.upgrade() else { return };
-        match task {
-            Ok(Task::Write(ino)) => server.writes.run(ino),
-            Ok(Task::Watch) | Err(RecvTimeoutError::Timeout) => {}
+        match file {
+            Ok(ino) => server.writes.run(ino),
+            Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return,
         }
-        server.writes.pass_on_old();
-        for ticket in server.locks.interrupted() {
-            server.backend.ask(Request::Interrupt { ticket }, Box::new(|_| {}));
+        let now = Instant::now();
+        if now >= tick {
+            tick = now + TICK;
+            server.writes.pass_on_old(now);
+            server.locks.tend();
         }
-        every = if server.locks.any_waits() { SIGNALS_EVERY } else { GATHERED_FOR_MAX };
     }
 }

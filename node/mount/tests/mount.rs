@@ -66,7 +66,7 @@ impl Drop for Two {
     fn drop(&mut self) {
         for folder in &self.folders {
             rustix::mount::unmount(folder, rustix::mount::UnmountFlags::DETACH).unwrap();
-            fs::remove_dir(folder).unwrap();
+            plait_mount::remove(folder);
         }
     }
 }
@@ -293,11 +293,11 @@ fn a_mount_ends_while_it_is_used() {
     let path = folder.join("var/page");
     let file = File::create(&path).unwrap();
     mount.end().unwrap();
-    assert!(!fs::exists(&path).unwrap());
+    assert_eq!(File::create(&path).unwrap_err().kind(), io::ErrorKind::NotADirectory);
     file.write_all_at(b"the file can be used until it is closed", 0).unwrap();
     file.sync_all().unwrap();
     drop(file);
-    fs::remove_dir(&folder).unwrap();
+    fs::remove_file(&folder).unwrap();
 }
 
 /// This test runs itself in a child process. The child mounts the directory and is then killed.
@@ -322,14 +322,14 @@ fn a_dead_process_leaves_a_mount_that_can_be_cleared() {
         .stdout(Stdio::null())
         .spawn()
         .unwrap();
-    wait_until("the other process mounts nothing", || fs::exists(folder.join("var")).unwrap());
+    wait_until("the other process mounts nothing", || folder.join("var").is_dir());
     process.kill().unwrap();
     process.wait().unwrap();
     let state = || rustix::fs::statfs(&folder).map(drop);
     assert_eq!(state(), Err(Errno::NOTCONN));
     assert!(plait_mount::clear(&folder).unwrap());
     assert_eq!(state(), Ok(()));
-    fs::remove_dir(&folder).unwrap();
+    fs::remove_file(&folder).unwrap();
 }
 
 /// Limits of the random test: `FILE_BYTES_MAX` for the file size, `RANGE_BYTES_MAX` for one operation's

@@ -6,6 +6,7 @@
 //! when it no longer has the file open.
 
 pub(crate) mod contents;
+mod locks;
 mod missing;
 
 use crate::api::{Output, Refusal, Reply, Ticket};
@@ -14,10 +15,11 @@ use crate::event::Event;
 use crate::node::Replica;
 use crate::replies::Held;
 use contents::Contents;
-use plait_base::{Index, Mono, Now, ProposalId, Room, Seqno, Slot};
+use locks::{LockWaits, Locking};
+use plait_base::{Bytes, Digest, Index, Mono, Now, ProposalId, Room, Seqno, Slot};
 use plait_consensus::Reads;
 use plait_files::{
-    Answer, Change, Data, Errno, Ino, KernelCache, Lock, News, Op, Query, Request, Stale, Time, Tree,
+    Answer, Change, Data, Errno, Ino, KernelCache, Lock, News, Op, Query, Request, Stale, Terms, Time, Tree,
 };
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,10 +38,10 @@ pub(crate) struct FilesClients {
     /// Queries that wait for a lease or a read index.
     asking: Vec<Asking>,
     /// Requests that wait for a lock held by another owner.
-    locking: Vec<Locking>,
+    locks: LockWaits,
     /// Number of open descriptors for each file, over all processes on this node.
     open: BTreeMap<Ino, u32>,
-    /// Removed files that this node has not yet reported as closed, each with the time of its removal.
+    /// Removed files that can still be opened, each with the time of its removal.
     removed: BTreeMap<Ino, Mono>,
     /// This node's session (`life`), which owns the node's locks and open files. The session begins with the
     /// first request to lock or open a file.
@@ -57,6 +59,8 @@ enum Changing {
     /// A process requested the change through the mount.
     Kernel(Ticket),
     Lock(Locking),
+    /// The change is a probe for deadlocks.
+    Probe,
     /// The node itself requested the change, not a client.
     Own,
 }
@@ -69,23 +73,12 @@ struct Asking {
     deadline: Mono,
 }
 
-#[derive(Clone, Copy)]
-struct Locking {
-    ticket: Ticket,
-    ino: Ino,
-    lock: Lock,
-    /// If set, the request waits while another owner holds the lock. An interrupt identifies the request by this
-    /// number.
-    waits: Option<u64>,
-    interrupted: bool,
-}
-
 impl FilesClients {
     pub fn new(contents: Contents, lease: Duration) -> FilesClients {
         FilesClients {
             changing: BTreeMap::new(),
             asking: Vec::new(),
-            locking: Vec::new(),
+            locks: LockWaits::default(),
             open: BTreeMap::new(),
             removed: BTreeMap::new(),
             life: None,
@@ -111,7 +104,12 @@ impl Replica {
     }
 
     pub(crate) fn start_files(&mut self, now: Now, ticket: Ticket, request: Request) {
-        let needs_life = matches!(request, Request::Open { .. } | Request::Lock { .. });
+        let needs_life = matches!(
+            request,
+            Request::Open { .. }
+                | Request::Lock { .. }
+                | Request::Change { change: Change::CreateUnnamed { .. }, .. }
+        );
         // The leader may have ended this node's session (`life`) after a long silence.
         if needs_life && self.files.life != Some(self.life_of(self.config.slot)) {
             self.files.starting.push((ticket, request));
@@ -132,14 +130,24 @@ impl Replica {
                 self.change_files(now, whose, change, life);
             }
             Request::Write { ino, at, name, bytes, keep_mode, life } => {
-                if bytes.len() > self.config.limits.files_logged_bytes {
-                    let write = contents::Write { ticket, ino, at, keep_mode, life, size_min: 0 };
-                    return self.store_write(now, write, name, bytes);
-                }
-                let chunk = plait_files::Chunk { name, bytes: bytes.len() as u32 };
-                let data = Data { chunk, bytes: Some(bytes) };
-                let change = Change::Write { ino, at, data, keep_mode };
-                self.change_files(now, Changing::Client(ticket), change, life);
+                self.write_file(
+                    now,
+                    contents::Write { ticket, ino, at, keep_mode, life, size_min: 0 },
+                    name,
+                    bytes,
+                );
+            }
+            Request::WriteAfter { ino, size_min, at, name, bytes, keep_mode, life } => {
+                let write = contents::Write { ticket, ino, at: Some(at), keep_mode, life, size_min };
+                self.write_file(now, write, name, bytes);
+            }
+            Request::Paged { ino } => {
+                self.files.kernel.set_paged(ino, self.files.open.contains_key(&ino));
+                self.tell(ticket, Reply::Files(Ok(Answer::Done)));
+            }
+            Request::PagesDropped { ino } => {
+                self.files.kernel.pages_dropped(ino);
+                self.tell(ticket, Reply::Files(Ok(Answer::Done)));
             }
             Request::Open { ino } => {
                 let answer = self.open_file(ino);
@@ -150,12 +158,13 @@ impl Replica {
                     *count -= 1;
                     if *count == 0 {
                         self.files.open.remove(&ino);
+                        self.files.kernel.set_paged(ino, false);
                     }
                 }
                 self.tell(ticket, Reply::Files(Ok(Answer::Done)));
             }
             Request::Lock { ino, lock, ticket: waits } => {
-                self.lock(now, Locking { ticket, ino, lock, waits, interrupted: false });
+                self.lock(now, Locking::new(ticket, ino, lock, waits));
             }
             Request::Interrupt { ticket: waits } => {
                 self.interrupt_lock(waits);
@@ -202,7 +211,17 @@ impl Replica {
         let foreign = news.written.iter().filter(|(seqno, _)| !own.contains_key(seqno));
         let open: BTreeSet<Ino> =
             foreign.map(|(_, ino)| *ino).filter(|ino| self.files.open.contains_key(ino)).collect();
-        self.out.extend(open.into_iter().map(|ino| Output::Invalidate(Stale::Pages(ino))));
+        self.invalidate_contents(now, open);
+    }
+
+    /// Tells the kernel that another node has written these open files.
+    fn invalidate_contents(&mut self, now: Mono, files: BTreeSet<Ino>) {
+        for ino in files {
+            if let Ok(Answer::Attr(attr)) = self.tree().ask(&Query::Attr { ino }).0 {
+                self.out.push(Output::Invalidate(self.files.kernel.take_content(now, ino, attr.size)));
+                self.out.push(Output::Invalidate(Stale::Pages(ino)));
+            }
+        }
     }
 
     fn ask_files(&mut self, now: Now, ticket: Ticket, query: Query) {
@@ -275,43 +294,44 @@ impl Replica {
         Ok(Answer::Attr(attr))
     }
 
-    fn lock(&mut self, now: Now, locking: Locking) {
-        let lock = Lock { slot: self.config.slot, life: self.files.life.unwrap_or_default(), ..locking.lock };
-        let change = Change::Lock { ino: locking.ino, lock };
-        self.change_files(now, Changing::Lock(Locking { lock, ..locking }), change, None);
-    }
-
-    /// Interrupts a lock request, because the waiting process received a signal.
-    fn interrupt_lock(&mut self, waits: u64) {
-        let named = |locking: &mut Locking| locking.waits == Some(waits);
-        for locking in self.files.locking.extract_if(.., named).collect::<Vec<_>>() {
-            self.tell(locking.ticket, Reply::Files(Err(Errno::Interrupted)));
-        }
-        for whose in self.files.changing.values_mut() {
-            if let Changing::Lock(locking) = whose
-                && locking.waits == Some(waits)
-            {
-                locking.interrupted = true;
-            }
-        }
-    }
-
     /// Proposes a change. If the change is made under a lock, `life` is the node's session that owns the lock.
     fn change_files(&mut self, now: Now, whose: Changing, change: Change, life: Option<u32>) {
+        self.change_files_on(Terms::default(), now, whose, change, life);
+    }
+
+    fn change_files_on(
+        &mut self,
+        terms: Terms,
+        now: Now,
+        whose: Changing,
+        change: Change,
+        life: Option<u32>,
+    ) {
         let life = life.map(|life| (self.config.slot, life));
         let op = Op { time: Time(now.wall.0 * 1000), life, change };
-        match self.consensus.propose(now, Room::Files, op.encode()) {
+        match self.consensus.propose(now, Room::Files, op.encode_with(Some(terms))) {
             Ok(id) => drop(self.files.changing.insert(id, whose)),
             Err(refusal) => self.refuse_change(whose, refusal.into()),
         }
     }
 
+    fn write_file(&mut self, now: Now, write: contents::Write, name: Digest, bytes: Bytes) {
+        if bytes.len() > self.config.limits.files_logged_bytes {
+            return self.store_write(now, write, name, bytes);
+        }
+        let chunk = plait_files::Chunk { name, bytes: bytes.len() as u32 };
+        self.propose_write(now, write, Data { chunk, bytes: Some(bytes) });
+    }
+
     /// Proposes a write whose content is already on the disks of two nodes.
     fn propose_stored(&mut self, now: Now, write: contents::Write, chunk: plait_files::Chunk) {
-        let contents::Write { ticket, ino, at, keep_mode, life, .. } = write;
-        let data = Data { chunk, bytes: None };
+        self.propose_write(now, write, Data { chunk, bytes: None });
+    }
+
+    fn propose_write(&mut self, now: Now, write: contents::Write, data: Data) {
+        let contents::Write { ticket, ino, at, keep_mode, life, size_min } = write;
         let change = Change::Write { ino, at, data, keep_mode };
-        self.change_files(now, Changing::Client(ticket), change, life);
+        self.change_files_on(Terms { size_min }, now, Changing::Client(ticket), change, life);
     }
 
     fn refuse_change(&mut self, whose: Changing, refusal: Refusal) {
@@ -319,6 +339,7 @@ impl Replica {
             Changing::Client(ticket) | Changing::Kernel(ticket) | Changing::Lock(Locking { ticket, .. }) => {
                 self.tell(ticket, Reply::Refused(refusal));
             }
+            Changing::Probe => self.files.locks.missed = true,
             Changing::Own => self.files.tidying = false,
         }
     }
@@ -333,7 +354,7 @@ impl Replica {
         if self.rooms.files.has_work() {
             self.apply_file_entries(now);
         }
-        if !self.files.kernel.has_stale_name(now.mono) {
+        if !self.files.kernel.has_stale_name(now.mono) && !self.files.kernel.has_stale_pages(now.mono) {
             self.report(now, Room::Files);
         }
         self.ask_again(now);
@@ -376,6 +397,10 @@ impl Replica {
         let news = self.rooms.files.state.take_news();
         self.invalidate(now.mono, &news, &own_changes);
         self.hear_news(now, news);
+        // If the leader has ended this node's session (`life`), its open files need a new one at once.
+        if self.files.life.is_some_and(|life| life != self.life_of(me)) {
+            self.tidy_files(now);
+        }
     }
 
     /// Called when a change that this node proposed has been applied.
@@ -392,15 +417,8 @@ impl Replica {
             Changing::Client(ticket) | Changing::Kernel(ticket) => {
                 self.hold_files(now, ticket, Some(id), answer, seqno)
             }
-            Changing::Lock(locking) if answer == Err(Errno::Again) && locking.waits.is_some() => {
-                match locking.interrupted {
-                    true => self.tell(locking.ticket, Reply::Files(Err(Errno::Interrupted))),
-                    false => self.files.locking.push(locking),
-                }
-            }
-            Changing::Lock(Locking { ticket, lock, .. }) => {
-                self.hold_files(now, ticket, Some(id), answer.map(|_| Answer::Life(lock.life)), seqno);
-            }
+            Changing::Lock(locking) => self.locked(now, (id, seqno), locking, answer),
+            Changing::Probe => {}
             Changing::Own => {
                 self.files.tidying = false;
                 if let Ok(Answer::Life(life)) = answer {
@@ -419,12 +437,7 @@ impl Replica {
         }
         self.note_written(&news.written);
         self.hear_contents(now, news.contents, &news.referenced, &news.dropped);
-        if !news.unlocked.is_empty() {
-            let free = |locking: &mut Locking| news.unlocked.contains(&locking.ino);
-            for locking in self.files.locking.extract_if(.., free).collect::<Vec<_>>() {
-                self.lock(now, locking);
-            }
-        }
+        self.hear_locks(now, &news.unlocked, &news.hints);
     }
 
     /// At a tick, releases resources that are no longer in use:
@@ -433,6 +446,15 @@ impl Replica {
     /// - on the leader: all locks and open files of a node that has been silent for a long time.
     pub(crate) fn tidy_files(&mut self, now: Now) {
         self.tend_contents(now);
+        self.tend_lock_waits(now);
+        if self.is_cut_off(now) {
+            for (ticket, _) in std::mem::take(&mut self.files.starting) {
+                self.tell(
+                    ticket,
+                    Reply::Refused(Refusal::NotPrimary { why: crate::replies::NO_LEADER.to_owned() }),
+                );
+            }
+        }
         if self.files.tidying || self.refused_entry.is_some() || self.consensus.leader().is_none() {
             return;
         }
@@ -447,8 +469,8 @@ impl Replica {
         }
     }
 
-    /// Returns a change that begins or ends this node's session (`life`). A session is begun if a request needs
-    /// it, and ended if it is left over from before a restart.
+    /// Returns a change that begins or ends this node's session (`life`). A session is begun if a request or an
+    /// open file needs it, and ended if it is left over from before a restart.
     fn own_life(&mut self) -> Option<Change> {
         let slot = self.config.slot;
         let life = self.life_of(slot);
@@ -458,7 +480,9 @@ impl Replica {
             self.files.removed.clear();
         }
         match self.files.life {
-            None if !self.files.starting.is_empty() => Some(Change::Begin { slot }),
+            None if !self.files.starting.is_empty() || !self.files.open.is_empty() => {
+                Some(Change::Begin { slot })
+            }
             None if life != 0 => Some(Change::Ended { slot, life }),
             _ => None,
         }
@@ -468,13 +492,10 @@ impl Replica {
     /// but no longer has open.
     fn closed_files(&mut self, now: Mono) -> Option<Change> {
         let (slot, life) = (self.config.slot, self.files.life?);
-        let FilesClients { open, removed, .. } = &self.files;
-        let kept = |ino: &Ino| removed.get(ino).is_some_and(|since| now.since(*since) < REMOVED_KEPT);
-        let closed = self.rooms.files.state.removed(slot).filter(|ino| !open.contains_key(ino) && !kept(ino));
-        let files: Vec<Ino> = closed.take(CLOSED_MAX).collect();
-        for ino in &files {
-            self.files.removed.remove(ino);
-        }
+        let FilesClients { open, removed, .. } = &mut self.files;
+        removed.retain(|_, since| now.since(*since) < REMOVED_KEPT);
+        let closed = |ino: &Ino| !open.contains_key(ino) && !removed.contains_key(ino);
+        let files: Vec<Ino> = self.rooms.files.state.removed(slot).filter(closed).take(CLOSED_MAX).collect();
         (!files.is_empty()).then_some(Change::Closed { slot, life, files })
     }
 
@@ -484,6 +505,9 @@ impl Replica {
             self.refuse_change(whose, Refusal::Unknown { id });
         }
         self.files.tidying = false;
+        // The snapshot does not say which locks were released, or which files were written.
+        self.files.locks.missed = true;
+        self.invalidate_contents(now, self.files.open.keys().copied().collect());
         self.compare_contents(now);
     }
 }

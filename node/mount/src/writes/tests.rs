@@ -1,5 +1,6 @@
 //! Tests of write buffering. They use a fake node, and each test controls when that node answers.
 
+use super::queue::{QUEUED_MAX, UNDER_WAY_BYTES_MAX};
 use super::*;
 use crate::Then;
 use plait_files::{Answer, Part};
@@ -16,8 +17,8 @@ struct Node(Mutex<Vec<Passed>>);
 
 impl Backend for Node {
     fn ask(&self, request: Request, then: Then<Answer>) {
-        let Request::Write { at, bytes, .. } = request else { panic!("only writes are passed on") };
-        self.0.lock().unwrap().push((at, bytes, then));
+        let Request::WriteAfter { at, bytes, .. } = request else { panic!("only writes are passed on") };
+        self.0.lock().unwrap().push((Some(at), bytes, then));
     }
 
     fn read(&self, _: Vec<Part>, _: Then<Bytes>) {
@@ -49,7 +50,7 @@ fn writes() -> (Arc<Node>, Arc<Writes>) {
 }
 
 fn at(offset: u64) -> How {
-    How { at: Some(offset), keep_mode: true, life: None }
+    How { handle: 1, at: Some(offset), keep_mode: true, life: None }
 }
 
 /// Makes a buffered write. Returns true if the writing process may continue immediately.
@@ -84,13 +85,14 @@ fn small_writes_become_one() {
 fn only_writes_to_different_places_are_under_way_together() {
     let (node, writes) = writes();
     // None of these writes starts where the previous write ended.
-    for offset in [0, 1000, 500, 2000, 3000] {
+    for offset in [0, 1000, 500, 2000] {
         write(&writes, offset, 600).unwrap();
     }
     assert_eq!(node.under_way(), [(Some(0), 600), (Some(1000), 600)], "the third overlaps both");
     node.answer(1, Ok(Answer::Offset(1600)));
     assert_eq!(node.under_way().len(), 1);
     node.answer(0, Ok(Answer::Offset(600)));
+    write(&writes, 3000, 600).unwrap();
     assert_eq!(node.under_way(), [(Some(500), 600), (Some(2000), 600)], "the last one still gathers");
 }
 
@@ -102,11 +104,11 @@ fn a_fast_process_waits_for_the_node() {
     while write(&writes, piece * whole as u64, whole) == Ok(true) {
         piece += 1;
     }
-    assert_eq!(piece as usize, UNDER_WAY_MAX + QUEUED_BYTES_MAX / whole);
+    assert_eq!(piece as usize, UNDER_WAY_BYTES_MAX / whole + QUEUED_MAX);
     assert_eq!(writes.files().queues[&FILE].held.len(), 1);
     node.answer(0, Ok(Answer::Offset(0)));
     assert_eq!(writes.files().queues[&FILE].held.len(), 0);
-    assert_eq!(writes.files().bytes, QUEUED_BYTES_MAX);
+    assert_eq!(writes.files().bytes, QUEUED_MAX * whole);
 }
 
 #[test]
@@ -117,5 +119,19 @@ fn a_failure_is_reported_to_the_next_write() {
     node.answer(0, Err(Errno::NoSpace));
     assert_eq!(write(&writes, 100, 100), Err(Errno::NoSpace));
     assert_eq!(write(&writes, 100, 100), Ok(true));
-    assert_eq!(writes.take_failure(FILE), Ok(()));
+    assert_eq!(writes.take_failure(1), Err(Errno::NoSpace), "`fsync` reports it too");
+    assert_eq!(writes.take_failure(1), Ok(()));
+}
+
+#[test]
+fn the_short_end_of_a_file_waits_for_its_large_writes() {
+    let (node, writes) = writes();
+    let whole = GATHERED_BYTES_MAX;
+    for (piece, bytes) in [whole, whole, 1000].into_iter().enumerate() {
+        assert_eq!(write(&writes, (piece * whole) as u64, bytes), Ok(true));
+    }
+    writes.pass_on_old(Instant::now() + GATHERED_FOR_MAX);
+    assert_eq!(node.under_way(), [(Some(0), whole), (Some(whole as u64), whole)]);
+    (0..2).for_each(|_| node.answer(0, Ok(Answer::Offset(0))));
+    assert_eq!(node.under_way(), [(Some(2 * whole as u64), 1000)]);
 }

@@ -4,7 +4,7 @@
 use plait_base::room::{Place, Replicated};
 use plait_base::{BootEpoch, Bytes, Digest, Index, Mono, ProposalId, Room, Seqno, Slot, Term, contents};
 use plait_files::op::{Change, Data, Op};
-use plait_files::{Answer, Chunk, Errno, Ino, Lock, Part, Query, Request, Time, Tree};
+use plait_files::{Answer, Chunk, Errno, Ino, Lock, Part, Query, Request, Terms, Time, Tree};
 use plait_mount::{Backend, Then};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex};
@@ -66,10 +66,14 @@ impl Node {
 
 impl Shared {
     fn apply(&mut self, change: Change, life: Option<(Slot, u32)>) -> Result<Answer, Errno> {
+        self.apply_on(Terms::default(), change, life)
+    }
+
+    fn apply_on(&mut self, terms: Terms, change: Change, life: Option<(Slot, u32)>) -> Result<Answer, Errno> {
         self.seqno += 1;
         self.entries += 1;
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-        let op = Op { time: Time(now.as_nanos() as i64), life, change }.encode();
+        let op = Op { time: Time(now.as_nanos() as i64), life, change }.encode_with(Some(terms));
         let place = Place { index: Index(self.seqno), term: Term(1), seqno: Seqno(self.seqno) };
         let id =
             ProposalId { slot: Slot::ALL[0], epoch: BootEpoch(1), room: Room::Files, counter: self.seqno };
@@ -132,7 +136,24 @@ impl Shared {
     ) -> Option<Result<Answer, Errno>> {
         Some(match request {
             Request::Ask(query) | Request::AskToCache(query) => self.tree.ask(&query).0,
-            Request::Change { change, life, .. } => self.apply(change, life.map(|life| (slot, life))),
+            Request::Change { change, life, .. } => {
+                if let Change::CreateUnnamed { .. } = change {
+                    self.life(slot);
+                    // A real node keeps a removed file for a second. These nodes keep it until it has been opened.
+                    let created = self.apply(change, None);
+                    if let Ok(Answer::Attr(attr)) = created {
+                        self.open[slot.at()].insert(attr.ino, 0);
+                    }
+                    return Some(created);
+                }
+                self.apply(change, life.map(|life| (slot, life)))
+            }
+            Request::WriteAfter { ino, size_min, at, name, bytes, keep_mode, life } => {
+                let data = Data { chunk: Chunk { name, bytes: bytes.len() as u32 }, bytes: Some(bytes) };
+                let change = Change::Write { ino, at: Some(at), data, keep_mode };
+                self.apply_on(Terms { size_min }, change, life.map(|life| (slot, life)))
+            }
+            Request::Paged { .. } | Request::PagesDropped { .. } => Ok(Answer::Done),
             Request::Write { ino, at, name, bytes, keep_mode, life } => {
                 assert_eq!(name, contents::name_of(&bytes));
                 let data = Data { chunk: Chunk { name, bytes: bytes.len() as u32 }, bytes: Some(bytes) };
