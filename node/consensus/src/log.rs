@@ -7,14 +7,19 @@
 //! reads the entry synchronously and cannot wait for the disk.
 
 use crate::wal::{HardState, Location, LogEntry};
-use plait_base::{Index, Term};
+use plait_base::{Index, Mono, Term};
 use raft::eraftpb::{ConfState, Entry, EntryType, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 /// Approximate memory that an entry takes in addition to its data, in bytes.
 const ENTRY_OVERHEAD_BYTES: u64 = 32;
+
+/// An entry leaves memory after one to two times this long, even if there is room for it. A follower that keeps up has
+/// it by then.
+const RECENT: Duration = Duration::from_secs(2);
 
 /// A state that is pinned and ready to be sent as a snapshot.
 #[derive(Debug, Clone)]
@@ -48,6 +53,8 @@ pub(crate) struct Log {
     recent: VecDeque<Recent>,
     recent_bytes: u64,
     stored_bytes: u64,
+    /// The entries up to this index leave memory at this time.
+    aging: (Index, Mono),
     /// Total size of the entries appended after this node's startup checkpoint, in bytes. The value never
     /// decreases.
     appended_bytes: u64,
@@ -105,6 +112,7 @@ impl Log {
             recent: VecDeque::new(),
             recent_bytes: 0,
             stored_bytes: 0,
+            aging: (Index::ZERO, Mono(0)),
             appended_bytes: 0,
             unreadable: Index::ZERO,
             wanted: RefCell::default(),
@@ -206,6 +214,16 @@ impl Log {
             self.recent_bytes -= size(&entry);
             self.stored_bytes += size(&entry);
             self.stored.push_back(Stored { term: Term(entry.term), location });
+        }
+    }
+
+    /// Removes the entries from memory that were `settled` a while ago, and frees the memory of a past burst.
+    pub fn release_old(&mut self, now: Mono, settled: Index) {
+        if now >= self.aging.1 {
+            self.release(0, self.aging.0.min(settled));
+            self.aging = (settled, now + RECENT);
+            self.recent.shrink_to(4 * self.recent.len());
+            self.stored.shrink_to(4 * self.stored.len());
         }
     }
 

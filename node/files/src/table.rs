@@ -55,6 +55,8 @@ pub(crate) struct Table<K, V> {
 
 /// Maximum number of changed rows whose hashing is deferred.
 const UNHASHED_MAX: usize = 16;
+/// The queues of old versions and removals keep room for at least this many entries.
+const QUEUE_KEPT: usize = 256;
 
 /// One version of a row: the seqno that wrote it, and its value (`None` if the row was removed). The outer
 /// `None` means that the key did not exist yet.
@@ -319,6 +321,9 @@ impl<K: Key, V: Value> AnyTable for Table<K, V> {
             }
             *budget -= 1;
         }
+        // The queues keep the size of their largest burst, unless they are told otherwise.
+        self.replaced.shrink_to(QUEUE_KEPT.max(4 * self.replaced.len()).next_power_of_two());
+        self.removals.shrink_to(QUEUE_KEPT.max(4 * self.removals.len()).next_power_of_two());
         *budget == 0
     }
 

@@ -79,6 +79,17 @@ unsafe impl GlobalAlloc for Allocator {
     }
 }
 
+unsafe extern "C" {
+    /// Declared in mimalloc's `mimalloc.h`. It takes no pointer, and may be called on any thread.
+    safe fn mi_collect(force: bool);
+}
+
+/// Returns the calling thread's free memory to the system. mimalloc does that by itself only while a thread allocates,
+/// so an idle thread would keep the memory of its last burst.
+pub fn release() {
+    mi_collect(true);
+}
+
 /// Zeroes a block without making its pages resident in memory.
 ///
 /// # Safety

@@ -204,7 +204,7 @@ impl Default for Host {
             events_file_bytes_max: 64 << 20,
             events_files_max: 4,
             events_ring_max: 8192,
-            flow_bytes_max: 8 << 20,
+            flow_bytes_max: 1 << 20,
         }
     }
 }

@@ -20,7 +20,6 @@ use crate::shim::Shim;
 use plait_base::{Now, Slot};
 use plait_proto::admin::v1::admin_server::AdminServer;
 use plait_proto::doors;
-use plait_proto::files::v1::files_server::FilesServer;
 use plait_proto::peer::v1::peer_server::PeerServer;
 use plait_replica::{Boot, CacheMode, Lane, OpenError, Replica};
 use std::sync::Arc;
@@ -32,6 +31,8 @@ use tonic::transport::server::Router;
 
 /// How often a stopping node yields to other tasks, so that they can write the last answers to their sockets.
 const LAST_ROUNDS: usize = 64;
+
+const RELEASE_EVERY: std::time::Duration = std::time::Duration::from_secs(3);
 
 /// Largest number of connections from other nodes that have not identified themselves yet.
 pub const STRANGERS_MAX: usize = 64;
@@ -157,6 +158,9 @@ pub async fn run_with<N: Net>(
     events.note(world.clock.now(), "process_started", started);
 
     let mut tasks = JoinSet::new();
+    if world.probe.is_some() {
+        tasks.spawn(release_memory());
+    }
     for to in config.slot.others() {
         for lane in Lane::ALL {
             let link = Link {
@@ -191,6 +195,9 @@ pub async fn run_with<N: Net>(
         replica_places: edge::places::Places::shared(config.host.connections_max["replica"]),
     };
     serve(&shared, sockets, peer, keys.as_deref(), events.ring(), &mut tasks);
+    if !config.files.directory.as_os_str().is_empty() {
+        tasks.spawn(shared_files.clone().own_directories());
+    }
 
     let drive = Drive::new(Parts {
         slot: config.slot,
@@ -232,6 +239,14 @@ pub async fn run_with<N: Net>(
     tasks.abort_all();
     while tasks.join_next().await.is_some() {}
     exit
+}
+
+/// Returns free memory to the system every few seconds.
+async fn release_memory() {
+    loop {
+        tokio::time::sleep(RELEASE_EVERY).await;
+        crate::alloc::release();
+    }
 }
 
 /// Everything that a node has on disk.
@@ -282,7 +297,10 @@ fn serve<N: Net>(
 ) {
     let host = &shared.config.host;
     let peer = PeerServer::new(peer).max_decoding_message_size(host.peer_frame_bytes_max);
-    serve_grpc(server(host, keys).add_service(peer), sockets.peers, tasks);
+    let mut watchful = server(host, keys)
+        .http2_keepalive_interval(Some(host.peer_keepalive_interval))
+        .http2_keepalive_timeout(Some(host.peer_keepalive_timeout));
+    serve_grpc(watchful.add_service(peer), sockets.peers, tasks);
     if let Some(door) = sockets.admin {
         let admin = AdminDoor {
             slot: shared.config.slot,
@@ -290,8 +308,7 @@ fn serve<N: Net>(
             ring,
             answer_timeout: host.answer_timeout,
         };
-        let api = FilesServer::new(FilesApi { files: shared.files.clone(), users: None })
-            .max_decoding_message_size(host.grpc_message_bytes_max);
+        let api = FilesApi { files: shared.files.clone(), users: None }.service(host.grpc_message_bytes_max);
         serve_grpc(server(host, None).add_service(AdminServer::new(admin)).add_service(api), door, tasks);
     }
     for (name, door) in sockets.clients {
@@ -299,14 +316,13 @@ fn serve<N: Net>(
     }
 }
 
-/// Creates a gRPC server with this node's limits. The server uses TLS if `keys` is given.
+/// Creates a gRPC server with this node's limits. The server uses TLS if `keys` is given. It sends no pings, because a
+/// client may be busy or stopped for long. TCP's keepalive finds the clients that have vanished.
 pub(crate) fn server(host: &crate::config::Host, keys: Option<&Keys>) -> Server {
     let server = Server::builder()
         .initial_stream_window_size(crate::peers::WINDOW_BYTES)
         .initial_connection_window_size(crate::peers::WINDOW_BYTES)
-        .max_frame_size(crate::peers::HTTP_FRAME_BYTES)
-        .http2_keepalive_interval(Some(host.peer_keepalive_interval))
-        .http2_keepalive_timeout(Some(host.peer_keepalive_timeout));
+        .max_frame_size(crate::peers::HTTP_FRAME_BYTES);
     match keys {
         Some(keys) => keys.serve(server, host.greeting_timeout),
         None => server,

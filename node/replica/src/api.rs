@@ -339,8 +339,8 @@ pub struct Limits {
     /// member was heard from in the last minute or is receiving a snapshot. Beyond this size, the member will
     /// need a snapshot. Default 256 MiB.
     pub log_bytes_max: u64,
-    /// Size of the newest log entries that are kept in memory, in bytes. Older entries are read back from disk when
-    /// another member needs them. Default 32 MiB.
+    /// Size of the newest log entries that are kept in memory for a few seconds, in bytes. Older entries are read back
+    /// from disk when another member needs them. Default 32 MiB.
     pub log_memory_bytes: u64,
     /// Size of one chunk of a snapshot, in bytes. Default 256 KiB.
     pub chunk_bytes: usize,
@@ -442,6 +442,9 @@ pub struct Status {
     /// The entry of [`Config::avoid`], once the node has reached it.
     pub refused_entry: Option<Index>,
     pub reads: Reads,
+    /// See [`Config::galera_compat`] and [`CacheMode::Classic`].
+    pub galera_compat: bool,
+    pub cache_classic: bool,
     /// End of this node's lease, on its own clock; `None` if it has no usable lease.
     pub lease_until: Option<Mono>,
     pub sessions: usize,

@@ -54,6 +54,10 @@ pub(crate) struct Checkpoints {
     pub receiving: Option<u64>,
     /// Position of the next checkpoint. Set until every room has applied the log up to that position.
     pub mark: Option<Mark>,
+    /// The last entry of the log, and the number of ticks for which it has been the last.
+    idle: (Index, u32),
+    /// True if the next checkpoint is to replace the older one, even if the newer one is at the same position.
+    settling: bool,
 }
 
 impl Checkpoints {
@@ -139,6 +143,12 @@ const ALONE_SOONER: u64 = 16;
 const STATES: u64 = 2;
 const LATER_MAX: u64 = 8;
 
+/// An idle node writes a checkpoint after this many ticks, and the second one after as many more. Then its log can be
+/// cut, and the rooms can forget what was removed. It does so if the log has at least 1/`IDLE_SHARE` of the size of
+/// the state and of [`Limits::checkpoint_log_bytes`](crate::Limits).
+const IDLE_TICKS: u32 = 100;
+const IDLE_SHARE: u64 = 8;
+
 /// Approximate size of one batch of exported rows, in bytes.
 const BATCH_BYTES: usize = 128 << 10;
 
@@ -178,6 +188,23 @@ impl Replica {
         grown >= bytes_max.max(whole) && !self.rooms.cache.state.is_inside_large_wave()
     }
 
+    /// At a tick: asks for the checkpoints of an idle node.
+    pub(crate) fn tick_checkpoints(&mut self) {
+        let last = self.rooms.last.index;
+        let (index, ticks) = &mut self.checkpoints.idle;
+        *ticks = if std::mem::replace(index, last) == last { ticks.saturating_add(1) } else { 0 };
+        if ![IDLE_TICKS, 2 * IDLE_TICKS].contains(ticks)
+            || self.checkpoints.older().is_some_and(|older| older.index == last)
+        {
+            return;
+        }
+        let state_bytes = self.rooms.hash().bytes() + self.rooms.plain_bytes();
+        if self.consensus.log_bytes() >= state_bytes.max(self.config.limits.checkpoint_log_bytes) / IDLE_SHARE
+        {
+            (self.checkpoints.wanted, self.checkpoints.settling) = (true, true);
+        }
+    }
+
     /// Begins a checkpoint if the log has grown enough, and continues the one that is being written.
     pub(crate) fn tend_checkpoint(&mut self) {
         if self.checkpoints.run.is_none() {
@@ -188,7 +215,8 @@ impl Replica {
                 }
                 let Some(members) = self.consensus.members() else { return };
                 self.checkpoints.wanted = false;
-                if !news || self.rooms.last.index == Index::ZERO {
+                let settling = std::mem::take(&mut self.checkpoints.settling);
+                if !(news || settling) || self.rooms.last.index == Index::ZERO {
                     return;
                 }
                 self.checkpoints.mark = Some(self.rooms.pin(members));

@@ -132,7 +132,7 @@ impl Replica {
                 map_key ^ config.nonce ^ u64::from(config.slot.get()),
                 config.cache,
             ),
-            files: FilesClients::new(Contents::new(config.slot, here), config.limits.lease),
+            files: FilesClients::new(Contents::new(config.slot, here, &config.limits), config.limits.lease),
             adding: Adding::new(),
             reading: Vec::new(),
             replies: Replies::default(),
@@ -228,6 +228,7 @@ impl Replica {
         self.expire_replies(now);
         self.tend_locks(now);
         self.tick_transfers(now);
+        self.tick_checkpoints();
         self.tick_cache(now);
         self.tidy_files(now);
         self.files.kernel.tick(now.mono);

@@ -71,6 +71,8 @@ impl Replica {
             chain: show(self.rooms.store.history.chain()),
             refused_entry: self.refused_entry,
             reads: self.config.reads,
+            galera_compat: self.config.galera_compat,
+            cache_classic: self.config.cache == crate::CacheMode::Classic,
             lease_until: self.consensus.lease_until(now, Room::Store),
             sessions: self.sessions.len(),
             proposals: self.consensus.waiting(),

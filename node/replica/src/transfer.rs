@@ -80,6 +80,8 @@ pub(crate) struct Incoming {
     then: Option<Then>,
     last_heard: Mono,
     last_asked: Mono,
+    /// Ticks after which a request without an answer is repeated.
+    patience: u32,
     ready: Option<(Head, Rooms)>,
 }
 
@@ -91,8 +93,10 @@ enum Then {
 /// Number of ticks without a fetch request after which the donor releases its pinned state.
 const PINNED_TICKS: u32 = 400;
 /// If no answer arrives, the receiver repeats its request after `FETCH_AGAIN_TICKS` ticks, and gives up after
-/// `GIVE_UP_TICKS` ticks.
+/// `GIVE_UP_TICKS` ticks. Each repetition doubles the wait, up to `FETCH_AGAIN_TICKS_MAX`, so that copies of a chunk do
+/// not fill a slow link. A prompt answer halves it again.
 const FETCH_AGAIN_TICKS: u32 = 20;
+const FETCH_AGAIN_TICKS_MAX: u32 = 160;
 const GIVE_UP_TICKS: u32 = 400;
 
 fn encode_chunk(rows: &[(Bytes, Option<Bytes>)], next: Option<&[u8]>, head: &Bytes) -> Bytes {
@@ -215,6 +219,7 @@ impl Replica {
             then: None,
             last_heard: now.mono,
             last_asked: now.mono,
+            patience: FETCH_AGAIN_TICKS,
             ready: None,
         });
         self.checkpoint(kv::Op::Begin { generation, over: None });
@@ -235,6 +240,11 @@ impl Replica {
         };
         if incoming.cursor != *cursor || incoming.then.is_some() || incoming.ready.is_some() {
             return;
+        }
+        if now.mono.since(incoming.last_heard.max(incoming.last_asked))
+            < self.config.limits.tick * incoming.patience / 4
+        {
+            incoming.patience = (incoming.patience / 2).max(FETCH_AGAIN_TICKS);
         }
         incoming.last_heard = now.mono;
         let generation = incoming.generation;
@@ -374,8 +384,9 @@ impl Replica {
             return self.drop_incoming("the donor is silent");
         }
         let (from, index, cursor) = (incoming.from, incoming.index, incoming.cursor.clone());
-        if silence.min(now.mono.since(incoming.last_asked)) > tick * FETCH_AGAIN_TICKS {
-            incoming.last_asked = now.mono;
+        if silence.min(now.mono.since(incoming.last_asked)) > tick * incoming.patience {
+            (incoming.last_asked, incoming.patience) =
+                (now.mono, (incoming.patience * 2).min(FETCH_AGAIN_TICKS_MAX));
             self.event(Event::SnapshotResumed { from, index });
             self.transfer(from, Message::Fetch { index, cursor });
         }

@@ -23,6 +23,8 @@ fn look(slot: u8, change: impl Fn(&mut Look)) -> Look {
         chain: "00000000000000aa".to_owned(),
         refused_entry: None,
         reads: Reads::Lease,
+        galera_compat: false,
+        cache_classic: false,
         lease_until: None,
         sessions: 0,
         proposals: 0,

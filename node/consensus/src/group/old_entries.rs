@@ -37,6 +37,7 @@ impl Member {
         let group = &mut self.group;
         let settled = group.applied.min(group.durable_last);
         group.raw.mut_store().release(memory_bytes, settled);
+        group.raw.mut_store().release_old(now.mono, settled);
         let (log, below) = (group.raw.store(), group.needless_below);
         if below > log.first() && (log.bytes() > log_bytes_max || !self.is_needed(now.mono, below)) {
             self.cut_now(below);

@@ -225,7 +225,11 @@ impl Worker {
                     kv::Answer::Failed { generation, why }
                 }
             };
+            let has_ended = !matches!(answer, kv::Answer::Written { .. });
             self.report.done(super::Done::Checkpoint(answer));
+            if has_ended {
+                crate::alloc::release();
+            }
         }
     }
 

@@ -174,13 +174,20 @@ impl Worker {
             if closing {
                 return;
             }
-            if self.packs.is_untidy()
-                && let Err(error) = self.packs.tidy(&mut answers)
-            {
-                tracing::warn!(%error, "a pack could not be compacted; this is tried again when contents are removed");
+            if self.packs.is_untidy() {
+                self.tidy(&mut answers);
             }
             answers.drain(..).for_each(|answer| self.reader.tell(answer));
             self.since = self.packs.is_awaited().then(|| self.since.unwrap_or_else(Instant::now));
+        }
+    }
+
+    fn tidy(&mut self, answers: &mut Vec<Answer>) {
+        if let Err(error) = self.packs.tidy(answers) {
+            tracing::warn!(%error, "a pack could not be compacted; this is tried again when contents are removed");
+        }
+        if !self.packs.is_untidy() {
+            crate::alloc::release();
         }
     }
 

@@ -80,8 +80,7 @@ pub(crate) struct Contents {
 
 impl Contents {
     /// `here`: the chunks that are on disk when the node starts.
-    pub fn new(me: Slot, here: BTreeSet<Digest>) -> Contents {
-        let limits = Limits::default();
+    pub fn new(me: Slot, here: BTreeSet<Digest>, limits: &Limits) -> Contents {
         Contents {
             here,
             token: 0,
