@@ -117,6 +117,13 @@ impl Event {
                 fact("writes"),
                 fact("term")
             ),
+            "content_damaged" => "finds a damaged content of a file, and asks the others for it".into(),
+            "contents_refused" => format!("can't store contents of files: {}", fact("why")),
+            "files_lost" => format!(
+                "finds that no node has the contents of {:?} (lost files: {})",
+                fact("path"),
+                fact("files")
+            ),
             "cache_client_too_slow" => {
                 format!(
                     "disconnects a client of the cache that has not read {} bytes of messages",

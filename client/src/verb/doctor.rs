@@ -9,6 +9,7 @@ use crate::ports::{self, Block};
 use crate::say;
 use crate::slot::Slot;
 use crate::supervise::talk;
+use crate::verb::status::findings;
 use serde_json::json;
 use std::fs::File;
 use std::io::Write;
@@ -250,6 +251,7 @@ async fn cluster_checks(
             ),
         }
     }
+    service_checks(ctx, &accounts, put);
     let silent = silent_doors(cluster.block(), &view).await;
     match silent.is_empty() {
         true => put(Mark::Good, "doors", "every port of the nodes that run takes connections".into(), None),
@@ -279,6 +281,39 @@ async fn cluster_checks(
     }
     if !view.faults.is_empty() {
         put(Mark::Warn, "faults", format!("{} stand", view.faults.len()), Some(ctx.command("heal")));
+    }
+}
+
+/// Checks the cache, the files and the nodes' disks, and states each service's promise.
+fn service_checks(
+    ctx: &Ctx,
+    accounts: &[account::Account],
+    put: &mut impl FnMut(Mark, &'static str, String, Option<String>),
+) {
+    let findings = findings::all(ctx, accounts);
+    let is_sound = |about: &str| findings.iter().all(|finding| finding.about != about);
+    match accounts.iter().find(|account| account.is_cache_primary()) {
+        Some(primary) if is_sound("cache") => {
+            put(Mark::Good, "cache", format!("{} is its primary", primary.slot), None)
+        }
+        Some(_) => {}
+        None => put(Mark::Warn, "cache", "it has no primary now".into(), Some(ctx.command("status"))),
+    }
+    if is_sound("files") && accounts.iter().any(|account| account.answered()) {
+        let found =
+            format!("no node that answers lacks a content; {} reads them all", ctx.command("files scrub"));
+        put(Mark::Good, "files", found, None);
+    }
+    for finding in findings {
+        put(if finding.serious { Mark::Bad } else { Mark::Warn }, finding.about, finding.found, finding.next);
+    }
+    for account in accounts {
+        if let Some(why) = account.text("files_not_mounted_because") {
+            put(Mark::Warn, "mounts", format!("{} has not mounted the files: {why}", account.slot), None);
+        }
+    }
+    for (service, promise) in findings::promises(accounts) {
+        put(Mark::Good, "promise", format!("{service}: {promise}"), None);
     }
 }
 

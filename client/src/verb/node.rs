@@ -7,6 +7,7 @@ use crate::fail::{Fail, Res};
 use crate::say;
 use crate::slot::Slot;
 use crate::supervise::talk::{self, Ask, Done};
+use crate::verb::status::findings;
 use crate::verb::up::ready;
 use serde_json::json;
 use std::time::{Duration, Instant};
@@ -54,7 +55,7 @@ pub async fn stop(ctx: &Ctx, slot: Slot) -> Res<()> {
 async fn check_copies(ctx: &Ctx, slot: Slot) -> Res<()> {
     let accounts = account::all(&ctx.place, talk::ANSWER_MAX).await;
     let mut others = accounts.iter().filter(|account| account.slot != slot);
-    if others.all(|account| account.number("files_chunks_missing") > Some(0)) {
+    if others.all(|account| findings::to_fetch(account) > Some(0)) {
         let why = format!("both other nodes lack contents of files, and {slot} may have the only copies");
         return Err(Fail::state(format!("{slot} is not emptied"), why)
             .next(format!("start it with its data: {}", ctx.command(&format!("start {slot}"))))

@@ -3,6 +3,8 @@
 //! The command finishes within a deadline, regardless of the nodes' state. It shows which nodes are dead,
 //! paused or cut off, and derives the cluster's state from the nodes that answered.
 
+pub(crate) mod findings;
+
 use crate::account::{self, Account};
 use crate::cli::Ctx;
 use crate::fail::Res;
@@ -98,19 +100,17 @@ fn judge(view: &View, accounts: &[Account; 3]) -> Verdict {
     let leader = accounts.iter().find(|a| a.leads() && serves(a)).map(|a| a.slot);
     let led = leader.map_or_else(String::new, |leader| format!(" ({leader} leads)"));
     let sentence = match serving.len() {
-        3 => format!(
-            "Available: all three nodes serve{led}. If any one of them fails, nothing that was confirmed is lost."
-        ),
+        3 => format!("Available: all three nodes serve{led}. {}", findings::outlook(accounts)),
         2 => format!("Available on {}{led}: {others}. One more failure stops it.", names(&serving)),
         1 => format!(
-            "Not available: {} alone is no majority; {others}. What was confirmed is safe; two nodes are needed to go on.",
+            "Not available: {} alone is no majority; {others}. What is on two disks is safe; two nodes are needed to go on.",
             names(&serving)
         ),
         // Exit code 74: the data directory was deleted while the node ran.
         _ if view.nodes.iter().any(|node| node.exit_code == Some(74) && !node.state.up()) => {
             format!("Not available: {others}.")
         }
-        _ => format!("Not available: {others}. What was confirmed is on their disks."),
+        _ => format!("Not available: {others}. What they have stored is on their disks."),
     };
     Verdict { available: serving.len() >= 2, sentence }
 }
@@ -160,7 +160,11 @@ impl Picture {
                 (true, false) => "follower",
             };
             // The way in which the node serves reads: by its lease, by asking the leader, or from its own state.
-            let read = account.text("read");
+            let read = if findings::is(account, "galera_compat") {
+                Some("local".into())
+            } else {
+                account.text("read")
+            };
             let reads = match (account.lease(), account.answered(), read.as_deref()) {
                 (true, ..) => "lease",
                 (_, false, _) => "-",
@@ -201,6 +205,14 @@ impl Picture {
                 text.push_str(&format!("\n! {} does not answer: {why}\n", account.slot));
             }
         }
+        for finding in findings::all(ctx, &self.accounts) {
+            let mark = if finding.serious { ctx.say.bad(ctx.say.cross()) } else { ctx.say.warn("!") };
+            text.push_str(&format!(
+                "\n{mark} {}\n",
+                say::wrap(&finding.found, WIDTH - 2).replace('\n', "\n  ")
+            ));
+            text.extend(finding.next.map(|next| format!("  next: {next}\n")));
+        }
         if !view.faults.is_empty() {
             text.push_str(&format!("\nfaults (undo all: {})\n", ctx.command("heal")));
             let now =
@@ -229,25 +241,24 @@ impl Picture {
         let main = view.front().main.map_or_else(|| "no node".into(), |slot| slot.to_string());
         text.push_str(&format!("\nThe SQL front door, port {}, leads to {main}.\n", block.door()));
         text.push_str(&self.cache(block.front(&doors::CACHE_FRONT)));
-        text + &self.files()
+        text + &self.files() + &self.promises()
     }
 
-    /// Describes the shared files: their size, and the contents that nodes lack.
+    fn promises(&self) -> String {
+        let row = |(service, promise)| vec![format!("  {service}"), promise];
+        let rows: Vec<Vec<String>> = findings::promises(&self.accounts).into_iter().map(row).collect();
+        if rows.is_empty() { String::new() } else { format!("\npromises in force\n{}", say::table(&rows)) }
+    }
+
+    /// Describes the size of the shared files.
     fn files(&self) -> String {
         let newest = self.accounts.iter().max_by_key(|account| account.number("cache_applied"));
         let size = newest.and_then(|account| account.number("files").zip(account.number("files_bytes")));
         let Some((inodes, bytes)) = size else { return String::new() };
-        let mut text =
-            format!("The shared files have {} inodes and {}.\n", say::count(inodes), say::bytes(bytes));
-        for account in &self.accounts {
-            if let Some(missing @ 1..) = account.number("files_chunks_missing") {
-                text += &format!("  {} must still fetch {} contents.\n", account.slot, say::count(missing));
-            }
-        }
-        text
+        format!("The shared files have {} inodes and {}.\n", say::count(inodes), say::bytes(bytes))
     }
 
-    /// Describes the cache: its primary, how far the replicas are behind, and lost writes.
+    /// Describes the cache: its primary, and how far the replicas are behind.
     fn cache(&self, port: u16) -> String {
         let number = |account: &Account, name| account.number(name).unwrap_or_default();
         let mut text = String::new();
@@ -264,16 +275,11 @@ impl Picture {
         }
         let newest =
             self.accounts.iter().map(|account| number(account, "cache_applied")).max().unwrap_or_default();
-        for account in self.accounts.iter().filter(|account| account.answered()) {
-            let slot = account.slot;
-            if !account.is_cache_primary() {
-                let lag = newest - number(account, "cache_applied");
-                text += &format!("  {slot} is a replica, {lag} log entries behind.\n");
-            }
-            if let lost @ 1.. = number(account, "cache_writes_lost") {
-                text +=
-                    &format!("  {slot} has lost {lost} confirmed async writes; see its files discarded-*.\n");
-            }
+        for account in
+            self.accounts.iter().filter(|account| account.answered() && !account.is_cache_primary())
+        {
+            let lag = newest - number(account, "cache_applied");
+            text += &format!("  {} is a replica, {lag} log entries behind.\n", account.slot);
         }
         text
     }
@@ -349,6 +355,8 @@ impl Picture {
             "leader": leader,
             "chains_agree": account::chains_agree(&self.accounts),
             "nodes": nodes,
+            "findings": findings::all(ctx, &self.accounts),
+            "lost_files": findings::lost(&self.accounts),
             "faults": self.view.faults,
             "front_door": self.view.front(),
             "port_base": self.view.port_base,

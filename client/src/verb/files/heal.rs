@@ -1,54 +1,112 @@
 //! `plait files heal` and `plait files scrub` show how complete and how sound each node's copy of the contents is.
+//!
+//! Both fail with exit code 1 if there are files whose contents no node has.
 
 use super::{ASK_MAX, client, refused};
-use crate::account;
+use crate::account::{self, Account};
 use crate::cli::Ctx;
-use crate::fail::Res;
+use crate::fail::{Code, Res};
 use crate::say;
 use crate::slot::Slot;
+use crate::verb::status::findings::{self, Lost, counted};
 use plait_proto::files::v1 as wire;
 use serde_json::{Value, json};
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
 
-/// Shows how many chunks each node still has to fetch. A node always knows which chunks it lacks, because the
-/// file tree lists all chunks.
-pub(super) async fn heal(ctx: &Ctx) -> Res<()> {
-    let accounts = account::all(&ctx.place, ASK_MAX).await;
-    let missing = Slot::ALL.map(|slot| accounts[slot.at()].number("files_chunks_missing"));
-    let documents: serde_json::Map<String, Value> =
-        Slot::ALL.iter().zip(missing).map(|(slot, missing)| (slot.to_string(), missing.into())).collect();
-    ctx.say.result("files", json!({ "missing": documents }), || {
-        let row = |(slot, missing): (&Slot, Option<u64>)| {
-            let text = match missing {
-                Some(0) => "complete".to_owned(),
-                Some(n) => format!("fetches {} contents from the others", say::count(n)),
-                None => "does not answer".to_owned(),
-            };
-            vec![slot.to_string(), text]
-        };
-        say::table(&Slot::ALL.iter().zip(missing).map(row).collect::<Vec<_>>())
-    });
-    Ok(())
+/// After a scrub, the nodes get this long to fetch each damaged content, or to find that nobody has it.
+const REPAIR_MAX: Duration = Duration::from_secs(5);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+
+/// Shows how many chunks each node still has to fetch. A node that is up to date knows which chunks it lacks, because
+/// the file tree lists all chunks.
+pub async fn heal(ctx: &Ctx) -> Res<()> {
+    heal_code(ctx).await.map(drop)
 }
 
-pub(super) async fn scrub(ctx: &Ctx) -> Res<()> {
+pub async fn scrub(ctx: &Ctx) -> Res<()> {
+    scrub_code(ctx).await.map(drop)
+}
+
+async fn heal_code(ctx: &Ctx) -> Res<ExitCode> {
     let accounts = account::all(&ctx.place, ASK_MAX).await;
+    let missing = |account: &Account| {
+        account.number("files_chunks_missing").filter(|_| findings::knows_its_files(account))
+    };
+    let missing: serde_json::Map<String, Value> =
+        accounts.iter().map(|a| (a.slot.to_string(), missing(a).into())).collect();
+    let rows = accounts.iter().map(|account| vec![account.slot.to_string(), state(ctx, account)]).collect();
+    Ok(show(ctx, json!({ "missing": missing }), rows, &findings::lost(&accounts)))
+}
+
+fn state(ctx: &Ctx, account: &Account) -> String {
+    let lost = account.number("files_chunks_lost").unwrap_or_default();
+    let state = match findings::to_fetch(account) {
+        None if account.answered() => format!("is not up to date: {}", account.why_not()),
+        None => "does not answer".to_owned(),
+        Some(0) if lost == 0 => "complete".to_owned(),
+        Some(0) => format!("lacks {} that no node has", counted(lost, "content")),
+        Some(n) => format!("fetches {} from the others", counted(n, "content")),
+    };
+    findings::of_disk(ctx, account).map_or(state.clone(), |disk| format!("{state}. {}", disk.found))
+}
+
+async fn scrub_code(ctx: &Ctx) -> Res<ExitCode> {
     let mut found = Vec::new();
-    for slot in Slot::ALL.into_iter().filter(|slot| accounts[slot.at()].answered()) {
-        let reply = client(ctx, slot).await?.scrub(wire::ScrubRequest {}).await;
-        found.push((slot, reply.map_err(|status| refused(&status))?.into_inner()));
+    for account in account::all(&ctx.place, ASK_MAX).await.iter().filter(|account| account.answered()) {
+        let reply = client(ctx, account.slot).await?.scrub(wire::ScrubRequest {}).await;
+        found.push((account.slot, reply.map_err(|status| refused(&status))?.into_inner()));
     }
-    let documents = found.iter().map(
-        |(slot, scrubbed)| json!({ "node": slot, "contents": scrubbed.chunks, "damaged": scrubbed.damaged }),
-    );
-    ctx.say.result("files", json!({ "nodes": documents.collect::<Vec<_>>() }), || {
-        let row = |(slot, scrubbed): &(Slot, wire::ScrubReply)| {
-            let damaged = match scrubbed.damaged {
-                0 => "all are sound".to_owned(),
-                n => format!("{} were damaged and are fetched again", say::count(n)),
-            };
-            vec![slot.to_string(), format!("{} contents", say::count(scrubbed.chunks)), damaged]
-        };
-        say::table(&found.iter().map(row).collect::<Vec<_>>())
+    let accounts = repaired(ctx).await;
+    let documents = found.iter().map(|(slot, scrubbed)| {
+        let missing = accounts[slot.at()].number("files_chunks_missing");
+        json!({ "node": slot, "contents": scrubbed.chunks, "damaged": scrubbed.damaged, "missing": missing })
     });
-    Ok(())
+    let row = |slot: Slot| {
+        let Some((_, scrubbed)) = found.iter().find(|(of, _)| *of == slot) else {
+            return vec![slot.to_string(), "-".to_owned(), "does not answer".to_owned()];
+        };
+        let verdict = match (scrubbed.damaged, state(ctx, &accounts[slot.at()])) {
+            (0, state) if state == "complete" => "all are sound".to_owned(),
+            (n, state) if state == "complete" => format!("{} damaged, and fetched again", say::count(n)),
+            (n, state) => format!("{} damaged; {state}", say::count(n)),
+        };
+        vec![slot.to_string(), counted(scrubbed.chunks, "content"), verdict]
+    };
+    let document = json!({ "nodes": documents.collect::<Vec<_>>() });
+    Ok(show(ctx, document, Slot::ALL.map(row).to_vec(), &findings::lost(&accounts)))
+}
+
+/// Returns the nodes' reports as soon as none of them has contents to fetch, or when the time is up.
+async fn repaired(ctx: &Ctx) -> [Account; 3] {
+    let deadline = Instant::now() + ctx.patience(REPAIR_MAX);
+    loop {
+        let accounts = account::all(&ctx.place, ASK_MAX).await;
+        if accounts.iter().all(|account| findings::to_fetch(account) <= Some(0)) || Instant::now() >= deadline
+        {
+            return accounts;
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+fn show(ctx: &Ctx, mut document: Value, rows: Vec<Vec<String>>, lost: &Lost) -> ExitCode {
+    document["lost"] = json!(lost);
+    ctx.say.result("files", document, || {
+        let mut text = say::table(&rows);
+        if lost.files > 0 {
+            text += &format!(
+                "\n{} No node has the contents of {}:\n",
+                ctx.say.bad(ctx.say.cross()),
+                counted(lost.files, "file")
+            );
+            text.extend(lost.paths.iter().map(|path| format!("  {}\n", path.escape_debug())));
+            if let more @ 1.. = lost.files.saturating_sub(lost.paths.len() as u64) {
+                text += &format!("  and {} more, which are listed when these are gone\n", say::count(more));
+            }
+            text += "Reading the lost parts fails with EIO. Write these files again, or remove them.\n";
+        }
+        text
+    });
+    if lost.files == 0 { ExitCode::SUCCESS } else { ExitCode::from(Code::Invalid as u8) }
 }
