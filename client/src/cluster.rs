@@ -11,6 +11,7 @@
 use crate::client::Client;
 use crate::fail::{Code, Fail, Res, nearest};
 use crate::home::{self, Place};
+use crate::mounts;
 use crate::ports::{self, Block};
 use crate::slot::Slot;
 use plait_proto::{doors, local};
@@ -28,17 +29,8 @@ const OWN_KEYS: [&str; 4] = ["format", "id", "born", "port_base"];
 pub const USERS: &str = "sql.users.";
 /// Keys that `cluster.toml` can't set, because they are specific to one node or derived from other values. A
 /// key that ends with a dot stands for a whole table.
-const DERIVED: [&str; 11] = [
-    "cluster",
-    "slot",
-    "data_dir",
-    "listen.",
-    "peers.",
-    "cache.n1",
-    "cache.n2",
-    "cache.n3",
-    "replica.",
-    "files.directory",
+const DERIVED: [&str; 10] = [
+    "cluster", "slot", "data_dir", "listen.", "peers.", "cache.n1", "cache.n2", "cache.n3", "replica.",
     "tls.",
 ];
 
@@ -321,7 +313,9 @@ pub fn settings(
         let value = if user { toml::Value::String(text.to_owned()) } else { from_text(text.trim()) };
         found.insert(key.trim().to_owned(), (value, Origin::Flag));
     }
-    Ok(found.into_iter().map(|(key, (value, origin))| Setting { key, value, origin }).collect())
+    let settings: Vec<Setting> =
+        found.into_iter().map(|(key, (value, origin))| Setting { key, value, origin }).collect();
+    mounts::check(&settings).map(|()| settings)
 }
 
 /// Writes one node's configuration as text.
@@ -334,7 +328,7 @@ pub fn node_toml(place: &Place, cluster: &Cluster, settings: &[Setting], slot: S
     put("cluster", quote(cluster.id.clone()));
     put("slot", slot.get().to_string());
     put("data_dir", quote(place.node(slot).display().to_string()));
-    put("files.directory", quote(place.mount(slot).display().to_string()));
+    put(mounts::KEY, quote(mounts::next(place, settings).join(slot.to_string()).display().to_string()));
     let unix = |socket: PathBuf| quote(format!("{}{}", local::SCHEME, socket.display()));
     put("listen.peers", unix(place.peer_socket(slot)));
     put("listen.admin", unix(place.admin_socket(slot)));
@@ -352,7 +346,7 @@ pub fn node_toml(place: &Place, cluster: &Cluster, settings: &[Setting], slot: S
     if !settings.iter().any(|setting| setting.key == "power") {
         put("power", "true".into());
     }
-    for setting in settings {
+    for setting in settings.iter().filter(|setting| setting.key != mounts::KEY) {
         put(&setting.key, setting.value.to_string());
     }
     text

@@ -60,7 +60,7 @@ impl Place {
 
     /// The directory that contains each node's mount of the shared files.
     pub fn mounts(&self) -> PathBuf {
-        self.dir().join("files")
+        crate::mounts::present(self)
     }
 
     /// The directory at which a node mounts the shared files.

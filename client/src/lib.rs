@@ -37,6 +37,7 @@ pub mod faults;
 pub mod home;
 pub mod http;
 mod keys;
+mod mounts;
 mod mysql;
 pub mod ports;
 pub mod process;

@@ -71,6 +71,7 @@ pub async fn run(ctx: &Ctx, wipe: bool) -> Res<()> {
     let dir = place.dir();
     if wipe {
         let step = ctx.say.step("wipe", format!("removing {}", dir.display()));
+        crate::mounts::remove(place);
         std::fs::remove_dir_all(&dir).map_err(|e| Fail::file("remove", &dir, &e))?;
         step.done("");
     }
@@ -171,8 +172,8 @@ fn end_lost(place: &Place) -> Res<Vec<String>> {
     }
     clear_mounts(place)?;
     // The mount points could not be removed when the cluster's directory was deleted, so remove them now.
-    let empty = Slot::ALL.map(|slot| place.mount(slot)).into_iter().chain([place.mounts(), place.dir()]);
-    empty.for_each(|dir| drop(std::fs::remove_dir(dir)));
+    crate::mounts::remove(place);
+    [place.mounts(), place.dir()].into_iter().for_each(|dir| drop(std::fs::remove_dir(dir)));
     Ok(all.into_iter().map(|(name, _)| name).collect())
 }
 

@@ -63,7 +63,7 @@ pub async fn from_old_data(ctx: &Ctx, accepted: bool) -> Res<bool> {
             .next(ctx.command("bootstrap --i-accept-data-loss")));
     }
     let cluster = Cluster::load(&ctx.place)?;
-    write_configs(&ctx.place, &cluster, &cluster::settings(&cluster, &cluster::keys()?, &[], &variable)?)?;
+    write_configs(ctx, &cluster, &cluster::settings(&cluster, &cluster::keys()?, &[], &variable)?)?;
     formats.upgrade(ctx, true).await?;
     drop(lock);
     up(ctx, &UpArgs::default(), None).await.map(|()| true)
@@ -214,7 +214,7 @@ async fn bring_up(ctx: &Ctx, args: &UpArgs, from: Option<Slot>, mine: &mut Mine)
         move || keys::make(&place)
     });
     loop {
-        write_configs(place, &cluster, &settings)?;
+        write_configs(ctx, &cluster, &settings)?;
         if let Some(formats) = &formats {
             formats.upgrade(ctx, false).await?;
         }
@@ -320,7 +320,7 @@ async fn resume(
         stop_all(ctx, &view).await?;
         cluster.keep_users(settings);
         cluster.save(place)?;
-        write_configs(place, &cluster, settings)?;
+        write_configs(ctx, &cluster, settings)?;
         step.done("");
         view = talk::view(place).await?;
     }
@@ -449,7 +449,9 @@ fn refusal(ctx: &Ctx, block: Block, name: &str, port: u16) -> Fail {
     fail
 }
 
-fn write_configs(place: &Place, cluster: &Cluster, settings: &[Setting]) -> Res<()> {
+fn write_configs(ctx: &Ctx, cluster: &Cluster, settings: &[Setting]) -> Res<()> {
+    let place = &ctx.place;
+    crate::mounts::prepare(place, settings)?.iter().for_each(|note| ctx.say.note(note));
     for slot in Slot::ALL {
         let path = place.node_config(slot);
         let text = cluster::node_toml(place, cluster, settings, slot);

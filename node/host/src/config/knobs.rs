@@ -92,7 +92,7 @@ knobs! {
     "cache.password" cache.password: "password of the cache's user `default`";
     "cache.classic" cache.classic: "the cache loses writes and shows old values, as Redis with Sentinel does";
     "files.mount" files.mount: "mount the shared files, where the system has FUSE";
-    "files.directory" files.directory: "directory at which this node mounts them";
+    "files.directory" files.directory: "where they are mounted; set for a cluster, it gets one directory for each node";
     "files.classic" files.classic: "a mount may show names and attributes that are a second old, as GlusterFS does";
     "tls.ca" tls.ca: "file with the certificate of the cluster's authority; for https://";
     "tls.cert" tls.cert: "file with this node's certificate";
