@@ -4,6 +4,7 @@
 //! The command queries one node, through a socket that only the current user can access. Every node shows the
 //! same files.
 
+mod copy;
 mod heal;
 
 use crate::account;
@@ -15,7 +16,6 @@ use crate::slot::Slot;
 use clap::Subcommand;
 use plait_proto::files::v1::{self as wire, files_client::FilesClient};
 use serde_json::{Value, json};
-use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tonic::transport::Channel;
@@ -86,11 +86,10 @@ pub async fn run(ctx: &Ctx, node: Option<Slot>, verb: &FilesVerb) -> Res<()> {
     match verb {
         FilesVerb::Ls { path } => ls(ctx, client, path).await,
         FilesVerb::Cat { path } => {
-            let mut out = std::io::stdout().lock();
-            fetch(client, path, &mut out, "standard output").await.map(drop)
+            copy::fetch(client, path, std::io::stdout(), "standard output").await.map(drop)
         }
-        FilesVerb::Put { from, to } => put(ctx, client, from, to).await,
-        FilesVerb::Get { from, to } => get(ctx, client, from, to.as_deref()).await,
+        FilesVerb::Put { from, to } => copy::put(ctx, client, from, to).await,
+        FilesVerb::Get { from, to } => copy::get(ctx, client, from, to.as_deref()).await,
         FilesVerb::Mv { from, to } => {
             let rename = wire::RenameRequest { from: from.clone(), to: to.clone() };
             client.rename(rename).await.map_err(|status| refused(&status))?;
@@ -234,84 +233,6 @@ async fn ls(ctx: &Ctx, client: &mut Client, path: &str) -> Res<()> {
         }
     });
     Ok(())
-}
-
-/// Copies a shared file to `out`, and returns its size.
-async fn fetch(client: &mut Client, path: &str, out: &mut impl Write, name: &str) -> Res<u64> {
-    let request = wire::ReadRequest { path: path.to_owned(), at: 0, bytes_max: 0 };
-    let mut pieces = client.read(request).await.map_err(|status| refused(&status))?.into_inner();
-    let mut size = 0;
-    while let Some(piece) = pieces.message().await.map_err(|status| refused(&status))? {
-        size += piece.bytes.len() as u64;
-        out.write_all(&piece.bytes)
-            .map_err(|e| Fail::unfit(format!("can't write to {name}"), e.to_string()))?;
-    }
-    out.flush().map_err(|e| Fail::unfit(format!("can't write to {name}"), e.to_string()))?;
-    Ok(size)
-}
-
-async fn put(ctx: &Ctx, client: &mut Client, from: &Path, to: &str) -> Res<()> {
-    let failed =
-        |error: std::io::Error| Fail::unfit(format!("can't read {}", from.display()), error.to_string());
-    let (mut source, mode): (Box<dyn Read + Send>, u32) = if from == Path::new("-") {
-        (Box::new(std::io::stdin()), 0)
-    } else {
-        let file = std::fs::File::open(from).map_err(failed)?;
-        let about = file.metadata().map_err(failed)?;
-        if about.is_dir() {
-            return Err(Fail::usage(
-                format!("{} is a directory", from.display()),
-                "one file is copied at a time",
-            )
-            .next("copy directories through the mount: plait status names it"));
-        }
-        (Box::new(file), std::os::unix::fs::PermissionsExt::mode(&about.permissions()) & 0o777)
-    };
-    // As with `cp`, if the target is a directory, the file is copied into it.
-    let mut to = to.to_owned();
-    let target = client.stat(wire::Path { path: to.clone() }).await;
-    if target.is_ok_and(|found| found.into_inner().kind() == wire::Kind::Directory) {
-        let name = from.file_name().filter(|_| from != Path::new("-")).ok_or_else(|| {
-            Fail::usage(format!("{to} is a directory"), "standard input has no name that the file could have")
-        })?;
-        to = format!("{}/{}", to.trim_end_matches('/'), name.to_string_lossy());
-    }
-    let (pieces, queue) = tokio::sync::mpsc::channel(2);
-    let first = wire::WriteRequest { path: to.clone(), mode, ..wire::WriteRequest::default() };
-    let reading = tokio::task::spawn_blocking(move || {
-        let mut next = first;
-        loop {
-            let mut piece = Vec::with_capacity(PIECE_BYTES);
-            let read = source.by_ref().take(PIECE_BYTES as u64).read_to_end(&mut piece)?;
-            next.bytes = piece.into();
-            // If the node refuses the file, the queue closes, and the node's answer says why.
-            if pieces.blocking_send(std::mem::take(&mut next)).is_err() || read < PIECE_BYTES {
-                return Ok::<(), std::io::Error>(());
-            }
-        }
-    });
-    let written = client.write(tokio_stream::wrappers::ReceiverStream::new(queue)).await;
-    let entry = written.map_err(|status| refused(&status))?.into_inner();
-    reading.await.map_err(|e| Fail::bug("the file was not read", e))?.map_err(failed)?;
-    done(ctx, &format!("{to} has {}", say::bytes(entry.size)))
-}
-
-async fn get(ctx: &Ctx, client: &mut Client, from: &str, to: Option<&Path>) -> Res<()> {
-    let name = from.rsplit('/').find(|name| !name.is_empty()).unwrap_or("files");
-    let mut path = to.unwrap_or(Path::new(".")).to_owned();
-    if path.is_dir() {
-        path.push(name);
-    }
-    // The file is renamed only when it is complete, so a failure leaves an existing file unchanged.
-    let part = path.with_file_name(format!(".{name}.part"));
-    let failed =
-        |error: std::io::Error| Fail::unfit(format!("can't write {}", path.display()), error.to_string());
-    let mut file = std::fs::File::create(&part).map_err(failed)?;
-    let size = fetch(client, from, &mut file, &part.display().to_string()).await.inspect_err(|_| {
-        let _ = std::fs::remove_file(&part);
-    })?;
-    std::fs::rename(&part, &path).map_err(failed)?;
-    done(ctx, &format!("{} has {}", path.display(), say::bytes(size)))
 }
 
 async fn stat(ctx: &Ctx, client: &mut Client, path: &str) -> Res<()> {

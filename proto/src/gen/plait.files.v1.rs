@@ -58,6 +58,13 @@ pub struct WriteRequest {
     pub append: bool,
     #[prost(bytes = "bytes", tag = "4")]
     pub bytes: ::prost::bytes::Bytes,
+    /// Only in the first message: the content is complete only with a message that has `last`. Without this, it is also
+    /// complete when the client ends the stream, which some libraries do if its source fails.
+    #[prost(bool, tag = "5")]
+    pub marks_last: bool,
+    /// This message completes the content. Later ones are not read.
+    #[prost(bool, tag = "6")]
+    pub last: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MakeDirectoryRequest {

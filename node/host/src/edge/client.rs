@@ -15,7 +15,6 @@ use crate::node;
 use plait_proto::cache::v1::cache_server::CacheServer;
 use plait_proto::client::v1 as wire;
 use plait_proto::client::v1::client_server::{Client, ClientServer};
-use plait_proto::files::v1::files_server::FilesServer;
 use plait_replica::{Reply, SessionId};
 use plait_sql::Error;
 use std::collections::HashMap;
@@ -38,7 +37,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
         .max_decoding_message_size(host.grpc_message_bytes_max)
         .max_encoding_message_size(usize::MAX);
     let files = FilesApi { files: shared.files.clone(), users: Some(Users::new(&shared.config.sql.users)) };
-    let files = FilesServer::new(files).max_decoding_message_size(host.grpc_message_bytes_max);
+    let files = files.service(host.grpc_message_bytes_max);
     let cache = CacheApi { doors: shared.doors.clone(), users: Users::new(&shared.config.sql.users) };
     let cache = CacheServer::new(cache).max_decoding_message_size(host.grpc_message_bytes_max);
     let door = door.for_known(host.sql_login_timeout);

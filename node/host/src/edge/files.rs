@@ -2,13 +2,15 @@
 
 pub mod api;
 pub mod mounted;
+mod owner;
+mod upload;
 
 use crate::disk::ReadContents;
 use crate::inbox::{Asked, Doors};
 use plait_base::{Bytes, Mono};
 use plait_mount::{Backend, Then};
 use plait_replica::Reply;
-use plait_replica::tree::{Answer, Chunk, Errno, Ino, Part, Query, Request};
+use plait_replica::tree::{Answer, Chunk, Errno, Ino, Part, Query, Request, Space};
 use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::TrySendError;
@@ -66,13 +68,31 @@ impl Files {
 
     /// Reads a range of a file. Returns fewer bytes if the range extends past the end of the file.
     async fn read(&self, ino: Ino, at: u64, bytes: u64) -> Result<Bytes, Errno> {
-        let Answer::Parts(_, parts) = self.request(Request::Ask(Query::Parts { ino, at, bytes })).await?
-        else {
-            unreachable!("a question for parts is answered with them")
+        let mut failed = None;
+        loop {
+            let Answer::Parts(_, parts) = self.request(Request::Ask(Query::Parts { ino, at, bytes })).await?
+            else {
+                unreachable!("a question for parts is answered with them")
+            };
+            if let Some((_, errno)) = failed.filter(|(old, _)| *old == parts) {
+                return Err(errno);
+            }
+            let (to, read) = oneshot::channel();
+            Backend::read(self, parts.clone(), Box::new(move |bytes| drop(to.send(bytes))));
+            match read.await.unwrap_or(Err(Errno::NotConnected)) {
+                Ok(bytes) => return Ok(bytes),
+                // A write or a merge may have replaced the chunks in the meantime.
+                Err(errno) => failed = Some((parts, errno)),
+            }
+        }
+    }
+
+    /// Lowers the limit in an answer about the space to what this node's disk can still take.
+    fn within_disk(&self, answer: Answer) -> Answer {
+        let (Answer::Space(space), Some(free)) = (&answer, self.0.contents.free_bytes()) else {
+            return answer;
         };
-        let (to, read) = oneshot::channel();
-        Backend::read(self, parts, Box::new(move |bytes| drop(to.send(bytes))));
-        read.await.unwrap_or(Err(Errno::NotConnected))
+        Answer::Space(Space { bytes_max: space.bytes_max.min(space.bytes.saturating_add(free)), ..*space })
     }
 
     /// See [`ReadContents::scrub`].
@@ -125,7 +145,13 @@ impl Files {
 
 impl Backend for Files {
     fn ask(&self, request: Request, then: Then<Answer>) {
-        let call = Call(Box::new(move |reply| then(answer(reply))));
+        let call = Call(match request {
+            Request::Ask(Query::Space) => {
+                let files = self.clone();
+                Box::new(move |reply| then(answer(reply).map(|space| files.within_disk(space))))
+            }
+            _ => Box::new(move |reply| then(answer(reply))),
+        });
         match self.0.doors.asked.try_send(Asked::Files { request, call }) {
             Ok(()) => {}
             Err(TrySendError::Full(asked)) => {

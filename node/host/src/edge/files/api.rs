@@ -1,14 +1,11 @@
 //! Serves the shared files to programs over gRPC (`plait.files.v1`), by path.
-//!
-//! A file that is created or replaced is first written under a temporary name. So a reader never sees a
-//! half-written file, and a broken connection changes nothing.
 
 use super::Files;
+use super::upload::{Content, PIECE_BYTES, WholeStreams};
 use crate::edge::login::Users;
-use plait_base::contents::name_of;
 use plait_base::{Bytes, Slot};
 use plait_proto::files::v1 as wire;
-use plait_proto::files::v1::files_server::Files as Api;
+use plait_proto::files::v1::files_server::{Files as Api, FilesServer};
 use plait_replica::tree::{Answer, Attr, Change, Errno, Ino, Kind, Query, Request as Asked, op};
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -17,14 +14,10 @@ use tokio_stream::Stream;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Response, Status, Streaming};
 
-/// Size of the pieces in which file content is transferred: in gRPC messages, to the log and to other nodes.
-const PIECE_BYTES: usize = 1 << 20;
 /// Number of directory entries fetched per query.
 const PAGE_ENTRIES: usize = 1000;
 const FILE_MODE: u16 = 0o644;
 const DIRECTORY_MODE: u16 = 0o755;
-/// Prefix of temporary file names, which end with a random number.
-const TEMPORARY: &str = ".plait-";
 
 type Streamed<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
@@ -35,7 +28,7 @@ pub struct FilesApi {
     pub users: Option<Users>,
 }
 
-fn failed(path: &str, errno: Errno) -> Status {
+pub(super) fn failed(path: &str, errno: Errno) -> Status {
     let code = match errno {
         Errno::NotFound => Code::NotFound,
         Errno::Exists => Code::AlreadyExists,
@@ -100,7 +93,7 @@ impl Files {
         Ok(found)
     }
 
-    async fn attr(&self, query: Query) -> Result<Attr, Errno> {
+    pub(super) async fn attr(&self, query: Query) -> Result<Attr, Errno> {
         match self.request(Asked::Ask(query)).await? {
             Answer::Attr(attr) => Ok(attr),
             other => unreachable!("a question for attributes is answered with {other:?}"),
@@ -112,9 +105,14 @@ impl Files {
     }
 
     async fn create(&self, parent: Ino, name: &str, kind: Kind, mode: u16) -> Result<Attr, Errno> {
-        match self.change(create(parent, name, kind, mode)).await? {
+        self.make(create(parent, name, kind, mode)).await
+    }
+
+    /// Makes a change that is answered with attributes.
+    pub(super) async fn make(&self, change: Change) -> Result<Attr, Errno> {
+        match self.change(change).await? {
             Answer::Attr(attr) => Ok(attr),
-            other => unreachable!("a new inode is answered with {other:?}"),
+            other => unreachable!("this change is answered with {other:?}"),
         }
     }
 
@@ -135,14 +133,6 @@ impl Files {
             if !more {
                 return Ok(all);
             }
-        }
-    }
-
-    async fn write(&self, ino: Ino, at: Option<u64>, bytes: Bytes) -> Result<u64, Errno> {
-        let name = name_of(&bytes);
-        match self.request(Asked::Write { ino, at, name, bytes, keep_mode: false, life: None }).await? {
-            Answer::Offset(end) => Ok(end),
-            other => unreachable!("a write is answered with {other:?}"),
         }
     }
 
@@ -171,36 +161,15 @@ impl Files {
 }
 
 impl FilesApi {
+    /// The gRPC service, which takes messages of up to `message_bytes_max`.
+    pub fn service(self, message_bytes_max: usize) -> WholeStreams<FilesServer<FilesApi>> {
+        WholeStreams(FilesServer::new(self).max_decoding_message_size(message_bytes_max))
+    }
+
     async fn admit<T>(&self, request: &Request<T>) -> Result<(), Status> {
         match &self.users {
             Some(users) => users.admit(request).await,
             None => Ok(()),
-        }
-    }
-
-    /// Writes the content of a stream, in pieces of equal size.
-    async fn copy(
-        &self,
-        path: &str,
-        ino: Ino,
-        append: bool,
-        first: Bytes,
-        mut more: Streaming<wire::WriteRequest>,
-    ) -> Result<(), Status> {
-        let (mut gathered, mut at) = (Vec::from(first), 0);
-        loop {
-            let next = more.message().await?;
-            let last = next.is_none();
-            gathered.extend_from_slice(&next.map(|next| next.bytes).unwrap_or_default());
-            while gathered.len() >= PIECE_BYTES || last && !gathered.is_empty() {
-                let rest = gathered.split_off(gathered.len().min(PIECE_BYTES));
-                let piece = std::mem::replace(&mut gathered, rest);
-                let place = (!append).then_some(at);
-                at = self.files.write(ino, place, piece.into()).await.map_err(|errno| failed(path, errno))?;
-            }
-            if last {
-                return Ok(());
-            }
         }
     }
 }
@@ -269,7 +238,8 @@ impl Api for FilesApi {
         let mut parts = request.into_inner();
         let first =
             parts.message().await?.ok_or_else(|| Status::invalid_argument("the first message is missing"))?;
-        let wire::WriteRequest { path, mode, append, bytes } = first;
+        let content = Content::new(&first, parts);
+        let wire::WriteRequest { path, mode, append, .. } = first;
         let (directory, name) = parent(&path)?;
         let directory = self.files.find(&directory).await?.ino;
         let refused = |errno| failed(&path, errno);
@@ -287,30 +257,16 @@ impl Api for FilesApi {
             (0, None) => FILE_MODE,
             (mode, _) => mode as u16 & 0o7777,
         };
-        if append {
+        let attr = if append {
             let ino = match old {
                 Some(old) => old.ino,
                 None => self.files.create(directory, &name, Kind::File, mode).await.map_err(refused)?.ino,
             };
-            self.copy(&path, ino, true, bytes, parts).await?;
+            self.files.copy(&path, ino, true, content).await?;
+            self.files.find(&path).await?
         } else {
-            let mut number = [0; 8];
-            crate::sys::random(&mut number);
-            let temporary = format!("{TEMPORARY}{:016x}", u64::from_le_bytes(number));
-            let ino = self.files.create(directory, &temporary, Kind::File, mode).await.map_err(refused)?.ino;
-            let written = self.copy(&path, ino, false, bytes, parts).await;
-            let from = (directory, Bytes::from(temporary));
-            if let Err(status) = written {
-                let (parent, name) = from;
-                // If this fails too, the file stays under its temporary name.
-                let _ = self.files.change(Change::Unlink { parent, name }).await;
-                return Err(status);
-            }
-            let to = (directory, Bytes::copy_from_slice(name.as_bytes()));
-            let rename = Change::Rename { from, to, how: op::Rename::Replace };
-            self.files.change(rename).await.map_err(refused)?;
-        }
-        let attr = self.files.find(&path).await?;
+            self.files.replace(&path, (directory, name.clone().into()), mode, content).await?
+        };
         Ok(Response::new(entry(name.as_bytes(), &attr, String::new())))
     }
 

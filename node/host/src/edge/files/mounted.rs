@@ -12,9 +12,16 @@ use std::time::Duration;
 pub struct Mounted(Result<Mount, String>);
 
 impl Mounted {
-    /// Does nothing if the configuration names no directory.
+    /// Mounts nothing if the configuration names no directory.
     pub fn new(files: &Files, config: &config::Files) -> Mounted {
-        if !config.mount || config.directory.as_os_str().is_empty() {
+        let has_point = !config.directory.as_os_str().is_empty();
+        if has_point && (!config.mount || plait_mount::available().is_err()) {
+            // Programs that expect the mount must get an error, and not a local directory.
+            if let Err(error) = plait_mount::block(&config.directory) {
+                tracing::warn!(%error, "the unused mount point takes writes that no node shows");
+            }
+        }
+        if !config.mount || !has_point {
             return Mounted(Err(
                 "the configuration does not ask for it (`files.mount`, `files.directory`)".into()
             ));
