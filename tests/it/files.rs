@@ -34,7 +34,7 @@ fn mounted(cluster: &Cluster) {
     for node in NODES {
         wait::until("the files are mounted", Duration::from_secs(30), || {
             let var = mount(cluster, node).join("var");
-            fs::metadata(&var).map(drop).map_err(|error| format!("{}: {error}", var.display()))
+            fs::read_dir(&var).map(drop).map_err(|error| format!("{}: {error}", var.display()))
         });
     }
 }
@@ -156,7 +156,7 @@ fn long_names_deep_trees_and_open_files_harm_nobody() {
     assert_eq!(never_closed.metadata().unwrap().nlink(), 0);
     cluster.plait(&["kill", "n1"]).ok();
     cluster.plait(&["doctor"]);
-    assert_eq!(fs::metadata(&here).unwrap_err().kind(), ErrorKind::NotFound, "the stale mount is gone");
+    assert_eq!(fs::metadata(&here).unwrap_err().kind(), ErrorKind::NotADirectory, "the stale mount is gone");
     cluster.down();
 }
 

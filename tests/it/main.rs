@@ -13,6 +13,7 @@ mod hostile;
 mod judge;
 mod life;
 mod live;
+mod mounts;
 mod posix;
 mod promises;
 mod readme;
