@@ -5,7 +5,7 @@
 //! same files.
 
 mod copy;
-mod heal;
+pub(crate) mod heal;
 
 use crate::account;
 use crate::cli::Ctx;
@@ -78,8 +78,8 @@ type Client = FilesClient<Channel>;
 
 pub async fn run(ctx: &Ctx, node: Option<Slot>, verb: &FilesVerb) -> Res<()> {
     match verb {
-        FilesVerb::Heal { .. } => return heal::heal(ctx).await,
-        FilesVerb::Scrub => return heal::scrub(ctx).await,
+        FilesVerb::Heal { .. } => return heal::heal(ctx).await.map(drop),
+        FilesVerb::Scrub => return heal::scrub(ctx).await.map(drop),
         _ => {}
     }
     let client = &mut connect(ctx, node).await?;
