@@ -4,13 +4,11 @@
 //! So all nodes that apply the same changes have the same keys. Each change has an exact inverse. A primary
 //! that loses its role uses the inverses to undo uncommitted changes.
 
+use crate::cost;
 use crate::stream::{Stream, StreamChange};
 use crate::value::{Blob, ByteString, Value};
 use plait_base::{Reader, Writer, codec};
 use std::collections::VecDeque;
-
-/// Overhead of one element, as in [`Value::size`].
-const ELEMENT_BYTES: usize = 40;
 
 /// A change to one key. A change to elements creates the key if it is missing, and removes the key when its
 /// last element is removed.
@@ -154,28 +152,17 @@ impl Change {
         }
     }
 
-    /// Bytes of memory that the change adds to a value.
-    pub(crate) fn weight(&self, value: &Value) -> usize {
+    /// Bytes of memory for the elements that the change adds to a collection.
+    pub(crate) fn weight(&self) -> usize {
         match self {
-            Change::Put { .. } | Change::Delete | Change::Expires(_) => 0,
-            Change::Bytes { at, insert, .. } => match value {
-                Value::Bytes(bytes) => at.saturating_sub(bytes.len()) + insert.len(),
-                _ => insert.len(),
-            },
+            Change::Put { .. } | Change::Delete | Change::Expires(_) | Change::Bytes { .. } => 0,
             Change::Items { insert, .. } | Change::Scattered { insert, .. } => {
-                insert.iter().map(|item| item.len() + ELEMENT_BYTES).sum()
+                insert.iter().map(|item| cost::item(item)).sum()
             }
-            Change::Field { field, value } => {
-                value.as_ref().map_or(0, |value| field.len() + value.len() + ELEMENT_BYTES)
-            }
-            Change::Member { member, there } => {
-                if *there {
-                    member.len() + ELEMENT_BYTES
-                } else {
-                    0
-                }
-            }
-            Change::Score { member, score } => score.map_or(0, |_| member.len() + ELEMENT_BYTES),
+            Change::Field { field, value } => value.as_ref().map_or(0, |value| cost::field(field, value)),
+            Change::Member { member, there: true } => cost::member(member),
+            Change::Member { there: false, .. } => 0,
+            Change::Score { member, score } => score.map_or(0, |_| cost::scored(member)),
             Change::Stream(change) => change.weight(),
         }
     }
@@ -354,10 +341,8 @@ mod tests {
             model.splice(at..at + remove, vec![b'n'; new]);
             let mut value = before.clone();
             let change = Change::Bytes { at, remove, insert: vec![b'n'; new].into() };
-            let came = change.weight(&value);
             let inverse = change.apply(&mut value);
             prop_assert_eq!(format!("{value:?}"), format!("{:?}", Value::Bytes(model.into())));
-            prop_assert_eq!(length + came - inverse.weight(&value), value.size());
             inverse.apply(&mut value);
             prop_assert_eq!(format!("{value:?}"), format!("{before:?}"));
         }
@@ -387,7 +372,7 @@ mod tests {
             let change = Change::decode(&mut Reader::new(&w.finish())).expect("it was encoded a moment ago");
             let inverse = change.apply(&mut value);
             prop_assert_eq!(format!("{value:?}"), format!("{:?}", Value::List(kept.into())));
-            prop_assert_eq!(before.size() - inverse.weight(&value), value.size());
+            prop_assert_eq!(before.size() - inverse.weight(), value.size());
             inverse.apply(&mut value);
             prop_assert_eq!(format!("{value:?}"), format!("{before:?}"));
         }

@@ -38,6 +38,16 @@ impl Values {
         self.text(name).parse().expect("its kind is a number")
     }
 
+    /// True if `maxmemory-policy` applies to all databases. Otherwise only `async` databases lose keys.
+    pub(crate) fn evicts_all(&self) -> bool {
+        self.set.contains_key("maxmemory-policy") || self.given.contains_key("maxmemory-policy")
+    }
+
+    /// The policy of eviction that is in force for `async` databases.
+    pub(crate) fn async_policy(&self) -> &str {
+        self.text(if self.evicts_all() { "maxmemory-policy" } else { "maxmemory-async-policy" })
+    }
+
     fn is_on(&self, name: &str) -> bool {
         self.text(name) == "yes"
     }
@@ -138,6 +148,18 @@ impl Config {
         Ok(())
     }
 
+    /// Gives the cache a memory bound in bytes. At the bound, the least recently used keys of `async` databases are
+    /// evicted. If there are none, writes are refused. `CONFIG SET` can override both rules.
+    pub fn give_memory_bound(&mut self, bytes: u64) {
+        self.give("maxmemory", &bytes.min(i64::MAX as u64).to_string()).expect("it is in range");
+        self.give("maxmemory-async-policy", "allkeys-lru").expect("there is this policy");
+    }
+
+    /// The policy of eviction that is in force for `async` databases.
+    pub(crate) fn async_policy(&self) -> &str {
+        self.values.async_policy()
+    }
+
     /// The value of any parameter, as `CONFIG GET` shows it.
     pub fn text(&self, name: &str) -> &str {
         self.values.text(name)
@@ -151,6 +173,11 @@ impl Config {
     /// True if writes to this database are acknowledged before they are committed.
     pub fn is_async(&self, db: usize) -> bool {
         self.async_databases >> db & 1 == 1
+    }
+
+    /// Bit mask of the databases for which [`is_async`](Self::is_async) is true.
+    pub fn async_databases(&self) -> u16 {
+        self.async_databases
     }
 
     pub fn needs_password(&self) -> bool {

@@ -3,6 +3,7 @@
 //! The primary chooses the keys, and their removal is replicated like any other change. The primary samples a
 //! few random keys at a time and remembers the best candidates. This gives nearly the same result as sorting
 //! all keys.
+//! Invariant: a `quorum` database loses no key unless somebody has set `maxmemory-policy`.
 
 use crate::cache::Cache;
 use crate::change::Change;
@@ -32,6 +33,8 @@ pub struct Eviction {
     pub order: Order,
     /// True if only keys with an expiry time may be evicted.
     only_expiring: bool,
+    /// True if only keys of `async` databases may be evicted.
+    only_async: bool,
     /// Number of keys sampled in each database for each evicted key.
     samples: usize,
     /// The higher this factor, the more slowly a key's LFU counter grows.
@@ -42,7 +45,7 @@ pub struct Eviction {
 
 impl Eviction {
     pub(crate) fn read(config: &Values) -> Eviction {
-        let policy = config.text("maxmemory-policy");
+        let policy = config.async_policy();
         let (which, order) = policy.split_once('-').unwrap_or(("", ""));
         Eviction {
             order: match order {
@@ -53,6 +56,7 @@ impl Eviction {
                 _ => Order::Never,
             },
             only_expiring: which == "volatile",
+            only_async: !config.evicts_all(),
             samples: config.number("maxmemory-samples") as usize,
             slowness: config.number("lfu-log-factor") as u64,
             decay: config.number("lfu-decay-time") as u32,
@@ -99,8 +103,8 @@ pub(crate) struct Candidate {
 /// Approximate memory of a cache without keys, in bytes.
 pub(crate) const EMPTY_BYTES: u64 = 1 << 20;
 const CANDIDATES_MAX: usize = 16;
-/// Maximum number of keys evicted in one step. Eviction continues with the next command, or in the next round
-/// if no command arrives.
+/// Number of keys evicted in one step, unless more are needed to make up for the last command. Eviction continues
+/// with the next command, or in the next round if no command arrives.
 const EVICTED_MAX: usize = 100;
 
 impl Server {
@@ -109,12 +113,27 @@ impl Server {
         EMPTY_BYTES + cache.keyspace().bytes_with_settings() as u64
     }
 
+    /// True if more than `maxmemory` is used and no key may be evicted. Commands that need memory are then refused.
+    pub fn is_out_of_memory(&self, cache: &Cache) -> bool {
+        let Eviction { order, only_expiring, .. } = self.config.eviction;
+        let evictable = |db: &Db| if only_expiring { db.expiring().0 } else { db.len() };
+        self.config.maxmemory > 0
+            && Server::used_memory(cache) > self.config.maxmemory
+            && (order == Order::Never || self.evictable().all(|db| evictable(cache.keyspace().db(db)) == 0))
+    }
+
     /// Evicts keys until no more than `maxmemory` is used. Returns false if there is nothing left to evict.
     pub(crate) fn make_room(&mut self, cache: &mut Cache, now: u64) -> bool {
         let bound = self.config.maxmemory;
-        for _ in 0..EVICTED_MAX {
-            if bound == 0 || Server::used_memory(cache) <= bound {
-                return true;
+        if bound == 0 {
+            self.used_after_eviction = u64::MAX;
+            return true;
+        }
+        for evicted in 0.. {
+            let used = Server::used_memory(cache);
+            if used <= bound || evicted >= EVICTED_MAX && used <= self.used_after_eviction {
+                self.used_after_eviction = used;
+                break;
             }
             let Some((db, key)) = self.choose(cache, now) else { return false };
             self.stats.evicted += 1;
@@ -126,6 +145,13 @@ impl Server {
         true
     }
 
+    /// The databases whose keys may be evicted.
+    fn evictable(&self) -> impl Iterator<Item = usize> + Clone + use<> {
+        let may: [bool; DATABASES] =
+            std::array::from_fn(|db| !self.config.eviction.only_async || self.config.is_async(db));
+        (0..DATABASES).filter(move |db| may[*db])
+    }
+
     fn choose(&mut self, cache: &Cache, now: u64) -> Option<(usize, Blob)> {
         let keyspace = cache.keyspace();
         let eviction = self.config.eviction;
@@ -133,11 +159,12 @@ impl Server {
             Order::Never => None,
             Order::Expiring => {
                 let first = |db| keyspace.db(db).expiring().1.map(|(at, key)| (at, db, key));
-                (0..DATABASES).filter_map(first).min().map(|(_, db, key)| (db, key.clone()))
+                self.evictable().filter_map(first).min().map(|(_, db, key)| (db, key.clone()))
             }
             Order::Random => {
                 let start = self.draws.below(DATABASES as u64) as usize;
-                (start..start + DATABASES).map(|db| db % DATABASES).find_map(|db| {
+                let (later, earlier) = (self.evictable().filter(|db| *db >= start), self.evictable());
+                later.chain(earlier).find_map(|db| {
                     let (key, _) =
                         sample(keyspace.db(db), eviction.only_expiring, 1, &mut self.draws).pop()?;
                     Some((db, key.into()))
@@ -160,7 +187,9 @@ impl Server {
                 let is_good = |entry: &Entry| {
                     (entry.expires != 0 || !eviction.only_expiring) && eviction.score(entry, now) >= score
                 };
-                if cache.keyspace().db(db).get(&key).is_some_and(is_good) {
+                if self.evictable().any(|may| may == db)
+                    && cache.keyspace().db(db).get(&key).is_some_and(is_good)
+                {
                     return Some((db, key));
                 }
             }
@@ -169,8 +198,8 @@ impl Server {
 
     /// Samples keys of each database, and remembers the best candidates, sorted by score.
     fn gather(&mut self, cache: &Cache, now: u32) {
-        let (eviction, known) = (self.config.eviction, &mut self.candidates);
-        for db in 0..DATABASES {
+        let (evictable, eviction, known) = (self.evictable(), self.config.eviction, &mut self.candidates);
+        for db in evictable {
             let keys = cache.keyspace().db(db);
             for (key, entry) in sample(keys, eviction.only_expiring, eviction.samples, &mut self.draws) {
                 let score = eviction.score(entry, now);

@@ -5,8 +5,9 @@
 //! all unchanged keys.
 //! Invariant: an export contains only committed changes, and contains the same changes on every node.
 
+use crate::cost;
 use crate::keyspace::{DATABASES, Db, Entry, Keyspace, Undo, Was};
-use crate::value::{Blob, KEY_BYTES, Value};
+use crate::value::{Blob, Value};
 use plait_base::room::Chunk;
 use plait_base::{Bytes, Reader, Room, Seqno, Writer, codec};
 use std::collections::BTreeMap;
@@ -306,7 +307,7 @@ impl Keyspace {
                 let mut r = Reader::new(&whole);
                 let (expires, value) = (r.varint()?, Value::decode(&mut r)?);
                 r.end()?;
-                let size = KEY_BYTES + name.len() + value.size();
+                let size = cost::key(name, expires) + value.size();
                 let entry =
                     Entry { value, expires, wave: 0, size, used: 0, uses: crate::keyspace::USES_AT_FIRST };
                 self.db_mut(usize::from(*number)).put(name, entry);

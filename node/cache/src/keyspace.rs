@@ -5,10 +5,11 @@
 //! Not here: which changes are committed (`cache`), and what a command does (`command`).
 
 use crate::change::Change;
+use crate::cost;
 use crate::dense_map::DenseMap;
 use crate::export::Exports;
 use crate::tracking::ChangedKeys;
-use crate::value::{Blob, Hashing, KEY_BYTES, Key, Value};
+use crate::value::{Blob, Hashing, Key, Value};
 use plait_base::{Reader, Writer};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -237,7 +238,7 @@ impl Db {
         self.changed = wave;
         match change {
             Change::Put { value, expires } => {
-                let size = KEY_BYTES + key.len() + value.size();
+                let size = cost::key(key, expires) + value.size();
                 let entry = Entry { value, expires, wave, size, used: now, uses: USES_AT_FIRST };
                 let Some(old) = self.put(key, entry) else { return Was::Absent };
                 if old.uses != USES_AT_FIRST {
@@ -253,6 +254,9 @@ impl Db {
                 let entry = self.keys.get_mut(key).expect("the command has found the key");
                 entry.wave = wave;
                 let old = std::mem::replace(&mut entry.expires, at);
+                let (came, went) = (cost::key(key, at), cost::key(key, old));
+                entry.size = entry.size + came - went;
+                self.bytes = self.bytes + came - went;
                 if old != 0 {
                     self.expiring.remove(&(old, key.into()));
                 }
@@ -270,16 +274,17 @@ impl Db {
             Some(at) => (at, false),
             None => {
                 let value = change.creates().expect("it is a change of an element");
-                let size = KEY_BYTES + key.len();
+                let size = cost::key(key, 0) + value.size();
                 let entry = Entry { value, expires: 0, wave, size, used: now, uses: USES_AT_FIRST };
                 self.bytes += size;
                 (self.keys.push(key, entry), true)
             }
         };
         let entry = self.keys.nth_mut(at);
-        let came = change.weight(&entry.value);
+        let of_string = |value: &Value| if let Value::Bytes(bytes) = value { cost::string(bytes) } else { 0 };
+        let (added, before) = (change.weight(), of_string(&entry.value));
         let inverse = change.apply(&mut entry.value);
-        let went = inverse.weight(&entry.value);
+        let (came, went) = (added + of_string(&entry.value), before + inverse.weight());
         // `entry.size` already includes `went`, so this cannot underflow.
         entry.size = entry.size + came - went;
         self.bytes = self.bytes + came - went;
@@ -452,7 +457,8 @@ impl Keyspace {
         let source = &mut self.dbs[usize::from(from.0)];
         (source.changed, source.removed) = (wave, wave);
         let mut entry = source.take(&from.1).expect("the command has found the key");
-        (entry.wave, entry.size) = (wave, entry.size + to.1.len() - from.1.len());
+        entry.size = entry.size + cost::key(&to.1, entry.expires) - cost::key(&from.1, entry.expires);
+        entry.wave = wave;
         let target = &mut self.dbs[usize::from(to.0)];
         target.changed = wave;
         target.put(&to.1, entry)
@@ -496,7 +502,7 @@ impl Keyspace {
 
     pub(crate) fn set(&mut self, name: Blob, value: Option<Blob>) -> Undo {
         self.settings_version += 1;
-        let size = |value: &Blob| KEY_BYTES + name.len() + value.len();
+        let size = |value: &Blob| cost::KEY_BYTES + name.len() + value.len();
         self.settings_bytes += value.as_ref().map_or(0, size);
         self.settings_bytes -= self.settings.get(&name).map_or(0, size);
         let old = match value {

@@ -13,6 +13,7 @@ mod change;
 mod client;
 mod command;
 pub mod config;
+mod cost;
 mod dense_map;
 mod encoding;
 mod evict;

@@ -111,6 +111,8 @@ pub struct Server {
     /// True if more than `maxmemory` is used and nothing can be evicted.
     pub(crate) is_full: bool,
     pub(crate) candidates: Vec<Candidate>,
+    /// Memory use when eviction last stopped, in bytes.
+    pub(crate) used_after_eviction: u64,
     pub(crate) draws: Draws,
     clock: Clock,
     /// No command runs and no answer leaves before this time.
@@ -149,6 +151,7 @@ impl Server {
             started: None,
             is_full: false,
             candidates: Vec::new(),
+            used_after_eviction: u64::MAX,
             draws: Draws::new(seed, "cache", 0),
             clock: Clock::default(),
             asleep: None,

@@ -3,6 +3,7 @@
 //! Maps and sets keep their elements in a dense list beside the hash table ([`indexmap`]). So an element can be drawn at
 //! random in constant time, SCAN can use a position as its cursor, and no order depends on a hash function.
 
+use crate::cost;
 use crate::sorted::Sorted;
 use crate::stream::Stream;
 use plait_base::{Reader, Writer, codec};
@@ -72,10 +73,6 @@ impl Clone for Value {
 
 /// Number of elements that are freed in one step.
 const FREED_AT_ONCE: usize = 128;
-/// Approximate memory overhead of one element of a collection, in bytes.
-const ELEMENT_BYTES: usize = 40;
-/// Approximate memory overhead of one key, in bytes.
-pub const KEY_BYTES: usize = 96;
 
 impl Value {
     /// The type's name, as `TYPE` answers it.
@@ -145,15 +142,21 @@ impl Value {
 
     /// Approximate memory use, in bytes. Visits every element.
     pub fn size(&self) -> usize {
-        let each = |bytes: usize| bytes + ELEMENT_BYTES;
-        match self {
-            Value::Bytes(bytes) => bytes.len(),
-            Value::List(items) => items.iter().map(|item| each(item.len())).sum(),
-            Value::Hash(fields) => fields.iter().map(|(field, value)| each(field.len() + value.len())).sum(),
-            Value::Set(members) => members.iter().map(|member| each(member.len())).sum(),
-            Value::Sorted(sorted) => sorted.iter().map(|(member, _)| each(member.len())).sum(),
-            Value::Stream(stream) => stream.size(),
-        }
+        let (own, elements) = match self {
+            Value::Bytes(bytes) => (cost::string(bytes), 0),
+            Value::List(items) => (cost::LIST_BYTES, items.iter().map(|item| cost::item(item)).sum()),
+            Value::Hash(fields) => {
+                (cost::TABLE_BYTES, fields.iter().map(|(name, value)| cost::field(name, value)).sum())
+            }
+            Value::Set(members) => {
+                (cost::TABLE_BYTES, members.iter().map(|member| cost::member(member)).sum())
+            }
+            Value::Sorted(sorted) => {
+                (cost::SORTED_BYTES, sorted.iter().map(|(member, _)| cost::scored(member)).sum())
+            }
+            Value::Stream(stream) => (cost::STREAM_BYTES, stream.size()),
+        };
+        own + elements
     }
 
     pub fn encode(&self, w: &mut Writer) {

@@ -119,6 +119,8 @@ pub struct Cache {
     pub password: String,
     /// True if the cache behaves like Redis with Sentinel. Meant for teaching.
     pub classic: bool,
+    /// Memory for the keys, in bytes; 0: no bound. `plait up` sets it for a new cluster.
+    pub memory_bytes_max: u64,
 }
 
 /// The mount of the shared files.
@@ -268,6 +270,7 @@ impl Default for Config {
                 auth: true,
                 classic: false,
                 password: "plait".to_owned(),
+                memory_bytes_max: 0,
             },
             files: Files { mount: true, directory: PathBuf::new(), classic: false },
             tls: Tls::default(),

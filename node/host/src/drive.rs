@@ -66,6 +66,7 @@ pub struct Parts {
     pub shutdown_timeout: Duration,
     pub lines_dropped: Box<dyn Fn() -> u64 + Send>,
     pub cache: crate::config::Cache,
+    pub files_classic: bool,
     pub probe: Option<Probe>,
 }
 

@@ -113,6 +113,8 @@ pub struct Account {
     pub uptime_ms: u64,
     /// Where the files are mounted, or the reason why they are not.
     pub mounted: Result<PathBuf, String>,
+    /// True if the mount may show old names and attributes (`files.classic`).
+    pub files_classic: bool,
 }
 
 #[derive(Debug, Clone, Default)]

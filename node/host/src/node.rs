@@ -132,6 +132,9 @@ pub async fn run_with<N: Net>(
         let given = replica.cache_server().config.give("requirepass", &config.cache.password);
         given.expect("any text can be a password");
     }
+    if config.cache.memory_bytes_max > 0 {
+        replica.cache_server().config.give_memory_bound(config.cache.memory_bytes_max);
+    }
     let status = replica.status(world.clock.now());
     let me = Arc::new(NodeIdentity::new(config.cluster, config.slot));
     me.set_epoch(replica.epoch());
@@ -224,6 +227,7 @@ pub async fn run_with<N: Net>(
         disk_queue_bytes_max: config.host.disk_queue_bytes_max,
         shutdown_timeout: config.host.shutdown_timeout,
         cache: config.cache.clone(),
+        files_classic: config.files.classic,
         probe: world.probe,
         lines_dropped: Box::new(move || lines.as_ref().map_or(0, Lines::dropped)),
     });

@@ -503,6 +503,10 @@ pub struct CacheStatus {
     pub clients: u64,
     /// Acknowledged writes to `async` databases that were lost since this node started.
     pub lost: u64,
+    /// Bit mask of the databases that confirm writes before they are committed.
+    pub async_databases: u16,
+    /// True if the keys exceed the memory bound and none may be evicted, so that writes get `OOM`.
+    pub out_of_memory: bool,
 }
 
 /// Counters of a node. They begin at 0 with each start.

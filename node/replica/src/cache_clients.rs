@@ -63,9 +63,8 @@ pub(crate) struct CacheClients {
     /// Time of the last flush, and the sum of the gaps between flushes in which the process did not run.
     flushed: Option<Mono>,
     frozen: Duration,
-    /// Number of clients and of lost writes after the last step.
-    count: u64,
-    lost: u64,
+    /// The server's part of the status, after the last step.
+    status: CacheStatus,
 }
 
 /// A client that sends its commands as requests, each identified by a ticket.
@@ -92,6 +91,10 @@ impl CacheClients {
         };
         given.expect("this is a value of the parameter");
         CacheClients {
+            status: CacheStatus {
+                async_databases: server.config.async_databases(),
+                ..CacheStatus::default()
+            },
             server: Some(Box::new(server)),
             step: None,
             lends: false,
@@ -112,8 +115,6 @@ impl CacheClients {
             committed: Index::ZERO,
             flushed: None,
             frozen: Duration::ZERO,
-            count: 0,
-            lost: 0,
         }
     }
 
@@ -275,8 +276,7 @@ impl Replica {
             applied: self.consensus.applied_in(Room::Cache).0,
             keys: summary.keys,
             bytes: summary.bytes,
-            clients: clients.count,
-            lost: clients.lost,
+            ..clients.status
         }
     }
 
@@ -416,8 +416,14 @@ impl Replica {
             clients.arrivals = arrivals;
         }
         clients.share.charge(now.mono, results.spent, 0);
-        (clients.frees, clients.count, clients.lost) =
-            (results.frees, server.clients() as u64, server.stats.lost);
+        clients.frees = results.frees;
+        clients.status = CacheStatus {
+            clients: server.clients() as u64,
+            lost: server.stats.lost,
+            async_databases: server.config.async_databases(),
+            out_of_memory: server.is_out_of_memory(&lent.cache),
+            ..CacheStatus::default()
+        };
         let (arrived, logged) = (server.take_arrived(), server.take_log());
         let wants_failover = std::mem::take(&mut server.wants_failover);
         clients.server = Some(server);

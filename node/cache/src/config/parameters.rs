@@ -69,6 +69,8 @@ pub static PARAMETERS: &[Parameter] = &[
     // Memory.
     row("maxmemory", "0", Bytes(0, LONG)),
     row("maxmemory-policy", "noeviction", Word(POLICIES)),
+    // Plait's own: the policy for `async` databases, until `CONFIG SET` sets `maxmemory-policy` for all.
+    row("maxmemory-async-policy", "noeviction", Word(POLICIES)),
     row("maxmemory-samples", "5", Number(1, INT)),
     row("maxmemory-eviction-tenacity", "10", Number(0, 100)),
     row("maxmemory-clients", "0", BytesOrPercent),

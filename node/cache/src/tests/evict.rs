@@ -53,3 +53,65 @@ fn keys_without_a_time_stay_although_few_have_one() {
         assert_eq!((expiring, others), (0, KEYS - KEYS / 10), "{policy}");
     }
 }
+
+/// A cache with the bound of a new cluster, and room for 100 kB.
+fn bounded() -> Pair {
+    let mut pair = Pair::new();
+    pair.server.config.give_memory_bound(EMPTY_BYTES + 100_000);
+    pair.open(1);
+    pair
+}
+
+/// Sets 2,000 keys in a database. Returns the number of those that were refused.
+fn fill(pair: &mut Pair, db: usize) -> usize {
+    send(pair, &format!("SELECT {db}"));
+    (0..2000).filter(|n| send(pair, &format!("SET {n} x")).starts_with(b"-OOM")).count()
+}
+
+#[test]
+fn only_async_databases_lose_keys_until_a_policy_is_set() {
+    let mut pair = bounded();
+    let keys = |pair: &Pair| [0, 1].map(|db| pair.primary.keyspace().db(db).len());
+    assert_eq!(fill(&mut pair, 1), 0);
+    assert!((500..1000).contains(&keys(&pair)[1]), "{:?}", keys(&pair));
+    let refused = fill(&mut pair, 0);
+    assert!(refused > 1000 && pair.server.is_out_of_memory(&pair.primary));
+    assert_eq!(keys(&pair), [2000 - refused, 0], "every confirmed key of the quorum database is there");
+    assert_eq!(fill(&mut pair, 1), 2000);
+    send(&mut pair, "CONFIG SET maxmemory-policy allkeys-lru");
+    assert_eq!(fill(&mut pair, 0), 0);
+    send(&mut pair, "CONFIG SET maxmemory-policy noeviction");
+    send(&mut pair, "FLUSHALL");
+    assert!(fill(&mut pair, 1) > 1000);
+    pair.compare();
+}
+
+#[test]
+fn a_database_that_becomes_quorum_loses_no_more_keys() {
+    let mut pair = bounded();
+    fill(&mut pair, 1);
+    send(&mut pair, "CONFIG SET repl-ack quorum");
+    let evicted = pair.server.stats.evicted;
+    assert!(fill(&mut pair, 0) > 1990);
+    assert_eq!(pair.server.stats.evicted, evicted);
+}
+
+#[test]
+fn large_values_do_not_outrun_the_eviction_of_small_keys() {
+    let mut pair = bounded();
+    fill(&mut pair, 1);
+    pair.now_ms += 10_000;
+    for n in 0..5 {
+        send(&mut pair, &format!("SET large{n} {}", "x".repeat(40_000)));
+        assert!(pair.primary.keyspace().bytes() < 100_000 + 42_000, "one value may exceed the bound");
+    }
+}
+
+#[test]
+fn a_cache_without_a_given_bound_evicts_nothing() {
+    let mut pair = Pair::new();
+    pair.open(1);
+    send(&mut pair, &format!("CONFIG SET maxmemory {}", EMPTY_BYTES + 100_000));
+    assert!(fill(&mut pair, 1) > 1000);
+    assert_eq!(pair.server.stats.evicted, 0);
+}

@@ -62,13 +62,8 @@ fn fast_stopwatch() -> Mono {
 fn a_pause_that_is_due_while_the_stack_is_full_does_not_fail_the_script() {
     let mut pair = pair();
     pair.server.measures.stopwatch = fast_stopwatch;
-    let mut sent =
+    let sent =
         pair.send(1, eval("local a = {} for i = 1, 7999 do a[i] = i end return select('#', unpack(a))"));
-    for _ in 0..100 {
-        // The script seems to be slow, so it gets only a share of the time.
-        pair.now_ms += 100;
-        sent.extend(pair.go_on());
-    }
     assert_eq!(String::from_utf8_lossy(&sent[0].bytes), ":7999\r\n");
 }
 
@@ -107,6 +102,40 @@ fn a_script_that_takes_too_long_can_be_killed() {
     assert!(killed[0].bytes.starts_with(b"-ERR Script killed by user"), "{killed:?}");
     assert_eq!(pair.text(2, "GET a"), "$-1\r\n");
     pair.compare();
+}
+
+#[test]
+fn the_time_of_a_frozen_process_does_not_make_a_script_busy() {
+    let mut pair = pair();
+    pair.server.receive(pair.now().mono, 1, eval(LONG));
+    pair.work(40);
+    pair.now_ms += 60_000;
+    pair.server.was_frozen(std::time::Duration::from_secs(60));
+    assert_eq!(pair.text(2, "GET b"), "$4\r\ndone\r\n$5\r\nended\r\n");
+}
+
+#[test]
+fn scripts_cannot_reach_or_change_what_they_share() {
+    let mut pair = pair();
+    let mut run = |script: &str| String::from_utf8_lossy(&pair.send(1, eval(script))[0].bytes).into_owned();
+    for change in [
+        "table.insert(math, 'x')",
+        "getmetatable('').__index.x = 1",
+        "getfenv(pcall).x = 1",
+        "rawset(_G, 'x', 1)",
+    ] {
+        assert!(run(change).contains("Attempt to modify a readonly table"), "{change}");
+    }
+    assert_eq!(run("return {#math, next(getfenv(pcall)) == nil}"), "*2\r\n:0\r\n:1\r\n");
+    assert_eq!(run("for name in pairs(redis) do if name == 'call' then return 1 end end"), ":1\r\n");
+    assert!(run("setfenv(pcall, {})").contains("cannot change environment"));
+    for _ in 0..2 {
+        assert_eq!(run("local kind = type(redis) setfenv(1, {}) return kind"), "$5\r\ntable\r\n");
+    }
+    let compiled = "return redis.sha1hex(select(2, loadstring(string.dump(function() end))))";
+    assert!(run(compiled).starts_with("$40"), "loading gives an error text");
+    let many = "local t = {} for i = 1, 7997 do t[i] = i end return redis.call('RPUSH', 'l', unpack(t))";
+    assert_eq!(run(many), ":7997\r\n");
 }
 
 #[test]

@@ -54,7 +54,8 @@ proptest! {
         prop_assert_eq!(&Pair::rows(&mut pair.primary, 1003, 50), &expected);
         let keyspace = pair.primary.keyspace();
         let sizes = (0..3).flat_map(|db| (0..keyspace.db(db).len()).map(move |at| (db, at)));
-        let bytes: usize = sizes.filter_map(|(db, at)| Some(keyspace.db(db).nth(at)?.1.size)).sum();
+        let keys = sizes.filter_map(|(db, at)| keyspace.db(db).nth(at));
+        let bytes: usize = keys.map(|(key, entry)| crate::cost::key(key, entry.expires) + entry.value.size()).sum();
         prop_assert_eq!(keyspace.bytes(), bytes);
     }
 }

@@ -90,6 +90,7 @@ knobs! {
     "replica.n3" cache.replicas[2]: "where clients read the cache's copy of n3";
     "cache.auth" cache.auth: "clients of the cache need a password; off = nobody does, on this machine only";
     "cache.password" cache.password: "password of the cache's user `default`";
+    "cache.memory_bytes_max" cache.memory_bytes_max: "memory for the cache's keys; beyond it `async` databases lose unused keys, then writes get OOM; 0 = no bound";
     "cache.classic" cache.classic: "the cache loses writes and shows old values, as Redis with Sentinel does";
     "files.mount" files.mount: "mount the shared files, where the system has FUSE";
     "files.directory" files.directory: "where they are mounted; set for a cluster, it gets one directory for each node";

@@ -90,6 +90,7 @@ impl Drive {
             requests: self.requests,
             uptime_ms: now.mono.since(self.began).as_millis() as u64,
             mounted: self.parts.mounted.place(),
+            files_classic: self.parts.files_classic,
         }
     }
 

@@ -3,12 +3,12 @@
 use super::lines;
 use crate::args::{Args, int, is};
 use crate::command::{Cx, Row, flag::*, row};
+use crate::cost::{EXPIRY_BYTES, KEY_BYTES};
 use crate::evict::EMPTY_BYTES;
 use crate::fail::{Done, SYNTAX};
 use crate::keyspace::DATABASES;
 use crate::server::Server;
 use crate::table::help;
-use crate::value::KEY_BYTES;
 use plait_wire::resp::Reply;
 use std::fmt::{Result, Write};
 
@@ -99,6 +99,7 @@ pub(super) fn info(cx: &mut Cx, out: &mut String) -> Result {
         "maxmemory": config.maxmemory,
         "maxmemory_human": human(config.maxmemory),
         "maxmemory_policy": config.text("maxmemory-policy"),
+        "maxmemory_async_policy": config.async_policy(),
         "mem_fragmentation_ratio": format_args!("{:.2}", used.fragmentation()),
         "mem_fragmentation_bytes": used.resident - used.total,
         "mem_not_counted_for_evict": 0,
@@ -163,7 +164,7 @@ fn stats(cx: &mut Cx, _: Args, out: &mut Reply) -> Done {
         out.bulk(b"overhead.hashtable.main");
         out.int((keys * KEY_BYTES) as i64);
         out.bulk(b"overhead.hashtable.expires");
-        out.int((expiring * KEY_BYTES) as i64);
+        out.int((expiring * EXPIRY_BYTES) as i64);
     }
     Ok(())
 }

@@ -1,0 +1,57 @@
+//! What keys and values cost in memory, for `maxmemory`, `used_memory` and `MEMORY USAGE`.
+//!
+//! The costs follow the layout of the types and the block sizes of the allocator. A table is between half full and
+//! full, so each element is charged its average share. All costs are in bytes.
+//! Invariant: a cost depends only on contents, so that it is the same on every node and after an undo.
+
+use crate::keyspace::Entry;
+use crate::value::{ByteString, Key};
+
+/// A key without its name and value: its slot, with a hash, and its share of the hash table.
+pub const KEY_BYTES: usize = 8 + size_of::<Key>() + size_of::<Entry>() + 8;
+/// A key's share of the tree of expiry times, without the copy of its name.
+pub const EXPIRY_BYTES: usize = 48;
+
+/// Collections without their elements.
+pub const LIST_BYTES: usize = 48;
+pub const TABLE_BYTES: usize = 160;
+pub const SORTED_BYTES: usize = 320;
+pub const STREAM_BYTES: usize = 1024;
+
+/// The allocator's block for this number of bytes. It has four sizes for each power of two, up to whole pages.
+fn block(bytes: usize) -> usize {
+    match bytes {
+        0..=8 => bytes.next_multiple_of(8),
+        _ => bytes.next_multiple_of((bytes.next_power_of_two() / 8).clamp(16, 4096)),
+    }
+}
+
+/// A key without its value. `expires`: its time of expiry; 0: none.
+pub fn key(name: &[u8], expires: u64) -> usize {
+    let outside = if name.len() > Key::new().inline_size() { block(name.len()) } else { 0 };
+    KEY_BYTES + outside + if expires == 0 { 0 } else { EXPIRY_BYTES + block(name.len()) }
+}
+
+pub fn string(bytes: &ByteString) -> usize {
+    if bytes.len() > bytes.inline_size() { block(bytes.len()) } else { 0 }
+}
+
+/// An item of a list.
+pub fn item(item: &[u8]) -> usize {
+    24 + block(item.len())
+}
+
+/// A field of a hash.
+pub fn field(name: &[u8], value: &[u8]) -> usize {
+    72 + block(name.len()) + block(value.len())
+}
+
+/// A member of a set.
+pub fn member(member: &[u8]) -> usize {
+    48 + block(member.len())
+}
+
+/// A member of a sorted set. Its block begins with two counts of references.
+pub fn scored(member: &[u8]) -> usize {
+    96 + block(16 + member.len())
+}
