@@ -3,7 +3,9 @@
 //!
 //! Each round measures the systems in turn; every second round reverses the order. The results are medians.
 //! Redis replicates asynchronously and writes nothing to disk. A system's CPU time is the sum over its three
-//! servers.
+//! servers. With `--long`, the same systems run single long commands instead.
+
+mod long;
 
 use crate::median;
 use crate::sql::settle;
@@ -27,9 +29,12 @@ const WAIT_MAX: Duration = Duration::from_secs(20);
 /// Number of commands in the warm-up run of a case. The warm-up also shows how many commands a full run
 /// needs.
 const WARM_UP_COMMANDS: u32 = 16_000;
-/// The keys that redis-benchmark writes. They are removed after each run.
-const REMOVE: [&str; 7] =
-    ["DEL", "key:__rand_int__", "counter:__rand_int__", "mylist", "myhash", "myset", "myzset"];
+/// The collections that redis-benchmark writes. They are removed after each run.
+const REMOVE: [&str; 5] = ["DEL", "mylist", "myhash", "myset", "myzset"];
+/// Total size of the values, in bytes. Large values get fewer keys than `--keys`.
+const VALUES_BYTES_MAX: usize = 128 << 20;
+/// Approximate size of one command that loads keys, in bytes.
+const LOAD_BYTES: usize = 256 << 10;
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Args {
@@ -39,6 +44,11 @@ pub struct Args {
     /// Sizes of the values
     #[arg(long, value_name = "LIST", value_delimiter = ',', default_value = "3,1024")]
     bytes: Vec<usize>,
+    /// Number of different keys; fewer if their values would exceed 128 MiB
+    #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..))]
+    keys: u32,
+    #[command(flatten)]
+    long: long::Args,
     /// Commands that each of the 50 clients sends together
     #[arg(long, value_name = "LIST", value_delimiter = ',', default_value = "1,16")]
     pipelines: Vec<u32>,
@@ -63,6 +73,7 @@ struct Side {
 struct Case<'a> {
     test: &'a str,
     bytes: usize,
+    keys: usize,
     pipeline: u32,
 }
 
@@ -76,14 +87,28 @@ pub async fn run(ctx: &Ctx, args: &Args) -> Res<ExitCode> {
     let primary = primary.ok_or_else(|| {
         Fail::state("the cache has no primary", "no node is ready").next(ctx.command("status"))
     })?;
-    let quorum = Side {
-        port: Cluster::load(&ctx.place)?.block().port(&doors::CACHE, primary),
+    let block = Cluster::load(&ctx.place)?.block();
+    let plait = Side {
+        port: if args.long.uses_front_door() {
+            block.front(&doors::CACHE_FRONT)
+        } else {
+            block.port(&doors::CACHE, primary)
+        },
         db: "0",
         password: Login::of_cache(&ctx.place)?,
         processes: view.nodes.iter().filter_map(|node| Process::now(node.pid?)).collect(),
     };
     let (redis, _servers) = start_redis(ctx, args.peer_base).await?;
-    let sides = [quorum.clone(), Side { db: "1", ..quorum }, redis];
+    let sides = [plait.empty(&["0", "15"])?, plait.empty(&["1", "2"])?, redis];
+    let measured = match args.long.is_chosen() {
+        true => long::run(ctx, &args.long, args.rounds, &sides).await,
+        false => throughput(ctx, args, &sides).await,
+    };
+    let cleared = sides.iter().try_for_each(|side| side.ask(&["FLUSHDB"]).map(drop));
+    measured.and(cleared).map(|()| ExitCode::SUCCESS)
+}
+
+async fn throughput(ctx: &Ctx, args: &Args, sides: &[Side; 3]) -> Res<()> {
     let head = ["test", "bytes", "pipeline", "1,000/s: quorum, async, Redis", "quorum", "async", "CPU µs"];
     let (mut rows, mut cases) = (vec![head.map(str::to_owned).to_vec()], Vec::new());
     for (&bytes, &pipeline) in
@@ -94,7 +119,8 @@ pub async fn run(ctx: &Ctx, args: &Args) -> Res<ExitCode> {
         }
         for test in &args.tests {
             let step = ctx.say.step("bench", format!("{test}, {bytes} bytes, pipeline {pipeline}"));
-            let costs = measure(args, &Case { test, bytes, pipeline }, &sides).await?;
+            let keys = (args.keys as usize).min(VALUES_BYTES_MAX / bytes.max(1)).max(1);
+            let costs = measure(args, &Case { test, bytes, keys, pipeline }, sides).await?;
             step.done("");
             let rates = costs.map(|(time, _)| 1.0 / time.as_secs_f64());
             let cpu_us = costs.map(|(_, cpu)| cpu.as_secs_f64() * 1e6);
@@ -107,18 +133,22 @@ pub async fn run(ctx: &Ctx, args: &Args) -> Res<ExitCode> {
                 format!("{:.2}", rates[1] / rates[2]),
                 cpu_us.map(|us| format!("{us:.1}")).join(" / "),
             ]);
-            cases.push(json!({ "test": test, "bytes": bytes, "pipeline": pipeline, "per_s": rates, "cpu_us": cpu_us }));
+            cases.push(json!({ "test": test, "bytes": bytes, "keys": keys, "pipeline": pipeline, "per_s": rates, "cpu_us": cpu_us }));
         }
     }
     ctx.say.result("bench-cache", json!({ "sides": ["quorum", "async", "redis"], "cases": cases }), || {
         say::table(&rows)
     });
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 async fn measure(args: &Args, case: &Case<'_>, sides: &[Side; 3]) -> Res<[Cost; 3]> {
     let mut commands = [0; 3];
     for (side, commands) in sides.iter().zip(&mut commands) {
+        // The keys have the names that redis-benchmark uses. Without them, GET would only read missing keys.
+        side.ask(&["FLUSHDB"])?;
+        let value = "x".repeat(case.bytes);
+        side.load(&["MSET"], case.keys, |n| vec![format!("key:{n:012}"), value.clone()])?;
         let (time, _) = side.run(case, WARM_UP_COMMANDS).await?;
         *commands = (args.span.div_duration_f64(time) as u32).max(WARM_UP_COMMANDS);
     }
@@ -132,30 +162,65 @@ async fn measure(args: &Args, case: &Case<'_>, sides: &[Side; 3]) -> Res<[Cost; 
 }
 
 impl Side {
-    fn ask(&self, words: &[&str]) -> Res<Answer> {
-        let ask = || {
-            let mut connection = Connection::open(local(self.port), WAIT_MAX)?;
-            if let Some(password) = &self.password {
-                connection.ask(&["AUTH", password])?;
-            }
-            connection.ask(&["SELECT", self.db])?;
-            connection.ask(words)
-        };
-        ask().map_err(|why| Fail::state(format!("port {} does not answer", self.port), why.to_string()))
+    fn connect(&self, within: Duration) -> std::io::Result<Connection> {
+        let mut connection = Connection::open(local(self.port), within)?;
+        if let Some(password) = &self.password {
+            connection.ask(&["AUTH", password])?;
+        }
+        connection.ask(&["SELECT", self.db])?;
+        Ok(connection)
     }
 
-    async fn run(&self, Case { test, bytes, pipeline }: &Case<'_>, commands: u32) -> Res<Cost> {
-        // Create the key first. Otherwise the GET benchmark would only measure reads of a missing key.
-        self.ask(&["SET", REMOVE[1], &"x".repeat(*bytes)])?;
+    fn broken(&self, why: impl ToString) -> Fail {
+        Fail::state(format!("port {} does not answer as expected", self.port), why.to_string())
+    }
+
+    fn ask(&self, words: &[&str]) -> Res<Answer> {
+        self.connect(WAIT_MAX).and_then(|mut open| open.ask(words)).map_err(|why| self.broken(why))
+    }
+
+    /// This system with the first of these databases that is empty. The benchmark flushes that database.
+    fn empty(&self, databases: &[&'static str]) -> Res<Side> {
+        for db in databases {
+            let side = Side { db, ..self.clone() };
+            if side.ask(&["DBSIZE"])? == Answer::Integer(0) {
+                return Ok(side);
+            }
+        }
+        let why = format!("the databases {} have keys", databases.join(" and "));
+        Err(Fail::state("the benchmark needs an empty database", why)
+            .next("measure a new cluster, or flush one of them"))
+    }
+
+    /// Sends `command` with the arguments of the elements `0..count`, a few thousand at a time.
+    fn load(&self, command: &[&str], count: usize, element: impl Fn(usize) -> Vec<String>) -> Res<()> {
+        let mut connection = self.connect(WAIT_MAX).map_err(|why| self.broken(why))?;
+        let each = (LOAD_BYTES / element(0).concat().len().max(64)).max(1);
+        for from in (0..count).step_by(each) {
+            let elements = (from..count.min(from + each)).flat_map(&element);
+            let words: Vec<String> = command.iter().map(|word| (*word).to_owned()).chain(elements).collect();
+            if let Answer::Error(why) = connection.ask(&words).map_err(|why| self.broken(why))? {
+                return Err(self.broken(why));
+            }
+        }
+        Ok(())
+    }
+
+    /// Processor time of the three servers since their starts.
+    fn cpu(&self) -> Duration {
+        self.processes.iter().filter_map(Process::cpu).sum()
+    }
+
+    async fn run(&self, Case { test, bytes, keys, pipeline }: &Case<'_>, commands: u32) -> Res<Cost> {
         let Side { port, db, .. } = self;
-        let words =
-            format!("--csv -c 50 -p {port} --dbnum {db} -t {test} -d {bytes} -P {pipeline} -n {commands}");
-        let cpu = || self.processes.iter().filter_map(Process::cpu).sum::<Duration>();
-        let before = cpu();
+        let words = format!(
+            "--csv -c 50 -p {port} --dbnum {db} -t {test} -d {bytes} -r {keys} -P {pipeline} -n {commands}"
+        );
+        let before = self.cpu();
         let mut command = Command::new("redis-benchmark");
         command.args(words.split(' ')).args(self.password.iter().flat_map(|password| ["-a", password]));
         let output = command.output().await.map_err(missing)?;
-        let used = cpu().saturating_sub(before);
+        let used = self.cpu().saturating_sub(before);
         self.ask(&REMOVE)?;
         let text = String::from_utf8_lossy(&output.stdout);
         let rate = text.lines().last().and_then(|line| line.split("\",\"").nth(1)?.parse::<f64>().ok());

@@ -38,7 +38,7 @@ pub mod home;
 pub mod http;
 mod keys;
 mod mounts;
-mod mysql;
+pub mod mysql;
 pub mod ports;
 pub mod process;
 pub mod resp;

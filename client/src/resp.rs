@@ -2,12 +2,14 @@
 
 pub use plait_wire::resp::Answer;
 use plait_wire::resp::Reply;
-use std::io::{self, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 /// Minimum buffer size for one read, in bytes.
 const READ_BYTES: usize = 4096;
+/// Buffer size for an answer that is skipped, in bytes.
+const SKIP_BYTES: usize = 256 << 10;
 
 pub struct Connection {
     stream: TcpStream,
@@ -24,17 +26,43 @@ impl Connection {
     }
 
     pub fn ask(&mut self, words: &[impl AsRef<[u8]>]) -> io::Result<Answer> {
-        // RESP encodes a command in the same way as a reply that is an array of strings.
-        let mut command = Reply::default();
-        command.array(words.len());
-        words.iter().for_each(|word| command.bulk(word.as_ref()));
-        self.send(&command.bytes)?;
+        self.send(&encode(words))?;
         self.read()
     }
 
     /// Sends raw bytes, for example inline commands typed by a user.
     pub fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.stream.write_all(bytes)
+    }
+
+    /// Reads the only outstanding answer without keeping it, which is fast for an answer of any size. An answer that is or
+    /// contains an error becomes an `Err`.
+    pub fn skip(&mut self) -> io::Result<()> {
+        let unread = io::Cursor::new(std::mem::take(&mut self.buffer));
+        let mut reader = BufReader::with_capacity(SKIP_BYTES, unread.chain(&self.stream));
+        let (mut left, mut line) = (1_usize, String::new());
+        while left > 0 {
+            line.clear();
+            reader.read_line(&mut line)?;
+            let (kind, text) = line.trim_end().split_at_checked(1).ok_or(io::ErrorKind::UnexpectedEof)?;
+            left -= 1;
+            match (kind, text.parse::<usize>()) {
+                ("-", _) => return Err(io::Error::other(text)),
+                ("*", Ok(count)) => left += count,
+                ("$", Ok(length)) => {
+                    let mut bytes = length + 2;
+                    while bytes > 0 {
+                        let found = reader.fill_buf()?.len().min(bytes);
+                        reader.consume(
+                            Some(found).filter(|found| *found > 0).ok_or(io::ErrorKind::UnexpectedEof)?,
+                        );
+                        bytes -= found;
+                    }
+                }
+                _ => {}
+            }
+        }
+        Ok(())
     }
 
     /// Waits for the next answer.
@@ -57,6 +85,15 @@ impl Connection {
             }
         }
     }
+}
+
+/// The bytes of a command.
+pub fn encode(words: &[impl AsRef<[u8]>]) -> Vec<u8> {
+    // RESP encodes a command in the same way as a reply that is an array of strings.
+    let mut command = Reply::default();
+    command.array(words.len());
+    words.iter().for_each(|word| command.bulk(word.as_ref()));
+    command.bytes
 }
 
 pub fn json(answer: &Answer) -> serde_json::Value {

@@ -21,7 +21,8 @@ use std::net::Ipv4Addr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncWriteExt, copy};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -38,6 +39,9 @@ const GRACE: Duration = Duration::from_secs(1);
 /// timeouts of a check instead.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 const WAITED_CHECKS: u32 = 5;
+/// Size of the buffer for each direction of a connection, in bytes. It grows while large values pass.
+const BUFFER_BYTES_MIN: usize = 8 << 10;
+const BUFFER_BYTES_MAX: usize = 256 << 10;
 
 /// A door that forwards its connections to a node.
 #[derive(Clone, Copy)]
@@ -270,4 +274,18 @@ impl Open {
         }
         Opened::Stays
     }
+}
+
+/// Copies bytes until the sender has closed its side.
+async fn copy(from: &mut ReadHalf<'_>, to: &mut WriteHalf<'_>) -> std::io::Result<()> {
+    let mut buffer = Vec::with_capacity(BUFFER_BYTES_MIN);
+    while from.read_buf(&mut buffer).await? > 0 {
+        to.write_all(&buffer).await?;
+        let wanted = (4 * buffer.len()).next_power_of_two().clamp(BUFFER_BYTES_MIN, BUFFER_BYTES_MAX);
+        buffer.clear();
+        if wanted != buffer.capacity() {
+            buffer = Vec::with_capacity(wanted);
+        }
+    }
+    Ok(())
 }
