@@ -7,6 +7,7 @@ mod kernel;
 mod merges;
 mod oracle;
 mod scripts;
+mod terms;
 #[cfg(feature = "zoo")]
 mod zoo;
 

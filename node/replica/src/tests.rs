@@ -1,5 +1,6 @@
 //! Tests with three whole nodes in one process. Messages arrive at once and in order, and disks lose nothing.
 
+mod file_locks;
 mod files;
 
 use crate::*;
