@@ -1,0 +1,172 @@
+//! Opens the clusters that the releases 1ae9333 and f661f95 wrote (`tests/fixtures/releases`) with `plait up`.
+
+use plait_tests::cluster::{Cluster, binary, run};
+use plait_tests::need;
+use plait_tests::tree::root;
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+const LIMIT: Duration = Duration::from_secs(90);
+
+#[derive(Clone, Copy)]
+struct Release {
+    commit: &'static str,
+    format: u16,
+}
+
+const SQL_ONLY: Release = Release { commit: "1ae9333", format: 3 };
+const THREE_SERVICES: Release = Release { commit: "f661f95", format: 7 };
+
+impl Release {
+    fn file(self, ending: &str) -> PathBuf {
+        root().join(format!("tests/fixtures/releases/{}.{ending}", self.commit))
+    }
+
+    /// Unpacks one of the release's clusters. Nothing runs yet.
+    fn cluster(self, name: &str) -> Cluster {
+        let cluster = Cluster::new("upgrade");
+        let mut tar = Command::new("tar");
+        run(tar.arg("-xzf").arg(self.file("tar.gz")).arg("-C").arg(&cluster.home).arg(name), LIMIT).ok();
+        fs::rename(cluster.home.join(name), cluster.dir()).expect("it was unpacked");
+        cluster
+    }
+
+    /// Checks that a node holds all that the release showed, and that the two others have the same state.
+    #[track_caller]
+    fn is_whole_on(self, cluster: &Cluster, node: &str) {
+        cluster.whole();
+        let mut contents = Command::new(root().join("tests/fixtures/releases/contents"));
+        contents.arg(binary("plait")).arg(node).arg(self.format.to_string());
+        let found = run(contents.env("PLAIT_HOME", &cluster.home).env("PLAIT_NAME", "t"), LIMIT).ok().out;
+        assert_eq!(found, fs::read_to_string(self.file("txt")).expect("the fixture is in the tree"));
+    }
+}
+
+fn up(cluster: &Cluster) -> Command {
+    cluster.command(&["up", "--port-base", &cluster.base.to_string()])
+}
+
+fn format_of(cluster: &Cluster, node: &str) -> u16 {
+    let identity = fs::read(cluster.dir().join(node).join("identity")).expect("an identity");
+    u16::from_le_bytes([identity[8], identity[9]])
+}
+
+/// Checks what the contents do not show: settings, id counters and constraints.
+fn check_behaviour(cluster: &Cluster) {
+    let sql = |node: &str, text: &str| cluster.plait(&["sql", node, "--json", "-e", text]);
+    let settings = cluster.plait(&["config", "explain", "host.sql_connections_max"]).ok().out;
+    assert!(settings.contains("77"), "{settings}");
+    for node in ["n1", "n2", "n3"] {
+        sql(node, "INSERT INTO ticket (note) VALUES ('new')").ok();
+    }
+    // The fixture has used and deleted ids up to 502.
+    sql("n1", "ALTER TABLE ticket ADD COLUMN old INT; UPDATE ticket SET old = id; ALTER TABLE ticket ADD CHECK (old > 502)").ok();
+    for (text, code) in [
+        ("INSERT INTO author (name) VALUES ('Ada')", "1062"),
+        ("INSERT INTO book (author) VALUES (3)", "1452"),
+        ("UPDATE book SET price = 100", "4025"),
+        ("UPDATE book SET pages = 1000", "4025"),
+    ] {
+        let ran = sql("n2", text);
+        assert!(ran.code != Some(0) && ran.out.contains(code), "{text}: {ran}");
+    }
+    sql("n3", "DELETE FROM ticket; ALTER TABLE ticket DROP CONSTRAINT CONSTRAINT_1, DROP COLUMN old").ok();
+}
+
+fn opens_whole(release: Release) {
+    if !need::program("mariadb") {
+        return;
+    }
+    for name in ["young", "power-cut"] {
+        let cluster = release.cluster(name);
+        cluster.start();
+        release.is_whole_on(&cluster, "n1");
+    }
+
+    let cluster = release.cluster("power-cut");
+    fs::remove_dir_all(cluster.dir().join("n2")).expect("it is ours");
+    cluster.start();
+    release.is_whole_on(&cluster, "n2");
+    drop(cluster);
+
+    let cluster = release.cluster("clean");
+    let said = run(&mut up(&cluster), LIMIT).ok().err;
+    assert!(said.contains(&format!("format {}", release.format)), "{said}");
+    cluster.note();
+    cluster.whole();
+    // The old release refuses a node whose identity file has a newer format.
+    assert_eq!(["n1", "n2", "n3"].map(|node| format_of(&cluster, node)), [8; 3]);
+    assert!(cluster.dir().join("keys/ca.pem").exists());
+    check_behaviour(&cluster);
+    cluster.plait(&["power-off", "site"]).ok();
+    cluster.down();
+    let said = run(&mut up(&cluster), LIMIT).ok().err;
+    assert!(!said.contains("format"), "{said}");
+    release.is_whole_on(&cluster, "n3");
+}
+
+#[test]
+fn the_clusters_of_1ae9333_open_whole() {
+    opens_whole(SQL_ONLY);
+}
+
+#[test]
+fn the_clusters_of_f661f95_open_whole() {
+    opens_whole(THREE_SERVICES);
+}
+
+/// `plait-upgrade` has a test that stops at each single change on disk.
+#[test]
+fn a_conversion_is_killed_after_each_step_and_then_ends() {
+    if !need::program("mariadb") {
+        return;
+    }
+    let cluster = SQL_ONLY.cluster("power-cut");
+    for step in ["converting", "log ends", "found", "wrote n1", "wrote n3", "old files are kept"] {
+        let mut child =
+            up(&cluster).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("plait starts");
+        let mut said =
+            BufReader::new(child.stderr.take().expect("it is piped")).lines().map_while(Result::ok);
+        // The conversion may have come further than the kill was meant to let it.
+        let _ = said.find(|line| line.contains(step) || line.contains("supervisor"));
+        child.kill().and_then(|()| child.wait()).expect("it is our child");
+    }
+    cluster.start();
+    SQL_ONLY.is_whole_on(&cluster, "n1");
+}
+
+#[test]
+fn a_conversion_waits_for_old_processes_and_for_a_majority() {
+    let cluster = SQL_ONLY.cluster("clean");
+    let dir = cluster.dir();
+
+    // `sleep` stands for the supervisor of the old release.
+    let mut old = Command::new("sleep").arg("600").spawn().expect("sleep starts");
+    let pids =
+        serde_json::json!({ "supervisor": plait_client::process::Process::now(old.id()), "nodes": {} });
+    fs::create_dir(dir.join("run"))
+        .and_then(|()| fs::write(dir.join("run/pids.json"), pids.to_string()))
+        .expect("a file");
+    let refused = run(&mut up(&cluster), LIMIT);
+    old.kill().and_then(|()| old.wait()).expect("it is our child");
+    assert!(refused.refused(6).err.contains("older release"));
+
+    let lock = fs::File::open(dir.join("n3/lock")).expect("the fixture has it");
+    lock.lock().expect("nobody holds it");
+    assert!(run(&mut up(&cluster), LIMIT).refused(5).err.contains("in use"));
+    drop(lock);
+
+    fs::remove_dir_all(dir.join("n1")).expect("it is ours");
+    fs::write(dir.join("n2/wal-00000003"), "damaged").expect("it is ours");
+    fs::remove_file(dir.join("n2/wal-00000006")).expect("it is ours");
+    assert!(run(&mut up(&cluster), LIMIT).refused(7).err.contains("bootstrap"));
+    cluster.plait(&["bootstrap"]).refused(7);
+    assert_eq!(format_of(&cluster, "n3"), 3);
+    cluster.plait(&["bootstrap", "--node", "n3", "--i-accept-data-loss"]).ok();
+    if need::program("mariadb") {
+        SQL_ONLY.is_whole_on(&cluster, "n1");
+    }
+}
