@@ -6,6 +6,7 @@ mod cache;
 mod calibrate;
 mod cost;
 mod failover;
+mod files;
 mod peer;
 mod sql;
 mod sysbench;
@@ -40,6 +41,8 @@ enum Verb {
     OfSql(BenchVerb),
     /// redis-benchmark on this cluster and on Redis with two replicas, in the same run
     Cache(cache::Args),
+    /// Small and large files on a mount, in turns with another file system; or the memory that files cost
+    Files(files::Args),
 }
 
 /// Runs the program, and returns its exit code.
@@ -57,6 +60,7 @@ async fn run(ctx: &Ctx, verb: &Verb) -> Res<ExitCode> {
     match verb {
         Verb::OfSql(BenchVerb::Failover { rounds }) => failover::run(ctx, *rounds).await,
         Verb::OfSql(BenchVerb::Txn { span, clients }) => txn::run(ctx, *span, *clients).await,
+        Verb::Files(args) => files::run(ctx, args).await,
         Verb::Cache(args) => cache::run(ctx, args).await,
         Verb::OfSql(BenchVerb::Sql(args)) => sql::run(ctx, args).await,
     }
