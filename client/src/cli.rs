@@ -502,6 +502,12 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Sql(args) => verb::sql::run(ctx, &args).await?,
         Verb::Cache { words } => verb::cache::run(ctx, &words)?,
         Verb::Failover { service: verb::failover::Service::Cache } => verb::failover::cache(ctx).await?,
+        Verb::Files { verb: verb::files::FilesVerb::Heal { .. }, .. } => {
+            return verb::files::heal::heal(ctx).await;
+        }
+        Verb::Files { verb: verb::files::FilesVerb::Scrub, .. } => {
+            return verb::files::heal::scrub(ctx).await;
+        }
         Verb::Files { node, verb } => verb::files::run(ctx, node, &verb).await?,
         Verb::Kill { node } => verb::node::kill(ctx, node).await?,
         Verb::Start { node, no_wait, refill } => verb::node::start(ctx, node, no_wait, refill).await?,

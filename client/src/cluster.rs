@@ -18,7 +18,7 @@ use plait_proto::{doors, local};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::io::Read;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
@@ -413,8 +413,36 @@ pub fn put_aside(place: &Place, slot: Slot) -> Res<Option<String>> {
     let seconds = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |d| d.as_secs());
     let names = (0..).map(|n| place.dir().join(format!("{slot}.aside-{}", seconds + n)));
     let aside = names.into_iter().find(|aside| !aside.exists()).expect("some name is free");
-    std::fs::rename(&dir, &aside).map_err(|e| Fail::file("rename", &dir, &e))?;
+    // A mount point can't be renamed, and a link must go on leading to the node's own disk.
+    let renamed = if dir.is_symlink() {
+        Err(std::io::ErrorKind::ResourceBusy.into())
+    } else {
+        std::fs::rename(&dir, &aside)
+    };
+    match renamed {
+        Err(error) if error.kind() == std::io::ErrorKind::ResourceBusy => move_entries(&dir, &aside)?,
+        other => other.map_err(|e| Fail::file("rename", &dir, &e))?,
+    }
     Ok(Some(aside.display().to_string()))
+}
+
+/// Moves all that a directory holds to a new directory, which may be on another disk.
+fn move_entries(dir: &Path, to: &Path) -> Res<()> {
+    let entries = std::fs::read_dir(dir).map_err(|e| Fail::file("read", dir, &e))?;
+    let paths: Vec<PathBuf> =
+        entries.flatten().map(|entry| entry.path()).filter(|path| !path.ends_with("lost+found")).collect();
+    home::make_dir(to)?;
+    if paths.is_empty() {
+        return Ok(());
+    }
+    let moved = Command::new("mv").arg("--").args(paths).arg(to).output();
+    let moved = moved.map_err(|e| Fail::file("move", dir, &e))?;
+    if moved.status.success() {
+        return Ok(());
+    }
+    let what = format!("the files of {} can't be moved to {}", dir.display(), to.display());
+    Err(Fail::unfit(what, String::from_utf8_lossy(&moved.stderr).trim())
+        .next("make room there, and run the command again"))
 }
 
 /// Returns an error if two nodes have no data, because it is then impossible to tell which writes were

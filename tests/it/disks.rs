@@ -10,7 +10,7 @@ use std::time::Duration;
 const MOUNT_MAX: Duration = Duration::from_secs(20);
 
 /// A disk of a few MiB, mounted at this directory. Dropping the value unmounts the disk.
-struct SmallDisk(PathBuf);
+pub struct SmallDisk(pub PathBuf);
 
 impl SmallDisk {
     /// Mounts the disk. Prints a message and returns `None` if this user may not mount.
@@ -33,7 +33,7 @@ impl Drop for SmallDisk {
 }
 
 /// Moves a node's files to a small disk, which is mounted at the node's directory.
-fn onto_small_disk(cluster: &Cluster, node: &str, mib: u32) -> Option<SmallDisk> {
+pub fn onto_small_disk(cluster: &Cluster, node: &str, mib: u32) -> Option<SmallDisk> {
     let dir = cluster.dir().join(node);
     let aside = cluster.home.join(format!("{node}-files"));
     std::fs::rename(&dir, &aside).expect("nobody uses it");

@@ -9,6 +9,7 @@ mod brake;
 pub mod cache;
 pub mod client;
 pub mod files;
+mod health;
 pub mod http;
 pub mod login;
 pub mod mysql;

@@ -111,6 +111,9 @@ impl Scrape<'_> {
             ("files_inodes", s.files.files, "inodes of the shared files"),
             ("files_bytes", s.files.bytes, "bytes of their contents, each chunk counted once"),
             ("files_chunks_missing", s.files.missing, "chunks that this node must still fetch"),
+            ("files_lost", s.files.lost.files, "files whose contents no node has"),
+            ("files_extents", s.files.extents, "extents of all files"),
+            ("files_disk_refuses", s.files.refusal.is_some().into(), "1 while the disk refuses contents"),
             ("files_open", s.files.open, "files that are open on this node"),
         ];
         for (name, value, help) in gauges {

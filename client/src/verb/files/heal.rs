@@ -20,15 +20,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// Shows how many chunks each node still has to fetch. A node that is up to date knows which chunks it lacks, because
 /// the file tree lists all chunks.
-pub async fn heal(ctx: &Ctx) -> Res<()> {
-    heal_code(ctx).await.map(drop)
-}
-
-pub async fn scrub(ctx: &Ctx) -> Res<()> {
-    scrub_code(ctx).await.map(drop)
-}
-
-async fn heal_code(ctx: &Ctx) -> Res<ExitCode> {
+pub async fn heal(ctx: &Ctx) -> Res<ExitCode> {
     let accounts = account::all(&ctx.place, ASK_MAX).await;
     let missing = |account: &Account| {
         account.number("files_chunks_missing").filter(|_| findings::knows_its_files(account))
@@ -51,7 +43,7 @@ fn state(ctx: &Ctx, account: &Account) -> String {
     findings::of_disk(ctx, account).map_or(state.clone(), |disk| format!("{state}. {}", disk.found))
 }
 
-async fn scrub_code(ctx: &Ctx) -> Res<ExitCode> {
+pub async fn scrub(ctx: &Ctx) -> Res<ExitCode> {
     let mut found = Vec::new();
     for account in account::all(&ctx.place, ASK_MAX).await.iter().filter(|account| account.answered()) {
         let reply = client(ctx, account.slot).await?.scrub(wire::ScrubRequest {}).await;

@@ -1,5 +1,6 @@
 //! Administration over gRPC, for the supervisor and the commands of `plait`.
 
+use super::health::{self, Service};
 use super::http::ask;
 use crate::events::Ring;
 use crate::inbox::{Account, Control, Doors};
@@ -182,6 +183,17 @@ pub fn json(account: &Account) -> Value {
     };
     fields.insert("files_mounted_at".into(), place);
     fields.insert("files_not_mounted_because".into(), why);
+    let (status, refusal) = (&account.status, account.status.files.refusal.as_ref());
+    fields.insert("files_current".into(), status.files.current.into());
+    fields.insert("files_lost_paths".into(), status.files.lost.paths.clone().into());
+    fields.insert("files_disk_full".into(), refusal.is_some_and(|refusal| refusal.full).into());
+    fields.insert("files_disk_error".into(), refusal.map(|refusal| refusal.why.clone()).into());
+    fields.insert("galera_compat".into(), status.galera_compat.into());
+    fields.insert("cache_classic".into(), status.cache_classic.into());
+    fields.insert("cache_async_databases".into(), health::async_databases(account).into());
+    fields.insert("cache_out_of_memory".into(), status.cache.out_of_memory.into());
+    let promises = Service::ALL.map(|service| (service.name().to_owned(), service.promise(account).into()));
+    fields.insert("promises".into(), Value::Object(promises.into_iter().collect()));
     fields.insert("disk_syncs".into(), account.disk.syncs.into());
     fields.insert("disk_groups".into(), account.disk.groups.into());
     fields.insert("disk_queued_bytes".into(), account.disk.queued_bytes.into());

@@ -2,10 +2,11 @@
 
 use super::Shared;
 use super::accept::Door;
+use super::health::Service;
 use crate::inbox::{Account, Control, Doors};
 use crate::net::Net;
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{Path, RawQuery, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -50,12 +51,19 @@ impl Http {
             .route("/metrics", get(metrics))
             .route("/livez", get(livez))
             .route("/readyz", get(readyz))
+            .route("/readyz/{service}", get(service_readyz))
             .route("/primaryz", get(primaryz))
             .with_state(self)
     }
 
     async fn account(&self) -> Result<Account, String> {
         ask(&self.doors, self.answer_timeout, Control::Account).await
+    }
+
+    /// The node's account, or the reason why it should get no traffic.
+    async fn ready_account(&self) -> Result<Account, String> {
+        let account = self.account().await?;
+        account.unready().map_or(Ok(account), Err)
     }
 }
 
@@ -74,11 +82,39 @@ async fn livez(State(http): State<Http>) -> Response {
     }
 }
 
-/// Answers 200 if the node takes reads and writes.
-async fn readyz(State(http): State<Http>) -> Response {
-    match http.account().await.map(|account| account.unready()) {
-        Ok(None) => "ready\n".into_response(),
-        Ok(Some(why)) | Err(why) => no(why),
+/// Answers 200 if the node takes reads and writes. A lost file or a full cache does not change that, because a load
+/// balancer would then take all three nodes out. Further lines name each such trouble and each weakened promise;
+/// with `?verbose`, every promise.
+async fn readyz(State(http): State<Http>, RawQuery(query): RawQuery) -> Response {
+    let account = match http.ready_account().await {
+        Ok(account) => account,
+        Err(why) => return no(why),
+    };
+    let verbose = query.is_some_and(|query| query.split(['&', '=']).any(|word| word == "verbose"));
+    let mut text = "ready\n".to_owned();
+    for service in Service::ALL {
+        let promise = (verbose || service.is_weakened(&account)).then(|| service.promise(&account));
+        text.extend(
+            service
+                .trouble(&account)
+                .into_iter()
+                .chain(promise)
+                .map(|line| format!("{}: {line}\n", service.name())),
+        );
+    }
+    text.into_response()
+}
+
+/// Answers 200 if the node is ready and nothing is wrong with this service.
+async fn service_readyz(State(http): State<Http>, Path(name): Path<String>) -> Response {
+    let Some(service) = Service::ALL.into_iter().find(|service| service.name() == name) else {
+        return (StatusCode::NOT_FOUND, "the services are sql, cache and files\n").into_response();
+    };
+    match http.ready_account().await {
+        Ok(account) => service
+            .trouble(&account)
+            .map_or_else(|| format!("ready\n{}\n", service.promise(&account)).into_response(), no),
+        Err(why) => no(why),
     }
 }
 
