@@ -167,12 +167,8 @@ pub enum Request {
         keep_mode: bool,
         life: Option<u32>,
     },
-    /// The kernel is about to cache pages of this open file; see [`Stale::Content`](crate::Stale).
-    Paged {
-        ino: Ino,
-    },
-    /// The kernel has dropped the pages of this file.
-    PagesDropped {
+    /// The kernel knows the new content of this file; see [`Stale::Content`](crate::Stale).
+    Refreshed {
         ino: Ino,
     },
     /// `Open` and `Close` report that a process on this node has opened or closed a file. A removed file is kept

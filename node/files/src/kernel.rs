@@ -8,15 +8,15 @@
 //!
 //! Invalidating attributes never blocks. Invalidating a name needs the kernel's lock of the parent directory,
 //! and a process that waits for the log may hold that lock. So the node waits until the kernel confirms, or until
-//! the name has expired. Meanwhile it reports no entry as applied. It waits as long for the kernel to drop the
-//! pages of an open file, which `sendfile` and memory mappings use.
+//! the name has expired. Meanwhile it reports no entry as applied. It waits as long for the kernel to learn
+//! that an open file has another content.
 //! Limit: Linux starts a time-out when it processes the answer. If the node freezes or the lock is held, safety
 //! assumes that this happens within a quarter of a lease. `tests/kernel.rs` explores these rules.
 
-use crate::api::{Attr, Ino, Kind};
+use crate::api::{Attr, Ino, Kind, Part};
 use crate::zoo::{self, Bug};
 use plait_base::{Bytes, Mono};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// No names are cached for this many leases after a name had to be invalidated. This bounds the time that
@@ -35,10 +35,20 @@ pub enum Stale {
     Name { parent: Ino, name: Bytes, ino: Ino },
     /// The pages of an open file that another node has written. They may be dropped a little later.
     Pages(Ino),
-    /// The content of an open file that another node has written, with its new size. Linux uses the size that it
-    /// has cached for `sendfile`, `copy_file_range`, and the offset after an append. If `paged` is true, the kernel
-    /// has pages of the file, and the mount confirms with [`Request::PagesDropped`](crate::Request).
-    Content { ino: Ino, size: u64, paged: bool },
+    /// The content of an open file that another node has written. Linux uses the size and the pages that it has cached for
+    /// `sendfile`, `copy_file_range`, and the offset after an append. The mount confirms with
+    /// [`Request::Refreshed`](crate::Request).
+    Content { ino: Ino, size: u64, last: LastByte },
+}
+
+/// The last byte of a file. Linux takes a new size only together with bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LastByte {
+    /// The file is empty.
+    None,
+    /// The byte has just come through the log, and may not be on disk yet.
+    Known(u8),
+    Stored(Part),
 }
 
 #[derive(Debug, Default, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,10 +71,8 @@ pub struct KernelCache {
     /// Directories whose old name the kernel may still use, each with the time by which that name has expired.
     invalidating: BTreeMap<Ino, Mono>,
     names_paused_until: Mono,
-    /// Open files whose pages the kernel may have cached.
-    paged: BTreeSet<Ino>,
-    /// Files whose pages are being dropped, oldest first, each with the time until which the node waits for that.
-    dropping: Vec<(Ino, Mono)>,
+    /// Files whose new content the kernel is being told of, oldest first, each with the end of the node's wait for that.
+    refreshing: Vec<(Ino, Mono)>,
     /// The time by which all cached answers have expired.
     empty_at: Mono,
     /// The time by which the answers in `older` have expired.
@@ -142,34 +150,22 @@ impl KernelCache {
         !self.invalidating.is_empty() && !zoo::on(Bug::KernelNotAwaited)
     }
 
-    /// Notes whether the kernel may have cached pages of a file that is open.
-    pub fn set_paged(&mut self, ino: Ino, paged: bool) {
-        match paged {
-            true => self.paged.insert(ino),
-            false => self.paged.remove(&ino),
-        };
+    /// Call this with each [`Stale::Content`].
+    pub fn refresh(&mut self, now: Mono, ino: Ino) {
+        self.refreshing.push((ino, now + plait_base::Room::Files.cached_max(self.lease)));
     }
 
-    /// Call this when another node has written an open file. Returns what the kernel must drop.
-    pub fn take_content(&mut self, now: Mono, ino: Ino, size: u64) -> Stale {
-        let paged = self.paged.contains(&ino);
-        if paged {
-            self.dropping.push((ino, now + plait_base::Room::Files.cached_max(self.lease)));
-        }
-        Stale::Content { ino, size, paged }
-    }
-
-    /// Notes that the kernel has dropped the pages of this file.
-    pub fn pages_dropped(&mut self, ino: Ino) {
-        if let Some(oldest) = self.dropping.iter().position(|(other, _)| *other == ino) {
-            self.dropping.remove(oldest);
+    /// Notes that the kernel knows the new content of this file.
+    pub fn refreshed(&mut self, ino: Ino) {
+        if let Some(oldest) = self.refreshing.iter().position(|(other, _)| *other == ino) {
+            self.refreshing.remove(oldest);
         }
     }
 
-    /// True while the node waits for the kernel to drop pages.
-    pub fn has_stale_pages(&mut self, now: Mono) -> bool {
-        self.dropping.retain(|(_, until)| now < *until);
-        !self.dropping.is_empty()
+    /// True while the node waits for the kernel to learn of a new content.
+    pub fn has_stale_content(&mut self, now: Mono) -> bool {
+        self.refreshing.retain(|(_, until)| now < *until);
+        !self.refreshing.is_empty()
     }
 
     /// True if all cached answers have expired.

@@ -29,7 +29,7 @@ mod tests;
 
 pub use api::{Answer, Attr, Chunk, Entry, Errno, Ino, Kind, Lock, Part, Query, Request, Space, Time};
 pub use export::Importer;
-pub use kernel::{KernelCache, Stale};
+pub use kernel::{KernelCache, LastByte, Stale};
 pub use merge::{Merge, Scan};
 pub use op::{Change, Data, Op};
 pub use search::Search;

@@ -77,9 +77,6 @@ impl Server {
         // Through the page cache, the kernel would split an append at page boundaries, and another node's record
         // could land between the parts.
         opened.set(FopenFlags::FOPEN_DIRECT_IO, self.pages.are_bypassed() || flags & libc::O_APPEND != 0);
-        if self.pages.were_read(attr.ino) {
-            self.tell(Request::Paged { ino: attr.ino });
-        }
         (attr, handle, opened)
     }
 

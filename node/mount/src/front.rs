@@ -16,7 +16,7 @@ use fuser::{
 };
 use plait_base::Bytes;
 use plait_files::op::{Allocate, Change, Rename, SetAttr, SetXattr};
-use plait_files::{Answer, Errno, Kind, Query, Request};
+use plait_files::{Answer, Errno, Kind, Query};
 use std::ffi::OsStr;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
@@ -341,8 +341,8 @@ impl Filesystem for Front {
     ) {
         let (server, ino) = (self.0.clone(), convert::ino(ino));
         // A read for the page cache names no process.
-        if process.is_none() && self.0.pages.read(ino) {
-            self.0.tell(Request::Paged { ino });
+        if process.is_none() {
+            self.0.pages.read(ino);
         }
         self.0.writes.settled(ino, move || server.read(ino, (offset, size.into()), None, reply));
     }

@@ -7,7 +7,7 @@ use crate::Backend;
 use crate::pages::Pages;
 use fuser::{INodeNo, Notifier};
 use plait_base::Bytes;
-use plait_files::{Ino, Request, Stale};
+use plait_files::{Ino, LastByte, Request, Stale};
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::sync::Arc;
@@ -17,6 +17,7 @@ use std::{io, thread};
 /// With a negative offset, the kernel keeps the pages of the inode.
 const NO_PAGES: i64 = -1;
 
+#[derive(Clone)]
 pub(crate) struct Invalidator {
     kernel: Notifier,
     pages: Arc<Pages>,
@@ -49,24 +50,53 @@ impl Invalidator {
             Stale::Name { parent, name, ino } => {
                 self.names.send((parent, name, ino)).expect("the thread runs as long as the sender exists");
             }
-            Stale::Content { .. } if !self.pages.are_bypassed() => {}
-            Stale::Content { ino, size, paged: false } => grow(&self.kernel, ino, size),
-            Stale::Content { ino, size, paged: true } => {
-                let (kernel, node) = (self.kernel.clone(), self.backend.clone());
-                // The pages go first, because the last one has zeros after the old end.
-                self.pages.drop_then(ino, move || {
-                    grow(&kernel, ino, size);
-                    node.ask(Request::PagesDropped { ino }, Box::new(|_| {}));
-                });
+            Stale::Content { ino, size, last } if self.pages.are_bypassed() => self.refresh(ino, size, last),
+            Stale::Content { ino, .. } => {
+                self.pages.renew(ino);
+                self.confirm(ino);
             }
             Stale::Pages(ino) => self.pages.renew(ino),
         }
     }
-}
 
-/// Raises the size that the kernel has cached for a file. Storing no bytes at an offset does that, and never blocks.
-fn grow(kernel: &Notifier, ino: Ino, size: u64) {
-    if let Err(error) = kernel.store(INodeNo(ino.0), size, &[]) {
-        tracing::debug!(%error, ino = ino.0, "the kernel did not take the size of a file");
+    fn confirm(&self, ino: Ino) {
+        self.backend.ask(Request::Refreshed { ino }, Box::new(|_| {}));
+    }
+
+    /// Drops the pages of an open file, and gives the kernel its new size.
+    fn refresh(&self, ino: Ino, size: u64, last: LastByte) {
+        let (own, (paged, resized)) = (self.clone(), self.pages.written(ino, size));
+        match last {
+            LastByte::Known(byte) if resized => self.grow(ino, size, byte),
+            LastByte::Stored(part) if resized => {
+                if paged {
+                    self.pages.drop_later(ino);
+                }
+                let read = move |bytes: Result<Bytes, _>| match bytes.as_deref() {
+                    Ok([byte]) => own.grow(ino, size, *byte),
+                    _ => own.confirm(ino),
+                };
+                self.backend.read(vec![part], Box::new(read));
+            }
+            _ if paged => self.pages.drop_then(ino, move || own.confirm(ino)),
+            _ => self.confirm(ino),
+        }
+    }
+
+    /// Raises the size that the kernel has cached, by storing the file's last byte in its page cache. The pages are
+    /// dropped before, because the last one has zeros after the old end. The new page is dropped too, because this node
+    /// may have overwritten the byte meanwhile.
+    fn grow(&self, ino: Ino, size: u64, last: u8) {
+        let own = self.clone();
+        self.pages.drop_then(ino, move || {
+            let (kernel, inode, at) = (&own.kernel, INodeNo(ino.0), size - 1);
+            if own.pages.has_size(ino, size)
+                && let Err(error) =
+                    kernel.store(inode, at, &[last]).and_then(|()| kernel.inval_inode(inode, at as i64, 1))
+            {
+                tracing::debug!(%error, ino = ino.0, "the kernel did not take the size of a file");
+            }
+            own.confirm(ino);
+        });
     }
 }

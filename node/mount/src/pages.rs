@@ -8,8 +8,8 @@
 //! A separate thread sends these invalidations, because the kernel may first write dirty pages and wait for
 //! the answers.
 //!
-//! `read` normally bypasses the pages, and only `sendfile` and mappings use them. The node is told when they do, and
-//! then waits for their invalidation (module `invalidate`). The rest of this text is for mounts where `read` uses pages.
+//! `read` normally bypasses the pages, and only `sendfile` and mappings use them. The node then waits for their
+//! invalidation (module `invalidate`). The rest of this text is for mounts where `read` uses pages.
 //!
 //! An invalidation makes the kernel ignore the answer to an attribute request in flight. A process that reads
 //! at that moment would see the old end of the file. So no invalidation is sent if the kernel detects the
@@ -51,7 +51,7 @@ struct Renewal {
 struct Told {
     /// Number of descriptors.
     open: u32,
-    /// True if the kernel has read pages of the file, although `read` bypasses them.
+    /// True if the kernel has read pages of the file.
     read: bool,
     /// True if the kernel has forgotten lookups of the file while it was open. It may still have others.
     forgotten: bool,
@@ -88,15 +88,24 @@ impl Pages {
         self.bypassed.store(true, Relaxed);
     }
 
-    /// Notes that the kernel reads pages of an open file. Returns true if the node must be told.
-    pub fn read(&self, ino: Ino) -> bool {
-        self.are_bypassed()
-            && self.told().get_mut(&ino).is_some_and(|told| !std::mem::replace(&mut told.read, true))
+    /// Notes that the kernel reads pages of an open file.
+    pub fn read(&self, ino: Ino) {
+        if let Some(told) = self.told().get_mut(&ino) {
+            told.read = true;
+        }
     }
 
-    /// True if the node must be told about pages of a file that is being opened.
-    pub fn were_read(&self, ino: Ino) -> bool {
-        self.told().get(&ino).is_some_and(|told| told.read)
+    /// Notes that another node has written an open file, which now has this size. Returns whether the kernel may have
+    /// pages of it, and whether it may know another size.
+    pub fn written(&self, ino: Ino, size: u64) -> (bool, bool) {
+        let mut told = self.told();
+        told.get_mut(&ino)
+            .map_or((false, false), |told| (told.read, std::mem::replace(&mut told.compared.0, size) != size))
+    }
+
+    /// True unless a newer size of the file is known.
+    pub fn has_size(&self, ino: Ino, size: u64) -> bool {
+        self.told().get(&ino).is_some_and(|told| told.compared.0 == size)
     }
 
     fn told(&self) -> std::sync::MutexGuard<'_, HashMap<Ino, Told>> {

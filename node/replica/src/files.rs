@@ -19,7 +19,8 @@ use locks::{LockWaits, Locking};
 use plait_base::{Bytes, Digest, Index, Mono, Now, ProposalId, Room, Seqno, Slot};
 use plait_consensus::Reads;
 use plait_files::{
-    Answer, Change, Data, Errno, Ino, KernelCache, Lock, News, Op, Query, Request, Stale, Terms, Time, Tree,
+    Answer, Change, Data, Errno, Ino, KernelCache, LastByte, Lock, News, Op, Query, Request, Stale, Terms,
+    Time, Tree,
 };
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -141,12 +142,8 @@ impl Replica {
                 let write = contents::Write { ticket, ino, at: Some(at), keep_mode, life, size_min };
                 self.write_file(now, write, name, bytes);
             }
-            Request::Paged { ino } => {
-                self.files.kernel.set_paged(ino, self.files.open.contains_key(&ino));
-                self.tell(ticket, Reply::Files(Ok(Answer::Done)));
-            }
-            Request::PagesDropped { ino } => {
-                self.files.kernel.pages_dropped(ino);
+            Request::Refreshed { ino } => {
+                self.files.kernel.refreshed(ino);
                 self.tell(ticket, Reply::Files(Ok(Answer::Done)));
             }
             Request::Open { ino } => {
@@ -158,7 +155,6 @@ impl Replica {
                     *count -= 1;
                     if *count == 0 {
                         self.files.open.remove(&ino);
-                        self.files.kernel.set_paged(ino, false);
                     }
                 }
                 self.tell(ticket, Reply::Files(Ok(Answer::Done)));
@@ -211,16 +207,24 @@ impl Replica {
         let foreign = news.written.iter().filter(|(seqno, _)| !own.contains_key(seqno));
         let open: BTreeSet<Ino> =
             foreign.map(|(_, ino)| *ino).filter(|ino| self.files.open.contains_key(ino)).collect();
-        self.invalidate_contents(now, open);
+        self.invalidate_contents(now, open, &news.contents);
     }
 
-    /// Tells the kernel that another node has written these open files.
-    fn invalidate_contents(&mut self, now: Mono, files: BTreeSet<Ino>) {
+    /// Tells the kernel that another node has written these open files. `logged` are the chunks that have just come
+    /// through the log.
+    fn invalidate_contents(&mut self, now: Mono, files: BTreeSet<Ino>, logged: &[(Index, Digest, Bytes)]) {
         for ino in files {
-            if let Ok(Answer::Attr(attr)) = self.tree().ask(&Query::Attr { ino }).0 {
-                self.out.push(Output::Invalidate(self.files.kernel.take_content(now, ino, attr.size)));
-                self.out.push(Output::Invalidate(Stale::Pages(ino)));
-            }
+            let Ok(Answer::Attr(attr)) = self.tree().ask(&Query::Attr { ino }).0 else { continue };
+            let end = Query::Parts { ino, at: attr.size.saturating_sub(1), bytes: 1 };
+            let Ok(Answer::Parts(size, parts)) = self.tree().ask(&end).0 else { continue };
+            let last = parts.first().map_or(LastByte::None, |part| {
+                let known = part.from.and_then(|(chunk, at)| {
+                    logged.iter().rev().find(|(_, name, _)| *name == chunk.name)?.2.get(at as usize).copied()
+                });
+                known.map_or(LastByte::Stored(*part), LastByte::Known)
+            });
+            self.files.kernel.refresh(now, ino);
+            self.out.push(Output::Invalidate(Stale::Content { ino, size, last }));
         }
     }
 
@@ -354,7 +358,7 @@ impl Replica {
         if self.rooms.files.has_work() {
             self.apply_file_entries(now);
         }
-        if !self.files.kernel.has_stale_name(now.mono) && !self.files.kernel.has_stale_pages(now.mono) {
+        if !self.files.kernel.has_stale_name(now.mono) && !self.files.kernel.has_stale_content(now.mono) {
             self.report(now, Room::Files);
         }
         self.ask_again(now);
@@ -507,7 +511,7 @@ impl Replica {
         self.files.tidying = false;
         // The snapshot does not say which locks were released, or which files were written.
         self.files.locks.missed = true;
-        self.invalidate_contents(now, self.files.open.keys().copied().collect());
+        self.invalidate_contents(now, self.files.open.keys().copied().collect(), &[]);
         self.compare_contents(now);
     }
 }

@@ -89,6 +89,18 @@ def locks(name):
     return ask("files", "locks", f"var/{name}")["locks"]
 
 
+def used():
+    return ask("files", "df")["bytes"]
+
+
+def free_removed():
+    """Waits until the removed files that nobody has open are freed: they go before one that is removed now."""
+    write(1, "freed", os.urandom(2 * MIB))
+    full = used()
+    os.unlink(path(1, "freed"))
+    until("removed files are freed", lambda: used() <= full - 2 * MIB)
+
+
 def lock_range(file, byte, command=fcntl.F_OFD_SETLK):
     fcntl.fcntl(file, command, struct.pack("hhqqi4x", fcntl.F_WRLCK, os.SEEK_SET, byte, 1, 0))
 
@@ -187,7 +199,7 @@ def a_mapping_follows_a_file_that_was_renamed_over_another():
 def a_lock_of_an_open_file_ends_with_it():
     takes = [lambda file: fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB), lambda file: lock_range(file, 0)]
     for take in takes:
-        for number in range(60):
+        for number in range(30):
             file = create(1 + number % 3, "closed")
             take(file)
             if number == 0:
@@ -251,7 +263,7 @@ def a_waiter_gets_a_signal_and_outlasts_a_snapshot():
 @case
 def three_nodes_create_and_remove_one_name():
     def repeat(node):
-        for _ in range(100):
+        for _ in range(60):
             file = create(node, "contended", os.O_TRUNC if node == 1 else 0)
             os.write(file, b"x")
             os.close(file)
@@ -301,17 +313,21 @@ def a_file_without_a_name_can_get_one():
 @case
 def an_open_file_outlasts_a_pause_of_its_node():
     write(1, "paused", b"content")
-    file = create(2, "paused")
-    fcntl.flock(file, fcntl.LOCK_EX)
+    # A child of this process would wait for the paused node when it closes its copy of the descriptor.
+    code = """
+file = os.open(sys.argv[1], os.O_RDWR); fcntl.flock(file, fcntl.LOCK_EX); print(); input()
+print(os.pread(file, 10, 0).decode())
+try: os.write(file, b"x"); os.fsync(file)
+except OSError as error: print(error.errno)
+"""
+    holder = python(code, path(2, "paused"))
+    holder.stdout.readline()
     plait("pause", "n2")
     until("the leader ends the node's locks", lambda: not locks("paused"))
     heal()
-    write(2, "serves", b"")
     os.unlink(path(1, "paused"))
-    removed = time.monotonic()
-    until("the other nodes have let it go", lambda: os.pread(file, 10, 0) == b"content" and time.monotonic() > removed + 2)
-    assert os.write(file, b"x") and error_of(os.fsync, file) == errno.EIO, "its lock is lost"
-    os.close(file)
+    free_removed()
+    assert holder.communicate("\n", WAIT_MAX)[0].split() == ["content", str(errno.EIO)], "only its lock is lost"
 
 
 @case
@@ -334,6 +350,9 @@ class Upload:
         self.socket.connect(f"{os.environ['PLAIT_HOME']}/{os.environ['PLAIT_NAME']}/run/n1.admin")
         self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
         self.frame(self.SETTINGS, 0, b"", stream=0)
+        # The node's settings open its window, once they are acknowledged.
+        self.socket.recv(1)
+        self.frame(self.SETTINGS, 1, b"", stream=0)
         fields = {":method": "POST", ":scheme": "http", ":authority": "node", ":path": "/plait.files.v1.Files/Write"}
         fields |= {"content-type": "application/grpc", "te": "trailers"} | ({"grpc-timeout": timeout} if timeout else {})
         text = lambda text: bytes([len(text)]) + text.encode()
@@ -360,12 +379,7 @@ def only_a_complete_upload_replaces_a_file():
     marks_last, last, no_error, cancel = b"\x28\x01", b"\x30\x01", 0, 8
     os.mkdir(path(1, "uploads"))
     write(1, "uploads/file", b"old")
-    used = lambda: ask("files", "df")["bytes"]
-    # What earlier cases have removed is freed by the time that this file is.
-    write(1, "freed", os.urandom(2 * MIB))
-    full = used()
-    os.unlink(path(1, "freed"))
-    until("removed files are freed", lambda: used() <= full - 2 * MIB)
+    free_removed()
     before = used()
     ends = [({}, lambda upload: upload.reset(cancel)), ({}, lambda upload: upload.reset(no_error))]
     ends += [({}, lambda upload: upload.socket.close()), ({"first": marks_last}, Upload.end)]

@@ -153,7 +153,7 @@ impl Shared {
                 let change = Change::Write { ino, at: Some(at), data, keep_mode };
                 self.apply_on(Terms { size_min }, change, life.map(|life| (slot, life)))
             }
-            Request::Paged { .. } | Request::PagesDropped { .. } => Ok(Answer::Done),
+            Request::Refreshed { .. } => Ok(Answer::Done),
             Request::Write { ino, at, name, bytes, keep_mode, life } => {
                 assert_eq!(name, contents::name_of(&bytes));
                 let data = Data { chunk: Chunk { name, bytes: bytes.len() as u32 }, bytes: Some(bytes) };

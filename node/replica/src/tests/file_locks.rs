@@ -2,7 +2,7 @@
 
 use super::*;
 use plait_files::op::Hint;
-use plait_files::{Answer, Change, Errno, Ino, Lock, Request as Ask, Stale};
+use plait_files::{Answer, Change, Errno, Ino, LastByte, Lock, Request as Ask, Stale};
 
 /// The tree locks directories like files.
 const FILE: Ino = Ino(2);
@@ -92,7 +92,7 @@ fn a_request_that_follows_a_close_waits_a_moment_for_the_release() {
 }
 
 #[test]
-fn a_write_is_confirmed_when_other_kernels_have_dropped_their_pages_or_had_time_for_it() {
+fn a_write_is_confirmed_when_other_kernels_know_of_it_or_had_time_for_it() {
     let mut table = Table::laid();
     let change = Change::CreateUnnamed { parent: FILE, mode: 0o644, umask: 0, uid: 0, gid: 0 };
     let Answer::Attr(attr) = table.ask_files(2, Ask::Change { change, life: None, by_kernel: false }) else {
@@ -100,16 +100,15 @@ fn a_write_is_confirmed_when_other_kernels_have_dropped_their_pages_or_had_time_
     };
     let ino = attr.ino;
     table.ask_files(2, Ask::Open { ino });
-    table.ask_files(2, Ask::Paged { ino });
     for (size, confirms) in [(4, true), (8, false)] {
         let (name, bytes) = (contents::name_of(b"text"), "text".into());
         let ticket =
             table.begin_files(1, Ask::Write { ino, at: None, name, bytes, keep_mode: false, life: None });
         table.pass(Duration::from_millis(40));
-        assert!(table.stale.contains(&Stale::Content { ino, size, paged: true }));
+        assert!(table.stale.contains(&Stale::Content { ino, size, last: LastByte::Known(b't') }));
         assert_eq!(table.files_answer(ticket), None);
         if confirms {
-            table.ask_files(2, Ask::PagesDropped { ino });
+            table.ask_files(2, Ask::Refreshed { ino });
         }
         table.pass(Duration::from_millis(if confirms { 20 } else { 500 }));
         assert_eq!(table.files_answer(ticket), Some(Ok(Answer::Offset(size))));
