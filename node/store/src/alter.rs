@@ -34,13 +34,19 @@ use std::sync::Arc;
 pub struct AlterRules {
     /// If false, adding, dropping or moving a column copies the table, and a copy counts its ids by itself.
     pub layouts: bool,
+    /// If false, rows are taken to meet the CHECK conditions.
+    pub checks: bool,
     /// Converts a value to the type of its new column.
     pub cast: fn(&Column, &Value) -> Result<Value, Error>,
 }
 
 impl Default for AlterRules {
     fn default() -> AlterRules {
-        AlterRules { layouts: true, cast: |column, value| convert::into_column(column, Datum::of(value)) }
+        AlterRules {
+            layouts: true,
+            checks: true,
+            cast: |column, value| convert::into_column(column, Datum::of(value)),
+        }
     }
 }
 
@@ -204,6 +210,7 @@ impl Store {
             }
             Way::Copy(Box::new(copy))
         };
+        checks.retain(|_| self.alter_rules.checks);
         let ids_from = alter.def.ids_from;
         let conditions = Conditions::new(self.compile, &def, &checks);
         Ok(Altering { def, from: None, way, foreign, checks: (checks, conditions), ids_from, followers })

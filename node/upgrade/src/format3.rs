@@ -8,6 +8,7 @@
 mod cast;
 mod checkpoint;
 mod log;
+mod outcome;
 mod replay;
 
 use crate::Error;
@@ -45,13 +46,13 @@ pub fn read(
     let (slot, log) = newest_log(config, dirs, accept_loss, progress)?;
     let mut state = newest_checkpoint(config, dirs, &log, progress)?;
     let entries = log.after(state.index, state.term);
-    progress(Some(&format!("applying {} entries of {slot}'s log", entries.len())));
     replay::apply(&mut state, entries).map_err(|why| {
         Error::Unusable(format!(
             "{why}. Let the old release write a checkpoint: start it with `plait up --set \
              limits.checkpoint_log_bytes=1`, change one row, and run `plait down`"
         ))
     })?;
+    progress(Some(&format!("applied {} entries of {slot}'s log", entries.len())));
     Ok(state)
 }
 

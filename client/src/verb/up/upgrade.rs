@@ -12,6 +12,7 @@ use crate::slot::Slot;
 use crate::supervise::talk::Pids;
 use serde::Deserialize;
 use std::process::Stdio;
+use std::time::Instant;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 
@@ -106,7 +107,11 @@ impl Formats {
         command.args(accept_loss.then_some("--i-accept-data-loss"));
         ctx.say.note(&format!("converting the data from format {old} to {new}; this may be interrupted"));
         let what = format!("the data of format {old} was not converted");
-        let done = run(command, &what, |line| ctx.say.step("upgrade", line).done("")).await;
+        let mut began = Instant::now();
+        let tell = |line| {
+            ctx.say.step_since("upgrade", line, std::mem::replace(&mut began, Instant::now())).done("")
+        };
+        let done = run(command, &what, tell).await;
         done.map_err(|fail| match fail.code {
             Code::Unsafe => fail
                 .next("put the directory of another node back, if it was moved or its disk is not mounted")
