@@ -47,7 +47,8 @@ pub async fn run(ctx: &Ctx, wanted: &Wanted) -> Res<()> {
     if wanted.follow && ctx.say.json {
         all.iter().for_each(|event| say::print_line(&event.document.to_string()));
     } else {
-        ctx.say.result("events", json!({ "events": document, "older": older }), || {
+        // `silent` lists the nodes that did not answer. Files need no answer.
+        ctx.say.result("events", json!({ "events": document, "older": older, "silent": [] }), || {
             let mut text = match older {
                 0 => String::new(),
                 _ => format!("({older} older events; show them with -n {})\n", older + all.len()),

@@ -216,6 +216,10 @@ impl Run<'_> {
             "no_because": tally.refusals,
             "unknown": tally.unknown,
             "unknown_done": self.done(),
+            "unknown_present": self.done(),
+            "unknown_absent": self.done().map(|done| tally.unknown.saturating_sub(done)),
+            // Number of transactions that were committed, with or without an answer.
+            "ledger_rows": self.done().map(|done| tally.yes + done),
             "not_asked": tally.not_asked,
             "reads": tally.looks,
             "reads_refused": tally.looks_refused,

@@ -121,7 +121,12 @@ impl Events {
     }
 
     /// Records an event that comes from the host rather than the machine, such as an injected fault.
-    pub fn note(&mut self, now: Now, name: &str, fields: Vec<(&'static str, String)>) {
+    pub fn note(&mut self, now: Now, name: &str, mut fields: Vec<(&'static str, String)>) {
+        // Programs may know the room of a lease under either name.
+        if name.starts_with("lease_") || name == "predecessor_awaited" {
+            let room = fields.iter().find(|(key, _)| *key == "room");
+            fields.extend(room.map(|(_, room)| ("strand", room.clone())));
+        }
         self.position += 1;
         let line: Arc<str> = line(self.node, Some(self.position), self.unshifted(now), name, fields).into();
         if let Some(lines) = &self.lines {
