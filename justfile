@@ -1,21 +1,30 @@
 # Short names for common commands. Install `just` with `cargo install just`, or with apt, brew and so on. You can also
 # type the commands below by hand.
 
+# Recipes get their arguments as "$@", so the shell does not split or expand them.
+set positional-arguments
+
+target := env_var_or_default("CARGO_TARGET_DIR", "target")
+
 # Show this list
 default:
     @just --list --unsorted
 
-# Build the three binaries
+# Build the programs
 build:
     cargo build --release
 
 # Run `plait` with these arguments: `just cluster up`, `just cluster status`, `just cluster kill n2`
 cluster *words: build
-    ./target/release/plait {{words}}
+    {{ quote(target / "release/plait") }} "$@"
+
+# Pack the programs, shell completions and licences into an archive in target/dist
+dist: build
+    ./client/programs/dist {{ quote(target / "release") }} {{ quote(target / "dist") }}
 
 # Run all checks; `just test fmt unit` runs only these steps
 test *steps:
-    ./tests/run {{steps}}
+    ./tests/run "$@"
 
 # Run the checks of CI: like `test`, but a missing tool is a failure
 ci:
@@ -28,11 +37,11 @@ lint:
 
 # Run the simulator: `just chaos run --seed 7`, `just chaos hunt --seeds 1..1000`
 chaos *words:
-    cargo run --profile sim -p plait-chaos --features zoo -- {{words}}
+    cargo run --profile sim --bin plait-chaos --features zoo -- "$@"
 
 # Show for each planted bug how many seeds the simulator needs to find it (median)
 zoo *words:
-    cargo run --profile sim -p plait-chaos --features zoo -- zoo {{words}}
+    cargo run --profile sim --bin plait-chaos --features zoo -- zoo "$@"
 
 # Open the API documentation in a browser
 doc:
@@ -48,7 +57,7 @@ golden:
 
 # Run a benchmark on a running cluster: `just bench txn`, `just bench sql --quick`
 bench *words: build
-    cargo run --release -p plait-bench -- {{words}}
+    {{ quote(target / "release/plait") }} bench "$@"
 
 # Check licences, banned crates and sources with cargo-deny (tests/it/tidy.rs checks the licences without it)
 deny:
