@@ -324,6 +324,7 @@ except OSError as error: print(error.errno)
     holder.stdout.readline()
     plait("pause", "n2")
     until("the leader ends the node's locks", lambda: not locks("paused"))
+    plait("resume", "n2")
     heal()
     os.unlink(path(1, "paused"))
     free_removed()
@@ -343,15 +344,16 @@ def a_stopped_node_takes_no_writes():
 class Upload:
     """A call of `Files.Write` in HTTP/2 frames, so that it can end in every way that the protocol has."""
 
-    DATA, HEADERS, RESET, SETTINGS = 0, 1, 3, 4
+    DATA, HEADERS, RESET, SETTINGS, WINDOW_UPDATE = 0, 1, 3, 4, 8
 
     def __init__(self, name, first=b"", timeout=None):
         self.socket = socket.socket(socket.AF_UNIX)
         self.socket.connect(f"{os.environ['PLAIT_HOME']}/{os.environ['PLAIT_NAME']}/run/n1.admin")
         self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
         self.frame(self.SETTINGS, 0, b"", stream=0)
-        # The node's settings open its window, once they are acknowledged.
-        self.socket.recv(1)
+        # The node opens its windows with its settings and with an update that follows them.
+        while self.receive() != self.WINDOW_UPDATE:
+            pass
         self.frame(self.SETTINGS, 1, b"", stream=0)
         fields = {":method": "POST", ":scheme": "http", ":authority": "node", ":path": "/plait.files.v1.Files/Write"}
         fields |= {"content-type": "application/grpc", "te": "trailers"} | ({"grpc-timeout": timeout} if timeout else {})
@@ -363,6 +365,12 @@ class Upload:
 
     def frame(self, kind, flags, payload, stream=1):
         self.socket.sendall(len(payload).to_bytes(3, "big") + struct.pack(">BBI", kind, flags, stream) + payload)
+
+    def receive(self):
+        """Reads a frame, and returns its kind."""
+        head = self.socket.recv(9, socket.MSG_WAITALL)
+        self.socket.recv(int.from_bytes(head[:3], "big"), socket.MSG_WAITALL)
+        return head[3]
 
     def message(self, message):
         self.frame(self.DATA, 0, struct.pack(">BI", 0, len(message)) + message)
