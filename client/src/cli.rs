@@ -89,7 +89,7 @@ pub enum Verb {
     Sql(SqlArgs),
     /// Run a command of the cache: 'plait cache GET a' at the primary, 'plait cache n2 GET a' on the copy of n2
     Cache {
-        /// A node and a command, both optional
+        /// A node, a database (-n NUMBER) and a command, all optional
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         words: Vec<String>,
     },

@@ -24,6 +24,8 @@ use std::time::SystemTime;
 
 /// The format of `cluster.toml` that this build writes.
 const FORMAT: i64 = 1;
+/// The bound on the cache's memory in the file of a new cluster. Without this line, the cache has no bound.
+const CACHE_MEMORY: &str = "1GiB";
 const OWN_KEYS: [&str; 4] = ["format", "id", "born", "port_base"];
 /// Prefix of the keys that set the passwords of SQL users.
 pub const USERS: &str = "sql.users.";
@@ -68,9 +70,12 @@ impl Cluster {
             "# A cluster of Plait. The first four keys are its own; leave them to `plait`.\n\
              # Any key of a node may be set below, as in timing_scale = 4 or [limits] lease = \"300ms\";\n\
              # `plait config show` lists them all, `plait config explain` says where each value comes from.\n\
-             format = {FORMAT}\nid = \"{id}\"\nborn = false\nport_base = {base}\n"
+             format = {FORMAT}\nid = \"{id}\"\nborn = false\nport_base = {base}\n\
+             # Memory for the keys of the cache, on each node; 0 means no bound.\n\
+             \"cache.memory_bytes_max\" = \"{CACHE_MEMORY}\"\n"
         );
-        Ok(Cluster { id, born: false, base, rest: BTreeMap::new(), text })
+        let rest = BTreeMap::from([("cache.memory_bytes_max".to_owned(), CACHE_MEMORY.into())]);
+        Ok(Cluster { id, born: false, base, rest, text })
     }
 
     pub fn load(place: &Place) -> Res<Cluster> {

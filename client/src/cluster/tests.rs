@@ -7,7 +7,7 @@ fn key(name: &str) -> Key {
 }
 
 fn keys() -> Vec<Key> {
-    ["timing_scale", "limits.lease", "power", "sql.database"].map(key).into()
+    ["timing_scale", "limits.lease", "power", "sql.database", "cache.memory_bytes_max"].map(key).into()
 }
 
 fn cluster(more: &str) -> Cluster {
