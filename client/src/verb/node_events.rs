@@ -65,7 +65,8 @@ pub async fn run(ctx: &Ctx, node: Option<Slot>, since: u64, follow: bool) -> Res
         return Ok(());
     }
     let mut all = Vec::new();
-    while let Ok(Some((slot, line))) = tokio::time::timeout(SILENCE, streams.next()).await {
+    let patience = |all: &[_]| if all.is_empty() { ANSWER_MAX } else { SILENCE };
+    while let Ok(Some((slot, line))) = tokio::time::timeout(patience(&all), streams.next()).await {
         all.push((slot, serde_json::from_str(&line.json).unwrap_or(Value::Null), line));
     }
     all.sort_by_key(|(slot, event, line)| (event["wall_us"].as_u64(), *slot, line.position));

@@ -49,7 +49,7 @@ pub fn read(
     replay::apply(&mut state, entries).map_err(|why| {
         Error::Unusable(format!(
             "{why}. Let the old release write a checkpoint: start it with `plait up --set \
-             limits.checkpoint_log_bytes=1`, change one row, and run `plait down`"
+             limits.checkpoint_log_bytes=1`, wait until `plait events` shows checkpoint_done, and run `plait down`"
         ))
     })?;
     progress(Some(&format!("applied {} entries of {slot}'s log", entries.len())));
