@@ -156,7 +156,7 @@ fn declared(source: &Path, surface: &mut Surface) {
             match piece.trim().split_at(piece.trim().len().saturating_sub(1)) {
                 (head, "{") => inside.push(head.trim().to_owned()),
                 (item, ";") if !inside.is_empty() => {
-                    drop(surface.insert(format!("grpc {name} {}: {item}", inside[0])))
+                    surface.insert(format!("grpc {name} {}: {item}", inside[0]));
                 }
                 (_, "}") => drop(inside.pop()),
                 _ => {}
