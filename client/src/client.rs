@@ -204,6 +204,11 @@ impl Session {
         self.ask(Kind::Sql(text.to_owned()), true).await
     }
 
+    /// Runs statements that are separated by semicolons, until one fails. Those before it keep their effect.
+    pub async fn statements(&mut self, text: &str) -> Result<Done, Error> {
+        self.ask(Kind::Statements(text.to_owned()), true).await
+    }
+
     async fn ask(&mut self, kind: Kind, writes: bool) -> Result<Done, Error> {
         let deadline = Instant::now() + self.deadline;
         match self.link.ask(&self.seat, kind, deadline).await {

@@ -2,7 +2,7 @@
 //! what the tools say about them.
 
 use crate::disks::onto_small_disk;
-use plait_tests::cluster::{Cluster, Process};
+use plait_tests::cluster::{Cluster, Process, run};
 use plait_tests::{need, wait};
 use serde_json::{Value, json};
 use std::fs::{self, File, OpenOptions};
@@ -268,7 +268,7 @@ fn the_tools_state_the_promise_in_force() {
         );
     }
     assert!(http(&cluster, 1, "/readyz").ends_with("\r\n\r\nready\n"));
-    cluster.plait(&["cache", "CONFIG", "SET", "repl-ack", "quorum"]).ok();
+    run(cluster.command(&[]).args(["cache", "CONFIG", "SET", "repl-ack", "quorum"]), WAIT_MAX).ok();
     wait::until("every database is quorum", WAIT_MAX, || {
         let sentence = cluster.status()["sentence"].to_string();
         sentence.contains("nothing that was confirmed is lost").then_some(()).ok_or(sentence)

@@ -3,6 +3,8 @@
 //! On a terminal it starts the `mariadb` client, if that is installed. Statements from `-e` or from standard input are
 //! sent over gRPC and need no other program.
 
+mod input;
+
 use crate::cli::{Ctx, SqlArgs};
 use crate::client::{Client, Policy, Session};
 use crate::cluster::{Cluster, Login};
@@ -11,8 +13,10 @@ use crate::say;
 use crate::script::{Rows, Value};
 use crate::slot::Slot;
 use crate::supervise::talk;
+use plait_wire::mysql::literal;
+use plait_wire::mysql::split::{self, Splitter, Statement};
 use serde_json::json;
-use std::io::{BufRead, IsTerminal, Write};
+use std::io::{IsTerminal, Write};
 use std::os::unix::process::CommandExt;
 use std::time::Duration;
 
@@ -53,8 +57,8 @@ pub async fn run(ctx: &Ctx, args: &SqlArgs) -> Res<()> {
     match &args.execute {
         Some(text) => {
             let mut results = Vec::new();
-            for statement in split(text) {
-                results.push(execute(&mut session, slot, &statement).await?);
+            for statement in split::all(text.as_bytes()).map_err(unclear)? {
+                results.push(execute(&mut session, slot, statement).await?);
             }
             show(ctx, slot, &results);
             Ok(())
@@ -76,8 +80,30 @@ async fn open(slot: Slot, client: &Client) -> Res<Session> {
     })
 }
 
-async fn execute(session: &mut Session, slot: Slot, statement: &str) -> Res<Vec<Rows>> {
-    session.sql(statement).await.map(|done| done.results).map_err(|error| {
+fn unclear(error: split::Error) -> Fail {
+    let next = match error {
+        split::Error::TooLong { .. } => {
+            "use shorter statements; mariadb-dump has --net-buffer-length for that"
+        }
+        split::Error::CarriageReturn { .. } => "save the file with one kind of line ends",
+        _ => "correct that line",
+    };
+    Fail::new(Code::Invalid, "a statement is not run, nor is any after it", error.to_string()).next(next)
+}
+
+async fn execute(session: &mut Session, slot: Slot, Statement { line, bytes }: Statement) -> Res<Vec<Rows>> {
+    let statement = &literal::text(bytes).map_err(|at| {
+        let why = format!("its byte {} is not UTF-8, and is not between quotes", at + 1);
+        Fail::new(Code::Invalid, format!("the statement in line {line} is not run"), why)
+            .next("save the file as UTF-8")
+    })?;
+    // After DELIMITER, one text may have several statements.
+    let done = if statement.contains(';') {
+        session.statements(statement).await
+    } else {
+        session.sql(statement).await
+    };
+    done.map(|done| done.results).map_err(|error| {
         let (code, what) = match error.outcome() {
             crate::Outcome::Unknown => (Code::Unknown, "does not know whether this was done"),
             _ => (Code::Invalid, "refused"),
@@ -86,6 +112,7 @@ async fn execute(session: &mut Session, slot: Slot, statement: &str) -> Res<Vec<
         match (&error, error.retry()) {
             (crate::Error::Unknown { .. }, _) => fail.next("check whether it was done before you try again"),
             (_, true) => fail.next("try again: the same statement may succeed"),
+            _ if line > 1 => fail.next(format!("correct the statement in line {line}")),
             _ => fail.next("correct the statement"),
         }
     })
@@ -102,34 +129,26 @@ fn first_line(statement: &str) -> String {
 
 async fn shell(ctx: &Ctx, mut session: Session, slot: Slot, name: &str) -> Res<()> {
     let prompt = std::io::stdin().is_terminal();
-    let mut text = String::new();
+    let (mut input, mut splitter) = (input::Lines::new(std::io::stdin().lock()), Splitter::default());
     loop {
         if prompt {
-            eprint!("{}", if text.is_empty() { format!("{name}> ") } else { "  -> ".into() });
+            eprint!("{}", if splitter.is_inside() { "  -> ".into() } else { format!("{name}> ") });
             let _ = std::io::stderr().flush();
         }
-        let mut line = String::new();
-        let read = std::io::stdin()
-            .lock()
-            .read_line(&mut line)
-            .map_err(|e| Fail::unfit("can't read standard input", e.to_string()))?;
-        if read == 0 {
-            break;
-        }
-        text.push_str(&line);
-        if !text.trim_end().ends_with(';') {
-            continue;
-        }
-        for statement in split(&std::mem::take(&mut text)) {
-            match execute(&mut session, slot, &statement).await {
+        let Some(line) = input.next()? else { break };
+        let mut statements = Vec::new();
+        let split = splitter.line(line, &mut statements);
+        for statement in statements {
+            match execute(&mut session, slot, statement).await {
                 Ok(results) => show(ctx, slot, &[results]),
                 Err(fail) if prompt && !session.gone() => ctx.say.failed(&fail),
                 Err(fail) => return Err(fail),
             }
         }
+        split.map_err(unclear)?;
     }
-    for statement in split(&text) {
-        let results = execute(&mut session, slot, &statement).await?;
+    if let Some(statement) = splitter.end().map_err(unclear)? {
+        let results = execute(&mut session, slot, statement).await?;
         show(ctx, slot, &[results]);
     }
     Ok(())
@@ -162,49 +181,4 @@ fn show(ctx: &Ctx, slot: Slot, results: &[Vec<Rows>]) {
         }
         text
     });
-}
-
-/// Splits a text into statements, at semicolons that are not in quotes or comments.
-fn split(text: &str) -> Vec<String> {
-    let mut statements = Vec::new();
-    let mut statement = String::new();
-    let mut quote: Option<char> = None;
-    let mut chars = text.chars().peekable();
-    while let Some(c) = chars.next() {
-        match (quote, c) {
-            (None, ';') => {
-                statements.push(std::mem::take(&mut statement));
-                continue;
-            }
-            (None, '-') if chars.peek() == Some(&'-') => {
-                while chars.next_if(|c| *c != '\n').is_some() {}
-                continue;
-            }
-            (None, '\'' | '"' | '`') => quote = Some(c),
-            (Some('\'' | '"'), '\\') => {
-                statement.push(c);
-                statement.extend(chars.next());
-                continue;
-            }
-            (Some(open), c) if open == c => quote = None,
-            _ => {}
-        }
-        statement.push(c);
-    }
-    statements.push(statement);
-    statements.into_iter().map(|s| s.trim().to_owned()).filter(|s| !s.is_empty()).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::split;
-
-    #[test]
-    fn statements_are_split_outside_quotes() {
-        assert_eq!(split("a; b ;"), ["a", "b"]);
-        assert_eq!(split("insert 'x;y'; b"), ["insert 'x;y'", "b"]);
-        assert_eq!(split(r"select 'it\'s;'; b"), [r"select 'it\'s;'", "b"]);
-        assert_eq!(split("a -- x; y\n, b; c"), ["a \n, b", "c"]);
-        assert!(split(" ;; ").is_empty());
-    }
 }

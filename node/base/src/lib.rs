@@ -14,6 +14,7 @@ pub mod hash;
 pub mod id;
 pub mod kv;
 pub mod lane;
+pub mod lexer;
 pub mod map;
 pub mod outcome;
 pub mod room;

@@ -2,7 +2,7 @@
 
 pub(crate) mod bulk;
 pub(crate) mod dialect;
-pub(crate) mod lexer;
+mod escapes;
 pub(crate) mod plans;
 pub(crate) mod text;
 pub(crate) mod tree;

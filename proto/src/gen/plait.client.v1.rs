@@ -30,7 +30,7 @@ pub struct Request {
     /// Number of the session, which the client chooses. It is unique in its stream.
     #[prost(uint32, tag = "2")]
     pub session: u32,
-    #[prost(oneof = "request::Kind", tags = "3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "request::Kind", tags = "3, 4, 5, 6, 7, 8, 9")]
     pub kind: ::core::option::Option<request::Kind>,
 }
 /// Nested message and enum types in `Request`.
@@ -49,6 +49,9 @@ pub mod request {
         Script(super::Script),
         #[prost(string, tag = "8")]
         Sql(::prost::alloc::string::String),
+        /// Like `sql`, but the text may have several statements. They run until one fails.
+        #[prost(string, tag = "9")]
+        Statements(::prost::alloc::string::String),
     }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -191,7 +194,7 @@ pub struct Reply {
     /// Set if the outcome is NO or UNKNOWN.
     #[prost(message, optional, tag = "3")]
     pub error: ::core::option::Option<Error>,
-    /// One result for each step, in order. For SQL text: one.
+    /// One result for each step, in order. For SQL text: one for each statement.
     #[prost(message, repeated, tag = "4")]
     pub results: ::prost::alloc::vec::Vec<Result>,
     /// Position of the commit in the order of all commits. 0: nothing was committed.

@@ -15,6 +15,7 @@ pub fn request(kind: wire::request::Kind) -> Result<Ask, Error> {
         Kind::Rollback(_) => Request::Rollback,
         Kind::Script(script) => return self::script(script),
         Kind::Sql(text) => Request::Sql { text, multi: false },
+        Kind::Statements(text) => Request::Sql { text, multi: true },
     }))
 }
 

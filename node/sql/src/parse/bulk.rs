@@ -6,9 +6,9 @@
 //! when its row is reached; the whole statement is then rolled back.
 //! If the row boundaries are unclear, the text is parsed as a whole, subject to the limit [`COMMAS_MAX`].
 
-use crate::parse::lexer::{Kind, Lexer, Token};
 use crate::parse::text;
 use crate::parse::tree::{InsertTree, insert};
+use plait_base::lexer::{Kind, Lexer, Token};
 use plait_store::Error;
 use sqlparser::ast::{Expr as Ast, Statement as Tree};
 use std::ops::Range;

@@ -7,10 +7,10 @@
 //! too. If the meaning is not certain, the original text is parsed without the cache.
 
 use crate::expr::function::cluster_names;
-use crate::parse::lexer::{Kind, Lexer, Token, of_word};
 use crate::parse::text;
 use crate::statement::Query;
 use crate::statement::prepared::tables_of;
+use plait_base::lexer::{Kind, Lexer, Token, of_word};
 use plait_store::Datum;
 use std::collections::BTreeMap;
 use std::sync::Arc;

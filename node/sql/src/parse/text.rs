@@ -7,7 +7,7 @@
 
 use crate::ddl::written::text as literal;
 use crate::parse::dialect::MySql;
-use crate::parse::lexer::without_c_escapes;
+use crate::parse::escapes::without_c_escapes;
 use plait_store::Error;
 use sqlparser::ast::{Expr, Query, Statement as Ast};
 use sqlparser::keywords::Keyword;

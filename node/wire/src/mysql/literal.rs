@@ -4,6 +4,7 @@
 //! statements in UTF-8. So a literal that is not valid UTF-8 is written as hexadecimal digits, and all others stay
 //! unchanged.
 
+use plait_base::lexer::{Kind, Lexer, Token};
 use std::fmt::Write as _;
 
 /// Converts a statement to text. If there is invalid UTF-8 outside a literal, returns its position as the
@@ -16,72 +17,19 @@ pub fn text(body: Vec<u8>) -> Result<String, usize> {
 }
 
 fn rewritten(body: &[u8]) -> Result<String, usize> {
-    let mut out = String::with_capacity(body.len() * 2);
-    let mut at = 0;
-    while at < body.len() {
-        let end = match body[at] {
-            quote @ (b'\'' | b'"') => {
-                let end = closed(body, at, quote, true);
-                match std::str::from_utf8(&body[at..end.unwrap_or(body.len())]) {
-                    Ok(literal) => out.push_str(literal),
-                    Err(_) => hex(&mut out, &body[at..end.ok_or(at)?], quote),
-                }
-                end.unwrap_or(body.len())
-            }
-            b'`' => {
-                let end = closed(body, at, b'`', false);
-                copied(&mut out, body, at, end.unwrap_or(body.len()))?
-            }
-            b'#' => comment(&mut out, body, at, 1, b"\n"),
-            b'-' if is_dashes(&body[at..]) => comment(&mut out, body, at, 2, b"\n"),
-            b'/' if body[at..].starts_with(b"/*") => comment(&mut out, body, at, 2, b"*/"),
-            _ => {
-                let special = |byte: &u8| matches!(byte, b'\'' | b'"' | b'`' | b'#' | b'-' | b'/');
-                let plain = body[at + 1..].iter().position(special);
-                copied(&mut out, body, at, plain.map_or(body.len(), |n| at + 1 + n))?
-            }
-        };
-        at = end;
-    }
-    Ok(out)
-}
-
-/// Returns the position just after the closing quote, or `None` if that quote is missing. The quoted literal
-/// or name begins at `at`.
-fn closed(body: &[u8], at: usize, quote: u8, escapes: bool) -> Option<usize> {
-    let mut end = at + 1;
-    while end < body.len() {
-        match body[end] {
-            b'\\' if escapes => end += 1,
-            byte if byte == quote && body.get(end + 1) == Some(&quote) => end += 1,
-            byte if byte == quote => return Some(end + 1),
-            _ => {}
+    let (mut out, mut copied) = (String::with_capacity(body.len() * 2), 0);
+    for Token { kind, start, end } in Lexer::resume(body, 0) {
+        let Err(error) = std::str::from_utf8(&body[start..end]) else { continue };
+        out.push_str(std::str::from_utf8(&body[copied..start]).expect("tokens of text, and blanks"));
+        match kind {
+            Kind::Text { .. } | Kind::DoubleQuoted => hex(&mut out, &body[start..end], body[start]),
+            Kind::Comment => out.push_str(&String::from_utf8_lossy(&body[start..end])),
+            Kind::Unclosed => return Err(start),
+            _ => return Err(start + error.valid_up_to()),
         }
-        end += 1;
+        copied = end;
     }
-    None
-}
-
-fn copied(out: &mut String, body: &[u8], at: usize, end: usize) -> Result<usize, usize> {
-    match std::str::from_utf8(&body[at..end]) {
-        Ok(text) => out.push_str(text),
-        Err(error) => return Err(at + error.valid_up_to()),
-    }
-    Ok(end)
-}
-
-/// Copies a comment, replacing invalid UTF-8. This is harmless: only hints matter in a comment, and hints are
-/// valid text.
-fn comment(out: &mut String, body: &[u8], at: usize, opening: usize, closing: &[u8]) -> usize {
-    let found = body[at + opening..].windows(closing.len()).position(|bytes| bytes == closing);
-    let end = found.map_or(body.len(), |n| at + opening + n + closing.len());
-    out.push_str(&String::from_utf8_lossy(&body[at..end]));
-    end
-}
-
-/// True if a comment begins here: two dashes, then white space, a control character or the end.
-fn is_dashes(rest: &[u8]) -> bool {
-    rest.starts_with(b"--") && rest.get(2).is_none_or(|byte| *byte <= b' ')
+    Ok(out + std::str::from_utf8(&body[copied..]).expect("tokens of text, and blanks"))
 }
 
 fn hex(out: &mut String, literal: &[u8], quote: u8) {
@@ -105,6 +53,11 @@ fn hex(out: &mut String, literal: &[u8], quote: u8) {
                 Some(b't') => b'\t',
                 Some(b'b') => 8,
                 Some(b'Z') => 26,
+                // These two keep their backslash, because they are escapes of LIKE.
+                Some(wildcard @ (b'%' | b'_')) => {
+                    out.push_str("5c");
+                    wildcard
+                }
                 Some(other) => other,
                 None => break,
             },
@@ -143,6 +96,7 @@ mod tests {
         assert_eq!(told(b"SELECT 1 #\n, '\xff'"), Ok("SELECT 1 #\n,  X'ff'".into()), "an empty comment");
         assert_eq!(told(b"SELECT 1 --\t'\n, '\xff'"), Ok("SELECT 1 --\t'\n,  X'ff'".into()));
         assert_eq!(told(b"SELECT 5--'1', '\xff'"), Ok("SELECT 5--'1',  X'ff'".into()));
+        assert_eq!(told(b"/*!SELECT '\xff\\%'*/"), Ok("/*!SELECT  X'ff5c25'*/".into()));
         assert_eq!(told(b"SELECT \xff"), Err(7));
         assert_eq!(told(b"SELECT `a\xff`"), Err(9));
         assert_eq!(told(b"SELECT '\xff"), Err(7), "it has no end");

@@ -41,12 +41,13 @@
 pub mod auth;
 mod error;
 pub mod flag;
-mod literal;
+pub mod literal;
 mod login;
 mod packet;
 mod prepared;
 mod read;
 mod reply;
+pub mod split;
 
 #[cfg(test)]
 mod tests;
@@ -451,10 +452,6 @@ impl Connection {
                      (max_allowed_packet)"
                 );
                 self.err(1105, "HY000", &message, out);
-            }
-            Refusal::Text(at) => {
-                let message = format!("Invalid utf8mb4 character string at byte {at} of a value");
-                self.err(1300, "HY000", &message, out);
             }
         }
     }

@@ -44,7 +44,6 @@ pub struct Statements {
 pub enum Refusal {
     Unknown(u32),
     TooLong,
-    Text(usize),
 }
 
 const MALFORMED: &str = "COM_STMT_EXECUTE";
@@ -118,16 +117,10 @@ impl Statements {
                 params.push(match long {
                     Some(bytes) => {
                         self.long_bytes -= bytes.len();
-                        match text(kind, bytes) {
-                            Ok(param) => param,
-                            Err(at) => return Ok(Err(Refusal::Text(at))),
-                        }
+                        text(kind, bytes)
                     }
                     None if null || kind == kind::NULL => Param::Null,
-                    None => match value(kind, unsigned, &mut fields)? {
-                        Ok(param) => param,
-                        Err(at) => return Ok(Err(Refusal::Text(at))),
-                    },
+                    None => value(kind, unsigned, &mut fields)?,
                 });
             }
         }
@@ -139,18 +132,18 @@ impl Statements {
     }
 }
 
-/// Converts the bytes of a text or binary value. The error is the position of the first byte that is not UTF-8.
-fn text(kind: u8, bytes: Vec<u8>) -> Result<Param, usize> {
+/// Converts the bytes of a text or binary value. The type says little: clients send text as a BLOB, and PHP sends any
+/// bytes as a string. So bytes that are not UTF-8 are passed on, and the column decides whether it takes them.
+fn text(kind: u8, bytes: Vec<u8>) -> Param {
     if matches!(kind, kind::TINY_BLOB | kind::MEDIUM_BLOB | kind::LONG_BLOB | kind::BLOB) {
-        // Clients may send text with a BLOB type. That still works, because a text column accepts valid UTF-8 bytes.
-        return Ok(Param::Bytes(bytes));
+        return Param::Bytes(bytes);
     }
-    String::from_utf8(bytes).map(Param::Text).map_err(|bad| bad.utf8_error().valid_up_to())
+    String::from_utf8(bytes).map_or_else(|bad| Param::Bytes(bad.into_bytes()), Param::Text)
 }
 
-fn value(kind: u8, unsigned: bool, fields: &mut Fields<'_>) -> Result<Result<Param, usize>, Error> {
+fn value(kind: u8, unsigned: bool, fields: &mut Fields<'_>) -> Result<Param, Error> {
     let int = |signed: i64, plain: u64| if unsigned { Param::UInt(plain) } else { Param::Int(signed) };
-    Ok(Ok(match kind {
+    Ok(match kind {
         kind::TINY => {
             let n = fields.u8().ok_or_else(cut)?;
             int((n as i8).into(), n.into())
@@ -181,8 +174,8 @@ fn value(kind: u8, unsigned: bool, fields: &mut Fields<'_>) -> Result<Result<Par
             let length = fields.u8().ok_or_else(cut)?;
             time(fields.raw(length.into()).ok_or_else(cut)?)?
         }
-        _ => return Ok(text(kind, fields.counted().ok_or_else(cut)?.to_vec())),
-    }))
+        _ => text(kind, fields.counted().ok_or_else(cut)?.to_vec()),
+    })
 }
 
 fn micros(fields: &mut Fields<'_>) -> String {

@@ -1,10 +1,9 @@
-//! A fast lexer that finds tokens without parsing the text or copying it.
+//! A fast lexer for SQL that finds tokens without parsing the text or copying it.
 //!
-//! The plan cache uses it to replace values by placeholders, and `bulk` uses it to split long INSERTs between
-//! rows. In unclear cases both give up, and the statement is parsed as a whole.
-//! Not here: the parser's own tokens (`text`).
-
-use std::borrow::Cow;
+//! The server's plan cache uses it to replace values by placeholders, and to split long INSERTs between rows. The
+//! protocol uses it to find binary literals, and `plait sql` to find the end of each statement. So they all agree on
+//! what a quote or a comment is.
+//! Not here: the parser's own tokens.
 
 /// A token in SQL text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,7 +31,7 @@ pub enum Kind {
     Comment,
     /// The beginning of `/*! … */`, whose content is part of the statement.
     Hint,
-    /// A quote that is never closed.
+    /// A quote or a `/*` that is never closed.
     Unclosed,
     Sign(u8),
 }
@@ -47,37 +46,21 @@ pub fn of_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$') || byte >= 0x80
 }
 
-/// Removes the backslash from `\a` and `\f` in string literals. MySQL reads these escapes as plain letters,
-/// but the parser would read them as C control characters. Spaces are added after the literal so that later
-/// tokens keep their column numbers.
-pub fn without_c_escapes(sql: &str) -> Cow<'_, str> {
-    if !sql.contains("\\a") && !sql.contains("\\f") {
-        return sql.into();
-    }
-    let (mut result, mut copied) = (String::with_capacity(sql.len()), 0);
-    for token in Lexer::new(sql).filter(|token| matches!(token.kind, Kind::Text { .. } | Kind::DoubleQuoted))
-    {
-        result.push_str(&sql[copied..token.start]);
-        let (mut is_escaped, mut removed_in_line) = (false, 0);
-        for c in sql[token.start..token.end].chars() {
-            if is_escaped && matches!(c, 'a' | 'f') {
-                result.pop();
-                removed_in_line += 1;
-            } else if c == '\n' {
-                removed_in_line = 0;
-            }
-            result.push(c);
-            is_escaped = !is_escaped && c == '\\';
-        }
-        result.extend(std::iter::repeat_n(' ', removed_in_line));
-        copied = token.end;
-    }
-    (result + &sql[copied..]).into()
-}
-
 impl<'s> Lexer<'s> {
     pub fn new(sql: &'s str) -> Lexer<'s> {
-        Lexer { bytes: sql.as_bytes(), at: 0 }
+        Lexer::resume(sql.as_bytes(), 0)
+    }
+
+    /// Reads any bytes, from offset `at` on.
+    pub fn resume(bytes: &'s [u8], at: usize) -> Lexer<'s> {
+        Lexer { bytes, at }
+    }
+
+    /// Reads the rest of a token that was `Unclosed` at the end of the previous line. `first` is the token's first byte.
+    pub fn go_on(&mut self, first: u8) -> Token {
+        let start = self.at;
+        let kind = if first == b'/' { self.comment() } else { self.quoted(first) };
+        Token { kind, start, end: self.at }
     }
 
     /// Skips the bytes for which `more` is true.
@@ -87,11 +70,16 @@ impl<'s> Lexer<'s> {
         }
     }
 
-    /// Skips everything up to and including `end`, or the rest of the text.
-    fn skip_to(&mut self, end: &[u8]) {
+    /// Skips everything up to and including `end`. Returns false if it has skipped the rest of the text instead.
+    fn skip_to(&mut self, end: &[u8]) -> bool {
         let rest = &self.bytes[self.at..];
         let found = rest.windows(end.len()).position(|bytes| bytes == end);
         self.at += found.map_or(rest.len(), |at| at + end.len());
+        found.is_some()
+    }
+
+    fn comment(&mut self) -> Kind {
+        if self.skip_to(b"*/") { Kind::Comment } else { Kind::Unclosed }
     }
 
     /// Skips everything up to and including the closing quote. A doubled quote does not end the token. A
@@ -152,13 +140,15 @@ impl Iterator for Lexer<'_> {
                 self.skip_to(b"\n");
                 Kind::Comment
             }
-            b'/' if next == Some(b'*') && matches!(self.bytes.get(start + 2), Some(b'!' | b'M')) => {
+            b'/' if next == Some(b'*')
+                && matches!(self.bytes[start + 2..], [b'!', ..] | [b'M', b'!', ..]) =>
+            {
                 self.at += 2;
                 Kind::Hint
             }
             b'/' if next == Some(b'*') => {
-                self.skip_to(b"*/");
-                Kind::Comment
+                self.at += 1;
+                self.comment()
             }
             byte => Kind::Sign(byte),
         };
@@ -200,6 +190,9 @@ mod tests {
         );
         let minus: Vec<_> = Lexer::new("5--1").map(|token| token.kind).collect();
         assert_eq!(minus.len(), 4, "two minus signs and no comment");
+        for comment in ["/*/ ; */", "/*Magento ; */", "/**/"] {
+            assert_eq!(Lexer::new(comment).map(|token| token.kind).collect::<Vec<_>>(), [Kind::Comment]);
+        }
         assert_eq!(Lexer::new("'a\\").next().map(|token| token.kind), Some(Kind::Unclosed));
     }
 }
