@@ -21,7 +21,7 @@ use std::time::Duration;
 
 /// Starts three nodes with a replicated SQL database, cache and files on this machine, for you to use and to break.
 #[derive(Debug, Parser)]
-#[command(name = "plait", version, disable_help_subcommand = true, max_term_width = 100)]
+#[command(name = "plait", version, max_term_width = 100)]
 #[command(
     after_help = "Begin with `plait up`, then `plait status`, `plait kill n2`, `plait start n2`, `plait down`.\n\
     Exit codes: 0 done or valid, 1 invalid, 2 usage, 3 unknown, 4 timed out, 5 environment unfit, 6 wrong state, \

@@ -22,6 +22,7 @@ mod readme;
 mod report;
 mod roundtrip;
 mod scenarios;
+mod scripts;
 mod simulator;
 mod sql;
 mod surface;

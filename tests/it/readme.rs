@@ -2,8 +2,8 @@
 //!
 //! A line that begins with `$` is typed into a shell. The lines below it must appear in the output in the
 //! same order, possibly with other lines in between. Numbers and units of time and size may differ; `…`
-//! stands for any text. If earlier output suggested the same command, the test runs the suggested version,
-//! with the actual numbers.
+//! stands for any text. Each command runs exactly as printed. If the output shown before it suggests the
+//! command, the real output must suggest the very same one.
 
 use plait_tests::cluster::{Cluster, binary, run};
 use plait_tests::tree::root;
@@ -151,14 +151,15 @@ fn follow(test: &str, heading: &str) {
     let readme = std::fs::read_to_string(root().join("README.md")).expect("README.md");
     let cluster = Cluster::new(test);
     let mut shell = Shell::new(&cluster);
-    let mut before: Vec<String> = Vec::new();
+    let (mut shown, mut before): (Vec<String>, Vec<String>) = (Vec::new(), Vec::new());
     for step in steps(&readme, heading) {
-        let suggested = before.iter().find_map(|line| {
-            let at = line.find("plait ")?;
-            (plain(&line[at..]) == plain(&step.command))
-                .then(|| line[at..].trim().trim_end_matches('.').to_owned())
-        });
-        let output = shell.run(&suggested.unwrap_or(step.command.clone()));
+        let suggests = |lines: &[String]| lines.iter().any(|line| line.contains(&step.command));
+        assert!(
+            suggests(&before) || !suggests(&shown),
+            "`{}` is not what the output suggests: {before:#?}",
+            step.command
+        );
+        let output = shell.run(&step.command);
         let mut rest = output.iter();
         for expected in &step.expected {
             assert!(
@@ -169,6 +170,7 @@ fn follow(test: &str, heading: &str) {
             );
         }
         before.extend(output);
+        shown.extend(step.expected);
     }
 }
 

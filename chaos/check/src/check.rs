@@ -94,6 +94,19 @@ pub struct Ask {
 }
 
 pub fn check(bytes: &[u8], ask: &Ask) -> Result<Verdict, Bad> {
+    let mut verdict = judge(bytes, ask)?;
+    let judged = verdict.tally.ok + verdict.tally.fail + verdict.tally.info;
+    if let Some(note) = crate::history::left_out(bytes, ask.format, judged)? {
+        if judged == 0 {
+            verdict.why = Some(note);
+        } else {
+            verdict.notes.push(note);
+        }
+    }
+    Ok(verdict)
+}
+
+fn judge(bytes: &[u8], ask: &Ask) -> Result<Verdict, Bad> {
     let linearizable = ask.model.name() == "linearizable";
     match ask.workload {
         Workload::ListAppend => lists(&Txns::parse(bytes, ask.format, Shape::Lists)?, ask.model),

@@ -23,7 +23,7 @@ impl<'a> Reader<'a> {
 
     /// Reads the next top-level form, with the line where it begins. Returns `None` at the end of the text.
     pub fn next_form(&mut self) -> Result<Option<(usize, Value)>, Bad> {
-        self.skip()?;
+        self.skip(0)?;
         if self.at == self.bytes.len() {
             return Ok(None);
         }
@@ -33,7 +33,7 @@ impl<'a> Reader<'a> {
 
     /// Enters a top-level list or vector, so that its elements can be read one by one.
     pub fn enter(&mut self) -> Result<bool, Bad> {
-        self.skip()?;
+        self.skip(0)?;
         let open = matches!(self.peek(), Some(b'[' | b'('));
         if open {
             self.bump();
@@ -43,7 +43,7 @@ impl<'a> Reader<'a> {
 
     /// Reads the next element of the list opened by `enter`. Returns `None` at the end of the list.
     pub fn next_element(&mut self) -> Result<Option<(usize, Value)>, Bad> {
-        self.skip()?;
+        self.skip(0)?;
         match self.peek() {
             None => Err(self.bad("the file ends inside a list")),
             Some(b']' | b')') => {
@@ -72,8 +72,8 @@ impl<'a> Reader<'a> {
         self.at += 1;
     }
 
-    /// Skips whitespace, commas, comments and discarded forms.
-    fn skip(&mut self) -> Result<(), Bad> {
+    /// Skips whitespace, commas, comments and discarded forms, which are inside a form at this depth.
+    fn skip(&mut self, depth: u32) -> Result<(), Bad> {
         loop {
             match self.peek() {
                 Some(c) if c.is_ascii_whitespace() || c == b',' => self.bump(),
@@ -84,8 +84,7 @@ impl<'a> Reader<'a> {
                 }
                 Some(b'#') if self.bytes.get(self.at + 1) == Some(&b'_') => {
                     self.at += 2;
-                    self.skip()?;
-                    self.form(1)?;
+                    self.form(depth + 1)?;
                 }
                 _ => return Ok(()),
             }
@@ -96,7 +95,7 @@ impl<'a> Reader<'a> {
         if depth > DEPTH_MAX {
             return Err(self.bad(format!("forms lie more than {DEPTH_MAX} deep in one another")));
         }
-        self.skip()?;
+        self.skip(depth)?;
         match self.peek() {
             None => Err(self.bad("the file ends where a value should follow")),
             Some(b'"') => self.string(),
@@ -136,7 +135,7 @@ impl<'a> Reader<'a> {
         self.bump();
         let mut items = Vec::new();
         loop {
-            self.skip()?;
+            self.skip(depth)?;
             match self.peek() {
                 None => return Err(self.bad(format!("the file ends in a form that began on line {begun}"))),
                 Some(c) if c == end => {
@@ -197,7 +196,9 @@ impl<'a> Reader<'a> {
                 let digits = token.trim_start_matches('+').trim_end_matches(['N', 'M']);
                 match digits.parse() {
                     Ok(n) => Value::Int(n),
-                    Err(_) if digits.parse::<f64>().is_ok() => Value::Number(digits.to_owned()),
+                    Err(_) if let Ok(n) = digits.parse::<f64>() => {
+                        Value::whole(n).unwrap_or_else(|| Value::Number(digits.to_owned()))
+                    }
                     Err(_) => return Err(Bad::new(line, format!("'{token}' is no number"))),
                 }
             }

@@ -225,3 +225,24 @@ pub fn short(value: &Value) -> String {
         None => text,
     }
 }
+
+/// Describes the invocations that were left out because their process has a name, and is not the nemesis. `judged` is
+/// the number of operations that were read.
+pub(crate) fn left_out(bytes: &[u8], format: Option<Format>, judged: u64) -> Result<Option<String>, Bad> {
+    // Most histories need no second reading.
+    if bytes.windows(b"invoke".len()).filter(|word| word == b"invoke").count() as u64 <= judged {
+        return Ok(None);
+    }
+    let (mut count, mut first) = (0, None);
+    read::each(bytes, format, &mut |line, map| {
+        let name = map.get("process").filter(|process| process.int_key().is_none()).and_then(Value::text);
+        if let Some(name) =
+            name.filter(|name| *name != "nemesis" && map.get("type").and_then(Value::text) == Some("invoke"))
+        {
+            count += 1;
+            first.get_or_insert_with(|| format!("{name:?} on line {line}"));
+        }
+        Ok(())
+    })?;
+    Ok(first.map(|first| format!("operations of processes with a name were left out: {count}, the first of {first}; give each client a number")))
+}

@@ -19,6 +19,12 @@ pub enum Value {
 }
 
 impl Value {
+    /// The integer that a number such as `3.0` stands for, as spreadsheets and data frames write it.
+    pub(crate) fn whole(n: f64) -> Option<Value> {
+        let is_exact = n.abs() < (1_u64 << f64::MANTISSA_DIGITS) as f64;
+        (n.fract() == 0.0 && is_exact).then_some(Value::Int(n as i64))
+    }
+
     /// A field of a map, by name.
     pub fn get(&self, name: &str) -> Option<&Value> {
         let Value::Map(pairs) = self else { return None };
@@ -116,7 +122,7 @@ impl<'de> Deserialize<'de> for Value {
             }
 
             fn visit_f64<E>(self, n: f64) -> Result<Value, E> {
-                Ok(Value::Number(n.to_string()))
+                Ok(Value::whole(n).unwrap_or_else(|| Value::Number(n.to_string())))
             }
 
             fn visit_str<E>(self, text: &str) -> Result<Value, E> {

@@ -212,7 +212,14 @@ type Answer = Result<ExitCode, Usage>;
 const OUR_BUG: u8 = 70;
 
 pub fn main() -> ExitCode {
-    let cli = Cli::parse();
+    let cli = Cli::try_parse().unwrap_or_else(|error| {
+        if error.use_stderr() && std::env::args_os().any(|word| word == "--json") {
+            print_usage_as_json(
+                error.to_string().lines().next().unwrap_or_default().trim_start_matches("error: "),
+            );
+        }
+        error.exit()
+    });
     let json = cli.json;
     let answer = match cli.verb {
         Verb::Run { seed, plan, what, story, events, print_plan } => {
@@ -254,9 +261,19 @@ pub fn main() -> ExitCode {
         }
     };
     answer.unwrap_or_else(|Usage(why)| {
+        if json {
+            print_usage_as_json(&why);
+        }
         eprintln!("plait-chaos: {why}");
         ExitCode::from(2)
     })
+}
+
+fn print_usage_as_json(why: &str) {
+    println!(
+        "{}",
+        plait_live::Fail::usage("the command can't be run", why).next("plait chaos --help").json()
+    );
 }
 
 fn code(result: Result<Verdict, plait_world::run::OurBug>) -> ExitCode {

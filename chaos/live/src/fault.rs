@@ -280,6 +280,7 @@ pub fn read(text: &str, file: &str) -> Res<(Vec<Fault>, u64)> {
         Fail::usage(format!("{file} is no plan"), why)
             .next("take one that `plait chaos run --seed N --print-plan` wrote, or a former run's plan.json")
     };
+    let text = text.trim_start_matches('\u{feff}');
     let value: Value = serde_json::from_str(text).map_err(|why| no_plan(why.to_string()))?;
     if value["schema"] != SCHEMA {
         let plan = Plan::parse(text).map_err(|why| no_plan(why.to_string()))?;

@@ -3,11 +3,15 @@
 
 use crate::fail::{Fail, Res};
 use crate::plait::Plait;
+use percent_encoding::percent_decode_str;
 use plait_load::Service;
 use serde_json::Value;
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::sync::Mutex;
+
+const MYSQL_PORT: u16 = 3306;
+const REDIS_PORT: u16 = 6379;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Login {
@@ -72,7 +76,7 @@ impl Target {
     }
 
     /// Reads the addresses of foreign servers: `mysql://user:password@host:port[,host:port…]/db`, or the same with
-    /// `redis://`, where login and database are optional.
+    /// `redis://`, where login and database are optional. A port is optional too.
     pub fn foreign(urls: &[String]) -> Res<Target> {
         let mut addresses = Vec::new();
         let mut login: Option<Login> = None;
@@ -108,9 +112,7 @@ fn parse(url: &str) -> Result<(Login, String), String> {
         let (user, password) = who.split_once(':').unwrap_or(("", who));
         let (hosts, database) =
             rest.trim_end_matches('/').split_once('/').unwrap_or((rest.trim_end_matches('/'), "0"));
-        let login =
-            Login { user: user.to_owned(), password: password.to_owned(), database: database.to_owned() };
-        return Ok((login, hosts.to_owned()));
+        return Ok((decoded(user, password, database)?, with_port(hosts, REDIS_PORT)));
     }
     let rest = url.strip_prefix("mysql://").ok_or("it begins neither with mysql:// nor with redis://")?;
     let (who, rest) = rest.rsplit_once('@').ok_or("it has no user before an @")?;
@@ -119,8 +121,24 @@ fn parse(url: &str) -> Result<(Login, String), String> {
     if user.is_empty() || hosts.is_empty() || database.is_empty() {
         return Err("user, host and database must not be empty".to_owned());
     }
-    let login = Login { user: user.to_owned(), password: password.to_owned(), database: database.to_owned() };
-    Ok((login, hosts.to_owned()))
+    Ok((decoded(user, password, database)?, with_port(hosts, MYSQL_PORT)))
+}
+
+/// Decodes the parts of a URL, in which `%40` stands for `@`.
+fn decoded(user: &str, password: &str, database: &str) -> Result<Login, String> {
+    let decode = |part: &str| match percent_decode_str(part).decode_utf8() {
+        Ok(text) => Ok(text.into_owned()),
+        Err(_) => Err("a part is not UTF-8 after its % signs are decoded; write % as %25".to_owned()),
+    };
+    Ok(Login { user: decode(user)?, password: decode(password)?, database: decode(database)? })
+}
+
+/// Adds the usual port to each host of a list that has none.
+fn with_port(hosts: &str, port: u16) -> String {
+    let lacks = |host: &str| !host.is_empty() && (host.ends_with(']') || !host.contains(':'));
+    let hosts =
+        hosts.split(',').map(|host| if lacks(host) { format!("{host}:{port}") } else { host.to_owned() });
+    hosts.collect::<Vec<_>>().join(",")
 }
 
 /// Reads `host:port,host:port`. The servers are called n1, n2 and so on.
@@ -132,7 +150,7 @@ fn nodes(list: &str) -> Result<Vec<Node>, String> {
             let port = port.parse().map_err(|_| format!("'{port}' is no port"))?;
             Ok(Node {
                 name: format!("n{number}"),
-                host: host.to_owned(),
+                host: host.trim_matches(['[', ']']).to_owned(),
                 port,
                 replica_port: None,
                 mount_check: Arc::default(),
@@ -169,19 +187,17 @@ mod tests {
         assert_eq!(shown, ["n1 127.0.0.1:24311", "n2 127.0.0.1:24312"]);
         let twice = ["mysql://a:b@h:1/d".to_owned(), "mysql://a:b@h:2/d".to_owned()];
         assert_eq!(Target::foreign(&twice).expect("two nodes").nodes.len(), 2);
+        for (url, host, port) in
+            [("mysql://a:pl%61it@h/d", "h", 3306), ("redis://:pl%61it@[::1]", "::1", 6379)]
+        {
+            let Target { nodes, login, .. } = Target::foreign(&[url.to_owned()]).expect("a good address");
+            assert_eq!((&*nodes[0].host, nodes[0].port, &*login.password), (host, port, "plait"));
+        }
     }
 
     #[test]
     fn what_is_no_target_is_refused_with_the_form() {
-        for bad in [
-            "",
-            "h:1",
-            "mysql://h:1/d",
-            "mysql://a@h/d",
-            "mysql://a@h:1",
-            "mysql://a@h:x/d",
-            "mysql://@h:1/d",
-        ] {
+        for bad in ["", "h:1", "mysql://h:1/d", "mysql://a@h:1", "mysql://a@h:x/d", "mysql://@h:1/d"] {
             let fail = Target::foreign(&[bad.to_owned()]).expect_err("no target");
             assert_eq!(fail.code, crate::fail::Code::Usage, "{bad}");
             assert!(fail.next[0].contains("host:port"), "{fail}");

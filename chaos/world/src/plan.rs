@@ -5,6 +5,7 @@
 //! unique to that decision. So removing a fault does not change any other random decision.
 
 mod draw;
+mod written;
 
 pub use draw::{PROFILES, draw};
 
@@ -563,7 +564,8 @@ const OPS_MAX: u64 = 1_000_000;
 
 impl Plan {
     pub fn parse(text: &str) -> Result<Plan, BadPlan> {
-        let plan: Plan = serde_json::from_str(text).map_err(|e| BadPlan::Json(e.to_string()))?;
+        let text = text.trim_start_matches('\u{feff}');
+        let plan: Plan = serde_json::from_str(text).or_else(|_| written::complete(text))?;
         plan.check()?;
         Ok(plan)
     }

@@ -3,7 +3,7 @@
 use crate::account;
 use crate::cli::Ctx;
 use crate::cluster::{self, Cluster};
-use crate::fail::{Code, Res};
+use crate::fail::{Code, Fail, Res};
 use crate::home::{self, FileSystem};
 use crate::ports::{self, Block};
 use crate::say;
@@ -67,7 +67,7 @@ pub async fn run(ctx: &Ctx) -> Res<ExitCode> {
             ),
         }
     } else {
-        let block = Block::new(crate::ports::DEFAULT_BASE)?;
+        let block = Block::new(wanted_port_base()?)?;
         match block.taken() {
             None => {
                 put(Mark::Good, "ports", format!("{} to {} are free", block.base(), block.base() + 99), None)
@@ -86,6 +86,17 @@ pub async fn run(ctx: &Ctx) -> Res<ExitCode> {
     let fit = checks.iter().all(|check| check.mark != Mark::Bad);
     show(ctx, &checks, fit);
     Ok(if fit { ExitCode::SUCCESS } else { ExitCode::from(Code::Unfit as u8) })
+}
+
+/// The first port that `plait up` would try for a new cluster.
+fn wanted_port_base() -> Res<u16> {
+    let Some(text) = std::env::var("PLAIT_PORT_BASE").ok().filter(|text| !text.is_empty()) else {
+        return Ok(ports::DEFAULT_BASE);
+    };
+    text.parse().map_err(|_| {
+        Fail::usage("PLAIT_PORT_BASE is no port", format!("it is '{text}'"))
+            .next("set it to a number like 21000")
+    })
 }
 
 fn machine_checks(ctx: &Ctx, put: &mut impl FnMut(Mark, &'static str, String, Option<String>)) {

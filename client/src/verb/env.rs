@@ -4,18 +4,35 @@ use crate::cli::Ctx;
 use crate::cluster::{Cluster, Login};
 use crate::fail::Res;
 use crate::slot::Slot;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use plait_proto::doors;
 use serde_json::{Map, Value};
+
+/// Writes a user, a password or a database as a part of a URL.
+fn in_url(text: &str) -> PercentEncode<'_> {
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, RESERVED)
+}
 
 pub fn run(ctx: &Ctx) -> Res<()> {
     let cluster = Cluster::load(&ctx.place)?;
     let block = cluster.block();
     let Login { user, password, database } = Login::told(&ctx.place)?;
-    let cache = Login::of_cache(&ctx.place)?.map_or_else(String::new, |password| format!(":{password}@"));
+    let cache =
+        Login::of_cache(&ctx.place)?.map_or_else(String::new, |password| format!(":{}@", in_url(&password)));
     let list =
         |port: &dyn Fn(Slot) -> u16| Slot::ALL.map(|slot| format!("127.0.0.1:{}", port(slot))).join(",");
     let variables = [
-        ("DATABASE_URL", format!("mysql://{user}:{password}@127.0.0.1:{}/{database}", block.door())),
+        (
+            "DATABASE_URL",
+            format!(
+                "mysql://{}:{}@127.0.0.1:{}/{}",
+                in_url(&user),
+                in_url(&password),
+                block.door(),
+                in_url(&database)
+            ),
+        ),
         ("REDIS_URL", format!("redis://{cache}127.0.0.1:{}/0", block.front(&doors::CACHE_FRONT))),
         ("PLAIT_SQL", format!("127.0.0.1:{}", block.door())),
         ("PLAIT_SQL_NODES", list(&|s| block.sql(s))),

@@ -6,7 +6,7 @@ use crate::cli::Ctx;
 use crate::fail::{Fail, Res};
 use crate::faults;
 use crate::slot::Slot;
-use crate::supervise::talk::{self, Ask, Done};
+use crate::supervise::talk::{self, Ask, Done, NodeState};
 use serde_json::json;
 use std::time::Duration;
 
@@ -86,6 +86,18 @@ pub async fn clock(ctx: &Ctx, nodes: &[Slot], wall_ms: i64) -> Res<()> {
 
 pub async fn heal(ctx: &Ctx, id: Option<String>) -> Res<()> {
     let done = talk::deed(&ctx.place, &Ask::Heal { id }, FAULT_MAX).await?;
-    shown(ctx, "heal", &done, String::new());
+    let left =
+        talk::view(&ctx.place).await?.nodes.into_iter().filter(|node| node.state != NodeState::Running).map(
+            |node| {
+                let verb = if node.state == NodeState::Paused { "resume" } else { "start" };
+                format!(
+                    "\n! {} is still {}: {}",
+                    node.slot,
+                    node.state.word(),
+                    ctx.command(&format!("{verb} {}", node.slot))
+                )
+            },
+        );
+    shown(ctx, "heal", &done, left.collect());
     Ok(())
 }
