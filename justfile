@@ -43,6 +43,10 @@ chaos *words:
 zoo *words:
     cargo run --profile sim --bin plait-chaos --features zoo -- zoo "$@"
 
+# Fuzz the parsers: `just fuzz`, or `just fuzz 30 resp` for 30 seconds of one
+fuzz *words:
+    ./tests/fuzz/run "$@"
+
 # Open the API documentation in a browser
 doc:
     cargo doc --no-deps --workspace --open

@@ -50,6 +50,8 @@ const MAY_SEE: &[(&str, &[&str])] = &[
         "plait-tier-b",
         &["plait-base", "plait-replica", "plait-host", "plait-proto", "plait-wire", "plait-world"],
     ),
+    ("plait-parsers", &["plait-base", "plait-check", "plait-consensus", "plait-files", "plait-wire"]),
+    ("plait-fuzz", &["plait-parsers"]),
     ("plait-check", &["plait-base"]),
     ("plait-load", &["plait-base", "plait-wire"]),
     (
