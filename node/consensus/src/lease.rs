@@ -3,7 +3,7 @@
 //! The leader grants leases. A write is acknowledged only after it is applied on every node whose lease may
 //! still be valid. A silent node no longer counts once its lease has certainly expired.
 //!
-//! The rules, and where they are in this file (a model checker explored them within small bounds):
+//! The rules, and where they are in this file:
 //! - [`Grants`], at the leader: the time when each node's lease expires, on the leader's own clock. This time
 //!   is set to `now + W` before a grant is sent. W = L·(1 + d), where L is the lease length and d bounds the
 //!   clock drift. *A new leader does not know which leases exist, so it assumes that every node holds a lease
