@@ -128,14 +128,7 @@ pub async fn run_with<N: Net>(
         Ok(replica) => replica,
         Err(exit) => return exit,
     };
-    if config.cache.auth {
-        let given = replica.cache_server().config.give("requirepass", &config.cache.password);
-        given.expect("any text can be a password");
-    }
-    if config.cache.memory_bytes_max > 0 {
-        replica.cache_server().config.give_memory_bound(config.cache.memory_bytes_max);
-    }
-    let status = replica.status(world.clock.now());
+    configure_cache(&config, &mut replica);
     let me = Arc::new(NodeIdentity::new(config.cluster, config.slot));
     me.set_epoch(replica.epoch());
 
@@ -151,14 +144,7 @@ pub async fn run_with<N: Net>(
     let lines = world.lines.clone();
     let mut events =
         Events::new(config.slot, config.host.events_ring_max, config.host.flow_bytes_max, world.lines);
-    let member = status.member.map_or("none yet".to_owned(), |member| member.to_string());
-    let started = vec![
-        ("member", member),
-        ("epoch", format!("{:x}", replica.epoch().0)),
-        ("seqno", status.seqno.to_string()),
-        ("version", env!("CARGO_PKG_VERSION").to_owned()),
-    ];
-    events.note(world.clock.now(), "process_started", started);
+    note_start(&mut events, &replica, world.clock.now());
 
     let mut tasks = JoinSet::new();
     if world.probe.is_some() {
@@ -236,13 +222,41 @@ pub async fn run_with<N: Net>(
         Ok(exit) => exit,
         Err(error) => Exit::Bug(error.to_string()),
     };
+    shut_down(&doors, tasks).await;
+    exit
+}
+
+fn configure_cache(config: &Config, replica: &mut Replica) {
+    if config.cache.auth {
+        let given = replica.cache_server().config.give("requirepass", &config.cache.password);
+        given.expect("any text can be a password");
+    }
+    if config.cache.memory_bytes_max > 0 {
+        replica.cache_server().config.give_memory_bound(config.cache.memory_bytes_max);
+    }
+}
+
+/// Records the event that this process has started.
+fn note_start(events: &mut Events, replica: &Replica, now: Now) {
+    let status = replica.status(now);
+    let member = status.member.map_or("none yet".to_owned(), |member| member.to_string());
+    let started = vec![
+        ("member", member),
+        ("epoch", format!("{:x}", replica.epoch().0)),
+        ("seqno", status.seqno.to_string()),
+        ("version", env!("CARGO_PKG_VERSION").to_owned()),
+    ];
+    events.note(now, "process_started", started);
+}
+
+/// Lets the tasks write their last answers, and ends them.
+async fn shut_down(doors: &Doors, mut tasks: JoinSet<()>) {
     doors.drain();
     for _ in 0..LAST_ROUNDS {
         tokio::task::yield_now().await;
     }
     tasks.abort_all();
     while tasks.join_next().await.is_some() {}
-    exit
 }
 
 /// Returns free memory to the system every few seconds.
