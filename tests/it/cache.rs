@@ -1,6 +1,7 @@
 //! Tests of the cache on real processes: real clients, a primary that is killed, and a power cut.
 
 mod crowd;
+mod undisturbed;
 
 use plait_client::resp::{Answer, Connection};
 use plait_tests::cluster::{Cluster, run};

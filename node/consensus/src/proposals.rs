@@ -289,6 +289,10 @@ pub(crate) type Receipts = BTreeMap<(Slot, BootEpoch), Vec<(Room, u64)>>;
 /// Maximum bytes per log entry, shared by all rooms other than the SQL store. This keeps heavy load in those
 /// rooms from delaying SQL.
 const OTHERS_BYTES_MAX: usize = 64 << 10;
+/// While this number of the cache's batches wait, an entry takes up to `BACKLOG_BYTES_MAX` of them. Such a backlog comes
+/// from one very large write, and all clients of the cache wait for its commit.
+const BACKLOG_BATCHES: usize = 64;
+const BACKLOG_BYTES_MAX: usize = 1 << 20;
 
 /// The proposals that a leader has received but not yet appended to the log. Order is preserved per room.
 #[derive(Debug, Default)]
@@ -331,7 +335,8 @@ impl Queue {
     /// if that proposal exceeds the share.
     pub fn group(&mut self, bytes_max: usize) -> Vec<Proposal> {
         let mut group = Vec::new();
-        let mut others = bytes_max.min(OTHERS_BYTES_MAX);
+        let is_backlog = self.rooms[Room::Cache.at()].len() >= BACKLOG_BATCHES;
+        let mut others = bytes_max.min(if is_backlog { BACKLOG_BYTES_MAX } else { OTHERS_BYTES_MAX });
         for room in Room::ALL {
             let mut left = if room == Room::Store { bytes_max } else { others };
             let queue = &mut self.rooms[room.at()];

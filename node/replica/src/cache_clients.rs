@@ -190,7 +190,10 @@ impl Replica {
         let Some(Asked { ticket, bytes }) = clients.asked.get_mut(&sent.client) else {
             return self.out.push(Output::Cache(sent));
         };
-        bytes.extend(sent.bytes);
+        match bytes.is_empty() {
+            true => *bytes = sent.bytes,
+            false => bytes.extend(sent.bytes),
+        }
         let mut pass_on = |input| clients.arrivals.push((now.mono, sent.client, Arrival::Input(input)));
         let end = match sent.then {
             Then::Idle => End::Done,

@@ -4,6 +4,7 @@
 //! after their commit, all answers must agree on that order, a list must never become shorter, and
 //! transactions must be atomic. An `async` database may lose confirmed elements, within the limits of the
 //! `loss` invariant. A failed script has no effect, and an expired key never comes back.
+//! Now and then a command takes long, so that the node goes on without its cache for a while.
 
 use super::lists::List;
 use super::*;
@@ -17,6 +18,8 @@ const ASYNC_DB: usize = 1;
 /// A database whose keys all expire soon. Each key must be gone after `SHORT_NS_MAX`.
 const SHORT_DB: usize = 3;
 const SHORT_NS_MAX: u64 = 1_000_000_000;
+/// Durations of long commands, in seconds. The longer ones outlast a lease and an election.
+const LONG_SECONDS: [&str; 4] = ["0.01", "0.1", "0.4", "0.7"];
 
 pub struct Cache {
     plan: LoadPlan,
@@ -54,6 +57,11 @@ enum Kind {
     },
     /// Runs a script that appends to the list and then fails.
     FailingScript,
+    /// Runs a long command at the primary or at a replica.
+    Long {
+        door: Door,
+        seconds: &'static str,
+    },
     /// Reads both lists in a transaction, at the primary or at a replica.
     Read(Door),
 }
@@ -130,6 +138,7 @@ impl Workload for Cache {
                 None => Kind::Read(door),
             },
             false if draws.chance(20) => Kind::FailingScript,
+            false if draws.chance(10) => Kind::Long { door, seconds: draws.pick::<&str>(&LONG_SECONDS) },
             false => *draws.pick(&[
                 Kind::Append,
                 Kind::Append,
@@ -138,7 +147,7 @@ impl Workload for Cache {
                 Kind::SetShort,
             ]),
         };
-        let writes = if matches!(kind, Kind::Read(_) | Kind::ReadShort { .. }) {
+        let writes = if matches!(kind, Kind::Read(_) | Kind::ReadShort { .. } | Kind::Long { .. }) {
             Writes::Nothing
         } else {
             Writes::Alone
@@ -173,6 +182,8 @@ impl Workload for Cache {
                 let script = "redis.call('RPUSH', KEYS[1], ARGV[1]) error('it fails')";
                 Cache::request(Door::Primary, 0, &[&["EVAL", script, "1", &a, &element]])
             }
+            // With `CacheMode::Checked`, the step of this command ends late.
+            Kind::Long { door, seconds } => Cache::request(door, 0, &[&["DEBUG", "SLEEP", seconds]]),
             Kind::Read(door) => self.read(door, 0, [op.key, next]),
         })
     }
@@ -202,7 +213,7 @@ impl Workload for Cache {
             Kind::ReadShort { key, expired: true, .. } => {
                 return judge.broken("cache", format!("{slot} has the key {key} after it was found expired"));
             }
-            Kind::ReadShort { .. } | Kind::FailingScript => return,
+            Kind::ReadShort { .. } | Kind::FailingScript | Kind::Long { .. } => return,
             Kind::Append | Kind::AppendBoth | Kind::Read(_) => {}
         }
         for ((key, floor), answer) in keys.into_iter().zip(op.floors).zip(&answers) {

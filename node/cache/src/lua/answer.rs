@@ -1,6 +1,6 @@
 //! Converts answers of commands to Lua values, and results of scripts to answers.
 
-use super::call::NESTING_MAX;
+use super::call::{NESTING_MAX, fail};
 use mlua::{Lua, LuaString, Result, Table, Value};
 use plait_wire::resp::Reply;
 
@@ -150,6 +150,10 @@ pub(super) struct Writer<'a> {
 
 impl Writer<'_> {
     pub fn value(&mut self, value: &Value, depth: usize) -> Result<()> {
+        // A small table can contain itself many times.
+        if self.out.is_too_large() {
+            return fail("the result of the script is too large");
+        }
         if depth > NESTING_MAX {
             self.out.error(b"ERR reached lua stack limit");
             return Ok(());

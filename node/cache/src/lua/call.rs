@@ -9,6 +9,9 @@ use std::fmt;
 /// Maximum nesting depth of tables in host functions. It is limited because each level uses stack space.
 pub(super) const NESTING_MAX: usize = 2000;
 
+/// Largest text that `cjson` or `cmsgpack` makes, in bytes.
+pub(super) const TEXT_BYTES_MAX: usize = 512 << 20;
+
 /// An error that a script can catch.
 #[derive(Debug, Clone)]
 pub(super) struct Raised {

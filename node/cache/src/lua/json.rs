@@ -1,14 +1,11 @@
 //! The library `cjson`: converts Lua values to JSON, and back.
 
-use super::call::{Call, NESTING_MAX, add, fail, type_name};
+use super::call::{Call, NESTING_MAX, TEXT_BYTES_MAX, add, fail, type_name};
 use mlua::{Lua, LuaString, Result, Table, Value};
 use plait_wire::resp::general;
 use std::cell::RefCell;
 use std::fmt::Write;
 use std::rc::Rc;
-
-/// Largest text that `encode` makes, in bytes.
-const TEXT_BYTES_MAX: usize = 512 << 20;
 
 /// Settings that scripts can change. Each script begins with the defaults.
 #[derive(Debug, Clone)]

@@ -1,6 +1,6 @@
 //! The library `cmsgpack`: packs Lua values in the format MessagePack, and unpacks them.
 
-use super::call::{Call, NESTING_MAX, add, fail};
+use super::call::{Call, NESTING_MAX, TEXT_BYTES_MAX, add, fail};
 use mlua::{Error, Lua, MultiValue, Result, Table, Value};
 
 /// Tables nested deeper than this are packed as nil, so that packing a cyclic table terminates.
@@ -47,6 +47,9 @@ fn head(out: &mut Vec<u8>, length: usize, short: (u8, usize), long: [Option<u8>;
 }
 
 fn pack(value: &Value, depth: usize, out: &mut Vec<u8>) -> Result<()> {
+    if out.len() > TEXT_BYTES_MAX {
+        return fail("not enough memory");
+    }
     match value {
         Value::Boolean(yes) => out.push(if *yes { 0xc3 } else { 0xc2 }),
         Value::Integer(n) => pack_int(*n, out),

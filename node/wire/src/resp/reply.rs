@@ -185,13 +185,13 @@ impl Reply {
         }
     }
 
-    /// Writes human-readable text. `format` has three letters, such as `txt`.
+    /// Writes human-readable text. `format` has three letters, such as `txt`; another length is cut or padded.
     pub fn verbatim(&mut self, format: &str, text: &[u8]) {
         if !self.three {
             return self.bulk(text);
         }
         self.head(b'=', text.len() as i64 + 4);
-        self.bytes.extend_from_slice(format.as_bytes());
+        self.bytes.extend(format.bytes().chain(std::iter::repeat(b' ')).take(3));
         self.bytes.push(b':');
         self.bytes.extend_from_slice(text);
         self.bytes.extend_from_slice(b"\r\n");

@@ -139,3 +139,12 @@ fn only_whole_commands_that_set_up_a_connection_may_be_repeated() {
         assert!(!only_sets_up(no.as_bytes()), "{no}");
     }
 }
+
+#[test]
+fn the_format_of_a_text_cannot_add_an_answer() {
+    for (format, shown) in [("txt:a\r\n+OK", "txt"), ("", "   ")] {
+        let mut reply = Reply::new(true);
+        reply.verbatim(format, b"b");
+        assert_eq!(reply.bytes, format!("=5\r\n{shown}:b\r\n").as_bytes());
+    }
+}

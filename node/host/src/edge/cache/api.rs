@@ -7,7 +7,11 @@ use plait_proto::cache::v1::{self as wire, cache_server::Cache};
 use plait_replica::cache::{Door, Pipeline, args::is};
 use plait_replica::{Refusal, Reply};
 use plait_wire::resp::Answer;
+use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
+
+/// Answers above this size in bytes are translated on another thread, so that the node does not wait.
+const LARGE_BYTES: usize = 1 << 20;
 
 pub struct CacheApi {
     pub doors: Doors,
@@ -30,8 +34,13 @@ impl Cache for CacheApi {
         let request = plait_replica::Request::Cache { door, commands: Pipeline::of_many(&words) };
         match self.doors.ask_once(request).await {
             Some(Reply::Cache(bytes)) => {
-                let answers = Answer::all(&bytes).map_err(|why| Status::unknown(why.to_string()))?;
-                Ok(Response::new(translate(answers)))
+                let is_large = bytes.len() > LARGE_BYTES;
+                let work = move || Answer::all(&bytes).map(translate).map_err(|why| why.to_string());
+                let answers = match is_large {
+                    true => spawn_blocking(work).await.unwrap_or_else(|why| Err(why.to_string())),
+                    false => work(),
+                };
+                answers.map(Response::new).map_err(Status::unknown)
             }
             Some(Reply::Refused(refusal @ Refusal::NotPrimary { .. })) => {
                 Err(Status::failed_precondition(format!("{refusal}; ask another node")))
