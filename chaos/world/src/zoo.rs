@@ -178,7 +178,9 @@ impl Bug {
     pub fn profile(self, asked: &str) -> &str {
         match self {
             Bug::Order(order::Bug::LeaseByCommit) => "rebuild",
-            Bug::Cache(cache::Bug::LossNotCounted | cache::Bug::OldBatchAccepted)
+            Bug::Cache(
+                cache::Bug::LossNotCounted | cache::Bug::OldBatchAccepted | cache::Bug::DeposedUnnoticed,
+            )
             | Bug::Files(files::Bug::EndedLockWrites | files::Bug::CachedBeyondLease) => "failover",
             Bug::Files(files::Bug::MergeOverwrites | files::Bug::PackRemovedBeforeSync) => "contents",
             _ => asked,
