@@ -20,12 +20,13 @@ use std::time::{Duration, Instant};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-/// Time-out for one answer, and for the servers to become idle.
+/// Time-out for one answer.
 const WAIT_MAX: Duration = Duration::from_secs(300);
 /// Pause of the other clients between two requests.
 const PAUSE: Duration = Duration::from_millis(5);
-/// The servers are idle if they use less than a tenth of this time.
+/// The servers are idle if they use less than a fifth of `IDLE`. The benchmark waits for that up to `IDLE_WAIT_MAX`.
 const IDLE: Duration = Duration::from_millis(200);
+const IDLE_WAIT_MAX: Duration = Duration::from_secs(20);
 
 #[derive(Debug, Clone, clap::Args)]
 #[group(id = "long_commands")]
@@ -210,7 +211,7 @@ async fn idle(side: &Side) -> Duration {
     loop {
         sleep(IDLE).await;
         let before = std::mem::replace(&mut cpu, side.cpu());
-        if cpu.saturating_sub(before) < IDLE / 10 || began.elapsed() > WAIT_MAX {
+        if cpu.saturating_sub(before) < IDLE / 5 || began.elapsed() > IDLE_WAIT_MAX {
             return before;
         }
     }

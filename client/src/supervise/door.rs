@@ -35,6 +35,8 @@ const LOOK_SOON: Duration = Duration::from_millis(25);
 const READY_MAX: Duration = Duration::from_millis(500);
 /// How long a node keeps its connections while it is not ready, at a timing scale of 1.
 const GRACE: Duration = Duration::from_secs(1);
+/// The same for a node in the state `Joined`. It has a leader and is only behind, as after a very large write.
+const CATCHING_UP_GRACE: Duration = Duration::from_secs(10);
 /// How long a new connection waits for a node that is ready. At a high timing scale it waits for `WAITED_CHECKS`
 /// timeouts of a check instead.
 const WAIT_MAX: Duration = Duration::from_secs(10);
@@ -163,11 +165,14 @@ impl Open {
                 let (check, scale) =
                     (self.routes.borrow().begin_check(slot, Instant::now()), self.scale.get());
                 let address = local(self.supervisor.block().http(slot));
-                let is_ready = self.is_running(slot)
-                    && http::get(address, self.passage.ready, READY_MAX * scale)
-                        .await
-                        .is_ok_and(|answer| answer.status == 200);
-                self.update(|routes| routes.end_check(check, is_ready, Instant::now(), GRACE * scale));
+                let answer = match self.is_running(slot) {
+                    true => http::get(address, self.passage.ready, READY_MAX * scale).await.ok(),
+                    false => None,
+                };
+                let is_ready = answer.as_ref().is_some_and(|answer| answer.status == 200);
+                let catches_up = answer.is_some_and(|answer| answer.body.contains("Joined"));
+                let grace = scale * if catches_up { CATCHING_UP_GRACE } else { GRACE };
+                self.update(|routes| routes.end_check(check, is_ready, Instant::now(), grace));
             }
             let main = self.routes.borrow().main;
             let is_urgent =

@@ -221,6 +221,14 @@ impl Server {
         self.asleep.is_none() && (self.is_suspended() || is_ready && !cache.is_full())
     }
 
+    /// True if the passing of time alone can give the server work soon: commands wait, or keys may expire or be evicted.
+    pub fn needs_ticks(&self, cache: &Cache) -> bool {
+        !self.ready.is_empty()
+            || self.is_paused()
+            || self.config.maxmemory > 0 && Server::used_memory(cache) > self.config.maxmemory
+            || (0..DATABASES).any(|db| cache.keyspace().db(db).expiring().0 > 0)
+    }
+
     /// True if a script or transaction has used up its budget, and continues at the next [`run`](Self::run).
     pub fn is_suspended(&self) -> bool {
         self.scripts.is_waiting()

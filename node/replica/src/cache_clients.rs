@@ -21,6 +21,8 @@ use std::time::Duration;
 /// Maximum total size of the answers to one ticket-based request, in bytes. If the answers are larger, the
 /// outcome of the request is reported as unknown.
 const ANSWERS_BYTES_MAX: usize = 64 << 20;
+/// Time between two steps of an idle cache. They update its clock and disconnect idle clients.
+const IDLE_TICK: Duration = Duration::from_millis(500);
 /// How much longer a planned transfer of the leadership waits if a long command is running.
 const COMMAND_WAIT_MAX: Duration = Duration::from_secs(10);
 
@@ -56,6 +58,7 @@ pub(crate) struct CacheClients {
     frees: bool,
     /// True if a tick has passed since the last step.
     ticked: bool,
+    next_idle_tick: Mono,
     /// The last time at which this node was the primary, or was the leader and saw a batch committed.
     progressed: Mono,
     /// The commit index at the last tick.
@@ -111,6 +114,7 @@ impl CacheClients {
             working: false,
             frees: false,
             ticked: false,
+            next_idle_tick: Mono(0),
             progressed: Mono(0),
             committed: Index::ZERO,
             flushed: None,
@@ -476,8 +480,11 @@ impl Replica {
         if self.rooms.cache.state.summary.has_resigned {
             self.consensus.hand_over(Index::ZERO, "a batch of the cache was ignored");
         }
+        let is_idle = self.cache_at_home().is_some_and(|(server, cache)| !server.needs_ticks(cache));
         let (clients, commit) = (&mut self.cache_clients, self.consensus.commit());
-        clients.ticked = true;
+        if !is_idle || clients.next_idle_tick <= now.mono {
+            (clients.ticked, clients.next_idle_tick) = (true, now.mono + IDLE_TICK);
+        }
         // A reader that knows its index waits as long as the log comes closer to it.
         let is_applying = self.consensus.applied_in(Room::Cache) < commit && self.refused_entry.is_none();
         if std::mem::replace(&mut clients.committed, commit) < commit
@@ -490,6 +497,7 @@ impl Replica {
         }
         for reading in clients.reading.extract_if(.., |reading| reading.deadline <= now.mono) {
             clients.refused.extend(reading.clients);
+            clients.ticked = true;
         }
     }
 
