@@ -269,8 +269,13 @@ impl Packs {
     fn try_sync(&mut self, answers: &mut Vec<Answer>) -> io::Result<()> {
         self.hurry = false;
         let unsynced = std::mem::take(&mut self.unsynced);
+        // A waiting operation may rely on a chunk whose header was repaired.
+        let mut repaired = std::mem::take(&mut self.reader.index_mut().repaired);
+        let newest = self.newest.as_mut();
         let mut synced = Ok(());
-        if let Some(newest) = self.newest.as_mut().filter(|newest| newest.bytes > newest.synced) {
+        if let Some(newest) =
+            newest.and_then(|n| (repaired.remove(&n.number) || n.bytes > n.synced).then_some(n))
+        {
             synced = newest.file.sync().or_else(|error| {
                 if zoo::on(Bug::FailedSyncRepeated) { newest.file.sync() } else { Err(error) }
             });
@@ -282,6 +287,11 @@ impl Packs {
             self.abandon(&unsynced);
             answers.extend(unsynced.into_iter().map(|name| Answer::Lost { name }));
         }
+        let older: Vec<_> = repaired
+            .iter()
+            .filter_map(|pack| Some(self.reader.index().packs.get(pack)?.file.clone()))
+            .collect();
+        let synced = older.iter().map(|file| file.sync()).fold(synced, Result::and);
         answers.extend(self.waiting.drain(..).map(|token| match &synced {
             Ok(()) => Answer::Kept { token },
             Err(error) => failed(token, error),

@@ -3,7 +3,7 @@
 use super::PackFile;
 use super::record::HEADER_BYTES;
 use plait_base::Digest;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The record of one chunk.
@@ -44,6 +44,8 @@ pub(super) struct Index {
     pub packs: BTreeMap<u32, Pack>,
     /// Checksums of the blocks of each large chunk that has been read. They are computed after its hash is verified.
     pub block_sums: BTreeMap<Digest, Arc<[u32]>>,
+    /// Packs in which a read has replaced a header since their last sync.
+    pub repaired: BTreeSet<u32>,
 }
 
 impl Index {

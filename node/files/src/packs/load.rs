@@ -77,9 +77,8 @@ pub(super) fn load(file: &dyn PackFile, pack: u32, newest: bool) -> io::Result<L
     } else if at < length {
         damage.push(Damage { pack, at, bytes: length - at });
     }
-    if newest {
-        file.sync()?;
-    }
+    // An earlier process may have appended to the newest pack, and may have repaired a header in any.
+    file.sync()?;
     Ok(Loaded { chunks, damage, bytes: if appendable { at } else { length }, appendable })
 }
 

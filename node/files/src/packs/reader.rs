@@ -96,10 +96,11 @@ impl Reader {
     /// Tells the next start what a read has found, by replacing the record's header. Returns the locked index, or
     /// `None` if the chunk was moved or dropped during the read.
     fn put_header(&self, name: &Digest, place: Place, header: Header) -> Option<RwLockWriteGuard<'_, Index>> {
-        let index = self.index_mut();
+        let mut index = self.index_mut();
         let (file, _) = index.locate(name).filter(|(_, now)| *now == place)?;
         // If this write is lost, a later read finds the damage again.
         let _ = file.write(place.at.into(), &header.encode());
+        index.repaired.insert(place.pack);
         Some(index)
     }
 

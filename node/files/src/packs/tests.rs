@@ -210,3 +210,23 @@ fn any_bytes_open_as_a_pack_that_takes_more_chunks() {
         assert!(again.reader().names().iter().all(|name| again.reader().whole(name).is_ok()), "seed {seed}");
     }
 }
+
+#[test]
+fn a_chunk_that_is_kept_again_survives_damage_to_its_old_header() {
+    for (seed, is_newest, restart) in (0..32).map(|seed| (seed, seed % 2 == 0, seed % 4 < 2)) {
+        let (memory, one) = (Memory::default(), [chunk(1, 30)]);
+        keep(&mut open(&memory, SMALL).0, &one);
+        if !is_newest {
+            memory.place(2, &[]);
+        }
+        let mut packs = open(&memory, SMALL).0;
+        memory.flip(1, 10, 0);
+        assert!(has(&packs, &one[0]));
+        if restart {
+            packs = open(&memory, SMALL).0;
+        }
+        assert!(matches!(keep(&mut packs, &one)[..], [Answer::Kept { .. }]));
+        memory.power_loss(&mut Draws::new(seed, "power", 0));
+        assert!(has(&open(&memory, SMALL).0, &one[0]), "seed {seed}");
+    }
+}
