@@ -101,6 +101,10 @@ fn files_and_words_of_a_first_use_get_an_answer() {
     );
     assert!(plait(&["chaos", "replay", "plan.json", "--story"]).ok().out.contains("n1 is killed"));
 
+    put("loads.json", r#"{"span_ms": 3000.0, "loads": [{"kind": "counter"}], "faults": []}"#);
+    let calm = plait(&["chaos", "replay", "loads.json"]);
+    assert!(calm.out.contains("3 clients: counter") && calm.code != Some(1), "{calm}");
+
     let add = |process: &str| {
         ["invoke", "ok"]
             .map(|kind| format!("{{\"type\":\"{kind}\",\"process\":{process},\"f\":\"add\",\"value\":1}}\n"))

@@ -11,6 +11,7 @@ const NODES: [&str; 5] = ["node", "a", "b", "from", "to"];
 pub(super) fn complete(text: &str) -> Result<Plan, BadPlan> {
     let bad = |error: serde_json::Error| BadPlan::Json(error.to_string());
     let mut given: Map<String, Value> = serde_json::from_str(text).map_err(bad)?;
+    given.values_mut().for_each(integers);
     let Some(Value::Array(faults)) = given.get_mut("faults") else {
         return Err(BadPlan::Json("missing field `faults`, which is a list".to_owned()));
     };
@@ -44,8 +45,29 @@ pub(super) fn complete(text: &str) -> Result<Plan, BadPlan> {
     fill(&mut plan, &serde_json::to_value(usual).expect("a plan has no value that JSON lacks"));
     let like = serde_json::json!({ "clients": 3, "keys": 4, "pause_us": 100_000, "think_us": 1000,
         "script_per_mille": 500, "read_per_mille": 300, "roam_per_mille": 300 });
-    plan["loads"].as_array_mut().into_iter().flatten().for_each(|load| fill(load, &like));
+    if let Some(loads) = plan["loads"].as_array_mut() {
+        // The audit creates the ledger, which every run writes to.
+        if !loads.iter().any(|load| load["kind"] == "audit") {
+            loads.push(serde_json::json!({ "kind": "audit", "clients": 1 }));
+        }
+        loads.iter_mut().for_each(|load| fill(load, &like));
+    }
     serde_json::from_value(plan).map_err(bad)
+}
+
+/// Replaces numbers such as `3.0` by integers.
+fn integers(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(integers),
+        Value::Object(fields) => fields.values_mut().for_each(integers),
+        Value::Number(number) if number.is_f64() => {
+            if let Some(whole) = number.to_string().strip_suffix(".0").and_then(|digits| digits.parse().ok())
+            {
+                *number = whole;
+            }
+        }
+        _ => {}
+    }
 }
 
 /// Replaces a node's name by its number.

@@ -571,6 +571,17 @@ fn a_prepared_statement_takes_its_values_and_answers_in_binary() {
     assert_eq!(event, Some(Ok(Event::Command(Command::Execute { number: 7, params: nulls }))));
 }
 
+/// PHP sends binary values with the type of a text.
+#[test]
+fn a_text_parameter_that_is_not_utf8_is_bytes() {
+    let mut conn = ready(0);
+    command(&mut conn, b"\x16SELECT ?");
+    conn.prepared(1, 1, &[], &mut Vec::new());
+    let body = [com::STMT_EXECUTE, 1, 0, 0, 0, 0, 1, 0, 0, 0, 0, 1, kind::VAR_STRING, 0, 2, 0xff, 0];
+    let params = vec![Param::Bytes(vec![0xff, 0])];
+    assert_eq!(command(&mut conn, &body).0, Some(Ok(Event::Command(Command::Execute { number: 1, params }))));
+}
+
 proptest! {
     #[test]
     fn no_execution_panics(body: Vec<u8>, params in 0..20_u16) {
