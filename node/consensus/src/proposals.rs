@@ -292,7 +292,7 @@ const OTHERS_BYTES_MAX: usize = 64 << 10;
 /// While this number of the cache's batches wait, an entry takes up to `BACKLOG_BYTES_MAX` of them. Such a backlog comes
 /// from one very large write, and all clients of the cache wait for its commit.
 const BACKLOG_BATCHES: usize = 64;
-const BACKLOG_BYTES_MAX: usize = 1 << 20;
+const BACKLOG_BYTES_MAX: usize = 256 << 10;
 
 /// The proposals that a leader has received but not yet appended to the log. Order is preserved per room.
 #[derive(Debug, Default)]

@@ -32,8 +32,6 @@ use tonic::transport::server::Router;
 /// How often a stopping node yields to other tasks, so that they can write the last answers to their sockets.
 const LAST_ROUNDS: usize = 64;
 
-const RELEASE_EVERY: std::time::Duration = std::time::Duration::from_secs(3);
-
 /// Largest number of connections from other nodes that have not identified themselves yet.
 pub const STRANGERS_MAX: usize = 64;
 
@@ -147,9 +145,6 @@ pub async fn run_with<N: Net>(
     note_start(&mut events, &replica, world.clock.now());
 
     let mut tasks = JoinSet::new();
-    if world.probe.is_some() {
-        tasks.spawn(release_memory());
-    }
     for to in config.slot.others() {
         for lane in Lane::ALL {
             let link = Link {
@@ -257,14 +252,6 @@ async fn shut_down(doors: &Doors, mut tasks: JoinSet<()>) {
     }
     tasks.abort_all();
     while tasks.join_next().await.is_some() {}
-}
-
-/// Returns free memory to the system every few seconds.
-async fn release_memory() {
-    loop {
-        tokio::time::sleep(RELEASE_EVERY).await;
-        crate::alloc::release();
-    }
 }
 
 /// Everything that a node has on disk.

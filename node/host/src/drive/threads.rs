@@ -23,6 +23,8 @@ use tokio::sync::{Notify, mpsc};
 const PATIENCE: Duration = Duration::from_millis(4);
 /// Length of a step that runs a long script or transaction. Between two steps, it can be killed or undone.
 const SLICE: Duration = Duration::from_millis(50);
+/// How often the working thread returns free memory to the system.
+const RELEASE_EVERY: Duration = Duration::from_secs(3);
 /// Stack of the working thread, in bytes: the usual size for a main thread.
 const STACK_BYTES: usize = 8 << 20;
 
@@ -117,7 +119,7 @@ impl Threads {
 
     /// The working thread: runs the tasks and the steps in turn.
     fn work(&self, mut jobs: mpsc::UnboundedReceiver<Job>, hand_back: &mpsc::UnboundedSender<Stepped>) {
-        let mut stepped = None;
+        let (mut stepped, mut released) = (None, Instant::now());
         loop {
             let job = self.runtime.block_on(async {
                 // Inside the runtime, waking a task needs no system call.
@@ -127,11 +129,12 @@ impl Threads {
                 jobs.recv().await
             });
             let Some(Job::Step(step)) = job else { return };
-            stepped = Some(self.run(step));
+            stepped = Some(self.run(step, &mut released));
         }
     }
 
-    fn run(&self, mut step: Box<CacheStep>) -> Stepped {
+    /// Runs a step. `released` is the last time at which free memory was returned to the system.
+    fn run(&self, mut step: Box<CacheStep>, released: &mut Instant) -> Stepped {
         let mut state = self.lock();
         (state.begun, state.is_running, state.is_long) = (state.begun + 1, true, step.is_long());
         if state.is_long || !std::mem::replace(&mut state.is_watched, true) {
@@ -142,6 +145,11 @@ impl Threads {
         let mut since = None;
         let goes_on = || since.get_or_insert_with(Instant::now).elapsed() < SLICE;
         let ran = catch_unwind(AssertUnwindSafe(|| step.run(goes_on)));
+        // After millions of keys were freed, this takes long too. Even an idle cache has two steps a second.
+        if released.elapsed() >= RELEASE_EVERY {
+            crate::alloc::release();
+            *released = Instant::now();
+        }
 
         let mut state = self.lock();
         state.is_running = false;
