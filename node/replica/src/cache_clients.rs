@@ -24,7 +24,7 @@ const ANSWERS_BYTES_MAX: usize = 64 << 20;
 /// Time between two steps of an idle cache. They update its clock and disconnect idle clients.
 const IDLE_TICK: Duration = Duration::from_millis(500);
 /// How much longer a planned transfer of the leadership waits if a long command is running.
-const COMMAND_WAIT_MAX: Duration = Duration::from_secs(10);
+const COMMAND_WAIT_MAX: Duration = Duration::from_secs(4);
 
 /// This node's cache clients and their pending requests.
 pub(crate) struct CacheClients {
