@@ -6,8 +6,8 @@
 
 pub mod doors;
 pub mod local;
-pub mod opening;
 pub mod login;
+pub mod opening;
 
 // Our lints do not apply to generated code.
 #[allow(clippy::all)]

@@ -54,7 +54,8 @@ mod tests {
                 let mut draws = Draws::new(seed, target.name, 0);
                 let mut bytes = draws.pick(&examples).clone();
                 for _ in 0..draws.below(5) {
-                    change(&mut bytes, draws.pick(&examples), &mut draws);
+                    let other: &Vec<u8> = draws.pick(&examples);
+                    change(&mut bytes, other, &mut draws);
                 }
                 let checked = std::panic::catch_unwind(|| (target.check)(&bytes));
                 assert!(checked.is_ok(), "{}, seed {seed}: {}", target.name, bytes.escape_ascii());

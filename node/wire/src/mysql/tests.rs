@@ -574,6 +574,7 @@ fn a_prepared_statement_takes_its_values_and_answers_in_binary() {
 /// PHP sends binary values with the type of a text.
 #[test]
 fn a_text_parameter_that_is_not_utf8_is_bytes() {
+    use super::flag::kind;
     let mut conn = ready(0);
     command(&mut conn, b"\x16SELECT ?");
     conn.prepared(1, 1, &[], &mut Vec::new());
