@@ -1,4 +1,7 @@
-//! The global allocator: mimalloc, called through its fastest path.
+//! The global allocator: mimalloc for small blocks, and the C library for large ones.
+//!
+//! mimalloc returns memory only on the thread that allocated it, and sled's threads never ask for that. The C library
+//! returns the free memory of all threads at once, and its slowness does not matter for large blocks.
 //!
 //! mimalloc aligns every block to 16 bytes, or to the block's size if that is smaller. The `mimalloc` crate
 //! still requests an explicit alignment for every block. If the size is not a power of two, mimalloc then
@@ -7,22 +10,17 @@
 #![allow(unsafe_code)]
 
 use libmimalloc_sys as mi;
-use std::alloc::{GlobalAlloc, Layout};
+use std::alloc::{GlobalAlloc, Layout, System};
 
-/// The global allocator: a thin wrapper around mimalloc. See the module's documentation.
+/// The global allocator: a thin wrapper around the two. See the module's documentation.
 pub struct Allocator;
 
 /// mimalloc's default alignment in bytes (`MI_MAX_ALIGN_SIZE` in its `types.h`). Smaller blocks may have a
 /// smaller alignment.
 const ALIGNED: usize = 16;
 
-/// Blocks of at least this size are zeroed by the kernel, page by page on first use. mimalloc would zero the
-/// whole block at once. That is wasteful for the mount's 16 MiB buffer, because most requests use only one
-/// page.
-const LARGE: usize = 4 << 20;
-
-/// A multiple of the page size on every machine.
-const PAGES: usize = 64 << 10;
+/// Blocks of at least this size come from the C library.
+const LARGE: usize = 4 << 10;
 
 fn plain(size: usize, align: usize) -> bool {
     align <= ALIGNED && align <= size
@@ -30,11 +28,15 @@ fn plain(size: usize, align: usize) -> bool {
 
 // SAFETY: each function passes its arguments to mimalloc's function with the same meaning. That keeps the contract of
 // `GlobalAlloc`: a block of the requested size and alignment (see `plain`), or null if there is no memory. mimalloc can
-// free and move a block without knowing how it was allocated.
+// free and move a block without knowing how it was allocated. A block's size says which allocator owns it.
 unsafe impl GlobalAlloc for Allocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let (size, align) = (layout.size(), layout.align());
+        if size >= LARGE {
+            // SAFETY: the caller keeps the same contract.
+            return unsafe { System.alloc(layout) };
+        }
         // SAFETY: these functions take only integers, no pointers.
         unsafe { if plain(size, align) { mi::mi_malloc(size) } else { mi::mi_malloc_aligned(size, align) } }
             .cast()
@@ -44,14 +46,8 @@ unsafe impl GlobalAlloc for Allocator {
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         let (size, align) = (layout.size(), layout.align());
         if size >= LARGE {
-            // SAFETY: the caller keeps the contract of `alloc`, and the block is new.
-            return unsafe {
-                let block = self.alloc(layout);
-                if !block.is_null() {
-                    clear(block, size);
-                }
-                block
-            };
+            // SAFETY: the caller keeps the same contract.
+            return unsafe { System.alloc_zeroed(layout) };
         }
         // SAFETY: these functions take only integers, no pointers.
         unsafe { if plain(size, align) { mi::mi_zalloc(size) } else { mi::mi_zalloc_aligned(size, align) } }
@@ -59,14 +55,31 @@ unsafe impl GlobalAlloc for Allocator {
     }
 
     #[inline]
-    unsafe fn dealloc(&self, block: *mut u8, _: Layout) {
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         // SAFETY: the caller got the block from this allocator and does not use it any more.
-        unsafe { mi::mi_free(block.cast()) }
+        unsafe {
+            if layout.size() >= LARGE { System.dealloc(block, layout) } else { mi::mi_free(block.cast()) }
+        }
     }
 
     #[inline]
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         let align = layout.align();
+        if layout.size() >= LARGE && size >= LARGE {
+            // SAFETY: the C library owns the block, and the caller keeps the same contract.
+            return unsafe { System.realloc(block, layout, size) };
+        }
+        if layout.size() >= LARGE || size >= LARGE {
+            // SAFETY: the caller promises that the new layout is valid. The copy fits into both blocks.
+            return unsafe {
+                let moved = self.alloc(Layout::from_size_align_unchecked(size, align));
+                if !moved.is_null() {
+                    moved.copy_from_nonoverlapping(block, size.min(layout.size()));
+                    self.dealloc(block, layout);
+                }
+                moved
+            };
+        }
         // SAFETY: the caller got the block from this allocator. If null is returned, the old block is still valid.
         unsafe {
             if plain(size, align) {
@@ -84,26 +97,27 @@ unsafe extern "C" {
     safe fn mi_collect(force: bool);
 }
 
-/// Returns the calling thread's free memory to the system. mimalloc does that by itself only while a thread allocates,
-/// so an idle thread would keep the memory of its last burst.
-pub fn release() {
-    mi_collect(true);
+/// Lets the process's memory follow its data. Call it first.
+pub fn configure() {
+    // A huge page stays resident for one small block, so an empty node would take five times its memory.
+    // SAFETY: the call takes only integers. If it fails, the node only needs more memory.
+    unsafe { libc::prctl(libc::PR_SET_THP_DISABLE, 1_usize, 0_usize, 0_usize, 0_usize) };
+    // Buffers for chunks are reused until `release`. The mount's 16 MiB buffer is mapped, so only its used pages count.
+    #[cfg(target_env = "gnu")]
+    // SAFETY: the calls take only integers.
+    unsafe {
+        libc::mallopt(libc::M_MMAP_THRESHOLD, 8 << 20);
+        libc::mallopt(libc::M_TRIM_THRESHOLD, 64 << 20);
+    }
 }
 
-/// Zeroes a block without making its pages resident in memory.
-///
-/// # Safety
-/// The caller must own the block, and the block must be `size` bytes long.
-unsafe fn clear(block: *mut u8, size: usize) {
-    let head = block.addr().next_multiple_of(PAGES) - block.addr();
-    let pages = (size - head) / PAGES * PAGES;
-    // SAFETY: `head + pages <= size`. mimalloc's memory is private and anonymous, so its pages are zeros after `DONTNEED`.
+/// Returns free memory to the system: the large blocks of all threads, and the small blocks of the calling thread.
+pub fn release() {
+    mi_collect(true);
+    #[cfg(target_env = "gnu")]
+    // SAFETY: the call takes only an integer.
     unsafe {
-        if libc::madvise(block.add(head).cast(), pages, libc::MADV_DONTNEED) != 0 {
-            block.add(head).write_bytes(0, pages);
-        }
-        block.write_bytes(0, head);
-        block.add(head + pages).write_bytes(0, size - head - pages);
+        libc::malloc_trim(0);
     }
 }
 
@@ -113,7 +127,7 @@ mod tests {
 
     #[test]
     fn large_blocks_of_zeros_have_nothing_of_earlier_ones() {
-        for size in [LARGE, LARGE + 1, (16 << 20) + 4096] {
+        for size in [LARGE - 1, LARGE, 4 << 20, (16 << 20) + 4096] {
             let layout = Layout::from_size_align(size, 1).expect("a power of two");
             for _ in 0..3 {
                 // SAFETY: the slice is the whole block, which is freed once and not used afterwards.
@@ -144,8 +158,10 @@ mod tests {
                     for more in [size + 1, size * 3 / 2 + 7, size * 5] {
                         let before = Layout::from_size_align(size, align).expect("a power of two");
                         block = Allocator.realloc(block, before, more);
+                        let grown = Layout::from_size_align(more, align).expect("a power of two");
                         assert!(block.addr().is_multiple_of(align), "{size} {more} {align}");
                         assert_eq!((block.read(), block.add(size - 1).read()), (0x5a, 0x5a));
+                        block = Allocator.realloc(block, grown, size);
                     }
                     Allocator.dealloc(block, layout);
                 }

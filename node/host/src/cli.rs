@@ -94,6 +94,7 @@ pub type Upgrader = fn(&Upgrade, &dyn Fn() -> Result<Config, Exit>) -> Result<()
 
 /// Runs the program and returns its exit code.
 pub fn main(upgrader: Upgrader) -> i32 {
+    crate::alloc::configure();
     // Here clap ends the process with 2 for a usage error, and with 0 for --help and --version.
     let args = Args::parse();
     sys::keep_files_private();

@@ -228,6 +228,7 @@ impl Worker {
             let has_ended = !matches!(answer, kv::Answer::Written { .. });
             self.report.done(super::Done::Checkpoint(answer));
             if has_ended {
+                tree::free_garbage();
                 crate::alloc::release();
             }
         }

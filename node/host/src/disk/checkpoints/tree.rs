@@ -79,6 +79,14 @@ impl Tree {
     }
 }
 
+/// Frees the buffers and pages of closed trees. sled defers that until later operations, which may never come.
+pub fn free_garbage() {
+    // Each round frees at most 8 lists of 64 objects, and costs less than a microsecond if there are none.
+    for _ in 0..4096 {
+        sled::crossbeam_pin().flush();
+    }
+}
+
 /// Syncs each file under the directory, and the directories themselves.
 pub fn sync_files(dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
