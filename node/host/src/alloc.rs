@@ -102,23 +102,30 @@ pub fn configure() {
     // A huge page stays resident for one small block, so an empty node would take five times its memory.
     // SAFETY: the call takes only integers. If it fails, the node only needs more memory.
     unsafe { libc::prctl(libc::PR_SET_THP_DISABLE, 1_usize, 0_usize, 0_usize, 0_usize) };
-    // Buffers for chunks are reused until `release`. The mount's 16 MiB buffer is mapped, so only its used pages count.
+    // The mount's 16 MiB buffer is mapped, so only its used pages count. `malloc_trim` does not shorten a thread's heap,
+    // so `free` must do that, but not for the buffer of a single chunk.
     #[cfg(target_env = "gnu")]
     // SAFETY: the calls take only integers.
     unsafe {
         libc::mallopt(libc::M_MMAP_THRESHOLD, 8 << 20);
-        libc::mallopt(libc::M_TRIM_THRESHOLD, 64 << 20);
+        libc::mallopt(libc::M_TRIM_THRESHOLD, 3 << 19);
     }
 }
 
 /// Returns free memory to the system: the large blocks of all threads, and the small blocks of the calling thread.
+/// It locks the heaps of other threads, so a thread with a low priority must call [`release_own`] instead.
 pub fn release() {
-    mi_collect(true);
+    release_own();
     #[cfg(target_env = "gnu")]
     // SAFETY: the call takes only an integer.
     unsafe {
         libc::malloc_trim(0);
     }
+}
+
+/// Returns the calling thread's free small blocks to the system. An idle thread would keep those of its last burst.
+pub fn release_own() {
+    mi_collect(true);
 }
 
 #[cfg(test)]

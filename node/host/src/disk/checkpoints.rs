@@ -229,7 +229,7 @@ impl Worker {
             self.report.done(super::Done::Checkpoint(answer));
             if has_ended {
                 tree::free_garbage();
-                crate::alloc::release();
+                crate::alloc::release_own();
             }
         }
     }
