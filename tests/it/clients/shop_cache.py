@@ -8,7 +8,7 @@ patient = {"retry": Retry(ConstantBackoff(0.05), 400), "retry_on_error": [redis.
 sessions, cache = (sentinel.master_for("mymaster", db=db, **patient) for db in (0, 1))
 replica = sentinel.slave_for("mymaster", db=1)
 assert cache.role()[0] == "master" and replica.role()[0] == "slave"
-assert cache.config_get("maxmemory") == {"maxmemory": "0"}
+assert cache.config_get("maxmemory") == {"maxmemory": str(1 << 30)}
 
 # An entry is a hash, and each tag is a set of ids. The scripts use keys that they do not declare.
 save = cache.script_load("""
