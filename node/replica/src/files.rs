@@ -51,6 +51,9 @@ pub(crate) struct FilesClients {
     starting: Vec<(Ticket, Request)>,
     /// True while a proposal from `tidy_files` is under way.
     tidying: bool,
+    /// True while the proposal that begins a session is under way. It waits for no other, because until then a removed
+    /// file is not kept for this node.
+    beginning: bool,
     pub contents: Contents,
     pub kernel: KernelCache,
 }
@@ -64,6 +67,8 @@ enum Changing {
     Probe,
     /// The node itself requested the change, not a client.
     Own,
+    /// The node begins its session.
+    Begin,
 }
 
 struct Asking {
@@ -85,6 +90,7 @@ impl FilesClients {
             life: None,
             starting: Vec::new(),
             tidying: false,
+            beginning: false,
             contents,
             kernel: KernelCache::new(lease),
         }
@@ -345,6 +351,7 @@ impl Replica {
             }
             Changing::Probe => self.files.locks.missed = true,
             Changing::Own => self.files.tidying = false,
+            Changing::Begin => self.files.beginning = false,
         }
     }
 
@@ -423,8 +430,9 @@ impl Replica {
             }
             Changing::Lock(locking) => self.locked(now, (id, seqno), locking, answer),
             Changing::Probe => {}
-            Changing::Own => {
-                self.files.tidying = false;
+            Changing::Own => self.files.tidying = false,
+            Changing::Begin => {
+                self.files.beginning = false;
                 if let Ok(Answer::Life(life)) = answer {
                     self.files.life = Some(life);
                     for (ticket, request) in std::mem::take(&mut self.files.starting) {
@@ -459,10 +467,18 @@ impl Replica {
                 );
             }
         }
-        if self.files.tidying || self.refused_entry.is_some() || self.consensus.leader().is_none() {
+        if self.files.beginning || self.refused_entry.is_some() || self.consensus.leader().is_none() {
             return;
         }
-        let change = self.own_life().or_else(|| self.closed_files(now.mono)).or_else(|| {
+        let own_life = self.own_life();
+        if let Some(begin @ Change::Begin { .. }) = own_life {
+            self.files.beginning = true;
+            return self.change_files(now, Changing::Begin, begin, None);
+        }
+        if self.files.tidying {
+            return;
+        }
+        let change = own_life.or_else(|| self.closed_files(now.mono)).or_else(|| {
             let gone = |slot: &Slot| self.is_silent(*slot, now) && self.life_of(*slot) != 0;
             let slot = self.config.slot.others().find(gone)?;
             Some(Change::Ended { slot, life: self.life_of(slot) })
@@ -508,7 +524,7 @@ impl Replica {
         for (id, whose) in std::mem::take(&mut self.files.changing) {
             self.refuse_change(whose, Refusal::Unknown { id });
         }
-        self.files.tidying = false;
+        (self.files.tidying, self.files.beginning) = (false, false);
         // The snapshot does not say which locks were released, or which files were written.
         self.files.locks.missed = true;
         self.invalidate_contents(now, self.files.open.keys().copied().collect(), &[]);

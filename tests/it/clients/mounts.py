@@ -326,6 +326,9 @@ except OSError as error: print(error.errno)
     until("the leader ends the node's locks", lambda: not locks("paused"))
     plait("resume", "n2")
     heal()
+    # The first change makes the node catch up. The second is ordered after what the node proposes at that time.
+    os.mkdir(path(2, "resumed"))
+    os.rmdir(path(2, "resumed"))
     os.unlink(path(1, "paused"))
     free_removed()
     assert holder.communicate("\n", WAIT_MAX)[0].split() == ["content", str(errno.EIO)], "only its lock is lost"
