@@ -62,6 +62,7 @@ unsafe impl GlobalAlloc for Allocator {
         }
     }
 
+    // SAFETY: a block that crosses `LARGE` moves to the other allocator, so its size still says who owns it.
     #[inline]
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         let align = layout.align();
