@@ -97,7 +97,7 @@ impl Supervisor {
         let second = log_file.try_clone().map_err(|e| Fail::file("write", &path, &e))?;
         // The node stays in the supervisor's process group. If a paused node were in another group, the kernel would
         // resume it and send it SIGHUP when the supervisor dies. If each node had its own Unix session, it would get
-        // its own CPU share (autogroup), and a point read would cost two thirds more CPU (docs/BENCHMARKS.md).
+        // its own CPU share (autogroup), and a point read would cost more CPU (docs/BENCHMARKS.md).
         let spawned = Command::new(&program)
             .arg("--config")
             .arg(place.node_config(slot))
