@@ -138,7 +138,8 @@ impl Bug {
             Bug::Files(
                 files::Bug::CachedBeyondLease
                 | files::Bug::AttributesStayCached
-                | files::Bug::KernelNotAwaited,
+                | files::Bug::KernelNotAwaited
+                | files::Bug::ContentNotAwaited,
             ) => &["kernel"],
             Bug::Files(
                 files::Bug::DamageCutsPack

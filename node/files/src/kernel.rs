@@ -165,7 +165,7 @@ impl KernelCache {
     /// True while the node waits for the kernel to learn of a new content.
     pub fn has_stale_content(&mut self, now: Mono) -> bool {
         self.refreshing.retain(|(_, until)| now < *until);
-        !self.refreshing.is_empty()
+        !self.refreshing.is_empty() && !zoo::on(Bug::ContentNotAwaited)
     }
 
     /// True if all cached answers have expired.

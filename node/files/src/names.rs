@@ -248,7 +248,9 @@ impl Tree {
             None => {}
         }
         self.enter(parent, name, ino)?;
-        self.tables.removed.remove(self.newest, &Removed(ino));
+        if !zoo::on(Bug::NamedFileFreed) {
+            self.tables.removed.remove(self.newest, &Removed(ino));
+        }
         self.touch(ino, |inode| inode.links = 1);
         self.changed_names(parent, 0);
         self.attr(ino)

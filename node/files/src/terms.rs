@@ -6,6 +6,7 @@
 use crate::api::{Errno, Time};
 use crate::op::Change;
 use crate::tree::Tree;
+use crate::zoo::{self, Bug};
 
 /// An inode's times may be this far ahead of an operation's clock and still increase: one second. So they keep
 /// their order although the clocks of the nodes differ a little.
@@ -23,7 +24,7 @@ impl Tree {
     pub(crate) fn check_terms(&self, change: &Change) -> Result<(), Errno> {
         let (Some(terms), Change::Write { ino, .. }) = (self.terms, change) else { return Ok(()) };
         let short = self.inode(*ino)?.attr(*ino).size < terms.size_min;
-        if short { Err(Errno::Again) } else { Ok(()) }
+        if short && !zoo::on(Bug::WriteOvertakes) { Err(Errno::Again) } else { Ok(()) }
     }
 
     /// Timestamp for a change of an inode that was last changed at `changed`. It always differs from `changed`.

@@ -33,4 +33,10 @@ plait_base::planted_bugs! {
     SentAgainBlindly,
     /// A leader counts the time for which it slept as the silence of the other nodes.
     SleepCountsAsSilence,
+    /// A write is reported as applied while the kernel still has the old size of the open file.
+    ContentNotAwaited,
+    /// A write is applied although the one before it is missing, and leaves a hole.
+    WriteOvertakes,
+    /// An uploaded file still counts as removed after it has got its name.
+    NamedFileFreed,
 }

@@ -4,34 +4,67 @@
 //! kernel's copy, and the copies of a node without a lease have expired.
 //! The simulated kernel is the worst one allowed: it keeps each answer as long as it may, even after its node has
 //! died. The workload changes a cached directory only by renaming it, so an older `ctime` means an old name.
+//!
+//! The size of an open file is not cached for a fixed time. So it is checked only while there is no fault and its node has
+//! a lease: no client then sees a size that the kernel is still being told of.
 
 use plait_base::Slot;
-use plait_replica::tree::{Answer, Attr, Ino, Time};
-use std::collections::BTreeMap;
+use plait_replica::tree::{self, Answer, Attr, Ino, Time};
+use plait_replica::{Request, Ticket};
+use std::collections::{BTreeMap, BTreeSet};
 
-/// For each inode and node: the `ctime` of the cached answer, and the true time at which it expires.
 #[derive(Debug, Default)]
-pub struct Kernels(BTreeMap<(Ino, Slot), (Time, u64)>);
+pub struct Kernels {
+    /// For each inode and node: the `ctime` of the cached answer, and the true time at which it expires.
+    cached: BTreeMap<(Ino, Slot), (Time, u64)>,
+    /// For each open file that has grown, and node: the new size, and the true time at which the kernel learns it.
+    growing: BTreeMap<(Ino, Slot), (u64, u64)>,
+    /// Requests that open a file. Their attributes only tell the mount whether to keep its pages.
+    opening: BTreeSet<Ticket>,
+}
 
 impl Kernels {
+    pub fn asked(&mut self, ticket: Ticket, request: &Request) {
+        if matches!(request, Request::Files(tree::Request::Open { .. })) {
+            self.opening.insert(ticket);
+        }
+    }
+
+    /// True if a client sees the attributes in the answer to this request.
+    pub fn is_shown(&mut self, ticket: Ticket) -> bool {
+        !self.opening.remove(&ticket)
+    }
+
     pub fn cache(&mut self, slot: Slot, attr: &Attr, until_ns: u64) {
-        self.0.insert((attr.ino, slot), (attr.changed, until_ns));
+        self.cached.insert((attr.ino, slot), (attr.changed, until_ns));
+    }
+
+    /// A node tells its kernel the size of an open file, which takes until `until_ns`.
+    pub fn resize(&mut self, slot: Slot, ino: Ino, size: u64, until_ns: u64) {
+        if self.growing.get(&(ino, slot)).is_none_or(|(known, _)| *known < size) {
+            self.growing.insert((ino, slot), (size, until_ns));
+        }
     }
 
     pub fn invalidate(&mut self, slot: Slot, ino: Ino) {
-        self.0.remove(&(ino, slot));
+        self.cached.remove(&(ino, slot));
     }
 
     /// A node that starts has a new mount.
     pub fn started(&mut self, slot: Slot) {
-        self.0.retain(|(_, of), _| *of != slot);
+        self.cached.retain(|(_, of), _| *of != slot);
     }
 
     /// Checks all kernels against an answer that a client gets now.
     pub fn shown(&self, now_ns: u64, answer: &Answer) -> Result<(), String> {
         let check = |attr: &Attr| {
             let is_stale = |(changed, until_ns): &(Time, u64)| *changed < attr.changed && now_ns < *until_ns;
-            match Slot::ALL.into_iter().find(|slot| self.0.get(&(attr.ino, *slot)).is_some_and(is_stale)) {
+            let is_short = |(size, until_ns): &(u64, u64)| *size <= attr.size && now_ns < *until_ns;
+            let is_behind = |slot: &Slot| {
+                let of = (attr.ino, *slot);
+                self.cached.get(&of).is_some_and(is_stale) || self.growing.get(&of).is_some_and(is_short)
+            };
+            match Slot::ALL.into_iter().find(is_behind) {
                 Some(slot) => Err(format!(
                     "a client has seen a change of inode {}, and the kernel of {slot} still shows the old state",
                     attr.ino.0

@@ -14,6 +14,9 @@ pub struct Silences {
     paused_ns: [Option<u64>; 3],
     /// For each node and peer: when the node took the peer's last frame, on a clock that stands still during pauses.
     heard_ns: [[u64; 3]; 3],
+    /// For each node and peer: the longest silence that a frame has ended since the node's last flush. A node decides at
+    /// a tick and tells at the next flush, so a frame may arrive in between.
+    ended_ns: [[u64; 3]; 3],
 }
 
 impl Silences {
@@ -30,11 +33,21 @@ impl Silences {
     }
 
     pub fn heard(&mut self, slot: Slot, from: Slot, now_ns: u64) {
+        self.ended_ns[slot.at()][from.at()] = self.listened_ns(slot, from, now_ns);
         self.heard_ns[slot.at()][from.at()] = now_ns - self.asleep_ns[slot.at()];
     }
 
+    pub fn flushed(&mut self, slot: Slot) {
+        self.ended_ns[slot.at()] = [0; 3];
+    }
+
+    fn listened_ns(&self, slot: Slot, of: Slot, now_ns: u64) -> u64 {
+        let present_ns = now_ns - self.asleep_ns[slot.at()] - self.heard_ns[slot.at()][of.at()];
+        present_ns.max(self.ended_ns[slot.at()][of.at()])
+    }
+
     pub fn took_locks(&self, leader: Slot, of: Slot, now_ns: u64, limits: &Limits) -> Result<(), String> {
-        let listened_ns = now_ns - self.asleep_ns[leader.at()] - self.heard_ns[leader.at()][of.at()];
+        let listened_ns = self.listened_ns(leader, of, now_ns);
         // A tenth allows for a clock that runs fast.
         if listened_ns >= limits.lock_timeout.as_nanos() as u64 / 10 * 9 {
             return Ok(());

@@ -5,7 +5,8 @@
 //! shows which changes it contains. Appended records must have the same order on all nodes. Owners and
 //! contents are registers, which must be linearizable. When two names are exchanged, both must exist at all
 //! times. Only one client at a time may hold a lock directory. Some tasks take several requests (`scene`):
-//! counting under a lock, and using a removed file.
+//! counting under a lock, using a removed file, following a log, and uploading. The name of an upload is a register
+//! too, and shows only complete files.
 
 mod scene;
 
@@ -64,6 +65,8 @@ struct Key {
     contents: Vec<Done>,
     /// History of reads and writes of each record of `cells`. Each is checked as a linearizable register.
     cells: [Vec<Done>; CELLS_IN_FILE],
+    /// History of uploads and lookups of one name. Its inode is checked as a linearizable register.
+    uploads: Vec<Done>,
     /// For each name in `PAIR`: true once it is known to exist.
     paired: [bool; 2],
     lock: Lock,
@@ -116,12 +119,28 @@ enum What {
     Release(u64),
     /// Removes an open file and continues to use it.
     UseRemoved,
+    Upload,
+    FindUpload,
+    /// Keeps the `log` file open for a while.
+    Follow,
 }
 
 impl What {
     fn writes(self) -> bool {
         use What::*;
-        !matches!(self, Find(_) | ReadLog | GetOwner | ReadBlob | ReadCells | ListPair | FindPair | ReadCount)
+        !matches!(
+            self,
+            Find(_)
+                | ReadLog
+                | GetOwner
+                | ReadBlob
+                | ReadCells
+                | ListPair
+                | FindPair
+                | ReadCount
+                | FindUpload
+                | Follow
+        )
     }
 }
 
@@ -188,7 +207,7 @@ impl Files {
             let first = if makes { What::Make(file) } else { What::Find(file) };
             files[file].is_none().then_some(first)
         };
-        let (file, write, read) = match draws.below(9) {
+        let (file, write, read) = match draws.below(11) {
             0 => (Some(LOG), What::Append, What::ReadLog),
             1 => (Some(LOG), What::SetOwner, What::GetOwner),
             2 => (Some(BLOB), What::WriteBlob, What::ReadBlob),
@@ -201,6 +220,8 @@ impl Files {
             6 | 7 => {
                 (Some(CELLS), What::WriteCell(draws.below(CELLS_IN_FILE as u64) as usize), What::ReadCells)
             }
+            8 => (None, What::Upload, What::FindUpload),
+            9 => (Some(LOG), What::Append, What::Follow),
             _ => (None, What::UseRemoved, What::UseRemoved),
         };
         file.and_then(missing).unwrap_or(if reads { read } else { write })
@@ -252,6 +273,9 @@ impl Files {
                     history.push(done(Did::Read(numbers.get(cell).copied().unwrap_or(0) as i64)));
                 }
             }
+            (What::FindUpload, Answer::Attr(attr)) if attr.size == scene::UPLOAD_BYTES => {
+                key.uploads.push(done(Did::Read(attr.ino.0 as i64)))
+            }
             (What::MakePair(i), Answer::Attr(_)) => key.paired[i] = true,
             (What::Exchange, Answer::Attr(_) | Answer::Done) => {}
             (What::ListPair, Answer::List(entries, _)) => return self.check_pair(op.key, entries),
@@ -275,7 +299,16 @@ impl Files {
         if scene.locked {
             self.left.push((end.at.slot, op.key, end.at.op));
         }
-        let count = &mut self.keys[op.key].count;
+        let Key { count, uploads, .. } = &mut self.keys[op.key];
+        if let Some((ino, is_confirmed)) = scene.named {
+            let ended_ns = if is_confirmed { judge.now_ns } else { u64::MAX };
+            uploads.push(Done {
+                op: end.at.op,
+                begun_ns: end.begun_ns,
+                ended_ns,
+                kind: Did::Write(ino.0 as i64),
+            });
+        }
         let counted = scene.counted.map_or(Ok(()), |end_at| {
             let length = end_at as usize / RECORD_BYTES;
             count.floor = count.floor.max(length);
@@ -367,6 +400,18 @@ impl Workload for Files {
             What::Release(owner) => {
                 Request::Files(Files_::Unlock { ino: count, lock: scene::lock(owner, run.at.slot) })
             }
+            What::Upload => {
+                let half = self.content(n, scene::UPLOAD_BYTES as usize / 2);
+                let (scene, request) = Scene::upload(n, run.at.slot, format!("upload-{k}").into(), half);
+                op.scene = Some(scene);
+                request
+            }
+            What::FindUpload => find(format!("upload-{k}")),
+            What::Follow => {
+                let (scene, request) = Scene::follow(n, run.at.slot, file);
+                op.scene = Some(scene);
+                request
+            }
             What::UseRemoved => {
                 let (scene, request) = Scene::removed(n, run.at.slot, self.content(n, 2 * RECORD_BYTES));
                 op.scene = Some(scene);
@@ -407,6 +452,16 @@ impl Workload for Files {
             (Some(Reply::Files(Err(errno))), _) => match (op.kind, errno) {
                 (What::Make(_) | What::Lock, Errno::Exists) => Ok(()),
                 (What::Find(_) | What::Unlock, Errno::NotFound) => Ok(()),
+                (What::FindUpload, Errno::NotFound) => {
+                    let (begun_ns, ended_ns) = (end.begun_ns, judge.now_ns);
+                    self.keys[op.key].uploads.push(Done {
+                        op: end.at.op,
+                        begun_ns,
+                        ended_ns,
+                        kind: Did::Read(0),
+                    });
+                    Ok(())
+                }
                 // A disk is full, or its sync has failed.
                 (What::WriteBlob, Errno::NoSpace | Errno::Io) => Ok(()),
                 (What::MakePair(i), Errno::Exists) => {
@@ -504,7 +559,9 @@ impl Workload for Files {
         for (n, key) in self.keys.iter().enumerate() {
             let cells = key.cells.iter().map(|history| ("record", history));
             for (what, history) in
-                [("owner", &key.owners), ("content", &key.contents)].into_iter().chain(cells)
+                [("owner", &key.owners), ("content", &key.contents), ("upload", &key.uploads)]
+                    .into_iter()
+                    .chain(cells)
             {
                 if let Verdict::Not(why) = linear::check(0, history) {
                     judge.broken("files", format!("the {what} of the file {n} is not linearizable: {why}"));

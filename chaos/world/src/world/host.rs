@@ -69,6 +69,8 @@ pub struct Host {
     /// True if a fault makes it legitimate for the node to request a restart with no data (a reseed).
     pub may_reseed: bool,
     pub kv_due_ns: u64,
+    /// The time by which the kernel has confirmed all new contents of open files.
+    pub refreshed_ns: u64,
     /// `receives_from` is the peer that is sending a snapshot to this node. `writes_checkpoint` is true while
     /// this node writes a checkpoint. Both are derived from this node's events.
     pub receives_from: Option<Slot>,
@@ -135,6 +137,7 @@ impl Host {
             ids_lost: None,
             may_reseed: false,
             kv_due_ns: 0,
+            refreshed_ns: 0,
             receives_from: None,
             writes_checkpoint: false,
             one_generation: false,

@@ -44,19 +44,67 @@ use trace::Trace;
 /// An event that happens at one instant of simulation time.
 enum Happening {
     Frame(Box<Frame>),
-    Connect { a: Slot, b: Slot },
-    PeerDown { at: Slot, at_life: u32, peer: Slot, peer_life: u32 },
-    PeerDead { at: Slot, peer: Slot, epoch: BootEpoch },
-    Flush { slot: Slot, life: u32 },
-    Timer { slot: Slot, life: u32 },
-    Synced { slot: Slot, life: u32 },
-    ReadDone { slot: Slot, life: u32, token: u64, found: Result<Bytes, String> },
-    Checkpoint { slot: Slot, life: u32, op: Box<base_kv::Op> },
-    Contents { slot: Slot, life: u32, op: Option<Box<plait_base::contents::Op>> },
-    Invalidated { slot: Slot, life: u32, ino: plait_replica::tree::Ino },
-    Start { slot: Slot },
+    Connect {
+        a: Slot,
+        b: Slot,
+    },
+    PeerDown {
+        at: Slot,
+        at_life: u32,
+        peer: Slot,
+        peer_life: u32,
+    },
+    PeerDead {
+        at: Slot,
+        peer: Slot,
+        epoch: BootEpoch,
+    },
+    Flush {
+        slot: Slot,
+        life: u32,
+    },
+    Timer {
+        slot: Slot,
+        life: u32,
+    },
+    Synced {
+        slot: Slot,
+        life: u32,
+    },
+    ReadDone {
+        slot: Slot,
+        life: u32,
+        token: u64,
+        found: Result<Bytes, String>,
+    },
+    Checkpoint {
+        slot: Slot,
+        life: u32,
+        op: Box<base_kv::Op>,
+    },
+    Contents {
+        slot: Slot,
+        life: u32,
+        op: Option<Box<plait_base::contents::Op>>,
+    },
+    Invalidated {
+        slot: Slot,
+        life: u32,
+        ino: plait_replica::tree::Ino,
+    },
+    /// A node's kernel has learned the new content of an open file.
+    Refreshed {
+        slot: Slot,
+        life: u32,
+        ino: plait_replica::tree::Ino,
+    },
+    Start {
+        slot: Slot,
+    },
     Ask(Box<Ask>),
-    Wake { client: usize },
+    Wake {
+        client: usize,
+    },
     Clerk,
     FaultOn(usize),
     FaultOff(usize),
@@ -289,6 +337,7 @@ impl World {
             Happening::Checkpoint { slot, life, op } => self.checkpointed(slot, life, *op),
             Happening::Contents { slot, life, op } => self.contents_work(slot, life, op.map(|op| *op)),
             Happening::Invalidated { slot, life, ino } => self.invalidated(slot, life, ino),
+            Happening::Refreshed { slot, life, ino } => self.refreshed(slot, life, ino),
             Happening::Start { slot } => self.start(slot),
             Happening::Ask(ask) => self.ask(*ask),
             Happening::Wake { client } => self.wake(client),

@@ -2,7 +2,8 @@
 
 use super::process::brief;
 use super::story::Level;
-use super::{Happening, World};
+use super::{Happening, MS, World};
+use crate::invariant::Look;
 use crate::marks::Mark;
 use crate::plan::Point;
 use plait_base::{Index, Now, Room, Slot, disk, kv};
@@ -46,7 +47,9 @@ impl World {
             Output::Invalidate(stale) => self.invalidate(slot, &stale),
             Output::Reply { ticket: KERNEL, .. } => {}
             Output::Reply { ticket, reply } => {
-                if let Reply::Files(Ok(answer)) = &reply {
+                if let Reply::Files(Ok(answer)) = &reply
+                    && self.judge.kernels.is_shown(ticket)
+                {
                     self.show_to_kernel(slot, now, answer);
                 }
                 self.host(slot).ids_untold = None;
@@ -84,7 +87,33 @@ impl World {
                 let life = self.hosts[slot.at()].life;
                 self.after(50_000, Happening::Invalidated { slot, life, ino });
             }
+            // In the other cases, a process holds the lock of one of the file's pages.
+            Stale::Content { ino, size, .. } if self.draws(slot, "kernel").chance(900) => {
+                self.refresh(slot, ino, size);
+            }
             _ => {}
+        }
+    }
+
+    fn refresh(&mut self, slot: Slot, ino: Ino, size: u64) {
+        let (life, wait_ns) =
+            (self.hosts[slot.at()].life, self.draws(slot, "kernel").between(50_000, 20 * MS));
+        let until_ns = self.now_ns + wait_ns;
+        let has_lease = |look: Look| look.status.lease_until.is_some_and(|until| look.mono < until);
+        if self.is_calm(self.now_ns, until_ns) && self.look_at(slot).is_some_and(has_lease) {
+            self.judge.kernels.resize(slot, ino, size, until_ns);
+        }
+        // A mount confirms in the order of the node's messages.
+        let host = self.host(slot);
+        host.refreshed_ns = host.refreshed_ns.max(until_ns);
+        let due_ns = host.refreshed_ns;
+        self.queue.push(due_ns, Happening::Refreshed { slot, life, ino });
+    }
+
+    pub(super) fn refreshed(&mut self, slot: Slot, life: u32, ino: Ino) {
+        if self.hosts[slot.at()].life == life && self.hosts[slot.at()].runs() {
+            let request = Request::Files(tree::Request::Refreshed { ino });
+            self.input(slot, Input::Request { ticket: KERNEL, session: SessionId(0), request });
         }
     }
 

@@ -231,7 +231,10 @@ impl World {
             self.tell(slot.to_string(), what, None);
         }
         match &input {
-            Input::Request { ticket, .. } => self.asked(slot, *ticket),
+            Input::Request { ticket, request, .. } => {
+                self.judge.kernels.asked(*ticket, request);
+                self.asked(slot, *ticket);
+            }
             Input::Recv { from, .. } => self.judge.silences.heard(slot, *from, self.now_ns),
             _ => {}
         }
@@ -301,6 +304,7 @@ impl World {
         }
         out.clear();
         self.out = out;
+        self.judge.silences.flushed(slot);
         if !self.hosts[slot.at()].runs() || self.hosts[slot.at()].life != life {
             return;
         }

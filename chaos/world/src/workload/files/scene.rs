@@ -1,5 +1,5 @@
-//! A *scene* is a sequence of requests from one client on one file. The client either appends a number while
-//! holding a lock, or uses a file after removing it.
+//! A *scene* is a sequence of requests from one client on one file. The client appends a number while holding a
+//! lock, uses a file after removing it, uploads a file, or keeps a file open while others append to it.
 
 use plait_base::{Bytes, Digest};
 use plait_replica::Request;
@@ -9,6 +9,8 @@ use plait_replica::tree::{Answer, Change, Errno, Ino, Kind, Lock, Part, Query, R
 const VAR: Ino = Ino(2);
 /// Size of one number in a file, in bytes.
 const BYTES: u64 = 8;
+/// Size of an uploaded file, in bytes. It is written in two halves.
+pub const UPLOAD_BYTES: u64 = 4 * BYTES;
 
 pub struct Scene {
     /// The transaction number. It also serves as the content to write and as the lock's owner id.
@@ -24,6 +26,10 @@ pub struct Scene {
     pub counted: Option<u64>,
     /// True if the lock may still be held.
     pub locked: bool,
+    /// The name that an uploaded file gets.
+    target: Bytes,
+    /// The uploaded file, once it may have its name, and true if that is confirmed.
+    pub named: Option<(Ino, bool)>,
 }
 
 /// The request that was sent last.
@@ -32,6 +38,7 @@ enum Asked {
     Lock,
     Length,
     Count,
+    Closing,
     Unlock,
     Create,
     Open,
@@ -43,6 +50,14 @@ enum Asked {
     Remove,
     Read,
     LifeAfter,
+    Unnamed,
+    OpenUnnamed,
+    SecondHalfEarly,
+    FirstHalf,
+    SecondHalf,
+    Name,
+    /// The file is open, and the client will look at it this many more times.
+    Follow(u8),
     Close,
 }
 
@@ -56,7 +71,8 @@ fn change(change: Change) -> Request {
 
 impl Scene {
     fn new(n: u64, slot: plait_base::Slot, ino: Ino, content: (Digest, Bytes), asked: Asked) -> Scene {
-        Scene { n, slot, ino, life: 0, asked, content, counted: None, locked: false }
+        let target = Bytes::new();
+        Scene { n, slot, ino, life: 0, asked, content, counted: None, locked: false, target, named: None }
     }
 
     /// Locks a file, finds its end, and writes a number there. Without the lock, two clients could write at the
@@ -86,6 +102,29 @@ impl Scene {
         (scene, change(create))
     }
 
+    /// Writes a file without a name, and then lets it replace `target`. The content is one half of the file. The
+    /// second half is first sent too early.
+    pub fn upload(
+        n: u64,
+        slot: plait_base::Slot,
+        target: Bytes,
+        content: (Digest, Bytes),
+    ) -> (Scene, Request) {
+        let scene = Scene { target, ..Scene::new(n, slot, Ino::ROOT, content, Asked::Unnamed) };
+        (scene, change(Change::CreateUnnamed { parent: VAR, mode: 0o600, umask: 0, uid: 0, gid: 0 }))
+    }
+
+    /// Keeps a file open for a while, as `tail -f` does.
+    pub fn follow(n: u64, slot: plait_base::Slot, ino: Ino) -> (Scene, Request) {
+        (Scene::new(n, slot, ino, Default::default(), Asked::Follow(3)), Request::Files(Ask::Open { ino }))
+    }
+
+    fn second_half(&self) -> Request {
+        let ((name, bytes), at) = (self.content.clone(), UPLOAD_BYTES / 2);
+        let (ino, keep_mode, life) = (self.ino, false, None);
+        Request::Files(Ask::WriteAfter { ino, size_min: at, at, name, bytes, keep_mode, life })
+    }
+
     fn name(&self, what: &str) -> Bytes {
         format!("{what}-{}", self.n).into()
     }
@@ -111,6 +150,14 @@ impl Scene {
                 (Asked::Length, Request::Files(Ask::Ask(Query::Attr { ino })))
             }
             (Asked::Length, Ok(Answer::Attr(attr))) => (Asked::Count, self.write(attr.size, Some(self.life))),
+            // The lock ends with its descriptor. Requests of others wait for that.
+            (Asked::Count, Ok(Answer::Offset(end))) if self.n.is_multiple_of(2) => {
+                self.counted = Some(*end);
+                (Asked::Closing, change(Change::Hint(op::Hint::Closing(ino))))
+            }
+            (Asked::Closing, Ok(Answer::Done)) => {
+                (Asked::Unlock, Request::Files(Ask::Unlock { ino, lock: lock(self.n, self.slot) }))
+            }
             (Asked::Count, Ok(Answer::Offset(end))) => {
                 self.counted = Some(*end);
                 (Asked::Unlock, Request::Files(Ask::Unlock { ino, lock: lock(self.n, self.slot) }))
@@ -156,11 +203,51 @@ impl Scene {
                 (Asked::Close, Request::Files(Ask::Close { ino }))
             }
             (Asked::LifeAfter, Ok(_)) => return Err("a removed file is gone while it is open".to_owned()),
-            (Asked::Close, Ok(_)) => return Ok(None),
-            (asked, answer) => return Err(format!("{asked:?} was answered {answer:?}")),
+
+            (Asked::Follow(0), Ok(_)) => (Asked::Close, Request::Files(Ask::Close { ino })),
+            (Asked::Follow(left), Ok(_)) => {
+                (Asked::Follow(left - 1), Request::Files(Ask::Ask(Query::Attr { ino })))
+            }
+            // A file without a name is freed if it is not opened within a second.
+            (Asked::Close, Ok(_)) | (Asked::OpenUnnamed, Err(Errno::NotFound)) => return Ok(None),
+            (asked, answer) => {
+                self.next_of_upload(answer).ok_or_else(|| format!("{asked:?} was answered {answer:?}"))?
+            }
         };
         self.asked = asked;
         Ok(Some(request))
+    }
+
+    /// The next request of an upload; `None` if the answer is wrong.
+    fn next_of_upload(&mut self, answer: &Result<Answer, Errno>) -> Option<(Asked, Request)> {
+        let ino = self.ino;
+        Some(match (self.asked, answer) {
+            (Asked::Unnamed, Ok(Answer::Attr(attr))) => {
+                self.ino = attr.ino;
+                (Asked::OpenUnnamed, Request::Files(Ask::Open { ino: attr.ino }))
+            }
+            (Asked::OpenUnnamed, Ok(_)) => (Asked::SecondHalfEarly, self.second_half()),
+            (Asked::SecondHalfEarly, Err(Errno::Again)) => (Asked::FirstHalf, self.write(0, None)),
+            (Asked::FirstHalf, Ok(Answer::Offset(_))) => (Asked::SecondHalf, self.second_half()),
+            (Asked::SecondHalf, Ok(Answer::Offset(UPLOAD_BYTES))) => {
+                self.named = Some((ino, false));
+                let name = self.target.clone();
+                (Asked::Name, change(Change::Name { ino, parent: VAR, name, replace: true }))
+            }
+            (Asked::Name, Ok(Answer::Attr(attr))) if attr.links == 1 => {
+                self.named = Some((ino, true));
+                (Asked::Close, Request::Files(Ask::Close { ino }))
+            }
+            // The node's session (`life`) has ended, and its file without a name has gone with it.
+            (
+                Asked::SecondHalfEarly | Asked::FirstHalf | Asked::SecondHalf | Asked::Name,
+                Err(Errno::NotFound),
+            ) => {
+                self.named = None;
+                (Asked::Close, Request::Files(Ask::Close { ino }))
+            }
+            _ => return None,
+        })
     }
 
     /// True if the file has the expected content: a hole where the first number was, and then the second number.
