@@ -61,15 +61,21 @@ pub async fn run(ctx: &Ctx, own: &Path, lines: u32, files: u32) -> Res<()> {
     let mut before = memory(ctx).await?;
     let empty = before;
 
-    let text = random(lines as usize * LINE_BYTES).map_err(&failed)?;
-    let mut log = OpenOptions::new().create(true).append(true).open(dir.join("log")).map_err(&failed)?;
-    text.chunks(LINE_BYTES).try_for_each(|line| log.write_all(line)).map_err(&failed)?;
+    // The first log also fills the node's bounded tables, such as the one of recent events.
+    let log_of = |name: &str| {
+        let text = random(lines as usize * LINE_BYTES)?;
+        let mut log = OpenOptions::new().create(true).append(true).open(dir.join(name))?;
+        text.chunks(LINE_BYTES).try_for_each(|line| log.write_all(line)).map(|()| text)
+    };
+    let text = log_of("log").map_err(&failed)?;
     let of_log = growth(ctx, &mut before).await?;
     let [first, ..] = account::all(&ctx.place, ASK_MAX).await;
     let extents = first.number("files_extents");
     fs::write(dir.join("whole"), &text).map_err(&failed)?;
     let read = |name: &str| read_time(&dir.join(name), &text).map_err(&failed);
     let read_ratio = read("log")?.as_secs_f64() / read("whole")?.as_secs_f64();
+    log_of("second").map_err(&failed)?;
+    let of_second = growth(ctx, &mut before).await?;
 
     let path = |n: u32| dir.join(format!("file-{n}"));
     (0..files).try_for_each(|n| fs::write(path(n), random(FILE_BYTES)?)).map_err(&failed)?;
@@ -78,15 +84,16 @@ pub async fn run(ctx: &Ctx, own: &Path, lines: u32, files: u32) -> Res<()> {
     let left = growth(ctx, &mut { empty }).await?;
 
     let document = json!({ "what": "files-memory", "empty_bytes": empty, "log_bytes": of_log, "log_extents": extents,
-        "log_read_ratio": read_ratio, "file_bytes": of_file, "left_bytes": left });
+        "second_log_bytes": of_second, "log_read_ratio": read_ratio, "file_bytes": of_file, "left_bytes": left });
     ctx.say.result("bench", document, || {
         let row = |what: String, bytes: [i64; 3]| [what].into_iter().chain(bytes.map(|bytes| say::bytes(bytes.max(0) as u64))).collect();
         let table = say::table(&[
             ["memory", "n1", "n2", "n3"].map(str::to_owned).to_vec(),
             row("at the beginning".to_owned(), empty),
             row(format!("more for a log of {} lines", say::count(lines.into())), of_log),
+            row("more for a second such log".to_owned(), of_second),
             row(format!("more for each of {} files", say::count(files.into())), of_file),
-            row("more than at the beginning, with only the log left".to_owned(), left),
+            row("more than at the beginning, with only the logs left".to_owned(), left),
         ]);
         let extents = say::count(extents.unwrap_or_default());
         format!("{table}The log has {extents} extents. Reading it takes {read_ratio:.1} times as long as the same bytes written at once.\n")

@@ -34,6 +34,13 @@ pub(super) fn open_log(path: &Path) -> std::io::Result<File> {
     File::options().create(true).append(true).open(path)
 }
 
+/// Settings of a node's C library, followed by the user's own. Without this one, each of sled's idle threads keeps
+/// hundreds of freed blocks, and each block keeps a page of memory.
+fn tunables() -> String {
+    let own = "glibc.malloc.tcache_count=0";
+    std::env::var("GLIBC_TUNABLES").map_or(own.to_owned(), |users| format!("{own}:{users}"))
+}
+
 impl Supervisor {
     /// Starts a node's process, unless it is already running. If `alone` is true, the other two nodes are allowed
     /// to have no data. If `refill` is true, the node's files are moved aside first.
@@ -104,6 +111,7 @@ impl Supervisor {
             .arg("--lifeline")
             .arg("--last-words")
             .arg(place.last_words(slot))
+            .env("GLIBC_TUNABLES", tunables())
             .stdin(Stdio::piped())
             .stdout(log_file)
             .stderr(second)

@@ -1,7 +1,7 @@
-//! The global allocator: mimalloc for small blocks, and the C library for large ones.
+//! The global allocator: mimalloc for the small blocks of the working thread, and the C library for all others.
 //!
 //! mimalloc returns memory only on the thread that allocated it, and sled's threads never ask for that. The C library
-//! returns the free memory of all threads at once, and its slowness does not matter for large blocks.
+//! returns the free memory of all threads at once, and its slowness matters only for the working thread's small blocks.
 //!
 //! mimalloc aligns every block to 16 bytes, or to the block's size if that is smaller. The `mimalloc` crate
 //! still requests an explicit alignment for every block. If the size is not a power of two, mimalloc then
@@ -11,6 +11,8 @@
 
 use libmimalloc_sys as mi;
 use std::alloc::{GlobalAlloc, Layout, System};
+use std::cell::Cell;
+use std::ffi::{c_int, c_void};
 
 /// The global allocator: a thin wrapper around the two. See the module's documentation.
 pub struct Allocator;
@@ -22,20 +24,66 @@ const ALIGNED: usize = 16;
 /// Blocks of at least this size come from the C library.
 const LARGE: usize = 4 << 10;
 
+/// Blocks of at least this size get huge pages. Page faults take most of the time of copying into such a block.
+const HUGE: usize = 32 << 20;
+const PAGE: usize = 4 << 10;
+/// Size of the address range that mimalloc gets at the start: its own default.
+const ARENA: usize = 1 << 30;
+/// Free memory that a thread's heap may keep at its end, so that the buffer of a chunk is not mapped again each time.
+#[cfg(target_env = "gnu")]
+const KEPT: c_int = 3 << 19;
+/// `PR_THP_DISABLE_EXCEPT_ADVISED` in `linux/prctl.h`, since Linux 6.18.
+const EXCEPT_ADVISED: usize = 1 << 1;
+
+thread_local! {
+    static IS_WORKING_THREAD: Cell<bool> = const { Cell::new(false) };
+}
+
+// Declared in mimalloc's `mimalloc.h`. They read through no pointer, and may be called on any thread.
+unsafe extern "C" {
+    safe fn mi_collect(force: bool);
+    safe fn mi_is_in_heap_region(block: *const c_void) -> bool;
+    safe fn mi_reserve_os_memory(size: usize, commit: bool, allow_large: bool) -> c_int;
+}
+
 fn plain(size: usize, align: usize) -> bool {
     align <= ALIGNED && align <= size
 }
 
-// SAFETY: each function passes its arguments to mimalloc's function with the same meaning. That keeps the contract of
+/// True if a new block comes from mimalloc.
+#[inline]
+fn is_for_mimalloc(size: usize, align: usize) -> bool {
+    size < LARGE && align < LARGE && IS_WORKING_THREAD.get()
+}
+
+/// True if a block came from mimalloc.
+#[inline]
+fn is_from_mimalloc(block: *mut u8, layout: Layout) -> bool {
+    layout.size() < LARGE && mi_is_in_heap_region(block.cast())
+}
+
+/// Asks for huge pages if the C library's block is large enough, and returns the block.
+#[inline]
+fn advised(block: *mut u8, size: usize) -> *mut u8 {
+    if size >= HUGE && !block.is_null() {
+        // The advice covers the block's whole mapping, so that `mremap` can still move it.
+        let before = block.addr() % PAGE;
+        // SAFETY: this advice changes no content. If it fails, the block only has small pages.
+        unsafe { libc::madvise(block.wrapping_sub(before).cast(), before + size, libc::MADV_HUGEPAGE) };
+    }
+    block
+}
+
+// SAFETY: each function passes its arguments to a function with the same meaning. That keeps the contract of
 // `GlobalAlloc`: a block of the requested size and alignment (see `plain`), or null if there is no memory. mimalloc can
-// free and move a block without knowing how it was allocated. A block's size says which allocator owns it.
+// free and move a block without knowing how it was allocated. Its blocks are below `LARGE`, and it knows their addresses.
 unsafe impl GlobalAlloc for Allocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let (size, align) = (layout.size(), layout.align());
-        if size >= LARGE {
+        if !is_for_mimalloc(size, align) {
             // SAFETY: the caller keeps the same contract.
-            return unsafe { System.alloc(layout) };
+            return advised(unsafe { System.alloc(layout) }, size);
         }
         // SAFETY: these functions take only integers, no pointers.
         unsafe { if plain(size, align) { mi::mi_malloc(size) } else { mi::mi_malloc_aligned(size, align) } }
@@ -45,9 +93,9 @@ unsafe impl GlobalAlloc for Allocator {
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         let (size, align) = (layout.size(), layout.align());
-        if size >= LARGE {
+        if !is_for_mimalloc(size, align) {
             // SAFETY: the caller keeps the same contract.
-            return unsafe { System.alloc_zeroed(layout) };
+            return advised(unsafe { System.alloc_zeroed(layout) }, size);
         }
         // SAFETY: these functions take only integers, no pointers.
         unsafe { if plain(size, align) { mi::mi_zalloc(size) } else { mi::mi_zalloc_aligned(size, align) } }
@@ -58,75 +106,76 @@ unsafe impl GlobalAlloc for Allocator {
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         // SAFETY: the caller got the block from this allocator and does not use it any more.
         unsafe {
-            if layout.size() >= LARGE { System.dealloc(block, layout) } else { mi::mi_free(block.cast()) }
+            if is_from_mimalloc(block, layout) {
+                mi::mi_free(block.cast())
+            } else {
+                System.dealloc(block, layout)
+            }
         }
     }
 
-    // SAFETY: a block that crosses `LARGE` moves to the other allocator, so its size still says who owns it.
     #[inline]
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         let align = layout.align();
-        if layout.size() >= LARGE && size >= LARGE {
+        match (is_from_mimalloc(block, layout), is_for_mimalloc(size, align)) {
             // SAFETY: the C library owns the block, and the caller keeps the same contract.
-            return unsafe { System.realloc(block, layout, size) };
-        }
-        if layout.size() >= LARGE || size >= LARGE {
+            (false, false) => advised(unsafe { System.realloc(block, layout, size) }, size),
+            // SAFETY: mimalloc owns the block. If null is returned, the old block is still valid.
+            (true, true) if plain(size, align) => unsafe { mi::mi_realloc(block.cast(), size) }.cast(),
             // SAFETY: the caller promises that the new layout is valid. The copy fits into both blocks.
-            return unsafe {
+            _ => unsafe {
                 let moved = self.alloc(Layout::from_size_align_unchecked(size, align));
                 if !moved.is_null() {
                     moved.copy_from_nonoverlapping(block, size.min(layout.size()));
                     self.dealloc(block, layout);
                 }
                 moved
-            };
+            },
         }
-        // SAFETY: the caller got the block from this allocator. If null is returned, the old block is still valid.
-        unsafe {
-            if plain(size, align) {
-                mi::mi_realloc(block.cast(), size)
-            } else {
-                mi::mi_realloc_aligned(block.cast(), size, align)
-            }
-        }
-        .cast()
     }
-}
-
-unsafe extern "C" {
-    /// Declared in mimalloc's `mimalloc.h`. It takes no pointer, and may be called on any thread.
-    safe fn mi_collect(force: bool);
 }
 
 /// Lets the process's memory follow its data. Call it first.
 pub fn configure() {
-    // A huge page stays resident for one small block, so an empty node would take five times its memory.
-    // SAFETY: the call takes only integers. If it fails, the node only needs more memory.
-    unsafe { libc::prctl(libc::PR_SET_THP_DISABLE, 1_usize, 0_usize, 0_usize, 0_usize) };
-    // The mount's 16 MiB buffer is mapped, so only its used pages count. `malloc_trim` does not shorten a thread's heap,
-    // so `free` must do that, but not for the buffer of a single chunk.
+    // A huge page stays resident for one small block, so an empty node would take five times its memory. An older
+    // Linux refuses the exception, and then no block has huge pages.
+    // SAFETY: the calls take only integers. If they fail, the node only needs more memory.
+    unsafe {
+        if libc::prctl(libc::PR_SET_THP_DISABLE, 1_usize, EXCEPT_ADVISED, 0_usize, 0_usize) != 0 {
+            libc::prctl(libc::PR_SET_THP_DISABLE, 1_usize, 0_usize, 0_usize, 0_usize);
+        }
+    }
+    // mimalloc asks for huge pages in a range that it reserves by itself.
+    mi_reserve_os_memory(ARENA, true, false);
+    // The mount's 16 MiB buffer is mapped, so only its used pages count.
     #[cfg(target_env = "gnu")]
     // SAFETY: the calls take only integers.
     unsafe {
         libc::mallopt(libc::M_MMAP_THRESHOLD, 8 << 20);
-        libc::mallopt(libc::M_TRIM_THRESHOLD, 3 << 19);
+        libc::mallopt(libc::M_TRIM_THRESHOLD, KEPT);
     }
 }
 
-/// Returns free memory to the system: the large blocks of all threads, and the small blocks of the calling thread.
-/// It locks the heaps of other threads, so a thread with a low priority must call [`release_own`] instead.
+/// Gives the calling thread its small blocks from mimalloc. The thread must call [`release`] now and then.
+pub fn mark_working_thread() {
+    IS_WORKING_THREAD.set(true);
+}
+
+/// Returns free memory to the system. It locks the heaps of other threads, so a thread with a low priority must not
+/// call it.
 pub fn release() {
-    release_own();
+    if IS_WORKING_THREAD.get() {
+        mi_collect(true);
+    }
     #[cfg(target_env = "gnu")]
-    // SAFETY: the call takes only an integer.
+    // SAFETY: the block is freed once and never used. The other calls take only integers.
     unsafe {
         libc::malloc_trim(0);
+        // That has not shortened this thread's heap. Only freeing a block of 64 KiB does.
+        libc::mallopt(libc::M_TRIM_THRESHOLD, 0);
+        libc::free(std::hint::black_box(libc::malloc(64 << 10)));
+        libc::mallopt(libc::M_TRIM_THRESHOLD, KEPT);
     }
-}
-
-/// Returns the calling thread's free small blocks to the system. An idle thread would keep those of its last burst.
-pub fn release_own() {
-    mi_collect(true);
 }
 
 #[cfg(test)]
@@ -135,7 +184,8 @@ mod tests {
 
     #[test]
     fn large_blocks_of_zeros_have_nothing_of_earlier_ones() {
-        for size in [LARGE - 1, LARGE, 4 << 20, (16 << 20) + 4096] {
+        mark_working_thread();
+        for size in [LARGE - 1, LARGE, 4 << 20, HUGE + 4096] {
             let layout = Layout::from_size_align(size, 1).expect("a power of two");
             for _ in 0..3 {
                 // SAFETY: the slice is the whole block, which is freed once and not used afterwards.
@@ -152,6 +202,7 @@ mod tests {
 
     #[test]
     fn blocks_are_aligned_as_asked_for_and_keep_what_they_hold() {
+        mark_working_thread();
         for align in [1, 2, 4, 8, 16, 32, 128, 4096] {
             for size in [1, 3, 8, 9, 15, 16, 17, 24, 40, 100, 1000, 5000, 70_000, 3 << 20] {
                 let layout = Layout::from_size_align(size, align).expect("a power of two");
@@ -175,5 +226,36 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn a_block_may_grow_and_be_freed_on_another_kind_of_thread() {
+        let layout = |size| Layout::from_size_align(size, 8).expect("a power of two");
+        let (mut address, mut size) = (0, 0);
+        for (is_working, more) in
+            [(false, 24), (true, 100), (true, 200), (false, 300), (false, HUGE), (true, 50)]
+        {
+            let step = move || {
+                IS_WORKING_THREAD.set(is_working);
+                // SAFETY: one thread at a time has the block, whose first byte is written before it is read.
+                unsafe {
+                    let block = match address {
+                        0 => Allocator.alloc(layout(more)),
+                        _ => Allocator.realloc(
+                            std::ptr::with_exposed_provenance_mut(address),
+                            layout(size),
+                            more,
+                        ),
+                    };
+                    assert!(address == 0 || block.read() == 0x5a, "{size} {more}");
+                    assert_eq!(is_from_mimalloc(block, layout(more)), is_working, "{more}");
+                    block.write(0x5a);
+                    block.expose_provenance()
+                }
+            };
+            (address, size) = (std::thread::spawn(step).join().expect("the step passes"), more);
+        }
+        // SAFETY: the block is freed once.
+        unsafe { Allocator.dealloc(std::ptr::with_exposed_provenance_mut(address), layout(size)) };
     }
 }

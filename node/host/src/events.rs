@@ -112,6 +112,10 @@ impl Events {
             }
             Class::Flow => {
                 self.flowed += 1;
+                // A ring uses all of its capacity in turn, so the capacity must not double past the limit.
+                if self.flow.len() == self.flow.capacity() && self.flow.len() * 2 > self.flow_max {
+                    self.flow.reserve_exact(self.flow_max + 1 - self.flow.len());
+                }
                 self.flow.push_back((now, event));
                 if self.flow.len() > self.flow_max {
                     self.flow.pop_front();

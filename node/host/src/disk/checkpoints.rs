@@ -229,7 +229,6 @@ impl Worker {
             self.report.done(super::Done::Checkpoint(answer));
             if has_ended {
                 tree::free_garbage();
-                crate::alloc::release_own();
             }
         }
     }

@@ -119,6 +119,7 @@ impl Threads {
 
     /// The working thread: runs the tasks and the steps in turn.
     fn work(&self, mut jobs: mpsc::UnboundedReceiver<Job>, hand_back: &mpsc::UnboundedSender<Stepped>) {
+        crate::alloc::mark_working_thread();
         let (mut stepped, mut released) = (None, Instant::now());
         loop {
             let job = self.runtime.block_on(async {
