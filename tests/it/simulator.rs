@@ -38,7 +38,9 @@ fn a_lost_update_is_found_made_small_and_drawn() {
     std::fs::create_dir_all(&home).expect("a temporary directory");
     let (plan, page) = (home.join("plan.json"), home.join("report.html"));
     let [plan_name, page_name] = [&plan, &page].map(|path| path.to_str().expect("a path of ours is text"));
-    let shrunk = chaos(&[&["shrink", "--json", "--runs", "400", "--out", plan_name], &seed[..]].concat());
+    let shrunk = chaos(
+        &[&["shrink", "--json", "--runs", "400", "--for", "4m", "--out", plan_name], &seed[..]].concat(),
+    );
     assert_eq!(shrunk.code, Some(1), "{shrunk}");
     let ops = shrunk.json()["ops"].as_u64().unwrap_or(u64::MAX);
     assert!((2..=12).contains(&ops), "{ops} transactions are left: {shrunk}");
