@@ -25,6 +25,7 @@ use index::{Index, Pack, Place};
 use plait_base::contents::{Answer, Op, Piece, name_of};
 use plait_base::{Bytes, Digest};
 use record::{HEADER_BYTES, Header};
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
@@ -203,7 +204,7 @@ impl Packs {
         // Beginning a pack syncs the previous one. If that fails, its chunks must not count as stored below.
         self.make_room(answers)?;
         let mut new: Vec<(Digest, Bytes)> = chunks.to_vec();
-        let mut seen = std::collections::BTreeSet::new();
+        let mut seen = BTreeSet::new();
         new.retain(|(name, _)| {
             seen.insert(*name) && reported(self.reader.stored(name), name, answers).is_none()
         });
@@ -270,7 +271,8 @@ impl Packs {
         self.hurry = false;
         let unsynced = std::mem::take(&mut self.unsynced);
         // A waiting operation may rely on a chunk whose header was repaired.
-        let mut repaired = std::mem::take(&mut self.reader.index_mut().repaired);
+        let names = std::mem::take(&mut self.reader.index_mut().repaired);
+        let (mut repaired, rewritten) = self.write_headers(&names);
         let newest = self.newest.as_mut();
         let mut synced = Ok(());
         if let Some(newest) =
@@ -291,12 +293,34 @@ impl Packs {
             .iter()
             .filter_map(|pack| Some(self.reader.index().packs.get(pack)?.file.clone()))
             .collect();
-        let synced = older.iter().map(|file| file.sync()).fold(synced, Result::and);
+        let synced = older.iter().map(|file| file.sync()).fold(synced.and(rewritten), Result::and);
+        if synced.is_err() {
+            self.reader.index_mut().repaired.extend(names);
+            self.repair_again();
+        }
         answers.extend(self.waiting.drain(..).map(|token| match &synced {
             Ok(()) => Answer::Kept { token },
             Err(error) => failed(token, error),
         }));
         synced
+    }
+
+    /// Writes the headers of these chunks again. Returns their packs, which need a sync.
+    fn write_headers(&self, names: &BTreeSet<Digest>) -> (BTreeSet<u32>, io::Result<()>) {
+        let (index, mut packs, mut written) = (self.reader.index(), BTreeSet::new(), Ok(()));
+        for (name, (file, place)) in names.iter().filter_map(|name| Some((*name, index.locate(name)?))) {
+            let header = Header::Chunk { name, bytes: place.bytes }.encode();
+            written = written.and(file.write(place.at.into(), &header));
+            packs.insert(place.pack);
+        }
+        (packs, written)
+    }
+
+    /// Call this after a failed sync. A repaired header then looks sound, also to the next process, but reaches the disk
+    /// only if it is written again.
+    fn repair_again(&self) {
+        let names = self.reader.index().repaired.clone();
+        drop(self.write_headers(&names));
     }
 
     /// Gives up the unsynced end of the newest pack after a failed sync. Linux may still show those bytes, but never

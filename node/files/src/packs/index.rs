@@ -44,8 +44,8 @@ pub(super) struct Index {
     pub packs: BTreeMap<u32, Pack>,
     /// Checksums of the blocks of each large chunk that has been read. They are computed after its hash is verified.
     pub block_sums: BTreeMap<Digest, Arc<[u32]>>,
-    /// Packs in which a read has replaced a header since their last sync.
-    pub repaired: BTreeSet<u32>,
+    /// Chunks whose header a read has repaired, and which no sync has covered since.
+    pub repaired: BTreeSet<Digest>,
 }
 
 impl Index {

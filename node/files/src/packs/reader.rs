@@ -80,8 +80,10 @@ impl Reader {
             let mut record = vec![0; HEADER_BYTES + place.bytes as usize];
             if file.read(place.at.into(), &mut record).is_ok() && name_of(&record[HEADER_BYTES..]) == *name {
                 let header = Header::Chunk { name: *name, bytes: place.bytes };
-                if record[..HEADER_BYTES] != header.encode() {
-                    drop(self.put_header(name, place, header));
+                if record[..HEADER_BYTES] != header.encode()
+                    && let Some(mut index) = self.put_header(name, place, header)
+                {
+                    index.repaired.insert(*name);
                 }
                 return Ok(Bytes::from(record).slice(HEADER_BYTES..));
             }
@@ -96,11 +98,10 @@ impl Reader {
     /// Tells the next start what a read has found, by replacing the record's header. Returns the locked index, or
     /// `None` if the chunk was moved or dropped during the read.
     fn put_header(&self, name: &Digest, place: Place, header: Header) -> Option<RwLockWriteGuard<'_, Index>> {
-        let mut index = self.index_mut();
+        let index = self.index_mut();
         let (file, _) = index.locate(name).filter(|(_, now)| *now == place)?;
         // If this write is lost, a later read finds the damage again.
         let _ = file.write(place.at.into(), &header.encode());
-        index.repaired.insert(place.pack);
         Some(index)
     }
 

@@ -213,7 +213,8 @@ fn any_bytes_open_as_a_pack_that_takes_more_chunks() {
 
 #[test]
 fn a_chunk_that_is_kept_again_survives_damage_to_its_old_header() {
-    for (seed, is_newest, restart) in (0..32).map(|seed| (seed, seed % 2 == 0, seed % 4 < 2)) {
+    for seed in 0..64 {
+        let (is_newest, restart, sync_fails) = (seed % 2 == 0, seed % 4 < 2, seed % 8 < 4);
         let (memory, one) = (Memory::default(), [chunk(1, 30)]);
         keep(&mut open(&memory, SMALL).0, &one);
         if !is_newest {
@@ -222,6 +223,10 @@ fn a_chunk_that_is_kept_again_survives_damage_to_its_old_header() {
         let mut packs = open(&memory, SMALL).0;
         memory.flip(1, 10, 0);
         assert!(has(&packs, &one[0]));
+        if sync_fails {
+            memory.state().sync_fails = true;
+            assert!(matches!(keep(&mut packs, &one)[..], [Answer::Failed { .. }]));
+        }
         if restart {
             packs = open(&memory, SMALL).0;
         }

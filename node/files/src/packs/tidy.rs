@@ -150,7 +150,7 @@ impl Packs {
         let bytes = |range: &Range<u64>| u32::try_from(range.end - range.start - HEADER_BYTES as u64).ok();
         let ranges: Vec<(u64, u32)> = inside.filter_map(|range| Some((range.start, bytes(range)?))).collect();
         ranges.iter().try_for_each(|&(at, bytes)| file.write(at, &Header::Unused { bytes }.encode()))?;
-        file.sync()?;
+        file.sync().inspect_err(|_| self.repair_again())?;
         ranges.iter().try_for_each(|&(at, bytes)| file.punch(at + HEADER_BYTES as u64, bytes.into()))
     }
 }
