@@ -369,6 +369,25 @@ fn commands_copy_files_to_and_from_the_cluster() {
     files(&["--node", "n2", "mv", "var/a", "var/b"]).ok();
     files(&["--node", "n3", "get", "var/b", back]).ok();
     assert_eq!(fs::read(back).unwrap(), bytes);
+
+    // A link, a private mode and a pipe stay what they are.
+    let (link, pipe) = (cluster.home.join("link"), cluster.home.join("pipe"));
+    std::os::unix::fs::symlink(back, &link).unwrap();
+    fs::write(back, "old").unwrap();
+    fs::set_permissions(back, fs::Permissions::from_mode(0o600)).unwrap();
+    files(&["get", "var/nothing", link.to_str().unwrap()]).refused(1);
+    assert_eq!(fs::read(back).unwrap(), b"old");
+    files(&["get", "var/b", link.to_str().unwrap()]).ok();
+    assert!(link.is_symlink() && fs::read(back).unwrap() == bytes);
+    assert_eq!(fs::metadata(back).unwrap().permissions().mode() & 0o777, 0o600);
+    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    let reader = std::thread::spawn({
+        let pipe = pipe.clone();
+        move || fs::read(pipe).unwrap()
+    });
+    files(&["get", "var/b", pipe.to_str().unwrap()]).ok();
+    assert!(!pipe.is_file() && reader.join().unwrap() == bytes);
+
     assert_eq!(files(&["stat", "var/b", "--json"]).ok().json()["size"], bytes.len());
     files(&["mkdir", "--parents", "var/c/d"]).ok();
     files(&["rm", "var/c"]).refused(1);

@@ -97,14 +97,25 @@ pub(super) async fn get(ctx: &Ctx, client: &mut Client, from: &str, to: Option<&
     if path.is_dir() {
         path.push(name);
     }
-    // The file is renamed only when it is complete, so a failure leaves an existing file unchanged.
-    let part = path.with_file_name(format!(".{name}.part"));
     let failed =
         |error: std::io::Error| Fail::unfit(format!("can't write {}", path.display()), error.to_string());
-    let file = std::fs::File::create(&part).map_err(failed)?;
-    let size = fetch(client, from, file, &part.display().to_string()).await.inspect_err(|_| {
-        let _ = std::fs::remove_file(&part);
-    })?;
-    std::fs::rename(&part, &path).map_err(failed)?;
+    let existing = std::fs::metadata(&path).ok();
+    let size = if existing.as_ref().is_some_and(|about| !about.is_file()) {
+        // A device or a pipe is written, not replaced.
+        let out = std::fs::File::options().write(true).open(&path).map_err(failed)?;
+        fetch(client, from, out, &path.display().to_string()).await?
+    } else {
+        // The file is renamed only when it is complete, so a failure leaves an existing file unchanged.
+        let target = path.canonicalize().unwrap_or_else(|_| path.clone());
+        let part = target.with_file_name(format!(".plait-{}.part", std::process::id()));
+        let copied = async {
+            let file = std::fs::File::create(&part).map_err(failed)?;
+            existing.map_or(Ok(()), |about| file.set_permissions(about.permissions())).map_err(failed)?;
+            let size =
+                fetch(client, from, file.try_clone().map_err(failed)?, &part.display().to_string()).await?;
+            file.sync_all().and_then(|()| std::fs::rename(&part, &target)).map(|()| size).map_err(failed)
+        };
+        copied.await.inspect_err(|_| drop(std::fs::remove_file(&part)))?
+    };
     done(ctx, &format!("{} has {}", path.display(), say::bytes(size)))
 }
