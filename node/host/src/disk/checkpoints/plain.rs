@@ -7,23 +7,38 @@ use std::path::Path;
 
 /// Maximum size of a block. A larger length means that the file is damaged.
 const BLOCK_BYTES_MAX: u32 = 1 << 30;
+/// The file is synced whenever this much was appended. The log's syncs wait behind each of these, and one sync of a whole
+/// cache would take so long that the leader hands over.
+const UNSYNCED_BYTES_MAX: usize = 2 << 20;
 
-pub struct PlainFile(File);
+pub struct PlainFile {
+    file: File,
+    unsynced_bytes: usize,
+}
 
 impl PlainFile {
     /// Creates the file, or empties it.
     pub fn create(path: &Path) -> io::Result<PlainFile> {
-        File::create(path).map(PlainFile)
+        File::create(path).map(|file| PlainFile { file, unsynced_bytes: 0 })
     }
 
     pub fn append(&mut self, block: &[u8]) -> io::Result<()> {
         let length = u32::try_from(block.len()).expect("a block is small");
-        self.0.write_all(&length.to_le_bytes())?;
-        self.0.write_all(block)
+        self.file.write_all(&length.to_le_bytes())?;
+        // One large value is one block.
+        for part in block.chunks(UNSYNCED_BYTES_MAX) {
+            self.file.write_all(part)?;
+            self.unsynced_bytes += part.len();
+            if self.unsynced_bytes >= UNSYNCED_BYTES_MAX {
+                self.file.sync_data()?;
+                self.unsynced_bytes = 0;
+            }
+        }
+        Ok(())
     }
 
     pub fn sync(self) -> io::Result<()> {
-        self.0.sync_all()
+        self.file.sync_all()
     }
 }
 
@@ -45,5 +60,30 @@ pub fn read(path: &Path, each: &mut dyn FnMut(&[u8]) -> Result<(), String>) -> R
         file.read_exact(&mut block).map_err(failed)?;
         found.add(&block);
         each(&block)?;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn little_is_left_for_the_last_sync() {
+        let dir = crate::scratch::Scratch::new("plain");
+        let path = dir.path().join("plain");
+        let sizes = [0, 100, UNSYNCED_BYTES_MAX - 1, 3 * UNSYNCED_BYTES_MAX + 5, 1 << 20, 1 << 20];
+        let mut file = PlainFile::create(&path).unwrap();
+        for size in sizes {
+            file.append(&vec![7; size]).unwrap();
+            assert!(file.unsynced_bytes < UNSYNCED_BYTES_MAX, "{size}");
+        }
+        file.sync().unwrap();
+        let mut found = Vec::new();
+        let mut note = |block: &[u8]| {
+            found.push(block.len());
+            Ok(())
+        };
+        read(&path, &mut note).unwrap();
+        assert_eq!(found, sizes);
     }
 }
