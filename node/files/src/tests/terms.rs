@@ -33,6 +33,7 @@ fn write(ino: Ino, at: u64, bytes: &[u8]) -> Change {
 
 /// A tree in which n1 has a session, with an empty file that has no name.
 fn with_unnamed() -> (Driver, Ino) {
+    super::plant();
     let mut driver = Driver::new();
     assert_eq!(driver.change(UNNAMED), Err(Errno::Io), "no node could keep it");
     driver.change(Change::Begin { slot: Slot::ALL[0] }).unwrap();

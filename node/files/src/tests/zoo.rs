@@ -32,12 +32,17 @@ fn every_planted_bug_is_seen() {
             Bug::EndedLockWrites
             | Bug::ContentOnOneDisk
             | Bug::SentAgainBlindly
+            | Bug::ContentNotAwaited
             | Bug::SleepCountsAsSilence => continue,
             Bug::DamageCutsPack => "packs::tests::any_flipped_bit_costs_one_chunk_at_most",
             Bug::FailedSyncRepeated | Bug::PackRemovedBeforeSync => {
                 "packs::tests::kept_chunks_survive_failed_syncs_full_disks_and_power_losses"
             }
             Bug::MergeOverwrites => "tests::merges::merges_change_nothing_that_a_reader_sees",
+            Bug::WriteOvertakes => "tests::terms::a_write_that_overtakes_an_earlier_one_is_refused",
+            Bug::NamedFileFreed => {
+                "tests::terms::a_file_without_a_name_is_freed_with_its_session_unless_it_gets_one"
+            }
         };
         let run = Command::new(&binary)
             .args(["--exact", test])
