@@ -114,6 +114,7 @@ unsafe impl GlobalAlloc for Allocator {
         }
     }
 
+    // SAFETY: a block that changes its allocator is copied, so each allocator only ever gets its own blocks.
     #[inline]
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         let align = layout.align();
