@@ -44,67 +44,20 @@ use trace::Trace;
 /// An event that happens at one instant of simulation time.
 enum Happening {
     Frame(Box<Frame>),
-    Connect {
-        a: Slot,
-        b: Slot,
-    },
-    PeerDown {
-        at: Slot,
-        at_life: u32,
-        peer: Slot,
-        peer_life: u32,
-    },
-    PeerDead {
-        at: Slot,
-        peer: Slot,
-        epoch: BootEpoch,
-    },
-    Flush {
-        slot: Slot,
-        life: u32,
-    },
-    Timer {
-        slot: Slot,
-        life: u32,
-    },
-    Synced {
-        slot: Slot,
-        life: u32,
-    },
-    ReadDone {
-        slot: Slot,
-        life: u32,
-        token: u64,
-        found: Result<Bytes, String>,
-    },
-    Checkpoint {
-        slot: Slot,
-        life: u32,
-        op: Box<base_kv::Op>,
-    },
-    Contents {
-        slot: Slot,
-        life: u32,
-        op: Option<Box<plait_base::contents::Op>>,
-    },
-    Invalidated {
-        slot: Slot,
-        life: u32,
-        ino: plait_replica::tree::Ino,
-    },
-    /// A node's kernel has learned the new content of an open file.
-    Refreshed {
-        slot: Slot,
-        life: u32,
-        ino: plait_replica::tree::Ino,
-    },
-    Start {
-        slot: Slot,
-    },
+    Connect { a: Slot, b: Slot },
+    PeerDown { at: Slot, at_life: u32, peer: Slot, peer_life: u32 },
+    PeerDead { at: Slot, peer: Slot, epoch: BootEpoch },
+    Flush { slot: Slot, life: u32 },
+    Timer { slot: Slot, life: u32 },
+    Synced { slot: Slot, life: u32 },
+    ReadDone { slot: Slot, life: u32, token: u64, found: Result<Bytes, String> },
+    Checkpoint { slot: Slot, life: u32, op: Box<base_kv::Op> },
+    Contents { slot: Slot, life: u32, op: Option<Box<plait_base::contents::Op>> },
+    Invalidated { slot: Slot, life: u32, ino: plait_replica::tree::Ino },
+    Refreshed { slot: Slot, life: u32, ino: plait_replica::tree::Ino },
+    Start { slot: Slot },
     Ask(Box<Ask>),
-    Wake {
-        client: usize,
-    },
+    Wake { client: usize },
     Clerk,
     FaultOn(usize),
     FaultOff(usize),
