@@ -163,8 +163,10 @@ fn declared(source: &Path, surface: &mut Surface) {
             }
         }
     }
+    // A release has the library in `client` itself.
+    let library = if source.join("client/library").exists() { "client/library" } else { "client" };
     for module in ["admin", "client", "error", "link", "script"] {
-        for item in code(format!("client/src/{module}.rs")).split(" pub ").skip(1) {
+        for item in code(format!("{library}/src/{module}.rs")).split(" pub ").skip(1) {
             let ends: &[char] =
                 if item.contains("fn ") && !item.split(' ').next().is_some_and(|w| w.ends_with(':')) {
                     &['{']
@@ -177,7 +179,7 @@ fn declared(source: &Path, surface: &mut Surface) {
         }
     }
     let top = code("client/src/lib.rs".to_owned());
-    for item in top.split(';').filter_map(|item| item.trim().strip_prefix("pub ")) {
+    for item in top.split(';').filter_map(|item| Some(item.split_once("pub ")?.1)) {
         let names = item.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty());
         let skipped = if item.starts_with("use ") { 2 } else { 1 };
         surface.extend(names.skip(skipped).map(|name| format!("library exports {name}")));

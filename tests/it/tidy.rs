@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 /// Directories of pure code, which depends only on its inputs. Such code uses no clock, socket, file, thread
 /// or random source, and never iterates in random order.
-const PURE: [&str; 10] = [
+const PURE: [&str; 11] = [
     "node/base",
     "node/consensus",
     "node/store",
@@ -18,6 +18,7 @@ const PURE: [&str; 10] = [
     "node/wire",
     "chaos/load",
     "chaos/check",
+    "chaos/story",
 ];
 
 /// For each Plait crate, the Plait crates that it may depend on. An unlisted crate may depend on none.
@@ -38,8 +39,28 @@ const MAY_SEE: &[(&str, &[&str])] = &[
     ("plait-proto", &[]),
     // The host uses a node through the types of `replica` and `sql`. It must not use consensus directly.
     ("plait-host", &["plait-base", "plait-sql", "plait-replica", "plait-wire", "plait-proto", "plait-mount"]),
-    // The client needs `plait-mount` to remove mounts left by dead nodes.
-    ("plait-client", &["plait-load", "plait-proto", "plait-mount", "plait-wire"]),
+    ("plait-library", &["plait-proto", "plait-wire"]),
+    // It needs `plait-mount` to remove mounts left by dead nodes.
+    (
+        "plait-control",
+        &["plait-library", "plait-load", "plait-mount", "plait-proto", "plait-story", "plait-wire"],
+    ),
+    ("plait-labs", &["plait-control", "plait-library", "plait-story"]),
+    ("plait-console", &["plait-control", "plait-labs", "plait-library", "plait-story"]),
+    (
+        "plait-cli",
+        &[
+            "plait-console",
+            "plait-control",
+            "plait-labs",
+            "plait-library",
+            "plait-proto",
+            "plait-story",
+            "plait-wire",
+        ],
+    ),
+    ("plait-client", &["plait-cli", "plait-control", "plait-library"]),
+    ("plait-story", &[]),
     ("plait", &["plait-bench", "plait-chaos", "plait-client", "plait-host", "plait-upgrade"]),
     (
         "plait-upgrade",
@@ -67,7 +88,7 @@ const MAY_SEE: &[(&str, &[&str])] = &[
         ],
     ),
     ("plait-live", &["plait-base", "plait-check", "plait-load", "plait-wire", "plait-world"]),
-    ("plait-chaos", &["plait-base", "plait-check", "plait-load", "plait-live", "plait-world"]),
+    ("plait-chaos", &["plait-base", "plait-check", "plait-load", "plait-live", "plait-story", "plait-world"]),
     (
         "plait-tests",
         &[

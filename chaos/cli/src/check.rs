@@ -39,19 +39,25 @@ enum As {
     Edn,
 }
 
-pub fn check(check: &Check) -> Result<u8, Usage> {
-    let workload = Workload::parse(&check.workload).ok_or_else(|| {
+/// Finds a workload and a model by their names. Without a name, the model is the usual one of the workload.
+pub fn named(name: &str, model: Option<&str>) -> Result<(Workload, Model), Usage> {
+    let workload = Workload::parse(name).ok_or_else(|| {
         let names: Vec<&str> = Workload::ALL.iter().map(|w| w.name()).collect();
-        crate::cli::unknown("workload", &check.workload, &names)
+        crate::cli::unknown("workload", name, &names)
     })?;
-    let model = match &check.model {
-        None if check.workload.starts_with("cache-") || check.workload.starts_with("files-") => {
+    let model = match model {
+        None if name.starts_with("cache-") || name.starts_with("files-") => {
             Model::parse("linearizable").expect("a model's name")
         }
         None => workload.model(),
         Some(name) => Model::parse(name)
             .ok_or_else(|| crate::cli::unknown("consistency model", name, &model::names()))?,
     };
+    Ok((workload, model))
+}
+
+pub fn check(check: &Check) -> Result<u8, Usage> {
+    let (workload, model) = named(&check.workload, check.model.as_deref())?;
     let format = check.format.map(|format| match format {
         As::Json => Format::Json,
         As::Edn => Format::Edn,
@@ -69,7 +75,7 @@ pub fn check(check: &Check) -> Result<u8, Usage> {
     Ok(verdict.exit_code())
 }
 
-fn read(file: &Path) -> Result<Vec<u8>, Usage> {
+pub fn read(file: &Path) -> Result<Vec<u8>, Usage> {
     let wrong = |why: std::io::Error| Usage(format!("{}: {why}", file.display()));
     let too_long = |bytes: u64| {
         let gib = bytes as f64 / f64::from(1 << 30);

@@ -8,6 +8,7 @@ mod show;
 use crate::hunt::{self, Hunt};
 use crate::{bank, explain, live, replay, report, shrink, twin, zoo_table};
 use clap::{Args, Parser, Subcommand};
+use plait_load::span;
 use plait_world::plan::{self, Plan};
 use plait_world::run::{Report, Verdict, run};
 use plait_world::world::story::Level;
@@ -156,15 +157,18 @@ enum Verb {
     Shrink(Shrink),
     /// Run the plans of a directory that failed once and must not fail again.
     Bank { dir: PathBuf },
-    /// Draw a run as one HTML file: a plan, a seed, or the directory of a `live` run.
+    /// Draw a run as one HTML file: a plan, a seed, a history, or the directory of a `live` run.
     Report {
-        /// A plan file, or a directory that `live` wrote.
+        /// A plan file, a history as `check` reads it, or a directory that `live` wrote.
         #[arg(required_unless_present = "seed", conflicts_with = "seed")]
         path: Option<PathBuf>,
         #[arg(long)]
         seed: Option<u64>,
         #[command(flatten)]
         what: What,
+        /// For a history: the consistency model. `--workload` names its kind of operations [default: detected].
+        #[arg(long)]
+        model: Option<String>,
         /// Name of the file [default: `report.html`, beside the plan or in the directory].
         #[arg(long)]
         out: Option<PathBuf>,
@@ -188,20 +192,6 @@ fn seeds(text: &str) -> Result<Range<u64>, String> {
     range
         .filter(|r| r.start < r.end)
         .ok_or_else(|| "write a range like 1..20000 (the end is not included)".to_owned())
-}
-
-fn span(text: &str) -> Result<Duration, String> {
-    let (number, unit) = text.split_at(text.len() - text.chars().last().map_or(0, char::len_utf8));
-    let seconds: u64 = match unit {
-        "s" => 1,
-        "m" => 60,
-        "h" => 3600,
-        _ => return Err("write a duration like 90s, 5m or 1h".to_owned()),
-    };
-    number
-        .parse()
-        .map(|n: u64| Duration::from_secs(n * seconds))
-        .map_err(|_| "write a duration like 90s, 5m or 1h".to_owned())
 }
 
 /// A wrong command line. The exit code is 2.
@@ -249,7 +239,7 @@ pub fn main() -> ExitCode {
         Verb::Zoo { bug, seeds, ranges, jobs, profile } => zoo_verb(bug, seeds, ranges, jobs, &profile, json),
         Verb::Shrink(args) => shrink_verb(args, json),
         Verb::Bank { dir } => bank::bank(&dir, json).map(ExitCode::from),
-        Verb::Report { path, seed, what, out } => report_verb(path, seed, &what, out),
+        Verb::Report { path, seed, what, model, out } => report_verb(path, seed, &what, model, out),
         Verb::Check(ask) => crate::check::check(&ask).map(ExitCode::from),
         Verb::List => {
             show::list(json);
@@ -375,24 +365,9 @@ fn always_built() -> Vec<&'static str> {
 }
 
 pub fn unknown(what: &str, got: &str, known: &[&str]) -> Usage {
-    let near = known.iter().min_by_key(|k| distance(&got.to_lowercase(), &k.to_lowercase()));
+    let near = known.iter().min_by_key(|k| strsim::levenshtein(&got.to_lowercase(), &k.to_lowercase()));
     let hint = near.map_or(String::new(), |near| format!("; did you mean '{near}'?"));
     Usage(format!("there is no {what} '{got}'{hint} Known are: {}", known.join(", ")))
-}
-
-/// Edit distance between two words.
-fn distance(a: &str, b: &str) -> usize {
-    let b: Vec<char> = b.chars().collect();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.chars().enumerate() {
-        let mut corner = std::mem::replace(&mut row[0], i + 1);
-        for (j, y) in b.iter().enumerate() {
-            let up = row[j + 1];
-            row[j + 1] = (corner + usize::from(x != *y)).min(up + 1).min(row[j] + 1);
-            corner = up;
-        }
-    }
-    row[b.len()]
 }
 
 fn the_plan(seed: Option<u64>, file: Option<PathBuf>, what: &What) -> Result<Plan, Usage> {
@@ -464,7 +439,7 @@ fn run_one(plan: &Plan, again: &str, level: Option<Level>, print_plan: bool, jso
     })))
 }
 
-fn report_verb(path: Option<PathBuf>, seed: Option<u64>, what: &What, out: Option<PathBuf>) -> Answer {
+fn report_verb(path: Option<PathBuf>, seed: Option<u64>, what: &What, model: Option<String>, out: Option<PathBuf>) -> Answer {
     if let Some(dir) = path.as_deref().filter(|path| path.is_dir()) {
         let data = explain::of_directory(dir)?;
         write_report(&data, &out.unwrap_or_else(|| dir.join("report.html")))?;
@@ -472,6 +447,14 @@ fn report_verb(path: Option<PathBuf>, seed: Option<u64>, what: &What, out: Optio
     }
     let command = again(seed, path.as_deref(), what);
     let beside = path.as_ref().map_or("report.html".into(), |file| file.with_extension("html"));
+    if let Some(file) = path.as_deref().filter(|file| file.is_file()) {
+        let bytes = crate::check::read(file)?;
+        if explain::is_history(&bytes) {
+            let data = explain::of_history(file, &bytes, what.workload.as_deref(), model.as_deref())?;
+            write_report(&data, &out.unwrap_or(beside))?;
+            return Ok(ExitCode::from(data["exit_code"].as_u64().unwrap_or_default() as u8));
+        }
+    }
     let plan = the_plan(seed, path, what)?;
     let report = match plait_world::run::run_watched(&plan) {
         Ok(report) => report,

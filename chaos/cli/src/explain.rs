@@ -3,6 +3,12 @@
 //! A simulated run is repeated to record its messages. For a run on real processes, the data is read from the
 //! run's output files.
 
+mod bare;
+mod cause;
+mod stories;
+
+pub use bare::{is_history, of_history};
+
 use crate::cli::Usage;
 use plait_base::Outcome;
 use plait_check::{Ask, Format, Model, Verdict, Workload};
@@ -78,9 +84,12 @@ pub fn of_run(plan: &Plan, report: &Report, command: &str) -> Value {
                 "to_ms": f.until_ms })
         })
         .collect();
+    // An invariant that stays broken is reported at every step. Its first report tells all.
+    let mut broken = BTreeSet::new();
     let violations: Vec<Value> = report
         .violations
         .iter()
+        .filter(|v| broken.insert(&v.invariant))
         .map(|v| json!({ "invariant": v.invariant, "at_ms": ms(v.at_ns), "what": v.what }))
         .collect();
     // The whole run has a verdict too, because invariants are checked after every step.
@@ -91,17 +100,19 @@ pub fn of_run(plan: &Plan, report: &Report, command: &str) -> Value {
             Judged::Valid => json!(true), Judged::Invalid => json!(false), Judged::Unknown => json!("unknown"),
         },
     }));
-    json!({
+    let mut data = json!({
         "schema": SCHEMA, "title": title(plan, report), "source": "simulated",
         "command": command, "verdict": report.verdict, "why": report.why, "verdicts": verdicts,
         "violations": violations, "from_ms": 0, "to_ms": report.simulated_ms, "nodes": ["n1", "n2", "n3"],
         "faults": faults, "operations": operations, "events": events, "messages": messages, "anomalies": anomalies,
         "outages": [], "left_out": { "messages": diagram.map_or(0, |d| d.dropped), "operations": 0 },
-    })
+    });
+    stories::add(&mut data);
+    data
 }
 
-/// Returns the report's title. For a failed run, the title names the failure and the last fault before it.
-/// Otherwise the title names the seed.
+/// Returns the report's title. For a failed run, the title names the failure, and the faults that it is shown to
+/// need. Otherwise the title names the seed.
 fn title(plan: &Plan, report: &Report) -> String {
     let bug = plan.bug.as_ref().map_or(String::new(), |bug| format!(" with the planted bug {bug}"));
     let Some(violation) = report.violations.first() else { return format!("Seed {}{bug}", plan.seed) };
@@ -118,9 +129,8 @@ fn title(plan: &Plan, report: &Report) -> String {
         "live" | "stall" | "busy" => "A cluster that does not answer",
         other => other,
     };
-    let before = plan.faults.iter().filter(|fault| fault.at_ms * 1_000_000 <= violation.at_ns);
-    let after = before.max_by_key(|fault| fault.at_ms);
-    let after = after.map_or(String::new(), |fault| format!(", after this: {}", fault.kind.say()));
+    let needed: Vec<String> = cause::needed(plan).iter().map(|fault| fault.kind.say()).collect();
+    let after = if needed.is_empty() { String::new() } else { format!(", because {}", needed.join(" and ")) };
     format!("{what}{after} (seed {}{bug})", plan.seed)
 }
 
@@ -196,7 +206,13 @@ pub fn of_directory(dir: &Path) -> Result<Value, Usage> {
     let document: Value = serde_json::from_str(&read("verdict.json")?)
         .map_err(|why| Usage(format!("{}: not a verdict: {why}", dir.join("verdict.json").display())))?;
     let workload = document["workload"].as_str().unwrap_or("history").to_owned();
-    let operations = operations_of(&history, &workload, 0);
+    let mut operations = operations_of(&history, &workload, 0);
+    // The last reads have one more process for each node. They are no clients of their own.
+    if let Some((clients, nodes)) = document["clients"].as_u64().filter(|n| *n > 0).zip(document["nodes"].as_object()) {
+        for op in &mut operations {
+            op["client"] = json!(op["process"].as_u64().map(|process| process % (clients + nodes.len() as u64) % clients));
+        }
+    }
     let judged = &document["judged"];
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let end = operations
@@ -230,7 +246,7 @@ pub fn of_directory(dir: &Path) -> Result<Value, Usage> {
     let model = document["model"].as_str().unwrap_or_default();
     // Anomalies have their own explanations, so a reason is needed only for the verdict *unknown*.
     let why = if document["verdict"] == "unknown" { document["why"].clone() } else { Value::Null };
-    Ok(json!({
+    let mut data = json!({
         "schema": SCHEMA, "title": format!("{workload} {on}, seed {}", document["seed"]), "source": source,
         "command": format!(
             "plait chaos check {} --workload {workload} --model {model}",
@@ -242,7 +258,9 @@ pub fn of_directory(dir: &Path) -> Result<Value, Usage> {
         "violations": [], "from_ms": 0, "to_ms": end, "nodes": nodes, "faults": faults, "operations": operations,
         "events": events, "messages": [], "anomalies": anomalies_of(judged, &workload, 0), "outages": outages,
         "left_out": { "messages": 0, "operations": 0 },
-    }))
+    });
+    stories::add(&mut data);
+    Ok(data)
 }
 
 fn verdict_of(verdict: &Verdict, workload: &str) -> Value {
@@ -256,6 +274,8 @@ fn verdict_of(verdict: &Verdict, workload: &str) -> Value {
 fn operations_of(history: &str, workload: &str, base: u64) -> Vec<Value> {
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
     let mut operations: Vec<Value> = Vec::new();
+    // After an unknown outcome, a client goes on under a new process number. `retired` has the clients that will.
+    let (mut clients, mut retired) = (BTreeMap::new(), BTreeMap::new());
     let lines = history.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     for line in lines {
         let Some(process) = line["process"].as_u64() else { continue };
@@ -263,8 +283,9 @@ fn operations_of(history: &str, workload: &str, base: u64) -> Vec<Value> {
             (base + line["index"].as_u64().unwrap_or(0), ms(line["time"].as_u64().unwrap_or(0)));
         if line["type"] == "invoke" {
             open.insert(process, operations.len());
+            let client: u64 = *clients.entry(process).or_insert_with(|| successor(&mut retired, process));
             operations.push(json!({
-                "id": index, "workload": workload, "process": process, "client": process, "node": line["node"],
+                "id": index, "workload": workload, "process": process, "client": client, "node": line["node"],
                 "f": line["f"], "asked": line["value"].to_string(), "got": "", "outcome": "info", "error": null,
                 "from_ms": at_ms, "to_ms": null,
             }));
@@ -277,10 +298,19 @@ fn operations_of(history: &str, workload: &str, base: u64) -> Vec<Value> {
             // An operation with an unknown outcome has no known end.
             if line["type"] != "info" {
                 op["to_ms"] = at_ms.into();
+            } else {
+                retired.insert(process, clients[&process]);
             }
         }
     }
     operations
+}
+
+/// The client that a new process continues, or its own number. Jepsen adds the number of clients to a process, so the
+/// new number is above the old one.
+fn successor(retired: &mut BTreeMap<u64, u64>, process: u64) -> u64 {
+    let before = retired.keys().next().copied().filter(|old| *old < process);
+    before.and_then(|old| retired.remove(&old)).unwrap_or(process)
 }
 
 /// Returns the anomalies that the judge found, with their operations renumbered for the report.
@@ -314,6 +344,34 @@ mod tests {
     }
 
     #[test]
+    fn a_bare_history_is_judged_and_drawn_in_both_notations() {
+        let edn = "{:type :invoke, :process 0, :f :txn, :value [[:append 1 1]]}
+            {:type :info, :process :nemesis, :f :kill, :value :n2}
+            {:type :fail, :process 0, :f :txn, :value [[:append 1 1]]}
+            {:type :invoke, :process 1, :f :txn, :value [[:append 2 1]]}
+            {:type :info, :process 1, :f :txn, :value [[:append 2 1]]}
+            {:type :invoke, :process 3, :f :txn, :value [[:r 1 nil]]}
+            {:type :ok, :process 3, :f :txn, :value [[:r 1 [1]]]}";
+        let mut lines = String::new();
+        let mut write = |_, value: plait_check::value::Value| {
+ lines += &format!("{}\n", value.json());
+ Ok(())
+};
+        assert!(plait_check::read::each(edn.as_bytes(), None, &mut write).is_ok());
+        for text in [edn, &lines] {
+            assert!(is_history(text.as_bytes()));
+            let Ok(data) = of_history(Path::new("mine.txt"), text.as_bytes(), None, None) else { panic!("{text}") };
+            let all = data["operations"].as_array().expect("a list");
+            assert_eq!(all.iter().map(|op| &op["client"]).collect::<Vec<_>>(), [0, 1, 1]);
+            assert_eq!((&data["verdict"], &data["faults"][0]["kind"]), (&json!("invalid"), &json!("kill")));
+            let members = data["anomalies"][0]["operations"].as_array().expect("an anomaly");
+            let drawn = |member: &Value| all.iter().find(|op| op["id"] == member["id"]).map(|op| &op["outcome"]);
+            assert!(members.iter().all(|member| drawn(member) == Some(&member["outcome"])), "{data}");
+        }
+        assert!(!is_history(b"{\"schema\": \"plait.plan/1\"}"));
+    }
+
+    #[test]
     fn a_run_on_real_processes_shows_what_its_nodes_wrote() {
         let dir = std::env::temp_dir().join(format!("plait-explain-{}", std::process::id()));
         std::fs::create_dir_all(&dir).expect("a temporary directory");
@@ -322,7 +380,7 @@ mod tests {
         write("verdict.json", "{\"workload\":\"bank\"}");
         write("events.jsonl", "{\"node\":\"n1\",\"at_ms\":5,\"what\":\"elected term=2\"}\n");
         let Ok(data) = of_directory(&dir) else { panic!("it can be read") };
-        assert_eq!(data["events"], json!([{ "node": "n1", "at_ms": 5, "what": "elected term=2" }]));
+        assert_eq!(data["events"], json!([{ "node": "n1", "at_ms": 5, "what": "elected term=2", "say": "leads now (term 2)" }]));
         std::fs::remove_dir_all(&dir).expect("it is ours");
     }
 }

@@ -3,13 +3,16 @@
 
 use crate::fail::{Fail, Res};
 use crate::plait::Plait;
-use percent_encoding::percent_decode_str;
+use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 use plait_load::Service;
 use serde_json::Value;
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::sync::Mutex;
+use url::Url;
 
+const ENDS_PATH: &AsciiSet = &CONTROLS.add(b'?').add(b'#');
+const ENDS_LOGIN: &AsciiSet = &ENDS_PATH.add(b'/');
 const MYSQL_PORT: u16 = 3306;
 const REDIS_PORT: u16 = 6379;
 
@@ -106,22 +109,35 @@ impl Target {
     }
 }
 
-fn parse(url: &str) -> Result<(Login, String), String> {
-    if let Some(rest) = url.strip_prefix("redis://") {
-        let (who, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
-        let (user, password) = who.split_once(':').unwrap_or(("", who));
-        let (hosts, database) =
-            rest.trim_end_matches('/').split_once('/').unwrap_or((rest.trim_end_matches('/'), "0"));
-        return Ok((decoded(user, password, database)?, with_port(hosts, REDIS_PORT)));
-    }
-    let rest = url.strip_prefix("mysql://").ok_or("it begins neither with mysql:// nor with redis://")?;
-    let (who, rest) = rest.rsplit_once('@').ok_or("it has no user before an @")?;
-    let (user, password) = who.split_once(':').unwrap_or((who, ""));
-    let (hosts, database) = rest.split_once('/').ok_or("it has no database after a /")?;
-    if user.is_empty() || hosts.is_empty() || database.is_empty() {
-        return Err("user, host and database must not be empty".to_owned());
-    }
-    Ok((decoded(user, password, database)?, with_port(hosts, MYSQL_PORT)))
+/// Reads a URL with one or more hosts. Returns its login, and its hosts with their ports.
+fn parse(text: &str) -> Result<(Login, String), String> {
+    let (scheme, rest) = text.split_once("://").unwrap_or_default();
+    let port = match scheme {
+        "mysql" => MYSQL_PORT,
+        "redis" => REDIS_PORT,
+        _ => return Err("it begins neither with mysql:// nor with redis://".to_owned()),
+    };
+    // A URL has one host, and no `/`, `?` or `#` in its password. A target may have both.
+    let (who, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
+    let who = utf8_percent_encode(who, ENDS_LOGIN);
+    let (hosts, database) = rest.split_once('/').unwrap_or((rest, ""));
+    let database = utf8_percent_encode(database, ENDS_PATH);
+    let read = |host: &str| {
+        Url::parse(&format!("{scheme}://{who}@{host}/{database}")).map_err(|why| format!("'{host}': {why}"))
+    };
+    let urls = hosts.split(',').map(read).collect::<Result<Vec<Url>, String>>()?;
+    let address =
+        |url: &Url| format!("{}:{}", url.host_str().unwrap_or_default(), url.port().unwrap_or(port));
+    let (user, database) = (urls[0].username(), urls[0].path().trim_matches('/'));
+    let login = match (scheme, urls[0].password()) {
+        ("mysql", _) if user.is_empty() => return Err("it has no user before an @".to_owned()),
+        ("mysql", _) if database.is_empty() => return Err("it has no database after a /".to_owned()),
+        // `redis://secret@host` has only a password.
+        ("redis", None) if !text.contains(":@") => decoded("", user, database)?,
+        (_, password) => decoded(user, password.unwrap_or_default(), database)?,
+    };
+    let database = if login.database.is_empty() { "0".to_owned() } else { login.database };
+    Ok((Login { database, ..login }, urls.iter().map(address).collect::<Vec<_>>().join(",")))
 }
 
 /// Decodes the parts of a URL, in which `%40` stands for `@`.
@@ -131,14 +147,6 @@ fn decoded(user: &str, password: &str, database: &str) -> Result<Login, String> 
         Err(_) => Err("a part is not UTF-8 after its % signs are decoded; write % as %25".to_owned()),
     };
     Ok(Login { user: decode(user)?, password: decode(password)?, database: decode(database)? })
-}
-
-/// Adds the usual port to each host of a list that has none.
-fn with_port(hosts: &str, port: u16) -> String {
-    let lacks = |host: &str| !host.is_empty() && (host.ends_with(']') || !host.contains(':'));
-    let hosts =
-        hosts.split(',').map(|host| if lacks(host) { format!("{host}:{port}") } else { host.to_owned() });
-    hosts.collect::<Vec<_>>().join(",")
 }
 
 /// Reads `host:port,host:port`. The servers are called n1, n2 and so on.
@@ -185,6 +193,11 @@ mod tests {
         let shown: Vec<String> =
             target.nodes.iter().map(|n| format!("{} {}:{}", n.name, n.host, n.port)).collect();
         assert_eq!(shown, ["n1 127.0.0.1:24311", "n2 127.0.0.1:24312"]);
+        let odd = Target::foreign(&["mysql://a:p/w?#@ü@h/d".to_owned()]).expect("a password as it is typed");
+        assert_eq!((&*odd.login.password, &*odd.login.database), ("p/w?#@ü", "d"));
+        let short =
+            Target::foreign(&["redis://secret@h".to_owned()]).expect("a password without a user").login;
+        assert_eq!((&*short.user, &*short.password, &*short.database), ("", "secret", "0"));
         let twice = ["mysql://a:b@h:1/d".to_owned(), "mysql://a:b@h:2/d".to_owned()];
         assert_eq!(Target::foreign(&twice).expect("two nodes").nodes.len(), 2);
         for (url, host, port) in

@@ -18,6 +18,7 @@ mod micro;
 mod outcome;
 mod run;
 mod settings;
+mod span;
 mod txn;
 mod workload;
 
@@ -27,6 +28,7 @@ pub use outcome::{Answer, Outcome};
 pub use plait_base::Draws;
 pub use run::{Cause, End, Next, Run, Session};
 pub use settings::{Choice, Isolation, Lock, Settings};
+pub use span::span;
 pub use txn::{Begin, Do, Got, Rows, Script, Txn};
 pub use workload::{CACHE_NAMES, FILES_NAMES, NAMES, Service, UnknownWorkload, Workload, make};
 

@@ -180,6 +180,8 @@ impl Consensus {
         fn is_changing(&self) -> bool;
         /// Index of the first entry in the log.
         fn first_index(&self) -> Index;
+        /// Index of the last entry in this node's log.
+        fn last_index(&self) -> Index;
         /// Index of the last entry that is on this node's disk.
         fn durable_index(&self) -> Index;
         /// Leader: index of the last entry that is on a follower's disk; `None` if the follower does not answer.

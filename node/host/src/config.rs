@@ -15,6 +15,7 @@ use plait_replica::{Limits, Reads};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
+use strsim::levenshtein;
 
 /// Address prefix of a Unix socket.
 const UNIX: &str = plait_proto::local::SCHEME;
@@ -442,25 +443,10 @@ fn nearest(key: &str) -> Option<String> {
     let last = |key: &str| key.rsplit('.').next().unwrap_or(key).to_owned();
     KNOBS
         .iter()
-        .map(|knob| (edits(key, knob.key).min(edits(&last(key), &last(knob.key)) + 1), knob.key))
+        .map(|knob| (levenshtein(key, knob.key).min(levenshtein(&last(key), &last(knob.key)) + 1), knob.key))
         .min()
         .filter(|(edits, _)| *edits <= 1 + key.len() / 4)
         .map(|(_, key)| key.to_owned())
-}
-
-/// Number of edits between two words (Levenshtein).
-fn edits(a: &str, b: &str) -> usize {
-    let b: Vec<char> = b.chars().collect();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.chars().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = i + 1;
-        for (j, y) in b.iter().enumerate() {
-            let cost = (diagonal + usize::from(x != *y)).min(row[j] + 1).min(row[j + 1] + 1);
-            diagonal = std::mem::replace(&mut row[j + 1], cost);
-        }
-    }
-    row[b.len()]
 }
 
 #[cfg(test)]

@@ -28,8 +28,10 @@ use crate::metrics::Steps;
 use crate::peers::{NodeIdentity, Presence, Queue};
 use crate::routes::Routes;
 use crate::shim::{Fate, Shim};
+use crate::trail::Trail;
+use crate::turned_away::{self, TurnedAway};
 use plait_base::{Bytes, Mono, Slot};
-use plait_replica::{Input, Lane, Output, Refusal, Replica, Reply, Request, SessionId, Stop};
+use plait_replica::{Input, Lane, Output, Refusal, Replica, Reply, Request, SessionId, Stop, Ticket};
 use std::collections::HashMap;
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -86,6 +88,8 @@ pub struct Drive {
     runner: Option<StepRunner>,
     stepped: Option<threads::Stepped>,
     steps: Steps,
+    trail: Trail,
+    turned_away: TurnedAway,
     ready: Ready,
     news: Vec<Input>,
     out: Vec<Output>,
@@ -109,6 +113,8 @@ impl Drive {
             runner: None,
             stepped: None,
             steps: Steps::default(),
+            trail: Trail::default(),
+            turned_away: TurnedAway::default(),
             ready: Ready::default(),
             news: Vec::new(),
             out: Vec::new(),
@@ -213,7 +219,7 @@ impl Drive {
             inputs += self.take(arrival.into());
         }
         for asked in ready.asked.drain(..) {
-            inputs += self.asked(asked);
+            inputs += self.asked(asked, begin);
         }
         self.ready = ready;
 
@@ -231,12 +237,17 @@ impl Drive {
             self.unread_bytes_max = self.parts.replica.cache_server().config.unread_bytes_max;
         }
         let mut out = std::mem::take(&mut self.out);
-        self.parts.replica.flush(self.parts.clock.now(), &mut out);
+        let flushed = self.parts.clock.now();
+        self.parts.replica.flush(flushed, &mut out);
+        self.trail.mark(flushed.mono, self.parts.replica.positions());
         let mut exit = None;
         for output in out.drain(..) {
             exit = exit.or(self.put_out(output));
         }
         self.out = out;
+        if let Some(counts) = self.turned_away.due(now.mono) {
+            self.parts.events.note(self.parts.clock.now(), "clients_turned_away", counts);
+        }
         if let Some((runner, step)) = self.runner.as_ref().zip(self.parts.replica.take_cache_step()) {
             runner.begin(step);
         }
@@ -256,11 +267,12 @@ impl Drive {
         1
     }
 
-    fn asked(&mut self, asked: Asked) -> usize {
+    fn asked(&mut self, asked: Asked, now: Mono) -> usize {
         match asked {
             Asked::Request { session, request, reply } => {
                 self.requests += 1;
                 let ticket = self.routes.add(session, reply);
+                self.routes.stamp(ticket, now);
                 if self.stopping.is_some() {
                     let why = "it is stopping".to_owned();
                     self.routes.answer(ticket, Reply::Refused(Refusal::NotPrimary { why }));
@@ -296,7 +308,7 @@ impl Drive {
             Output::Checkpoint(op) => self.parts.checkpoints.submit(op),
             Output::Contents(op) => self.parts.contents.submit(op),
             Output::Invalidate(stale) => self.parts.mounted.invalidate(stale),
-            Output::Reply { ticket, reply } => self.routes.answer(ticket, reply),
+            Output::Reply { ticket, reply } => self.answer(ticket, reply),
             Output::Hangup { session } => self.routes.hang_up(session),
             Output::Cache(sent) => {
                 let (client, bytes_max) = (sent.client, self.unread_bytes_max);
@@ -313,6 +325,7 @@ impl Drive {
                     // An empty node gets its boot epoch when it joins. Joining emits a state event, so refresh the epoch here.
                     self.parts.me.set_epoch(self.parts.replica.epoch());
                 }
+                self.trail.note(now.mono, &event);
                 self.parts.events.add(now, event);
             }
             Output::Stop(Stop::Reseed { why }) => return Some(Exit::Reseed(why)),
@@ -324,6 +337,19 @@ impl Drive {
             }
         }
         None
+    }
+
+    fn answer(&mut self, ticket: Ticket, mut reply: Reply) {
+        if let Reply::Store(Ok(plait_sql::Reply { seqno: Some(seqno), .. })) = &reply
+            && let Some(asked) = self.routes.stamped(ticket)
+        {
+            self.trail.answered(seqno.0, asked, self.parts.clock.now().mono);
+        }
+        if self.turned_away.count(&reply) {
+            let (me, shim) = (self.parts.slot, &self.parts.shim);
+            turned_away::name_cuts(&mut reply, me.others().filter(|to| shim.rule(*to).cut));
+        }
+        self.routes.answer(ticket, reply);
     }
 
     fn send(&mut self, to: Slot, lane: Lane, bytes: Bytes) {

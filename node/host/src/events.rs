@@ -94,7 +94,7 @@ impl Events {
     }
 
     /// Subtracts the injected clock shift from a time.
-    fn unshifted(&self, now: Now) -> Now {
+    pub fn unshifted(&self, now: Now) -> Now {
         Now { wall: Wall(now.wall.0.saturating_sub(self.shift_us)), ..now }
     }
 

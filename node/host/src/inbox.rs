@@ -77,6 +77,12 @@ pub enum Answer {
 pub enum Control {
     Account(oneshot::Sender<Account>),
     Metrics(oneshot::Sender<String>),
+    /// Asks for the newest `max` operations in entries up to the index `until`, as JSON.
+    Trail {
+        until: u64,
+        max: usize,
+        to: oneshot::Sender<String>,
+    },
     SetLink {
         to: Slot,
         rule: Rule,

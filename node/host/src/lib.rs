@@ -31,3 +31,5 @@ mod routes;
 mod scratch;
 pub mod shim;
 pub mod sys;
+mod trail;
+mod turned_away;

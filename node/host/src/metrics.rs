@@ -2,6 +2,7 @@
 
 use crate::inbox::Account;
 use crate::peers;
+use crate::trail::{COMMIT_BOUNDS_US, Commits};
 use plait_base::Slot;
 use plait_replica::Lane;
 use std::fmt::Write;
@@ -42,6 +43,7 @@ impl Steps {
 pub struct Scrape<'a> {
     pub account: &'a Account,
     pub steps: &'a Steps,
+    pub commits: &'a Commits,
     pub links: Vec<(Slot, Lane, peers::Figures)>,
     pub lost: Vec<(Slot, u64)>,
     pub events: (u64, u64),
@@ -232,5 +234,16 @@ impl Scrape<'_> {
         text.line("step_seconds_bucket", "{le=\"+Inf\"}", self.steps.count);
         text.line("step_seconds_sum", "", seconds(self.steps.sum_us));
         text.line("step_seconds_count", "", self.steps.count);
+
+        text.head("commit_seconds", "histogram", "from a SQL request that commits to its answer");
+        let mut below = 0;
+        for (bound, count) in COMMIT_BOUNDS_US.iter().zip(self.commits.buckets) {
+            below += count;
+            text.line("commit_seconds_bucket", &format!("{{le=\"{}\"}}", seconds(*bound)), below);
+        }
+        let all: u64 = self.commits.buckets.iter().sum();
+        text.line("commit_seconds_bucket", "{le=\"+Inf\"}", all);
+        text.line("commit_seconds_sum", "", seconds(self.commits.sum_us));
+        text.line("commit_seconds_count", "", all);
     }
 }

@@ -240,6 +240,8 @@ fn note_start(events: &mut Events, replica: &Replica, now: Now) {
         ("epoch", format!("{:x}", replica.epoch().0)),
         ("seqno", status.seqno.to_string()),
         ("version", env!("CARGO_PKG_VERSION").to_owned()),
+        ("reads_locally", (status.galera_compat || status.reads == plait_replica::Reads::Local).to_string()),
+        ("cache_classic", status.cache_classic.to_string()),
     ];
     events.note(now, "process_started", started);
 }

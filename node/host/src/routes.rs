@@ -3,7 +3,7 @@
 
 use crate::edge::files::Call;
 use crate::inbox::{Answer, ReplyTo};
-use plait_replica::{Reply, SessionId, Ticket};
+use plait_replica::{Mono, Reply, SessionId, Ticket};
 use std::collections::HashMap;
 
 #[derive(Debug, Default)]
@@ -20,6 +20,8 @@ struct Place {
     /// How often this table entry has been used, so that an old ticket can't be mistaken for a new one.
     round: u32,
     waiting: Option<Home>,
+    /// Time at which the request arrived, if it was stamped.
+    asked: Option<Mono>,
 }
 
 /// Where an answer goes.
@@ -54,6 +56,16 @@ impl Routes {
         self.place(Home::Call(call))
     }
 
+    /// Notes the time at which the request with this new ticket arrived.
+    pub fn stamp(&mut self, ticket: Ticket, now: Mono) {
+        self.places[ticket.0 as u32 as usize].asked = Some(now);
+    }
+
+    pub fn stamped(&self, ticket: Ticket) -> Option<Mono> {
+        let place = self.places.get(ticket.0 as u32 as usize)?;
+        place.asked.filter(|_| place.round == (ticket.0 >> 32) as u32)
+    }
+
     fn place(&mut self, home: Home) -> Ticket {
         let at = self.free.pop().unwrap_or_else(|| {
             self.places.push(Place::default());
@@ -62,7 +74,7 @@ impl Routes {
         let place = &mut self.places[at as usize];
         place.round = place.round.wrapping_add(1);
         let ticket = Ticket(u64::from(place.round) << 32 | u64::from(at));
-        place.waiting = Some(home);
+        (place.waiting, place.asked) = (Some(home), None);
         self.waiting += 1;
         ticket
     }

@@ -124,5 +124,6 @@ fn note(
         Verdict::Done { .. } => Cow::Borrowed("done"),
         Verdict::Refused(error) => Cow::Owned(error.to_string()),
     };
-    out.push(Output::Event(Event::Ordered { index: place.index, seqno: place.seqno, id, verdict }));
+    let summary = plait_store::Op::summary(&proposal.op);
+    out.push(Output::Event(Event::Ordered { index: place.index, seqno: place.seqno, id, verdict, summary }));
 }

@@ -228,7 +228,17 @@ impl Replica {
     pub(crate) fn apply_cache(&mut self, now: Now) {
         let me = self.config.slot;
         let mut budget = self.config.limits.step_work_max;
-        while budget > 0 && self.rooms.cache.advance(me, &mut budget, |_, _| {}).is_some() {}
+        while budget > 0 {
+            let out = &mut self.out;
+            let applied = self.rooms.cache.advance(me, &mut budget, |_, outcome| {
+                let (index, seqno, origin) =
+                    (outcome.place.index, outcome.place.seqno, outcome.proposal.id.slot);
+                out.push(Output::Event(Event::CacheOrdered { index, seqno, origin }));
+            });
+            if applied.is_none() {
+                break;
+            }
+        }
         self.report(now, Room::Cache);
     }
 

@@ -1,6 +1,7 @@
 //! Events of a node. An event has the same name in log lines, simulator stories, timelines and metrics.
 
 use plait_base::{Index, ProposalId, Seqno, Slot, Term};
+pub use plait_store::op::Summary;
 use std::borrow::Cow;
 use std::fmt;
 
@@ -27,6 +28,14 @@ pub enum Event {
         seqno: Seqno,
         id: ProposalId,
         verdict: Cow<'static, str>,
+        /// The content of an operation of the store; `None` in other rooms.
+        summary: Option<Summary>,
+    },
+    /// A batch of the cache's changes was applied.
+    CacheOrdered {
+        index: Index,
+        seqno: Seqno,
+        origin: Slot,
     },
     /// A range of a table's AUTO_INCREMENT ids is now reserved for this node, until it restarts.
     IdsReserved {
@@ -171,7 +180,7 @@ impl Event {
             Event::Ordered { .. } | Event::DuplicateAnswered { .. } | Event::Held { .. } => Class::Flow,
             Event::LockFreed { .. } | Event::Replayed { .. } => Class::Flow,
             Event::IdsReserved { .. } | Event::AddedOverNewer { .. } => Class::Flow,
-            Event::ScriptLogged { .. } => Class::Flow,
+            Event::ScriptLogged { .. } | Event::CacheOrdered { .. } => Class::Flow,
             _ => Class::State,
         }
     }
@@ -182,6 +191,7 @@ impl Event {
             Event::Consensus(event) => event.name(),
             Event::FrameRefused { .. } => "frame_refused",
             Event::Ordered { .. } => "ordered",
+            Event::CacheOrdered { .. } => "cache_ordered",
             Event::IdsReserved { .. } => "ids_reserved",
             Event::AddedOverNewer { .. } => "added_over_newer",
             Event::DuplicateAnswered { .. } => "duplicate_answered",
@@ -218,7 +228,14 @@ impl Event {
         match self {
             Event::Consensus(event) => event.fields(),
             Event::FrameRefused { from, why } => vec![("from", from.to_string()), ("why", why.clone())],
-            Event::Ordered { index, seqno, id, verdict } => vec![
+            Event::CacheOrdered { index, seqno, origin } => {
+                vec![
+                    ("index", index.to_string()),
+                    ("seqno", seqno.to_string()),
+                    ("origin", origin.to_string()),
+                ]
+            }
+            Event::Ordered { index, seqno, id, verdict, .. } => vec![
                 ("index", index.to_string()),
                 ("seqno", seqno.to_string()),
                 ("id", id.to_string()),

@@ -392,7 +392,7 @@ impl Replica {
                             Ok(_) => Cow::Borrowed("done"),
                             Err(errno) => Cow::Owned(errno.to_string()),
                         };
-                        Event::Ordered { index, seqno: place.seqno, id, verdict }
+                        Event::Ordered { index, seqno: place.seqno, id, verdict, summary: None }
                     }
                 }));
             };

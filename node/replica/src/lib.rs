@@ -47,6 +47,7 @@ pub use plait_consensus::wal::describe as describe_log;
 pub use plait_consensus::zoo as consensus_zoo;
 pub use plait_files as tree;
 pub use plait_store::zoo as store_zoo;
+pub use status::Positions;
 pub use transfer::Message as TransferMessage;
 
 /// Content of a node's `identity` file before the node's first start.

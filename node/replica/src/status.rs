@@ -7,6 +7,15 @@ use plait_base::{Now, Room};
 use plait_consensus::Consensus;
 use plait_store::Store;
 
+/// The indexes of the newest entry that is in a node's log, on its disk, and known to be committed.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub struct Positions {
+    pub term: u64,
+    pub logged: u64,
+    pub durable: u64,
+    pub committed: u64,
+}
+
 impl State {
     /// Value of Galera's status variable `wsrep_local_state_comment`.
     pub fn word(self) -> &'static str {
@@ -47,6 +56,21 @@ impl Replica {
     /// The newest stable index known to this node. The simulator checks the leases whenever this index changes.
     pub fn stable_index(&self) -> u64 {
         self.consensus.stable(Room::Store).0
+    }
+
+    /// The positions of the log on this node. This is cheap enough for every step.
+    pub fn positions(&self) -> Positions {
+        Positions {
+            term: self.consensus.term().0,
+            logged: self.consensus.last_index().0,
+            durable: self.consensus.durable_index().0,
+            committed: self.consensus.commit().0,
+        }
+    }
+
+    /// The name of a table. A dropped table loses its name after a while.
+    pub fn table_name(&self, table: plait_store::TableId) -> Option<&str> {
+        self.rooms.store.state.name_of(table)
     }
 
     pub fn status(&self, now: Now) -> Status {

@@ -101,7 +101,7 @@ impl Replica {
                     true => Event::DuplicateAnswered { index, id },
                     false => {
                         let verdict = Cow::Owned(verdict.to_string());
-                        Event::Ordered { index, seqno: place.seqno, id, verdict }
+                        Event::Ordered { index, seqno: place.seqno, id, verdict, summary: None }
                     }
                 }));
             };

@@ -143,7 +143,38 @@ pub struct ReadRange {
     pub read_at: Seqno,
 }
 
+/// The kind and size of an operation, for people who watch the log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Summary {
+    /// Changes `rows` rows in `tables` tables. `table` is the table of the first row.
+    Rows { table: TableId, tables: u32, rows: u32 },
+    /// Reserves ids of this table.
+    Ids(TableId),
+    /// Creates, alters or drops a table.
+    Definition,
+}
+
 impl Op {
+    /// Reads only the head of an encoded operation. `None` if it changes no row, or is not an operation.
+    pub fn summary(bytes: &Bytes) -> Option<Summary> {
+        let mut r = Reader::new(bytes);
+        match (r.u8().ok()?, r.u8().ok()?) {
+            (VERSION, 1) => {
+                let (_read_at, tables) = (r.varint().ok()?, small(&mut r, "tables").ok()?);
+                let mut list = r.clone();
+                (0..2 * u64::from(tables)).try_for_each(|_| r.varint().map(|_| ())).ok()?;
+                let rows = small(&mut r, "rows").ok().filter(|rows| *rows > 0)?;
+                let first = r.varint().ok().filter(|first| *first < tables.into())?;
+                (0..2 * first).try_for_each(|_| list.varint().map(|_| ())).ok()?;
+                Some(Summary::Rows { table: table_id(&mut list).ok()?, tables, rows })
+            }
+            (VERSION, 2 | 3 | 5) => Some(Summary::Definition),
+            (VERSION, 4) => table_id(&mut r).ok().map(Summary::Ids),
+            (VERSION, 6) => Some(Summary::Rows { table: table_id(&mut r).ok()?, tables: 1, rows: 1 }),
+            _ => None,
+        }
+    }
+
     pub fn encode(&self) -> Bytes {
         let mut w = Writer::new();
         w.u8(VERSION);

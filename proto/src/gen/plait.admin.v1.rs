@@ -17,6 +17,15 @@ pub struct EventsRequest {
     #[prost(bool, tag = "3")]
     pub flow: bool,
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TrailRequest {
+    /// Only operations in entries up to this index. 0: no bound.
+    #[prost(uint64, tag = "1")]
+    pub until_index: u64,
+    /// Largest number of operations, at most 1,024.
+    #[prost(uint32, tag = "2")]
+    pub max: u32,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EventLine {
     #[prost(uint64, tag = "1")]
@@ -203,6 +212,28 @@ pub mod admin_client {
             req.extensions_mut()
                 .insert(GrpcMethod::new("plait.admin.v1.Admin", "Events"));
             self.inner.server_streaming(req, path, codec).await
+        }
+        /// Returns the newest operations that this node has applied, with the times of their stages.
+        pub async fn trail(
+            &mut self,
+            request: impl tonic::IntoRequest<super::TrailRequest>,
+        ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/plait.admin.v1.Admin/Trail",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("plait.admin.v1.Admin", "Trail"));
+            self.inner.unary(req, path, codec).await
         }
         /// Sets the faults of one outgoing link, from this node to `to_slot`. They replace the earlier ones.
         pub async fn set_link(
@@ -409,6 +440,11 @@ pub mod admin_server {
             &self,
             request: tonic::Request<super::EventsRequest>,
         ) -> std::result::Result<tonic::Response<Self::EventsStream>, tonic::Status>;
+        /// Returns the newest operations that this node has applied, with the times of their stages.
+        async fn trail(
+            &self,
+            request: tonic::Request<super::TrailRequest>,
+        ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status>;
         /// Sets the faults of one outgoing link, from this node to `to_slot`. They replace the earlier ones.
         async fn set_link(
             &self,
@@ -611,6 +647,49 @@ pub mod admin_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/plait.admin.v1.Admin/Trail" => {
+                    #[allow(non_camel_case_types)]
+                    struct TrailSvc<T: Admin>(pub Arc<T>);
+                    impl<T: Admin> tonic::server::UnaryService<super::TrailRequest>
+                    for TrailSvc<T> {
+                        type Response = super::StatusReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TrailRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::trail(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = TrailSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

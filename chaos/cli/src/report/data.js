@@ -49,7 +49,7 @@ function readRun(raw) {
     to: number(f.to_ms),
   }));
   faults.sort((a, b) => a.from - b.from);
-  const events = records(data.events).map((e) => ({ node: word(e.node), at: number(e.at_ms) ?? 0, what: word(e.what) }));
+  const events = records(data.events).map((e) => ({ node: word(e.node), at: number(e.at_ms) ?? 0, what: word(e.what), say: word(e.say) || word(e.what) }));
   events.sort((a, b) => a.at - b.at);
   const names = list(data.messages?.names).map(word);
   const messages = list(data.messages?.rows).map(([from, to, kind, at, span, lost, of]) => ({
@@ -129,6 +129,7 @@ function readRun(raw) {
   return {
     title: word(data.title), source: word(data.source), command: word(data.command), leftOut: records([data.left_out])[0] ?? {},
     verdicts, violations, from, to, nodes, clients, operations, byOp, faults, events, messages, anomalies, outages,
+    stories: records(data.stories),
     moments: moments(operations, faults, events, violations, anomalies),
   };
 }
@@ -152,7 +153,7 @@ function moments(operations, faults, events, violations, anomalies) {
     all.push({ at: fault.from, fault, say: `fault ${fault.id} begins: ${fault.say}` });
     if (fault.to !== null && fault.to > fault.from) all.push({ at: fault.to, fault, say: `fault ${fault.id} is over: ${fault.say}` });
   }
-  for (const event of events) all.push({ at: event.at, event, say: `${event.node || "somebody"}: ${event.what}` });
+  for (const event of events) all.push({ at: event.at, event, say: `${event.node || "somebody"}: ${event.say}` });
   for (const v of violations) {
     if (v.at !== null) all.push({ at: v.at, violation: v, say: `seen to be broken, ${v.invariant}: ${v.what}` });
   }

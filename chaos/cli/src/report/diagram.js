@@ -189,7 +189,7 @@ function makeDiagram(run, box, onChange) {
     for (const t of all) {
       const rows = taken.get(t.e.node) ?? taken.set(t.e.node, [-Infinity, -Infinity]).get(t.e.node);
       const row = rows.findIndex((end) => end < t.x);
-      const say = t.e.what.length > 44 ? `${t.e.what.slice(0, 43)}…` : t.e.what;
+      const say = t.e.say.length > 44 ? `${t.e.say.slice(0, 43)}…` : t.e.say;
       // Where they stand close together nobody could tell which word belongs to which tick.
       if (row < 0 || all.length > 150) continue;
       rows[row] = t.x + say.length * 5.4 + 8;
@@ -349,7 +349,7 @@ function makeDiagram(run, box, onChange) {
     const hit = at(place(e));
     tip.hidden = !hit;
     if (!hit) return;
-    tip.textContent = hit.op ? describe(hit.op) : hit.event ? `${hit.event.node} at ${seconds(hit.event.at)}: ${hit.event.what}`
+    tip.textContent = hit.op ? describe(hit.op) : hit.event ? `${hit.event.node} at ${seconds(hit.event.at)}: ${hit.event.say}`
       : hit.faults.map((f) => `${f.say} (${seconds(f.from)} to ${f.to === null ? "the end" : seconds(f.to)})`).join("\n");
     const right = e.clientX > innerWidth - 380;
     tip.style.left = right ? "" : `${e.clientX + 14}px`;

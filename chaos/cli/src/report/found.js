@@ -195,6 +195,9 @@ function makeFound(run, box, diagram) {
         INVARIANTS[v.invariant] ? el("p", { class: "promise" }, "The promise: ", INVARIANTS[v.invariant]) : "",
         v.at === null ? "" : el("button", { type: "button", onclick: () => go(v) }, "Show it")))));
   }
+  if (run.source === "simulated" && run.violations.length && run.faults.length > 3) {
+    box.append(el("p", { class: "note" }, "This run does not show which of its faults are to blame. ", el("code", {}, "plait chaos shrink"), " removes those that the failure does not need."));
+  }
   if (!run.anomalies.length && !run.violations.length) {
     const unknown = run.verdicts.some((v) => v.valid !== true) || !run.verdicts.length;
     box.append(el("p", {}, unknown ? "No anomaly was found; but see the verdict above, which is not that everything is well." : "No anomaly: no answer contradicts what was promised."));

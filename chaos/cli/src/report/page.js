@@ -34,9 +34,9 @@ function typesOf(verdict) {
 
 function makeHead() {
   const [valid, sentence] = overall();
-  const source = { simulated: "A simulated run", live: "A run on real processes", foreign: "A run on servers of another make" }[run.source] ?? "A run";
+  const source = { simulated: "A simulated run", live: "A run on real processes", foreign: "A run on servers of another make", history: "A recorded history" }[run.source] ?? "A run";
   const length = `${((run.to - run.from) / 1000).toFixed(1)} s`;
-  byId("source").textContent = `${source}, ${length}, ${many(run.nodes.length, "node")}, ${many(run.clients.length, "client")}, ${many(run.operations.length, "operation")}, ${many(run.faults.length, "fault")}`;
+  byId("source").textContent = `${source}, ${length}, ${many(run.nodes.filter((node) => node !== "cluster").length, "node")}, ${many(run.clients.length, "client")}, ${many(run.operations.length, "operation")}, ${many(run.faults.length, "fault")}`;
   byId("verdict").className = `verdict v-${valid}`;
   byId("verdict").replaceChildren(el("span", { class: "mark", "aria-hidden": "true" }, MARKS[valid]), el("span", {}, sentence));
   byId("verdicts").append(...run.verdicts.map((v) => {
@@ -229,7 +229,17 @@ function makeTried() {
   byId("found").append(box);
 }
 
+function makeStories() {
+  const parts = [["happened", "What happened"], ["concluded", "What the nodes concluded"], ["noticed", "What clients noticed"], ["safe", "Safety"]];
+  const told = (story) => parts.filter(([name]) => list(story[name]).length)
+    .flatMap(([name, head]) => [el("dt", {}, head), el("dd", {}, list(story[name]).map(word).join(" "))]);
+  byId("stories").hidden = !run.stories.length;
+  byId("stories").append(...run.stories.map((story, place) => el("details", { open: place === 0 },
+    el("summary", {}, el("b", {}, seconds((number(story.from_us) ?? 0) / 1000)), ` ${word(story.title)}`), el("dl", {}, told(story)))));
+}
+
 makeHead();
+makeStories();
 makeTools();
 makeLegend();
 makeKinds();

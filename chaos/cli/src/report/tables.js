@@ -113,11 +113,11 @@ function makeTables(run, box, diagram, found, pick) {
   });
   const events = makeTable({
     id: "events", title: "Events of the nodes", rows: run.events, open: false,
-    text: (e) => `${e.node} ${e.what}`,
+    text: (e) => `${e.node} ${e.say} ${e.what}`,
     columns: [
       ["Time", "n", (e) => when(e, e.at, e.at, (m) => m.event === e)],
       ["Node", "", (e) => e.node],
-      ["What", "wide", (e) => e.what],
+      ["What", "wide", (e) => e.say],
     ],
   });
   box.append(operations.details, faults.details, outages.details, events.details);

@@ -145,7 +145,13 @@ impl World {
     }
 
     fn event(&mut self, slot: Slot, event: Event) {
-        let flow = matches!(event, Event::Ordered { .. } | Event::Held { .. } | Event::AddedOverNewer { .. });
+        let flow = matches!(
+            event,
+            Event::Ordered { .. }
+                | Event::CacheOrdered { .. }
+                | Event::Held { .. }
+                | Event::AddedOverNewer { .. }
+        );
         if !flow && self.tells(Level::Story) {
             self.tell(slot.to_string(), event.to_string(), None);
         }
@@ -153,7 +159,7 @@ impl World {
             self.marks.set(mark);
         }
         match event {
-            Event::Ordered { index, seqno, id, verdict } => {
+            Event::Ordered { index, seqno, id, verdict, .. } => {
                 // Tracks only the store's seqno, because it is compared only with answers of the store. Other rooms may lag
                 // behind and apply lower seqnos later.
                 if id.room == Room::Store {

@@ -570,6 +570,11 @@ impl Member {
         self.group.raw.store().first()
     }
 
+    /// Index of the newest entry in this node's log, which may not be on its disk yet.
+    pub fn last_index(&self) -> Index {
+        Index(self.group.raw.raft.raft_log.last_index())
+    }
+
     pub fn durable_index(&self) -> Index {
         self.group.durable_last
     }

@@ -18,6 +18,10 @@ impl Drive {
             Control::Metrics(to) => {
                 let _ = to.send(self.scrape());
             }
+            Control::Trail { until, max, to } => {
+                let now = self.parts.events.unshifted(now);
+                let _ = to.send(self.trail.json(&self.parts.replica, now, until, max).to_string());
+            }
             Control::Flow(to) => {
                 let _ = to.send(self.parts.events.flow());
             }
@@ -100,6 +104,7 @@ impl Drive {
         Scrape {
             account: &account,
             steps: &self.steps,
+            commits: self.trail.commits(),
             links: self.links().collect(),
             lost: others.map(|slot| (slot, self.parts.shim.lost(slot))).collect(),
             events: self.parts.events.counts(),

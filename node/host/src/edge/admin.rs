@@ -63,6 +63,13 @@ impl Admin for AdminDoor {
         Ok(Response::new(wire::StatusReply { json: json(&account).to_string() }))
     }
 
+    async fn trail(&self, request: Request<wire::TrailRequest>) -> Answered<wire::StatusReply> {
+        let wire::TrailRequest { until_index, max } = request.into_inner();
+        let (until, max) = (if until_index == 0 { u64::MAX } else { until_index }, max as usize);
+        let json = ask(&self.doors, self.answer_timeout, |to| Control::Trail { until, max, to }).await;
+        Ok(Response::new(wire::StatusReply { json: json.map_err(Status::deadline_exceeded)? }))
+    }
+
     type EventsStream = Pin<Box<dyn Stream<Item = Result<wire::EventLine, Status>> + Send>>;
 
     async fn events(&self, request: Request<wire::EventsRequest>) -> Answered<Self::EventsStream> {

@@ -1,0 +1,108 @@
+//! Stories of event lists that have the shape of real ones.
+
+use super::*;
+
+/// Reads lines of the form `MILLISECONDS WHO EVENT FACTS`.
+fn events(text: &str) -> Vec<Event> {
+    let event = |line: &str| {
+        let [ms, who, rest] = line.trim().splitn(3, ' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
+        Event::of_line(who, ms.parse::<u64>().expect("a time") * 1000, rest)
+    };
+    text.trim().lines().map(event).collect()
+}
+
+const CUT: &str = "
+    0 n1 elected term=1
+    1000 cluster fault_made id=f1 fault=cut n1|n2,n3
+    1210 n1 lease_lost room=store why=it ran out
+    1210 n1 state_changed state=Joined
+    1211 n3 lease_lost room=store why=it ran out
+    1350 n2 elected term=2
+    1351 n3 leader_changed term=2 leader=n2
+    1360 n2 state_changed state=Synced
+    1360 n3 lease_usable room=store
+    1460 n1 stepped_down term=1
+    1680 n2 cache_primary term=2
+    2000 n1 clients_turned_away refused=3 unknown=1
+    5000 cluster faults_healed faults=f1
+    5005 n1 cache_writes_lost term=1 writes=35
+    5010 n1 state_changed state=Synced";
+
+#[test]
+fn a_cut_of_the_leader_is_a_few_sentences() {
+    let [story] = &stories(&events(CUT))[..] else { panic!("one fault, one story") };
+    assert_eq!(story.happened, ["n1 was cut off from n2 and n3, for 4.00 s.", "n1 was the leader."]);
+    assert_eq!(
+        story.concluded,
+        [
+            "After 0.21 s, n1 had no lease any more. It may have missed writes since then, so it did not serve.",
+            "After 0.35 s, n2 was elected leader for term 2, and n3 followed it.",
+            "After 0.46 s, n1 gave up the lead.",
+"After 0.68 s, n2 became the cache's primary.",
+            "10 ms after the end, n1 had caught up and served again.",
+        ]
+    );
+    assert_eq!(
+        story.noticed,
+        [
+            "Writes waited for about 0.68 s, because n2 confirmed none until the old leases had expired.",
+            "n1 refused 3 requests, and could not tell the outcome of 1 write.",
+            "n1 had to undo 35 confirmed writes of the cache.",
+        ]
+    );
+    assert!(story.safe.concat().contains("async"));
+}
+
+#[test]
+fn effects_belong_to_the_newest_fault_and_the_other_one_is_named() {
+    let all = stories(&events(
+        "0 n1 elected term=1
+        1000 n3 killed
+        2000 n1 paused
+        2300 n2 lease_lost room=store why=it ran out",
+    ));
+    assert_eq!(all[0].concluded, ["n1 stayed the leader; there was no election."]);
+    assert!(all[1].happened[2].starts_with("At the same time n3 was killed"));
+    assert!(all[1].concluded[1].contains("no majority") && all[1].to_us.is_none());
+}
+
+#[test]
+fn a_power_cut_of_the_site_is_one_story_that_ends_with_the_last_start() {
+    let all = stories(&events(
+        "10 n1 powered_off
+        11 n2 powered_off
+        12 n3 powered_off
+        900 n1 process_started pid=1
+        901 n2 process_started pid=2
+        950 n3 process_started pid=3",
+    ));
+    assert_eq!(
+        (all.len(), &*all[0].title, all[0].to_us),
+        (1, "n1, n2 and n3 lost their power", Some(950_000))
+    );
+}
+
+#[test]
+fn no_story_promises_what_the_run_or_its_mode_does_not_keep() {
+    let all = events(&format!("0 n2 process_started member=n2.1 reads_locally=true{CUT}"));
+    let safe = stories(&all)[0].safe.concat();
+    assert!(safe.contains("can answer with old data") && !safe.contains("never"), "{safe}");
+    let invalid = tell(&incidents(&all), 0, &all, Some(Answers::default()));
+    assert!(matches!(&invalid.safe[..], [one] if one.contains("not judged valid")));
+}
+
+#[test]
+fn faults_of_links_and_clocks_are_named() {
+    for (fault, title) in [
+        ("cut n2,n3|n1", "n1 was cut off from n2 and n3"),
+        ("cut n1-n2", "The link between n1 and n2 was cut"),
+        ("cut n1>n3", "The link from n1 to n3 was cut"),
+        (
+            "slow n1,n2>n3 by 30±0 ms",
+            "The links from n1 and n2 to n3 were impaired (slow n1,n2>n3 by 30±0 ms)",
+        ),
+        ("clock n2 -1h", "The clock of n2 was shifted by -1h"),
+    ] {
+        assert_eq!(stories(&events(&format!("1 cluster fault_made id=f1 fault={fault}")))[0].title, title);
+    }
+}

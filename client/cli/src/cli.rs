@@ -1,0 +1,591 @@
+//! The command line of `plait`: its commands and options, and the functions that carry them out.
+
+mod bench;
+mod journal;
+mod usage;
+
+pub use bench::{BenchVerb, Over, PeerKind, SqlBenchArgs};
+
+use crate::say::{Color, Progress, Say};
+use crate::verb;
+use crate::verb::node_events::Since;
+use clap::error::ErrorKind;
+use clap::{Args, CommandFactory, Parser, Subcommand};
+use plait_control::context::Context;
+use plait_control::fail::{Code, Fail, Res};
+use plait_control::faults;
+use plait_control::home::{self, Place};
+use plait_control::slot::Slot;
+use plait_control::supervise::Birth;
+use rustix::fs::Mode;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+use usage::explain;
+
+/// Starts three nodes with a replicated SQL database, cache and files on this machine, for you to use and to break.
+#[derive(Debug, Parser)]
+#[command(name = "plait", version, max_term_width = 100)]
+#[command(
+    after_help = "Begin with `plait up`, then `plait status`, `plait kill n2`, `plait start n2`, `plait down`.\n\
+    Exit codes: 0 done or valid, 1 invalid, 2 usage, 3 unknown, 4 timed out, 5 environment unfit, 6 wrong state, \
+    7 refused as unsafe, 70 a defect of Plait."
+)]
+pub struct Cli {
+    #[command(flatten)]
+    pub global: Global,
+    #[command(subcommand)]
+    pub verb: Verb,
+}
+
+#[derive(Debug, Args)]
+pub struct Global {
+    /// Name of the cluster, if you have several
+    #[arg(
+        long,
+        global = true,
+        default_value = "default",
+        env = "PLAIT_NAME",
+        help_heading = "Global options"
+    )]
+    pub name: String,
+    /// Directory that holds the clusters [default: $PLAIT_HOME, else the XDG state directory]
+    #[arg(long, global = true, value_name = "DIR", help_heading = "Global options")]
+    pub data_dir: Option<PathBuf>,
+    /// Print the result as one JSON document
+    #[arg(long, global = true, help_heading = "Global options")]
+    pub json: bool,
+    /// Form in which steps are shown on standard error
+    #[arg(long, global = true, value_enum, default_value = "auto", help_heading = "Global options")]
+    pub progress: Progress,
+    /// Show only the result, no steps
+    #[arg(long, short, global = true, help_heading = "Global options")]
+    pub quiet: bool,
+    #[arg(long, global = true, value_enum, default_value = "auto", help_heading = "Global options")]
+    pub color: Color,
+    /// Longest time to wait, as in 30s
+    #[arg(long, global = true, value_name = "SPAN", value_parser = faults::span, help_heading = "Global options")]
+    pub timeout: Option<Duration>,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum Verb {
+    /// Start the cluster, or those of its nodes that don't run; create it if it does not exist
+    Up(UpArgs),
+    /// Stop the cluster, whatever state it is in
+    Down {
+        /// Remove its data too
+        #[arg(long)]
+        wipe: bool,
+    },
+    /// List the clusters
+    Ls,
+    /// Show whether the cluster serves, and the state of each node
+    Status {
+        /// Repeat until Ctrl-C
+        #[arg(long, short)]
+        watch: bool,
+        /// Pause between two updates
+        #[arg(long, value_name = "SPAN", value_parser = faults::span, default_value = "1s")]
+        every: Duration,
+    },
+    /// Print the address of the live console, open it, or record it
+    Console(verb::console::ConsoleArgs),
+    /// Learn by doing: labs that run on a cluster of their own, and check themselves
+    Lab(verb::lab::LabArgs),
+    /// Run SQL, on the front door or on one node
+    Sql(SqlArgs),
+    /// Run a command of the cache: 'plait cache GET a' at the primary, 'plait cache n2 GET a' on the copy of n2
+    Cache {
+        /// A node (--via NODE: the primary that it knows), a database (-n NUMBER) and a command, all optional
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        words: Vec<String>,
+    },
+    /// Make another node the primary of the cache, without losing a write
+    Failover { service: verb::failover::Service },
+    /// List, read and change the shared files
+    Files {
+        /// Ask this node [default: the first one that serves]
+        #[arg(long)]
+        node: Option<Slot>,
+        #[command(subcommand)]
+        verb: verb::files::FilesVerb,
+    },
+    /// End a node's process at once (SIGKILL)
+    Kill { node: Slot },
+    /// Start a node's process
+    Start {
+        node: Slot,
+        /// Don't wait until it serves
+        #[arg(long)]
+        no_wait: bool,
+        /// Move its files aside first; the two other nodes send it all data
+        #[arg(long)]
+        refill: bool,
+    },
+    /// Stop a node's process in order (SIGTERM)
+    Stop { node: Slot },
+    /// Freeze a node's process (SIGSTOP)
+    Pause { node: Slot },
+    /// Continue a frozen process (SIGCONT)
+    Resume { node: Slot },
+    /// Cut links: 'n1|n2,n3' both ways, 'n1>n3' one way
+    Cut { links: String },
+    /// Delay everything on a link: n1-n2 --delay 80ms --jitter 20ms
+    Slow {
+        links: String,
+        #[arg(long, value_parser = faults::span)]
+        delay: Duration,
+        #[arg(long, value_parser = faults::span, default_value = "0ms")]
+        jitter: Duration,
+    },
+    /// Lose a share of the frames on a link: 'n1>n3' --loss 5%
+    Drop {
+        links: String,
+        #[arg(long, value_parser = faults::per_mille)]
+        loss: u32,
+    },
+    /// Limit the rate of a link: n1-n2 --rate 1mbit
+    Throttle {
+        links: String,
+        #[arg(long, value_parser = faults::rate)]
+        rate: u64,
+    },
+    /// Shift a node's wall clock: n2 +1h (leases use another clock)
+    Clock {
+        nodes: faults::Nodes,
+        #[arg(value_parser = faults::signed_span, allow_hyphen_values = true)]
+        by: i64,
+    },
+    /// Undo one fault of links and clocks, or all of them
+    Heal { id: Option<String> },
+    /// Cut the power of a node or of the whole `site`; writes that were not synced are lost
+    PowerOff { target: String },
+    /// Take the disks of nodes that don't run, as if they were lost: n2, or n2,n3. Their files are kept aside
+    Wipe {
+        nodes: faults::Nodes,
+        /// Confirm that this may lose confirmed writes
+        #[arg(long)]
+        i_accept_data_loss: bool,
+    },
+    /// Recover from one node when the data of the two others is lost for good
+    Bootstrap {
+        #[arg(long)]
+        node: Option<Slot>,
+        /// Confirm that writes which only the lost nodes had are gone
+        #[arg(long)]
+        i_accept_data_loss: bool,
+    },
+    /// Show the nodes' own logs
+    Logs {
+        /// A node, `supervise` or `console` [default: all]
+        who: Option<String>,
+        #[arg(long, short = 'n', default_value_t = 20)]
+        lines: usize,
+        /// Keep showing new lines
+        #[arg(long, short)]
+        follow: bool,
+    },
+    /// Show events: commands of users, faults, elections, leases
+    Events {
+        node: Option<Slot>,
+        /// Show only events from the last SPAN, for example 10m. A plain number asks the running nodes for
+        /// their events from that position on
+        #[arg(long, value_name = "SPAN")]
+        since: Option<Since>,
+        /// Number of events to show, the newest ones
+        #[arg(long, short = 'n', default_value_t = 50)]
+        lines: usize,
+        /// Keep showing new events
+        #[arg(long, short)]
+        follow: bool,
+    },
+    /// Tell what each fault did: what the nodes concluded, what clients noticed, and why that is safe
+    Explain {
+        /// Only faults from the last SPAN, for example 10m
+        #[arg(long, value_name = "SPAN", value_parser = faults::span)]
+        since: Option<Duration>,
+        /// Number of faults to tell, the newest ones
+        #[arg(long, short = 'n', default_value_t = 3)]
+        faults: usize,
+    },
+    /// Wait until the cluster is in a state
+    Wait {
+        #[arg(long = "for", value_enum, default_value = "ready")]
+        what: verb::wait::What,
+        /// One node only
+        node: Option<Slot>,
+    },
+    /// Check the machine and the cluster
+    Doctor,
+    /// Print addresses and credentials as variables for a shell
+    Env,
+    /// Show and check configuration
+    #[command(subcommand)]
+    Config(ConfigVerb),
+    /// Print a node's files as text
+    #[command(subcommand)]
+    Debug(DebugVerb),
+    /// Show what an application notices when its node is killed, stopped, cut off or frozen
+    Drill {
+        /// Only these failures [default: all four]
+        what: Vec<verb::drill::Deed>,
+    },
+    /// Run a workload that checks itself
+    #[command(subcommand)]
+    Load(LoadVerb),
+    /// Measure one promise: stale reads, lost updates, or lost writes of the cache
+    #[command(subcommand)]
+    Probe(verb::probe::ProbeVerb),
+    /// List, follow or cancel long jobs
+    Jobs {
+        #[command(subcommand)]
+        verb: Option<verb::jobs::JobsVerb>,
+    },
+    /// Measure the cluster (plait-bench)
+    #[command(disable_help_flag = true)]
+    Bench {
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        args: Vec<String>,
+    },
+    /// Run the simulator (plait-chaos)
+    #[command(disable_help_flag = true)]
+    Chaos {
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        args: Vec<String>,
+    },
+    /// Print completions for a shell
+    Completion { shell: clap_complete::Shell },
+    /// Print the version
+    Version,
+    /// The background process of a cluster
+    #[command(hide = true)]
+    Supervise {
+        /// Take over the nodes of a supervisor that has died
+        #[arg(long)]
+        successor: bool,
+    },
+}
+
+#[derive(Debug, Default, Args)]
+pub struct UpArgs {
+    /// First of the cluster's 100 ports; the cluster keeps them
+    #[arg(long, value_name = "PORT", env = "PLAIT_PORT_BASE")]
+    pub port_base: Option<u16>,
+    /// Factor for all ticks and leases, for a busy machine
+    #[arg(long, value_name = "N")]
+    pub timing_scale: Option<u32>,
+    /// Set a key of the nodes' configuration for this start, as in limits.lease=500ms; nodes that run are restarted
+    #[arg(long, value_name = "KEY=VALUE")]
+    pub set: Vec<String>,
+}
+
+#[derive(Debug, Args)]
+pub struct SqlArgs {
+    /// A node [default: the front door]
+    pub node: Option<Slot>,
+    /// Run these statements and end
+    #[arg(short, long, value_name = "SQL")]
+    pub execute: Option<String>,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum ConfigVerb {
+    /// Show the values that the nodes use
+    Show,
+    /// Show also the source and the meaning of each value
+    Explain { key: Option<String> },
+    /// Check whether cluster.toml can be used
+    Check,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum DebugVerb {
+    /// Show a node's write-ahead log
+    Log { node: Slot },
+    /// Show a node's checkpoints
+    Checkpoint { node: Slot },
+}
+
+#[derive(Debug, Clone, Args)]
+pub struct LoadArgs {
+    #[arg(long = "for", value_name = "SPAN", value_parser = faults::span, default_value = "60s")]
+    pub span: Duration,
+    #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=1024))]
+    pub clients: u32,
+    /// Transactions a second of all clients together [default: no limit]
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    pub rate: Option<u32>,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum LoadVerb {
+    /// Move money between accounts; the total must never change
+    Bank {
+        #[command(flatten)]
+        load: LoadArgs,
+        #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u32).range(2..=10_000))]
+        accounts: u32,
+    },
+    /// Add to counters; no addition may be lost or counted twice
+    Counter {
+        #[command(flatten)]
+        load: LoadArgs,
+        #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=10_000))]
+        counters: u32,
+    },
+    /// Write to the database, the cache and the files as a shop does; no confirmed write may be lost
+    Shop(verb::shop::ShopArgs),
+}
+
+/// The cluster and the options that a command works with.
+pub struct Ctx {
+    pub say: Say,
+    pub place: Place,
+    pub timeout: Option<Duration>,
+    data_dir: Option<PathBuf>,
+}
+
+impl Ctx {
+    /// Formats a command for the user to type, including the options that select this cluster.
+    pub fn command(&self, verb: &str) -> String {
+        self.control().command(verb)
+    }
+
+    /// The context in which operations run for this command.
+    pub fn control(&self) -> Context {
+        let mut context = Context::new(self.place.clone(), self.data_dir.as_deref());
+        (context.timeout, context.reporter) = (self.timeout, Arc::new(self.say));
+        context
+    }
+
+    pub fn patience(&self, default: Duration) -> Duration {
+        self.timeout.unwrap_or(default)
+    }
+}
+
+/// Makes the parser report a missing subcommand or argument, instead of showing the whole help text.
+fn without_help(command: clap::Command) -> clap::Command {
+    let names: Vec<String> = command.get_subcommands().map(|verb| verb.get_name().to_owned()).collect();
+    let command = command.arg_required_else_help(false);
+    names.into_iter().fold(command, |command, name| command.mut_subcommand(name, without_help))
+}
+
+fn words<C: Parser, W: Into<std::ffi::OsString> + Clone>(
+    words: impl IntoIterator<Item = W>,
+) -> Result<C, clap::Error> {
+    C::from_arg_matches(&without_help(C::command()).try_get_matches_from(words)?)
+}
+
+/// Parses the command line. `Err` holds the exit code if help was shown or the command line is wrong.
+pub fn parse<C: Parser>() -> Result<C, ExitCode> {
+    // A panic is a defect of Plait. Without this hook, a panic in a task would end only that task.
+    std::panic::set_hook(Box::new(|panic| {
+        let trace = std::backtrace::Backtrace::capture();
+        eprintln!("{}\n{trace}", Fail::bug("plait has met a defect of its own", panic));
+        std::process::exit(Code::Bug as i32);
+    }));
+    words(std::env::args_os()).map_err(|error| match error.kind() {
+        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
+            let _ = error.print();
+            ExitCode::SUCCESS
+        }
+        _ => {
+            let json = std::env::args().any(|arg| arg == "--json");
+            Say::new(Progress::Auto, Color::Auto, json).failed(&explain(&error, &C::command()));
+            ExitCode::from(Code::Usage as u8)
+        }
+    })
+}
+
+impl Global {
+    pub fn say(&self) -> Say {
+        Say::new(if self.quiet { Progress::Quiet } else { self.progress }, self.color, self.json)
+    }
+
+    /// Finds the cluster selected by the options.
+    pub fn ctx(self) -> Res<Ctx> {
+        let home = home::home(self.data_dir.as_deref())?;
+        let place = Place::new(home, &self.name)?;
+        Ok(Ctx { say: self.say(), place, timeout: self.timeout, data_dir: self.data_dir })
+    }
+}
+
+/// Shows a failure and turns the outcome into the program's exit code.
+pub fn finish(say: Say, outcome: Res<ExitCode>) -> ExitCode {
+    outcome.unwrap_or_else(|fail| {
+        say.failed(&fail);
+        ExitCode::from(fail.code as u8)
+    })
+}
+
+/// Runs a subcommand to completion.
+pub fn block_on(verb: impl Future<Output = Res<ExitCode>>) -> Res<ExitCode> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(|e| Fail::unfit("can't start", e.to_string()))?;
+    let code = runtime.block_on(verb);
+    // A task that still waits for a node must not delay the end of the program.
+    runtime.shutdown_background();
+    code
+}
+
+/// Runs `plait`. The exit codes are listed in README.
+pub fn main() -> ExitCode {
+    match parse::<Cli>() {
+        Ok(cli) => finish(cli.global.say(), run(cli)),
+        Err(code) => code,
+    }
+}
+
+fn run(cli: Cli) -> Res<ExitCode> {
+    let ctx = cli.global.ctx()?;
+    if !matches!(cli.verb, Verb::Chaos { .. }) {
+        // Only the owner may read the files, which contain passwords and data. Child processes inherit the umask.
+        rustix::process::umask(Mode::RWXG | Mode::RWXO);
+    }
+    match cli.verb {
+        Verb::Supervise { successor } => {
+            let birth = if successor { Birth::Successor } else { Birth::Up };
+            return plait_control::supervise::run(ctx.place, birth).map(|()| ExitCode::SUCCESS);
+        }
+        Verb::Chaos { args } => return Err(verb::chaos::exec(&args, &ctx.place, ctx.say.json)),
+        Verb::Bench { args } => return Err(verb::chaos::exec_bench(&args)),
+        Verb::Completion { shell } => {
+            let mut script = Vec::new();
+            clap_complete::generate(shell, &mut Cli::command(), "plait", &mut script);
+            crate::say::print_line(String::from_utf8_lossy(&script).trim_end());
+            return Ok(ExitCode::SUCCESS);
+        }
+        Verb::Version => {
+            let version = env!("CARGO_PKG_VERSION");
+            ctx.say
+                .result("version", serde_json::json!({ "version": version }), || format!("plait {version}"));
+            return Ok(ExitCode::SUCCESS);
+        }
+        _ => {}
+    }
+    let is_recorded = ctx.place.lab().exists() && !matches!(cli.verb, Verb::Lab(_) | Verb::Console(_));
+    let began_us = plait_control::events::now_us();
+    let outcome = block_on(verb(&ctx, cli.verb));
+    if is_recorded {
+        journal::note(&ctx.place, began_us, &outcome);
+    }
+    outcome
+}
+
+async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
+    match verb {
+        Verb::Up(args) => verb::up::run(ctx, &args).await?,
+        Verb::Down { wipe } => verb::down::run(ctx, wipe).await?,
+        Verb::Ls => verb::ls::run(ctx).await?,
+        Verb::Status { watch, every } => verb::status::run(ctx, watch, every).await?,
+        Verb::Console(args) => verb::console::run(ctx, &args).await?,
+        Verb::Lab(args) => return verb::lab::run(ctx, args).await,
+        Verb::Wipe { nodes, i_accept_data_loss } => {
+            verb::node::wipe(ctx, &nodes.0, i_accept_data_loss).await?
+        }
+        Verb::Explain { since, faults } => verb::explain::run(ctx, since, faults)?,
+        Verb::Probe(verb) => verb::probe::run(ctx, &verb).await?,
+        Verb::Jobs { verb } => verb::jobs::run(ctx, verb).await?,
+        Verb::Sql(args) => verb::sql::run(ctx, &args).await?,
+        Verb::Cache { words } => verb::cache::run_explained(ctx, &words).await?,
+        Verb::Failover { service: verb::failover::Service::Cache } => verb::failover::cache(ctx).await?,
+        Verb::Files { verb: verb::files::FilesVerb::Heal { .. }, .. } => {
+            return verb::files::heal::heal(ctx).await;
+        }
+        Verb::Files { verb: verb::files::FilesVerb::Scrub, .. } => {
+            return verb::files::heal::scrub(ctx).await;
+        }
+        Verb::Files { node, verb } => verb::files::run(ctx, node, &verb).await?,
+        Verb::Kill { node } => verb::node::kill(ctx, node).await?,
+        Verb::Start { node, no_wait, refill } => verb::node::start(ctx, node, no_wait, refill).await?,
+        Verb::Stop { node } => verb::node::stop(ctx, node).await?,
+        Verb::Pause { node } => verb::node::pause(ctx, node).await?,
+        Verb::Resume { node } => verb::node::resume(ctx, node).await?,
+        Verb::Cut { links } => verb::fault::cut(ctx, &links).await?,
+        Verb::Clock { nodes, by } => verb::fault::clock(ctx, &nodes.0, by).await?,
+        Verb::Slow { links, delay, jitter } => verb::fault::slow(ctx, &links, delay, jitter).await?,
+        Verb::Drop { links, loss } => verb::fault::drop(ctx, &links, loss).await?,
+        Verb::Throttle { links, rate } => verb::fault::throttle(ctx, &links, rate).await?,
+        Verb::Heal { id } => verb::fault::heal(ctx, id).await?,
+        Verb::PowerOff { target } => verb::power::off(ctx, &target).await?,
+        Verb::Bootstrap { node, i_accept_data_loss } => {
+            verb::bootstrap::run(ctx, node, i_accept_data_loss).await?
+        }
+        Verb::Logs { who, lines, follow } => verb::logs::run(ctx, who.as_deref(), lines, follow).await?,
+        Verb::Events { node, since: Some(Since::Position(position)), follow, .. } => {
+            verb::node_events::run(ctx, node, position, follow).await?
+        }
+        Verb::Events { node, since, lines, follow } => {
+            let since = since.and_then(Since::span);
+            verb::events::run(ctx, &verb::events::Wanted { node, since, lines, follow }).await?
+        }
+        Verb::Wait { what, node } => verb::wait::run(ctx, what, node).await?,
+        Verb::Doctor => return verb::doctor::run(ctx).await,
+        Verb::Env => verb::env::run(ctx)?,
+        Verb::Config(verb) => verb::config::run(ctx, &verb).await?,
+        Verb::Debug(verb) => verb::debug::run(ctx, &verb)?,
+        Verb::Drill { what } => return verb::drill::run(ctx, &what).await,
+        Verb::Load(verb) => return verb::load::run(ctx, &verb).await,
+        Verb::Bench { .. }
+        | Verb::Chaos { .. }
+        | Verb::Completion { .. }
+        | Verb::Version
+        | Verb::Supervise { .. } => {
+            unreachable!("done before the runtime was made")
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_grammar_is_sound() {
+        Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn the_documented_lines_parse() {
+        for line in [
+            "plait up --port-base 14300 --set limits.lease=500ms",
+            "plait down --wipe",
+            "plait status --json",
+            "plait kill n2 --name demo",
+            "plait cut n1|n2,n3",
+            "plait slow n1-n2 --delay 80ms --jitter 20ms",
+            "plait drop n1>n3 --loss 5%",
+            "plait throttle n1-n2 --rate 1mbit",
+            "plait heal f1",
+            "plait power-off site",
+            "plait bootstrap --node n2 --i-accept-data-loss",
+            "plait drill kill cut",
+            "plait load bank --for 10s --clients 4 --rate 100",
+            "plait chaos run --seed 7 --json",
+            "plait sql n2 -e SELECT",
+            "plait files ls var",
+            "plait files --node n2 put - var/report",
+        ] {
+            if let Err(e) = Cli::try_parse_from(line.split(' ')) {
+                panic!("{line}: {e}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_slip_gets_a_suggestion_and_the_usage_code() {
+        let failed = |line: &str| {
+            explain(&words::<Cli, _>(line.split(' ')).expect_err("it is wrong"), &Cli::command())
+        };
+        let fail = failed("plait statsu");
+        assert_eq!(fail.code, Code::Usage);
+        assert!(fail.next[0].contains("status"), "{fail}");
+        assert!(failed("plait kill n7").what.contains("n7"));
+        assert_eq!(failed("plait").next[0], "begin with: plait up");
+        let half = failed("plait load");
+        assert!(half.why.contains("bank"), "{half}");
+    }
+}

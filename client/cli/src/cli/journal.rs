@@ -1,0 +1,36 @@
+//! Writes a finished command into the journal of its lab, if its cluster belongs to one.
+
+use super::Cli;
+use clap::CommandFactory;
+use plait_control::fail::Res;
+use plait_control::home::Place;
+use std::process::ExitCode;
+
+/// The words of the command line, without the program and the global options.
+fn words() -> Vec<String> {
+    let grammar = Cli::command();
+    let mut all = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
+    let mut words = Vec::new();
+    while let Some(word) = all.next() {
+        let name = word.strip_prefix("--").and_then(|rest| rest.split('=').next());
+        match grammar.get_arguments().find(|option| name.is_some() && option.get_long() == name) {
+            Some(option) if option.get_action().takes_values() && !word.contains('=') => drop(all.next()),
+            None if word != "-q" => words.push(word),
+            _ => {}
+        }
+    }
+    words
+}
+
+pub(super) fn note(place: &Place, began_us: u64, outcome: &Res<ExitCode>) {
+    let (exit, result) = match outcome {
+        Ok(code) => (
+            (0..=u8::MAX).find(|n| ExitCode::from(*n) == *code).unwrap_or_default(),
+            crate::say::last_result(),
+        ),
+        Err(fail) => (fail.code as u8, fail.json()),
+    };
+    if let Err(error) = plait_labs::journal::add(place, words(), began_us, exit, result) {
+        eprintln!("this command is missing in the lab's journal: {error}");
+    }
+}

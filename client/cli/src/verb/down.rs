@@ -1,0 +1,33 @@
+//! `plait down` stops all processes of a cluster, regardless of the cluster's state.
+
+use crate::cli::Ctx;
+use plait_control::fail::Res;
+use plait_control::ops::down::{self, Down};
+
+pub use down::{BUSY_MAX, end, only_me};
+
+pub async fn run(ctx: &Ctx, wipe: bool) -> Res<()> {
+    let Down { ended, was_deleted } = down::down(&ctx.control(), wipe).await?;
+    let name = &ctx.place.name;
+    ctx.say.result(
+        "down",
+        serde_json::json!({ "name": name, "ended": ended, "wiped": wipe || was_deleted }),
+        || {
+            if was_deleted {
+                format!(
+                    "The directory of '{name}' was gone, but these processes still ran, and were ended: {}.",
+                    ended.join(", ")
+                )
+            } else if wipe {
+                format!("Cluster '{name}' is down and its data is gone.")
+            } else {
+                format!(
+                    "Cluster '{name}' is down. Its data stays in {}; {} starts it again.",
+                    ctx.place.dir().display(),
+                    ctx.command("up")
+                )
+            }
+        },
+    );
+    Ok(())
+}

@@ -1,0 +1,75 @@
+//! `plait events` prints the events of the cluster, one line for each, sorted by time.
+
+use crate::cli::Ctx;
+use crate::say;
+use crate::verb::logs;
+use plait_control::cluster::Cluster;
+use plait_control::events::{self, Event};
+use plait_control::fail::Res;
+use plait_control::slot::Slot;
+use serde_json::{Value, json};
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+/// Pause between two checks for new events.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+pub struct Wanted {
+    /// Shows only this node's events. `None` shows all events, including cluster-wide ones.
+    pub node: Option<Slot>,
+    /// Only events that are at most this old.
+    pub since: Option<Duration>,
+    /// Largest number of events; the newest are shown.
+    pub lines: usize,
+    pub follow: bool,
+}
+
+impl Wanted {
+    fn has(&self, event: &Event) -> bool {
+        self.node.is_none_or(|slot| event.who == slot.to_string())
+    }
+}
+
+pub async fn run(ctx: &Ctx, wanted: &Wanted) -> Res<()> {
+    Cluster::load(&ctx.place)?;
+    // The files' lengths are read first, so that no event is missed between the old events and the new ones.
+    let mut files: Vec<(PathBuf, u64)> = events::files(&ctx.place)
+        .into_iter()
+        .map(|path| (path.clone(), std::fs::metadata(path).map_or(0, |meta| meta.len())))
+        .collect();
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let since_us = wanted.since.map_or(0, |since| now.saturating_sub(since).as_micros() as u64);
+    let mut all: Vec<Event> =
+        events::read(&ctx.place, since_us).into_iter().filter(|event| wanted.has(event)).collect();
+    let older = all.len().saturating_sub(wanted.lines);
+    all.drain(..older);
+    let document: Vec<&Value> = all.iter().map(|event| &event.document).collect();
+    if wanted.follow && ctx.say.json {
+        all.iter().for_each(|event| say::print_line(&event.document.to_string()));
+    } else {
+        // `silent` lists the nodes that did not answer. Files need no answer.
+        ctx.say.result("events", json!({ "events": document, "older": older, "silent": [] }), || {
+            let mut text = match older {
+                0 => String::new(),
+                _ => format!("({older} older events; show them with -n {})\n", older + all.len()),
+            };
+            all.iter().for_each(|event| text.push_str(&(event.line() + "\n")));
+            text
+        });
+    }
+    if !wanted.follow {
+        return Ok(());
+    }
+    loop {
+        let mut new: Vec<Event> = files
+            .iter_mut()
+            .flat_map(|(path, at)| logs::grown(path, at))
+            .filter_map(|line| Event::parse(&line))
+            .collect();
+        new.sort_by_key(|event| event.wall_us);
+        for event in new.iter().filter(|event| wanted.has(event)) {
+            say::print_line(&if ctx.say.json { event.document.to_string() } else { event.line() });
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}

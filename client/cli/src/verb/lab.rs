@@ -1,0 +1,262 @@
+//! `plait lab` leads through a lab: question, prediction, steps, checks, result.
+
+use crate::cli::Ctx;
+use crate::say::{self, print_line};
+use clap::{Args, Subcommand};
+use plait_control::fail::{Code, Fail, Res};
+use plait_control::ops::console;
+use plait_labs::{Ran, Record, Shown, Sitting, letter};
+use serde_json::json;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+const WIDTH: usize = 96;
+
+#[derive(Debug, Args)]
+pub struct LabArgs {
+    /// A folder with more labs
+    #[arg(long, global = true, value_name = "DIR", env = "PLAIT_LABS")]
+    pub labs: Option<PathBuf>,
+    #[command(subcommand)]
+    pub verb: LabVerb,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum LabVerb {
+    /// List the labs
+    Ls,
+    /// Start a lab on a cluster of its own, in place of the lab that is under way
+    Start {
+        /// A number, an id, or the folder of a lab [default: the lab that is under way, from its beginning]
+        lab: Option<String>,
+    },
+    /// Show the question, or after the prediction the steps
+    Show,
+    /// Write down what you expect, as a letter
+    Predict {
+        #[arg(required = true)]
+        choice: Vec<String>,
+    },
+    /// Write down the answer that a step asks for
+    Answer {
+        #[arg(required = true)]
+        text: Vec<String>,
+    },
+    /// Look whether the lab is done: exit code 0 if it is, 1 if not
+    Check,
+    /// Give the next hint
+    Hint,
+    /// Do all steps, on a fresh cluster
+    Solve {
+        /// Do the lab's wrong solution, which the checks must refuse
+        #[arg(long)]
+        mistake: bool,
+    },
+    /// End the lab, and remove its cluster
+    Reset,
+    /// Write predictions, commands and evidence of all your labs into one file
+    Export {
+        #[arg(default_value = "plait-labs.md")]
+        file: PathBuf,
+    },
+}
+
+pub async fn run(ctx: &Ctx, LabArgs { labs, verb }: LabArgs) -> Res<ExitCode> {
+    let control = ctx.control();
+    let current = || Sitting::current(&control);
+    let labs = labs.filter(|dir| !dir.as_os_str().is_empty());
+    match verb {
+        LabVerb::Ls => ls(ctx, labs.as_deref())?,
+        LabVerb::Start { lab } => {
+            let lab =
+                lab.map_or_else(|| Ok(current()?.lab), |name| plait_labs::find(&name, labs.as_deref()))?;
+            show(ctx, &Sitting::start(&control, lab).await?).await?;
+        }
+        LabVerb::Show => show(ctx, &current()?).await?,
+        LabVerb::Predict { choice } => {
+            let mut sitting = current()?;
+            sitting.predict(&choice.join(" "))?;
+            show(ctx, &sitting).await?;
+        }
+        LabVerb::Answer { text } => {
+            current()?.answer(&text.join(" "))?;
+            ctx.say.result("lab-answer", json!({ "answer": text.join(" ") }), || {
+                "It is written down. Now: plait lab check".into()
+            });
+        }
+        LabVerb::Check => {
+            let record = current()?.check().await?;
+            ctx.say.result("lab-check", json!(record), || checked(ctx, &record));
+            return Ok(if record.passed { ExitCode::SUCCESS } else { ExitCode::from(Code::Invalid as u8) });
+        }
+        LabVerb::Hint => {
+            let mut sitting = current()?;
+            sitting.hint()?;
+            let (given, all) = (sitting.hints_given(), sitting.lab.hints().len());
+            ctx.say.result("lab-hint", json!({ "hints": given, "left": all - given.len() }), || {
+                let hints = given
+                    .iter()
+                    .zip(1..)
+                    .map(|(hint, n)| say::wrap(&format!("Hint {n} of {all}: {hint}"), WIDTH) + "\n");
+                hints
+                    .chain((given.len() == all).then(|| "To see the solution: plait lab solve".into()))
+                    .collect()
+            });
+        }
+        LabVerb::Solve { mistake } => {
+            let is_json = ctx.say.json;
+            let sitting = current()?
+                .solve(mistake, &|step, ran| {
+                    if !is_json {
+                        print_line(done(step, ran).trim_end())
+                    }
+                })
+                .await?;
+            ctx.say.result("lab-solve", json!({ "id": sitting.lab.id }), || {
+                "All steps are done. Now: plait lab check".into()
+            });
+        }
+        LabVerb::Reset => {
+            let ended = Sitting::reset(&control).await?;
+            ctx.say.result("lab-reset", json!({ "ended": ended }), || match ended {
+                true => format!("{} The lab has ended, and its cluster is removed.", ctx.say.tick()),
+                false => "No lab was under way.".into(),
+            });
+        }
+        LabVerb::Export { file } => export(ctx, &file).await?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn ls(ctx: &Ctx, more: Option<&Path>) -> Res<()> {
+    let labs = plait_labs::list(&ctx.control(), more)?;
+    ctx.say.result("labs", json!({ "labs": labs }), || {
+        let row = |lab: &plait_labs::Listed| {
+            let state = if lab.under_way {
+                "under way"
+            } else if lab.passed {
+                "passed"
+            } else {
+                ""
+            };
+            vec![lab.id.clone(), lab.title.clone(), format!("{} min", lab.minutes), state.to_owned()]
+        };
+        format!("{}\nBegin with: plait lab start 1", say::table(&labs.iter().map(row).collect::<Vec<_>>()))
+    });
+    Ok(())
+}
+
+fn step_text(step: &Shown, opens: bool) -> String {
+    let say = say::wrap(&step.say, WIDTH - 4).replace('\n', "\n    ");
+    let command = step.command.as_deref().unwrap_or_default();
+    let how = match (&step.session, &step.sql) {
+        (Some(name), Some(sql)) => {
+            let open = if opens { format!("\n      in terminal {name}: {command}") } else { String::new() };
+            format!("{open}\n      {name}> {}", sql.replace('\n', "\n         "))
+        }
+        _ if step.background => format!("\n      in a second terminal: {command}"),
+        _ if step.command.is_none() => "\n      in the second terminal: Ctrl-C".to_owned(),
+        _ => format!("\n      {command}"),
+    };
+    format!("{:>2}. {say}{how}\n", step.number)
+}
+
+fn done(step: &Shown, ran: &Ran) -> String {
+    let rows = ran.answers.iter().filter(|answer| !answer.columns.is_empty()).map(|answer| {
+        let rows = answer
+            .rows
+            .iter()
+            .map(|row| row.iter().map(|cell| cell.clone().unwrap_or("NULL".into())).collect());
+        say::table(&[answer.columns.clone()].into_iter().chain(rows).collect::<Vec<_>>())
+    });
+    let output: String = rows.chain([ran.output.clone()]).collect();
+    output.lines().fold(step_text(step, false), |text, line| format!("{text}        {line}\n"))
+}
+
+async fn show(ctx: &Ctx, sitting: &Sitting) -> Res<()> {
+    let (lab, steps, question) = (&sitting.lab, sitting.steps().await?, sitting.lab.question());
+    let address = console::address(&sitting.ctx).await.ok();
+    let document = json!({
+        "id": lab.id, "title": lab.title(), "text": lab.text, "question": question, "steps": steps,
+        "prediction": sitting.prediction().map(letter), "cluster": sitting.ctx.place.name, "console": address,
+    });
+    ctx.say.result("lab", document, || {
+        let head = ctx.say.strong(&format!("Lab {}: {}", lab.id, lab.title()));
+        let watch = address.as_ref().map_or(String::new(), |address| format!("Watch its cluster, or do the lab there: {address}\n"));
+        let Some(chosen) = sitting.prediction() else {
+            let answers: String = question.answers.iter().enumerate().map(|(at, text)| format!("  ({}) {text}\n", letter(at))).collect();
+            let asked = ctx.say.strong(&say::wrap(&question.text, WIDTH));
+            return format!("{head}\n\n{}\n\n{asked}\n{answers}\n{watch}Your prediction comes first: plait lab predict LETTER", lab.text);
+        };
+        let is_new = |step: &Shown| !steps[..step.number - 1].iter().any(|s| (&s.session, s.node) == (&step.session, step.node));
+        let list: String = steps.iter().map(|step| step_text(step, is_new(step))).collect();
+        format!("{head}\nYou predict ({}) {}\n\n{list}\n{watch}Then: plait lab check", letter(chosen), question.answers[chosen])
+    });
+    Ok(())
+}
+
+fn checked(ctx: &Ctx, record: &Record) -> String {
+    let (mut text, mut is_first) = (String::new(), true);
+    for check in &record.checks {
+        if check.passed {
+            text += &format!("{} {}\n", ctx.say.good(ctx.say.tick()), check.say);
+            continue;
+        }
+        text += &format!("{} {}\n    seen: {}\n", ctx.say.bad(ctx.say.cross()), check.say, check.seen);
+        text.extend(
+            check
+                .next
+                .as_ref()
+                .filter(|_| std::mem::take(&mut is_first))
+                .map(|next| format!("    next: {next}\n")),
+        );
+    }
+    let (Some(explanation), Some(ending)) = (&record.explanation, &record.ending) else {
+        return text + "\nNot done yet. For help: plait lab hint";
+    };
+    let judged = match record.predicted_right {
+        Some(true) => format!("Your prediction was right: {explanation}"),
+        _ => format!(
+            "You predicted {} The answer is {explanation}",
+            record.prediction.as_deref().unwrap_or_default()
+        ),
+    };
+    format!(
+        "{text}\n{}\n\n{}\n\nEnd the lab: plait lab reset",
+        say::wrap(&judged, WIDTH),
+        ctx.say.strong(&say::wrap(ending, WIDTH))
+    )
+}
+
+async fn export(ctx: &Ctx, file: &Path) -> Res<()> {
+    if let Ok(sitting) = Sitting::current(&ctx.control()) {
+        sitting.check().await?;
+    }
+    let records = plait_labs::records(&ctx.control());
+    if records.is_empty() {
+        return Err(
+            Fail::state("there is nothing to export", "no lab was done yet").next("plait lab start 1")
+        );
+    }
+    let report = plait_labs::report(&records);
+    // An earlier export is replaced, but no other file.
+    if file.is_file()
+        && std::fs::read(file).is_ok_and(|old| !old.is_empty() && !old.starts_with(b"# Plait labs"))
+    {
+        return Err(Fail::new(
+            Code::Unsafe,
+            format!("{} is not replaced", file.display()),
+            "it is not an export of labs",
+        )
+        .next("name another file"));
+    }
+    let written = std::fs::File::create(file).and_then(|mut out| out.write_all(report.as_bytes()));
+    written.map_err(|e| {
+        Fail::unfit(format!("can't write {}", file.display()), e.to_string()).next("name another file")
+    })?;
+    ctx.say.result("lab-export", json!({ "file": file, "labs": records }), || {
+        format!("{} {} has your labs.", ctx.say.tick(), file.display())
+    });
+    Ok(())
+}

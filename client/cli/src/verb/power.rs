@@ -1,0 +1,25 @@
+//! `plait power-off` simulates a power cut: the nodes lose every write that was not synced.
+
+use crate::cli::Ctx;
+use plait_control::fail::{Fail, Res};
+use plait_control::slot::Slot;
+use serde_json::json;
+
+pub async fn off(ctx: &Ctx, target: &str) -> Res<()> {
+    let slot: Option<Slot> = match target {
+        "site" | "all" => None,
+        node => Some(
+            node.parse()
+                .map_err(|fail: Fail| fail.next("or cut the whole site's power: plait power-off site"))?,
+        ),
+    };
+    let (slots, done) = plait_control::ops::node::power_off(&ctx.control(), slot).await?;
+    let back = match slots.as_slice() {
+        [one] => ctx.command(&format!("start {one}")),
+        _ => ctx.command("up"),
+    };
+    ctx.say.result("power-off", json!({ "nodes": slots, "done": done.text }), || {
+        format!("{} {}.\n  back: {back}", ctx.say.tick(), done.text)
+    });
+    Ok(())
+}

@@ -1,0 +1,211 @@
+//! `plait sql` runs SQL at the front door or on one node.
+//!
+//! On a terminal it starts the `mariadb` client, if that is installed. Statements from `-e` or from standard input are
+//! sent over gRPC and need no other program.
+
+mod input;
+
+use crate::cli::{Ctx, SqlArgs};
+use crate::say;
+use plait_control::cluster::{Cluster, Login};
+use plait_control::fail::{Code, Fail, Res};
+use plait_control::ops::refusal;
+use plait_control::slot::Slot;
+use plait_control::supervise::talk;
+use plait_library::{Client, Policy, Session};
+use plait_library::{Error, Outcome};
+use plait_library::{Rows, Value};
+use plait_wire::mysql::literal;
+use plait_wire::mysql::split::{self, Splitter, Statement};
+use serde_json::json;
+use std::io::{IsTerminal, Write};
+use std::os::unix::process::CommandExt;
+use std::time::Duration;
+
+const STATEMENT_MAX: Duration = Duration::from_secs(60);
+
+pub async fn run(ctx: &Ctx, args: &SqlArgs) -> Res<()> {
+    let cluster = Cluster::load(&ctx.place)?;
+    let view = talk::view(&ctx.place).await?;
+    let block = cluster.block();
+    if args.execute.is_none() && std::io::stdin().is_terminal() && !ctx.say.json {
+        let port = args.node.map_or(block.door(), |slot| block.sql(slot));
+        let login = Login::told(&ctx.place)?;
+        // The client replaces `\d` by the name of the current database.
+        let prompt = format!("--prompt={} \\d> ", prompt_name(args.node));
+        for client in ["mariadb", "mysql"] {
+            let error = std::process::Command::new(client)
+                .args([
+                    "-h",
+                    "127.0.0.1",
+                    "-P",
+                    &port.to_string(),
+                    "-u",
+                    &login.user,
+                    &format!("-p{}", login.password),
+                ])
+                .args([prompt.as_str(), login.database.as_str()])
+                .exec();
+            if error.kind() != std::io::ErrorKind::NotFound {
+                return Err(Fail::unfit(format!("can't run {client}"), error.to_string()));
+            }
+        }
+    }
+    // gRPC has no forwarding port (front door), so by default use the node that the SQL front door forwards to.
+    let slot = args.node.or(view.front().main).unwrap_or(Slot::ALL[0]);
+    let policy = Policy::once(ctx.patience(STATEMENT_MAX));
+    let clients = Login::told(&ctx.place)?.clients(block);
+    let mut session = open(ctx, slot, &clients[slot.at()].with(policy)).await?;
+    match &args.execute {
+        Some(text) => {
+            let mut results = Vec::new();
+            for statement in split::all(text.as_bytes()).map_err(unclear)? {
+                results.push(execute(ctx, &mut session, slot, statement).await?);
+            }
+            show(ctx, slot, &results);
+            Ok(())
+        }
+        None => shell(ctx, session, slot, &prompt_name(args.node)).await,
+    }
+}
+
+/// The prompt's name for the target of the statements. It helps the user to tell two SQL shells apart.
+fn prompt_name(node: Option<Slot>) -> String {
+    node.map_or_else(|| "front door".to_owned(), |slot| slot.to_string())
+}
+
+async fn explained(ctx: &Ctx, slot: Slot, fail: Fail) -> Fail {
+    refusal::explain(&ctx.control(), slot, fail, |other| format!("sql {other}")).await
+}
+
+async fn open(ctx: &Ctx, slot: Slot, client: &Client) -> Res<Session> {
+    let error = match client.session().await {
+        Ok(session) => return Ok(session),
+        Err(error) => error,
+    };
+    let other = slot.others().next().expect("there are three nodes");
+    let fail =
+        Fail::state(format!("{slot} accepts no session"), error.to_string()).next(ctx.command("status"));
+    Err(explained(
+        ctx,
+        slot,
+        fail.next(format!("ask another node: {}", ctx.command(&format!("sql {other}")))),
+    )
+    .await)
+}
+
+fn unclear(error: split::Error) -> Fail {
+    let next = match error {
+        split::Error::TooLong { .. } => {
+            "use shorter statements; mariadb-dump has --net-buffer-length for that"
+        }
+        split::Error::CarriageReturn { .. } => "save the file with one kind of line ends",
+        _ => "correct that line",
+    };
+    Fail::new(Code::Invalid, "a statement is not run, nor is any after it", error.to_string()).next(next)
+}
+
+async fn execute(
+    ctx: &Ctx,
+    session: &mut Session,
+    slot: Slot,
+    Statement { line, bytes }: Statement,
+) -> Res<Vec<Rows>> {
+    let statement = &literal::text(bytes).map_err(|at| {
+        let why = format!("its byte {} is not UTF-8, and is not between quotes", at + 1);
+        Fail::new(Code::Invalid, format!("the statement in line {line} is not run"), why)
+            .next("save the file as UTF-8")
+    })?;
+    // After DELIMITER, one text may have several statements.
+    let done = if statement.contains(';') {
+        session.statements(statement).await
+    } else {
+        session.sql(statement).await
+    };
+    let error = match done {
+        Ok(done) => return Ok(done.results),
+        Err(error) => error,
+    };
+    let (code, what) = match error.outcome() {
+        Outcome::Unknown => (Code::Unknown, "does not know whether this was done"),
+        _ => (Code::Invalid, "refused"),
+    };
+    let fail = Fail::new(code, format!("{slot} {what}: {}", first_line(statement)), error.to_string());
+    Err(match (&error, error.retry()) {
+        (Error::Unknown { .. }, _) => {
+            let next = vec!["check whether it was done before you try again".to_owned()];
+            Fail { next, ..explained(ctx, slot, fail).await }
+        }
+        (Error::Refused { code: 1047, .. } | Error::Unreachable { .. }, _) => {
+            explained(ctx, slot, fail.next("try again: the same statement may succeed")).await
+        }
+        (_, true) => fail.next("try again: the same statement may succeed"),
+        _ if line > 1 => fail.next(format!("correct the statement in line {line}")),
+        _ => fail.next("correct the statement"),
+    })
+}
+
+fn first_line(statement: &str) -> String {
+    let line = statement.lines().next().unwrap_or_default();
+    if line.chars().count() > 60 {
+        line.chars().take(60).chain("…".chars()).collect()
+    } else {
+        line.to_owned()
+    }
+}
+
+async fn shell(ctx: &Ctx, mut session: Session, slot: Slot, name: &str) -> Res<()> {
+    let prompt = std::io::stdin().is_terminal();
+    let (mut input, mut splitter) = (input::Lines::new(std::io::stdin().lock()), Splitter::default());
+    loop {
+        if prompt {
+            eprint!("{}", if splitter.is_inside() { "  -> ".into() } else { format!("{name}> ") });
+            let _ = std::io::stderr().flush();
+        }
+        let Some(line) = input.next()? else { break };
+        let mut statements = Vec::new();
+        let split = splitter.line(line, &mut statements);
+        for statement in statements {
+            match execute(ctx, &mut session, slot, statement).await {
+                Ok(results) => show(ctx, slot, &[results]),
+                Err(fail) if prompt && !session.gone() => ctx.say.failed(&fail),
+                Err(fail) => return Err(fail),
+            }
+        }
+        split.map_err(unclear)?;
+    }
+    if let Some(statement) = splitter.end().map_err(unclear)? {
+        let results = execute(ctx, &mut session, slot, statement).await?;
+        show(ctx, slot, &[results]);
+    }
+    Ok(())
+}
+
+fn show(ctx: &Ctx, slot: Slot, results: &[Vec<Rows>]) {
+    let all: Vec<&Rows> = results.iter().flatten().collect();
+    let document: Vec<serde_json::Value> = all
+        .iter()
+        .map(|result| {
+            let rows: Vec<Vec<serde_json::Value>> =
+                result.rows.iter().map(|row| row.iter().map(Value::json).collect()).collect();
+            json!({ "columns": result.columns, "rows": rows, "affected": result.affected, "insert_id": result.insert_id })
+        })
+        .collect();
+    ctx.say.result("sql", json!({ "node": slot, "results": document }), || {
+        let mut text = String::new();
+        for result in &all {
+            if result.columns.is_empty() {
+                text.push_str(&format!("ok, {} rows affected", result.affected));
+                if result.insert_id != 0 {
+                    text.push_str(&format!(", first id {}", result.insert_id));
+                }
+                text.push('\n');
+            } else {
+                let mut rows = vec![result.columns.clone()];
+                rows.extend(result.rows.iter().map(|row| row.iter().map(ToString::to_string).collect()));
+                text.push_str(&say::table(&rows));
+            }
+        }
+        text
+    });
+}

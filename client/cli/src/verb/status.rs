@@ -1,0 +1,304 @@
+//! `plait status` prints a one-sentence summary of the cluster, followed by the details.
+
+use crate::cli::Ctx;
+use crate::say;
+use crate::verb::up::ready::mending;
+use plait_control::account::Account;
+use plait_control::fail::Res;
+use plait_control::faults::{self, Way};
+use plait_control::ops::findings;
+use plait_control::ops::status::{Status, judge};
+use plait_control::slot::Slot;
+use plait_control::supervise::talk::{self, NodeState, NodeView};
+use plait_proto::doors;
+use std::time::Duration;
+
+pub use plait_control::ops::status::leader;
+
+/// Largest width of the text, in characters.
+const WIDTH: usize = 80;
+
+pub async fn run(ctx: &Ctx, watch: bool, every: Duration) -> Res<()> {
+    if !watch {
+        return once(ctx).await;
+    }
+    let mut interrupt = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::interrupt())
+        .map_err(|e| plait_control::fail::Fail::unfit("can't listen for signals", e.to_string()))?;
+    let terminal = std::io::IsTerminal::is_terminal(&std::io::stdout()) && !ctx.say.json;
+    loop {
+        if terminal {
+            // Moves the cursor to the top left corner and clears the screen.
+            print!("\x1b[H\x1b[2J");
+        }
+        once(ctx).await?;
+        tokio::select! {
+            biased;
+            _ = interrupt.recv() => return Ok(()),
+            () = tokio::time::sleep(every) => {}
+        }
+    }
+}
+
+async fn once(ctx: &Ctx) -> Res<()> {
+    let status = Status::of(&ctx.place).await?;
+    let mut document = status.json(&ctx.control());
+    document["units"] = serde_json::json!(talk::units(&ctx.place).await.unwrap_or_default());
+    ctx.say.result("status", document, || Page(&status).text(ctx));
+    Ok(())
+}
+
+/// Describes a node's unexpected exit: how and why the node exited, and what the user can do.
+fn crashed(ctx: &Ctx, node: &NodeView) -> String {
+    let slot = node.slot;
+    let exit = node.exit.as_deref().unwrap_or("no reason is known");
+    let mut text = format!("\n{} {slot} crashed: {exit}\n", ctx.say.bad(ctx.say.cross()));
+    if let Some(why) = &node.why {
+        text.push_str(&format!("  why:  {why}\n"));
+    }
+    if node.restarts {
+        return text + "  it is about to be started again\n";
+    }
+    let [mend, otherwise] = mending(ctx, slot, node.exit_code);
+    text + &format!("  next: {mend}\n    or: {otherwise}\n    or: {}\n", ctx.command(&format!("logs {slot}")))
+}
+
+/// A status as text.
+struct Page<'a>(&'a Status);
+
+impl Page<'_> {
+    /// One line for each node.
+    fn table(&self) -> String {
+        let head = ["node", "state", "role", "term", "reads", "behind", "seqno", "chain", "memory"];
+        let mut rows = vec![head.map(str::to_owned).to_vec()];
+        for account in &self.0.accounts {
+            let node = self.0.view.node(account.slot);
+            let get = |name: &str| account.text(name).unwrap_or_else(|| "-".into());
+            let role = match (account.answered(), account.leads()) {
+                (false, _) => "-",
+                (true, true) => "leader",
+                (true, false) => "follower",
+            };
+            // The way in which the node serves reads: by its lease, by asking the leader, or from its own state.
+            let read = if findings::is(account, "galera_compat") {
+                Some("local".into())
+            } else {
+                account.text("read")
+            };
+            let reads = match (account.lease(), account.answered(), read.as_deref()) {
+                (true, ..) => "lease",
+                (_, false, _) => "-",
+                (.., Some(way @ ("index" | "local"))) => way,
+                _ => "none",
+            };
+            let state = match node.state {
+                NodeState::Running if account.answered() => get("state"),
+                NodeState::Running => "silent".into(),
+                other => other.word().to_owned(),
+            };
+            rows.push(vec![
+                account.slot.to_string(),
+                state,
+                role.into(),
+                get("term"),
+                reads.into(),
+                self.0.lag(account).map_or_else(|| "-".into(), |lag| lag.to_string()),
+                get("seqno"),
+                self.0.chain_word(account).into(),
+                self.0.pss_bytes[account.slot.at()].map_or_else(|| "-".into(), say::bytes),
+            ]);
+        }
+        say::table(&rows)
+    }
+
+    fn text(&self, ctx: &Ctx) -> String {
+        let view = &self.0.view;
+        let verdict = judge(view, &self.0.accounts);
+        let sentence = say::wrap(&verdict.sentence, WIDTH);
+        let sentence = if verdict.available { ctx.say.good(&sentence) } else { ctx.say.bad(&sentence) };
+        let mut text = format!("{sentence}\n\n{}", self.table());
+        for account in &self.0.accounts {
+            let node = view.node(account.slot);
+            if node.state == NodeState::Crashed {
+                text.push_str(&crashed(ctx, node));
+            } else if let (true, Some(why)) = (node.state == NodeState::Running, account.silence()) {
+                text.push_str(&format!("\n! {} does not answer: {why}\n", account.slot));
+            }
+        }
+        for finding in findings::all(&ctx.control(), &self.0.accounts) {
+            let mark = if finding.serious { ctx.say.bad(ctx.say.cross()) } else { ctx.say.warn("!") };
+            text.push_str(&format!(
+                "\n{mark} {}\n",
+                say::wrap(&finding.found, WIDTH - 2).replace('\n', "\n  ")
+            ));
+            text.extend(finding.next.map(|next| format!("  next: {next}\n")));
+        }
+        if !view.faults.is_empty() {
+            text.push_str(&format!("\nfaults (undo all: {})\n", ctx.command("heal")));
+            let now =
+                std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).map_or(0, |d| d.as_secs());
+            let mut rows: Vec<Vec<String>> = Vec::new();
+            for fault in &view.faults {
+                let age = say::lasting(Duration::from_secs(now.saturating_sub(fault.since)));
+                rows.push(vec![format!("  {}", fault.id), fault.text.clone(), age]);
+            }
+            text.push_str(&say::table(&rows));
+            let pending: Vec<String> = view
+                .nodes
+                .iter()
+                .filter(|n| n.pending_rules > 0 && n.state.up())
+                .map(|n| n.slot.to_string())
+                .collect();
+            if !pending.is_empty() {
+                text.push_str(&format!(
+                    "  not in effect yet on {}, which does not answer\n",
+                    pending.join(", ")
+                ));
+            }
+            text.push_str(&format!("\nlinks (row sends to column)\n{}", self.links()));
+        }
+        let block =
+            plait_control::ports::Block::new(view.port_base).expect("a cluster that runs has a good base");
+        let main = view.front().main.map_or_else(|| "no node".into(), |slot| slot.to_string());
+        text.push_str(&format!("\nThe SQL front door, port {}, leads to {main}.\n", block.door()));
+        text.push_str(&self.cache(block.front(&doors::CACHE_FRONT)));
+        text + &self.files() + &self.promises()
+    }
+
+    fn promises(&self) -> String {
+        let row = |(service, promise)| vec![format!("  {service}"), promise];
+        let rows: Vec<Vec<String>> = findings::promises(&self.0.accounts).into_iter().map(row).collect();
+        if rows.is_empty() { String::new() } else { format!("\npromises in force\n{}", say::table(&rows)) }
+    }
+
+    /// Describes the size of the shared files.
+    fn files(&self) -> String {
+        let newest = self.0.accounts.iter().max_by_key(|account| account.number("cache_applied"));
+        let size = newest.and_then(|account| account.number("files").zip(account.number("files_bytes")));
+        let Some((inodes, bytes)) = size else { return String::new() };
+        format!("The shared files have {} inodes and {}.\n", say::count(inodes), say::bytes(bytes))
+    }
+
+    /// Describes the cache: its primary, and how far the replicas are behind.
+    fn cache(&self, port: u16) -> String {
+        let number = |account: &Account, name| account.number(name).unwrap_or_default();
+        let mut text = String::new();
+        // In classic cache mode there may be two primaries.
+        for primary in self.0.accounts.iter().filter(|account| account.is_cache_primary()) {
+            let (keys, bytes) = (number(primary, "cache_keys"), say::bytes(number(primary, "cache_bytes")));
+            text += &format!(
+                "The cache, port {port}, has its primary on {}: {keys} keys, {bytes}.\n",
+                primary.slot
+            );
+        }
+        if text.is_empty() {
+            text = format!("The cache, port {port}, has no primary now.\n");
+        }
+        let newest =
+            self.0.accounts.iter().map(|account| number(account, "cache_applied")).max().unwrap_or_default();
+        for account in
+            self.0.accounts.iter().filter(|account| account.answered() && !account.is_cache_primary())
+        {
+            let lag = newest - number(account, "cache_applied");
+            text += &format!("  {} is a replica, {lag} log entries behind.\n", account.slot);
+        }
+        text
+    }
+
+    /// Writes the links as a matrix with the faults of each link.
+    fn links(&self) -> String {
+        let rules = faults::rules(&self.0.view.faults);
+        let mut rows = vec![vec!["  ".to_owned(), "n1".into(), "n2".into(), "n3".into()]];
+        for from in Slot::ALL {
+            let mut row = vec![format!("  {from}")];
+            for to in Slot::ALL {
+                let cell = match rules.get(&Way { from, to }).map(faults::rule_text) {
+                    None => "-".to_owned(),
+                    Some(text) if text.is_empty() => "ok".to_owned(),
+                    Some(text) => text,
+                };
+                row.push(cell);
+            }
+            rows.push(row);
+        }
+        say::table(&rows)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use plait_control::account::Account;
+    use plait_control::faults::Fault;
+    use plait_control::process::Process;
+    use plait_control::supervise::talk::View;
+    use plait_library::LinkRule;
+    use serde_json::{Value, json};
+
+    /// Makes three nodes with these states and reports.
+    fn picture(nodes: [(NodeState, Value); 3], faults: Vec<Fault>) -> Status {
+        let mut nodes = Slot::ALL.into_iter().zip(nodes);
+        let (mut views, mut accounts) = (Vec::new(), Vec::new());
+        for (slot, (state, account)) in &mut nodes {
+            views.push(json!({ "slot": slot, "state": state, "pid": 4_194_304, "since": 0, "exit": null,
+                "exit_code": null, "epoch": null, "starts": 1, "pending_rules": 0 }));
+            let fields =
+                if account.is_null() { Err("no answer within 700 ms".to_owned()) } else { Ok(account) };
+            accounts.push(Account::new(slot, fields));
+        }
+        let view = View {
+            version: String::new(),
+            cluster: String::new(),
+            port_base: 13300,
+            process: Process::myself(),
+            kept: true,
+            nodes: serde_json::from_value(views.into()).expect("views of nodes"),
+            faults,
+            doors: Default::default(),
+        };
+        let accounts = accounts.try_into().expect("three");
+        Status { view, accounts, pss_bytes: [Some(1_023 << 20); 3] }
+    }
+
+    fn account(state: &str, ready: bool) -> Value {
+        json!({ "state": state, "ready": ready, "leader": "n1", "lease": "usable", "term": 1_234, "seqno": 123_456_789,
+            "chain": "x", "applied_index": 1, "commit_index": 12_345, "unready_because": "it reaches no other node" })
+    }
+
+    fn cut(slot: &str) -> Vec<Fault> {
+        let others: Vec<&str> = ["n1", "n2", "n3"].into_iter().filter(|other| *other != slot).collect();
+        let ways = faults::ways(&format!("{slot}|{}", others.join(","))).expect("links");
+        let rule = LinkRule { cut: true, ..LinkRule::default() };
+        vec![Fault { id: "f1".into(), text: String::new(), ways, rule, clocks: Vec::new(), since: 0 }]
+    }
+
+    #[test]
+    fn it_fits_eighty_columns() {
+        let running = |state| (NodeState::Running, account(state, false));
+        let picture = picture(
+            [running("Initialized"), (NodeState::PoweredOff, Value::Null), running("Synced")],
+            cut("n1"),
+        );
+        let text = format!(
+            "{}\n{}",
+            say::wrap(&judge(&picture.view, &picture.accounts).sentence, WIDTH),
+            Page(&picture).table()
+        );
+        let widest = text.lines().max_by_key(|line| line.chars().count()).expect("it has lines");
+        assert!(widest.chars().count() <= WIDTH, "{text}");
+    }
+
+    #[test]
+    fn a_node_that_was_just_cut_off_does_not_count() {
+        let synced = || (NodeState::Running, account("Synced", true));
+        let sentence = |picture: &Status| judge(&picture.view, &picture.accounts).sentence;
+        assert!(
+            sentence(&picture([synced(), synced(), synced()], Vec::new()))
+                .starts_with("Available: all three")
+        );
+        let after = sentence(&picture([synced(), synced(), synced()], cut("n2")));
+        assert!(after.contains("n2 is cut off and is about to refuse"), "{after}");
+        let refusing = (NodeState::Running, account("Initialized", false));
+        let later = sentence(&picture([synced(), refusing, synced()], cut("n2")));
+        assert!(later.contains("n2 refuses: it reaches no other node"), "{later}");
+    }
+}

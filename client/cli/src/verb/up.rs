@@ -1,0 +1,104 @@
+//! `plait up` starts a cluster, and shows how to reach it.
+
+use crate::cli::{Ctx, UpArgs};
+use crate::say;
+use plait_control::cluster::Login;
+use plait_control::fail::{Fail, Res};
+use plait_control::ops::up::{self, Up};
+use plait_control::slot::Slot;
+
+pub mod ready;
+
+pub use plait_control::ops::ready::LOG_LINES;
+
+pub async fn run(ctx: &Ctx, args: &UpArgs) -> Res<()> {
+    // The variable names the ports of the user's own cluster. A lab's cluster keeps its own.
+    let port_base = args.port_base.filter(|_| !ctx.place.lab().exists());
+    let options = up::Options { port_base, timing_scale: args.timing_scale, set: args.set.clone() };
+    show(ctx, up::up(&ctx.control(), &options, None).await?)
+}
+
+/// Starts the cluster from the data of one node. The others join with no data.
+pub async fn from(ctx: &Ctx, node: Slot) -> Res<()> {
+    show(ctx, up::up(&ctx.control(), &up::Options::default(), Some(node)).await?)
+}
+
+/// `plait bootstrap` for data that must be converted first. Returns false, and does nothing, for other data.
+pub async fn from_old_data(ctx: &Ctx, accepted: bool) -> Res<bool> {
+    let started = up::from_old_data(&ctx.control(), accepted).await?;
+    started.map_or(Ok(false), |up| show(ctx, up).map(|()| true))
+}
+
+/// Shows the cluster. Fails if one of its nodes can't be used.
+pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
+    let took = up.took;
+    let block = up.cluster.block();
+    let Login { user, password, database } = &up.login;
+    let name = &ctx.place.name;
+    let document = serde_json::json!({
+        "name": name,
+        "id": up.cluster.id,
+        "took_s": took.as_secs_f64(),
+        "already_up": up.already,
+        "data_dir": ctx.place.dir(),
+        "port_base": up.cluster.base,
+        "sql": { "host": "127.0.0.1", "front_door": block.door(), "nodes": Slot::ALL.map(|s| block.sql(s)),
+                 "user": user, "password": password, "database": database },
+        "admin_http": Slot::ALL.map(|s| block.http(s)),
+        "grpc": Slot::ALL.map(|s| block.grpc(s)),
+        "supervisor_pid": up.view.process.pid,
+        "pids": up.view.nodes.iter().map(|node| node.pid).collect::<Vec<_>>(),
+        "pss_bytes": up.pss_bytes,
+        "files": up.files.as_ref().ok(),
+        "console": up.console.as_ref().ok(),
+    "faults": up.view.faults.len(),
+        "unusable": up.out.as_ref().map(Fail::json),
+    });
+    ctx.say.result("up", document, || {
+        let verb = match (&up.out, up.already) {
+            (Some(_), _) => "is up on two nodes of three",
+            (None, true) => "was up already, and all nodes answer",
+            (None, false) => "is up",
+        };
+        let mut text = format!(
+            "{}  ({}, {} for all processes)\n\n",
+            ctx.say.strong(&format!("Cluster '{name}' {verb}.")),
+            say::span(took),
+            say::bytes(up.pss_bytes)
+        );
+        text.push_str(&say::table(&block.table()));
+        text.push_str(&format!(
+            "\n  all on 127.0.0.1; user {user}, password {password}, database {database}\n"
+        ));
+        text.push_str(&match &up.files {
+            Ok(place) => format!("  files   {place}, and the same for the other nodes\n"),
+            Err(why) => format!("  files   not mounted: {why}\n          {}\n", ctx.command("files ls")),
+        });
+        text.push_str(&match &up.console {
+            Ok(address) => format!("  console {address}\n"),
+            Err(fail) => {
+                format!("  console not started: {}\n", fail.why.lines().next().unwrap_or(&fail.what))
+            }
+        });
+        text.push_str(&format!("  data    {}\n", ctx.place.dir().display()));
+        text.push_str(&format!(
+            "  client  mariadb -h 127.0.0.1 -P {} -u {user} -p{password} {database}\n",
+            block.door()
+        ));
+        if !up.view.faults.is_empty() {
+            text.push_str(&format!(
+                "  faults  {}; undo them: {}\n",
+                up.view.faults.len(),
+                ctx.command("heal")
+            ));
+        }
+        text.push_str(&format!(
+            "  next    {}    {}    plait lab ls    {}",
+            ctx.command("status"),
+            ctx.command("drill"),
+            ctx.command("down")
+        ));
+        text
+    });
+    up.out.map_or(Ok(()), Err)
+}

@@ -1,0 +1,18 @@
+//! `plait wait` returns when the cluster has reached a given state, so that scripts need no sleeps.
+
+use crate::cli::Ctx;
+use crate::say;
+use plait_control::fail::Res;
+use plait_control::ops::wait;
+use plait_control::slot::Slot;
+use serde_json::json;
+
+pub use wait::What;
+
+pub async fn run(ctx: &Ctx, what: What, node: Option<Slot>) -> Res<()> {
+    let (took, word) = (wait::wait(&ctx.control(), what, node).await?, what.word());
+    ctx.say.result("wait", json!({ "for": word, "node": node, "took_s": took.as_secs_f64() }), || {
+        format!("{} {word} after {}", ctx.say.tick(), say::span(took))
+    });
+    Ok(())
+}

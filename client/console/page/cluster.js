@@ -1,0 +1,87 @@
+// The sentence, the three nodes, and the links between them. The elements are made once, so they keep the focus.
+import { NODES, byId, count, el, fill, setText } from "./dom.js";
+import { commandButton, offer } from "./commands.js";
+import { known } from "./source.js";
+
+const SERVICES = /** @type {const} */ (["database", "cache", "files"]);
+/** The text of each button of a node, its verb, and the states of the process in which it is offered. */
+const DEEDS = [
+  ["Kill", "kill", "running paused"], ["Freeze", "pause", "running"], ["Cut off", "cut", "running"],
+  ["Unplug", "power-off", "running paused"], ["Stop", "stop", "running"], ["+1 h", "clock", "running"],
+  ["Wake", "resume", "paused"], ["Start", "start", "never stopped killed powered-off crashed"],
+];
+
+/** @param {string} name @returns {(node: NodeState) => void} */
+function makeNode(name) {
+  const [role, term] = [el("span", { class: "role" }), el("small")];
+  const [front, shifted] = [el("span", { class: "tag" }, "front door"), el("span", { class: "tag weak" })];
+  const lines = SERVICES.map(() => el("dd"));
+  const buttons = el("div", { class: "buttons" }, ...DEEDS.map(([text, verb]) =>
+    commandButton(text, `${verb} ${name}`, verb === "clock" ? `+1 h on the clock of ${name}` : `${text} ${name}`)));
+  const card = el("article", { id: `node-${name}`, "aria-label": name },
+    el("header", {}, el("h3", {}, name), role, term, el("span", { class: "fill" }), shifted, front),
+    el("dl", {}, ...SERVICES.flatMap((service, at) => [el("dt", {}, service), lines[at]])), buttons);
+  byId("cluster").append(card);
+  return (node) => {
+    card.className = `node ${name}${node.serves ? "" : " out"}${node.leads ? " leads" : ""}`;
+    const running = node.cut_off ? "cut off" : node.leads ? "leader" : node.term === null ? "silent" : "follower";
+    setText(role, node.process === "running" ? running : node.word);
+    setText(term, node.term === null ? "" : `term ${node.term}`);
+    setText(shifted, `clock ${node.clock}`);
+    [front.hidden, shifted.hidden] = [!node.front, !node.clock];
+    SERVICES.forEach((service, at) => {
+      setText(lines[at], node[service].text);
+      [lines[at].className, lines[at].title] = [node[service].works ? "" : "bad", node[service].text];
+    });
+    const deed = (/** @type {string} */ button) => DEEDS.find(([, verb]) => button === `${verb} ${name}`);
+    offer(buttons, (button) => Boolean(deed(button)?.[2].split(" ").includes(node.process)) && !(node.cut_off && button.startsWith("cut")));
+  };
+}
+
+/** @param {string} name @returns {(links: Link[]) => void} */
+function makeLink(name) {
+  const text = el("span");
+  const buttons = [["Cut", "cut"], ["Slow", "slow"], ["Lossy", "drop"]].map(([label, verb]) =>
+    commandButton(label, `${verb} ${name}`, `${label} link ${name}`));
+  const link = el("div", { role: "group", "aria-label": `Link ${name}` },
+    el("div", { class: "chip" }, text, el("div", { class: "buttons" }, ...buttons)));
+  byId("cluster").append(link);
+  return (links) => {
+    const ways = links.filter((way) => name.includes(way.from) && name.includes(way.to));
+    const faulty = ways.filter((way) => way.fault);
+    const isEven = faulty.length === 2 && faulty[0].fault === faulty[1].fault;
+    const faults = isEven ? [faulty[0].fault] : faulty.map((way) => `${way.from}→${way.to} ${way.fault}`);
+    const isDown = ways.some((way) => !way.up) || ways.every((way) => way.cut);
+    const rate = `${count(ways.reduce((sum, way) => sum + way.rate, 0))} messages/s`;
+    link.className = `link ${name}${isDown || ways.some((way) => way.cut) ? " broken" : faults.length ? " impaired" : ""}`;
+    setText(text, `${name.replace("-", "–")}: ${faults.join(", ") || (isDown ? "silent" : rate)}`);
+  };
+}
+
+const nodeViews = NODES.map(makeNode);
+const linkViews = ["n1-n2", "n1-n3", "n2-n3"].map(makeLink);
+const standing = el("div", { id: "faults", class: "buttons" });
+byId("cluster").append(standing);
+byId("site").append(
+  commandButton("Start a load", "load"), commandButton("End the load", "end-load"),
+  commandButton("Unplug all", "power-off site"), commandButton("Heal everything", "mend"));
+
+/** @param {Cluster} cluster @returns {void} */
+export function showCluster(cluster) {
+  byId("banner").dataset.level = cluster.level;
+  setText(byId("sentence"), cluster.sentence);
+  setText(byId("mode"), `weaker promises: ${cluster.mode}`);
+  byId("mode").hidden = cluster.mode === "default";
+  cluster.nodes.forEach((node, at) => nodeViews[at](node));
+  linkViews.forEach((show) => show(cluster.links));
+  const isLoaded = known.job?.state === "running";
+  offer(byId("site"), (name) => name !== (isLoaded ? "load" : "end-load"));
+  byId("site").lastElementChild?.classList.toggle("main", cluster.level !== "good");
+  const ids = cluster.faults.map((fault) => fault.id + fault.text).join();
+  if (standing.dataset.ids === ids) return;
+  standing.dataset.ids = ids;
+  const hadFocus = standing.contains(document.activeElement);
+  fill(standing, ...cluster.faults.flatMap((fault) =>
+    [el("code", { class: "bad" }, fault.text), commandButton("Heal", `heal ${fault.id}`, `Heal ${fault.text}`)]));
+  if (hadFocus) (standing.querySelector("button") ?? byId("ribbons")).focus();
+}

@@ -1,0 +1,63 @@
+// Buttons that act on the cluster. Each shows its command in the bar at the foot of the page.
+import { button, byId, reason, setText } from "./dom.js";
+import { ask, known, recording } from "./source.js";
+
+let isAllowed = false;
+
+/** @param {string} command @param {string} outcome @param {boolean} failed @returns {void} */
+function showCommand(command, outcome = "", failed = false) {
+  byId("command").hidden = false;
+  setText(byId("command-text"), command);
+  setText(byId("outcome"), outcome);
+  byId("outcome").className = failed ? "bad" : "good";
+}
+
+/** Marks a button as one that is off while the page shows the past. @param {HTMLButtonElement} made @returns {HTMLButtonElement} */
+export function acting(made) {
+  made.classList.add("acts");
+  made.ariaDisabled = String(!isAllowed);
+  return made;
+}
+
+/** @param {boolean} allowed @returns {void} */
+export function allowActions(allowed) {
+  isAllowed = allowed;
+  for (const one of document.querySelectorAll(".acts")) one.ariaDisabled = String(!allowed);
+}
+
+/** A button with the name `name` in the console's table. @param {string} text @param {string} name @param {string} label @returns {HTMLButtonElement} */
+export function commandButton(text, name, label = text) {
+  const [verb, id = ""] = name.split(" ");
+  const command = () => (verb === "heal" ? known.hello?.buttons.heal?.replace("ID", id) : known.hello?.buttons[name]) ?? "";
+  const press = async () => {
+    showCommand(command());
+    try {
+      /** @type {{ done: string }} */
+      const { done } = await ask("press", { button: name });
+      showCommand(command(), `✓ ${done}`);
+    } catch (error) {
+      showCommand(command(), `✕ ${reason(error)}`, true);
+    }
+  };
+  const made = acting(button(text, press, { "data-button": name, "aria-label": label, hidden: Boolean(recording) }));
+  // The outcome of a click stays, although another button may move under the pointer or get the focus.
+  const preview = () => byId("command-text").textContent !== command() && showCommand(command());
+  made.addEventListener("pointermove", preview);
+  made.addEventListener("keyup", (event) => event.key === "Tab" && preview());
+  return made;
+}
+
+/** Shows only some of a group's buttons, and keeps the focus in the group. @param {Element} group @param {(name: string) => boolean} shows @returns {void} */
+export function offer(group, shows) {
+  const all = [...group.querySelectorAll("button")];
+  const focused = all.find((one) => one === document.activeElement);
+  for (const one of all) one.hidden = Boolean(recording) || !shows(one.dataset.button ?? "");
+  if (focused?.hidden) all.find((one) => !one.hidden)?.focus();
+}
+
+byId("copy").addEventListener("click", () => {
+  getSelection()?.selectAllChildren(byId("command-text"));
+  navigator.clipboard.writeText(byId("command-text").textContent ?? "").then(
+    () => setText(byId("outcome"), "copied"),
+    () => setText(byId("outcome"), "marked; copy it with the keyboard"));
+});

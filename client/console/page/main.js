@@ -1,0 +1,110 @@
+// Decides which moment the page shows, the present or one of the past, and passes it to all parts.
+import { button, byId, clock, setText } from "./dom.js";
+import { address, follow, frameAt, known, recording } from "./source.js";
+import { allowActions } from "./commands.js";
+import { showCluster } from "./cluster.js";
+import { showLog } from "./ribbons.js";
+import { showTimeline } from "./timeline.js";
+import { showStories } from "./stories.js";
+import { showLoad } from "./load.js";
+import { loadLabs } from "./labs.js";
+
+const PLAY_EVERY_MS = 100;
+const WINDOW_MIN_MS = 10000;
+/** @type {Record<string, string>} */
+const TROUBLES = {
+  lost: "The console does not answer. If the cluster is down, start it with plait up; this page then reconnects.",
+  refused: "This address lacks the right token. Open the address that plait console prints.",
+};
+
+const slider = /** @type {HTMLInputElement} */ (byId("slider"));
+const windowChoice = /** @type {HTMLSelectElement} */ (byId("window"));
+/** The past moment that the page shows, and the end of the timeline meanwhile. @type {{ at: number, end: number } | null} */
+let past = null;
+let isPlaying = false;
+
+async function paint() {
+  const [wanted, newest] = [past, known.frames.at(-1)];
+  const frame = wanted ? await frameAt(wanted.at) : newest;
+  const trouble = TROUBLES[known.link];
+  if (wanted !== past) return;
+  document.body.classList.toggle("past", Boolean(past) && !recording);
+  document.body.classList.toggle("stale", Boolean(trouble) && !past);
+  allowActions(!past && known.link === "live");
+  setText(byId("link"), past && !recording ? "showing the past" : known.link);
+  setText(byId("live"), recording ? (isPlaying ? "Pause" : "Play") : "Live");
+  byId("live").classList.toggle("main", Boolean(past));
+  if (frame && newest) {
+    const [end, first] = [past?.end ?? newest.point.at, known.points[0].at];
+    const from = end - Math.max(Number(windowChoice.value) || end - first, WINDOW_MIN_MS);
+    showCluster(trouble && !past ? { ...frame.cluster, sentence: trouble } : frame.cluster);
+    showLog(frame.log);
+    showTimeline(from, end, frame.point, Boolean(past));
+    showStories(past ? past.at : Infinity);
+    if (recording) showLoad(past?.at === end ? known.job : null);
+    // The steps of the slider are counted from its minimum, and its last step must be the end.
+    [slider.min, slider.max] = [String(end - Math.ceil((end - from) / 250) * 250), String(end)];
+    slider.value = String(past?.at ?? end);
+    slider.ariaValueText = past ? clock(frame.point.at, 1) : "now";
+    setText(byId("moment"), clock(frame.point.at, 1));
+    document.documentElement.dataset.ready ??= String(Math.round(performance.now()));
+  } else if (trouble) {
+    setText(byId("sentence"), trouble);
+  }
+}
+
+/** @param {number | null} at @returns {void} */
+function travel(at) {
+  const end = past?.end ?? known.frames.at(-1)?.point.at ?? 0;
+  past = at === null || (at >= end && !recording) ? null : { at: Math.min(Math.max(at, known.points[0]?.at ?? 0), end), end };
+  if (past?.at === end) isPlaying = false;
+  paint();
+}
+
+const TABS = recording ? [["stories", "Stories"], ["events", "Events"]] : [["stories", "Stories"], ["events", "Events"], ["labs", "Labs"]];
+
+/** @param {string} chosen @returns {void} */
+function chooseTab(chosen) {
+  TABS.forEach(([id], at) => {
+    byId(id).hidden = id !== chosen;
+    byId("tabs").children[at].ariaPressed = String(id === chosen);
+  });
+  if (chosen === "labs") loadLabs();
+  paint();
+}
+
+/** @param {Hello} hello @returns {void} */
+function greet(hello) {
+  const isFirst = !byId("name").textContent;
+  setText(byId("name"), `cluster ${hello.name}`);
+  document.title = `Plait: ${hello.name}`;
+  document.body.classList.toggle("lab", hello.is_lab);
+  if (hello.is_lab && !recording) return isFirst ? chooseTab("labs") : void loadLabs();
+}
+
+byId("tabs").append(...TABS.map(([id, text]) => button(text, () => chooseTab(id), { "aria-pressed": String(id === "stories") })));
+slider.addEventListener("input", () => travel(Number(slider.value)));
+windowChoice.addEventListener("change", paint);
+addEventListener("resize", paint);
+byId("live").addEventListener("click", () => {
+  if (!recording) return travel(null);
+  isPlaying = !isPlaying;
+  travel(past && past.at < past.end ? past.at : 0);
+});
+byId("theme").addEventListener("click", () => {
+  const root = document.documentElement.dataset;
+  root.theme = (root.theme ?? (matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light")) === "dark" ? "light" : "dark";
+});
+follow((part) => {
+  if (part === "hello" && known.hello) greet(known.hello);
+  if (part === "job") showLoad(known.job);
+  if (part === "link" || (part === "frame" && !past)) paint();
+});
+if (recording) {
+  windowChoice.value = "0";
+  setInterval(() => isPlaying && travel((past?.at ?? 0) + PLAY_EVERY_MS), PLAY_EVERY_MS);
+  travel(0);
+} else {
+  byId("save").setAttribute("href", address("recording"));
+  byId("save").hidden = false;
+}

@@ -1,0 +1,67 @@
+// Throughput and latency over time, with faults as bands and elections as ticks.
+import { byId, clock, count, draw, fill, setText, took } from "./dom.js";
+import { known } from "./source.js";
+
+/** Two points that are further apart were not joined by a watch, in milliseconds. */
+const JOINED_MS = 3000;
+const LEFT = 58;
+const [RATE_TOP, RATE_FOOT, LATENCY_TOP, LATENCY_FOOT] = [16, 58, 66, 98];
+
+/** The next of 1, 2, 5, 10, 20 and so on. @param {number} n @returns {number} */
+function roundUp(n) {
+  const unit = 10 ** Math.floor(Math.log10(n));
+  return unit * ([1, 2, 5].find((factor) => factor * unit >= n) ?? 10);
+}
+
+/** Splits points where nobody watched, or where `has` is false. @param {Point[]} points @param {(point: Point) => unknown} has @returns {Point[][]} */
+function runsOf(points, has) {
+  /** @type {Point[][]} */
+  const runs = [];
+  const joined = Math.max(JOINED_MS, ((points.at(-1)?.at ?? 0) - (points[0]?.at ?? 0)) / 300);
+  points.forEach((point, at) => {
+    if (!has(point)) return;
+    const before = points[at - 1];
+    if (before && has(before) && point.at - before.at < joined) runs[runs.length - 1].push(point);
+    else runs.push([point]);
+  });
+  return runs;
+}
+
+/** @param {number} from @param {number} to @param {Point} now The point of the moment that the page shows. @param {boolean} isPast @returns {void} */
+export function showTimeline(from, to, now, isPast) {
+  const width = byId("charts").clientWidth;
+  const x = (/** @type {number} */ at) => +(LEFT + ((Math.min(Math.max(at, from), to) - from) / (to - from)) * (width - LEFT)).toFixed(1);
+  const points = known.points.filter((point) => point.at >= from && point.at <= to);
+  const sum = (/** @type {Point} */ point, /** @type {number} */ n) => point.rates.slice(0, n).reduce((a, b) => a + b, 0);
+  const rateMax = roundUp(points.reduce((max, point) => Math.max(max, sum(point, 3)), 10));
+  const slowMax = roundUp(points.reduce((max, point) => Math.max(max, point.latency?.[1] ?? 0), 10));
+  const rateY = (/** @type {number} */ rate) => (RATE_FOOT - (rate / rateMax) * (RATE_FOOT - RATE_TOP)).toFixed(1);
+  const latencyY = (/** @type {number} */ ms) => (LATENCY_FOOT - (Math.log1p(ms) / Math.log1p(slowMax)) * (LATENCY_FOOT - LATENCY_TOP)).toFixed(1);
+  const areas = ["files", "cache", "database"].map((service, at) => draw("path", {
+    class: `area ${service}`,
+    d: runsOf(points, () => true).map((run) =>
+      `M${x(run[0].at)} ${RATE_FOOT}${run.map((point) => `L${x(point.at)} ${rateY(sum(point, 3 - at))}`).join("")}V${RATE_FOOT}Z`).join(""),
+  }));
+  const lines = ["median", "slowest"].map((name, at) => draw("path", {
+    class: name,
+    d: runsOf(points, (point) => point.latency).map((run) => `M${run.map((point) => `${x(point.at)} ${latencyY(point.latency?.[at] ?? 0)}`).join("L")}h0.1`).join(""),
+  }));
+  const faults = known.stories.filter((story) => story.from_us / 1000 < to && (story.to_us ?? Infinity) / 1000 > from);
+  const bands = faults.flatMap((story, at) => {
+    const [left, right] = [x(story.from_us / 1000), x((story.to_us ?? Infinity) / 1000)];
+    const room = Math.floor((x((faults[at + 1]?.from_us ?? Infinity) / 1000) - left - 6) / 6.4);
+    const name = story.title.length <= room ? story.title : room > 3 ? `${story.title.slice(0, room - 1)}…` : "";
+    return [draw("rect", { class: "band", x: left, width: Math.max(right - left, 2), y: 0, height: LATENCY_FOOT }, draw("title", {}, story.title)),
+      draw("text", { class: "band-name", x: left + 3, y: 11 }, name)];
+  });
+  const elections = known.events.filter((event) => event.name === "elected" && event.at >= from && event.at <= to).map((event) =>
+    draw("line", { class: `elected ${event.who}`, x1: x(event.at), x2: x(event.at), y1: RATE_FOOT - 8, y2: LATENCY_TOP }, draw("title", {}, `${event.who} ${event.text}`)));
+  const label = (/** @type {number} */ y, /** @type {string} */ text) => draw("text", { x: LEFT - 6, y, "text-anchor": "end" }, text);
+  fill(byId("charts"), draw("svg", { viewBox: `0 0 ${width} 112`, role: "img", "aria-label": `Writes a second and time of commits, with ${faults.length} faults` },
+    ...bands, ...[RATE_FOOT, LATENCY_FOOT].map((y) => draw("line", { class: "grid", x1: LEFT, x2: width, y1: y, y2: y })),
+    label(RATE_TOP + 8, count(rateMax)), label(RATE_FOOT - 8, "writes/s"), label(LATENCY_TOP + 10, `${count(slowMax)} ms`), label(LATENCY_FOOT - 2, "commit"),
+    ...areas, ...lines, ...elections, isPast && draw("line", { class: "cursor", x1: x(now.at), x2: x(now.at), y1: 0, y2: LATENCY_FOOT }),
+    draw("text", { x: LEFT, y: 110 }, clock(from)), draw("text", { x: width, y: 110, "text-anchor": "end" }, clock(to))));
+  const latency = now.latency ? `; commit: median ${took(now.latency[0])}, 99 % (dotted) ${took(now.latency[1])}` : "";
+  setText(byId("figures"), `${count(sum(now, 3))} writes/s${latency}`);
+}

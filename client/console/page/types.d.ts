@@ -1,0 +1,76 @@
+// The documents that the console's routes send. Times are milliseconds since 1970, unless their name has a unit.
+
+interface Failure { what: string; why: string; next: string[] }
+interface Point { at: number; rates: number[]; latency: number[] | null }
+interface Service { works: boolean; text: string }
+
+interface NodeState {
+  name: string; process: string; word: string; leads: boolean; term: number | null; serves: boolean;
+  cut_off: boolean; front: boolean; clock: string | null; database: Service; cache: Service; files: Service;
+}
+
+interface Link { from: string; to: string; rate: number; fault: string; cut: boolean; up: boolean }
+
+interface Cluster {
+  level: string; sentence: string; mode: string; nodes: NodeState[]; links: Link[];
+  faults: { id: string; text: string }[];
+}
+
+// Its times are microseconds after the earliest one. `stages` has four for each node that has the write.
+interface Write {
+  seqno: number; entry: number; origin: string; service: string; what: string; refusal: string | null;
+  asked: number | null; answered: number | null; stages: ((number | null)[] | null)[];
+}
+
+interface Log { writes: Write[]; behind: Write[][]; refused: Write[] }
+interface Frame { point: Point; cluster: Cluster; log: Log }
+// A frame as it is sent: a part that has not changed is missing.
+type SentFrame = Pick<Frame, "point"> & Partial<Frame>;
+interface Happening { id: string; at: number; who: string; name: string; text: string }
+
+interface Story {
+  title: string; from_us: number; to_us: number | null;
+  happened: string[]; concluded: string[]; noticed: string[]; safe: string[];
+}
+
+interface Hello { name: string; is_lab: boolean; buttons: Record<string, string>; points: Point[] }
+
+interface LoadReport {
+  service: string; yes: number; no: number; unknown: number; longest_pause_s: number;
+  longest_pause_because: string | null;
+}
+
+interface Job {
+  id: string; since: number; state: string; steps: { text: string; figures: { done: number } | null }[];
+  result: (Partial<Failure> & { verdict?: string; sentence?: string; services?: LoadReport[] }) | null;
+}
+
+interface Recording { hello: Hello; events: Happening[]; stories: Story[]; job: Job | null; frames: SentFrame[] }
+
+interface SqlAnswer {
+  statement: string; outcome: string; code: number | null; error: string | null; columns: string[];
+  rows: (string | null)[][]; rows_left_out: number; affected: number; seqno: number; took_ms: number;
+}
+
+interface LabStep {
+  number: number; say: string; command: string | null; background: boolean; session: string | null;
+  node: string | null; sql: string | null; asks: boolean;
+}
+
+interface LabHere {
+  id: string; number: number | null; title: string; text: string; began: number;
+  question: { text: string; answers: string[] }; prediction: number | null; steps: LabStep[];
+  hints: string[]; hints_left: number;
+}
+
+interface LabState {
+  labs: { id: string; number: number | null; title: string; minutes: number; passed: boolean; under_way: boolean }[];
+  here?: LabHere; elsewhere?: string | null; trouble?: Failure;
+}
+
+interface LabRan { as_expected: boolean; output: string; answers: SqlAnswer[] }
+
+interface LabRecord {
+  passed: boolean; predicted_right: boolean | null; explanation: string | null; ending: string | null;
+  checks: { say: string; passed: boolean; seen: string }[];
+}

@@ -1,0 +1,146 @@
+//! The buttons of the page. Each is one operation, and shows the command that does the same.
+
+use plait_control::context::Context;
+use plait_control::fail::{Fail, Res};
+use plait_control::ops::{fault, node};
+use plait_control::slot::Slot;
+use plait_control::supervise::talk::{self, Ask, NodeState, Work};
+use plait_control::text::quoted;
+use serde_json::Value;
+use std::time::Duration;
+
+const DELAY: Duration = Duration::from_millis(80);
+const LOSS_PER_MILLE: u32 = 200;
+const HOUR_MS: i64 = 3_600_000;
+const LOAD: Work = Work::Shop { span_ms: 30_000, rate: 100 };
+
+#[derive(Debug, Clone)]
+enum Action {
+    Kill(Slot),
+    Stop(Slot),
+    Pause(Slot),
+    Resume(Slot),
+    Start(Slot),
+    PowerOff(Option<Slot>),
+    Clock(Slot),
+    Cut(String),
+    Slow(String),
+    Drop(String),
+    Heal(Option<String>),
+    /// Heals all faults, and starts or resumes all nodes.
+    Mend,
+    Load,
+    EndLoad,
+}
+
+/// The name of each button, with its action.
+fn all() -> Vec<(String, Action)> {
+    let mut all: Vec<(String, Action)> = [
+        ("mend", Action::Mend),
+        ("power-off site", Action::PowerOff(None)),
+        ("load", Action::Load),
+        ("end-load", Action::EndLoad),
+    ]
+    .map(|(name, action)| (name.to_owned(), action))
+    .into();
+    for slot in Slot::ALL {
+        let others: Vec<String> = slot.others().map(|other| other.to_string()).collect();
+        let actions = [
+            ("kill", Action::Kill(slot)),
+            ("stop", Action::Stop(slot)),
+            ("pause", Action::Pause(slot)),
+            ("resume", Action::Resume(slot)),
+            ("start", Action::Start(slot)),
+            ("power-off", Action::PowerOff(Some(slot))),
+            ("clock", Action::Clock(slot)),
+            ("cut", Action::Cut(format!("{slot}|{}", others.join(",")))),
+        ];
+        all.extend(actions.map(|(verb, action)| (format!("{verb} {slot}"), action)));
+        for link in slot.others().filter(|other| *other > slot).map(|other| format!("{slot}-{other}")) {
+            let actions = [
+                ("cut", Action::Cut(link.clone())),
+                ("slow", Action::Slow(link.clone())),
+                ("drop", Action::Drop(link.clone())),
+            ];
+            all.extend(actions.map(|(verb, action)| (format!("{verb} {link}"), action)));
+        }
+    }
+    all
+}
+
+impl Action {
+    fn command(&self, ctx: &Context) -> String {
+        ctx.command(&match self {
+            Action::Kill(slot) => format!("kill {slot}"),
+            Action::Stop(slot) => format!("stop {slot}"),
+            Action::Pause(slot) => format!("pause {slot}"),
+            Action::Resume(slot) => format!("resume {slot}"),
+            Action::Start(slot) => format!("start {slot}"),
+            Action::PowerOff(slot) => {
+                format!("power-off {}", slot.map_or("site".to_owned(), |slot| slot.to_string()))
+            }
+            Action::Clock(slot) => format!("clock {slot} {}", plait_control::faults::signed_text(HOUR_MS)),
+            Action::Cut(links) => format!("cut {}", quoted(links)),
+            Action::Slow(link) => format!("slow {link} --delay {}ms", DELAY.as_millis()),
+            Action::Drop(link) => format!("drop {link} --loss {}%", LOSS_PER_MILLE / 10),
+            Action::Heal(id) => ["heal"].into_iter().chain(id.as_deref()).collect::<Vec<_>>().join(" "),
+            Action::Mend => return format!("{} && {}", ctx.command("heal"), ctx.command("up")),
+            Action::Load => LOAD.words().join(" "),
+            Action::EndLoad => "jobs cancel".to_owned(),
+        })
+    }
+
+    async fn run(self, ctx: &Context) -> Res<String> {
+        let done = match self {
+            Action::Kill(slot) => node::kill(ctx, slot).await?,
+            Action::Stop(slot) => node::stop(ctx, slot).await?,
+            Action::Pause(slot) => node::pause(ctx, slot).await?,
+            Action::Resume(slot) => node::resume(ctx, slot).await?,
+            Action::Start(slot) => node::start(ctx, slot, false, false).await?,
+            Action::PowerOff(slot) => node::power_off(ctx, slot).await?.1,
+            Action::Clock(slot) => fault::clock(ctx, &[slot], HOUR_MS).await?,
+            Action::Cut(links) => fault::cut(ctx, &links).await?,
+            Action::Slow(link) => fault::slow(ctx, &link, DELAY, Duration::ZERO).await?,
+            Action::Drop(link) => fault::drop(ctx, &link, LOSS_PER_MILLE).await?,
+            Action::Heal(id) => fault::heal(ctx, id).await?,
+            Action::Mend => {
+                fault::heal(ctx, None).await?;
+                for seen in talk::view(&ctx.place).await?.nodes {
+                    match seen.state {
+                        NodeState::Running => {}
+                        NodeState::Paused => drop(node::resume(ctx, seen.slot).await?),
+                        _ => drop(node::start(ctx, seen.slot, false, false).await?),
+                    }
+                }
+                return Ok("no fault stands, and all nodes run".to_owned());
+            }
+            Action::Load => {
+                let job = talk::deed(&ctx.place, &Ask::Run { work: LOAD }, talk::ANSWER_MAX).await?.text;
+                return Ok(format!("it runs as the job {job}"));
+            }
+            Action::EndLoad => {
+                let job = talk::overview(&ctx.place).await?.jobs.pop().map(|job| job.id).unwrap_or_default();
+                talk::deed(&ctx.place, &Ask::Cancel { job }, talk::ANSWER_MAX).await?
+            }
+        };
+        Ok(done.text)
+    }
+}
+
+/// The command of each button, by name. In that of `heal`, `ID` stands for the fault.
+pub fn commands(ctx: &Context) -> Value {
+    let heal = ("heal".to_owned(), Action::Heal(Some("ID".to_owned())));
+    all().into_iter().chain([heal]).map(|(name, action)| (name, action.command(ctx))).collect()
+}
+
+/// Carries out a button's action, and says what was done.
+pub async fn press(ctx: &Context, name: &str) -> Res<String> {
+    let known = all().into_iter().find(|(known, _)| known == name).map(|(_, action)| action);
+    let action = known.or_else(|| Some(Action::Heal(Some(name.strip_prefix("heal ")?.to_owned()))));
+    action
+        .ok_or_else(|| {
+            Fail::usage(format!("there is no button '{name}'"), "the page may be old").next("reload it")
+        })?
+        .run(ctx)
+        .await
+}

@@ -1,0 +1,96 @@
+//! Decides which requests are served.
+//!
+//! Any page in the user's browser can send requests to 127.0.0.1, and any user of the machine can connect. So a request
+//! must name this host, which stops DNS rebinding; it must not come from another origin; and data and actions need the
+//! token. The token is not a cookie, because browsers send a cookie to every port of a host.
+
+use axum::http::header::{AUTHORIZATION, HOST, ORIGIN};
+use axum::http::{HeaderMap, StatusCode, Uri};
+use plait_control::fail::Fail;
+use subtle::ConstantTimeEq;
+
+/// The paths without data: the page's code, and the supervisor's probe.
+const OPEN: [&str; 2] = ["/", "/livez"];
+
+pub struct Guard {
+    hosts: [String; 2],
+    token: String,
+}
+
+/// A parameter in the query of an address.
+pub fn parameter(uri: &Uri, name: &str) -> Option<String> {
+    url::form_urlencoded::parse(uri.query()?.as_bytes())
+        .find(|(key, _)| key == name)
+        .map(|(_, value)| value.into_owned())
+}
+
+impl Guard {
+    pub fn new(port: u16, token: String) -> Guard {
+        Guard { hosts: ["127.0.0.1", "localhost"].map(|host| format!("{host}:{port}")), token }
+    }
+
+    pub fn check(&self, uri: &Uri, headers: &HeaderMap) -> Result<(), (StatusCode, Fail)> {
+        let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or_default());
+        let refuse = |status, why: String| {
+            Err((
+                status,
+                Fail::usage("the console refuses this request", why)
+                    .next("open the address that `plait console` prints"),
+            ))
+        };
+        let Some(host) =
+            text(HOST).filter(|host| self.hosts.iter().any(|own| own.eq_ignore_ascii_case(host)))
+        else {
+            return refuse(StatusCode::FORBIDDEN, format!("its Host must be {}", self.hosts.join(" or ")));
+        };
+        if text(ORIGIN).is_some_and(|origin| origin.strip_prefix("http://") != Some(host)) {
+            return refuse(StatusCode::FORBIDDEN, "it comes from a page of another origin".to_owned());
+        }
+        let bearer = text(AUTHORIZATION).and_then(|value| value.strip_prefix("Bearer ")).map(str::to_owned);
+        let token = bearer.or_else(|| parameter(uri, "token")).unwrap_or_default();
+        if !OPEN.contains(&uri.path()) && !bool::from(token.as_bytes().ct_eq(self.token.as_bytes())) {
+            return refuse(StatusCode::UNAUTHORIZED, "its token is missing or wrong".to_owned());
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_needs_this_host_no_other_origin_and_the_token() {
+        let guard = Guard::new(13300, "secret".into());
+        let status = |uri: &str, headers: &[(&'static str, &str)]| {
+            let mut map = HeaderMap::new();
+            for (name, value) in headers {
+                map.insert(*name, value.parse().expect("a value"));
+            }
+            guard
+                .check(&uri.parse().expect("a path"), &map)
+                .map_or_else(|(status, _)| status.as_u16(), |()| 200)
+        };
+        let own = ("host", "127.0.0.1:13300");
+        assert_eq!([status("/", &[own]), status("/api/past?token=secret", &[own])], [200, 200]);
+        assert_eq!(
+            status(
+                "/api/do",
+                &[own, ("origin", "http://127.0.0.1:13300"), ("authorization", "Bearer secret")]
+            ),
+            200
+        );
+        for uri in ["/api/past", "/api/past?token=", "/api/past?token=secre", "/other"] {
+            assert_eq!(status(uri, &[own]), 401, "{uri}");
+        }
+        for origin in
+            ["null", "http://127.0.0.1:13301", "http://127.0.0.1:13300.example", "https://example.org"]
+        {
+            assert_eq!(status("/api/do?token=secret", &[own, ("origin", origin)]), 403, "{origin}");
+        }
+        assert_eq!(
+            [status("/?token=secret", &[("host", "example.org:13300")]), status("/", &[])],
+            [403, 403]
+        );
+    }
+}

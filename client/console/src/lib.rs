@@ -1,0 +1,71 @@
+//! The console: one web page that shows a running cluster, and lets its owner break it.
+//!
+//! It is a process of its own, a unit of the supervisor, so it can't delay the front doors. `watch` makes a frame four
+//! times a second while somebody looks: `sample` asks the nodes, `writes` joins their logs, `feed` follows the event
+//! files, and `history` keeps the frames. `routes`, `stream` and `labs` serve all that behind `guard`. The scripts are
+//! in `page/`; `page` joins them into one document, for a browser or for a recording.
+
+mod buttons;
+mod feed;
+mod guard;
+mod history;
+mod labs;
+mod page;
+mod routes;
+mod sample;
+mod stream;
+mod watch;
+mod writes;
+
+use plait_control::context::Context;
+use plait_control::fail::{Fail, Res};
+use plait_control::home::{self, Place};
+use plait_control::ops::console::make_token;
+use plait_control::ports::{Block, local};
+use plait_control::supervise::talk::Pids;
+use std::io::Read;
+use std::sync::Arc;
+use watch::Watch;
+
+/// The state that all requests share.
+struct Console {
+    watch: Arc<Watch>,
+    guard: guard::Guard,
+    /// Holds the SQL sessions, and carries out the steps of a lab.
+    runner: plait_labs::Runner,
+}
+
+/// Serves the console of a cluster until standard input closes, which means that the supervisor has ended.
+pub async fn serve(place: Place) -> Res<()> {
+    let base = Pids::read(&place).view.map(|view| view.port_base);
+    let port = Block::new(base.ok_or_else(|| plait_control::supervise::talk::down(&place))?)?.console();
+    let listener = tokio::net::TcpListener::bind(local(port)).await;
+    let listener =
+        listener.map_err(|e| Fail::unfit(format!("can't listen on port {port}"), e.to_string()))?;
+    let guard = guard::Guard::new(port, make_token(&place)?);
+    // The commands on the page need `--data-dir` only if the user's shell would not find the cluster.
+    let data_dir = (home::home(None).ok().as_ref() != Some(&place.home)).then(|| place.home.clone());
+    let watch = Arc::new(Watch::new(Context::new(place, data_dir.as_deref())));
+    let console = Arc::new(Console { watch: watch.clone(), guard, runner: plait_labs::Runner::default() });
+    let (ended, end) = tokio::sync::oneshot::channel();
+    std::thread::spawn(move || {
+        while std::io::stdin().read(&mut [0; 64]).is_ok_and(|bytes| bytes > 0) {}
+        ended.send(())
+    });
+    tokio::select! {
+        served = axum::serve(listener, routes::all(console)) => served.map_err(|e| Fail::unfit("the console has stopped", e.to_string())),
+        () = watch.run() => Ok(()),
+        _ = end => Ok(()),
+    }
+}
+
+/// Watches a cluster until `end`, and returns an HTML page that plays what happened.
+pub async fn record(ctx: Context, end: impl Future<Output = ()>) -> String {
+    let watch = Arc::new(Watch::new(ctx));
+    let _viewer = watch.viewer();
+    tokio::select! {
+        () = watch.run() => {}
+        () = end => {}
+    }
+    page::recording(&watch)
+}

@@ -1,0 +1,210 @@
+//! Makes one frame: asks the running nodes for their status and their trail, and compares that with the last frame.
+
+use crate::history::{Frame, Point};
+use crate::writes;
+use plait_control::account::Account;
+use plait_control::events::now_us;
+use plait_control::faults::{self, Way};
+use plait_control::home::Place;
+use plait_control::ops::{findings, status};
+use plait_control::slot::Slot;
+use plait_control::supervise::talk::{NodeState, View};
+use plait_control::text::{self, counted};
+use plait_library::Admin;
+use serde_json::{Value, json};
+use std::time::{Duration, Instant};
+
+const ASK_MAX: Duration = Duration::from_millis(700);
+/// Counters are not compared with a sample that is older than this.
+const GAP_MAX: Duration = Duration::from_secs(3);
+
+/// The answers of the nodes at one moment.
+struct Sample {
+    at: Instant,
+    accounts: [Account; 3],
+    /// A node that does not answer keeps its last trail, so its ribbon stands still.
+    trails: [Value; 3],
+}
+
+#[derive(Default)]
+pub struct Sampler {
+    admins: [Option<Admin>; 3],
+    last: Option<Sample>,
+    /// Frames a second on each link, smoothed.
+    link_rates: [[f64; 3]; 3],
+}
+
+async fn status_of(place: &Place, view: &View, slot: Slot, admin: &mut Option<Admin>) -> Account {
+    let state = view.node(slot).state;
+    let known = admin.take().filter(|_| state == NodeState::Running);
+    let asked = async {
+        let open = match known {
+            Some(open) => open,
+            None if state == NodeState::Running => Admin::connect(&place.admin_socket(slot), ASK_MAX).await?,
+            None => return Err(format!("it is {}", state.word())),
+        };
+        let fields = open.status().await?;
+        *admin = Some(open);
+        Ok(fields)
+    };
+    Account::new(slot, asked.await)
+}
+
+async fn trail_of(admin: Option<&Admin>, until: Option<u64>, max: usize) -> Option<Value> {
+    admin?.trail(until, max as u32).await.ok()
+}
+
+/// The trails of all nodes that answer, for finding one write.
+pub async fn trails(place: &Place) -> [Value; 3] {
+    let one = async |slot: Slot| {
+        let admin = Admin::connect(&place.admin_socket(slot), ASK_MAX).await.ok();
+        trail_of(admin.as_ref(), None, 1024).await.unwrap_or_default()
+    };
+    let [n1, n2, n3] = Slot::ALL;
+    tokio::join!(one(n1), one(n2), one(n3)).into()
+}
+
+impl Sampler {
+    pub async fn frame(&mut self, place: &Place, view: &View) -> Frame {
+        let ([n1, n2, n3], [a, b, c]) = (Slot::ALL, &mut self.admins);
+        let accounts: [Account; 3] = tokio::join!(
+            status_of(place, view, n1, a),
+            status_of(place, view, n2, b),
+            status_of(place, view, n3, c)
+        )
+        .into();
+        // All nodes are asked for the same writes: those that two of them know to be committed.
+        let mut commits = accounts.each_ref().map(|account| account.number("commit_index"));
+        commits.sort_unstable();
+        let [a, b, c] =
+            self.admins.each_ref().map(|admin| trail_of(admin.as_ref(), commits[1], writes::RIBBON));
+        let fresh: [Option<Value>; 3] = tokio::join!(a, b, c).into();
+        let last = self.last.take();
+        let mut kept = (0..3).map(|node| last.as_ref().map_or(Value::Null, |last| last.trails[node].clone()));
+        let trails = fresh.map(|trail| trail.or(kept.next()).unwrap_or_default());
+        let now = Sample { at: Instant::now(), accounts, trails };
+        let last = last.filter(|last| last.at.elapsed() < GAP_MAX);
+        let point = last.as_ref().map_or_else(Point::default, |last| point(last, &now));
+        let (level, sentence) = status::notice(view, &now.accounts);
+        let cluster = json!({
+            "level": level,
+            "sentence": sentence,
+            "mode": findings::mode(&now.accounts),
+            "nodes": now.accounts.each_ref().map(|account| node(view, account)),
+            "links": self.links(view, last.as_ref(), &now),
+            "faults": view.faults.iter().map(|fault| json!({ "id": fault.id, "text": fault.text })).collect::<Value>(),
+        });
+        let (cluster, log) = (cluster.to_string().into(), writes::log(&now.trails).to_string().into());
+        self.last = Some(now);
+        Frame { at: now_us() / 1000, point, cluster, log }
+    }
+
+    fn links(&mut self, view: &View, last: Option<&Sample>, now: &Sample) -> Value {
+        let link = |(Way { from, to }, rule)| {
+            let sent = |sample: &Sample| {
+                sample.accounts[from.at()].field(&format!("/peers/{to}/frames_sent"))?.as_u64()
+            };
+            let rate = last.and_then(|last| {
+                Some(sent(now)?.checked_sub(sent(last)?)? as f64 / (now.at - last.at).as_secs_f64())
+            });
+            let smooth = &mut self.link_rates[from.at()][to.at()];
+            let runs = [from, to].iter().all(|slot| view.node(*slot).state == NodeState::Running);
+            *smooth = rate
+                .filter(|_| runs)
+                .map_or(0.0, |rate| if *smooth == 0.0 { rate } else { 0.7 * *smooth + 0.3 * rate });
+            let (fault, is_cut) = (faults::rule_text(&rule), rule.cut);
+            json!({ "from": from, "to": to, "rate": if is_cut { 0 } else { *smooth as u64 }, "fault": fault, "cut": is_cut, "up": runs })
+        };
+        faults::rules(&view.faults).into_iter().map(link).collect()
+    }
+}
+
+fn point(last: &Sample, now: &Sample) -> Point {
+    let same_process = |node: &usize| {
+        now.accounts[*node].answered()
+            && now.accounts[*node].text("epoch") == last.accounts[*node].text("epoch")
+    };
+    let grown = |node: usize, path: &str| {
+        let number =
+            |sample: &Sample| sample.trails[node].pointer(path).and_then(Value::as_u64).unwrap_or_default();
+        number(now).saturating_sub(number(last))
+    };
+    // A node that catches up applies old writes fast, and one that is cut off applies none. So the leader counts.
+    let leaders = (0..3).filter(same_process).filter(|node| now.accounts[*node].leads());
+    let leader = leaders.max_by_key(|node| now.accounts[*node].number("term"));
+    let rate = |path| leader.map_or(0.0, |node| grown(node, path) as f32 / (now.at - last.at).as_secs_f32());
+    let bounds = now.trails.iter().find_map(|trail| trail["commit_bounds_us"].as_array());
+    let bounds: Vec<f32> =
+        bounds.into_iter().flatten().filter_map(Value::as_f64).map(|us| us as f32 / 1e3).collect();
+    let count =
+        |bucket| (0..3).filter(same_process).map(|node| grown(node, &format!("/commits/{bucket}"))).sum();
+    let counts: Vec<u64> = (0..=bounds.len()).map(count).collect();
+    let latency = percentile(&bounds, &counts, 0.5).zip(percentile(&bounds, &counts, 0.99)).map(Into::into);
+    Point { rates: ["/applied/0", "/applied/1", "/applied/2", "/refusals"].map(rate), latency }
+}
+
+/// Interpolates a percentile of a histogram, whose last bucket is above the last bound.
+fn percentile(bounds: &[f32], counts: &[u64], share: f32) -> Option<f32> {
+    let mut wanted = counts.iter().sum::<u64>() as f32 * share;
+    for (at, count) in counts.iter().map(|count| *count as f32).enumerate().filter(|(_, count)| *count > 0.0)
+    {
+        if wanted <= count {
+            let low = at.checked_sub(1).map_or(0.0, |below| bounds[below]);
+            return Some(low + (bounds.get(at).unwrap_or(&low) - low) * wanted / count);
+        }
+        wanted -= count;
+    }
+    None
+}
+
+fn node(view: &View, account: &Account) -> Value {
+    let (slot, serves, state) = (account.slot, account.serves(), view.node(account.slot).state);
+    let number = |name: &str| account.number(name).unwrap_or_default();
+    let service = |works: bool, text: String| match account.answered() {
+        true => json!({ "works": works, "text": text }),
+        false => json!({ "works": false, "text": "no answer" }),
+    };
+    let refuses = format!("refuses: {}", account.why_not());
+    let reads_locally =
+        findings::is(account, "galera_compat") || account.text("read").is_some_and(|read| read == "local");
+    let database = match (serves, account.lease()) {
+        (false, _) => refuses,
+        _ if reads_locally => "serves, reads may be old".to_owned(),
+        (true, true) => "serves, has a lease".to_owned(),
+        (true, false) => "serves, without a lease".to_owned(),
+    };
+    let role = if account.is_cache_primary() { "primary" } else { "replica" };
+    let has_cache = serves || account.is_cache_primary() || findings::is(account, "cache_classic");
+    let cache = if has_cache {
+        format!("{role}, {}", counted(number("cache_keys"), "key"))
+    } else {
+        "refuses".to_owned()
+    };
+    let files = match (serves, findings::to_fetch(account)) {
+        (false, _) => "refuses".to_owned(),
+        (true, Some(n @ 1..)) => format!("fetches {}", counted(n, "content")),
+        _ if account.text("files_mounted_at").is_none() => "serves, not mounted".to_owned(),
+        _ => format!("mounted, {}", text::bytes(number("files_bytes"))),
+    };
+    let shift = faults::shift(&view.faults, slot);
+    json!({
+        "name": slot, "process": state, "word": if state == NodeState::Paused { "frozen" } else { state.word() },
+        "leads": account.leads(), "term": account.number("term"), "serves": serves,
+        "cut_off": faults::is_cut_off(&view.faults, slot), "front": view.front().main == Some(slot),
+        "clock": (shift != 0).then(|| faults::signed_text(shift)),
+        "database": service(serves, database), "cache": service(has_cache, cache), "files": service(serves, files),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_percentile_lies_in_its_bucket() {
+        let bounds = [1.0, 2.0, 10.0];
+        assert_eq!(percentile(&bounds, &[0, 10, 0, 0], 0.5), Some(1.5));
+        assert_eq!(percentile(&bounds, &[9, 0, 0, 1], 0.99), Some(10.0));
+        assert_eq!(percentile(&bounds, &[0; 4], 0.5), None);
+    }
+}

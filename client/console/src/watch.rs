@@ -1,0 +1,110 @@
+//! Watches the cluster while somebody looks. All viewers share one sample, so their number does not matter to the nodes.
+
+use crate::feed::Feed;
+use crate::history::History;
+use crate::sample::Sampler;
+use plait_control::context::Context;
+use plait_control::supervise::talk::Changes;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, sleep, sleep_until};
+
+/// Time between two frames, and the shortest time if the supervisor reports a change.
+const FRAME_EVERY: Duration = Duration::from_millis(250);
+const FRAME_AFTER_MIN: Duration = Duration::from_millis(100);
+/// How long a page in a hidden tab keeps the watch going with one request.
+const STAY: Duration = Duration::from_secs(90);
+
+/// What the watch has seen.
+#[derive(Default)]
+pub struct Seen {
+    pub history: History,
+    pub feed: Feed,
+    /// The newest job as JSON.
+    pub job: Option<Arc<str>>,
+    wanted_until: Option<Instant>,
+}
+
+pub struct Watch {
+    pub ctx: Context,
+    seen: Mutex<Seen>,
+    /// Tells the viewers of each new frame. Each viewer holds a receiver.
+    frames: watch::Sender<()>,
+    wanted: Notify,
+}
+
+impl Watch {
+    pub fn new(ctx: Context) -> Watch {
+        Watch { ctx, seen: Mutex::default(), frames: watch::Sender::default(), wanted: Notify::new() }
+    }
+
+    pub fn seen(&self) -> MutexGuard<'_, Seen> {
+        self.seen.lock().expect("a panic ends the process")
+    }
+
+    /// Keeps the watch going until the result is dropped.
+    pub fn viewer(&self) -> watch::Receiver<()> {
+        self.wanted.notify_one();
+        self.frames.subscribe()
+    }
+
+    pub fn viewers(&self) -> usize {
+        self.frames.receiver_count()
+    }
+
+    /// Keeps the watch going for a while without a viewer.
+    pub fn stay(&self) {
+        self.seen().wanted_until = Some(Instant::now() + STAY);
+        self.wanted.notify_one();
+    }
+
+    pub fn is_wanted(&self) -> bool {
+        self.viewers() > 0 || self.seen().wanted_until.is_some_and(|until| Instant::now() < until)
+    }
+
+    /// Makes frames for ever.
+    pub async fn run(&self) {
+        loop {
+            while !self.is_wanted() {
+                self.wanted.notified().await;
+            }
+            match Changes::of(&self.ctx.place).await {
+                Ok(changes) => self.follow(changes).await,
+                Err(_) => sleep(FRAME_EVERY).await,
+            }
+        }
+    }
+
+    /// Makes frames until nobody looks, or the supervisor has ended.
+    async fn follow(&self, mut changes: Changes) {
+        let Some(mut overview) = changes.next().await else { return sleep(FRAME_EVERY).await };
+        let mut sampler = Sampler::default();
+        while self.is_wanted() {
+            let began = Instant::now();
+            let frame = sampler.frame(&self.ctx.place, &overview.view).await;
+            {
+                let mut seen = self.seen();
+                seen.history.push(frame);
+                seen.feed.look(&self.ctx.place);
+                seen.job = overview.jobs.last().map(|job| serde_json::json!(job).to_string().into());
+            }
+            self.frames.send_replace(());
+            let mut due = began + FRAME_EVERY;
+            loop {
+                tokio::select! {
+                    biased;
+                    change = changes.next() => {
+                        let Some(change) = change else { return };
+                        let states = |view: &plait_control::supervise::talk::View| view.nodes.iter().map(|node| node.state).collect::<Vec<_>>();
+                        if change.view.faults != overview.view.faults || states(&change.view) != states(&overview.view) {
+                            due = began + FRAME_AFTER_MIN;
+                        }
+                        overview = change;
+                    }
+                    () = sleep_until(due) => break,
+                }
+            }
+        }
+    }
+}

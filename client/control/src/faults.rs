@@ -1,0 +1,328 @@
+//! Link and clock faults: their command-line syntax, and the resulting rules for the nodes.
+//!
+//! A fault is injected and undone as a whole. A rule applies to all traffic from one node to another node.
+//! Several faults on one link are combined: a cut overrides other faults, delays add up, losses compound, and
+//! the lowest rate applies. Clock shifts add up. Rules are always computed from all active faults, so undoing
+//! one fault does not affect the others.
+
+use crate::fail::{Fail, Res};
+use crate::slot::Slot;
+use plait_library::LinkRule;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+pub use plait_load::span;
+
+/// A link in one direction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Way {
+    pub from: Slot,
+    pub to: Slot,
+}
+
+/// An active fault: injected and not yet undone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fault {
+    /// Name of the fault, as in `f3`.
+    pub id: String,
+    /// Description of the fault, as in `cut n1|n2,n3`.
+    pub text: String,
+    pub ways: Vec<Way>,
+    pub rule: LinkRule,
+    /// Nodes whose wall clock is shifted, each with the shift in milliseconds.
+    #[serde(default)]
+    pub clocks: Vec<(Slot, i64)>,
+    /// Time at which the fault was injected, in seconds since 1970.
+    pub since: u64,
+}
+
+/// Parses a set of links. `n1>n2` means one direction, `n1-n2` both directions, and `n1|n2,n3` both
+/// directions between two groups.
+pub fn ways(text: &str) -> Res<Vec<Way>> {
+    let wrong = |why: &str| {
+        Fail::usage(format!("'{text}' is not a link"), why)
+            .next("both ways between groups: 'n1|n2,n3'")
+            .next("both ways between two nodes: n1-n2")
+            .next("one way only: 'n1>n3'")
+    };
+    let (at, sign) = text
+        .char_indices()
+        .find(|(_, c)| matches!(c, '|' | '-' | '>'))
+        .ok_or_else(|| wrong("it needs one of | - > between two nodes or groups"))?;
+    let group = |side: &str| -> Res<Vec<Slot>> {
+        if side.trim().is_empty() {
+            return Err(wrong("one side is empty"));
+        }
+        side.split(',').map(|name| name.trim().parse()).collect()
+    };
+    let (left, right) = (group(&text[..at])?, group(&text[at + 1..])?);
+    let mut ways = Vec::new();
+    for (a, b) in left.iter().flat_map(|a| right.iter().map(move |b| (*a, *b))) {
+        if a == b {
+            return Err(wrong(&format!("{a} is on both sides, and a node has no link to itself")));
+        }
+        ways.push(Way { from: a, to: b });
+        if sign != '>' {
+            ways.push(Way { from: b, to: a });
+        }
+    }
+    ways.sort();
+    ways.dedup();
+    Ok(ways)
+}
+
+/// A list of nodes, as in `n1,n3`.
+#[derive(Debug, Clone)]
+pub struct Nodes(pub Vec<Slot>);
+
+impl std::str::FromStr for Nodes {
+    type Err = Fail;
+
+    fn from_str(text: &str) -> Result<Nodes, Fail> {
+        text.split(',').map(|name| name.trim().parse()).collect::<Res<_>>().map(Nodes)
+    }
+}
+
+/// Computes the rule for each of the six links.
+pub fn rules(faults: &[Fault]) -> BTreeMap<Way, LinkRule> {
+    let mut rules = BTreeMap::new();
+    for from in Slot::ALL {
+        for to in from.others() {
+            let way = Way { from, to };
+            let here = faults.iter().filter(|fault| fault.ways.contains(&way)).map(|fault| fault.rule);
+            rules.insert(way, here.fold(LinkRule::default(), combine));
+        }
+    }
+    rules
+}
+
+/// True if the node's links to both peers are cut, each in at least one direction. The node may still serve
+/// until its lease expires.
+pub fn is_cut_off(faults: &[Fault], slot: Slot) -> bool {
+    let rules = rules(faults);
+    let cut = |from, to| rules.get(&Way { from, to }).is_some_and(|rule| rule.cut);
+    slot.others().all(|other| cut(slot, other) || cut(other, slot))
+}
+
+/// Describes the faults of one link, as in `80±20ms loses 5%`. Empty if it has none.
+pub fn rule_text(rule: &LinkRule) -> String {
+    let parts = [
+        rule.cut.then(|| "cut".to_owned()),
+        (rule.delay_ms + rule.jitter_ms > 0).then(|| format!("{}±{}ms", rule.delay_ms, rule.jitter_ms)),
+        (rule.loss_per_mille > 0).then(|| format!("loses {}%", f64::from(rule.loss_per_mille) / 10.0)),
+        (rule.rate > 0).then(|| rate_text(rule.rate)),
+    ];
+    parts.into_iter().flatten().collect::<Vec<_>>().join(" ")
+}
+
+/// Computes the shift of a node's wall clock, in milliseconds.
+pub fn shift(faults: &[Fault], slot: Slot) -> i64 {
+    let here = faults.iter().flat_map(|fault| &fault.clocks).filter(|(at, _)| *at == slot);
+    here.fold(0i64, |sum, (_, ms)| sum.saturating_add(*ms))
+}
+
+fn combine(a: LinkRule, b: LinkRule) -> LinkRule {
+    let passes = u64::from(1000 - a.loss_per_mille.min(1000)) * u64::from(1000 - b.loss_per_mille.min(1000));
+    LinkRule {
+        cut: a.cut || b.cut,
+        delay_ms: a.delay_ms.saturating_add(b.delay_ms),
+        jitter_ms: a.jitter_ms.saturating_add(b.jitter_ms),
+        loss_per_mille: 1000 - (passes / 1000) as u32,
+        rate: match (a.rate, b.rate) {
+            (0, rate) | (rate, 0) => rate,
+            (a, b) => a.min(b),
+        },
+    }
+}
+
+/// Largest clock shift of one fault: a year. This keeps the sum of several shifts in the range that nodes
+/// accept.
+const SHIFT_MS_MAX: i64 = 366 * 86_400_000;
+
+/// Parses a signed duration, as in `+1h` or `-90s`. Returns milliseconds.
+pub fn signed_span(text: &str) -> Result<i64, String> {
+    let (sign, rest) = match text.strip_prefix('-') {
+        Some(rest) => (-1, rest),
+        None => (1, text.strip_prefix('+').unwrap_or(text)),
+    };
+    let ms = i64::try_from(span(rest)?.as_millis()).map_err(|_| format!("'{text}' is out of range"))?;
+    match ms {
+        0 => Err(format!("'{text}' is less than 1 ms")),
+        1..=SHIFT_MS_MAX => Ok(sign * ms),
+        _ => Err(format!("'{text}' is more than a year; write at most 8784h")),
+    }
+}
+
+/// Formats milliseconds in the syntax of [`signed_span`], as in `+1h30m`.
+pub fn signed_text(ms: i64) -> String {
+    let mut left = ms.unsigned_abs();
+    let mut text = if ms < 0 { "-" } else { "+" }.to_owned();
+    for (unit, name) in [(3_600_000, "h"), (60_000, "m"), (1000, "s"), (1, "ms")] {
+        if left >= unit {
+            text.push_str(&format!("{}{name}", left / unit));
+            left %= unit;
+        }
+    }
+    text
+}
+
+/// Parses a percentage, as in `5%` or `0.5%`. Returns thousandths.
+pub fn per_mille(text: &str) -> Result<u32, String> {
+    let number = text.strip_suffix('%').ok_or_else(|| format!("'{text}' has no %; write {text}%"))?;
+    let percent: f64 =
+        number.trim().parse().map_err(|_| format!("'{text}' is not a percentage; write it like 5%"))?;
+    if !(0.0..=100.0).contains(&percent) {
+        return Err(format!("'{text}' is not between 0% and 100%"));
+    }
+    let per_mille = (percent * 10.0).round() as u32;
+    if per_mille == 0 {
+        Err(format!("'{text}' is less than 0.1%, the smallest value"))
+    } else {
+        Ok(per_mille)
+    }
+}
+
+/// Parses a rate, as in `1mbit`, `200kbit` or `64kB`. Returns bytes per second.
+pub fn rate(text: &str) -> Result<u64, String> {
+    let at = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
+    let (number, unit) = text.split_at(at);
+    let number: f64 =
+        number.parse().map_err(|_| format!("'{text}' is not a rate; write it like 1mbit or 64kB"))?;
+    let bytes = match unit.trim() {
+        "bit" => number / 8.0,
+        "kbit" => number * 1e3 / 8.0,
+        "mbit" => number * 1e6 / 8.0,
+        "gbit" => number * 1e9 / 8.0,
+        "B" => number,
+        "kB" => number * 1e3,
+        "MB" => number * 1e6,
+        other => {
+            return Err(format!("'{other}' is not a unit of rate; write bit, kbit, mbit, gbit, B, kB or MB"));
+        }
+    };
+    if bytes < 1.0 {
+        Err(format!("'{text}' is less than a byte a second; to cut a link: plait cut"))
+    } else {
+        Ok(bytes as u64)
+    }
+}
+
+/// Formats bytes per second as a link rate, as in `1 Mbit/s`.
+pub fn rate_text(bytes: u64) -> String {
+    let bits = bytes as f64 * 8.0;
+    let (number, unit) = match bits {
+        1e9.. => (bits / 1e9, "Gbit/s"),
+        1e6.. => (bits / 1e6, "Mbit/s"),
+        1e3.. => (bits / 1e3, "kbit/s"),
+        _ => (bits, "bit/s"),
+    };
+    format!("{} {unit}", (number * 10.0).round() / 10.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use std::time::Duration;
+
+    fn shown(text: &str) -> String {
+        let ways = ways(text).expect("it names links");
+        ways.iter().map(|way| format!("{}>{}", way.from, way.to)).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn links_are_read_in_their_three_forms() {
+        assert_eq!(shown("n1>n3"), "n1>n3");
+        assert_eq!(shown("n1-n2"), "n1>n2 n2>n1");
+        assert_eq!(shown("n1|n2,n3"), "n1>n2 n1>n3 n2>n1 n3>n1");
+        assert_eq!(shown("n2, n3 | n1"), "n1>n2 n1>n3 n2>n1 n3>n1");
+    }
+
+    #[test]
+    fn what_names_no_link_is_refused_with_the_forms() {
+        for bad in ["n1", "n1|", "|n2", "n1-n1", "n1|n1,n2", "n1>n4", ""] {
+            let fail = ways(bad).expect_err("it names no link");
+            assert!(!fail.next.is_empty(), "{fail}");
+        }
+    }
+
+    #[test]
+    fn shifts_of_a_clock_add_up_and_each_is_undone_by_itself() {
+        let [n2, n3] = [Slot::ALL[1], Slot::ALL[2]];
+        let of = |clocks| Fault { clocks, ..fault(1, "n1-n2", LinkRule::default()) };
+        let faults = [of(vec![(n2, 3_600_000)]), of(vec![(n2, -60_000), (n3, -5)])];
+        assert_eq!(
+            (shift(&faults, n2), shift(&faults, n3), shift(&faults, Slot::ALL[0])),
+            (3_540_000, -5, 0)
+        );
+        assert_eq!(shift(&faults[1..], n2), -60_000);
+    }
+
+    #[test]
+    fn units_are_read() {
+        assert_eq!(
+            (signed_span("+1h"), signed_span("-90s"), signed_span("2m")),
+            (Ok(3_600_000), Ok(-90_000), Ok(120_000))
+        );
+        assert!(signed_span("+0s").is_err() && signed_span("1").is_err() && signed_span("+-1s").is_err());
+        assert!(
+            signed_span("8784h").is_ok() && signed_span("8785h").is_err() && signed_span("1e9h").is_err()
+        );
+        assert_eq!((signed_text(3_600_000), signed_text(-90_500)), ("+1h".into(), "-1m30s500ms".into()));
+        assert_eq!(span("80ms"), Ok(Duration::from_millis(80)));
+        assert_eq!(span("1.5s"), Ok(Duration::from_millis(1500)));
+        assert!(span("80").is_err() && span("ms").is_err() && span("5 parsecs").is_err());
+        assert_eq!(per_mille("5%"), Ok(50));
+        assert!(per_mille("5").is_err() && per_mille("101%").is_err() && per_mille("0.01%").is_err());
+        assert_eq!(rate("1mbit"), Ok(125_000));
+        assert_eq!((rate_text(125_000), rate_text(65_536)), ("1 Mbit/s".into(), "524.3 kbit/s".into()));
+        assert!(rate("1").is_err() && rate("0kB").is_err());
+    }
+
+    fn fault(id: usize, text: &str, rule: LinkRule) -> Fault {
+        Fault {
+            id: format!("f{id}"),
+            text: text.into(),
+            ways: ways(text).expect("links"),
+            rule,
+            clocks: Vec::new(),
+            since: 0,
+        }
+    }
+
+    #[test]
+    fn faults_on_one_link_combine() {
+        let slow = LinkRule { delay_ms: 80, loss_per_mille: 500, rate: 1000, ..LinkRule::default() };
+        let lossy = LinkRule { delay_ms: 10, loss_per_mille: 500, rate: 5000, ..LinkRule::default() };
+        let cut = LinkRule { cut: true, ..LinkRule::default() };
+        let faults = [fault(1, "n1-n2", slow), fault(2, "n1>n2", lossy), fault(3, "n2>n3", cut)];
+        let rules = rules(&faults);
+        let rule = |text: &str| rules[&ways(text).expect("a link")[0]];
+        assert_eq!(
+            rule("n1>n2"),
+            LinkRule { cut: false, delay_ms: 90, jitter_ms: 0, loss_per_mille: 750, rate: 1000 }
+        );
+        assert_eq!(rule("n2>n1"), slow);
+        assert!(rule("n2>n3").cut);
+        assert_eq!(rule("n3>n1"), LinkRule::default());
+    }
+
+    proptest! {
+        /// The rules do not depend on the order in which faults were made.
+        #[test]
+        fn rules_depend_on_the_set_of_faults_alone(parts in proptest::collection::vec((0_u32..900, 0_u32..500, any::<bool>()), 1..6)) {
+            let texts = ["n1-n2", "n1>n3", "n1|n2,n3", "n2>n3"];
+            let faults: Vec<Fault> = parts.iter().enumerate().map(|(i, (loss, delay, cut))| {
+                fault(i, texts[i % 4], LinkRule { cut: *cut, delay_ms: *delay, loss_per_mille: *loss, ..LinkRule::default() })
+            }).collect();
+            let mut reversed = faults.clone();
+            reversed.reverse();
+            for (way, rule) in rules(&faults) {
+                let other = rules(&reversed)[&way];
+                prop_assert_eq!((rule.cut, rule.delay_ms), (other.cut, other.delay_ms));
+                prop_assert!(rule.loss_per_mille.abs_diff(other.loss_per_mille) <= 6, "rounding only");
+                prop_assert!(rule.loss_per_mille <= 1000);
+            }
+        }
+    }
+}

@@ -1,0 +1,25 @@
+//! Controls clusters: their directories, their supervisors, faults and events.
+//!
+//! The operations in [`ops`] return typed values and never print. The command line, the console and the labs present
+//! them. Long operations report their steps to a [`context::Reporter`].
+
+pub mod account;
+pub mod cluster;
+pub mod context;
+pub mod events;
+pub mod fail;
+pub mod faults;
+pub mod home;
+pub mod http;
+mod keys;
+mod mounts;
+pub mod mysql;
+pub mod ops;
+pub mod ports;
+pub mod process;
+pub mod programs;
+mod setting;
+pub mod slot;
+pub mod supervise;
+pub mod tail;
+pub mod text;

@@ -1,0 +1,59 @@
+//! The place of a cluster's mounts: `files` in the cluster's directory, or the directory that `files.directory` names.
+//!
+//! Only its owner can enter a cluster's directory. So programs of other users need the mounts in another place.
+
+use crate::fail::{Fail, Res};
+use crate::home::Place;
+use crate::setting::Setting;
+use crate::slot::Slot;
+use std::path::{Path, PathBuf};
+
+/// For a cluster, this key names the directory with the mounts of all nodes. For a node, it names its own mount.
+pub const KEY: &str = "files.directory";
+
+fn chosen(settings: &[Setting]) -> Option<&toml::Value> {
+    settings.iter().find(|setting| setting.key == KEY).map(|setting| &setting.value)
+}
+
+/// The place for nodes that start with these settings.
+pub fn next(place: &Place, settings: &[Setting]) -> PathBuf {
+    chosen(settings).and_then(toml::Value::as_str).map_or_else(|| place.usual_mounts(), PathBuf::from)
+}
+
+/// Refuses a place that is not an absolute path.
+pub fn check(settings: &[Setting]) -> Res<()> {
+    match chosen(settings) {
+        Some(value) if !value.as_str().is_some_and(|path| Path::new(path).is_absolute()) => Err(Fail::usage(
+            format!("`{KEY}` can't be {value}"),
+            "it names the directory for the mounts of all nodes, with a path that begins with /",
+        )
+        .next(format!("write the whole path: --set {KEY}=/srv/shop"))),
+        _ => Ok(()),
+    }
+}
+
+/// Prepares the mount points while no node runs. Returns a note for each one in which files were found.
+pub fn prepare(place: &Place, settings: &[Setting]) -> Res<Vec<String>> {
+    let (before, next) = (place.mounts(), next(place, settings));
+    let unfit = |error: plait_mount::Error| {
+        Fail::unfit(format!("the files can't be mounted in {}", next.display()), error.to_string())
+            .next(format!("choose another directory: --set {KEY}=DIR"))
+    };
+    let mut notes = Vec::new();
+    for slot in Slot::ALL {
+        let (before, point) = (before.join(slot.to_string()), next.join(slot.to_string()));
+        plait_mount::clear(&before).map_err(unfit)?;
+        plait_mount::clear(&point).map_err(unfit)?;
+        if let Some(aside) = plait_mount::vacate(&point).map_err(unfit)? {
+            let (point, aside) = (point.display(), aside.display());
+            notes.push(format!("{point} had local files, which no node shows; they are moved to {aside}"));
+        }
+        plait_mount::block(&point).map_err(unfit)?;
+    }
+    Ok(notes)
+}
+
+/// Removes the mount points of a cluster that is down.
+pub fn remove(place: &Place) {
+    Slot::ALL.into_iter().for_each(|slot| plait_mount::remove(&place.mount(slot)));
+}

@@ -1,0 +1,205 @@
+//! Finds what is wrong with the cache, the files and the disks, and which promises are in force.
+//!
+//! `plait status`, `plait doctor` and `plait files heal` all report from here, so that they can't disagree.
+
+use crate::account::Account;
+use crate::context::Context;
+use crate::home;
+use crate::slot::Slot;
+use crate::text::{self, counted};
+use serde::Serialize;
+use serde_json::Value;
+
+/// A disk with less free space counts as full: the log needs this much for its next two segments.
+const FREE_BYTES_MIN: u64 = 16 << 20;
+/// Number of lost files that a finding names. `plait files heal` lists more.
+const NAMED_MAX: usize = 5;
+
+/// Something that an operator should know.
+#[derive(Debug, Clone, Serialize)]
+pub struct Finding {
+    /// `cache`, `files` or `disk`.
+    pub about: &'static str,
+    /// True if data is lost or requests fail; false if the cluster mends it by itself.
+    pub serious: bool,
+    pub found: String,
+    pub next: Option<String>,
+}
+
+/// The files whose contents no node has.
+#[derive(Debug, Default, Clone, Serialize)]
+pub struct Lost {
+    pub files: u64,
+    /// The first hundred paths.
+    pub paths: Vec<String>,
+}
+
+pub fn is(account: &Account, name: &str) -> bool {
+    account.text(name).is_some_and(|value| value == "true")
+}
+
+/// True if the node's tree is up to date, so that its counts of contents mean something.
+pub fn knows_its_files(account: &Account) -> bool {
+    // A node of an older release does not report the field.
+    account.text("files_current").map_or(account.serves(), |current| current == "true")
+}
+
+/// The number of contents that a node lacks and can still get; `None` if it does not know.
+pub fn to_fetch(account: &Account) -> Option<u64> {
+    let missing = account.number("files_chunks_missing").filter(|_| knows_its_files(account))?;
+    Some(missing.saturating_sub(account.number("files_chunks_lost").unwrap_or_default()))
+}
+
+pub fn lost(accounts: &[Account]) -> Lost {
+    let worst = accounts.iter().filter(|a| knows_its_files(a)).max_by_key(|a| a.number("files_lost"));
+    worst.map_or_else(Lost::default, |account| Lost {
+        files: account.number("files_lost").unwrap_or_default(),
+        paths: serde_json::from_value(account.json()["files_lost_paths"].take()).unwrap_or_default(),
+    })
+}
+
+/// Says what the failure of one node would cost, if all three serve.
+pub fn outlook(accounts: &[Account]) -> String {
+    let mut sentences = Vec::new();
+    match lost(accounts).files {
+        0 if accounts.iter().filter(|a| to_fetch(a) > Some(0)).count() >= 2 => {
+            sentences.push("Two nodes lack contents of files, so the next failure may lose some.".to_owned());
+        }
+        0 => sentences.push(match accounts.iter().find_map(|a| a.text("cache_async_databases")).as_deref() {
+            None | Some("") => "If any one of them fails, nothing that was confirmed is lost.".to_owned(),
+            Some(_) if accounts.iter().any(|a| is(a, "cache_classic")) => {
+                "If any one of them fails, confirmed rows and files stay; the cache is classic, and may lose confirmed writes.".to_owned()
+            }
+            Some(_) => "If any one of them fails, confirmed writes stay, except the latest ones to the cache's async databases.".to_owned(),
+        }),
+        files => sentences.push(format!("But no node has the contents of {}.", counted(files, "file"))),
+    }
+    if accounts.iter().any(|a| is(a, "galera_compat")) {
+        sentences
+            .push("With galera_compat, one transaction can overwrite another's confirmed update.".to_owned());
+    }
+    sentences.join(" ")
+}
+
+/// The promise of each service, as its name and a sentence. If nodes differ, each sentence begins with its nodes.
+pub fn promises(accounts: &[Account]) -> Vec<(&'static str, String)> {
+    let mut all = Vec::new();
+    for service in ["sql", "cache", "files"] {
+        let mut different: Vec<(String, Vec<String>)> = Vec::new();
+        for account in accounts {
+            let Value::String(promise) = account.json()["promises"][service].take() else { continue };
+            match different.iter_mut().find(|(known, _)| *known == promise) {
+                Some((_, nodes)) => nodes.push(account.slot.to_string()),
+                None => different.push((promise, vec![account.slot.to_string()])),
+            }
+        }
+        let same = different.len() == 1;
+        let worded = |(promise, nodes): (String, Vec<String>)| {
+            if same { promise } else { format!("on {}: {promise}", nodes.join(", ")) }
+        };
+        all.extend(different.into_iter().map(worded).map(|promise| (service, promise)));
+    }
+    all
+}
+
+/// The setting that weakens the promises most, or `default`.
+pub fn mode(accounts: &[Account]) -> &'static str {
+    let any = |holds: fn(&Account) -> bool| accounts.iter().any(holds);
+    if any(|a| is(a, "galera_compat")) {
+        "galera_compat"
+    } else if any(|a| a.text("read").is_some_and(|read| read == "local")) {
+        "read=local"
+    } else if any(|a| is(a, "cache_classic")) {
+        "cache.classic"
+    } else {
+        "default"
+    }
+}
+
+pub fn all(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
+    let mut findings = of_files(ctx, accounts);
+    findings.extend(accounts.iter().filter_map(|account| of_disk(ctx, account)));
+    findings.extend(of_cache(ctx, accounts));
+    findings
+}
+
+fn of_files(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let mut put = |serious, found, next| findings.push(Finding { about: "files", serious, found, next });
+    let Lost { files, paths } = lost(accounts);
+    if files > 0 {
+        let named: Vec<String> =
+            paths.iter().take(NAMED_MAX).map(|path| path.escape_debug().to_string()).collect();
+        let more = if files > named.len() as u64 { ", …" } else { "" };
+        let found =
+            format!("No node has the contents of {}: {}{more}", counted(files, "file"), named.join(", "));
+        put(
+            true,
+            found,
+            Some(format!("write them again or remove them; {} lists them", ctx.command("files heal"))),
+        );
+    }
+    for account in accounts.iter().filter(|account| account.answered()) {
+        match to_fetch(account) {
+            Some(0) => {}
+            Some(n) => put(
+                false,
+                format!("{} must still fetch {}.", account.slot, counted(n, "content")),
+                Some(ctx.command("files heal")),
+            ),
+            None => put(
+                false,
+                format!("{} is not up to date, and does not know which contents it lacks.", account.slot),
+                None,
+            ),
+        }
+    }
+    findings
+}
+
+pub fn of_disk(ctx: &Context, account: &Account) -> Option<Finding> {
+    let (slot, dir) = (account.slot, ctx.place.node(account.slot));
+    let free = home::file_system(&dir).ok().map(|(_, free)| free);
+    let left = free.map_or(String::new(), |free| format!(": {} free", text::bytes(free)));
+    let (found, next) = if is(account, "files_disk_full") || free.is_some_and(|free| free < FREE_BYTES_MIN) {
+        (
+            format!("The disk of {slot} is full{left}."),
+            format!("remove shared files, or make room on the disk of {}", dir.display()),
+        )
+    } else {
+        let why = account.text("files_disk_error")?;
+        (format!("The disk of {slot} refuses contents: {why}"), ctx.command(&format!("logs {slot}")))
+    };
+    Some(Finding { about: "disk", serious: true, found, next: Some(next) })
+}
+
+fn of_cache(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let mut put =
+        |serious, found, next| findings.push(Finding { about: "cache", serious, found, next: Some(next) });
+    let primaries: Vec<Slot> = accounts.iter().filter(|a| a.is_cache_primary()).map(|a| a.slot).collect();
+    if let [one, other, ..] = primaries[..] {
+        put(
+            true,
+            format!("{one} and {other} are both primaries of the cache; one of them will lose its writes."),
+            ctx.command("heal"),
+        );
+    }
+    if accounts.iter().any(|a| a.is_cache_primary() && is(a, "cache_out_of_memory")) {
+        let next =
+            format!("delete keys, or raise the bound: {}", ctx.command("cache CONFIG SET maxmemory SIZE"));
+        put(true, "The cache has reached its memory bound, and refuses writes.".to_owned(), next);
+    }
+    for account in accounts {
+        if let Some(lost @ 1..) = account.number("cache_writes_lost") {
+            let found =
+                format!("{} has lost {} of the cache.", account.slot, counted(lost, "confirmed async write"));
+            put(
+                false,
+                found,
+                format!("they are listed in {}", ctx.place.node(account.slot).join("discarded-*").display()),
+            );
+        }
+    }
+    findings
+}

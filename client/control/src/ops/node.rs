@@ -1,0 +1,123 @@
+//! Operations on one node's process and disk.
+
+use crate::account;
+use crate::cluster;
+use crate::cluster::Cluster;
+use crate::context::Context;
+use crate::events;
+use crate::fail::Code;
+use crate::fail::{Fail, Res};
+use crate::ops::findings;
+use crate::ops::ready;
+use crate::slot::Slot;
+use crate::supervise::talk::{self, Ask, Done};
+use std::time::{Duration, Instant};
+
+/// Timeout for a node's clean shutdown.
+const STOP_MAX: Duration = Duration::from_secs(10);
+/// Timeout for a started node to begin serving. It may have to receive a snapshot first.
+const START_MAX: Duration = Duration::from_secs(60);
+/// Timeout for the supervisor to send a signal.
+const DEED_MAX: Duration = Duration::from_secs(10);
+const POWER_MAX: Duration = Duration::from_secs(15);
+
+pub async fn kill(ctx: &Context, slot: Slot) -> Res<Done> {
+    talk::deed(&ctx.place, &Ask::Kill { slot }, DEED_MAX).await
+}
+
+pub async fn stop(ctx: &Context, slot: Slot) -> Res<Done> {
+    let patience = ctx.patience(STOP_MAX);
+    let ask = Ask::Stop { slot, patience_ms: patience.as_millis() as u64 };
+    talk::deed(&ctx.place, &ask, patience + talk::ANSWER_MAX).await
+}
+
+pub async fn pause(ctx: &Context, slot: Slot) -> Res<Done> {
+    talk::deed(&ctx.place, &Ask::Pause { slot }, DEED_MAX).await
+}
+
+pub async fn resume(ctx: &Context, slot: Slot) -> Res<Done> {
+    talk::deed(&ctx.place, &Ask::Resume { slot }, DEED_MAX).await
+}
+
+/// Cuts the power of one node, or of all that run (`None`). Returns these nodes.
+pub async fn power_off(ctx: &Context, slot: Option<Slot>) -> Res<(Vec<Slot>, Done)> {
+    let slots: Vec<Slot> = match slot {
+        Some(slot) => vec![slot],
+        None => talk::view(&ctx.place).await?.nodes.iter().filter(|n| n.state.up()).map(|n| n.slot).collect(),
+    };
+    if slots.is_empty() {
+        return Err(
+            Fail::state("no node has power to lose", "none of the three runs").next(ctx.command("up"))
+        );
+    }
+    let done = talk::deed(&ctx.place, &Ask::PowerOff { slots: slots.clone() }, POWER_MAX).await?;
+    Ok((slots, done))
+}
+
+/// Fails if this node may have the only copy of a file's content, because both other nodes lack contents.
+async fn check_copies(ctx: &Context, slot: Slot) -> Res<()> {
+    let accounts = account::all(&ctx.place, talk::ANSWER_MAX).await;
+    let mut others = accounts.iter().filter(|account| account.slot != slot);
+    if others.all(|account| findings::to_fetch(account) > Some(0)) {
+        let why = format!("both other nodes lack contents of files, and {slot} may have the only copies");
+        return Err(Fail::state(format!("{slot} is not emptied"), why)
+            .next(format!("start it with its data: {}", ctx.command(&format!("start {slot}"))))
+            .next(ctx.command("files heal")));
+    }
+    Ok(())
+}
+
+/// Starts a node. With `wait`, returns when it serves. With `refill`, its files are moved aside first.
+pub async fn start(ctx: &Context, slot: Slot, wait: bool, refill: bool) -> Res<Done> {
+    let began = Instant::now();
+    if refill {
+        check_copies(ctx, slot).await?;
+    }
+    let empty = refill || ctx.place.is_empty(slot);
+    let done = talk::deed(&ctx.place, &Ask::Start { slot, alone: false, refill }, DEED_MAX).await?;
+    if empty {
+        ctx.note(&format!(
+            "{slot} has no data: it joins as a new incarnation and gets all data from the others"
+        ));
+    }
+    if wait {
+        let cluster = Cluster::load(&ctx.place)?;
+        let step = ctx.step_since("node", format!("{slot} serves"), began);
+        ready::node(ctx, cluster.block(), slot, began + ctx.patience(START_MAX), |why| step.now(why)).await?;
+        step.done("");
+    }
+    Ok(done)
+}
+
+/// Takes the disks of nodes that do not run, as if they were lost. Returns the places to which their files are moved.
+/// Without `accepted`, refuses if fewer than two copies would remain.
+pub async fn wipe(ctx: &Context, slots: &[Slot], accepted: bool) -> Res<Vec<String>> {
+    let place = &ctx.place;
+    Cluster::load(place)?;
+    crate::home::make_dir(&place.run())?;
+    let _only = super::down::only_me(place)?;
+    let view = talk::view(place).await.ok();
+    if let Some(slot) =
+        slots.iter().find(|slot| view.as_ref().is_some_and(|view| !view.node(**slot).is_down()))
+    {
+        return Err(Fail::state(format!("{slot} is not wiped"), "its process uses its files")
+            .next(format!("end it first: {}", ctx.command(&format!("kill {slot}")))));
+    }
+    let left = Slot::ALL.into_iter().filter(|slot| !slots.contains(slot) && !place.is_empty(*slot)).count();
+    if !accepted && left < 2 {
+        let names: Vec<String> = slots.iter().map(Slot::to_string).collect();
+        let why = format!("{left} of 3 copies would remain, and a confirmed write is only sure to be on two");
+        return Err(Fail::new(Code::Unsafe, "this can lose confirmed writes", why)
+            .next(ctx.command(&format!("wipe {} --i-accept-data-loss", names.join(",")))));
+    }
+    for slot in slots.iter().filter(|_| !accepted) {
+        check_copies(ctx, *slot).await?;
+    }
+    let mut aside = Vec::new();
+    for slot in slots {
+        aside.extend(cluster::put_aside(place, *slot)?);
+        events::write(place, "wiped", &slot.to_string(), Vec::new())
+            .map_err(|e| Fail::file("write", &place.events(), &e))?;
+    }
+    Ok(aside)
+}

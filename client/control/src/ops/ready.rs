@@ -1,0 +1,241 @@
+//! Checks that the nodes serve, using their own protocols.
+
+use crate::cluster::{Cluster, Login};
+use crate::context::Context;
+use crate::fail::{Fail, Res};
+use crate::http;
+use crate::mysql;
+use crate::ports::{Block, local};
+use crate::slot::Slot;
+use crate::supervise::talk::{self, NodeState, NodeView};
+use crate::tail;
+use plait_library::{Client, Policy};
+use plait_library::{Script, Value};
+use std::time::{Duration, Instant};
+
+/// Number of lines of a node's log that are shown when the node fails.
+pub const LOG_LINES: usize = 20;
+/// Pause between two requests to a node that is not ready.
+const ASK_EVERY: Duration = Duration::from_millis(10);
+/// Deadline of one request.
+const ASK_MAX: Duration = Duration::from_secs(1);
+/// Table for the readiness check. It has one row per node, with a new token for each check.
+const TABLE: &str = "plait_ready";
+
+/// Asks a node whether it is serving. If not, returns the reason as the error.
+pub async fn serves(block: Block, slot: Slot) -> Result<(), String> {
+    match http::get(local(block.http(slot)), "/readyz", ASK_MAX).await {
+        Ok(answer) if answer.status == 200 => Ok(()),
+        Ok(answer) => Err(answer.body.trim().to_owned()),
+        Err(why) => Err(why),
+    }
+}
+
+/// Waits for all three nodes. Returns the serving nodes and, if only two serve, the failure of the third.
+/// Fails if fewer than two serve.
+pub async fn majority(
+    ctx: &Context,
+    cluster: &Cluster,
+    since: Instant,
+    deadline: Instant,
+) -> Res<(Vec<Slot>, Option<Fail>)> {
+    let (mut serving, mut out) = (Vec::new(), Vec::new());
+    // A node can't serve while the other two are down, so in that case there is no point in waiting for it.
+    let ended = ended_for_good(ctx, cluster.block(), deadline).await?;
+    for slot in Slot::ALL {
+        let step = ctx.step_since("node", format!("{slot} serves"), since);
+        let waited = if ended.len() >= 2 && !ended.contains(&slot) {
+            Err(Fail::state(format!("{slot} can't serve alone"), "the two others have ended"))
+        } else {
+            node(ctx, cluster.block(), slot, deadline, |why| step.now(why)).await
+        };
+        match waited {
+            Ok(()) => {
+                step.done("");
+                serving.push(slot);
+            }
+            Err(fail) => out.push(fail),
+        }
+    }
+    if serving.len() >= 2 {
+        return Ok((serving, out.pop()));
+    }
+    let mut fail = out.remove(0);
+    for other in out {
+        fail.why.push_str(&format!("\n{}: {}", other.what, other.why));
+        let new: Vec<String> = other.next.into_iter().filter(|step| !fail.next.contains(step)).collect();
+        fail.next.extend(new);
+    }
+    Err(fail.next("see which copies are sound: plait bootstrap"))
+}
+
+/// Waits until every node is either serving or permanently down. Stops early if two nodes are permanently
+/// down. Returns the nodes that are down.
+async fn ended_for_good(ctx: &Context, block: Block, deadline: Instant) -> Res<Vec<Slot>> {
+    loop {
+        let view = talk::view(&ctx.place).await?;
+        let ended: Vec<Slot> =
+            view.nodes.iter().filter(|node| node.is_down()).map(|node| node.slot).collect();
+        let mut open = 0;
+        for slot in Slot::ALL.into_iter().filter(|slot| !ended.contains(slot)) {
+            open += usize::from(serves(block, slot).await.is_err());
+        }
+        if open == 0 || ended.len() >= 2 || Instant::now() >= deadline {
+            return Ok(ended);
+        }
+        tokio::time::sleep(ASK_EVERY).await;
+    }
+}
+
+/// Waits until one node serves. If the node exits or the deadline passes, the error includes the last lines
+/// of the node's log.
+pub async fn node(
+    ctx: &Context,
+    block: Block,
+    slot: Slot,
+    deadline: Instant,
+    waiting: impl Fn(&str),
+) -> Res<()> {
+    let began = Instant::now();
+    loop {
+        let why = match serves(block, slot).await {
+            Ok(()) => return Ok(()),
+            Err(why) => why,
+        };
+        waiting(&why);
+        let view = talk::view(&ctx.place).await?;
+        let seen = view.node(slot);
+        let log = ctx.place.log(&slot.to_string());
+        let tail = || format!("the last lines of {}:\n{}", log.display(), tail::tail(&log, LOG_LINES));
+        if seen.is_down() {
+            return Err(unusable(ctx, seen, &tail()));
+        }
+        if Instant::now() >= deadline {
+            let paused = if seen.state == NodeState::Paused { " (it is paused)" } else { "" };
+            return Err(Fail::timeout(
+                format!("{slot} is not ready after {:.1} s{paused}", began.elapsed().as_secs_f64()),
+                format!("it says: {why}\n{}", tail()),
+            )
+            .next(format!("see all nodes: {}", ctx.command("status")))
+            .next("give it more time: --timeout 120s"));
+        }
+        tokio::time::sleep(ASK_EVERY).await;
+    }
+}
+
+/// Creates the error for a node that exited. Includes the reported reason and commands that may repair the
+/// node.
+fn unusable(ctx: &Context, node: &NodeView, log: &str) -> Fail {
+    let slot = node.slot;
+    // The log is shown only if the node left no reason.
+    let why = node.why.clone().unwrap_or_else(|| format!("{}\n{log}", node.reason()));
+    let fail = Fail::of_node(node.exit_code, format!("{slot} ended before it was ready"), why);
+    let [mend, otherwise] = mending(ctx, slot, node.exit_code);
+    fail.next(mend)
+        .next(otherwise)
+        .next(format!("its whole log: {}", ctx.command(&format!("logs {slot} -n 1000"))))
+}
+
+/// Two commands that may repair a node which ended with this exit code.
+pub fn mending(ctx: &Context, slot: Slot, code: Option<i32>) -> [String; 2] {
+    let start = ctx.command(&format!("start {slot}"));
+    let refill = ctx.command(&format!("start {slot} --refill"));
+    match code {
+        Some(2) => [format!("see what is wrong: {}", ctx.command("config check")), format!("then {start}")],
+        Some(5) => {
+            [format!("correct that, then {start}"), format!("check the machine: {}", ctx.command("doctor"))]
+        }
+        Some(6 | 7) => [
+            format!("let the two others fill it again (its files are kept aside): {refill}"),
+            format!("repair its files, then {start}"),
+        ],
+        Some(74) => [format!("put its directory back if it was moved, then {start}"), refill],
+        _ => [start, format!("if it ends again: {refill}")],
+    }
+}
+
+/// Checks that the nodes serve. Each node must commit a write, read the writes of all nodes, and accept a SQL
+/// login.
+pub async fn proof(
+    ctx: &Context,
+    cluster: &Cluster,
+    login: &Login,
+    serving: &[Slot],
+    deadline: Instant,
+) -> Res<()> {
+    let block = cluster.block();
+    let step = ctx.step("proof", "a write on each node, read on all");
+    let left = deadline.saturating_duration_since(Instant::now()).max(Duration::from_secs(2));
+    let policy = Policy { deadline: left, attempts_max: u32::MAX, ..Policy::default() };
+    let clients = login.clients(block).map(|client| client.with(policy));
+    let client = |slot: Slot| &clients[slot.at()];
+    let failed = |slot: Slot, doing: &str, error: plait_library::Error| {
+        Fail::timeout(format!("{slot} is up and did not {doing}"), error.to_string())
+            .next(ctx.command("status"))
+            .next(ctx.command(&format!("logs {slot}")))
+    };
+    make_table(client(serving[0]), deadline).await.map_err(|e| failed(serving[0], "make a table", e))?;
+    let token = format!("{}-{:?}", std::process::id(), std::time::SystemTime::now());
+    let token = format!(
+        "{:032x}",
+        token.bytes().fold(0_u128, |sum, byte| sum.wrapping_mul(131).wrapping_add(byte.into()))
+    );
+    for slot in serving.iter().copied() {
+        step.now(&format!("writing on {slot}"));
+        let row = [Value::Int(slot.get().into()), Value::Text(token.clone())];
+        let written = client(slot).transact(&Script::new().put(TABLE, row)).await;
+        match written {
+            Ok(_) => {}
+            // The reads below show whether the write was done.
+            Err(error @ plait_library::Error::Unknown { .. }) => ctx.note(&format!("{slot}: {error}")),
+            Err(error) => return Err(failed(slot, "commit a write", error)),
+        }
+    }
+    for slot in serving.iter().copied() {
+        step.now(&format!("reading on {slot}"));
+        let done = client(slot).transact(&Script::new().scan_all(TABLE, 8)).await;
+        let done = done.map_err(|e| failed(slot, "answer a read", e))?;
+        let rows = done.results.first().map_or(&[][..], |result| &result.rows);
+        for writer in serving {
+            let want = [Value::Int(writer.get().into()), Value::Text(token.clone())];
+            if !rows.iter().any(|row| *row == want) {
+                return Err(Fail::bug(
+                    format!("{slot} does not see what was committed on {writer}"),
+                    format!("it has {rows:?} and should have the token {token}"),
+                ));
+            }
+        }
+    }
+    step.done("");
+    let step = ctx.step("login", "a SQL login at each node and at the front door");
+    for port in serving.iter().map(|slot| block.sql(*slot)).chain([block.door()]) {
+        let patience = deadline.saturating_duration_since(Instant::now()).max(Duration::from_secs(2));
+        mysql::ping(local(port), login, patience).await.map_err(|why| {
+            Fail::timeout(format!("can't log in at SQL port {port}"), why)
+                .next(ctx.command("status"))
+                .next(ctx.command("logs"))
+        })?;
+    }
+    step.done("");
+    Ok(())
+}
+
+/// Creates the table for the check. `IF NOT EXISTS` makes a retry after an unknown outcome safe.
+async fn make_table(client: &Client, deadline: Instant) -> Result<(), plait_library::Error> {
+    let text =
+        format!("CREATE TABLE IF NOT EXISTS {TABLE} (slot INT PRIMARY KEY, token VARCHAR(64) NOT NULL)");
+    loop {
+        let made = match client.session().await {
+            Ok(mut session) => session.sql(&text).await,
+            Err(error) => Err(error),
+        };
+        match made {
+            Ok(_) => return Ok(()),
+            Err(error) if Instant::now() >= deadline => return Err(error),
+            Err(error) if error.retry() || matches!(error, plait_library::Error::Unknown { .. }) => {
+                tokio::time::sleep(ASK_EVERY).await;
+            }
+            Err(error) => return Err(error),
+        }
+    }
+}

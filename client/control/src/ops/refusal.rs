@@ -1,0 +1,47 @@
+//! Names the fault behind a node's refusal, if the supervisor knows one.
+
+use crate::context::Context;
+use crate::fail::Fail;
+use crate::faults;
+use crate::slot::Slot;
+use crate::supervise::talk::{self, NodeState, View};
+
+/// Adds the cause to the failure of a request to `slot`, and replaces its advice. `other` gives the same request for
+/// another node. The failure stays as it is if no fault explains it.
+pub async fn explain(ctx: &Context, slot: Slot, fail: Fail, other: impl Fn(Slot) -> String) -> Fail {
+    let Ok(view) = talk::view(&ctx.place).await else { return fail };
+    let Some((found, mend)) = cause(&view, slot) else { return fail };
+    let works = |node: &Slot| cause(&view, *node).is_none();
+    let ask =
+        slot.others().find(works).map(|node| format!("ask another node: {}", ctx.command(&other(node))));
+    let next = ask.into_iter().chain([format!("end the fault: {}", ctx.command(&mend))]).collect();
+    Fail { why: format!("{found}\n{}", fail.why), next, ..fail }
+}
+
+/// Why a node can't serve, and the command that ends this.
+fn cause(view: &View, slot: Slot) -> Option<(String, String)> {
+    match view.node(slot).state {
+        NodeState::Running => {}
+        NodeState::Paused => return Some((format!("{slot} is frozen"), format!("resume {slot}"))),
+        state => return Some((format!("{slot} is {}", state.word()), format!("start {slot}"))),
+    }
+    let cuts = |other: Slot| {
+        let between = move |way: &faults::Way| [(slot, other), (other, slot)].contains(&(way.from, way.to));
+        view.faults.iter().filter(move |fault| fault.rule.cut && fault.ways.iter().any(between))
+    };
+    let is_down = |other: Slot| view.node(other).state != NodeState::Running;
+    if !slot.others().all(|other| is_down(other) || cuts(other).next().is_some()) {
+        return None;
+    }
+    let mut reasons: Vec<String> =
+        slot.others().flat_map(cuts).map(|fault| format!("fault {}: {}", fault.id, fault.text)).collect();
+    reasons.dedup();
+    let mend = if reasons.is_empty() { "up" } else { "heal" };
+    let down = slot.others().filter(|other| is_down(*other));
+    reasons.extend(down.map(|other| format!("{other} is {}", view.node(other).state.word())));
+    let cause = format!(
+        "{slot} is cut off from the majority ({}).\nIt may have missed writes, so it refuses instead of answering with old data.",
+        reasons.join("; ")
+    );
+    Some((cause, mend.to_owned()))
+}

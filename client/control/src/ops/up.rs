@@ -1,0 +1,514 @@
+//! `plait up` starts a new or an existing cluster, and waits until its nodes serve.
+//!
+//! The command checks the nodes with real requests: each node must accept a login and commit a write, and the
+//! other nodes must read that write. The command does not search logs, and every wait has a deadline. If one
+//! node is unusable, the other two still serve as a majority. The command then reports which node is missing,
+//! why, and how to repair it.
+//! Invariant: if the command exits before telling the supervisor to keep the cluster, all processes that it
+//! started exit too. This holds because the supervisor's standard input is a pipe from this command.
+
+use super::upgrade::Formats;
+use super::{config, console, down, ready};
+use crate::account;
+use crate::cluster::{self, Cluster, Login, Setting};
+use crate::context::Context;
+use crate::fail::{Code, Fail, Res};
+use crate::home::{self, FileSystem, Place};
+use crate::keys;
+use crate::ports::{Block, DEFAULT_BASE};
+use crate::process::Process;
+use crate::slot::Slot;
+use crate::supervise::start;
+use crate::supervise::talk::{self, Ask, NodeState, View};
+use crate::text;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+use tokio::signal::unix::{SignalKind, signal};
+
+/// Timeout for the nodes to become ready, at a timing scale of 1.
+const READY_MAX: Duration = Duration::from_secs(30);
+/// Timeout for each node's clean shutdown before a restart with new settings.
+const STOP_MAX: Duration = Duration::from_secs(8);
+/// Timeout for asking a node where the files are mounted.
+const MOUNTED_MAX: Duration = Duration::from_secs(1);
+/// Minimum free disk space needed to start a cluster, in bytes.
+const FREE_BYTES_MIN: u64 = 256 << 20;
+
+#[derive(Debug, Default, Clone)]
+pub struct Options {
+    /// First port of the cluster's block. `None`: the block that it has, or the next free one.
+    pub port_base: Option<u16>,
+    pub timing_scale: Option<u32>,
+    /// Settings for this start, as `KEY=VALUE`.
+    pub set: Vec<String>,
+}
+
+/// `plait bootstrap` for data that must be converted first. Returns `None`, and does nothing, for other data.
+pub async fn from_old_data(ctx: &Context, accepted: bool) -> Res<Option<Up>> {
+    let lock = home::make_dir(&ctx.place.run()).and_then(|()| down::only_me(&ctx.place))?;
+    let formats = Formats::of_stopped(ctx).await?;
+    if !formats.convert {
+        return Ok(None);
+    }
+    if !accepted {
+        let why = "the data of an older release is converted even if only one node is readable; confirmed writes \
+                   that this node lacks are then lost";
+        return Err(Fail::new(Code::Unsafe, "bootstrap needs your confirmation", why)
+            .next(format!("with two readable nodes nothing is lost: {}", ctx.command("up")))
+            .next(ctx.command("bootstrap --i-accept-data-loss")));
+    }
+    let cluster = Cluster::load(&ctx.place)?;
+    write_configs(
+        ctx,
+        &cluster,
+        &cluster::settings(&cluster, &cluster::keys()?, &[], &variable(&ctx.place))?,
+    )?;
+    formats.upgrade(ctx, true).await?;
+    drop(lock);
+    up(ctx, &Options::default(), None).await.map(Some)
+}
+
+/// Reads a variable of the environment. A lab's cluster takes only the timing scale from it, because the other
+/// variables describe the user's own cluster.
+fn variable(place: &Place) -> impl Fn(&str) -> Option<String> {
+    let is_lab = place.lab().exists();
+    move |name| {
+        std::env::var(name)
+            .ok()
+            .filter(|value| !value.is_empty() && (!is_lab || name == "PLAIT_TIMING_SCALE"))
+    }
+}
+
+/// Starts the cluster. With `from`, it starts from the data of that node, and the others join with no data.
+pub async fn up(ctx: &Context, args: &Options, from: Option<Slot>) -> Res<Up> {
+    let began = Instant::now();
+    let unfit = |e: std::io::Error| Fail::unfit("can't listen for signals", e.to_string());
+    let mut interrupts = [
+        signal(SignalKind::interrupt()).map_err(unfit)?,
+        signal(SignalKind::terminate()).map_err(unfit)?,
+        signal(SignalKind::hangup()).map_err(unfit)?,
+    ];
+    let [int, term, hup] = &mut interrupts;
+    let mut mine = Mine::default();
+    let existed = ctx.place.dir().exists();
+    let result = tokio::select! {
+        biased;
+        _ = int.recv() => Err(interrupted("Ctrl-C")),
+        _ = term.recv() => Err(interrupted("SIGTERM")),
+        _ = hup.recv() => Err(interrupted("a hang-up")),
+        result = bring_up(ctx, args, from, &mut mine) => result,
+    };
+    match result {
+        Ok(up) => Ok(Up { took: began.elapsed(), ..up }),
+        Err(mut fail) => {
+            if mine.started {
+                // A second Ctrl-C only interrupts this wait. The cluster still stops, because the pipe to the supervisor
+                // closes.
+                let step = ctx.step("undo", "ending what was started");
+                tokio::select! {
+                    biased;
+                    _ = int.recv() => {}
+                    ended = mine.undo(ctx) => match ended {
+                        Ok(()) => step.done(""),
+                        Err(second) => fail = fail.next(second.to_string()),
+                    },
+                }
+            }
+            if !existed && !ctx.place.exists() {
+                // The directory has only files of this failed attempt.
+                let _ = std::fs::remove_dir_all(ctx.place.dir());
+            }
+            Err(fail)
+        }
+    }
+}
+
+fn interrupted(by: &str) -> Fail {
+    Fail::new(
+        Code::Interrupted,
+        "`plait up` was interrupted",
+        format!("{by} came before the cluster was ready"),
+    )
+    .next("nothing runs now, and data that was there is as it was; try again: plait up")
+}
+
+/// Processes started by this command. They must be stopped if the command fails.
+#[derive(Default)]
+struct Mine {
+    started: bool,
+    /// The supervisor's process. Its standard input is a pipe from this command; the supervisor exits when the
+    /// pipe closes.
+    supervisor: Option<Child>,
+}
+
+impl Mine {
+    async fn undo(&mut self, ctx: &Context) -> Res<()> {
+        if let Some(supervisor) = &mut self.supervisor {
+            supervisor.stdin = None;
+        }
+        down::end(&ctx.place).await?;
+        // The supervisor may have started so recently that its pid is not recorded yet.
+        if let Some(mut child) = self.supervisor.take() {
+            if let Some(process) = Process::now(child.id()) {
+                process.end(Duration::from_secs(15));
+            }
+            let _ = child.try_wait();
+        }
+        Ok(())
+    }
+}
+
+/// A cluster that serves.
+pub struct Up {
+    pub cluster: Cluster,
+    pub login: Login,
+    pub view: View,
+    pub took: Duration,
+    /// Memory of all its processes.
+    pub pss_bytes: u64,
+    pub already: bool,
+    /// Mount point of the shared files on the first serving node, or the reason why they are not mounted.
+    pub files: Result<String, String>,
+    /// Address of the console, with its token.
+    pub console: Res<String>,
+    /// The reason why one node can't be used, and how to repair it. `None`: all three serve.
+    pub out: Option<Fail>,
+}
+
+impl Up {
+    async fn of(
+        ctx: &Context,
+        cluster: Cluster,
+        login: Login,
+        serving: &[Slot],
+        out: Option<Fail>,
+    ) -> Res<Up> {
+        let place = &ctx.place;
+        let (files, console) = tokio::join!(mounted(place, serving), console::address(ctx));
+        let (view, units) = (talk::view(place).await?, talk::units(place).await.unwrap_or_default());
+        let pids = view.nodes.iter().map(|node| node.pid).chain([Some(view.process.pid)]);
+        let others = units.iter().filter(|unit| unit.owner.is_none()).map(|unit| unit.pid);
+        let pss_bytes = pids.chain(others).filter_map(|pid| Process::now(pid?)?.pss_bytes()).sum();
+        Ok(Up { cluster, login, view, took: Duration::ZERO, pss_bytes, already: false, files, console, out })
+    }
+}
+
+async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut Mine) -> Res<Up> {
+    let place = &ctx.place;
+    let step = ctx.step("check", "checking the machine");
+    let known = cluster::keys()?;
+    home::make_dir(&place.run())?;
+    home::make_dir(&place.dir().join("logs"))?;
+    // Skips the mounts: their files have their own permissions, and the node behind a mount may be gone.
+    home::close(&place.dir(), &place.mounts())?;
+    let warning = check_directory(place)?;
+    step.done(&format!("{}", place.dir().display()));
+    if let Some(warning) = warning {
+        ctx.note(&warning);
+    }
+    let _only = down::only_me(place)?;
+
+    let mut flags = args.set.clone();
+    flags.extend(args.timing_scale.map(|scale| format!("timing_scale={scale}")));
+    let fresh = !place.exists();
+    let mut cluster = if fresh { Cluster::new(DEFAULT_BASE)? } else { Cluster::load(place)? };
+    let settings = cluster::settings(&cluster, &known, &flags, &variable(place))?;
+    let scale = scale(&settings);
+    let login = Login::of(&settings);
+    let formats = if fresh { None } else { Some(Formats::of_stopped(ctx).await?) };
+
+    if let Ok(view) = talk::view(place).await
+        && view.cluster == cluster.id
+        && view.kept
+    {
+        if let Some(slot) = from {
+            talk::deed(place, &Ask::Start { slot, alone: true, refill: false }, talk::ANSWER_MAX).await?;
+            ready::node(ctx, cluster.block(), slot, Instant::now() + ctx.patience(READY_MAX * scale), |_| {})
+                .await?;
+        }
+        return resume(ctx, args, cluster, &settings, view).await;
+    }
+    // Processes may be left over if a supervisor died or an earlier `plait up` never finished.
+    let left = down::end(place).await?;
+    if !left.is_empty() {
+        ctx.note(&format!("ended what an earlier run had left: {}", left.join(", ")));
+    }
+
+    if cluster.born && from.is_none() {
+        cluster::refuse_two_empty(place)?;
+    }
+    cluster.keep_users(&settings);
+    choose_block(ctx, args, &mut cluster, fresh)?;
+    // Nodes on the same machine do not use the keys, so the keys can be generated while the nodes start.
+    let keys = tokio::task::spawn_blocking({
+        let place = place.clone();
+        move || keys::make(&place)
+    });
+    loop {
+        write_configs(ctx, &cluster, &settings)?;
+        if let Some(formats) = &formats {
+            formats.upgrade(ctx, false).await?;
+        }
+        if !cluster.born {
+            let step = ctx.step("genesis", "making the cluster");
+            genesis(place)?;
+            cluster.born = true;
+            cluster.save(place)?;
+            step.done(&format!("id {}", cluster.id));
+        }
+        let step = ctx.step("supervisor", "starting the supervisor");
+        mine.started = true;
+        match start::supervisor(place, &mut mine.supervisor).await {
+            Ok(pid) => {
+                step.done(&format!("pid {pid}, ports {}-{}", cluster.base, cluster.base + 99));
+                break;
+            }
+            // In the meantime, another program has taken a port of the block.
+            Err(fail)
+                if fail.code == Code::Unfit
+                    && fresh
+                    && args.port_base.is_none()
+                    && cluster.block().taken().is_some() =>
+            {
+                drop(step);
+                choose_block(ctx, args, &mut cluster, fresh)?;
+            }
+            Err(fail) => return Err(fail),
+        }
+    }
+    let since = Instant::now();
+    let deadline = Instant::now() + ctx.patience(READY_MAX * scale);
+    if let Some(slot) = from {
+        talk::deed(place, &Ask::Start { slot, alone: true, refill: false }, talk::ANSWER_MAX).await?;
+        ready::node(ctx, cluster.block(), slot, deadline, |_| {}).await?;
+    }
+    for slot in Slot::ALL.into_iter().filter(|slot| Some(*slot) != from) {
+        talk::deed(place, &Ask::Start { slot, alone: false, refill: false }, talk::ANSWER_MAX).await?;
+    }
+    let (serving, out) = ready::majority(ctx, &cluster, since, deadline).await?;
+    ready::proof(ctx, &cluster, &login, &serving, deadline).await?;
+    keys.await.map_err(|e| Fail::bug("the nodes' keys were not made", e))??;
+    talk::deed(place, &Ask::Keep, talk::ANSWER_MAX).await?;
+    Up::of(ctx, cluster, login, &serving, out).await
+}
+
+/// Asks the first serving node where it has mounted the shared files. `Err` says why they are not mounted.
+async fn mounted(place: &Place, serving: &[Slot]) -> Result<String, String> {
+    let accounts = account::all(place, MOUNTED_MAX).await;
+    let account = &accounts[serving.first().map_or(0, |slot| slot.at())];
+    let why = || account.text("files_not_mounted_because").unwrap_or_else(|| account.why_not());
+    account.text("files_mounted_at").ok_or_else(why)
+}
+
+fn scale(settings: &[Setting]) -> u32 {
+    let found =
+        settings.iter().find(|setting| setting.key == "timing_scale").and_then(|s| s.value.as_integer());
+    found.and_then(|n| u32::try_from(n).ok()).unwrap_or(1).max(1)
+}
+
+/// Handles a cluster that is already up: starts stopped nodes and resumes paused nodes. Restarts all nodes if
+/// the settings have changed.
+async fn resume(
+    ctx: &Context,
+    args: &Options,
+    mut cluster: Cluster,
+    settings: &[Setting],
+    mut view: View,
+) -> Res<Up> {
+    let place = &ctx.place;
+    if let Some(base) = args.port_base
+        && base != view.port_base
+    {
+        return Err(Fail::state(
+            format!("'{}' is up at port base {}", place.name, view.port_base),
+            "its ports can't change while it runs",
+        )
+        .next(format!("{}, then {} --port-base {base}", ctx.command("down"), ctx.command("up"))));
+    }
+    let since = Instant::now();
+    let mut changed = false;
+    let changes = config::changes(ctx, &cluster, settings)?;
+    let list = |changes: &mut dyn Iterator<Item = &config::Change>| {
+        changes.map(ToString::to_string).collect::<Vec<_>>().join(", ")
+    };
+    let asked = !args.set.is_empty() || args.timing_scale.is_some();
+    // Lists only keys in the current settings, so a value from an earlier `--set` is not reported as changed.
+    let edited = list(&mut changes.iter().filter(|change| settings.iter().any(|s| s.key == change.key)));
+    if !asked && !edited.is_empty() {
+        ctx.note(&format!(
+            "the nodes get these values at their next start: {edited}; to restart them: {}, then {}",
+            ctx.command("down"),
+            ctx.command("up")
+        ));
+    }
+    if asked && changes.is_empty() {
+        ctx.note("the nodes run with these values already");
+    } else if asked {
+        let step = ctx.step("restart", format!("restarting the nodes with {}", list(&mut changes.iter())));
+        stop_all(ctx, &view).await?;
+        cluster.keep_users(settings);
+        cluster.save(place)?;
+        write_configs(ctx, &cluster, settings)?;
+        step.done("");
+        view = talk::view(place).await?;
+    }
+    for node in &view.nodes {
+        let ask = match node.state {
+            NodeState::Running => continue,
+            NodeState::Paused => Ask::Resume { slot: node.slot },
+            _ => Ask::Start { slot: node.slot, alone: false, refill: false },
+        };
+        talk::deed(place, &ask, talk::ANSWER_MAX).await?;
+        changed = true;
+    }
+    let login = Login::of(settings);
+    let deadline = Instant::now() + ctx.patience(READY_MAX * scale(settings));
+    let (serving, out) = ready::majority(ctx, &cluster, since, deadline).await?;
+    ready::proof(ctx, &cluster, &login, &serving, deadline).await?;
+    Ok(Up { already: !changed, ..Up::of(ctx, cluster, login, &serving, out).await? })
+}
+
+/// Stops all nodes before a restart with new settings, because some settings must be the same on all running
+/// nodes.
+async fn stop_all(ctx: &Context, view: &View) -> Res<()> {
+    for node in view.nodes.iter().rev().filter(|node| node.state.up()) {
+        let stop = Ask::Stop { slot: node.slot, patience_ms: STOP_MAX.as_millis() as u64 };
+        if let Err(fail) = talk::deed(&ctx.place, &stop, STOP_MAX + talk::ANSWER_MAX).await {
+            ctx.note(&format!("{}; it is killed", fail.what));
+            talk::deed(&ctx.place, &Ask::Kill { slot: node.slot }, STOP_MAX).await?;
+        }
+    }
+    Ok(())
+}
+
+fn check_directory(place: &Place) -> Res<Option<String>> {
+    let dir = place.dir();
+    let probe = place.run().join("probe");
+    std::fs::write(&probe, b"plait")
+        .and_then(|()| std::fs::remove_file(&probe))
+        .map_err(|e| Fail::file("write in", &dir, &e))?;
+    let (kind, free_bytes) = home::file_system(&dir).map_err(|e| Fail::file("look at", &dir, &e))?;
+    if let FileSystem::Network(name) = kind {
+        return Err(Fail::unfit(
+            format!("{} is on a network file system ({name})", dir.display()),
+            "syncs and locks are not reliable there, and the log needs both",
+        )
+        .next("choose a local disk: --data-dir DIR"));
+    }
+    if free_bytes < FREE_BYTES_MIN {
+        return Err(Fail::unfit(
+            format!("{} has too little space", dir.display()),
+            format!(
+                "{} are free, and a cluster needs at least {}",
+                text::bytes(free_bytes),
+                text::bytes(FREE_BYTES_MIN)
+            ),
+        )
+        .next("free some, or choose another disk: --data-dir DIR"));
+    }
+    Ok((kind == FileSystem::Memory)
+        .then(|| format!("{} is in memory: it is lost when the machine stops", dir.display())))
+}
+
+/// Chooses the port block. This is either the cluster's existing block or a block given on the command line.
+/// A new cluster gets the next free block by default.
+fn choose_block(ctx: &Context, args: &Options, cluster: &mut Cluster, fresh: bool) -> Res<()> {
+    let place = &ctx.place;
+    if let Some(base) = args.port_base {
+        let block = Block::new(base)?;
+        if let Some((name, port)) = block.taken() {
+            return Err(refusal(ctx, block, &name, port));
+        }
+        if !fresh && base != cluster.base {
+            ctx.note(&format!("moved from port base {} to {base}, and keeps it", cluster.base));
+        }
+        cluster.base = base;
+    } else if fresh {
+        // Avoids the port blocks of other clusters, because a cluster keeps its block even while it is down.
+        let others: Vec<u16> = home::names(&place.home)
+            .iter()
+            .filter(|name| **name != place.name)
+            .filter_map(|name| Cluster::load(&Place::new(place.home.clone(), name).ok()?).ok())
+            .map(|other| other.base)
+            .collect();
+        let first = Block::new(DEFAULT_BASE)?;
+        let free = |block: &Block| !others.contains(&block.base()) && block.taken().is_none();
+        let block = std::iter::once(first).chain(first.after()).find(free).ok_or_else(|| {
+            Fail::unfit("no block of ports is free", "every block of 100 from 13300 has a port that is taken")
+                .next("choose one yourself: --port-base N")
+        })?;
+        if block != first {
+            let why = match first.taken() {
+                Some((_, port)) => match crate::ports::holder(port) {
+                    Some(pid) => {
+                        format!("port {port} is held by pid {pid} ({})", crate::process::name_of(pid))
+                    }
+                    None => format!("port {port} is taken"),
+                },
+                None => "it belongs to another cluster".into(),
+            };
+            ctx.note(&format!(
+                "port block {DEFAULT_BASE} is not free ({why}): the cluster uses {} and keeps it",
+                block.base()
+            ));
+        }
+        cluster.base = block.base();
+    } else if let Some((name, port)) = cluster.block().taken() {
+        return Err(refusal(ctx, cluster.block(), &name, port));
+    }
+    cluster.save(place)
+}
+
+/// Explains that a port of the block is taken. If the port belongs to another cluster in this data directory,
+/// the message names that cluster.
+fn refusal(ctx: &Context, block: Block, name: &str, port: u16) -> Fail {
+    let mut fail = block.refusal(name, port);
+    for other in home::names(&ctx.place.home).iter().filter(|other| **other != ctx.place.name) {
+        let Ok(place) = Place::new(ctx.place.home.clone(), other) else { continue };
+        let pids = talk::Pids::read(&place);
+        let holder = crate::ports::holder(port);
+        if pids.supervisor.iter().chain(pids.nodes.values()).any(|p| Some(p.pid) == holder && p.alive()) {
+            fail.why = format!("the cluster '{other}' uses it; {name} needs it");
+            fail.next[0] = format!("stop that cluster: plait down --name {other}");
+        }
+    }
+    fail
+}
+
+fn write_configs(ctx: &Context, cluster: &Cluster, settings: &[Setting]) -> Res<()> {
+    let place = &ctx.place;
+    crate::mounts::prepare(place, settings)?.iter().for_each(|note| ctx.note(note));
+    for slot in Slot::ALL {
+        let path = place.node_config(slot);
+        let text = cluster::node_toml(place, cluster, settings, slot);
+        std::fs::write(&path, text).map_err(|e| Fail::file("write", &path, &e))?;
+    }
+    Ok(())
+}
+
+/// Creates the identity of each node, before any node has run. An identity left by an interrupted attempt is
+/// kept.
+fn genesis(place: &Place) -> Res<()> {
+    let node = cluster::sibling("plait-node")?;
+    for slot in Slot::ALL {
+        home::make_dir(&place.node(slot))?;
+        if !place.is_empty(slot) {
+            continue;
+        }
+        let output = Command::new(&node)
+            .arg("init")
+            .arg("--config")
+            .arg(place.node_config(slot))
+            .stdin(Stdio::null())
+            .output();
+        let output =
+            output.map_err(|e| Fail::unfit(format!("can't run {}", node.display()), e.to_string()))?;
+        if !output.status.success() || place.is_empty(slot) {
+            let why = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+            let code = if output.status.code() == Some(2) { Code::Usage } else { Code::Unfit };
+            return Err(Fail::new(code, format!("{slot} did not get its identity"), why)
+                .next(format!("look at {}", place.node_config(slot).display())));
+        }
+    }
+    Ok(())
+}

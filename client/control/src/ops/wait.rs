@@ -1,0 +1,111 @@
+//! `plait wait` returns when the cluster has reached a given state, so that scripts need no sleeps.
+
+use crate::account;
+use crate::cluster::Cluster;
+use crate::context::Context;
+use crate::fail::{Fail, Res};
+use crate::ops::ready;
+use crate::slot::Slot;
+use crate::supervise::talk;
+use crate::text;
+use std::time::{Duration, Instant};
+
+const WAIT_MAX: Duration = Duration::from_secs(60);
+const LOOK_EVERY: Duration = Duration::from_millis(20);
+const ASK_MAX: Duration = Duration::from_millis(700);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
+pub enum What {
+    /// All three nodes serve (or the one that is named)
+    Ready,
+    /// At least two of three serve
+    Available,
+    /// All nodes that run have the same position and the same hash chain
+    Equal,
+    /// The supervisor is gone and nothing runs
+    Down,
+}
+
+impl What {
+    pub fn word(self) -> &'static str {
+        match self {
+            What::Ready => "ready",
+            What::Available => "available",
+            What::Equal => "equal",
+            What::Down => "down",
+        }
+    }
+}
+
+/// Waits until the cluster, or one node, is in a state. Returns the time that this took.
+pub async fn wait(ctx: &Context, what: What, node: Option<Slot>) -> Res<Duration> {
+    let began = Instant::now();
+    let patience = ctx.patience(WAIT_MAX);
+    let word = what.word();
+    let step = ctx.step("wait", format!("waiting for {word}"));
+    let mut seen = String::new();
+    loop {
+        match holds(ctx, what, node).await? {
+            Ok(()) => break,
+            Err(why) if began.elapsed() >= patience => {
+                return Err(Fail::timeout(format!("not {word} after {}", text::span(patience)), why)
+                    .next(ctx.command("status"))
+                    .next("wait longer: --timeout 5m"));
+            }
+            Err(why) if why != seen => {
+                step.now(&why);
+                seen = why;
+            }
+            Err(_) => {}
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+    step.done("");
+    Ok(began.elapsed())
+}
+
+async fn holds(ctx: &Context, what: What, node: Option<Slot>) -> Res<Result<(), String>> {
+    if what == What::Down {
+        let pids = talk::Pids::read(&ctx.place);
+        let alive: Vec<String> = pids
+            .supervisor
+            .iter()
+            .chain(pids.nodes.values())
+            .filter(|p| p.alive())
+            .map(|p| p.pid.to_string())
+            .collect();
+        return Ok(if alive.is_empty() { Ok(()) } else { Err(format!("pids {} run", alive.join(", "))) });
+    }
+    let cluster = Cluster::load(&ctx.place)?;
+    let block = cluster.block();
+    match what {
+        What::Ready | What::Available => {
+            let slots: Vec<Slot> = node.map_or_else(|| Slot::ALL.to_vec(), |slot| vec![slot]);
+            let mut not = Vec::new();
+            for slot in &slots {
+                if let Err(why) = ready::serves(block, *slot).await {
+                    not.push(format!("{slot}: {why}"));
+                }
+            }
+            let enough =
+                if what == What::Available && node.is_none() { not.len() <= 1 } else { not.is_empty() };
+            Ok(if enough { Ok(()) } else { Err(not.join("; ")) })
+        }
+        What::Equal => {
+            let accounts = account::all(&ctx.place, ASK_MAX).await;
+            let heads: Vec<(Option<u64>, Option<String>)> = accounts
+                .iter()
+                .filter(|a| a.answered())
+                .map(|a| (a.number("seqno"), a.text("chain")))
+                .collect();
+            let equal = heads.len() >= 2 && heads.iter().all(|head| *head == heads[0]);
+            let shown: Vec<String> = accounts
+                .iter()
+                .map(|a| format!("{} at {}", a.slot, a.text("seqno").unwrap_or_else(|| "?".into())))
+                .collect();
+            Ok(if equal { Ok(()) } else { Err(shown.join(", ")) })
+        }
+        What::Down => unreachable!("it was answered above"),
+    }
+}

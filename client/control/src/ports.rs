@@ -1,0 +1,212 @@
+//! A cluster's ports. Each cluster keeps one block of 100 ports on 127.0.0.1. If a port is in use, this
+//! module finds the program that uses it.
+//!
+//! The default block begins at 13300, below every ephemeral range and away from common desktop and database
+//! ports. `plait_proto::doors` lists the purpose of each port. The supervisor binds its own ports first and
+//! holds them until it exits, so two clusters can't use the same block.
+
+use crate::fail::{Fail, Res};
+use crate::process;
+use crate::slot::Slot;
+use plait_proto::doors::{self, DOORS, Door, Kind};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+
+pub const DEFAULT_BASE: u16 = 13300;
+pub const BLOCK: u16 = 100;
+/// Highest base port to try when searching for a free port block.
+const LAST_BASE: u16 = 16200;
+
+/// The ports of one cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Block(u16);
+
+impl Block {
+    /// `base` must be an unprivileged port, and low enough for the whole block to fit.
+    pub fn new(base: u16) -> Res<Block> {
+        if !(1024..=65_400).contains(&base) {
+            return Err(Fail::usage(
+                format!("{base} can't be a port base"),
+                "a cluster takes the ports from its base to base + 99, all between 1024 and 65499",
+            )
+            .next(format!("take one from 1024 to 65400, as in `--port-base {DEFAULT_BASE}`")));
+        }
+        Ok(Block(base))
+    }
+
+    pub fn base(self) -> u16 {
+        self.0
+    }
+
+    /// The port on which node `slot` serves `door`.
+    pub fn port(self, door: &Door, slot: Slot) -> u16 {
+        self.0 + door.offset + u16::from(slot.get())
+    }
+
+    /// The port of a door that exists once per cluster, not once per node.
+    pub fn front(self, door: &Door) -> u16 {
+        self.0 + door.offset
+    }
+
+    /// Port of the SQL front door, which forwards connections to a ready node.
+    pub fn door(self) -> u16 {
+        self.front(&doors::SQL_FRONT)
+    }
+
+    /// Port of the console. A cluster also runs if this port is taken.
+    pub fn console(self) -> u16 {
+        self.0
+    }
+
+    pub fn sql(self, slot: Slot) -> u16 {
+        self.port(&doors::SQL, slot)
+    }
+
+    /// The node's HTTP port, for `/metrics`, `/livez` and `/readyz`.
+    pub fn http(self, slot: Slot) -> u16 {
+        self.port(&doors::HTTP, slot)
+    }
+
+    pub fn grpc(self, slot: Slot) -> u16 {
+        self.port(&doors::GRPC, slot)
+    }
+
+    /// All listening ports of a running cluster, each with its door and its node. The node is `None` for the
+    /// supervisor's ports.
+    pub fn listeners(self) -> Vec<(&'static Door, Option<Slot>, u16)> {
+        let ports = |door: &'static Door| match door.kind {
+            Kind::PassedOn { .. } => vec![(door, None, self.front(door))],
+            Kind::Served => Slot::ALL.map(|slot| (door, Some(slot), self.port(door, slot))).to_vec(),
+        };
+        DOORS.into_iter().flat_map(ports).collect()
+    }
+
+    /// Builds a table of client ports, with one row for each door that the nodes serve. A row lists the front
+    /// port, which forwards to a ready node, and the ports of the three nodes.
+    pub fn table(self) -> Vec<Vec<String>> {
+        let mut rows = vec![["", "front door", "n1", "n2", "n3"].map(str::to_owned).to_vec()];
+        for door in doors::served() {
+            let leads =
+                |front: &&&Door| matches!(front.kind, Kind::PassedOn { to, .. } if to.name == door.name);
+            let front = DOORS
+                .iter()
+                .find(leads)
+                .map_or_else(|| "-".to_owned(), |front| self.front(front).to_string());
+            let nodes = Slot::ALL.map(|slot| self.port(door, slot).to_string());
+            rows.push([door.title.to_owned(), front].into_iter().chain(nodes).collect());
+        }
+        rows
+    }
+
+    /// The first port of the block that can't be bound.
+    pub fn taken(self) -> Option<(String, u16)> {
+        let taken = |port: u16| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_err();
+        self.listeners()
+            .into_iter()
+            .find(|(.., port)| taken(*port))
+            .map(|(door, slot, port)| (name(door, slot), port))
+    }
+
+    /// True if all ports can be bound, including the console's.
+    pub fn is_free(self) -> bool {
+        self.taken().is_none() && TcpListener::bind(local(self.console())).is_ok()
+    }
+
+    /// Creates the error for a port that is in use. The message names the process that holds the port and
+    /// suggests two solutions.
+    pub fn refusal(self, name: &str, port: u16) -> Fail {
+        let free = self.after().find(|block| block.taken().is_none());
+        let (why, stop) = match holder(port) {
+            Some(pid) => (
+                format!("pid {pid} ({}) listens on it; it was wanted for {name}", process::name_of(pid)),
+                format!("stop that program: kill {pid}"),
+            ),
+            None => (
+                format!(
+                    "another user's program, or a lingering connection, holds it; it was wanted for {name}"
+                ),
+                format!("find and stop its holder: ss -ltnp 'sport = :{port}' as root"),
+            ),
+        };
+        let fail = Fail::unfit(format!("port {port} is taken"), why).next(stop);
+        match free {
+            Some(block) => fail.next(format!("move the cluster: plait up --port-base {}", block.0)),
+            None => fail.next("move the cluster to a free block: plait up --port-base N"),
+        }
+    }
+
+    /// The port blocks to try next if this block is in use.
+    pub fn after(self) -> impl Iterator<Item = Block> {
+        (self.0..=LAST_BASE).step_by(usize::from(BLOCK)).skip(1).map(Block)
+    }
+}
+
+/// A human-readable name for a port, as in `SQL of n2`.
+pub fn name(door: &Door, slot: Option<Slot>) -> String {
+    slot.map_or_else(|| door.title.to_owned(), |slot| format!("{} of {slot}", door.title))
+}
+
+pub fn local(port: u16) -> SocketAddr {
+    SocketAddr::from((Ipv4Addr::LOCALHOST, port))
+}
+
+/// Finds the local process that listens on `port`. Looks up the socket's inode in the kernel's table, then
+/// searches the processes' file descriptors for that inode. `None` if the process is not visible.
+pub fn holder(port: u16) -> Option<u32> {
+    let inode = ["/proc/net/tcp", "/proc/net/tcp6"].iter().find_map(|table| {
+        let text = std::fs::read_to_string(table).ok()?;
+        text.lines().skip(1).find_map(|line| listening_inode(line, port))
+    })?;
+    let wanted = format!("socket:[{inode}]");
+    let processes = std::fs::read_dir("/proc").ok()?;
+    processes.flatten().find_map(|entry| {
+        let pid: u32 = entry.file_name().to_str()?.parse().ok()?;
+        let mut fds = std::fs::read_dir(entry.path().join("fd")).ok()?.flatten();
+        fds.any(|fd| std::fs::read_link(fd.path()).is_ok_and(|to| to.as_os_str() == wanted.as_str()))
+            .then_some(pid)
+    })
+}
+
+/// Parses a line of /proc/net/tcp. Returns the socket's inode if the socket listens on `port`.
+fn listening_inode(line: &str, port: u16) -> Option<u64> {
+    const LISTEN: &str = "0A";
+    let fields: Vec<&str> = line.split_whitespace().collect();
+    let (_, hex) = fields.get(1)?.rsplit_once(':')?;
+    let here = u16::from_str_radix(hex, 16).ok()? == port;
+    (here && *fields.get(3)? == LISTEN).then(|| fields.get(9)?.parse().ok()).flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_default_block_has_the_documented_ports() {
+        let block = Block::new(DEFAULT_BASE).expect("it is in range");
+        let n3 = Slot::new(3).expect("three is a slot");
+        assert_eq!(
+            (block.door(), block.sql(n3), block.http(n3), block.grpc(n3)),
+            (13306, 13313, 13343, 13353)
+        );
+        let mut ports: Vec<u16> = block.listeners().into_iter().map(|(.., port)| port).collect();
+        ports.dedup();
+        assert_eq!(ports.len(), 20);
+        assert!(Block::new(80).is_err() && Block::new(65_500).is_err());
+    }
+
+    #[test]
+    fn the_holder_of_a_port_is_named() {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
+        let port = listener.local_addr().expect("it is bound").port();
+        assert_eq!(holder(port), Some(std::process::id()));
+        drop(listener);
+        assert_eq!(holder(port), None);
+    }
+
+    #[test]
+    fn a_line_of_the_kernel_is_read() {
+        let line = "   0: 0100007F:33FA 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4242 1 0 100 0 0 10 0";
+        assert_eq!(listening_inode(line, 13306), Some(4242));
+        assert_eq!(listening_inode(line, 13307), None);
+        assert_eq!(listening_inode(&line.replace(" 0A ", " 01 "), 13306), None);
+    }
+}

@@ -1,0 +1,297 @@
+//! Doors that forward TCP connections to a ready node.
+//!
+//! New connections go to the door's *main* node, and wait while no node is ready. A node stays the main node as long
+//! as it is ready, so most clients write on the same node. A failed check only turns new connections away. A node's
+//! connections are closed when another node serves, and this one is no longer the primary or has been out for a while.
+//! The table in `plait_proto::doors` has a row for each such door.
+
+mod routes;
+
+use super::talk::{DoorView, NodeState};
+use super::{Supervisor, log};
+use crate::fail::Res;
+use crate::http;
+use crate::ports::{Block, local};
+use crate::slot::Slot;
+use plait_proto::doors::{self, DOORS, Door, Kind};
+use plait_proto::opening::{Opened, Opening};
+use routes::Routes;
+use std::cell::Cell;
+use std::net::Ipv4Addr;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::tcp::{ReadHalf, WriteHalf};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Semaphore, watch};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+/// Time between two checks whether a node that has clients is ready.
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// Time between two checks while no node is ready.
+const LOOK_SOON: Duration = Duration::from_millis(25);
+/// Timeout of one readiness check, at a timing scale of 1.
+const READY_MAX: Duration = Duration::from_millis(500);
+/// How long a node keeps its connections while it is not ready, at a timing scale of 1.
+const GRACE: Duration = Duration::from_secs(1);
+/// The same for a node in the state `Joined`. It has a leader and is only behind, as after a very large write.
+const CATCHING_UP_GRACE: Duration = Duration::from_secs(10);
+/// How long a new connection waits for a node that is ready. At a high timing scale it waits for `WAITED_CHECKS`
+/// timeouts of a check instead.
+const WAIT_MAX: Duration = Duration::from_secs(10);
+const WAITED_CHECKS: u32 = 5;
+/// Size of the buffer for each direction of a connection, in bytes. It grows while large values pass.
+const BUFFER_BYTES_MIN: usize = 8 << 10;
+const BUFFER_BYTES_MAX: usize = 256 << 10;
+
+/// A door that forwards its connections to a node.
+#[derive(Clone, Copy)]
+pub(super) struct Passage {
+    door: &'static Door,
+    to: &'static Door,
+    ready: &'static str,
+    refusal: fn(&str) -> Vec<u8>,
+}
+
+/// A door that is open, shared by its tasks.
+struct Open {
+    supervisor: Supervisor,
+    passage: Passage,
+    routes: watch::Sender<Routes>,
+    /// A copy of [`Routes::ended`]. Open connections watch only this, because there may be thousands.
+    ended: watch::Sender<[u64; 3]>,
+    /// The timing scale of the nodes.
+    scale: Cell<u32>,
+}
+
+/// Listens on all forwarding doors of the cluster.
+pub(super) fn bind(block: Block) -> Res<Vec<(Passage, TcpListener)>> {
+    let passages = DOORS.into_iter().filter_map(|door| match door.kind {
+        Kind::PassedOn { to, ready, refusal } => Some(Passage { door, to, ready, refusal }),
+        Kind::Served => None,
+    });
+    let bind = |port: u16| {
+        let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
+        listener.set_nonblocking(true)?;
+        TcpListener::from_std(listener)
+    };
+    passages
+        .map(|passage| {
+            let port = block.front(passage.door);
+            let listener = bind(port).map_err(|_| block.refusal(passage.door.title, port))?;
+            Ok((passage, listener))
+        })
+        .collect()
+}
+
+pub(super) async fn run(supervisor: Supervisor, passage: Passage, listener: TcpListener) {
+    let routes = watch::Sender::new(Routes::new(std::ptr::eq(passage.to, &doors::CACHE)));
+    let door =
+        Rc::new(Open { supervisor, passage, routes, ended: watch::Sender::new([0; 3]), scale: Cell::new(1) });
+    for slot in Slot::ALL {
+        tokio::task::spawn_local(Rc::clone(&door).follow(slot));
+    }
+    let places = Arc::new(Semaphore::new(passage.door.connections_max));
+    loop {
+        // Once the connection limit is reached, new connections wait in the kernel's queue.
+        let place = places.clone().acquire_owned().await.expect("it is never closed");
+        match listener.accept().await {
+            Ok((client, _)) => {
+                let door = Rc::clone(&door);
+                tokio::task::spawn_local(async move {
+                    door.note(|view| view.connections += 1);
+                    door.carry(client).await;
+                    door.note(|view| view.connections -= 1);
+                    drop(place);
+                });
+            }
+            Err(e) => {
+                log(&format!("the {} did not accept a connection: {e}", passage.door.title));
+                sleep(Duration::from_millis(50)).await;
+            }
+        }
+    }
+}
+
+impl Open {
+    fn note(&self, change: impl FnOnce(&mut DoorView)) {
+        change(self.supervisor.write().doors.entry(self.passage.door.name.to_owned()).or_default());
+    }
+
+    /// Changes the routes. Wakes the tasks that must react.
+    fn update(&self, change: impl FnOnce(&mut Routes)) {
+        let before = self.routes.borrow().main;
+        self.routes.send_if_modified(|routes| {
+            let signals = routes.signals();
+            change(routes);
+            routes.signals() != signals
+        });
+        let (main, ended) = (self.routes.borrow().main, self.routes.borrow().ended);
+        self.ended.send_if_modified(|known| std::mem::replace(known, ended) != ended);
+        if main != before {
+            self.note(|view| {
+                view.main = main;
+                view.moves += u64::from(before.is_some());
+            });
+            let name = |slot: Option<Slot>| slot.map_or_else(|| "none".to_owned(), |slot| slot.to_string());
+            let door = self.passage.door.title.to_owned();
+            let facts = [("door", door), ("from", name(before)), ("to", name(main))];
+            self.supervisor.event("front_door_moved", None, facts.into());
+            self.supervisor.show();
+        }
+    }
+
+    fn is_running(&self, slot: Slot) -> bool {
+        self.supervisor.read().units[slot].state == NodeState::Running
+    }
+
+    /// The timing scale in the configuration that `plait up` has written for a node.
+    fn read_scale(&self, slot: Slot) -> Option<u32> {
+        let text = std::fs::read_to_string(self.supervisor.read().place.node_config(slot)).ok()?;
+        let scale = text.parse::<toml::Table>().ok()?.remove("timing_scale")?;
+        scale.as_str().map_or_else(|| scale.to_string(), str::to_owned).parse().ok()
+    }
+
+    /// Checks one node, whenever its readiness matters.
+    async fn follow(self: Rc<Self>, slot: Slot) {
+        let (mut changes, mut routes) = (self.supervisor.changed.subscribe(), self.routes.subscribe());
+        let mut starts = 0;
+        loop {
+            let started = self.supervisor.read().units[slot].starts;
+            if std::mem::replace(&mut starts, started) != started {
+                self.scale.set(self.read_scale(slot).unwrap_or(1).max(1));
+            }
+            if self.routes.borrow().matters(slot) {
+                let (check, scale) =
+                    (self.routes.borrow().begin_check(slot, Instant::now()), self.scale.get());
+                let address = local(self.supervisor.block().http(slot));
+                let answer = match self.is_running(slot) {
+                    true => http::get(address, self.passage.ready, READY_MAX * scale).await.ok(),
+                    false => None,
+                };
+                let is_ready = answer.as_ref().is_some_and(|answer| answer.status == 200);
+                let catches_up = answer.is_some_and(|answer| answer.body.contains("Joined"));
+                let grace = scale * if catches_up { CATCHING_UP_GRACE } else { GRACE };
+                self.update(|routes| routes.end_check(check, is_ready, Instant::now(), grace));
+            }
+            let main = self.routes.borrow().main;
+            let is_urgent =
+                |routes: &Routes| routes.is_doubted(slot) || routes.main.is_none() && main.is_some();
+            tokio::select! {
+                () = sleep(if main.is_some() { LOOK_EVERY } else { LOOK_SOON }) => {}
+                _ = changes.changed() => {}
+                _ = routes.wait_for(is_urgent) => {}
+            }
+        }
+    }
+
+    /// Finds a node for a client and forwards its bytes. If no node takes the client in time, refuses it.
+    async fn carry(&self, mut client: TcpStream) {
+        let _ = client.set_nodelay(true);
+        let deadline = Instant::now() + WAIT_MAX.max(READY_MAX * WAITED_CHECKS * self.scale.get());
+        let mut opening = Opening::new(plait_wire::resp::only_sets_up);
+        while let Some((slot, ended)) = self.choose(deadline).await {
+            self.update(|routes| routes.connections[slot.at()] += 1);
+            let mut counts = self.ended.subscribe();
+            let opened = tokio::select! {
+                biased;
+                opened = self.forward(&mut client, &mut opening, slot, deadline) => opened,
+                _ = counts.wait_for(|counts| counts[slot.at()] != ended) => Opened::Stays,
+            };
+            self.update(|routes| routes.connections[slot.at()] -= 1);
+            if opened == Opened::Stays {
+                return;
+            }
+            self.update(|routes| routes.doubt(slot));
+            sleep(LOOK_SOON).await;
+        }
+        let refusal = (self.passage.refusal)("no node of this cluster is ready; ask `plait status`");
+        let _ = client.write_all(&refusal).await;
+    }
+
+    /// Waits for a main node that is not in doubt. Returns it, with its count in [`Routes::ended`].
+    async fn choose(&self, deadline: Instant) -> Option<(Slot, u64)> {
+        let (mut routes, mut asked) = (self.routes.subscribe(), None);
+        while Instant::now() < deadline {
+            let main = routes.borrow_and_update().main;
+            if let Some(slot) = main {
+                let is_running = self.is_running(slot);
+                // A connection waits for one check only, even if the node keeps closing other connections.
+                let mut awaited =
+                    asked.filter(|(of, _)| *of == slot && is_running).map(|(_, awaited)| awaited);
+                self.update(|routes| _ = awaited.get_or_insert_with(|| routes.arrive(slot, is_running)));
+                asked = awaited.map(|awaited| (slot, awaited));
+                let routes = self.routes.borrow();
+                if awaited <= Some(routes.checked(slot)) {
+                    return Some((slot, routes.ended[slot.at()]));
+                }
+            }
+            timeout_at(deadline, routes.changed()).await.ok()?.ok()?;
+        }
+        None
+    }
+
+    /// Copies bytes in both directions until the connection ends, or until the client must try another node.
+    async fn forward(
+        &self,
+        client: &mut TcpStream,
+        opening: &mut Opening,
+        slot: Slot,
+        deadline: Instant,
+    ) -> Opened {
+        let address = local(self.supervisor.block().port(self.passage.to, slot));
+        let Ok(Ok(mut node)) = timeout(READY_MAX * self.scale.get(), TcpStream::connect(address)).await
+        else {
+            return Opened::Moves;
+        };
+        let _ = node.set_nodelay(true);
+        let mut routes = self.routes.subscribe();
+        let replaced =
+            async { drop(routes.wait_for(|routes| routes.main.is_some_and(|main| main != slot)).await) };
+        // A client that is silent until the deadline stays where it is.
+        let offered = async {
+            tokio::select! {
+                biased;
+                opened = opening.offer(client, &mut node, replaced) => opened,
+                () = tokio::time::sleep_until(deadline) => Ok(Opened::Stays),
+            }
+        };
+        match offered.await {
+            Ok(Opened::Stays) => {}
+            ended => return ended.unwrap_or(Opened::Stays),
+        }
+        let ((mut from_client, mut to_client), (mut from_node, mut to_node)) = (client.split(), node.split());
+        let has_left = Cell::new(false);
+        let up = async {
+            copy(&mut from_client, &mut to_node).await?;
+            has_left.set(true);
+            to_node.shutdown().await
+        };
+        let down = async {
+            copy(&mut from_node, &mut to_client).await?;
+            if !has_left.get() {
+                self.update(|routes| routes.suspect(slot));
+            }
+            to_client.shutdown().await
+        };
+        if tokio::try_join!(up, down).is_err() {
+            self.update(|routes| routes.suspect(slot));
+        }
+        Opened::Stays
+    }
+}
+
+/// Copies bytes until the sender has closed its side.
+async fn copy(from: &mut ReadHalf<'_>, to: &mut WriteHalf<'_>) -> std::io::Result<()> {
+    let mut buffer = Vec::with_capacity(BUFFER_BYTES_MIN);
+    while from.read_buf(&mut buffer).await? > 0 {
+        to.write_all(&buffer).await?;
+        let wanted = (4 * buffer.len()).next_power_of_two().clamp(BUFFER_BYTES_MIN, BUFFER_BYTES_MAX);
+        buffer.clear();
+        if wanted != buffer.capacity() {
+            buffer = Vec::with_capacity(wanted);
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,203 @@
+//! The supervisor's socket. Each connection carries one request and its answer, or a stream of changes; only the user who runs the
+//! supervisor can connect.
+
+use super::talk::{Answer, Ask, Done, LINE_BYTES_MAX};
+use super::{NodeState, Supervisor, links, log, now};
+use crate::fail::{Fail, Res, nearest};
+use crate::faults::Fault;
+use crate::home::Place;
+use crate::slot::Slot;
+use plait_proto::local::{self, Listener};
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::UnixStream;
+use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::sync::mpsc;
+
+/// How long a connection may take to send its request.
+const ASK_MAX: Duration = Duration::from_secs(5);
+/// Timeout for running nodes to confirm new link rules.
+const RULES_MAX: Duration = Duration::from_secs(2);
+
+/// Binds the socket. Any existing socket file was left by a dead supervisor, because this supervisor holds
+/// the lock.
+pub(super) async fn bind(place: &Place) -> Res<Listener> {
+    local::listen(&place.socket()).await.map_err(|e| Fail::file("listen at", &place.socket(), &e))
+}
+
+pub(super) async fn run(supervisor: Supervisor, listener: Listener, end: mpsc::Sender<&'static str>) {
+    loop {
+        match listener.accept().await {
+            Ok(stream) => {
+                tokio::task::spawn_local(serve(supervisor.clone(), stream, end.clone()));
+            }
+            Err(e) => {
+                log(&format!("a connection was not accepted: {e}"));
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        }
+    }
+}
+
+async fn serve(supervisor: Supervisor, stream: UnixStream, end: mpsc::Sender<&'static str>) {
+    let (read, mut write) = stream.into_split();
+    let mut line = String::new();
+    let mut reader = BufReader::new(read.take(LINE_BYTES_MAX));
+    if !matches!(tokio::time::timeout(ASK_MAX, reader.read_line(&mut line)).await, Ok(Ok(n)) if n > 0) {
+        return;
+    }
+    let asked: Result<Ask, _> = serde_json::from_str(&line);
+    if matches!(asked, Ok(Ask::Watch)) {
+        return watch(&supervisor, reader.into_inner().into_inner(), write).await;
+    }
+    let down = matches!(asked, Ok(Ask::Down));
+    let answer = match asked {
+        Ok(ask) => supervisor.answer(ask).await.unwrap_or_else(Answer::Fail),
+        Err(e) => Answer::Fail(
+            Fail::usage("the supervisor does not understand this question", e.to_string())
+                .next("it may be of another version: plait down, then plait up"),
+        ),
+    };
+    let mut text = serde_json::to_string(&answer).expect("an answer is JSON");
+    text.push('\n');
+    let _ = write.write_all(text.as_bytes()).await;
+    let _ = write.shutdown().await;
+    if down {
+        let _ = end.send("`plait down`").await;
+    }
+}
+
+/// Sends the overview now and after each change, until the client leaves. A slow client gets only the newest one.
+async fn watch(supervisor: &Supervisor, mut read: OwnedReadHalf, mut write: OwnedWriteHalf) {
+    let mut changes = supervisor.shown.subscribe();
+    loop {
+        let answer = Answer::Overview(Box::new(supervisor.overview()));
+        let line = serde_json::to_string(&answer).expect("an answer is JSON") + "\n";
+        if write.write_all(line.as_bytes()).await.is_err() {
+            return;
+        }
+        tokio::select! {
+            _ = changes.changed() => {}
+            _ = read.read_u8() => return,
+        }
+    }
+}
+
+impl Supervisor {
+    async fn answer(&self, ask: Ask) -> Res<Answer> {
+        let text = match ask {
+            Ask::View => return Ok(Answer::View(self.view())),
+            Ask::Overview | Ask::Watch => return Ok(Answer::Overview(Box::new(self.overview()))),
+            Ask::StartUnit { name } => self.start_unit(&name)?,
+            Ask::Run { work } => self.run_job(&work)?,
+            Ask::Cancel { job } => self.cancel_job(&job)?,
+            Ask::Keep => {
+                self.write().kept = true;
+                self.record();
+                self.event("cluster_up", None, Vec::new());
+                for slot in Slot::ALL {
+                    self.clone().keep(slot).await;
+                }
+                "the cluster stays".into()
+            }
+            Ask::Start { slot, alone, refill } => self.start(slot, alone, refill)?,
+            Ask::Kill { slot } => {
+                self.note_deed("killed", slot);
+                self.kill(slot.into()).await?
+            }
+            Ask::Stop { slot, patience_ms } => {
+                self.note_deed("stopped", slot);
+                self.stop(slot.into(), Duration::from_millis(patience_ms)).await?
+            }
+            Ask::Pause { slot } => {
+                self.note_deed("paused", slot);
+                self.pause(slot.into())?
+            }
+            Ask::Resume { slot } => {
+                self.note_deed("resumed", slot);
+                self.resume(slot.into())?
+            }
+            Ask::PowerOff { slots } => {
+                slots.iter().for_each(|slot| self.note_deed("powered_off", *slot));
+                self.power_off(&slots).await?
+            }
+            Ask::Fault { text, ways, rule, clocks } => {
+                let id = {
+                    let mut state = self.write();
+                    state.faults_made += 1;
+                    let id = format!("f{}", state.faults_made);
+                    let fault =
+                        Fault { id: id.clone(), text: text.clone(), ways, rule, clocks, since: now() };
+                    state.faults.push(fault);
+                    id
+                };
+                log(&format!("fault {id}: {text}"));
+                self.event("fault_made", None, vec![("id", id.clone()), ("fault", text.clone())]);
+                self.record();
+                let pending = self.rules_settle().await;
+                return Ok(Answer::Done(Done { text: format!("{id}: {text}"), faults: vec![id], pending }));
+            }
+            Ask::Heal { id } => return self.heal(id).await,
+            Ask::Down => {
+                self.event("cluster_down", None, Vec::new());
+                self.end_all().await;
+                "all nodes have ended".into()
+            }
+        };
+        Ok(Answer::Done(Done { text, ..Done::default() }))
+    }
+
+    /// Logs an event before a user's command acts on a node's process. Logs nothing if the node has no process.
+    fn note_deed(&self, name: &str, slot: Slot) {
+        if self.read().units[slot].process.is_some() {
+            self.event(name, Some(slot), Vec::new());
+        }
+    }
+
+    async fn heal(&self, id: Option<String>) -> Res<Answer> {
+        let healed: Vec<Fault> = {
+            let mut state = self.write();
+            let matches = |fault: &Fault| id.as_ref().is_none_or(|id| *id == fault.id);
+            if let Some(id) = &id
+                && !state.faults.iter().any(matches)
+            {
+                let standing: Vec<&str> = state.faults.iter().map(|fault| fault.id.as_str()).collect();
+                let why = match standing.as_slice() {
+                    [] => "no fault stands".to_owned(),
+                    list => format!("these stand: {}", list.join(", ")),
+                };
+                let fail = Fail::state(format!("there is no fault '{id}'"), why);
+                return Err(match nearest(id, standing) {
+                    Some(near) => fail.next(format!("did you mean {near}?")),
+                    None => fail.next("heal everything: plait heal"),
+                });
+            }
+            let (healed, rest) = std::mem::take(&mut state.faults).into_iter().partition(matches);
+            state.faults = rest;
+            healed
+        };
+        let pending = self.rules_settle().await;
+        let faults: Vec<String> = healed.iter().map(|fault| fault.id.clone()).collect();
+        let list: Vec<String> = healed.iter().map(|fault| format!("{} ({})", fault.id, fault.text)).collect();
+        let text =
+            if list.is_empty() { "no fault stood".into() } else { format!("healed {}", list.join(", ")) };
+        log(&text);
+        self.event("faults_healed", None, vec![("faults", faults.join(", "))]);
+        self.record();
+        Ok(Answer::Done(Done { text, faults, pending }))
+    }
+
+    /// Waits until every running node has confirmed its rules. Returns the nodes that did not confirm them in time.
+    async fn rules_settle(&self) -> Vec<Slot> {
+        self.change();
+        self.until(RULES_MAX, |state| {
+            Slot::ALL.into_iter().all(|slot| {
+                state.units[slot].state != NodeState::Running || links::pending(state, slot).is_empty()
+            })
+        })
+        .await;
+        let state = self.read();
+        let open = |slot: &Slot| state.units[*slot].state.up() && !links::pending(&state, *slot).is_empty();
+        Slot::ALL.into_iter().filter(open).collect()
+    }
+}

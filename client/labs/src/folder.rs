@@ -1,0 +1,161 @@
+//! Finds labs and reads their folders: the built-in ones, and those of an instructor.
+
+use crate::lab::{Lab, Plan};
+use crate::rules;
+use plait_control::fail::{Fail, Res, nearest};
+use std::collections::BTreeMap;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+type Files = &'static [(&'static str, &'static [u8])];
+const BUILT_IN: &[(&str, Files)] = include!(concat!(env!("OUT_DIR"), "/built_in.rs"));
+
+/// Bounds on a lab's folder: the number of files, the size of `lab.toml` and `text.md`, and the size of other files.
+const FILES_MAX: usize = 64;
+const TEXT_BYTES_MAX: usize = 64 << 10;
+const FILE_BYTES_MAX: usize = 4 << 20;
+
+/// All labs: the built-in ones, then those in the directory `more`. That is one lab's folder, or holds such folders.
+pub fn all(more: Option<&Path>) -> Res<Vec<Lab>> {
+    let built_in = |(id, files): &(&str, Files)| {
+        parse(
+            id,
+            Path::new(id),
+            files.iter().map(|(name, bytes)| ((*name).to_owned(), bytes.to_vec())).collect(),
+        )
+    };
+    let mut labs = BUILT_IN.iter().map(built_in).collect::<Res<Vec<Lab>>>()?;
+    let Some(dir) = more else { return Ok(labs) };
+    let mut folders = if dir.join("lab.toml").exists() { vec![dir.to_owned()] } else { entries(dir)? };
+    folders.retain(|folder| folder.join("lab.toml").exists());
+    if folders.is_empty() {
+        return Err(Fail::usage(
+            format!("{} has no lab", dir.display()),
+            "a lab is a folder with lab.toml and text.md",
+        )
+        .next("name such a folder, or the directory that holds them"));
+    }
+    for lab in folders.iter().map(|folder| read(folder, None)) {
+        let lab = lab?;
+        labs.retain(|known| known.id != lab.id);
+        labs.push(lab);
+    }
+    Ok(labs)
+}
+
+/// Finds a lab by its number, its id, its id without the number, or the path of its folder.
+pub fn find(name: &str, more: Option<&Path>) -> Res<Lab> {
+    let path = Path::new(name);
+    if name.contains('/') || name == "." {
+        return read(if path.ends_with("lab.toml") { path.parent().unwrap_or(path) } else { path }, None);
+    }
+    let labs = all(more)?;
+    let short = |lab: &'_ Lab| lab.id.split_once('-').map_or(lab.id.clone(), |(_, rest)| rest.to_owned());
+    let is_it = |lab: &&Lab| {
+        lab.id == name || short(lab) == name || name.parse().is_ok_and(|n| lab.number() == Some(n))
+    };
+    match labs.iter().rfind(is_it) {
+        Some(lab) => Ok(lab.clone()),
+        None if path.join("lab.toml").exists() => read(path, None),
+        None => {
+            let fail = Fail::usage(
+                format!("there is no lab '{name}'"),
+                "a lab is named by its number, its id or its folder",
+            );
+            let names: Vec<String> = labs.iter().map(short).collect();
+            let near =
+                nearest(name, names.iter().map(String::as_str)).map(|near| format!("did you mean {near}?"));
+            Err(near.into_iter().fold(fail, Fail::next).next("list them: plait lab ls"))
+        }
+    }
+}
+
+/// The entries of a directory, sorted, without hidden ones.
+fn entries(dir: &Path) -> Res<Vec<PathBuf>> {
+    let listed = std::fs::read_dir(dir).map_err(|e| unreadable(dir, e.to_string()))?;
+    let shown = listed.flatten().filter(|entry| !entry.file_name().to_string_lossy().starts_with('.'));
+    let mut paths: Vec<PathBuf> = shown.map(|entry| entry.path()).collect();
+    paths.sort();
+    Ok(paths)
+}
+
+fn unreadable(path: &Path, why: String) -> Fail {
+    Fail::usage(format!("{} can't be read as a lab", path.display()), why)
+        .next("docs/labs.md describes a lab's folder")
+}
+
+/// Reads a folder. The lab's id is `id`, or else the folder's name. Folders inside it are ignored.
+pub(crate) fn read(dir: &Path, id: Option<&str>) -> Res<Lab> {
+    let paths: Vec<PathBuf> = entries(dir)?.into_iter().filter(|path| path.is_file()).collect();
+    if paths.len() > FILES_MAX {
+        return Err(unreadable(
+            dir,
+            format!("it has {} files, and a lab has at most {FILES_MAX}", paths.len()),
+        ));
+    }
+    let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let mut files = BTreeMap::new();
+    for path in paths {
+        let mut bytes = Vec::new();
+        let read = std::fs::File::open(&path)
+            .and_then(|file| file.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes));
+        if read.map_err(|e| unreadable(&path, e.to_string()))? > FILE_BYTES_MAX {
+            return Err(unreadable(
+                &path,
+                format!("a file of a lab has at most {} MiB", FILE_BYTES_MAX >> 20),
+            ));
+        }
+        files.insert(name(&path), bytes);
+    }
+    let own = name(&dir.canonicalize().map_err(|e| unreadable(dir, e.to_string()))?);
+    parse(id.unwrap_or(&own), dir, files)
+}
+
+/// Decodes text as editors save it: UTF-8 or UTF-16, with or without a byte order mark, with any line ends. The error
+/// is the number of the first line that is not valid.
+fn decode(bytes: &[u8]) -> Result<String, usize> {
+    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        let units: Vec<u16> = rest.as_chunks().0.iter().copied().map(unit).collect();
+        let lines = char::decode_utf16(units.iter().copied()).map_while(Result::ok).filter(|c| *c == '\n');
+        String::from_utf16(&units).map_err(|_| 1 + lines.count())
+    };
+    let text = match bytes {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes)?,
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes)?,
+        _ => str::from_utf8(bytes)
+            .map_err(|e| bytes[..e.valid_up_to()].split(|byte| *byte == b'\n').count())?
+            .to_owned(),
+    };
+    Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+pub(crate) fn parse(id: &str, dir: &Path, files: BTreeMap<String, Vec<u8>>) -> Res<Lab> {
+    let wrong = |file: &str, line: usize, why: &str| {
+        Fail::usage(
+            format!("the lab '{id}' can't be used"),
+            format!("{}, line {line}: {why}", dir.join(file).display()),
+        )
+        .next("correct that line; docs/labs.md describes the format")
+    };
+    let text = |file: &str| match files.get(file) {
+        None => Err(unreadable(dir, format!("it has no {file}"))),
+        Some(bytes) if bytes.len() > TEXT_BYTES_MAX => {
+            Err(unreadable(&dir.join(file), format!("it has more than {} KiB", TEXT_BYTES_MAX >> 10)))
+        }
+        Some(bytes) => {
+            decode(bytes).map_err(|line| wrong(file, line, "this is not UTF-8; save the file as UTF-8"))
+        }
+    };
+    let (source, text) = (text("lab.toml")?, text("text.md")?);
+    let at = |byte: usize, why: &str| {
+        wrong(
+            "lab.toml",
+            source.as_bytes()[..byte.min(source.len())].split(|byte| *byte == b'\n').count(),
+            why,
+        )
+    };
+    let plan: Plan =
+        toml::from_str(&source).map_err(|e| at(e.span().map_or(0, |span| span.start), e.message()))?;
+    rules::check(&plan).map_err(|(byte, why)| at(byte, &why))?;
+    Ok(Lab { id: id.to_owned(), text: text.trim().to_owned(), files, plan })
+}

@@ -1,0 +1,45 @@
+//! The journal of the commands that were run on a lab's cluster, with their results.
+//!
+//! `plait` appends to it when a command ends. Checks read it, and `plait lab export` lists it.
+
+use plait_control::events::now_us;
+use plait_control::home::Place;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::io::Write;
+use std::path::PathBuf;
+
+/// If this variable is set, a command is a part of a check, and is not recorded.
+pub(crate) const CHECKING: &str = "PLAIT_LAB_CHECKING";
+/// A larger result is left out of its entry, in bytes. Only the end of a longer journal is read.
+const ENTRY_BYTES_MAX: usize = 64 << 10;
+const JOURNAL_BYTES_MAX: u64 = 8 << 20;
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Entry {
+    /// The command, without `plait` and its global options.
+    pub words: Vec<String>,
+    pub from_us: u64,
+    pub to_us: u64,
+    pub exit: u8,
+    pub result: Value,
+}
+
+pub(crate) fn path(place: &Place) -> PathBuf {
+    place.lab().join("journal.ndjson")
+}
+
+/// Records a command that ends now, if the cluster belongs to a lab.
+pub fn add(place: &Place, words: Vec<String>, from_us: u64, exit: u8, result: Value) -> std::io::Result<()> {
+    if !place.lab().exists() || std::env::var_os(CHECKING).is_some() {
+        return Ok(());
+    }
+    let result = if result.to_string().len() > ENTRY_BYTES_MAX { Value::Null } else { result };
+    let line = serde_json::to_string(&Entry { words, from_us, to_us: now_us(), exit, result })? + "\n";
+    std::fs::File::options().create(true).append(true).open(path(place))?.write_all(line.as_bytes())
+}
+
+pub(crate) fn read(place: &Place) -> Vec<Entry> {
+    let text = plait_control::tail::end_of(&path(place), JOURNAL_BYTES_MAX).unwrap_or_default();
+    text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
+}

@@ -1,0 +1,132 @@
+//! The content of a lab, as its file `lab.toml` has it.
+
+use plait_control::slot::Slot;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use toml::Spanned;
+
+#[derive(Debug, Clone)]
+pub struct Lab {
+    /// The name of its folder, as in `03-minority`.
+    pub id: String,
+    /// The content of `text.md`.
+    pub text: String,
+    /// All files of the folder, by name.
+    pub(crate) files: BTreeMap<String, Vec<u8>>,
+    pub(crate) plan: Plan,
+}
+
+impl Lab {
+    /// The number at the beginning of the id.
+    pub fn number(&self) -> Option<u32> {
+        self.id.split('-').next()?.parse().ok()
+    }
+
+    pub fn title(&self) -> &str {
+        &self.plan.title
+    }
+
+    pub fn minutes(&self) -> u32 {
+        self.plan.minutes
+    }
+
+    pub fn question(&self) -> &Question {
+        self.plan.question.get_ref()
+    }
+
+    pub fn hints(&self) -> &[String] {
+        &self.plan.hints
+    }
+}
+
+/// The letter of the answer with this index.
+pub fn letter(index: usize) -> char {
+    (b'a' + index as u8) as char
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Plan {
+    pub title: String,
+    pub minutes: u32,
+    /// Settings of the lab's cluster, as `KEY=VALUE`.
+    #[serde(default)]
+    pub settings: Vec<Spanned<String>>,
+    #[serde(default)]
+    pub hints: Vec<String>,
+    /// The last sentence, with the figures that the checks have kept.
+    pub ending: Spanned<String>,
+    pub question: Spanned<Question>,
+    #[serde(default)]
+    pub setup: Vec<Spanned<Step>>,
+    #[serde(rename = "step")]
+    pub steps: Vec<Spanned<Step>>,
+    #[serde(rename = "check")]
+    pub checks: Vec<Spanned<Check>>,
+    /// Steps that a learner might take instead of the right ones.
+    #[serde(default, rename = "mistake")]
+    pub mistakes: Vec<Spanned<Step>>,
+}
+
+#[derive(Debug, Clone, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Question {
+    pub text: String,
+    pub answers: Vec<String>,
+    /// The letter of the right answer, and its reason. Both are shown only at the end.
+    #[serde(skip_serializing)]
+    pub right: char,
+    #[serde(skip_serializing)]
+    pub because: String,
+}
+
+/// One action. It has exactly one of `plait`, `sql`, `finish` and `answer`. A mistake may have none.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct Step {
+    pub say: String,
+    /// A command of `plait`, without that word.
+    pub plait: Option<String>,
+    /// True if the command goes on while the next steps run.
+    pub background: bool,
+    pub sql: Option<String>,
+    pub node: Option<Slot>,
+    /// The name of a session that stays open between steps.
+    pub session: Option<String>,
+    /// Ends the command that runs in the background, as Ctrl-C does.
+    pub finish: bool,
+    pub answer: Option<String>,
+    /// True if the step is meant to be refused.
+    pub fails: bool,
+    /// After the step, a program waits for this fact. A person sees it on the screen.
+    pub until: Option<Check>,
+    /// For a mistake: the number of the step that it replaces.
+    pub instead_of: Option<usize>,
+}
+
+/// A fact that must hold. It has exactly one source, from `sql` to `answer`. A source gives documents, and one of them
+/// must meet all conditions.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct Check {
+    pub say: String,
+    /// The number of the step that makes this fact true.
+    pub step: Option<usize>,
+    pub sql: Option<String>,
+    pub file: Option<String>,
+    pub ask: Option<String>,
+    pub ran: Option<String>,
+    pub event: Option<String>,
+    pub fault: Option<String>,
+    pub write: Option<String>,
+    pub answer: Option<String>,
+    pub node: Option<Slot>,
+    /// A kind of fault that must have stood at the document's time.
+    pub during: Option<String>,
+    pub is: Option<Value>,
+    pub above: Option<Value>,
+    pub below: Option<Value>,
+    /// Figures for the ending: their names, and their paths in the document.
+    pub keep: BTreeMap<String, String>,
+}

@@ -1,0 +1,189 @@
+//! The rules that a lab must keep, beyond the shape of its file.
+//!
+//! A lab may come from anybody. So it has no shell, only some commands of `plait`, and it can't name another cluster,
+//! another server, or a path outside its own directory.
+
+use crate::lab::{Check, Plan, Step, letter};
+use serde_json::Value;
+use toml::Spanned;
+
+const VERBS: [&str; 26] = [
+    "up",
+    "status",
+    "sql",
+    "cache",
+    "failover",
+    "files",
+    "kill",
+    "start",
+    "stop",
+    "pause",
+    "resume",
+    "cut",
+    "slow",
+    "drop",
+    "throttle",
+    "clock",
+    "heal",
+    "power-off",
+    "wipe",
+    "bootstrap",
+    "events",
+    "explain",
+    "wait",
+    "drill",
+    "load",
+    "probe",
+];
+const CHAOS_VERBS: [&str; 7] = ["run", "replay", "hunt", "shrink", "report", "check", "live"];
+const OTHER_CLUSTER: [&str; 3] = ["--name", "--data-dir", "--port-base"];
+/// The names that commands may have in braces.
+const PLACES: [&str; 4] = ["dir", "url", "leader", "others"];
+const FAULTS: [&str; 6] = ["down", "power-off", "frozen", "cut-off", "links", "clock"];
+
+/// The names in braces in a text, as `dir` in `{dir}/a.txt`.
+pub(crate) fn names(text: &str) -> impl Iterator<Item = &str> {
+    let inside = text.split('{').skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
+    inside.filter(|name| !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase() || c == '_'))
+}
+
+/// Replaces the names in braces. Inserted text is not searched again, and an unknown name stays.
+pub(crate) fn fill(text: &str, value: impl Fn(&str) -> Option<String>) -> String {
+    let mut parts = text.split('{');
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |text, part| {
+        match part.split_once('}').and_then(|(name, rest)| Some((value(name)?, rest))) {
+            Some((value, rest)) => text + &value + rest,
+            None => text + "{" + part,
+        }
+    })
+}
+
+/// Splits a command into its words, if a lab may run it.
+pub(crate) fn words(command: &str) -> Result<Vec<String>, String> {
+    let words = shlex::split(command).ok_or("a quote in the command is not closed")?;
+    let allowed = match &words[..] {
+        [chaos, verb, ..] if chaos == "chaos" => CHAOS_VERBS.contains(&verb.as_str()),
+        [verb, ..] => VERBS.contains(&verb.as_str()),
+        [] => false,
+    };
+    if !allowed {
+        let (verbs, chaos) = (VERBS.join(", "), CHAOS_VERBS.join(", "));
+        return Err(format!(
+            "a lab can't run `{command}`; a command begins with one of {verbs}, or chaos and one of {chaos}"
+        ));
+    }
+    for (at, word) in words.iter().enumerate() {
+        let (option, value) =
+            word.split_once('=').unwrap_or((word, words.get(at + 1).map_or("", String::as_str)));
+        let is_outside = |part: &str| part.starts_with('/') || part.split('/').any(|name| name == "..");
+        if OTHER_CLUSTER.contains(&option)
+            || option == "--target" && value != "{url}"
+            || word.contains("files.directory")
+        {
+            return Err(format!("`{word}` would leave the lab's own cluster, whose address is {{url}}"));
+        } else if word.split('=').any(is_outside) && !["sql", "cache"].contains(&words[0].as_str()) {
+            return Err(format!("`{word}` is outside the lab's directory; begin a path with {{dir}}/"));
+        } else if let Some(name) = names(word).find(|name| !PLACES.contains(name) && words[0] != "cache") {
+            return Err(format!("{{{name}}} has no meaning; a command may have {{{}}}", PLACES.join("}, {")));
+        }
+    }
+    Ok(words)
+}
+
+/// Checks a lab. The error has the position in the file, in bytes, and the reason.
+pub(crate) fn check(plan: &Plan) -> Result<(), (usize, String)> {
+    fn at<T>(item: &Spanned<T>, rule: impl FnOnce(&T) -> Result<(), String>) -> Result<(), (usize, String)> {
+        rule(item.get_ref()).map_err(|why| (item.span().start, why))
+    }
+    let must = |holds: bool, why: &str| if holds { Ok(()) } else { Err(why.to_owned()) };
+    must(!plan.steps.is_empty() && !plan.checks.is_empty(), "a lab needs a step and a check")
+        .map_err(|why| (0, why))?;
+    at(&plan.question, |question| {
+        must((2..=8).contains(&question.answers.len()), "a question has two to eight answers")?;
+        let last = letter(question.answers.len() - 1);
+        must(('a'..=last).contains(&question.right), &format!("`right` must be a letter from a to {last}"))
+    })?;
+    for setting in &plan.settings {
+        at(setting, |text| {
+            must(
+                text.contains('=') && !text.contains("files.directory"),
+                "a setting is KEY=VALUE, and not files.directory",
+            )
+        })?;
+    }
+    let is_step = |number: usize| (1..=plan.steps.len()).contains(&number);
+    let kept = |text: &str| match names(text)
+        .find(|name| !plan.checks.iter().any(|c| c.get_ref().keep.contains_key(*name)))
+    {
+        Some(name) => Err(format!("no check keeps a figure {{{name}}}")),
+        None => Ok(()),
+    };
+    for one in plan.setup.iter().chain(&plan.steps) {
+        at(one, |one| {
+            must(
+                actions(one) == 1 && one.instead_of.is_none(),
+                "a step has exactly one of plait, sql, finish and answer",
+            )?;
+            step(one).and_then(|()| kept(one.answer.as_deref().unwrap_or_default()))
+        })?;
+    }
+    for one in &plan.mistakes {
+        at(one, |one| {
+            must(one.instead_of.is_some_and(is_step), "a mistake needs `instead_of`, the number of a step")?;
+            must(actions(one) <= 1, "a mistake has at most one of plait, sql, finish and answer")
+                .and_then(|()| step(one))
+        })?;
+    }
+    for one in &plan.checks {
+        at(one, |one| {
+            must(!one.say.is_empty(), "a check needs `say`, a sentence for the learner")?;
+            must(one.step.is_none_or(is_step), "`step` must be the number of a step")?;
+            fact(one).and_then(|()| kept(one.answer.as_deref().unwrap_or_default()))
+        })?;
+    }
+    at(&plan.ending, |ending| kept(ending))
+}
+
+fn actions(step: &Step) -> usize {
+    [step.plait.is_some(), step.sql.is_some(), step.finish, step.answer.is_some()]
+        .into_iter()
+        .filter(|is| *is)
+        .count()
+}
+
+fn step(step: &Step) -> Result<(), String> {
+    if step.sql.is_some() != step.node.is_some() || step.session.is_some() && step.sql.is_none() {
+        return Err("`sql` needs a `node`; `node` and `session` are only for `sql`".to_owned());
+    }
+    step.plait.as_deref().map(words).transpose()?;
+    step.until.as_ref().map_or(Ok(()), fact)
+}
+
+fn fact(check: &Check) -> Result<(), String> {
+    let Check { sql, file, ask, ran, event, fault, write, answer, .. } = check;
+    if [sql, file, ask, ran, event, fault, write, answer].iter().filter(|source| source.is_some()).count()
+        != 1
+    {
+        return Err(
+            "a check has exactly one of sql, file, ask, ran, event, fault, write and answer".to_owned()
+        );
+    }
+    if (sql.is_some() || file.is_some()) != check.node.is_some() {
+        return Err(
+            "`sql` and `file` need a `node`, and no other check has one; compare an event's node in `is`"
+                .to_owned(),
+        );
+    }
+    if let Some(kind) = fault.iter().chain(&check.during).find(|kind| !FAULTS.contains(&kind.as_str())) {
+        return Err(format!("'{kind}' is no kind of fault; write one of {}", FAULTS.join(", ")));
+    }
+    if [&check.is, &check.above, &check.below].into_iter().flatten().any(|table| !table.is_object()) {
+        return Err("`is`, `above` and `below` are tables, as in is = { value = 3 }".to_owned());
+    }
+    let bounds = check.above.iter().chain(&check.below).flat_map(crate::facts::leaves);
+    if let Some((path, _)) = bounds.into_iter().find(|(_, bound)| !matches!(bound, Value::Number(_))) {
+        return Err(format!("the bound for `{path}` must be a number"));
+    }
+    ask.as_deref().map(words).transpose().map(drop)
+}

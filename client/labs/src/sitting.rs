@@ -1,0 +1,353 @@
+//! The one lab that is under way, with its cluster and the learner's answers.
+//!
+//! Invariant: only a cluster that has the directory [`Place::lab`] is ever stopped or removed here, and only this module
+//! makes that directory, in a cluster that did not exist before.
+
+use crate::facts::{self, Figures};
+use crate::lab::{Lab, letter};
+use crate::record::{Checked, Record};
+use crate::runner::{self, Ran, Runner, Shown};
+use crate::{folder, journal, rules};
+use plait_control::cluster::Cluster;
+use plait_control::context::Context;
+use plait_control::fail::{Fail, Res};
+use plait_control::home::{self, Lock, Place};
+use plait_control::ops::{console, down, failover, status, up};
+use plait_control::ports::{self, BLOCK, Block};
+use plait_control::slot::Slot;
+use plait_control::{account, events, text};
+use serde::{Deserialize, Serialize};
+use std::path::PathBuf;
+use std::time::Duration;
+
+const NAME: &str = "lab";
+/// Longest wait for another command that starts or ends a lab.
+const BUSY_MAX: Duration = Duration::from_secs(60);
+const ASK_MAX: Duration = Duration::from_secs(2);
+/// Number of attempts to make n1 the leader.
+const HANDOVERS_MAX: usize = 12;
+const ANSWER_CHARS_MAX: usize = 200;
+
+#[derive(Debug, Default, Clone, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct State {
+    pub id: String,
+    /// Time at which the setup ended, in microseconds since 1970, and the position of the store then.
+    pub ready_us: u64,
+    ready_seqno: Option<u64>,
+    /// Index of the predicted answer.
+    prediction: Option<usize>,
+    pub answer: Option<String>,
+    hints: usize,
+    /// True if `plait lab solve` has done the steps.
+    solved: bool,
+}
+
+pub struct Sitting {
+    pub lab: Lab,
+    /// The context of the lab's cluster.
+    pub ctx: Context,
+    pub(crate) state: State,
+}
+
+/// The directory with the results of finished labs. No cluster can have this name.
+pub(crate) fn shelf(ctx: &Context) -> PathBuf {
+    ctx.place.home.join(".labs")
+}
+
+fn only_me(ctx: &Context) -> Res<Lock> {
+    home::make_dir(&shelf(ctx))?;
+    let lock = Lock::take(&shelf(ctx).join("lock"), BUSY_MAX)?;
+    lock.ok_or_else(|| {
+        Fail::timeout("another command starts or ends a lab", "it has not finished").next("wait for it")
+    })
+}
+
+/// The cluster of the present lab, or else the first name that no cluster has.
+fn place(ctx: &Context) -> Place {
+    let named = |n: u32| Place {
+        home: ctx.place.home.clone(),
+        name: if n == 1 { NAME.into() } else { format!("{NAME}-{n}") },
+    };
+    let used = (1..100).map(named).find(|place| place.lab().exists());
+    used.or_else(|| (1..).map(named).find(|place| place.dir().symlink_metadata().is_err()))
+        .expect("some name is free")
+}
+
+/// A free block of ports that no cluster has. The user's usual block is left out, even if no cluster is there yet.
+fn free_base(ctx: &Context) -> Res<u16> {
+    let usual = std::env::var("PLAIT_PORT_BASE").ok().and_then(|text| text.parse().ok());
+    let usual = usual.or_else(|| Some(Cluster::load(&ctx.place).ok()?.base)).unwrap_or(ports::DEFAULT_BASE);
+    let clusters = home::names(&ctx.place.home).into_iter().map(|name| Place { name, ..ctx.place.clone() });
+    let used: Vec<u16> = clusters.filter_map(|place| Some(Cluster::load(&place).ok()?.base)).collect();
+    let above = (1..).map_while(|n| usual.checked_add(n * BLOCK)).take(200);
+    let mut blocks = above
+        .chain((1..).map_while(|n| usual.checked_sub(n * BLOCK)).take(200))
+        .filter_map(|base| Block::new(base).ok());
+    let free =
+        blocks.find(|block| used.iter().all(|base| base.abs_diff(block.base()) >= BLOCK) && block.is_free());
+    free.map(Block::base).ok_or_else(|| {
+        Fail::unfit("no block of ports is free for the lab", format!("the blocks around {usual} are taken"))
+            .next("set PLAIT_PORT_BASE")
+    })
+}
+
+impl Sitting {
+    /// The lab that is under way in the data directory of `ctx`.
+    pub fn current(ctx: &Context) -> Res<Sitting> {
+        let place = place(ctx);
+        let text = std::fs::read_to_string(place.lab().join("state.json")).unwrap_or_default();
+        let state: State = serde_json::from_str(&text).map_err(|_| {
+            Fail::state("no lab is under way", "none was started, or it was reset")
+                .next("list them: plait lab ls")
+                .next("plait lab start 1")
+        })?;
+        Ok(Sitting {
+            lab: folder::read(&place.lab().join("folder"), Some(&state.id))?,
+            ctx: ctx.at(place),
+            state,
+        })
+    }
+
+    /// Starts a lab on a new cluster, in place of the lab that is under way.
+    pub async fn start(ctx: &Context, lab: Lab) -> Res<Sitting> {
+        let _only = only_me(ctx)?;
+        let (place, step) = (place(ctx), ctx.step("lab", format!("making a cluster for '{}'", lab.title())));
+        let quiet = ctx.at(place.clone()).silent();
+        // With the same port and token, a console that is open in a browser goes on with the new lab.
+        let (base, token) =
+            (Cluster::load(&place).ok().map(|cluster| cluster.block()), console::token(&place));
+        remove(&quiet).await?;
+        let base =
+            base.filter(|block| block.is_free()).map_or_else(|| free_base(ctx), |block| Ok(block.base()))?;
+        let mut sitting =
+            Sitting { state: State { id: lab.id.clone(), ..State::default() }, lab, ctx: quiet };
+        if let Err(fail) = sitting.prepare(base, token).await {
+            remove(&sitting.ctx).await?;
+            return Err(fail);
+        }
+        step.done("");
+        Ok(Sitting { ctx: ctx.at(place), ..sitting })
+    }
+
+    async fn prepare(&mut self, base: u16, token: Option<String>) -> Res<()> {
+        let place = self.ctx.place.clone();
+        for dir in [place.lab().join("folder"), self.work()] {
+            home::make_dir(&dir)?;
+            for (name, bytes) in &self.lab.files {
+                std::fs::write(dir.join(name), bytes)
+                    .map_err(|e| Fail::file("write", &dir.join(name), &e))?;
+            }
+        }
+        token.map(|token| home::replace(&place.console_token(), &token)).transpose()?;
+        let set = self.lab.plan.settings.iter().map(|setting| setting.get_ref().clone()).collect();
+        let started =
+            up::up(&self.ctx, &up::Options { port_base: Some(base), timing_scale: None, set }, None).await?;
+        started.out.map_or(Ok(()), Err)?;
+        // Every lab begins with n1 as the leader, so that its text can name the nodes.
+        for _ in 0..HANDOVERS_MAX {
+            if status::leader(&place).await == Some(Slot::ALL[0]) {
+                break;
+            }
+            let _ = failover::cache(&self.ctx).await;
+        }
+        Runner::default().set_up(self).await?;
+        let _ = std::fs::remove_file(journal::path(&place));
+        (self.state.ready_us, self.state.ready_seqno) = (events::now_us(), self.seqno().await);
+        self.save()
+    }
+
+    /// Ends the lab that is under way, and removes its cluster. Returns false if there was none.
+    pub async fn reset(ctx: &Context) -> Res<bool> {
+        let _only = only_me(ctx)?;
+        remove(&ctx.at(place(ctx)).silent()).await
+    }
+
+    /// The directory for the files of the lab's commands.
+    pub(crate) fn work(&self) -> PathBuf {
+        self.ctx.place.lab().join("work")
+    }
+
+    fn save(&self) -> Res<()> {
+        home::replace(
+            &self.ctx.place.lab().join("state.json"),
+            &serde_json::to_string(&self.state).expect("a state is JSON"),
+        )
+    }
+
+    async fn seqno(&self) -> Option<u64> {
+        account::all(&self.ctx.place, ASK_MAX)
+            .await
+            .iter()
+            .filter_map(|account| account.number("seqno"))
+            .max()
+    }
+
+    /// The time at which the lab was ready, in microseconds since 1970.
+    pub fn began_us(&self) -> u64 {
+        self.state.ready_us
+    }
+
+    pub fn prediction(&self) -> Option<usize> {
+        self.state.prediction
+    }
+
+    /// Writes down the prediction: a letter, or the text of an answer. It can't be changed afterwards.
+    pub fn predict(&mut self, choice: &str) -> Res<()> {
+        let (answers, choice) = (&self.lab.question().answers, choice.trim().trim_matches(['(', ')', '.']));
+        let is_it = |(at, text): (usize, &String)| {
+            [&letter(at).to_string(), text.trim_end_matches('.')]
+                .iter()
+                .any(|name| name.eq_ignore_ascii_case(choice))
+        };
+        let chosen = answers.iter().enumerate().position(is_it).ok_or_else(|| {
+            let why = format!("the question has the answers a to {}", letter(answers.len() - 1));
+            Fail::usage(format!("'{choice}' is no answer"), why).next("for example: plait lab predict a")
+        })?;
+        if let Some(first) = self.state.prediction.filter(|first| *first != chosen) {
+            return Err(Fail::state(
+                format!("you have predicted ({})", letter(first)),
+                "a prediction stays as it was; a wrong one fails no check",
+            )
+            .next("go on: plait lab check"));
+        }
+        self.state.prediction = Some(chosen);
+        self.save()
+    }
+
+    pub(crate) fn need_prediction(&self) -> Res<()> {
+        let first = || {
+            Fail::state("the prediction comes first", self.lab.question().text.clone())
+                .next("plait lab predict LETTER")
+        };
+        self.state.prediction.map(drop).ok_or_else(first)
+    }
+
+    /// Writes down the answer to a step that asks for one.
+    pub fn answer(&mut self, text: &str) -> Res<()> {
+        if text.chars().count() > ANSWER_CHARS_MAX
+            || !self.lab.plan.checks.iter().any(|check| check.get_ref().answer.is_some())
+        {
+            let why = format!("only some labs ask for an answer, of at most {ANSWER_CHARS_MAX} characters");
+            return Err(Fail::usage("this answer is not taken", why).next("see the steps: plait lab show"));
+        }
+        self.state.answer = Some(text.trim().to_owned());
+        self.save()
+    }
+
+    /// The steps. There are none before the prediction.
+    pub async fn steps(&self) -> Res<Vec<Shown>> {
+        let mut all = Vec::new();
+        for (step, number) in self.lab.plan.steps.iter().zip(1..).filter(|_| self.state.prediction.is_some())
+        {
+            all.push(runner::show(self, number, step.get_ref()).await?);
+        }
+        Ok(all)
+    }
+
+    pub fn hints_given(&self) -> &[String] {
+        &self.lab.hints()[..self.state.hints.min(self.lab.hints().len())]
+    }
+
+    /// Gives one more hint, if there is one.
+    pub fn hint(&mut self) -> Res<()> {
+        self.state.hints = (self.state.hints + 1).min(self.lab.hints().len());
+        self.save()
+    }
+
+    pub(crate) async fn judge(&self) -> Res<(Vec<Checked>, Figures)> {
+        let predicted = self.state.prediction.map(|at| format!("you chose ({})", letter(at)));
+        let mut all = vec![Checked {
+            say: "You have made a prediction.".to_owned(),
+            passed: predicted.is_some(),
+            next: predicted.is_none().then(|| "plait lab predict LETTER".to_owned()),
+            seen: predicted.unwrap_or_else(|| "none so far".to_owned()),
+        }];
+        let (mut figures, steps) = (Figures::new(), self.steps().await?);
+        // The checks would give the answer away.
+        for check in self.lab.plan.checks.iter().map(|check| check.get_ref()).filter(|_| !steps.is_empty()) {
+            let result = facts::judge(self, check, &mut figures).await;
+            let next =
+                check.step.and_then(|number| steps.get(number - 1)).filter(|_| result.is_err()).map(|step| {
+                    let how = step.sql.as_ref().or(step.command.as_ref()).unwrap_or(&step.say);
+                    format!("step {}: {how}", step.number)
+                });
+            all.push(Checked {
+                say: check.say.clone(),
+                passed: result.is_ok(),
+                seen: result.unwrap_or_else(|why| why),
+                next,
+            });
+        }
+        Ok((all, figures))
+    }
+
+    /// Judges all checks, and keeps the result for `plait lab export`.
+    pub async fn check(&self) -> Res<Record> {
+        let (checks, figures) = self.judge().await?;
+        let (question, passed) = (self.lab.question(), checks.iter().all(|check| check.passed));
+        let named = |at: usize| format!("({}) {}", letter(at), question.answers[at]);
+        let right = usize::from(question.right as u8 - b'a');
+        let typed = |entry: journal::Entry| {
+            let words: Vec<String> = entry.words.iter().map(|word| text::quoted(word)).collect();
+            format!(
+                "{}  plait {}  (exit {})",
+                plait_story::time_of_day(entry.from_us),
+                words.join(" "),
+                entry.exit
+            )
+        };
+        let stories = plait_story::stories(&events::read(&self.ctx.place, 0));
+        let record = Record {
+            id: self.lab.id.clone(),
+            title: self.lab.title().to_owned(),
+            passed,
+            question: question.text.clone(),
+            prediction: self.state.prediction.map(named),
+            predicted_right: passed.then_some(self.state.prediction == Some(right)),
+            explanation: passed.then(|| format!("{} {}", named(right), question.because)),
+            ending: passed
+                .then(|| rules::fill(self.lab.plan.ending.get_ref(), |name| figures.get(name).cloned())),
+            checks,
+            figures,
+            commands: journal::read(&self.ctx.place).into_iter().map(typed).collect(),
+            faults: stories
+                .into_iter()
+                .map(|story| [story.happened, story.concluded, story.noticed].concat().join(" "))
+                .collect(),
+            hints: self.state.hints,
+            solved_by_plait: self.state.solved,
+        };
+        record.save(&shelf(&self.ctx))?;
+        Ok(record)
+    }
+
+    /// Carries out all steps, or with `mistake` the lab's wrong solution. A cluster that was used is made again first.
+    /// Without a prediction, the right answer is written down.
+    pub async fn solve(mut self, mistake: bool, each: &(dyn Fn(&Shown, &Ran) + Sync)) -> Res<Sitting> {
+        if mistake && self.lab.plan.mistakes.is_empty() {
+            return Err(Fail::usage("this lab has no wrong solution", "its lab.toml has no [[mistake]]")
+                .next("plait lab solve"));
+        }
+        let place = self.ctx.place.clone();
+        let is_used = journal::path(&place).exists()
+            || !plait_story::incidents(&events::read(&place, self.state.ready_us)).is_empty()
+            || self.seqno().await != self.state.ready_seqno;
+        let State { prediction, hints, .. } = self.state;
+        if is_used {
+            self = Sitting::start(&self.ctx, self.lab.clone()).await?;
+        }
+        let prediction = prediction.or(Some(usize::from(self.lab.question().right as u8 - b'a')));
+        self.state = State { prediction, hints, solved: true, ..self.state };
+        self.save()?;
+        Runner::default().solve(&mut self, mistake, each).await.map(|()| self)
+    }
+}
+
+async fn remove(ctx: &Context) -> Res<bool> {
+    if !ctx.place.lab().exists() {
+        return Ok(false);
+    }
+    home::make_dir(&ctx.place.run())?;
+    down::down(ctx, true).await.map(|_| true)
+}

@@ -1,0 +1,125 @@
+//! Tests of reading labs and of comparing facts. `tests/it/labs.rs` runs the labs on real clusters.
+
+use crate::lab::Check;
+use crate::{facts, folder, rules};
+use serde_json::json;
+use std::path::Path;
+
+const GOOD: &str = r#"title = "Größe"
+minutes = 5
+ending = "It is {n}."
+
+[question]
+text = "How many?"
+answers = ["one", "two"]
+right = "b"
+because = "So."
+
+[[step]]
+say = "Do it."
+plait = "kill n1"
+
+[[check]]
+say = "It is done."
+sql = "SELECT 2"
+node = "n2"
+is = { value = 2 }
+keep = { n = "value" }
+"#;
+
+fn parse(toml: &[u8]) -> Result<crate::Lab, String> {
+    let files = [("lab.toml".to_owned(), toml.to_vec()), ("text.md".to_owned(), b"Text.\r\n".to_vec())];
+    folder::parse("mine", Path::new("mine"), files.into()).map_err(|fail| fail.why)
+}
+
+#[test]
+fn the_built_in_labs_are_numbered_and_short_and_have_a_wrong_solution() {
+    let labs = folder::all(None).expect("they can be read");
+    assert_eq!(
+        labs.iter().map(|lab| lab.number()).collect::<Vec<_>>(),
+        (1..=16).map(Some).collect::<Vec<_>>()
+    );
+    for lab in labs {
+        assert!(
+            lab.text.lines().count() <= 30 && !lab.plan.mistakes.is_empty() && !lab.hints().is_empty(),
+            "{}",
+            lab.id
+        );
+        assert!(
+            rules::names(lab.plan.ending.get_ref()).next().is_some(),
+            "{} ends with the learner's figures",
+            lab.id
+        );
+    }
+}
+
+#[test]
+fn a_file_reads_the_same_however_it_was_saved() {
+    let utf16: Vec<u8> = format!("\u{feff}{GOOD}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let texts = [format!("\u{feff}{GOOD}"), GOOD.replace('\n', "\r\n"), GOOD.replace('\n', "\r")];
+    for bytes in texts.iter().map(String::as_bytes).chain([&utf16[..]]) {
+        let lab = parse(bytes).expect("it is the same lab");
+        assert_eq!((lab.title(), &*lab.text), ("Größe", "Text."));
+    }
+    assert!(
+        parse(b"minutes = 5\ntitle = \"Gr\xf6\xdfe\"")
+            .expect_err("Latin-1")
+            .contains("line 2: this is not UTF-8")
+    );
+}
+
+#[test]
+fn a_bad_lab_is_refused_with_its_line() {
+    for (good, bad, line) in [
+        ("minutes = 5", "minutes = five", 2),
+        ("{n}", "{m}", 3),
+        ("right = \"b\"", "right = \"c\"", 5),
+        ("say = \"Do it.\"", "sya = \"Do it.\"", 12),
+        ("plait = \"kill n1\"", "", 11),
+        ("node = \"n2\"", "node = \"n4\"", 18),
+        ("node = \"n2\"", "", 15),
+        ("is = { value = 2 }", "above = { value = \"x\" }", 15),
+    ] {
+        let why = parse(GOOD.replace(good, bad).as_bytes()).expect_err(bad);
+        assert!(why.contains(&format!("lab.toml, line {line}: ")), "{bad}: {why}");
+    }
+}
+
+#[test]
+fn a_command_stays_inside_the_labs_cluster_and_directory() {
+    for bad in [
+        "down --wipe",
+        "--name default kill n1",
+        "kill n1 --name default",
+        "kill n1 --data-dir=elsewhere",
+        "files get var/a /etc/a",
+        "files get var/a {dir}/../../a",
+        "chaos report --seed 1 --out=/a",
+        "chaos twin --with program",
+        "chaos live --target mysql://a:b@elsewhere/c",
+        "up --set files.directory={dir}",
+        "cut 'n1",
+    ] {
+        assert!(rules::words(bad).is_err(), "{bad}");
+    }
+    assert_eq!(rules::words("cut '{leader}|{others}'"), Ok(vec!["cut".into(), "{leader}|{others}".into()]));
+    assert_eq!(rules::fill("{a} {b} {", |name| (name == "a").then(|| "{b}".into())), "{b} {b} {");
+}
+
+#[test]
+fn a_failed_condition_says_what_was_seen_and_what_was_expected() {
+    let check: Check =
+        toml::from_str("is = { rows = [[1], [4]], nodes.1.serves = false }\nabove.nodes.count = 1")
+            .expect("a check");
+    let document = |serves: bool| json!({ "rows": [["1"], [4]], "nodes": [{}, { "serves": serves }] });
+    assert!(facts::meets(&check, &document(false)).is_ok());
+    assert_eq!(facts::meets(&check, &document(true)), Err("nodes.1.serves is true; expected false".into()));
+    assert!(facts::meets(&check, &json!({})).is_err());
+}
+
+#[test]
+fn a_report_keeps_a_learners_text_as_text() {
+    let record = crate::Record { commands: vec!["a\n<script>\r# b".into()], ..crate::Record::default() };
+    let report = crate::report(&[record]);
+    assert!(report.contains("\n    a\n    <script>\n    # b\n"), "{report}");
+}
