@@ -63,6 +63,11 @@ golden:
 bench *words: build
     {{ quote(target / "release/plait") }} bench "$@"
 
+# Measure the console: time until the page is ready, cost of four viewers, memory of its history
+bench-console: build
+    npm ci --prefix tests/console --ignore-scripts --no-audit --no-fund
+    PLAIT={{ quote(target / "release/plait") }} node tests/console/bench.js
+
 # Check licences, banned crates and sources with cargo-deny (tests/it/tidy.rs checks the licences without it)
 deny:
     cargo deny check licenses bans sources

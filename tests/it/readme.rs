@@ -138,6 +138,7 @@ impl Shell {
 impl Drop for Shell {
     fn drop(&mut self) {
         let _ = self.child.kill().and_then(|()| self.child.wait());
+        run(Command::new(binary("plait")).args(["lab", "reset"]).env("PLAIT_HOME", &self.home), COMMAND_MAX);
         if Path::new(&self.home).join("default").exists() {
             run(
                 Command::new(binary("plait")).args(["down", "--wipe"]).env("PLAIT_HOME", &self.home),
@@ -177,6 +178,11 @@ fn follow(test: &str, heading: &str) {
 #[test]
 fn the_path_of_a_cluster_that_survives() {
     follow("readme-1", "See a cluster survive");
+}
+
+#[test]
+fn the_path_of_a_learner() {
+    follow("readme-4", "Learn it in a lab");
 }
 
 #[test]

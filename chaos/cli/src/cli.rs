@@ -439,7 +439,13 @@ fn run_one(plan: &Plan, again: &str, level: Option<Level>, print_plan: bool, jso
     })))
 }
 
-fn report_verb(path: Option<PathBuf>, seed: Option<u64>, what: &What, model: Option<String>, out: Option<PathBuf>) -> Answer {
+fn report_verb(
+    path: Option<PathBuf>,
+    seed: Option<u64>,
+    what: &What,
+    model: Option<String>,
+    out: Option<PathBuf>,
+) -> Answer {
     if let Some(dir) = path.as_deref().filter(|path| path.is_dir()) {
         let data = explain::of_directory(dir)?;
         write_report(&data, &out.unwrap_or_else(|| dir.join("report.html")))?;

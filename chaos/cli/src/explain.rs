@@ -208,9 +208,13 @@ pub fn of_directory(dir: &Path) -> Result<Value, Usage> {
     let workload = document["workload"].as_str().unwrap_or("history").to_owned();
     let mut operations = operations_of(&history, &workload, 0);
     // The last reads have one more process for each node. They are no clients of their own.
-    if let Some((clients, nodes)) = document["clients"].as_u64().filter(|n| *n > 0).zip(document["nodes"].as_object()) {
+    if let Some((clients, nodes)) =
+        document["clients"].as_u64().filter(|n| *n > 0).zip(document["nodes"].as_object())
+    {
         for op in &mut operations {
-            op["client"] = json!(op["process"].as_u64().map(|process| process % (clients + nodes.len() as u64) % clients));
+            op["client"] = json!(
+                op["process"].as_u64().map(|process| process % (clients + nodes.len() as u64) % clients)
+            );
         }
     }
     let judged = &document["judged"];
@@ -354,18 +358,21 @@ mod tests {
             {:type :ok, :process 3, :f :txn, :value [[:r 1 [1]]]}";
         let mut lines = String::new();
         let mut write = |_, value: plait_check::value::Value| {
- lines += &format!("{}\n", value.json());
- Ok(())
-};
+            lines += &format!("{}\n", value.json());
+            Ok(())
+        };
         assert!(plait_check::read::each(edn.as_bytes(), None, &mut write).is_ok());
         for text in [edn, &lines] {
             assert!(is_history(text.as_bytes()));
-            let Ok(data) = of_history(Path::new("mine.txt"), text.as_bytes(), None, None) else { panic!("{text}") };
+            let Ok(data) = of_history(Path::new("mine.txt"), text.as_bytes(), None, None) else {
+                panic!("{text}")
+            };
             let all = data["operations"].as_array().expect("a list");
             assert_eq!(all.iter().map(|op| &op["client"]).collect::<Vec<_>>(), [0, 1, 1]);
             assert_eq!((&data["verdict"], &data["faults"][0]["kind"]), (&json!("invalid"), &json!("kill")));
             let members = data["anomalies"][0]["operations"].as_array().expect("an anomaly");
-            let drawn = |member: &Value| all.iter().find(|op| op["id"] == member["id"]).map(|op| &op["outcome"]);
+            let drawn =
+                |member: &Value| all.iter().find(|op| op["id"] == member["id"]).map(|op| &op["outcome"]);
             assert!(members.iter().all(|member| drawn(member) == Some(&member["outcome"])), "{data}");
         }
         assert!(!is_history(b"{\"schema\": \"plait.plan/1\"}"));
@@ -380,7 +387,10 @@ mod tests {
         write("verdict.json", "{\"workload\":\"bank\"}");
         write("events.jsonl", "{\"node\":\"n1\",\"at_ms\":5,\"what\":\"elected term=2\"}\n");
         let Ok(data) = of_directory(&dir) else { panic!("it can be read") };
-        assert_eq!(data["events"], json!([{ "node": "n1", "at_ms": 5, "what": "elected term=2", "say": "leads now (term 2)" }]));
+        assert_eq!(
+            data["events"],
+            json!([{ "node": "n1", "at_ms": 5, "what": "elected term=2", "say": "leads now (term 2)" }])
+        );
         std::fs::remove_dir_all(&dir).expect("it is ours");
     }
 }

@@ -383,10 +383,15 @@ async fn events(plait: &Plait, began: SystemTime, to: &Path) -> Result<(), Strin
     let began_us = began.duration_since(SystemTime::UNIX_EPOCH).map_or(0, |span| span.as_micros() as u64);
     let mut text = String::new();
     let all = document["events"].as_array().map_or(&[][..], Vec::as_slice);
-    let (earlier, during) = all.split_at(all.partition_point(|event| event["wall_us"].as_u64() < Some(began_us)));
+    let (earlier, during) =
+        all.split_at(all.partition_point(|event| event["wall_us"].as_u64() < Some(began_us)));
     // The last start of a node and the last election say in which modes and under which leader the run begins.
-    let start = earlier.iter().rfind(|event| event["event"] == "process_started" && event["facts"]["member"].is_string());
-    for event in start.into_iter().chain(earlier.iter().rfind(|event| event["event"] == "elected")).chain(during) {
+    let start = earlier
+        .iter()
+        .rfind(|event| event["event"] == "process_started" && event["facts"]["member"].is_string());
+    for event in
+        start.into_iter().chain(earlier.iter().rfind(|event| event["event"] == "elected")).chain(during)
+    {
         let at_us = event["wall_us"].as_u64().unwrap_or_default().saturating_sub(began_us);
         let facts = event["facts"].as_object().into_iter().flatten();
         let what = facts

@@ -259,7 +259,11 @@ impl Scene<'_> {
                 "Without a majority, no write to the database or the files could be confirmed.".to_owned(),
             );
         } else if let Some(e) = confirms {
-            all.push(format!("Writes waited for about {}, because {} confirmed none until the old leases had expired.", self.since(e), e.who));
+            all.push(format!(
+                "Writes waited for about {}, because {} confirmed none until the old leases had expired.",
+                self.since(e),
+                e.who
+            ));
         }
         let doors = named(self.during, "front_door_moved");
         if let Some(e) = doors.filter(|e| e.fact("door").starts_with("SQL") && e.fact("to") != "none").last()

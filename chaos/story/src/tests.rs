@@ -38,7 +38,7 @@ fn a_cut_of_the_leader_is_a_few_sentences() {
             "After 0.21 s, n1 had no lease any more. It may have missed writes since then, so it did not serve.",
             "After 0.35 s, n2 was elected leader for term 2, and n3 followed it.",
             "After 0.46 s, n1 gave up the lead.",
-"After 0.68 s, n2 became the cache's primary.",
+            "After 0.68 s, n2 became the cache's primary.",
             "10 ms after the end, n1 had caught up and served again.",
         ]
     );

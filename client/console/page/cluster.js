@@ -6,9 +6,9 @@ import { known } from "./source.js";
 const SERVICES = /** @type {const} */ (["database", "cache", "files"]);
 /** The text of each button of a node, its verb, and the states of the process in which it is offered. */
 const DEEDS = [
-  ["Kill", "kill", "running paused"], ["Freeze", "pause", "running"], ["Cut off", "cut", "running"],
-  ["Unplug", "power-off", "running paused"], ["Stop", "stop", "running"], ["+1 h", "clock", "running"],
-  ["Wake", "resume", "paused"], ["Start", "start", "never stopped killed powered-off crashed"],
+  ["Kill", "kill", "running paused"], ["Freeze", "pause", "running"], ["Wake", "resume", "paused"],
+  ["Cut off", "cut", "running paused"], ["Unplug", "power-off", "running paused"], ["Stop", "stop", "running paused"],
+  ["+1 h", "clock", "running paused"], ["Start", "start", "never stopped killed powered-off crashed"],
 ];
 
 /** @param {string} name @returns {(node: NodeState) => void} */
@@ -34,7 +34,7 @@ function makeNode(name) {
       [lines[at].className, lines[at].title] = [node[service].works ? "" : "bad", node[service].text];
     });
     const deed = (/** @type {string} */ button) => DEEDS.find(([, verb]) => button === `${verb} ${name}`);
-    offer(buttons, (button) => Boolean(deed(button)?.[2].split(" ").includes(node.process)) && !(node.cut_off && button.startsWith("cut")));
+    offer(buttons, (button) => Boolean(deed(button)?.[2].split(" ").includes(node.process)));
   };
 }
 
@@ -81,7 +81,7 @@ export function showCluster(cluster) {
   if (standing.dataset.ids === ids) return;
   standing.dataset.ids = ids;
   const hadFocus = standing.contains(document.activeElement);
-  fill(standing, ...cluster.faults.flatMap((fault) =>
+  fill(standing, !ids && el("small", {}, "No fault of links or clocks stands."), ...cluster.faults.flatMap((fault) =>
     [el("code", { class: "bad" }, fault.text), commandButton("Heal", `heal ${fault.id}`, `Heal ${fault.text}`)]));
   if (hadFocus) (standing.querySelector("button") ?? byId("ribbons")).focus();
 }

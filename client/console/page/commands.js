@@ -51,8 +51,10 @@ export function commandButton(text, name, label = text) {
 export function offer(group, shows) {
   const all = [...group.querySelectorAll("button")];
   const focused = all.find((one) => one === document.activeElement);
+  const wereHidden = all.filter((one) => one.hidden);
   for (const one of all) one.hidden = Boolean(recording) || !shows(one.dataset.button ?? "");
-  if (focused?.hidden) all.find((one) => !one.hidden)?.focus();
+  // The button that has appeared undoes the deed, so a second press of the same key does no new harm.
+  if (focused?.hidden) (wereHidden.find((one) => !one.hidden) ?? all.find((one) => !one.hidden))?.focus();
 }
 
 byId("copy").addEventListener("click", () => {

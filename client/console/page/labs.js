@@ -74,7 +74,7 @@ function labStep(step, check) {
     const ran = await labAct(isAnswer ? { do: "answer", text: answer.value } : { do: "step", number: step.number });
     isDone = Boolean(ran && (isAnswer || ran.as_expected));
     const answers = ran?.answers ?? [];
-    fill(output, ...answers.map(answerElement), !answers.length && Boolean(ran?.output) && el("pre", { class: "output", tabindex: 0 }, ran?.output ?? ""),
+    fill(output, ...answers.map(answerElement), !answers.length && Boolean(ran?.output) && el("pre", { class: /\S {2,}\S.* {2,}\S/.test(ran?.output ?? "") ? "output table" : "output", tabindex: 0 }, ran?.output ?? ""),
       el("small", { class: isDone ? "good" : "bad" }, isDone ? (step.background ? "✓ started" : "✓ done") : "✕ This did not go as the lab expects."));
     await check();
     return isDone;

@@ -10,7 +10,7 @@ import { showLoad } from "./load.js";
 import { loadLabs } from "./labs.js";
 
 const PLAY_EVERY_MS = 100;
-const WINDOW_MIN_MS = 10000;
+const WINDOW_MIN_MS = 15000;
 /** @type {Record<string, string>} */
 const TROUBLES = {
   lost: "The console does not answer. If the cluster is down, start it with plait up; this page then reconnects.",
@@ -36,7 +36,7 @@ async function paint() {
   byId("live").classList.toggle("main", Boolean(past));
   if (frame && newest) {
     const [end, first] = [past?.end ?? newest.point.at, known.points[0].at];
-    const from = end - Math.max(Number(windowChoice.value) || end - first, WINDOW_MIN_MS);
+    const from = end - Math.max(Math.min(Number(windowChoice.value) || Infinity, end - first), WINDOW_MIN_MS);
     showCluster(trouble && !past ? { ...frame.cluster, sentence: trouble } : frame.cluster);
     showLog(frame.log);
     showTimeline(from, end, frame.point, Boolean(past));

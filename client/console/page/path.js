@@ -26,8 +26,12 @@ function stagesOf(write) {
   return timed.sort((a, b) => a.us - b.us);
 }
 
+/** @type {Write | null} */
+let followed = null;
+
 /** @param {Write} write @returns {void} */
 export function showPath(write) {
+  followed = write;
   const [stages, width] = [stagesOf(write), byId("path").clientWidth];
   const [lanes, end] = [["client", ...NODES], Math.max(stages.at(-1)?.us ?? 0, 1)];
   const shapes = lanes.flatMap((lane, row) => {
@@ -63,3 +67,4 @@ const makeOne = async () => {
 };
 if (!recording) byId("one-write").append(acting(button("Follow a new write on", makeOne)), writer);
 byId("path").append(el("p", { class: "soft" }, "Choose a write in the log to see when it reached each disk."));
+addEventListener("resize", () => followed && showPath(followed));

@@ -11,7 +11,7 @@ function storyElement(story, isOpen) {
     ["What clients noticed", story.noticed], ["Safety", story.safe]];
   return el("details", { open: isOpen, "data-from": story.from_us },
     el("summary", {}, el("small", {}, clock(story.from_us / 1000)), ` ${story.title}`),
-    ...parts.flatMap(([head, sentences]) => (sentences.length ? [el("h4", {}, head), el("p", {}, sentences.join(" "))] : [])));
+    ...parts.flatMap(([head, sentences]) => (sentences.length ? [el("h4", {}, head), ...sentences.map((sentence) => el("p", {}, sentence))] : [])));
 }
 
 /** @param {number} until @returns {void} */

@@ -21,8 +21,8 @@ use std::sync::Arc;
 const BODY_BYTES_MAX: usize = 256 << 10;
 const VIEWERS_MAX: usize = 64;
 /// The statements for a write whose path is shown.
-const ONE_WRITE: &str = "CREATE TABLE IF NOT EXISTS plait_path (id BIGINT AUTO_INCREMENT PRIMARY KEY, note VARCHAR(20)); \
-    INSERT INTO plait_path (note) VALUES ('follow me')";
+const ONE_WRITE: &str = "CREATE TABLE IF NOT EXISTS plait_path (id INT PRIMARY KEY, n BIGINT); \
+    INSERT INTO plait_path VALUES (1, 1) ON DUPLICATE KEY UPDATE n = n + 1";
 
 pub type Shared = State<Arc<Console>>;
 

@@ -164,11 +164,11 @@ fn node(view: &View, account: &Account) -> Value {
         true => json!({ "works": works, "text": text }),
         false => json!({ "works": false, "text": "no answer" }),
     };
-    let refuses = format!("refuses: {}", account.why_not());
     let reads_locally =
         findings::is(account, "galera_compat") || account.text("read").is_some_and(|read| read == "local");
     let database = match (serves, account.lease()) {
-        (false, _) => refuses,
+        (false, _) if account.leader().is_none() => "refuses, has no leader".to_owned(),
+        (false, _) => "refuses, is not up to date".to_owned(),
         _ if reads_locally => "serves, reads may be old".to_owned(),
         (true, true) => "serves, has a lease".to_owned(),
         (true, false) => "serves, without a lease".to_owned(),

@@ -90,7 +90,8 @@ impl Trail {
             (verdict != "done").then(|| verdict.chars().take(REASON_CHARS_MAX).collect::<String>().into());
         let operation = Operation { applied, index, seqno, origin, room, summary, refusal };
         self.applied[room.at()] += 1;
-        if operation.refusal.is_some() && room == Room::Store {
+        // `IF EXISTS` and `IF NOT EXISTS` turn the refusal of a definition into a success, so those are not listed.
+        if operation.refusal.is_some() && room == Room::Store && summary != Some(Summary::Definition) {
             self.refusals += 1;
             keep(&mut self.refused, REFUSED_MAX, operation.clone());
         }

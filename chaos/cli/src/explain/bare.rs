@@ -22,7 +22,11 @@ pub fn is_history(bytes: &[u8]) -> bool {
 /// Names the workload by the functions and values of its operations.
 fn guess(lines: &[Value]) -> Option<&'static str> {
     let has = |f: &str| lines.iter().any(|line| line["f"] == f);
-    let has_step = |name: &str| lines.iter().any(|line| line["value"].as_array().is_some_and(|steps| steps.iter().any(|s| s[0] == name)));
+    let has_step = |name: &str| {
+        lines
+            .iter()
+            .any(|line| line["value"].as_array().is_some_and(|steps| steps.iter().any(|s| s[0] == name)))
+    };
     let reads_lists = lines.iter().any(|line| line["f"] == "read" && line["value"].is_array());
     let signs = [
         (has_step("append"), "list-append"),
@@ -37,7 +41,12 @@ fn guess(lines: &[Value]) -> Option<&'static str> {
 }
 
 /// Judges and draws a history. Without `workload`, that is taken from the verdict beside the file, or guessed.
-pub fn of_history(file: &Path, bytes: &[u8], workload: Option<&str>, model: Option<&str>) -> Result<Value, Usage> {
+pub fn of_history(
+    file: &Path,
+    bytes: &[u8],
+    workload: Option<&str>,
+    model: Option<&str>,
+) -> Result<Value, Usage> {
     let unread = |bad: Bad| Usage(format!("{}: {bad}. Nothing was drawn.", file.display()));
     let mut lines = Vec::new();
     let mut take = |_, value: plait_check::value::Value| {
@@ -49,15 +58,21 @@ pub fn of_history(file: &Path, bytes: &[u8], workload: Option<&str>, model: Opti
         Ok(())
     };
     plait_check::read::each(bytes, None, &mut take).map_err(unread)?;
-    let beside = std::fs::read(file.with_file_name("verdict.json")).ok().filter(|_| file.ends_with("history.jsonl"));
+    let beside =
+        std::fs::read(file.with_file_name("verdict.json")).ok().filter(|_| file.ends_with("history.jsonl"));
     let beside: Value = beside.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default();
     let model = model.or(beside["model"].as_str().filter(|_| workload.is_none()));
     let name = workload.or(beside["workload"].as_str()).or_else(|| guess(&lines)).ok_or_else(|| {
         let names: Vec<&str> = Workload::ALL.iter().map(|workload| workload.name()).collect();
-        Usage(format!("{}: its kind of operations is not known; name it with --workload {}", file.display(), names.join(" | ")))
+        Usage(format!(
+            "{}: its kind of operations is not known; name it with --workload {}",
+            file.display(),
+            names.join(" | ")
+        ))
     })?;
     let (workload, model) = check::named(name, model)?;
-    let verdict = plait_check::check(bytes, &Ask { workload, model, format: None, total: None, exact: true }).map_err(unread)?;
+    let verdict = plait_check::check(bytes, &Ask { workload, model, format: None, total: None, exact: true })
+        .map_err(unread)?;
     let judged = verdict.json();
 
     let is_timed = lines.iter().all(|line| line["time"].is_number());

@@ -35,15 +35,27 @@ fn incident(fault: &Value) -> Incident {
         nodes = ["n1", "n2", "n3"].map(str::to_owned).into();
     }
     let say = fault["say"].as_str().unwrap_or_default().to_owned();
-    Incident { kind, say, nodes, from_us: us(&fault["from_ms"]).unwrap_or_default(), to_us: us(&fault["to_ms"]) }
+    Incident {
+        kind,
+        say,
+        nodes,
+        from_us: us(&fault["from_ms"]).unwrap_or_default(),
+        to_us: us(&fault["to_ms"]),
+    }
 }
 
 /// Counts the operations that began while a fault stood.
 fn answers(data: &Value, fault: &Incident) -> Answers {
     let during = fault.from_us..=fault.to_us.unwrap_or(u64::MAX);
-    let began = || list(data, "operations").filter(|op| us(&op["from_ms"]).is_some_and(|at| during.contains(&at)));
+    let began =
+        || list(data, "operations").filter(|op| us(&op["from_ms"]).is_some_and(|at| during.contains(&at)));
     let count = |outcome: &str| began().filter(|op| op["outcome"] == outcome).count() as u64;
-    Answers { confirmed: count("ok"), refused: count("fail"), unknown: count("info"), valid: data["verdict"] == "valid" }
+    Answers {
+        confirmed: count("ok"),
+        refused: count("fail"),
+        unknown: count("info"),
+        valid: data["verdict"] == "valid",
+    }
 }
 
 pub fn add(data: &mut Value) {
@@ -57,7 +69,9 @@ pub fn add(data: &mut Value) {
     if data["source"] == "simulated" {
         faults = list(data, "faults").map(incident).collect();
         faults.sort_by_key(|fault| fault.from_us);
-        let is_end = |event: &&mut Event| ["its process is gone", "its machine has no power"].iter().any(|end| event.name.starts_with(end));
+        let is_end = |event: &&mut Event| {
+            ["its process is gone", "its machine has no power"].iter().any(|end| event.name.starts_with(end))
+        };
         events.iter_mut().filter(is_end).for_each(|event| event.name = "process_ended".into());
     }
     let tell = |at: usize| plait_story::tell(&faults, at, &events, Some(answers(data, &faults[at])));

@@ -1,0 +1,190 @@
+//! Runs every lab as a learner would, and tests an instructor's own labs.
+//!
+//! Each test has its own directory and ports, so these tests run side by side, in the step `labs`.
+
+use plait_tests::cluster::{Ran, binary, run};
+use serde_json::Value;
+use std::path::PathBuf;
+use std::process::Command;
+use std::sync::Mutex;
+use std::time::Duration;
+
+const LIMIT: Duration = Duration::from_secs(600);
+
+struct Learner {
+    home: PathBuf,
+    base: u16,
+}
+
+impl Learner {
+    fn new(number: u16) -> Learner {
+        let home = std::env::temp_dir().join(format!("plait labs {}-{number}", std::process::id()));
+        std::fs::create_dir_all(&home).expect("a temporary directory");
+        Learner { home, base: 29_000 + 500 * number }
+    }
+
+    fn plait(&self, words: &[&str]) -> Ran {
+        let mut command = Command::new(binary("plait"));
+        command.args(words).current_dir(&self.home).env("PLAIT_HOME", &self.home).env("NO_COLOR", "1");
+        run(
+            command
+                .env("PLAIT_PORT_BASE", self.base.to_string())
+                .env_remove("PLAIT_NAME")
+                .env_remove("PLAIT_LABS"),
+            LIMIT,
+        )
+    }
+
+    #[track_caller]
+    fn check(&self, code: i32, when: &str) -> Value {
+        let ran = self.plait(&["lab", "check", "--json"]);
+        assert_eq!(ran.code, Some(code), "{when}: {ran}");
+        ran.json()
+    }
+}
+
+impl Drop for Learner {
+    fn drop(&mut self) {
+        self.plait(&["lab", "reset"]);
+        for name in ["default", "lab"] {
+            self.plait(&["down", "--wipe", "--name", name]);
+        }
+        let _ = std::fs::remove_dir_all(&self.home);
+    }
+}
+
+fn sit(learner: &Learner, id: &str) {
+    let started = learner.plait(&["lab", "start", id, "--json"]).ok().json();
+    assert_eq!(started["steps"], serde_json::json!([]), "{id} shows no step before the prediction");
+    learner.check(1, id);
+    learner.plait(&["lab", "predict", "a"]).ok();
+    learner.check(1, &format!("{id}, with only a prediction"));
+    learner.plait(&["lab", "solve", "--mistake"]).ok();
+    let refused = learner.check(1, &format!("{id}, after its wrong solution"));
+    assert!(refused["ending"].is_null() && refused["explanation"].is_null(), "{refused}");
+    learner.plait(&["lab", "solve"]).ok();
+    let passed = learner.check(0, id);
+    let ending = passed["ending"].as_str().expect("an ending");
+    let figures = passed["figures"].as_object().expect("figures");
+    assert!(
+        !ending.contains('{') && !figures.is_empty() && figures.values().all(|figure| figure != "nothing"),
+        "{passed}"
+    );
+    if id == "11-sleeper" {
+        // The report of a small plan has evidence for a cause.
+        let report =
+            std::fs::read_to_string(learner.home.join("lab/lab-state/work/small.html")).expect("a report");
+        assert!(report.contains("<h1>A read that could be stale, because n2 stands still"));
+    }
+    println!("{id}: {ending}");
+    learner.plait(&["lab", "reset"]).ok();
+    assert_eq!(learner.plait(&["ls", "--json"]).ok().json()["clusters"], serde_json::json!([]), "{id}");
+}
+
+#[test]
+fn every_lab_refuses_nothing_done_and_a_mistake_and_accepts_its_solution() {
+    let learners = [0, 1, 2].map(Learner::new);
+    let listed = learners[0].plait(&["lab", "ls", "--json"]).ok().json();
+    let ids: Vec<&str> =
+        listed["labs"].as_array().expect("a list").iter().filter_map(|lab| lab["id"].as_str()).collect();
+    assert_eq!(ids.len(), 16);
+    let left = Mutex::new(ids);
+    let next = || left.lock().expect("nothing panics with this lock").pop();
+    std::thread::scope(|scope| {
+        for learner in &learners {
+            scope.spawn(|| std::iter::from_fn(next).for_each(|id| sit(learner, id)));
+        }
+    });
+}
+
+const OWN_LAB: &str = r#"title = "Mine <b>"
+minutes = 1
+hints = ["first", "second"]
+ending = "You wrote {word}."
+
+[question]
+text = "Will it work?"
+answers = ["Yes.", "No."]
+right = "a"
+because = "It does."
+
+[[setup]]
+node = "n1"
+sql = "DROP TABLE IF EXISTS precious; CREATE TABLE precious (word VARCHAR(20) PRIMARY KEY)"
+
+[[step]]
+say = "Write."
+node = "n2"
+sql = "INSERT INTO precious VALUES ('$(hello)')"
+
+[[check]]
+say = "It is there."
+step = 1
+node = "n3"
+sql = "SELECT word FROM precious"
+is = { rows.count = 1 }
+keep = { word = "value" }
+"#;
+
+#[test]
+fn an_instructors_lab_runs_from_its_folder_and_leaves_the_users_clusters_alone() {
+    let learner = Learner::new(3);
+    // The user has a cluster with the name that a lab would take.
+    learner.plait(&["up", "--name", "lab"]).ok();
+    learner
+        .plait(&[
+            "sql",
+            "--name",
+            "lab",
+            "-e",
+            "CREATE TABLE precious (n INT PRIMARY KEY); INSERT INTO precious VALUES (7)",
+        ])
+        .ok();
+    learner.plait(&["lab", "check"]).refused(6);
+    learner.plait(&["lab", "reset"]).ok();
+
+    let folder = learner.home.join("my class/first");
+    std::fs::create_dir_all(&folder).expect("a directory");
+    let save = |text: &str| {
+        std::fs::write(folder.join("lab.toml"), format!("\u{feff}{}", text.replace('\n', "\r\n")))
+            .expect("a file")
+    };
+    std::fs::write(folder.join("text.md"), "A lab of my own.").expect("a file");
+    save(&OWN_LAB.replace("node = \"n2\"", "nod = \"n2\""));
+    let bad = learner.plait(&["lab", "start", "my class/first"]).refused(2);
+    assert!(bad.err.contains("lab.toml, line 18: unknown field `nod`"), "{bad}");
+    save(OWN_LAB);
+    assert_eq!(
+        learner.plait(&["lab", "ls", "--labs", "my class", "--json"]).ok().json()["labs"][16]["id"],
+        "first"
+    );
+    let started = learner.plait(&["lab", "start", "first", "--labs", "my class", "--json"]).ok().json();
+    assert_eq!(started["cluster"], "lab-2");
+    std::fs::remove_dir_all(&folder).expect("a lab under way has its own copy");
+
+    learner.plait(&["lab", "predict", "c"]).refused(2);
+    let steps = learner.plait(&["lab", "predict", "no", "--json"]).ok().json();
+    learner.plait(&["lab", "predict", "a"]).refused(6);
+    assert_eq!(learner.plait(&["lab", "hint", "--json"]).ok().json()["hints"], serde_json::json!(["first"]));
+    let early = learner.check(1, "before the step");
+    assert_eq!(early["checks"][1]["seen"], "on n3: rows.count is 0; expected 1");
+    // The learner pastes the command into a shell, as it is shown.
+    let shown = steps["steps"][0]["command"].as_str().expect("a command").replacen("plait", "\"$0\"", 1);
+    run(Command::new("sh").args(["-c", &shown]).arg(binary("plait")).env("PLAIT_HOME", &learner.home), LIMIT)
+        .ok();
+    let passed = learner.check(0, "after the step");
+    assert_eq!(
+        (&passed["ending"], &passed["predicted_right"]),
+        (&"You wrote $(hello).".into(), &false.into())
+    );
+
+    learner.plait(&["lab", "reset"]).ok();
+    learner.plait(&["lab", "export"]).ok();
+    let report = std::fs::read_to_string(learner.home.join("plait-labs.md")).expect("the export");
+    for part in ["1 of 1 passed", "(b) No.", "plait sql n2 -e", "[x] It is there.", "hints used: 1"] {
+        assert!(report.contains(part), "{part} is missing in {report}");
+    }
+    learner.plait(&["lab", "export", "lab/cluster.toml"]).refused(7);
+    let kept = learner.plait(&["sql", "--name", "lab", "-e", "SELECT n FROM precious", "--json"]).ok().json();
+    assert_eq!(kept["results"][0]["rows"], serde_json::json!([[7]]));
+}
