@@ -139,6 +139,8 @@ test("after the supervisor's restart the page reconnects, and no event is missin
   await shows("#sentence", "The console does not answer");
   // The page stays away while the next command starts a new supervisor, and makes events.
   await page.context().setOffline(true);
+  // The console can end a moment before the supervisor has closed its socket.
+  await eventually(() => cluster.json("status"));
   await cluster.json("kill", "n3");
   await cluster.json("start", "n3");
   await page.context().setOffline(false);

@@ -265,9 +265,8 @@ impl Scene<'_> {
                 e.who
             ));
         }
-        let doors = named(self.during, "front_door_moved");
-        if let Some(e) = doors.filter(|e| e.fact("door").starts_with("SQL") && e.fact("to") != "none").last()
-        {
+        let mut doors = named(self.during, "front_door_moved");
+        if let Some(e) = doors.rfind(|e| e.fact("door").starts_with("SQL") && e.fact("to") != "none") {
             all.push(format!(
                 "After {}, the SQL front door led new connections to {}.",
                 self.since(e),

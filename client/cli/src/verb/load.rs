@@ -74,3 +74,14 @@ fn unanswered(unknown: u64, done: Option<u64>) -> String {
         (n, Some(done)) => format!("{}; {} turned out done, {} not", count(n), count(done), count(n - done)),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn transactions_without_an_answer_are_explained() {
+        assert_eq!(unanswered(3, Some(3)), "3; all of them turned out done");
+        assert_eq!(unanswered(1_200, Some(1)), "1,200; 1 turned out done, 1,199 not");
+    }
+}

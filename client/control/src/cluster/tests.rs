@@ -1,6 +1,7 @@
 //! Tests of `cluster.toml` and of the nodes' configurations that are made from it.
 
 use super::*;
+use crate::fail::Code;
 
 fn key(name: &str) -> Key {
     Key { key: name.into(), default: "1".into(), about: String::new() }

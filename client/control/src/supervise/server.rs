@@ -176,14 +176,15 @@ impl Supervisor {
             state.faults = rest;
             healed
         };
-        let pending = self.rules_settle().await;
         let faults: Vec<String> = healed.iter().map(|fault| fault.id.clone()).collect();
         let list: Vec<String> = healed.iter().map(|fault| format!("{} ({})", fault.id, fault.text)).collect();
         let text =
             if list.is_empty() { "no fault stood".into() } else { format!("healed {}", list.join(", ")) };
         log(&text);
+        // The event comes before its effects, or a story would place the recovery inside the fault.
         self.event("faults_healed", None, vec![("faults", faults.join(", "))]);
         self.record();
+        let pending = self.rules_settle().await;
         Ok(Answer::Done(Done { text, faults, pending }))
     }
 

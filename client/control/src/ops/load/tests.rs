@@ -55,9 +55,3 @@ fn too_little_evidence_is_unknown_and_never_valid() {
     assert_eq!(code(50, 50, &[70, 70, 70]), Some(Code::Unknown), "too many without an answer");
     assert_eq!(code(200, 0, &[200]), Some(Code::Unknown), "one node alone");
 }
-
-#[test]
-fn transactions_without_an_answer_are_explained() {
-    assert_eq!(unanswered(3, Some(3)), "3; all of them turned out done");
-    assert_eq!(unanswered(1_200, Some(1)), "1,200; 1 turned out done, 1,199 not");
-}
