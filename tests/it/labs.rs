@@ -72,8 +72,8 @@ fn sit(learner: &Learner, id: &str) {
     );
     if id == "11-sleeper" {
         // The report of a small plan has evidence for a cause.
-        let report =
-            std::fs::read_to_string(learner.home.join("lab/lab-state/work/small.html")).expect("a report");
+        let report = std::fs::read_to_string(learner.home.join("lab/lab-state/work").join("small.html"))
+            .expect("a report");
         assert!(report.contains("<h1>A read that could be stale, because n2 stands still"));
     }
     println!("{id}: {ending}");

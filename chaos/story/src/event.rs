@@ -133,6 +133,15 @@ impl Event {
             }
             "checkpoint_begun" => format!("writes a checkpoint (seqno {})", fact("seqno")),
             "checkpoint_done" => format!("has written its checkpoint (seqno {})", fact("seqno")),
+            "checkpoint_failed" => format!("can't write its checkpoint: {}", fact("why")),
+            "log_cut" => format!("drops the entries of its log below {}", fact("below")),
+            "member_removed" => format!("removes {} from the group", fact("member")),
+            "learner_added" => format!("takes {} into the group, without a vote", fact("member")),
+            "voter_added" => format!("lets {} vote", fact("member")),
+            "duplicate_answered" => format!("skips entry {}, which repeats a write", fact("index")),
+            "ids_reserved" => format!("reserves ids from {} to {}", fact("first"), fact("last")),
+            "lock_freed" => format!("frees the lock {:?}", fact("name")),
+            "lease_broken" => format!("has a lease, but lacks confirmed writes of the {}", fact("room")),
             "snapshot_begun" => format!("is sent all data by {}", fact("from")),
             "snapshot_received" => format!("has all data up to seqno {}", fact("seqno")),
             "torn_tail_cut" => format!("cuts off a half-written end of its log: {}", fact("why")),
@@ -205,8 +214,9 @@ mod tests {
         let elected = line("n1", 1_795_574_673_449_054, "elected", json!({ "term": "3" }));
         let event = Event::parse(&elected).expect("it is an event");
         assert_eq!(event.line(), "02:44:33.449  n1       leads now (term 3)");
-        let other = Event::parse(&line("n1", 0, "log_cut", json!({ "below": "7" }))).expect("it is an event");
-        assert_eq!(other.words(), "log_cut below=7");
+        let other =
+            Event::parse(&line("n1", 0, "unheard_of", json!({ "below": "7" }))).expect("it is an event");
+        assert_eq!(other.words(), "unheard_of below=7");
         assert_eq!(Event::parse(&elected[..40]), None, "half a line is none");
     }
 

@@ -24,7 +24,7 @@ impl Lab {
     }
 
     pub fn title(&self) -> &str {
-        &self.plan.title
+        self.plan.title.get_ref()
     }
 
     pub fn minutes(&self) -> u32 {
@@ -48,7 +48,7 @@ pub fn letter(index: usize) -> char {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Plan {
-    pub title: String,
+    pub title: Spanned<String>,
     pub minutes: u32,
     /// Settings of the lab's cluster, as `KEY=VALUE`.
     #[serde(default)]

@@ -99,6 +99,7 @@ pub(crate) fn check(plan: &Plan) -> Result<(), (usize, String)> {
     let must = |holds: bool, why: &str| if holds { Ok(()) } else { Err(why.to_owned()) };
     must(!plan.steps.is_empty() && !plan.checks.is_empty(), "a lab needs a step and a check")
         .map_err(|why| (0, why))?;
+    at(&plan.title, |title| must(!title.trim().is_empty(), "a lab needs a title"))?;
     at(&plan.question, |question| {
         must((2..=8).contains(&question.answers.len()), "a question has two to eight answers")?;
         let last = letter(question.answers.len() - 1);

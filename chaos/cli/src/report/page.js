@@ -36,7 +36,10 @@ function makeHead() {
   const [valid, sentence] = overall();
   const source = { simulated: "A simulated run", live: "A run on real processes", foreign: "A run on servers of another make", history: "A recorded history" }[run.source] ?? "A run";
   const length = `${((run.to - run.from) / 1000).toFixed(1)} s`;
-  byId("source").textContent = `${source}, ${length}, ${many(run.nodes.filter((node) => node !== "cluster").length, "node")}, ${many(run.clients.length, "client")}, ${many(run.operations.length, "operation")}, ${many(run.faults.length, "fault")}`;
+  const sizes = [[run.nodes.filter((node) => node !== "cluster").length, "node"], [run.clients.length, "client"], [run.operations.length, "operation"], [run.faults.length, "fault"]];
+  // A bare history may not say which nodes and faults there were.
+  const known = sizes.filter(([count]) => count > 0 || run.source !== "history");
+  byId("source").textContent = [source, length, ...known.map(([count, name]) => many(count, name))].join(", ");
   byId("verdict").className = `verdict v-${valid}`;
   byId("verdict").replaceChildren(el("span", { class: "mark", "aria-hidden": "true" }, MARKS[valid]), el("span", {}, sentence));
   byId("verdicts").append(...run.verdicts.map((v) => {
@@ -48,7 +51,7 @@ function makeHead() {
       v.model ? el("p", {}, el("b", {}, v.model), words ? `: ${words}` : "") : null,
       v.why ? el("p", { class: "why" }, v.why) : null,
       typesOf(v).map((type) => el("p", {}, el("b", {}, anomalyWords(type).title), `: ${anomalyWords(type).text || type}`)),
-      counts.length ? el("p", { class: "counts" }, counts.flatMap(([name, n]) => [el("b", {}, n.toLocaleString("en")), ` ${names[name] ?? name} `])) : null);
+      counts.length ? el("p", { class: "counts" }, v.workload === "the whole run" && run.source === "simulated" ? "Writes: " : null, counts.flatMap(([name, n]) => [el("b", {}, n.toLocaleString("en")), ` ${names[name] ?? name} `])) : null);
   }));
   if (run.command) {
     const copied = el("span", { role: "status" });
