@@ -24,14 +24,18 @@ function viewer(cluster) {
 }
 
 async function ready(cluster) {
-  const [browser, times] = [await launch(), []];
+  const [browser, first, again] = [await launch(), [], []];
   for (let n = 0; n < PAGES; n++) {
     const page = await open(browser, cluster.address);
-    times.push(Number(await page.getAttribute("html", "data-ready")));
+    first.push(Number(await page.getAttribute("html", "data-ready")));
+    await page.reload();
+    again.push(Number(await page.getAttribute("html[data-ready]", "data-ready")));
     await page.close();
   }
   await browser.close();
-  console.log(`page ready: median ${median(times)} ms, slowest ${Math.max(...times)} ms, of ${PAGES} pages with an empty cache`);
+  for (const [how, times] of [["in a new browser profile", first], ["after a reload", again]]) {
+    console.log(`page ready ${how}: median ${median(times)} ms, slowest ${Math.max(...times)} ms, of ${PAGES}`);
+  }
 }
 
 // Phases with and without viewers take turns as A B B A, so that a drift of the load cancels out.

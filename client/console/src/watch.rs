@@ -24,6 +24,8 @@ pub struct Seen {
     /// The newest job as JSON.
     pub job: Option<Arc<str>>,
     wanted_until: Option<Instant>,
+    /// When the newest frame was made.
+    made: Option<Instant>,
 }
 
 pub struct Watch {
@@ -43,10 +45,14 @@ impl Watch {
         self.seen.lock().expect("a panic ends the process")
     }
 
-    /// Keeps the watch going until the result is dropped.
+    /// Keeps the watch going until the result is dropped. If the newest frame is current, the viewer gets it at once.
     pub fn viewer(&self) -> watch::Receiver<()> {
         self.wanted.notify_one();
-        self.frames.subscribe()
+        let mut frames = self.frames.subscribe();
+        if self.seen().made.is_some_and(|made| made.elapsed() < FRAME_EVERY) {
+            frames.mark_changed();
+        }
+        frames
     }
 
     pub fn viewers(&self) -> usize {
@@ -86,6 +92,7 @@ impl Watch {
             {
                 let mut seen = self.seen();
                 seen.history.push(frame);
+                seen.made = Some(Instant::now());
                 seen.feed.look(&self.ctx.place);
                 seen.job = overview.jobs.last().map(|job| serde_json::json!(job).to_string().into());
             }
