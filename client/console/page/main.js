@@ -35,6 +35,8 @@ async function paint() {
   setText(byId("live"), recording ? (isPlaying ? "Pause" : "Play") : "Live");
   byId("live").classList.toggle("main", Boolean(past));
   if (frame && newest) {
+    // To lay out the empty parts first would delay the first frame.
+    byId("parts").hidden = false;
     const [end, first] = [past?.end ?? newest.point.at, known.points[0].at];
     const from = end - Math.max(Math.min(Number(windowChoice.value) || Infinity, end - first), WINDOW_MIN_MS);
     showCluster(trouble && !past ? { ...frame.cluster, sentence: trouble } : frame.cluster);
