@@ -9,7 +9,7 @@ use plait_control::text::quoted;
 use serde_json::Value;
 use std::time::Duration;
 
-const DELAY: Duration = Duration::from_millis(80);
+const DELAY: Duration = Duration::from_millis(30);
 const LOSS_PER_MILLE: u32 = 200;
 const HOUR_MS: i64 = 3_600_000;
 const LOAD: Work = Work::Shop { span_ms: 30_000, rate: 100 };
