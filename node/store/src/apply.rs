@@ -142,6 +142,14 @@ impl Store {
                     let verdict = self.add(seqno, add);
                     work.rule(verdict);
                 }
+                Op::Rename(pairs) => {
+                    let verdict = self.rename(seqno, pairs);
+                    work.rule(verdict);
+                }
+                Op::Edit(edit) => {
+                    let verdict = self.edit(seqno, edit);
+                    work.rule(verdict);
+                }
                 Op::Reserve { table, slot, above, count } => {
                     let verdict = self.reserve(seqno, *table, *slot, *above, *count);
                     work.rule(verdict);
@@ -328,7 +336,7 @@ impl Store {
         Store::hash_in(&mut self.state, &mut table.hash, &table_key(id), &after);
     }
 
-    fn create(&mut self, seqno: Seqno, def: &TableDef) -> Result<Verdict, Error> {
+    pub(crate) fn create(&mut self, seqno: Seqno, def: &TableDef) -> Result<Verdict, Error> {
         if self.table(&def.name, seqno).is_some() {
             return if def.if_not_exists {
                 Ok(Verdict::done(seqno))
@@ -336,6 +344,7 @@ impl Store {
                 Err(Error::TableExists { table: def.name.clone() })
             };
         }
+        self.admit_database(seqno, &def.name)?;
         let unchecked = def.unchecked;
         let marks = Marks::default().all_below(def.ids_from);
         let def = admitted(self.compile, def)?;

@@ -28,7 +28,9 @@ pub fn normal(compile: Compile, def: &TableDef) -> Result<TableDef, Error> {
     if def.columns.len() > COLUMNS_MAX {
         return Err(refuse(1117, "HY000", format!("Too many columns; at most {COLUMNS_MAX} are allowed")));
     }
-    for name in std::iter::once(&def.name).chain(def.columns.iter().map(|c| &c.name)) {
+    for name in
+        std::iter::once(crate::names::bare(&def.name)).chain(def.columns.iter().map(|c| c.name.as_str()))
+    {
         if name.is_empty() {
             return Err(refuse(1166, "42000", "a table or column must have a name".into()));
         }

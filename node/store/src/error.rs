@@ -1,5 +1,6 @@
 //! Errors of statements, sorted by what the caller may do next.
 
+use crate::names;
 use plait_base::{Outcome, ProposalId, Seqno};
 
 /// Error of a failed statement. [`Error::outcome`] tells whether the statement may have changed something,
@@ -125,13 +126,29 @@ impl Error {
     /// Error message for a MySQL client. For errors that applications recognise, MySQL's wording comes first,
     /// followed by Plait's message. `database` is the database name that MySQL puts before a table name.
     pub fn mysql_text(&self, database: &str) -> String {
+        let parts = |stored| {
+            let (own, table) = names::split(stored);
+            (own.unwrap_or(database), table)
+        };
         match self {
-            Error::NoTable { table } => return format!("Table '{database}.{table}' doesn't exist"),
+            Error::NoTable { table } => {
+                let (database, table) = parts(table);
+                return format!("Table '{database}.{table}' doesn't exist");
+            }
             Error::Check { table, name } => {
+                let (database, table) = parts(table);
                 return format!("CONSTRAINT `{name}` failed for `{database}`.`{table}`");
             }
-            Error::NoParent { .. } | Error::HasChildren { .. } => {
-                return self.to_string().replacen(" (`", &format!(" (`{database}`.`"), 1);
+            Error::NoParent { table: stored, .. } | Error::HasChildren { table: stored, .. } => {
+                let (database, table) = parts(stored);
+                return self.to_string().replacen(
+                    &format!("(`{stored}`"),
+                    &format!("(`{database}`.`{table}`"),
+                    1,
+                );
+            }
+            Error::TableExists { table } | Error::DuplicateKey { table, .. } => {
+                return self.to_string().replace(table, names::bare(table));
             }
             _ => {}
         }
@@ -139,9 +156,9 @@ impl Error {
             1213 => "Deadlock found when trying to get lock; try restarting transaction",
             1205 => "Lock wait timeout exceeded; try restarting transaction",
             1047 => "WSREP has not yet prepared node for application use",
-            _ => return self.to_string(),
+            _ => return names::dotted(self.to_string()),
         };
-        format!("{known} ({self})")
+        names::dotted(format!("{known} ({self})"))
     }
 
     /// MySQL's error number and SQLSTATE.

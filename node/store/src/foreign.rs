@@ -11,11 +11,11 @@ use crate::apply::PRIMARY;
 use crate::catalogue::NAME_CHARS_MAX;
 use crate::definition::{ColumnType, ForeignKey, Referential, TableDef};
 use crate::error::Error;
-use crate::key;
 use crate::op::Source;
 use crate::store::Store;
 use crate::table::{TableHead, TableId, TableInfo};
 use crate::value::Value;
+use crate::{key, names};
 use plait_base::Seqno;
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -89,12 +89,27 @@ pub fn shown(def: &TableDef, key: &ForeignKey) -> String {
     format!(
         "CONSTRAINT {} FOREIGN KEY ({columns}) REFERENCES {} ({}){}{}",
         quoted([&key.name].into_iter()),
-        quoted([&key.parent].into_iter()),
+        parent_shown(def, key),
         quoted(key.parent_columns.iter()),
         action("DELETE", key.on_delete),
         action("UPDATE", key.on_update),
     )
 }
+
+/// The quoted name of a foreign key's parent, with its database if that is another one. The store does not know the
+/// name of the home database: the placeholder [`HOME`] stands for it.
+fn parent_shown(def: &TableDef, key: &ForeignKey) -> String {
+    let (database, table) = names::split(&key.parent);
+    let table = quoted([table].into_iter());
+    match database {
+        same if same == names::split(&def.name).0 => table,
+        Some(database) => format!("{}.{table}", quoted([database].into_iter())),
+        None => format!("{HOME}.{table}"),
+    }
+}
+
+/// Stands for the home database in the text of a foreign key.
+pub const HOME: &str = "``";
 
 pub fn rule(action: Referential) -> &'static str {
     match action {
@@ -289,7 +304,10 @@ impl Store {
             let others = self.tables.iter().filter(|(_, table)| table.dropped.is_none());
             let mut others = others.filter(|(other, _)| was.is_none_or(|was| was.id != **other));
             let taken = |other: &ForeignKey| other.name.eq_ignore_ascii_case(&key.name);
-            if others.any(|(_, table)| table.info().def.foreign.iter().any(taken)) {
+            let beside = |other: &TableDef| names::split(&other.name).0 == names::split(&def.name).0;
+            if others
+                .any(|(_, table)| table.info().def.foreign.iter().any(taken) && beside(&table.info().def))
+            {
                 return Err(refuse(1826, format!("Duplicate foreign key constraint name '{}'", key.name)));
             }
             if unchecked {

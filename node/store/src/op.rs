@@ -8,6 +8,7 @@
 use crate::definition::{
     Check, Column, ColumnType, ForeignKey, Form, IndexDef, IndexPart, Members, Referential, Stamp, TableDef,
 };
+use crate::objects::Edit;
 use crate::row;
 use crate::table::TableId;
 use crate::value::Value;
@@ -43,6 +44,10 @@ pub enum Op {
         above: i64,
         count: u64,
     },
+    /// Renames tables, from left to right. Each pair holds the old and the new name.
+    Rename(Vec<(String, String)>),
+    /// Changes databases, routines or users.
+    Edit(Edit),
 }
 
 /// Drops a table or a view.
@@ -168,7 +173,7 @@ impl Op {
                 (0..2 * first).try_for_each(|_| list.varint().map(|_| ())).ok()?;
                 Some(Summary::Rows { table: table_id(&mut list).ok()?, tables, rows })
             }
-            (VERSION, 2 | 3 | 5) => Some(Summary::Definition),
+            (VERSION, 2 | 3 | 5 | 20 | 21) => Some(Summary::Definition),
             (VERSION, 4) => table_id(&mut r).ok().map(Summary::Ids),
             (VERSION, 6) => Some(Summary::Rows { table: table_id(&mut r).ok()?, tables: 1, rows: 1 }),
             _ => None,
@@ -212,6 +217,13 @@ impl Op {
             Op::Reserve { table, slot, above, count } => {
                 w.u8(4).varint(table.0.into()).u8(slot.get()).i64(*above).varint(*count);
             }
+            Op::Rename(pairs) => {
+                w.u8(20).varint(pairs.len() as u64);
+                for (from, to) in pairs {
+                    w.str(from).str(to);
+                }
+            }
+            Op::Edit(edit) => edit.encode(w.u8(21)),
         }
         w.finish()
     }
@@ -284,6 +296,14 @@ impl Op {
                 }
                 Op::Add(Add { table, schema_version, key, by, stamps: read_cells(&mut r, bytes)? })
             }
+            20 => {
+                let mut pairs = Vec::new();
+                for _ in 0..r.count("the tables of a statement")? {
+                    pairs.push((r.str("a table's name")?.to_owned(), r.str("a table's name")?.to_owned()));
+                }
+                Op::Rename(pairs)
+            }
+            21 => Op::Edit(Edit::decode(&mut r)?),
             tag => return Err(Error::Tag { what: "an operation", tag: tag.into() }),
         };
         r.end()?;

@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::store::Store;
 use crate::table::{Entry, TableId, TableInfo};
 use crate::value::Value;
-use crate::{key, named, row};
+use crate::{key, names, row};
 use plait_base::Seqno;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -299,14 +299,19 @@ impl Txn {
         Ok(info)
     }
 
+    /// Notes that the statement's result depends on the newest catalogue.
+    pub fn read_catalogue(&mut self, store: &Store) {
+        self.rest_on(store.catalogue_changed());
+    }
+
     /// All tables, sorted by name.
     pub fn tables(&mut self, store: &Store) -> Vec<Arc<TableInfo>> {
         // A new table would change this result. That dependency is not tracked, so the snapshot must not move
         // forward.
         self.unlocked.give_up();
-        self.rest_on(store.catalogue_changed());
+        self.read_catalogue(store);
         let mut tables = store.tables(self.at());
-        tables.retain(|info| info.name() != named::TABLE);
+        tables.retain(|info| !names::is_hidden(info.name()));
         tables
     }
 
