@@ -161,7 +161,12 @@ pub enum Verb {
     /// Undo one fault of links and clocks, or all of them
     Heal { id: Option<String> },
     /// Cut the power of a node or of the whole `site`; writes that were not synced are lost
-    PowerOff { target: String },
+    PowerOff {
+        target: String,
+        /// Wait for the next SQL commit, and cut the power before its client has the answer
+        #[arg(long)]
+        before_answer: bool,
+    },
     /// Take the disks of nodes that don't run, as if they were lost: n2, or n2,n3. Their files are kept aside
     Wipe {
         nodes: faults::Nodes,
@@ -509,7 +514,7 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Drop { links, loss } => verb::fault::drop(ctx, &links, loss).await?,
         Verb::Throttle { links, rate } => verb::fault::throttle(ctx, &links, rate).await?,
         Verb::Heal { id } => verb::fault::heal(ctx, id).await?,
-        Verb::PowerOff { target } => verb::power::off(ctx, &target).await?,
+        Verb::PowerOff { target, before_answer } => verb::power::off(ctx, &target, before_answer).await?,
         Verb::Bootstrap { node, i_accept_data_loss } => {
             verb::bootstrap::run(ctx, node, i_accept_data_loss).await?
         }

@@ -18,14 +18,15 @@ use plait_control::slot::Slot;
 use plait_control::{account, events, text};
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const NAME: &str = "lab";
 /// Longest wait for another command that starts or ends a lab.
 const BUSY_MAX: Duration = Duration::from_secs(60);
 const ASK_MAX: Duration = Duration::from_secs(2);
-/// Number of attempts to make n1 the leader.
-const HANDOVERS_MAX: usize = 12;
+/// Longest time for making n1 the leader, and the pause after an attempt that has failed.
+const HANDOVERS_MAX: Duration = Duration::from_secs(60);
+const HANDOVER_PAUSE: Duration = Duration::from_millis(50);
 const ANSWER_CHARS_MAX: usize = 200;
 
 #[derive(Debug, Default, Clone, Serialize, Deserialize)]
@@ -145,11 +146,15 @@ impl Sitting {
             up::up(&self.ctx, &up::Options { port_base: Some(base), timing_scale: None, set }, None).await?;
         started.out.map_or(Ok(()), Err)?;
         // Every lab begins with n1 as the leader, so that its text can name the nodes.
-        for _ in 0..HANDOVERS_MAX {
-            if status::leader(&place).await == Some(Slot::ALL[0]) {
-                break;
+        let deadline = Instant::now() + HANDOVERS_MAX;
+        while status::leader(&place).await != Some(Slot::ALL[0]) {
+            if Instant::now() >= deadline {
+                let why = format!("n1 did not become the leader within {} s", HANDOVERS_MAX.as_secs());
+                return Err(Fail::timeout("the lab can't begin", why).next("try again: plait lab start"));
             }
-            let _ = failover::cache(&self.ctx).await;
+            if failover::cache(&self.ctx).await.is_err() {
+                tokio::time::sleep(HANDOVER_PAUSE).await;
+            }
         }
         Runner::default().set_up(self).await?;
         let _ = std::fs::remove_file(journal::path(&place));

@@ -105,6 +105,11 @@ impl Admin {
         self.call(self.client.clone().events(wire::EventsRequest { since, follow, flow: false })).await
     }
 
+    /// Waits for the next SQL commit of a client of this node. The node delays that client's answer by a minute.
+    pub async fn withhold_answer(&self) -> Result<(), String> {
+        self.call(self.client.clone().withhold_answer(wire::WithholdAnswerRequest {})).await.map(drop)
+    }
+
     /// Makes the node discard all unsynced writes and exit. A broken connection counts as success.
     pub async fn power_off(&self) -> Result<(), String> {
         match tokio::time::timeout(self.deadline, self.client.clone().power_off(wire::PowerOffRequest {}))

@@ -13,6 +13,7 @@
 mod control;
 mod facts;
 mod threads;
+mod withhold;
 
 pub use facts::{Probe, of_this_process};
 pub use threads::{StepRunner, run_node};
@@ -90,6 +91,7 @@ pub struct Drive {
     steps: Steps,
     trail: Trail,
     turned_away: TurnedAway,
+    withholding: withhold::Withholding,
     ready: Ready,
     news: Vec<Input>,
     out: Vec<Output>,
@@ -115,6 +117,7 @@ impl Drive {
             steps: Steps::default(),
             trail: Trail::default(),
             turned_away: TurnedAway::default(),
+            withholding: withhold::Withholding::default(),
             ready: Ready::default(),
             news: Vec::new(),
             out: Vec::new(),
@@ -245,6 +248,9 @@ impl Drive {
             exit = exit.or(self.put_out(output));
         }
         self.out = out;
+        if let Some((ticket, reply)) = self.withholding.due(now.mono) {
+            self.answer(ticket, reply);
+        }
         if let Some(counts) = self.turned_away.due(now.mono) {
             self.parts.events.note(self.parts.clock.now(), "clients_turned_away", counts);
         }
@@ -308,7 +314,11 @@ impl Drive {
             Output::Checkpoint(op) => self.parts.checkpoints.submit(op),
             Output::Contents(op) => self.parts.contents.submit(op),
             Output::Invalidate(stale) => self.parts.mounted.invalidate(stale),
-            Output::Reply { ticket, reply } => self.answer(ticket, reply),
+            Output::Reply { ticket, reply } => {
+                if let Some(reply) = self.withholding.pass(|| self.parts.clock.now().mono, ticket, reply) {
+                    self.answer(ticket, reply);
+                }
+            }
             Output::Hangup { session } => self.routes.hang_up(session),
             Output::Cache(sent) => {
                 let (client, bytes_max) = (sent.client, self.unread_bytes_max);

@@ -100,6 +100,8 @@ pub enum Control {
     },
     Flow(oneshot::Sender<Vec<String>>),
     PowerOff(oneshot::Sender<String>),
+    /// Delays the answer to the next commit. The sender is told when that has begun.
+    WithholdAnswer(oneshot::Sender<()>),
     Shutdown {
         why: String,
     },

@@ -73,6 +73,8 @@ pub struct CheckpointRequest {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PowerOffRequest {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WithholdAnswerRequest {}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ShutdownRequest {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Done {}
@@ -388,6 +390,29 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("plait.admin.v1.Admin", "PowerOff"));
             self.inner.unary(req, path, codec).await
         }
+        /// Waits for the next SQL commit of a client of this node, and delays that client's answer by a minute. A power cut
+        /// in this time is certain to fall between a commit and its answer.
+        pub async fn withhold_answer(
+            &mut self,
+            request: impl tonic::IntoRequest<super::WithholdAnswerRequest>,
+        ) -> std::result::Result<tonic::Response<super::Done>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/plait.admin.v1.Admin/WithholdAnswer",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("plait.admin.v1.Admin", "WithholdAnswer"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Stops the node in order: it takes no new requests, and answers those that are under way.
         pub async fn shutdown(
             &mut self,
@@ -479,6 +504,12 @@ pub mod admin_server {
         async fn power_off(
             &self,
             request: tonic::Request<super::PowerOffRequest>,
+        ) -> std::result::Result<tonic::Response<super::Done>, tonic::Status>;
+        /// Waits for the next SQL commit of a client of this node, and delays that client's answer by a minute. A power cut
+        /// in this time is certain to fall between a commit and its answer.
+        async fn withhold_answer(
+            &self,
+            request: tonic::Request<super::WithholdAnswerRequest>,
         ) -> std::result::Result<tonic::Response<super::Done>, tonic::Status>;
         /// Stops the node in order: it takes no new requests, and answers those that are under way.
         async fn shutdown(
@@ -980,6 +1011,51 @@ pub mod admin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = PowerOffSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/plait.admin.v1.Admin/WithholdAnswer" => {
+                    #[allow(non_camel_case_types)]
+                    struct WithholdAnswerSvc<T: Admin>(pub Arc<T>);
+                    impl<
+                        T: Admin,
+                    > tonic::server::UnaryService<super::WithholdAnswerRequest>
+                    for WithholdAnswerSvc<T> {
+                        type Response = super::Done;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::WithholdAnswerRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::withhold_answer(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = WithholdAnswerSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

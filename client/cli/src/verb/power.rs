@@ -5,7 +5,7 @@ use plait_control::fail::{Fail, Res};
 use plait_control::slot::Slot;
 use serde_json::json;
 
-pub async fn off(ctx: &Ctx, target: &str) -> Res<()> {
+pub async fn off(ctx: &Ctx, target: &str, before_answer: bool) -> Res<()> {
     let slot: Option<Slot> = match target {
         "site" | "all" => None,
         node => Some(
@@ -13,6 +13,9 @@ pub async fn off(ctx: &Ctx, target: &str) -> Res<()> {
                 .map_err(|fail: Fail| fail.next("or cut the whole site's power: plait power-off site"))?,
         ),
     };
+    if before_answer {
+        plait_control::ops::node::withhold_answer(&ctx.control(), slot).await?;
+    }
     let (slots, done) = plait_control::ops::node::power_off(&ctx.control(), slot).await?;
     let back = match slots.as_slice() {
         [one] => ctx.command(&format!("start {one}")),

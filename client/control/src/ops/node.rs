@@ -11,6 +11,7 @@ use crate::ops::findings;
 use crate::ops::ready;
 use crate::slot::Slot;
 use crate::supervise::talk::{self, Ask, Done};
+use plait_library::Admin;
 use std::time::{Duration, Instant};
 
 /// Timeout for a node's clean shutdown.
@@ -20,6 +21,8 @@ const START_MAX: Duration = Duration::from_secs(60);
 /// Timeout for the supervisor to send a signal.
 const DEED_MAX: Duration = Duration::from_secs(10);
 const POWER_MAX: Duration = Duration::from_secs(15);
+/// Longest wait for a commit that a power cut is to follow.
+const COMMIT_MAX: Duration = Duration::from_secs(30);
 
 pub async fn kill(ctx: &Context, slot: Slot) -> Res<Done> {
     talk::deed(&ctx.place, &Ask::Kill { slot }, DEED_MAX).await
@@ -37,6 +40,27 @@ pub async fn pause(ctx: &Context, slot: Slot) -> Res<Done> {
 
 pub async fn resume(ctx: &Context, slot: Slot) -> Res<Done> {
     talk::deed(&ctx.place, &Ask::Resume { slot }, DEED_MAX).await
+}
+
+/// Waits until a client of this node, or of any node (`None`), has committed and not yet got its answer. The node
+/// withholds that answer, so that a power cut can come first.
+pub async fn withhold_answer(ctx: &Context, slot: Option<Slot>) -> Res<()> {
+    talk::view(&ctx.place).await?;
+    let patience = ctx.patience(COMMIT_MAX);
+    let mut calls = tokio::task::JoinSet::new();
+    for slot in Slot::ALL.into_iter().filter(|one| slot.is_none_or(|slot| slot == *one)) {
+        let socket = ctx.place.admin_socket(slot);
+        calls.spawn(async move { Admin::connect(&socket, patience).await?.withhold_answer().await });
+    }
+    while let Some(call) = calls.join_next().await {
+        if matches!(call, Ok(Ok(()))) {
+            return Ok(());
+        }
+    }
+    let why =
+        format!("no client of a running node committed a transaction within {:.0} s", patience.as_secs_f64());
+    Err(Fail::timeout("the power was not cut", why)
+        .next(format!("start a load: {}", ctx.command("load bank"))))
 }
 
 /// Cuts the power of one node, or of all that run (`None`). Returns these nodes.

@@ -107,29 +107,47 @@ pub async fn reads(ctx: &Context, writer: Slot, reader: Slot, rounds: u32) -> Re
     Ok(Reads { rounds, stale, write_ms: median_ms(writes), read_ms: median_ms(reads) })
 }
 
+/// Reads the counter, awaits `think`, and writes the counter plus one. Returns 1 if that was confirmed, and 0 if it
+/// was refused for a conflict.
+async fn sell(session: &mut Session, think: impl Future<Output = Res<()>>) -> Res<u32> {
+    session.sql("BEGIN").await.map_err(failed)?;
+    let next = counter(session).await.map_err(failed)? + 1;
+    think.await?;
+    let write = async {
+        session.sql(&format!("UPDATE {TABLE} SET n = {next} WHERE id = 1")).await?;
+        session.sql("COMMIT").await
+    };
+    match write.await {
+        Ok(_) => Ok(1),
+        Err(Error::Refused { code: 1213, .. }) => session.sql("ROLLBACK").await.map(|_| 0).map_err(failed),
+        Err(error) => Err(failed(error)),
+    }
+}
+
 /// Two clients on two nodes read a counter, add one, and write it back, each `tries` times.
 pub async fn cashiers(ctx: &Context, nodes: [Slot; 2], tries: u32) -> Res<Cashiers> {
     let [mut one, mut other] = two_sessions(ctx, nodes).await?;
-    let work = async |session: &mut Session, pauses_ms: [u64; 3]| {
-        let mut confirmed = 0;
-        for pause in pauses_ms.into_iter().cycle().take(tries as usize) {
-            let attempt = async {
-                session.sql("BEGIN").await?;
-                let next = counter(session).await? + 1;
-                // A cashier thinks between reading and writing.
+    let (mut inner, mut outer) = (0, 0);
+    if tries > 0 {
+        // In the first try, one cashier thinks until the other's sale has arrived. So the race happens on any machine.
+        let overtake = async {
+            inner = sell(&mut other, async { Ok(()) }).await?;
+            settle(ctx).await
+        };
+        outer = sell(&mut one, overtake).await?;
+    }
+    let work = async |session: &mut Session, pauses_ms: [u64; 3], mut confirmed: u32| -> Res<u32> {
+        for pause in pauses_ms.into_iter().cycle().take(tries as usize).skip(1) {
+            let think = async {
                 sleep(Duration::from_millis(pause)).await;
-                session.sql(&format!("UPDATE {TABLE} SET n = {next} WHERE id = 1")).await?;
-                session.sql("COMMIT").await
+                Ok(())
             };
-            match attempt.await {
-                Ok(_) => confirmed += 1,
-                Err(Error::Refused { code: 1213, .. }) => drop(session.sql("ROLLBACK").await),
-                Err(error) => return Err(failed(error)),
-            }
+            confirmed += sell(session, think).await?;
         }
         Ok(confirmed)
     };
-    let (first, second) = tokio::try_join!(work(&mut one, [0, 1, 12]), work(&mut other, [8, 0, 0]))?;
+    let (first, second) =
+        tokio::try_join!(work(&mut one, [0, 1, 12], outer), work(&mut other, [8, 0, 0], inner))?;
     settle(ctx).await?;
     let (confirmed, shown) = (first + second, counter(&mut one).await.map_err(failed)?);
     Ok(Cashiers {
@@ -166,13 +184,18 @@ pub async fn cache(ctx: &Context, time: Duration) -> Res<[Counted; 2]> {
         .map_err(|e| Fail::unfit("can't listen for signals", e.to_string()))?;
     talk::view(&ctx.place).await?;
     let over = Cell::new(false);
-    let count = async |database: u8| {
-        let mut counted = Counted { database, ..Counted::default() };
+    let reset = async |database: u8| -> Res<AsyncConnection> {
         let mut cache = open_database(ctx, database).await?;
         cache
             .ask(&["SET", KEY, "0"])
             .await
             .map_err(|e| Fail::state("the counter can't be made", e.to_string()))?;
+        Ok(cache)
+    };
+    // Both counters exist before either counts, so a fault that follows the first increment finds both at work.
+    let (zero, one) = (reset(0).await?, reset(1).await?);
+    let count = async |database: u8, mut cache: AsyncConnection| {
+        let mut counted = Counted { database, ..Counted::default() };
         loop {
             let is_last = over.get();
             match timeout(ANSWER_MAX, cache.ask(&[if is_last { "GET" } else { "INCR" }, KEY])).await {
@@ -197,6 +220,6 @@ pub async fn cache(ctx: &Context, time: Duration) -> Res<[Counted; 2]> {
         step.done("");
         Ok(())
     };
-    let (zero, one, ()) = tokio::try_join!(count(0), count(1), clock)?;
+    let (zero, one, ()) = tokio::try_join!(count(0, zero), count(1, one), clock)?;
     Ok([zero, one])
 }

@@ -55,6 +55,7 @@ impl Drive {
                     let _ = refused.send(why);
                 }
             }
+            Control::WithholdAnswer(asker) => self.withholding.ask(asker),
             Control::Shutdown { why } => {
                 if self.stopping.is_none() {
                     self.parts.events.note(now, "stopping", vec![("why", why)]);

@@ -22,6 +22,8 @@ const EVENT_LINES_MAX: usize = 256;
 const DELAY_MS_MAX: u32 = 600_000;
 /// Maximum clock shift: a hundred years, so that time arithmetic in SQL statements cannot overflow.
 const SHIFT_MS_MAX: u64 = 100 * 366 * 86_400_000;
+/// Longest wait for a commit whose answer can be withheld. The caller's own deadline is usually shorter.
+const WITHHOLD_WAIT_MAX: Duration = Duration::from_secs(3600);
 
 /// Serves `plait.admin.v1.Admin`.
 pub struct AdminDoor {
@@ -161,6 +163,11 @@ impl Admin for AdminDoor {
         // If power cuts can be simulated, the process ends before it answers.
         let refused = ask(&self.doors, self.answer_timeout, Control::PowerOff).await;
         Err(Status::failed_precondition(refused.unwrap_or_else(|why| why)))
+    }
+
+    async fn withhold_answer(&self, _: Request<wire::WithholdAnswerRequest>) -> Answered<wire::Done> {
+        let withheld = ask(&self.doors, WITHHOLD_WAIT_MAX, Control::WithholdAnswer).await;
+        withheld.map_err(Status::deadline_exceeded).and_then(|()| done())
     }
 
     async fn shutdown(&self, _: Request<wire::ShutdownRequest>) -> Answered<wire::Done> {
