@@ -220,7 +220,7 @@ impl Draft {
                 names.find(|name| !taken(name)).expect("the numbers do not end")
             }
         };
-        self.def.indexes.push(IndexDef { name, parts, unique, comment });
+        self.def.indexes.push(IndexDef { name, parts, unique, comment, fulltext: false });
         Ok(())
     }
 

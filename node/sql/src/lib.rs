@@ -30,8 +30,8 @@ pub use contention::row_locks::RowLockTable;
 pub use expr::check::compile as compile_check;
 pub use local::Local;
 pub use plait_store::{
-    Cell, Check, Column, ColumnHead, ColumnType, Done, Error, ForeignKey, Form, IndexDef, IndexPart,
-    Isolation, Members, Referential, RowList, Rows, Settings, Stamp, StepResult, TableDef, Value,
+    Cell, Charset, Check, Collation, Column, ColumnHead, ColumnType, Done, Error, ForeignKey, Form, IndexDef,
+    IndexPart, Isolation, Members, Referential, RowList, Rows, Settings, Stamp, StepResult, TableDef, Value,
 };
 pub use request::{Change, Client, PART_BYTES, Param, Patience, Prepared, Reply, Request, Rest, Step};
 pub use session::{Context, Progress, RETRIES_MAX, Session};

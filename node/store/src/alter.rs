@@ -9,7 +9,9 @@
 //! the table id differs.
 //! Not here: the meaning of an ALTER statement (the SQL crate).
 
-use crate::apply::{PRIMARY, class_of, duplicate, used_id};
+mod cells;
+
+use crate::apply::{class_of, used_id};
 use crate::check::{Compile, Conditions};
 use crate::definition::{Check, Column, ColumnType, ForeignKey, Form, IndexDef, IndexPart, TableDef};
 use crate::error::Error;
@@ -20,6 +22,7 @@ use crate::layout::LAYOUTS_MAX;
 use crate::op::{Alter, Source};
 use crate::store::{Store, row_key, row_value, table_key};
 use crate::table::{Body, Entry, Marks, Table, TableHead, TableId, TableInfo, Version};
+use crate::value::convert::Mode;
 use crate::value::{Datum, Value, convert};
 use crate::verdict::Verdict;
 use crate::{catalogue, check, index, key, row};
@@ -140,8 +143,9 @@ impl Store {
                     fits.and_then(|()| enter(info, built, key, entry))
                 }
                 Way::Copy(copy) => table.info().row(&entry.newest).map_or(Ok(()), |row| {
-                    let cells = alter.cells.as_deref().unwrap_or_default();
-                    let row = copied(self.alter_rules, table.info(), copy, cells, key, &row, seqno)?;
+                    let new =
+                        cells::converted(self.alter_rules, alter, &table.info().def, &copy.info().def, &row)?;
+                    let row = copied(table.info(), copy, key, new, seqno)?;
                     meets(def, checks, &row)?;
                     self.have_parents(seqno, def, foreign, &row)
                 }),
@@ -184,7 +188,8 @@ impl Store {
         let mut checks = check::added(old, &def);
         let layouts = self.alter_rules.layouts;
         let unmoved = |cells: &[Source]| cells.iter().cloned().eq((0..old.columns.len()).map(Source::Column));
-        let info = cells.filter(|cells| rows_stay(old, &def, cells) && (layouts || unmoved(cells)));
+        let info =
+            cells.filter(|cells| rows_stay(old, &def, cells, alter.def.mode) && (layouts || unmoved(cells)));
         let info = info.map(|cells| table.info().altered(seqno, def.clone(), Some(cells), self.compile));
         let way = if let Some(info) = info.filter(|info| info.layouts.len() <= LAYOUTS_MAX) {
             let cells = cells.unwrap_or_default();
@@ -295,7 +300,7 @@ pub(crate) fn admitted(compile: Compile, def: &TableDef) -> Result<TableDef, Err
 }
 
 /// Returns whether every stored row remains valid under the new definition, apart from added and dropped columns.
-fn rows_stay(old: &TableDef, new: &TableDef, cells: &[Source]) -> bool {
+fn rows_stay(old: &TableDef, new: &TableDef, cells: &[Source], mode: Option<Mode>) -> bool {
     let wider = |a: ColumnType, b: ColumnType| match (a, b) {
         (ColumnType::Text { chars_max: a }, ColumnType::Text { chars_max: b }) => a <= b,
         (ColumnType::Bytes { bytes_max: a }, ColumnType::Bytes { bytes_max: b }) => a <= b,
@@ -305,7 +310,7 @@ fn rows_stay(old: &TableDef, new: &TableDef, cells: &[Source]) -> bool {
     let form = |a: &Column, b: &Column| match (a.form, b.form) {
         (Form::Fixed, Form::Fixed) => a.kind == b.kind || matches!(a.kind, ColumnType::Text { .. }),
         (_, Form::Fixed) => false,
-        (a, b @ Form::Scaled { .. }) => a == b,
+        (a, b @ (Form::Scaled { .. } | Form::Json | Form::Year | Form::Bit(_))) => a == b,
         _ => true,
     };
     // Members may be appended to an ENUM or SET.
@@ -315,14 +320,19 @@ fn rows_stay(old: &TableDef, new: &TableDef, cells: &[Source]) -> bool {
         (None, Some(_)) => false,
     };
     let fits = |a: &Column, b: &Column| {
-        wider(a.kind, b.kind) && form(a, b) && (b.nullable || !a.nullable) && more(a, b)
+        wider(a.kind, b.kind)
+            && form(a, b)
+            && (b.nullable || !a.nullable)
+            && more(a, b)
+            && a.collation == b.collation
+            && (a.unsigned || !b.unsigned)
     };
     let was = |column: &usize| &cells[*column];
     new.primary.iter().map(was).eq(&columns(&old.primary))
         && same_ids(old, new, cells)
         && cells.iter().zip(&new.columns).all(|(cell, column)| match cell {
             Source::Column(at) => fits(&old.columns[*at], column),
-            Source::Value(value) => row::fits(column, value).is_ok(),
+            Source::Value(value) => cells::addable(column, value, mode),
         })
 }
 
@@ -346,6 +356,7 @@ fn same(old: &IndexDef, new: &IndexDef, cells: &[Source]) -> bool {
         cells[new.column] == Source::Column(old.column) && old.prefix == new.prefix && old.desc == new.desc
     };
     old.unique == new.unique
+        && old.fulltext == new.fulltext
         && old.parts.len() == new.parts.len()
         && old.parts.iter().zip(&new.parts).all(|(old, new)| part(old, new))
 }
@@ -364,14 +375,14 @@ fn enter(info: &TableInfo, built: &mut [Built], key: &[u8], row: &Entry) -> Resu
     for (built, index_def) in built.iter_mut().zip(&info.def.indexes) {
         let Built::New { index, taken } = built else { continue };
         if let Some(now) = info.row(&row.newest) {
-            let (place, null) = index::place_of(index_def, &now);
+            let (place, null) = index::place_of(info, index_def, &now);
             fits(&place, key)?;
             if index_def.unique && !null && !taken.insert(place.clone()) {
-                return Err(duplicate(info, &index_def.name, &place));
+                return Err(info.duplicate(Some(index_def), &row::kept(&now)));
             }
         }
         for version in index::versions(row).filter_map(|version| info.row(version)) {
-            let (place, _) = index::place_of(index_def, &version);
+            let (place, _) = index::place_of(info, index_def, &version);
             index.entries.insert(Key::from(index::entry(place, key).as_slice()));
         }
     }
@@ -386,59 +397,28 @@ fn fits(place: &[u8], key: &[u8]) -> Result<(), Error> {
     Err(Error::Cells { code: 1071, why })
 }
 
-/// The error for adding a NOT NULL date column without a default to a table that has rows.
-fn no_zero_date(column: &Column, zero: &Value) -> Error {
-    let kind = if column.kind == ColumnType::Date { "date" } else { "datetime" };
-    let why = format!("Incorrect {kind} value: '{zero}' for column '{}' at row 1", column.name);
-    Error::Cells { code: 1292, why }
-}
-
-/// Writes a row of the old table into the new one, and returns its new values.
+/// Writes a converted row into the new table, and returns it. `key` is its key in the old table.
 fn copied(
-    rules: AlterRules,
     old: &TableInfo,
     copy: &mut Table,
-    cells: &[Source],
     key: &[u8],
-    row: &[u8],
+    new: Vec<Value>,
     seqno: Seqno,
 ) -> Result<Vec<Value>, Error> {
     let info = std::sync::Arc::clone(copy.info());
-    let values = row::kept(row);
-    let misfit = |error: Error| match error {
-        Error::NotNull { .. } => Error::Cells { code: 1138, why: "Invalid use of NULL value".into() },
-        error => Error::Cells { code: error.code().0, why: error.to_string() },
-    };
-    let mut new = Vec::with_capacity(cells.len());
-    for (cell, column) in cells.iter().zip(&info.def.columns) {
-        new.push(match cell {
-            Source::Value(value) => {
-                row::fits(column, value).map_err(|_| no_zero_date(column, value))?;
-                value.clone()
-            }
-            Source::Column(at)
-                if old.def.columns[*at].kind == column.kind
-                    && !matches!(column.form, Form::Fixed | Form::Scaled { .. }) =>
-            {
-                values[*at].clone()
-            }
-            Source::Column(at) => (rules.cast)(column, &values[*at]).map_err(misfit)?,
-        });
-    }
-    row::check(&info.def, &new).map_err(misfit)?;
     let key = match (info.hidden_key(), old.hidden_key()) {
         (false, _) => info.key_of(&new),
         (true, true) => key.to_vec(),
         (true, false) => key::encode(&[Value::Int(copy.known_max() + 1)]),
     };
     if copy.rows.contains_key(key.as_slice()) {
-        return Err(duplicate(&info, PRIMARY, &key));
+        return Err(info.duplicate(None, &new));
     }
     for (at, def) in info.def.indexes.iter().enumerate() {
-        let (place, null) = index::place(def, |column| new[column].clone());
+        let (place, null) = index::place(&info, def, |column| new[column].clone());
         fits(&place, &key)?;
         if def.unique && !null && copy.holder(at, &place, |_| false).0.is_some() {
-            return Err(duplicate(&info, &def.name, &place));
+            return Err(info.duplicate(Some(def), &new));
         }
     }
     fits(&[], &key)?;

@@ -1,10 +1,11 @@
 //! Table definitions: which ones are accepted, and how they are stored in a checkpoint.
 
 use crate::check::Compile;
+use crate::definition::encode::{read_table_def, table_def};
 use crate::definition::{Column, ColumnType, Form, Members, TableDef};
 use crate::error::Error;
 use crate::layout::Layout;
-use crate::op::{COLUMNS_MAX, read_table_def, table_def, table_id};
+use crate::op::{COLUMNS_MAX, table_id};
 use crate::table::{Marks, Table, TableHead, TableId, TableInfo};
 use crate::value::SCALE_MAX;
 use crate::{check, foreign, row};
@@ -21,7 +22,7 @@ fn refuse(code: u16, state: &'static str, message: String) -> Error {
 /// Checks a definition and returns the form in which it is stored: key columns are NOT NULL, and options that apply
 /// only to the creation are removed.
 pub fn normal(compile: Compile, def: &TableDef) -> Result<TableDef, Error> {
-    let mut def = TableDef { if_not_exists: false, unchecked: false, ids_from: 0, ..def.clone() };
+    let mut def = TableDef { if_not_exists: false, unchecked: false, ids_from: 0, mode: None, ..def.clone() };
     if def.columns.is_empty() {
         return Err(refuse(1113, "42000", "A table must have at least 1 column".into()));
     }
@@ -43,50 +44,7 @@ pub fn normal(compile: Compile, def: &TableDef) -> Result<TableDef, Error> {
         if def.columns[..at].iter().any(|other| other.name.eq_ignore_ascii_case(&column.name)) {
             return Err(refuse(1060, "42S21", format!("Duplicate column name '{}'", column.name)));
         }
-        if let Some(members) = &column.members {
-            texts(column, members)?;
-        }
-        match column.kind {
-            ColumnType::Int { bits: 8 | 16 | 24 | 32 | 64 }
-            | ColumnType::Text { .. }
-            | ColumnType::Bytes { .. } => {}
-            ColumnType::Int { bits } => {
-                let why = format!("column '{}' would have an integer of {bits} bits", column.name);
-                return Err(Error::Misuse { why });
-            }
-            ColumnType::Double | ColumnType::Float if matches!(column.form, Form::Scaled { digits, scale } if scale > digits || scale > SCALE_MAX) =>
-            {
-                let message = format!(
-                    "For float(M,D), double(M,D) or decimal(M,D), M must be >= D (column '{}')",
-                    column.name
-                );
-                return Err(refuse(1427, "42000", message));
-            }
-            ColumnType::UInt { bits: 8 | 16 | 24 | 32 | 64 }
-            | ColumnType::Double
-            | ColumnType::Float
-            | ColumnType::Date
-            | ColumnType::Time
-            | ColumnType::DateTime { digits: 0..=6 }
-            | ColumnType::Timestamp { digits: 0..=6 } => {}
-            ColumnType::UInt { bits } => {
-                let why = format!("column '{}' would have an integer of {bits} bits", column.name);
-                return Err(Error::Misuse { why });
-            }
-            ColumnType::Decimal { digits, scale }
-                if (1..=38).contains(&digits) && scale <= SCALE_MAX.min(digits) => {}
-            ColumnType::Decimal { .. } => {
-                let message = format!(
-                    "Too big precision or scale specified for '{}'. Maximum is 38 digits, 30 behind the point",
-                    column.name
-                );
-                return Err(refuse(1426, "42000", message));
-            }
-            ColumnType::DateTime { .. } | ColumnType::Timestamp { .. } => {
-                let message = format!("Too-big precision specified for '{}'. Maximum is 6", column.name);
-                return Err(refuse(1426, "42000", message));
-            }
-        }
+        column_type(column)?;
     }
     for (at, place) in def.primary.iter().enumerate() {
         let Some(column) = def.columns.get_mut(*place) else {
@@ -129,6 +87,68 @@ pub fn normal(compile: Compile, def: &TableDef) -> Result<TableDef, Error> {
     Ok(def)
 }
 
+/// Checks the type of a column.
+fn column_type(column: &Column) -> Result<(), Error> {
+    if let Some(members) = &column.members {
+        texts(column, members)?;
+    }
+    match column.kind {
+        ColumnType::Int { bits: 8 | 16 | 24 | 32 | 64 }
+        | ColumnType::Text { .. }
+        | ColumnType::Bytes { .. } => {}
+        ColumnType::Int { bits } => {
+            let why = format!("column '{}' would have an integer of {bits} bits", column.name);
+            return Err(Error::Misuse { why });
+        }
+        ColumnType::Double | ColumnType::Float if matches!(column.form, Form::Scaled { digits, scale } if scale > digits || scale > SCALE_MAX) =>
+        {
+            let message = format!(
+                "For float(M,D), double(M,D) or decimal(M,D), M must be >= D (column '{}')",
+                column.name
+            );
+            return Err(refuse(1427, "42000", message));
+        }
+        ColumnType::UInt { bits: 8 | 16 | 24 | 32 | 64 }
+        | ColumnType::Double
+        | ColumnType::Float
+        | ColumnType::Date
+        | ColumnType::Time
+        | ColumnType::PreciseTime { digits: 1..=6 }
+        | ColumnType::DateTime { digits: 0..=6 }
+        | ColumnType::Timestamp { digits: 0..=6 } => {}
+        ColumnType::UInt { bits } => {
+            let why = format!("column '{}' would have an integer of {bits} bits", column.name);
+            return Err(Error::Misuse { why });
+        }
+        ColumnType::Decimal { digits, scale }
+            if (1..=38).contains(&digits) && scale <= SCALE_MAX.min(digits) => {}
+        ColumnType::Decimal { .. } => {
+            let message = format!(
+                "Too big precision or scale specified for '{}'. Maximum is 38 digits, 30 behind the point",
+                column.name
+            );
+            return Err(refuse(1426, "42000", message));
+        }
+        ColumnType::DateTime { .. } | ColumnType::Timestamp { .. } | ColumnType::PreciseTime { .. } => {
+            let message = format!("Too-big precision specified for '{}'. Maximum is 6", column.name);
+            return Err(refuse(1426, "42000", message));
+        }
+    }
+    match (column.form, column.kind) {
+        (Form::Bit(0 | 65..), _) => {
+            let message = format!("Display width out of range for column '{}' (max = 64)", column.name);
+            Err(refuse(1439, "42000", message))
+        }
+        (Form::Json, ColumnType::Text { .. }) | (Form::Year | Form::Bit(_), ColumnType::UInt { .. }) => {
+            Ok(())
+        }
+        (Form::Json | Form::Year | Form::Bit(_), _) => {
+            Err(Error::Misuse { why: format!("the form of column '{}' does not fit its type", column.name) })
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Maximum length of a comment in characters, as in MySQL: `TABLE_COMMENT_MAX` for a table, `COMMENT_MAX` for
 /// a column or key.
 const TABLE_COMMENT_MAX: usize = 2048;
@@ -163,7 +183,13 @@ fn texts(column: &Column, members: &Members) -> Result<(), Error> {
     }
     let mut seen = std::collections::BTreeSet::new();
     for text in &members.names {
-        if !seen.insert(text) {
+        let mut key = Vec::new();
+        if column.collation.is_bytewise() {
+            key.extend_from_slice(text.as_bytes())
+        } else {
+            column.collation.push_key(&mut key, text)
+        }
+        if !seen.insert(key) {
             let what = if members.set { "SET" } else { "ENUM" };
             let message = format!("Column '{name}' has duplicated value '{text}' in {what}");
             return Err(refuse(1291, "HY000", message));

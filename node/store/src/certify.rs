@@ -41,7 +41,10 @@ impl Store {
         match (&row.change, now.as_deref()) {
             (RowChange::Insert(new), None) if row::whole(new, columns) => Ok(()),
             (RowChange::Insert(_), None) => astray("would not have a cell for each column"),
-            (RowChange::Insert(_), Some(_)) => Err(duplicate(table.info(), PRIMARY, &row.key)),
+            (RowChange::Insert(_), Some(_)) if table.info().hidden_key() => {
+                Err(duplicate(table.info(), PRIMARY, &row.key))
+            }
+            (RowChange::Insert(_), Some(now)) => Err(table.info().duplicate(None, &row::kept(now))),
             (RowChange::Update { .. } | RowChange::Delete { .. }, None) => astray("is not there"),
             (RowChange::Update { before, cells }, Some(now)) => {
                 if defended() && row::hash(now) != *before {
@@ -173,8 +176,8 @@ impl Store {
         let before = before.as_deref();
         let Some(after) = row_after(&op.change, before) else { return Ok(()) };
         for (n, def) in info.def.indexes.iter().enumerate().filter(|(_, def)| def.unique) {
-            let (place, null) = index::place_of(def, &after);
-            if null || before.is_some_and(|before| index::place_of(def, before).0 == place) {
+            let (place, null) = index::place_of(info, def, &after);
+            if null || before.is_some_and(|before| index::place_of(info, def, before).0 == place) {
                 continue;
             }
             // An existing row does not count as a duplicate if this write-set deletes the row or changes its indexed
@@ -188,7 +191,7 @@ impl Store {
                     (RowChange::Insert(_), _) => false,
                     // Skip a malformed row here; it is refused when it is written.
                     (_, Some(after)) if row::whole(&after, info.def.columns.len()) => {
-                        index::place_of(def, &after).0 != place
+                        index::place_of(info, def, &after).0 != place
                     }
                     _ => true,
                 }
@@ -200,11 +203,11 @@ impl Store {
                 return Err(if winner > op.read_at {
                     conflict(info, holder, op.read_at, winner)
                 } else {
-                    duplicate(info, &def.name, &place)
+                    info.duplicate(Some(def), &row::kept(&after))
                 });
             }
             if !taken.insert((op.table, n, place.clone())) {
-                return Err(duplicate(info, &def.name, &place));
+                return Err(info.duplicate(Some(def), &row::kept(&after)));
             }
         }
         Ok(())

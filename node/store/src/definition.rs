@@ -1,8 +1,13 @@
 //! Definitions of tables: columns, keys, foreign keys, conditions, as plain data.
 //!
-//! Not here: which definitions are accepted (`catalogue`), and their bytes in an operation (`op`).
+//! Not here: which definitions are accepted (`catalogue`), and their bytes (`encode`).
 
+pub(crate) mod encode;
+mod extras;
+
+use crate::collation::Collation;
 use crate::value::Value;
+use crate::value::convert::Mode;
 use std::sync::Arc;
 
 /// Type of a column's values.
@@ -41,7 +46,34 @@ pub enum ColumnType {
         digits: u8,
     },
     Date,
+    /// A duration in whole seconds. See [`Time`](crate::Time).
     Time,
+    /// A duration with 1 to 6 digits of fractional seconds.
+    PreciseTime {
+        digits: u8,
+    },
+}
+
+impl ColumnType {
+    /// The type `TIME(digits)`.
+    pub const fn time(digits: u8) -> ColumnType {
+        if digits == 0 { ColumnType::Time } else { ColumnType::PreciseTime { digits } }
+    }
+
+    /// Returns whether this is TIME, with or without a fraction.
+    pub fn is_time(self) -> bool {
+        matches!(self, ColumnType::Time | ColumnType::PreciseTime { .. })
+    }
+
+    /// Number of digits of fractional seconds; 0 for types that have none.
+    pub fn fraction(self) -> u8 {
+        use ColumnType::{DateTime, PreciseTime, Timestamp};
+        if let DateTime { digits } | Timestamp { digits } | PreciseTime { digits } = self {
+            digits.min(6)
+        } else {
+            0
+        }
+    }
 }
 
 impl Default for ColumnType {
@@ -50,7 +82,7 @@ impl Default for ColumnType {
     }
 }
 
-/// Details of a column type that do not affect the allowed values, apart from rounding and padding.
+/// Details of a column type that do not affect how its values are stored.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub enum Form {
     #[default]
@@ -63,6 +95,12 @@ pub enum Form {
     Tiny,
     /// `FLOAT(digits, scale)` or `DOUBLE(digits, scale)`: values are rounded to `scale` digits after the point.
     Scaled { digits: u8, scale: u8 },
+    /// JSON: a text that must be a valid document.
+    Json,
+    /// YEAR: an unsigned integer of 16 bits that is 0, or 1901 to 2155.
+    Year,
+    /// BIT: an unsigned integer of 64 bits, with this number of them in use. A client gets it as bytes.
+    Bit(u8),
 }
 
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
@@ -76,6 +114,54 @@ pub struct Column {
     /// The allowed members, if this is an ENUM or a SET.
     pub members: Option<Arc<Members>>,
     pub comment: String,
+    /// Collation and character set of a text column. Other types leave it at its default.
+    pub collation: Collation,
+    /// SQL text of a default that is computed for each row.
+    pub default_expr: Option<String>,
+    pub generated: Option<Generated>,
+    /// True for a DECIMAL, FLOAT or DOUBLE that refuses negative values.
+    pub unsigned: bool,
+    /// True if a client gets the number with leading zeros.
+    pub zerofill: bool,
+}
+
+impl Column {
+    /// The collation by which this column's values are compared, and encoded in keys.
+    #[inline]
+    pub fn order(&self) -> Collation {
+        Collation::of(self.kind, self.collation)
+    }
+}
+
+/// The expression of a generated column.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Generated {
+    /// SQL text.
+    pub text: String,
+    /// True for `STORED`, false for `VIRTUAL`.
+    pub stored: bool,
+}
+
+/// A trigger. The store only keeps it; the node that runs a statement also runs its triggers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Trigger {
+    pub name: String,
+    /// True for `BEFORE`, false for `AFTER`.
+    pub before: bool,
+    pub event: Event,
+    /// SQL text of the statement after `FOR EACH ROW`.
+    pub body: String,
+    pub definer: String,
+    /// The `sql_mode` under which the trigger was created, and under which it runs.
+    pub sql_mode: String,
+}
+
+/// The change of a row that fires a trigger.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Event {
+    Insert,
+    Update,
+    Delete,
 }
 
 /// The members of an ENUM or a SET. A SET's value is a list of members, separated by commas.
@@ -98,6 +184,47 @@ impl Members {
         }
         let kept = self.names.iter().map(String::as_str).filter(|name| chosen.contains(name));
         Some(kept.collect::<Vec<_>>().join(","))
+    }
+
+    /// Position of the member that equals `text` under a collation. A member with the same bytes is preferred.
+    pub fn find(&self, text: &str, collation: Collation) -> Option<usize> {
+        let exact = self.names.iter().position(|name| name == text);
+        let text = text.trim_end_matches(' ');
+        exact.or_else(|| self.names.iter().position(|name| collation.compare(name, text).is_eq()))
+    }
+
+    /// The stored form of the members that a text names, and whether it names only members.
+    pub fn named(&self, text: &str, collation: Collation) -> (String, bool) {
+        if !self.set {
+            let found = self.find(text, collation);
+            return found.map_or((String::new(), false), |at| (self.names[at].clone(), true));
+        }
+        let found = text.split(',').filter(|_| !text.is_empty()).map(|one| self.find(one, collation));
+        let (mask, all) = found.fold((0, true), |(mask, all), at| match at {
+            Some(at) => (mask | 1 << (at % 64), all),
+            None => (mask, false),
+        });
+        (self.numbered(mask).0, all)
+    }
+
+    /// The stored form of an ENUM's position (from 1) or a SET's bit mask, and whether the number is valid.
+    pub fn numbered(&self, number: u64) -> (String, bool) {
+        if !self.set {
+            let found = number.checked_sub(1).and_then(|at| self.names.get(usize::try_from(at).ok()?));
+            return (found.cloned().unwrap_or_default(), found.is_some());
+        }
+        let chosen = (0..64).zip(&self.names).filter(|(at, _)| number >> at & 1 == 1);
+        let all = number.checked_shr(self.names.len() as u32).unwrap_or(0) == 0;
+        (chosen.map(|(_, name)| name.as_str()).collect::<Vec<_>>().join(","), all)
+    }
+
+    /// The position (from 1) or the bit mask of a stored value.
+    pub fn number(&self, kept: &str) -> u64 {
+        let at = |one: &str| self.names.iter().position(|name| name == one);
+        match self.set {
+            false => at(kept).map_or(0, |at| at as u64 + 1),
+            true => kept.split(',').filter_map(at).fold(0, |mask, at| mask | 1 << (at % 64)),
+        }
     }
 
     /// MySQL's error for an invalid ENUM or SET value.
@@ -130,6 +257,13 @@ pub struct TableDef {
     pub ids_from: i64,
     /// Skip the checks of foreign keys (MySQL's `foreign_key_checks = 0`). It applies only to this operation.
     pub unchecked: bool,
+    /// Collation of text columns that are added without one.
+    pub collation: Collation,
+    /// Triggers, in the order in which they fire.
+    pub triggers: Vec<Trigger>,
+    /// The `sql_mode` by which an ALTER converts stored values. `None` selects the rules of disk format 7, so that
+    /// its log keeps its effect. It applies only to this operation.
+    pub mode: Option<Mode>,
 }
 
 /// A CHECK condition. A row is refused if the condition is false, and accepted if it is true or NULL.
@@ -188,6 +322,8 @@ pub struct IndexDef {
     /// True if two rows may not have the same values. Rows with NULL in one of these columns are exempt.
     pub unique: bool,
     pub comment: String,
+    /// True if the key holds the words of its columns, for `MATCH`.
+    pub fulltext: bool,
 }
 
 /// A column of a secondary key.
@@ -209,4 +345,65 @@ pub struct ColumnHead {
     pub kind: ColumnType,
     pub form: Form,
     pub members: Option<Arc<Members>>,
+    /// See [`Column::order`].
+    pub collation: Collation,
+    pub not_null: bool,
+    /// See [`Column::unsigned`].
+    pub unsigned: bool,
+    pub zerofill: bool,
+    /// The stored column that is shown; `None` for a computed value.
+    pub origin: Option<Arc<Origin>>,
+}
+
+impl ColumnHead {
+    /// Describes a column, without its table and origin.
+    pub fn of(column: &Column) -> ColumnHead {
+        ColumnHead {
+            name: column.name.clone(),
+            table: String::new(),
+            kind: column.kind,
+            form: column.form,
+            members: column.members.clone(),
+            collation: column.order(),
+            not_null: !column.nullable,
+            unsigned: column.unsigned,
+            zerofill: column.zerofill,
+            origin: None,
+        }
+    }
+}
+
+/// The stored column behind a result column.
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
+pub struct Origin {
+    /// Empty for the cluster's home database, whose name the store does not know.
+    pub database: String,
+    pub table: String,
+    pub column: String,
+    /// True if the column is part of the primary key.
+    pub primary: bool,
+    /// True if the column alone is a unique key.
+    pub unique: bool,
+    /// True if the column leads any other key.
+    pub multiple: bool,
+    pub auto_increment: bool,
+}
+
+impl Origin {
+    /// The origin of the column at position `at` of a table.
+    pub fn of(def: &TableDef, at: usize) -> Origin {
+        let (database, table) = crate::names::split(&def.name);
+        let led =
+            def.indexes.iter().filter(|index| index.parts.first().is_some_and(|part| part.column == at));
+        let alone = |index: &IndexDef| index.unique && index.parts.len() == 1;
+        Origin {
+            database: database.unwrap_or_default().to_owned(),
+            table: table.to_owned(),
+            column: def.columns[at].name.clone(),
+            primary: def.primary.contains(&at),
+            unique: led.clone().any(alone),
+            multiple: !led.clone().all(alone),
+            auto_increment: def.auto_increment == Some(at),
+        }
+    }
 }

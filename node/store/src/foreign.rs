@@ -41,7 +41,8 @@ pub fn path(def: &TableDef, columns: &[usize]) -> Option<Path> {
     }
     let begins = |index: &crate::IndexDef| {
         let parts = index.parts.iter().take(columns.len());
-        index.parts.len() >= columns.len()
+        !index.fulltext
+            && index.parts.len() >= columns.len()
             && parts.zip(columns).all(|(part, column)| part.column == *column && part.prefix == 0)
     };
     // Prefer a unique key, because a lookup then finds at most one row.
@@ -63,7 +64,7 @@ pub fn parent_key<'d>(key: &ForeignKey, parent: &'d TableDef) -> Option<&'d str>
     })
 }
 
-/// Encodes the row's values in `columns`. Returns `None` if any value is NULL; such a row has no parent.
+/// Encodes the row's values in `columns` bytewise, to see if they changed. Returns `None` if any value is NULL; such a row has no parent.
 pub(crate) fn values(row: &[Value], columns: &[usize]) -> Option<Vec<u8>> {
     let mut out = Vec::with_capacity(columns.len() * 10);
     for at in columns {
@@ -73,6 +74,15 @@ pub(crate) fn values(row: &[Value], columns: &[usize]) -> Option<Vec<u8>> {
         }
     }
     Some(out)
+}
+
+/// Encodes the row's values in `columns` for a lookup in the columns `targets` of the table `def`.
+pub(crate) fn place(row: &[Value], columns: &[usize], def: &TableDef, targets: &[usize]) -> Vec<u8> {
+    let mut out = Vec::with_capacity(columns.len() * 10);
+    for (at, target) in columns.iter().zip(targets) {
+        key::push_as(&mut out, &row[*at], def.columns[*target].order());
+    }
+    out
 }
 
 fn quoted(names: impl Iterator<Item = impl AsRef<str>>) -> String {
@@ -185,8 +195,8 @@ fn fits(def: &TableDef, key: &ForeignKey, parent: &TableDef) -> Result<(), Error
     for (own, theirs) in key.columns.iter().zip(&places) {
         let (own, theirs) = (&def.columns[*own], &parent.columns[*theirs]);
         let alike = match (own.kind, theirs.kind) {
-            (ColumnType::Text { .. }, ColumnType::Text { .. })
-            | (ColumnType::Bytes { .. }, ColumnType::Bytes { .. }) => true,
+            (ColumnType::Text { .. }, ColumnType::Text { .. }) => own.collation == theirs.collation,
+            (ColumnType::Bytes { .. }, ColumnType::Bytes { .. }) => true,
             (a, b) => a == b,
         };
         if !alike {
@@ -442,10 +452,12 @@ impl Store {
 
     /// Returns whether the parent of `row` exists in the newest state.
     pub(crate) fn has_parent(&self, seqno: Seqno, key: &ForeignKey, row: &[Value]) -> bool {
-        let Some(place) = values(row, &key.columns) else { return true };
+        if values(row, &key.columns).is_none() {
+            return true;
+        }
         let Some(parent) = self.table(&key.parent, seqno) else { return false };
         let Some(columns) = parent_columns(key, &parent.def) else { return false };
-        let table = &self.tables[&parent.id];
+        let (table, place) = (&self.tables[&parent.id], place(row, &key.columns, &parent.def, &columns));
         let end = key::past(&place);
         let range = (Bound::Included(place.as_slice()), Bound::Excluded(end.as_slice()));
         match path(&parent.def, &columns) {

@@ -43,20 +43,20 @@ pub fn prefixed(value: Value, prefix: u32) -> Value {
 }
 
 /// Encodes a row's values in the indexed columns (its "place"). Also returns whether any of them is NULL.
-pub(crate) fn place(def: &IndexDef, cell: impl Fn(usize) -> Value) -> (Vec<u8>, bool) {
+pub(crate) fn place(info: &TableInfo, def: &IndexDef, cell: impl Fn(usize) -> Value) -> (Vec<u8>, bool) {
     let mut out = Vec::with_capacity(def.parts.len() * 12 + 10);
     let mut null = false;
     for part in &def.parts {
         let value = prefixed(cell(part.column), part.prefix);
         null |= value == Value::Null;
-        key::push(&mut out, &value);
+        key::push_as(&mut out, &value, info.def.columns[part.column].order());
     }
     (out, null)
 }
 
 /// Like [`place`], but takes the indexed values from an encoded row.
-pub(crate) fn place_of(def: &IndexDef, row: &[u8]) -> (Vec<u8>, bool) {
-    place(def, |column| row::cell(row, column))
+pub(crate) fn place_of(info: &TableInfo, def: &IndexDef, row: &[u8]) -> (Vec<u8>, bool) {
+    place(info, def, |column| row::cell(row, column))
 }
 
 /// An index entry: the encoded values and the row's key.
@@ -72,7 +72,7 @@ pub(crate) fn split<'e>(def: &IndexDef, entry: &'e [u8]) -> (&'e [u8], &'e [u8])
 
 /// Returns whether `version` is a row whose encoded index values equal `place`.
 pub(crate) fn stands(info: &TableInfo, def: &IndexDef, version: Option<&Version>, place: &[u8]) -> bool {
-    version.and_then(|version| info.row(version)).is_some_and(|row| place_of(def, &row).0 == place)
+    version.and_then(|version| info.row(version)).is_some_and(|row| place_of(info, def, &row).0 == place)
 }
 
 /// Adds the index entries of a version that is about to replace `before`.
@@ -84,7 +84,7 @@ pub(crate) fn enter(
     now: &Version,
 ) {
     for (index, def) in indexes.iter_mut().zip(&info.def.indexes) {
-        let place = |version: &Version| info.row(version).map(|row| place_of(def, &row).0);
+        let place = |version: &Version| info.row(version).map(|row| place_of(info, def, &row).0);
         let (old, new) = (before.and_then(place), place(now));
         if old == new {
             continue;
@@ -112,7 +112,7 @@ impl Table {
         let row = &self.rows[key];
         for version in gone.iter().filter_map(|version| info.row(version)) {
             for (index, def) in self.indexes.iter_mut().zip(&info.def.indexes) {
-                let (place, _) = place_of(def, &version);
+                let (place, _) = place_of(&info, def, &version);
                 if !versions(row).any(|version| stands(&info, def, Some(version), &place)) {
                     index.entries.remove(entry(place, key).as_slice());
                 }

@@ -2,11 +2,12 @@
 //!
 //! Each value is encoded as a type tag followed by the value's bytes. Keys that begin with the same values
 //! also begin with the same bytes, so they form one contiguous range.
-//! Invariant: `a < b` as lists of [`Value`]s if and only if `encode(a) < encode(b)`. Every key decodes to the
-//! original values, except that text loses its trailing blanks.
-//! Text is compared as under `utf8mb4_bin`: byte by byte, ignoring trailing blanks. Zero bytes are escaped as
-//! in Orderly and in MyRocks' "memcomparable" format.
+//! Invariant: `a < b` as lists of [`Value`]s if and only if `encode(a) < encode(b)`.
+//! [`push`] orders text as `utf8mb4_bin` does: byte by byte, ignoring trailing blanks. [`push_as`] stores the
+//! weights of a collation instead, so such a key does not give the text back. Zero bytes are escaped as in Orderly
+//! and in MyRocks' "memcomparable" format.
 
+use crate::collation::Collation;
 use crate::value::{Decimal, Real, Value};
 use plait_base::codec::{Error, Reader};
 use std::borrow::Borrow;
@@ -16,12 +17,16 @@ use std::ops::Deref;
 
 const NULL: u8 = 0;
 const INT: u8 = 1;
-const TEXT: u8 = 2;
-const BYTES: u8 = 3;
+pub(crate) const TEXT: u8 = 2;
+pub(crate) const BYTES: u8 = 3;
 /// Tag for an unsigned integer that is too large for the `INT` encoding.
 const UINT: u8 = 4;
 const DEC: u8 = 5;
 const DOUBLE: u8 = 6;
+/// Tag for the weights of a text, if they are not characters.
+pub(crate) const WEIGHTS: u8 = 7;
+/// The end of a text or byte string. It sorts below any further content, so a prefix sorts first.
+pub(crate) const END: [u8; 2] = [0, 1];
 /// A byte greater than every tag. Appending it to a prefix gives an upper bound for all keys with that
 /// prefix.
 const PAST: u8 = 0xff;
@@ -127,6 +132,15 @@ pub fn push(out: &mut Vec<u8>, value: &Value) {
     }
 }
 
+/// Appends one value to a key. A text is ordered by `collation`.
+#[inline]
+pub fn push_as(out: &mut Vec<u8>, value: &Value, collation: Collation) {
+    match value {
+        Value::Text(text) => collation.push_key(out, text),
+        other => push(out, other),
+    }
+}
+
 /// Removes trailing blanks for comparison. MySQL pads the shorter text with blanks instead. The results
 /// differ only for characters that sort below the blank.
 #[inline]
@@ -151,15 +165,25 @@ pub fn push_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     escaped(out, BYTES, bytes);
 }
 
-/// Escapes each zero byte as `00 ff` and appends the terminator `00 01`. The terminator sorts below any
-/// further content, so a prefix sorts first.
 fn escaped(out: &mut Vec<u8>, tag: u8, bytes: &[u8]) {
+    open(out, tag, bytes);
+    out.extend_from_slice(&END);
+}
+
+/// Appends a string without its [`END`].
+#[inline]
+pub(crate) fn open(out: &mut Vec<u8>, tag: u8, bytes: &[u8]) {
     out.reserve(bytes.len() + 3);
     out.push(tag);
+    push_escaped(out, bytes);
+}
+
+/// Appends bytes, with each zero byte as `00 ff`.
+#[inline]
+pub(crate) fn push_escaped(out: &mut Vec<u8>, bytes: &[u8]) {
     // Fast path: most texts contain no zero byte, and checking is cheap.
     if !bytes.contains(&0) {
         out.extend_from_slice(bytes);
-        out.extend_from_slice(&[0, 1]);
         return;
     }
     let mut parts = bytes.split(|byte| *byte == 0);
@@ -168,7 +192,6 @@ fn escaped(out: &mut Vec<u8>, tag: u8, bytes: &[u8]) {
         out.extend_from_slice(&[0, 0xff]);
         out.extend_from_slice(part);
     }
-    out.extend_from_slice(&[0, 1]);
 }
 
 pub fn decode(key: &[u8]) -> Result<Vec<Value>, Error> {
@@ -207,7 +230,7 @@ pub fn length(key: &[u8], count: usize) -> Option<usize> {
             NULL => 1,
             INT | UINT | DOUBLE => 9,
             DEC => 34,
-            TEXT | BYTES => {
+            TEXT | BYTES | WEIGHTS => {
                 let mut end = at + 1;
                 loop {
                     match (*key.get(end)?, key.get(end + 1)) {
@@ -260,7 +283,7 @@ pub fn push_past(prefix: &mut Vec<u8>) {
     prefix.push(PAST);
 }
 
-/// Formats a key as in MySQL's duplicate-entry error: `7` or `7-blue`. An invalid key is shown in
+/// Formats a key as in MySQL's duplicate-entry error: `7` or `7-blue`. A key that does not decode is shown in
 /// hexadecimal.
 pub fn show(key: &[u8]) -> String {
     match decode(key) {

@@ -17,6 +17,7 @@ mod apply;
 pub mod catalogue;
 mod certify;
 pub mod check;
+mod collation;
 mod collect;
 mod definition;
 pub mod error;
@@ -45,9 +46,10 @@ pub mod zoo;
 pub use add::may_add;
 pub use alter::AlterRules;
 pub use apply::PRIMARY;
+pub use collation::{Charset, Collation};
 pub use definition::{
-    Check, Column, ColumnHead, ColumnType, ForeignKey, Form, IndexDef, IndexPart, Members, Referential,
-    Stamp, TableDef,
+    Check, Column, ColumnHead, ColumnType, Event, ForeignKey, Form, Generated, IndexDef, IndexPart, Members,
+    Origin, Referential, Stamp, TableDef, Trigger,
 };
 pub use error::Error;
 pub use export::{Head, Importer};
@@ -60,7 +62,8 @@ pub use rowlist::RowList;
 pub use store::Store;
 pub use table::{TableId, TableInfo};
 pub use txn::{Isolation, Scan, Txn, Walk};
-pub use value::{Datum, Decimal, Fit, Moment, Number, Real, SCALE_MAX, Value, is_moment};
+pub use value::convert;
+pub use value::{Datum, Decimal, Fit, Moment, Number, Real, SCALE_MAX, Time, Value, Zone, is_moment};
 pub use verdict::Verdict;
 
 /// Replicated limits of the store. They are the same on all nodes, because verdicts depend on them.

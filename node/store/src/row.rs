@@ -7,7 +7,7 @@
 
 use crate::definition::{Column, ColumnType, Form, Members, TableDef};
 use crate::error::Error;
-use crate::value::{Decimal, Moment, Real, SCALE_MAX, Value, is_moment};
+use crate::value::{Decimal, Moment, Real, SCALE_MAX, Time, Value, convert, is_moment, json};
 use plait_base::codec::{self, Reader, Writer};
 
 const NULL: u8 = 0;
@@ -248,6 +248,7 @@ pub fn fits(column: &Column, value: &Value) -> Result<(), Error> {
     match (column.kind, value) {
         (_, Value::Null) if column.nullable => Ok(()),
         (_, Value::Null) => Err(Error::NotNull { column: column.name.clone() }),
+        _ if !in_range(column, value) => Err(Error::OutOfRange { column: column.name.clone() }),
         (ColumnType::Int { bits }, Value::Int(n)) => {
             let spare = 64 - u32::from(bits.clamp(1, 64));
             if (n << spare) >> spare == *n {
@@ -275,20 +276,32 @@ pub fn fits(column: &Column, value: &Value) -> Result<(), Error> {
         (ColumnType::Double | ColumnType::Float, _) => bad("double"),
         (kind, Value::Text(text)) if is_moment(kind) => {
             // A date in a different format would sort incorrectly in an index.
-            match Moment::parse(text, kind).and_then(|moment| moment.kept(kind)) {
-                Some(kept) if kept == *text => Ok(()),
-                _ => bad("datetime"),
-            }
+            let kept = match kind.is_time() {
+                true => Time::read(text).map(|(time, _)| time.clamped().text(kind.fraction())),
+                false => Moment::read_any(text).and_then(|(moment, _)| moment.kept(kind)),
+            };
+            if kept.as_ref() == Some(text) { Ok(()) } else { bad("datetime") }
         }
         (
-            ColumnType::Date | ColumnType::Time | ColumnType::DateTime { .. } | ColumnType::Timestamp { .. },
+            ColumnType::Date
+            | ColumnType::Time
+            | ColumnType::PreciseTime { .. }
+            | ColumnType::DateTime { .. }
+            | ColumnType::Timestamp { .. },
             _,
         ) => bad("datetime"),
         (ColumnType::Int { .. } | ColumnType::UInt { .. }, _) => bad("integer"),
         (ColumnType::Text { .. }, Value::Text(text)) if column.members.is_some() => {
             let members = column.members.as_ref().expect("it has some");
             let kept = members.kept(text).filter(|kept| kept == text);
-            kept.map(drop).ok_or_else(|| Members::misfit(column))
+            // Without strict mode, an ENUM stores the empty text for an invalid value.
+            if kept.is_some() || text.is_empty() { Ok(()) } else { Err(Members::misfit(column)) }
+        }
+        (ColumnType::Text { .. }, Value::Text(text)) if column.form == Form::Json => {
+            json::validate(text).map_err(|why| convert::not_json(column, &why))
+        }
+        (ColumnType::Text { .. }, Value::Text(text)) if column.collation.charset().misfit(text).is_some() => {
+            bad("string")
         }
         // A CHAR is stored without trailing blanks.
         (ColumnType::Text { .. }, Value::Text(text)) if column.form == Form::Fixed && text.ends_with(' ') => {
@@ -316,6 +329,32 @@ pub fn fits(column: &Column, value: &Value) -> Result<(), Error> {
             }
         }
         (ColumnType::Bytes { .. }, _) => bad("binary"),
+    }
+}
+
+/// Checks the limits of YEAR, BIT and unsigned fractions, which are narrower than those of their stored type.
+#[inline]
+fn in_range(column: &Column, value: &Value) -> bool {
+    match (column.form, value) {
+        (Form::Year, Value::Int(n)) => matches!(n, 0 | 1901..=2155),
+        (Form::Bit(bits @ ..64), Value::Int(n)) => n >> bits == 0,
+        (Form::Bit(..64), Value::UInt(_)) => false,
+        (_, Value::Dec(n)) => !column.unsigned || n.units() >= 0,
+        (_, Value::Double(n)) => !column.unsigned || n.get() >= 0.0,
+        _ => true,
+    }
+}
+
+/// Like [`fits`], by the rules of disk format 7. It has no zero dates, no durations beyond one day, and no empty
+/// value of an ENUM.
+pub(crate) fn fitted(column: &Column, value: &Value) -> Result<(), Error> {
+    fits(column, value)?;
+    match (value, &column.members) {
+        (Value::Text(text), _) if is_moment(column.kind) && Moment::parse(text, column.kind).is_none() => {
+            Err(Error::BadValue { kind: "datetime", value: text.clone(), column: column.name.clone() })
+        }
+        (Value::Text(text), Some(members)) if members.kept(text).is_none() => Err(Members::misfit(column)),
+        _ => Ok(()),
     }
 }
 

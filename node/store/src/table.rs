@@ -7,7 +7,7 @@
 //! Not here: visibility (`txn`), conflicts (`certify`).
 
 use crate::check::{Compile, Conditions};
-use crate::definition::{ColumnHead, ColumnType, IndexPart, TableDef};
+use crate::definition::{ColumnHead, ColumnType, IndexDef, IndexPart, Origin, TableDef};
 use crate::error::Error;
 use crate::index::Index;
 use crate::key::Key;
@@ -52,14 +52,12 @@ impl TableInfo {
         def: TableDef,
         compile: Compile,
     ) -> TableInfo {
-        let head = |c: &crate::Column| ColumnHead {
-            name: c.name.clone(),
+        let head = |(at, column)| ColumnHead {
             table: def.name.clone(),
-            kind: c.kind,
-            form: c.form,
-            members: c.members.clone(),
+            origin: Some(Arc::new(Origin::of(&def, at))),
+            ..ColumnHead::of(column)
         };
-        let heads = def.columns.iter().map(head).collect();
+        let heads = def.columns.iter().enumerate().map(head).collect();
         let conditions = Conditions::new(compile, &def, &def.checks);
         let part = |column: &usize| IndexPart { column: *column, ..IndexPart::default() };
         let primary = def.primary.iter().map(part).collect();
@@ -142,8 +140,31 @@ impl TableInfo {
     pub fn key_of(&self, row: &[Value]) -> Vec<u8> {
         assert!(!self.hidden_key(), "a hidden key is not made from a row");
         let mut out = Vec::with_capacity(self.def.primary.len() * 10);
-        self.def.primary.iter().for_each(|at| key::push(&mut out, &row[*at]));
+        self.def
+            .primary
+            .iter()
+            .for_each(|at| key::push_as(&mut out, &row[*at], self.def.columns[*at].order()));
         out
+    }
+
+    /// Encodes the first values of a primary key, or a hidden key.
+    pub fn key_from(&self, values: &[Value]) -> Vec<u8> {
+        let mut out = Vec::with_capacity(values.len() * 10);
+        for (at, value) in values.iter().enumerate() {
+            let order = self.def.primary.get(at).map(|column| self.def.columns[*column].order());
+            key::push_as(&mut out, value, order.unwrap_or_default());
+        }
+        out
+    }
+
+    /// Error 1062 for a row that repeats the values of a key; `None` means the primary key. The message quotes the
+    /// row, because a key may hold weights instead of text.
+    pub(crate) fn duplicate(&self, index: Option<&IndexDef>, row: &[Value]) -> Error {
+        let (name, parts) =
+            index.map_or((crate::PRIMARY, &self.primary), |index| (&index.name, &index.parts));
+        let values = parts.iter().map(|part| crate::index::prefixed(row[part.column].clone(), part.prefix));
+        let key = key::show(&key::encode(&values.collect::<Vec<_>>()));
+        Error::DuplicateKey { table: self.name().to_owned(), index: name.to_owned(), key }
     }
 }
 

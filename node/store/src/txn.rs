@@ -491,7 +491,7 @@ impl Txn {
         info.admits(values)?;
         let found = self.find(store, info, &key)?;
         if found.row.is_some() {
-            return Err(self.duplicate(info, PRIMARY, &key, &key));
+            return Err(self.duplicate(info, None, values, &key));
         }
         self.unique(store, info, &[&key], values)?;
         self.parents(store, info, None, values)?;
@@ -500,9 +500,19 @@ impl Txn {
 
     /// Builds a duplicate-key error and marks the existing row for certification. The error reveals that the row
     /// exists, so it counts as a read.
-    fn duplicate(&mut self, info: &Arc<TableInfo>, index: &str, place: &[u8], key: &[u8]) -> Error {
+    fn duplicate(
+        &mut self,
+        info: &Arc<TableInfo>,
+        index: Option<&crate::IndexDef>,
+        row: &[Value],
+        key: &[u8],
+    ) -> Error {
         self.note_read(info, key);
-        duplicate(info, index, place)
+        if index.is_none() && info.hidden_key() {
+            duplicate(info, PRIMARY, key)
+        } else {
+            info.duplicate(index, row)
+        }
     }
 
     /// Inserts a row or replaces it; returns whether it existed.
@@ -566,7 +576,7 @@ impl Txn {
             Some(moved) => {
                 let there = self.find(store, info, &moved)?;
                 if there.row.is_some() {
-                    return Err(self.duplicate(info, PRIMARY, &moved, &moved));
+                    return Err(self.duplicate(info, None, values, &moved));
                 }
                 self.unique(store, info, &[&key, &moved], values)?;
                 self.set(store, info, key, found, None)?;

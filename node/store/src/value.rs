@@ -4,11 +4,16 @@ pub mod convert;
 pub mod datum;
 pub mod days;
 mod decimal;
+pub mod json;
 pub mod moment;
+pub(crate) mod time;
+mod zone;
 
 pub use datum::{Datum, Fit, Number};
 pub use decimal::{Decimal, SCALE_MAX};
 pub use moment::{Moment, is_moment};
+pub use time::Time;
+pub use zone::Zone;
 
 use std::cmp::Ordering;
 use std::fmt;

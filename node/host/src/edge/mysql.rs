@@ -631,7 +631,7 @@ fn column<'a>(schema: &'a str, head: &'a store::ColumnHead) -> Column<'a> {
             ColumnKind::DateTime { digits }
         }
         store::ColumnType::Date => ColumnKind::Date,
-        store::ColumnType::Time => ColumnKind::Time,
+        store::ColumnType::Time | store::ColumnType::PreciseTime { .. } => ColumnKind::Time,
     };
     let schema = if head.table.is_empty() { "" } else { schema };
     Column { schema, table: &head.table, name: &head.name, kind, flags: 0 }

@@ -470,7 +470,7 @@ fn nothing(column: &Column) -> Value {
         ColumnType::Int { .. } | ColumnType::UInt { .. } => Value::Int(0),
         ColumnType::Decimal { scale, .. } => Value::Dec(Decimal::new(0, scale)),
         ColumnType::Double | ColumnType::Float => Value::Double(Real::new(0.0).expect("zero is finite")),
-        ColumnType::Time => "00:00:00".into(),
+        ColumnType::Time | ColumnType::PreciseTime { .. } => "00:00:00".into(),
         // Zero dates are invalid, so the alteration is refused if the table has any rows.
         ColumnType::Date => "0000-00-00".into(),
         ColumnType::DateTime { .. } | ColumnType::Timestamp { .. } => "0000-00-00 00:00:00".into(),

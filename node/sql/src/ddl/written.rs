@@ -51,6 +51,7 @@ fn type_name(kind: ColumnType, form: Form) -> String {
         ColumnType::Timestamp { digits } => format!("timestamp({digits})"),
         ColumnType::Date => "date".into(),
         ColumnType::Time => "time".into(),
+        ColumnType::PreciseTime { digits } => format!("time({digits})"),
     }
 }
 

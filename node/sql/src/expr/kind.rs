@@ -195,7 +195,7 @@ fn width(kind: ColumnType) -> u32 {
         ColumnType::Double | ColumnType::Float => 23,
         ColumnType::DateTime { digits } | ColumnType::Timestamp { digits } => 20 + u32::from(digits),
         ColumnType::Date => 10,
-        ColumnType::Time => 8,
+        ColumnType::Time | ColumnType::PreciseTime { .. } => 8,
     }
 }
 

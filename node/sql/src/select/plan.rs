@@ -311,7 +311,14 @@ impl Plan<'_> {
             Expr::Column(at) => {
                 let ColumnHead { table, form, members, .. } = &self.heads[*at];
                 let (table, members) = (table.clone(), members.clone());
-                ColumnHead { name, table, kind: kinds.of(item), form: *form, members }
+                ColumnHead {
+                    name,
+                    table,
+                    kind: kinds.of(item),
+                    form: *form,
+                    members,
+                    ..ColumnHead::default()
+                }
             }
             _ => ColumnHead { name, kind: kinds.of(item), ..ColumnHead::default() },
         };

@@ -131,9 +131,10 @@ impl Steps {
                         let info = env.txn.table(env.store, table)?;
                         prefix(&info, from)?;
                         prefix(&info, to)?;
-                        let to = (!to.is_empty()).then(|| key::encode(to));
+                        let to = (!to.is_empty()).then(|| info.key_from(to));
                         let found = RowList::new(info.heads.len());
-                        (Scan::new(info, key::encode(from), to, *lock), found, 0)
+                        let from = info.key_from(from);
+                        (Scan::new(info, from, to, *lock), found, 0)
                     }
                 };
                 let limit = if *limit == 0 { u64::MAX } else { *limit };
@@ -245,7 +246,7 @@ fn whole_key(info: &TableInfo, key: &[Value]) -> Result<Vec<u8>, Error> {
         let why = format!("the key of table {name} has {width} parts, and {} were given", key.len());
         return Err(Error::Misuse { why });
     }
-    Ok(key::encode(key))
+    Ok(info.key_from(key))
 }
 
 fn changed(now: &Value, change: &Change, column: &str) -> Result<Value, Error> {

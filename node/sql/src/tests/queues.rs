@@ -73,7 +73,7 @@ fn the_second_writer_of_a_row_waits_and_then_writes() {
     pair.done(0, Request::Run(vec![add("t", 1, 1)]));
     pair.done(1, Request::Run(vec![add("t", 2, 1)]));
     assert!(pair.run(1, vec![add("t", 1, 5)]).is_none(), "it stands in line");
-    assert_eq!(pair.called(), []);
+    assert_eq!(pair.called(), [0_u64; 0]);
     pair.done(0, Request::Commit);
     assert_eq!(pair.called(), [2]);
     pair.go_on(1).expect("its turn has come").expect("it had not looked at the row before");
@@ -135,7 +135,7 @@ fn who_has_waited_long_enough_is_told_and_keeps_its_transaction() {
     assert!(matches!(reply, Err(Error::TimedOut { waited_ms: 3000, .. })), "{reply:?}");
     pair.done(1, Request::Commit);
     pair.done(0, Request::Commit);
-    assert_eq!(pair.called(), []);
+    assert_eq!(pair.called(), [0_u64; 0]);
     assert_eq!(pair.rows(), [(1, 1), (2, 7)]);
 }
 

@@ -1,7 +1,10 @@
 //! Tests that operations survive encoding and decoding, and that invalid bytes do no harm.
 
 use super::*;
+use crate::definition::*;
+use crate::{Collation, convert};
 use proptest::prelude::*;
+use std::sync::Arc;
 
 fn bytes() -> impl Strategy<Value = Bytes> {
     proptest::collection::vec(any::<u8>(), 0..12).prop_map(Bytes::from)
@@ -85,6 +88,11 @@ fn the_others_come_back() {
                 comment: "é".into(),
                 default: Some("x".into()),
                 members: Some(Arc::new(Members { names: vec!["x".into(), "y".into()], set: true })),
+                collation: Collation::GENERAL,
+                default_expr: Some("upper('x')".into()),
+                generated: Some(Generated { text: "`id` + 1".into(), stored: true }),
+                unsigned: true,
+                zerofill: true,
             },
             Column {
                 name: "b".into(),
@@ -100,6 +108,7 @@ fn the_others_come_back() {
             parts: vec![IndexPart { column: 1, prefix: 9, desc: true }, IndexPart::default()],
             unique: true,
             comment: "of a key".into(),
+            fulltext: true,
         }],
         stamps: Vec::new(),
         foreign: vec![ForeignKey {
@@ -119,6 +128,16 @@ fn the_others_come_back() {
         if_not_exists: true,
         unchecked: true,
         ids_from: 9,
+        collation: Collation::BINARY,
+        triggers: vec![Trigger {
+            name: "g".into(),
+            before: true,
+            event: Event::Delete,
+            body: "SET @a = 1".into(),
+            definer: "root@%".into(),
+            sql_mode: "ANSI".into(),
+        }],
+        mode: Some(convert::Mode::LENIENT),
     };
     let cells = vec![Source::Column(1), Source::Value("x".into()), Source::Value(Value::Null)];
     let alter = |cells| Alter { table: TableId(7), schema_version: 3, def: def.clone(), cells };
@@ -193,4 +212,14 @@ fn the_bytes_are_these() {
             "00", // a read; a range without end
         )
     );
+}
+
+#[test]
+fn a_definition_without_extras_has_the_bytes_of_format_7() {
+    let column = Column { name: "c".into(), kind: ColumnType::Text { chars_max: 9 }, ..Column::default() };
+    let def =
+        TableDef { name: "t".into(), columns: vec![column], if_not_exists: true, ..TableDef::default() };
+    let bytes = [&[2, 2, 1, 0, 1, b't', 1, 1, b'c', 2, 9][..], &[0; 16], &[1], &[0; 9]].concat();
+    assert_eq!(Op::decode(&bytes.clone().into()), Ok(Op::Create(def.clone())));
+    assert_eq!(Op::Create(def).encode(), bytes);
 }

@@ -32,6 +32,8 @@ pub(super) struct Cascade {
     /// Position among the child table's foreign keys.
     key: usize,
     scan: Scan,
+    /// The parent's old values, encoded bytewise.
+    old: Vec<u8>,
     /// The parent's new values; `None` if it is deleted.
     new: Option<Vec<Value>>,
     /// Tables whose changes led to this cascade.
@@ -55,7 +57,7 @@ impl Txn {
         for key in &info.def.foreign {
             let Some(place) = foreign::values(values, &key.columns) else { continue };
             let had = before.as_ref().and_then(|before| foreign::values(before, &key.columns));
-            if had.as_ref() != Some(&place) && !self.has_parent(store, info, key, &place, values)? {
+            if had.as_ref() != Some(&place) && !self.has_parent(store, info, key, values)? {
                 return Err(no_parent(&info.def, key));
             }
         }
@@ -67,7 +69,6 @@ impl Txn {
         store: &Store,
         info: &Arc<TableInfo>,
         key: &ForeignKey,
-        place: &[u8],
         values: &[Value],
     ) -> Result<bool, Error> {
         let parent = match key.parent == info.name() {
@@ -78,8 +79,9 @@ impl Txn {
             },
         };
         let Some(columns) = foreign::parent_columns(key, &parent.def) else { return Ok(false) };
+        let place = &foreign::place(values, &key.columns, &parent.def, &columns);
         // A row may be its own parent.
-        if parent.id == info.id && foreign::values(values, &columns).is_some_and(|own| own == place) {
+        if parent.id == info.id && foreign::place(values, &columns, &parent.def, &columns) == *place {
             return Ok(true);
         }
         let mut scan = match foreign::path(&parent.def, &columns) {
@@ -153,8 +155,15 @@ impl Txn {
                 let new = after.map(|after| columns.iter().map(|at| after[*at].clone()).collect());
                 let mut chain = self.chain.clone();
                 chain.push(info.id);
-                let (child, scan) = (Arc::clone(&child), scan(&child, path, &place));
-                self.cascades.push(Cascade { child, key: at, scan, new, chain });
+                let scan = scan(&child, path, &foreign::place(&before, &columns, &child.def, &key.columns));
+                self.cascades.push(Cascade {
+                    child: Arc::clone(&child),
+                    key: at,
+                    scan,
+                    old: place,
+                    new,
+                    chain,
+                });
             }
         }
         Ok(())
@@ -221,7 +230,7 @@ impl Txn {
                         "Foreign key constraint for table '{}', record '{}' would lead to a duplicate entry in \
                          table '{table}', key '{index}'",
                         key.parent,
-                        key::show(&one.scan.from),
+                        key::show(&one.old),
                     ),
                 },
                 error => error,

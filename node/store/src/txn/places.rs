@@ -23,10 +23,10 @@ impl Part {
         let info = Arc::clone(&self.info);
         for (places, def) in self.places.iter_mut().zip(&info.def.indexes) {
             if let Some(row) = before {
-                places.remove(&index::entry(index::place_of(def, row).0, key));
+                places.remove(&index::entry(index::place_of(&info, def, row).0, key));
             }
             if let Some(row) = now {
-                places.insert(index::entry(index::place_of(def, row).0, key));
+                places.insert(index::entry(index::place_of(&info, def, row).0, key));
             }
         }
     }
@@ -173,7 +173,7 @@ impl Txn {
     ) -> Result<Vec<(usize, Vec<u8>)>, Error> {
         let mut rivals = Vec::new();
         for (n, def) in info.def.indexes.iter().enumerate().filter(|(_, def)| def.unique) {
-            let (place, null) = index::place(def, |column| values[column].clone());
+            let (place, null) = index::place(info, def, |column| values[column].clone());
             if null {
                 continue;
             }
@@ -229,7 +229,7 @@ impl Txn {
         values: &[Value],
     ) -> Result<(), Error> {
         for def in &info.def.indexes {
-            let (place, _) = index::place(def, |column| values[column].clone());
+            let (place, _) = index::place(info, def, |column| values[column].clone());
             let (got, max) = (place.len() as u64, key::KEY_BYTES_MAX as u64);
             if got > max {
                 return Err(Error::TooLarge { what: "a key, in bytes,", got, max });
@@ -237,11 +237,7 @@ impl Txn {
         }
         match self.rivals(store, info, except, values)?.into_iter().next() {
             None => Ok(()),
-            Some((n, key)) => {
-                let def = &info.def.indexes[n];
-                let (place, _) = index::place(def, |column| values[column].clone());
-                Err(self.duplicate(info, &def.name, &place, &key))
-            }
+            Some((n, key)) => Err(self.duplicate(info, Some(&info.def.indexes[n]), values, &key)),
         }
     }
 }

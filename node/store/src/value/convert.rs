@@ -1,4 +1,11 @@
-//! Conversion of values to the type of a column, as in MySQL's strict mode: a value that does not fit is an error.
+//! Conversion of values to the type of a column.
+//!
+//! Statements use [`assign`]. [`into_column`] holds the rules of disk format 7, by which its log is applied. They
+//! must not change.
+
+mod assign;
+
+pub use assign::{Mode, assign, implicit_default};
 
 use crate::definition::{Column, ColumnType, Form, Members};
 use crate::error::Error;
@@ -6,7 +13,7 @@ use crate::value::datum::leading_number;
 use crate::value::{Datum, Decimal, Fit, Moment, Number, Real, Value};
 use plait_base::Wall;
 
-/// Converts a value to the column's type. Length, range and NULL are checked when the row is written (`row::check`).
+/// Converts a value to the column's type; a value that does not fit is an error. Length, range and NULL are checked when the row is written (`row::check`).
 pub fn into_column(column: &Column, datum: Datum) -> Result<Value, Error> {
     let bad = |kind| Error::BadValue {
         kind,
@@ -49,17 +56,19 @@ pub fn into_column(column: &Column, datum: Datum) -> Result<Value, Error> {
         (ColumnType::Double | ColumnType::Float, _) => {
             let Some((number, Fit::Whole)) = datum.to_number() else { return Err(bad("double")) };
             let n = match column.form {
-                Form::Scaled { digits, scale } => scaled(number.to_f64(), digits, scale).ok_or_else(range)?,
+                Form::Scaled { digits, scale } => match fixed_scale(number.to_f64(), digits, scale) {
+                    (n, most) if n.abs() <= most => n,
+                    _ => return Err(range()),
+                },
                 _ => number.to_f64(),
             };
             let n = match column.kind {
-                // Uses the shortest decimal that parses back to the same 32-bit float.
                 ColumnType::Float => {
                     let short = n as f32;
                     if short.is_infinite() {
                         return Err(range());
                     }
-                    short.to_string().parse().unwrap_or(f64::from(short))
+                    shortest_float(short)
                 }
                 _ => n,
             };
@@ -83,14 +92,25 @@ pub fn into_column(column: &Column, datum: Datum) -> Result<Value, Error> {
     })
 }
 
-/// Rounds a number to `scale` digits after the point; `None` if it has more than `digits` digits. Like MySQL,
+/// The shortest decimal that parses back to the same 32-bit float.
+pub fn shortest_float(n: f32) -> f64 {
+    n.to_string().parse().unwrap_or(f64::from(n))
+}
+
+/// Error 3140: a JSON column does not accept a text.
+pub(crate) fn not_json(column: &Column, why: &str) -> Error {
+    let message = format!("Invalid JSON text: \"{why}\" in value for column '{}'.", column.name);
+    Error::Sql { code: 3140, state: "22032", message }
+}
+
+/// Rounds a number to `scale` digits after the point, and returns the largest number of `digits` digits. Like MySQL,
 /// this function calculates in floating point and rounds only the fraction. Otherwise the last digits of the
 /// integer part could change.
-fn scaled(n: f64, digits: u8, scale: u8) -> Option<f64> {
+fn fixed_scale(n: f64, digits: u8, scale: u8) -> (f64, f64) {
     let unit = 10_f64.powi(scale.into());
     let rounded = n.floor() + ((n - n.floor()) * unit).round_ties_even() / unit;
     let most = 10_f64.powi(i32::from(digits) - i32::from(scale)) - 1.0 / unit;
-    (rounded.abs() <= most).then_some(rounded)
+    (rounded, most)
 }
 
 /// Removes the trailing blanks of a CHAR, and pads a BINARY to its length.
@@ -164,12 +184,9 @@ fn whole_number(column: &Column, datum: &Datum) -> Result<i128, Error> {
 /// Formats the statement's timestamp for storage in a date or time column.
 pub fn now(kind: ColumnType, wall: Wall) -> String {
     // The fraction is truncated, not rounded.
-    let digits = match kind {
-        ColumnType::DateTime { digits } | ColumnType::Timestamp { digits } => digits.min(6),
-        _ => 0,
-    };
-    let rest = wall.0.rem_euclid(10_i64.pow(6 - u32::from(digits)));
-    Moment::of_micros(wall.0 - rest).kept(kind).unwrap_or_default()
+    let rest = wall.0.rem_euclid(10_i64.pow(6 - u32::from(kind.fraction())));
+    let at = Moment::of_micros(wall.0 - rest);
+    if kind.is_time() { at.clock_text(kind.fraction()) } else { at.kept(kind).unwrap_or_default() }
 }
 
 /// The value that a column gets when an INSERT omits it or specifies `DEFAULT`.

@@ -1,9 +1,9 @@
 //! The value of an expression, and MySQL's conversions between types.
 //!
 //! An expression may have types that no column has. If a text is used as a number, its numeric prefix is
-//! used. Collation: text is compared by its bytes (`utf8mb4_bin`). Case matters, trailing blanks do not. Keys
-//! have the same order, so a comparison and a key lookup find the same rows.
+//! used. Without a collation, text is compared as under `utf8mb4_bin`.
 
+use crate::collation::Collation;
 use crate::key::padded;
 use crate::value::{Decimal, Real, Value};
 use std::borrow::Cow;
@@ -178,6 +178,15 @@ impl<'a> Datum<'a> {
         })
     }
 
+    /// Like [`compare`](Datum::compare), but compares two texts by a collation.
+    #[inline]
+    pub fn compare_as(&self, other: &Datum, collation: Collation) -> Option<(Ordering, Fit)> {
+        match (self, other) {
+            (Datum::Text(a), Datum::Text(b)) => Some((collation.compare(a, b), Fit::Whole)),
+            _ => self.compare(other),
+        }
+    }
+
     /// Returns the exact number for an integer, a decimal, or a text that contains only such a number.
     pub fn exact(&self) -> Option<Decimal> {
         match self {
@@ -197,6 +206,15 @@ impl<'a> Datum<'a> {
             Datum::Int(n) => Some(*n != 0),
             Datum::Dec(n) => Some(!n.is_zero()),
             other => other.to_number().map(|(n, _)| n.to_f64() != 0.0),
+        }
+    }
+
+    /// Like [`push_sortable`](Datum::push_sortable), but orders a text by a collation.
+    #[inline]
+    pub fn push_sortable_as(&self, out: &mut Vec<u8>, collation: Collation) {
+        match self {
+            Datum::Text(text) => collation.push_key(out, text),
+            other => other.push_sortable(out),
         }
     }
 
@@ -271,6 +289,31 @@ impl From<Number> for Datum<'_> {
 
 /// Parses the number at the start of a text, skipping leading blanks. Returns 0 if there is no number.
 pub fn leading_number(text: &str) -> (f64, Fit) {
+    let (number, rest) = split_number(text);
+    let n = number.parse::<f64>().unwrap_or(0.0).clamp(f64::MIN, f64::MAX);
+    let whole = !number.is_empty() && rest.trim_end_matches([' ', '\t', '\n', '\r']).is_empty();
+    (n, if whole { Fit::Whole } else { Fit::Part })
+}
+
+/// Like [`leading_number`], but exact. `None` if the number is too large for a decimal.
+pub fn leading_decimal(text: &str) -> Option<Decimal> {
+    let number = split_number(text).0;
+    let (digits, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
+    let exact = Decimal::parse(digits).zip(exponent.parse::<i16>().ok()).and_then(|(n, exponent)| {
+        match i32::from(n.scale()) - i32::from(exponent) {
+            scale @ 0..=30 => Some(Decimal::new(n.units(), scale as u8)),
+            scale => {
+                Some(Decimal::new(n.units().checked_mul(10_i128.checked_pow((-scale).try_into().ok()?)?)?, 0))
+            }
+        }
+    });
+    exact.or_else(|| {
+        [30, 18, 0].into_iter().find_map(|scale| Decimal::of_double(leading_number(text).0, scale))
+    })
+}
+
+/// Splits a text into the number at its start, without leading blanks, and the rest.
+fn split_number(text: &str) -> (&str, &str) {
     let text = text.trim_start_matches([' ', '\t', '\n', '\r']);
     let bytes = text.as_bytes();
     let digits = |mut at: usize| {
@@ -288,7 +331,7 @@ pub fn leading_number(text: &str) -> (f64, Fit) {
         end = if any { fraction } else { end };
     }
     if !any {
-        return (0.0, Fit::Part);
+        return ("", text);
     }
     if matches!(bytes.get(end), Some(b'e' | b'E')) {
         let sign = usize::from(matches!(bytes.get(end + 1), Some(b'-' | b'+')));
@@ -297,10 +340,7 @@ pub fn leading_number(text: &str) -> (f64, Fit) {
             end = exponent;
         }
     }
-    let n = text[..end].parse::<f64>().unwrap_or(0.0);
-    let n = n.clamp(f64::MIN, f64::MAX);
-    let rest = text[end..].trim_end_matches([' ', '\t', '\n', '\r']);
-    (n, if rest.is_empty() { Fit::Whole } else { Fit::Part })
+    text.split_at(end)
 }
 
 /// Formats a floating-point number as MySQL does: with the fewest digits that parse back to the same number.

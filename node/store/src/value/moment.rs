@@ -2,7 +2,7 @@
 //!
 //! Zero-padded dates sort chronologically when compared as text, so columns store text.
 //! Invariant: all values of one column have the same length, so they sort by time.
-//! Not here: negative TIME values, or those above 24 hours, and time zones other than UTC.
+//! Not here: TIME as a duration (`time`), and time zones (`zone`).
 
 use crate::definition::ColumnType;
 use crate::value::days::{civil, days};
@@ -34,7 +34,7 @@ fn skipped(rest: &mut &[u8], which: impl Fn(u8) -> bool) -> bool {
 }
 
 /// Reads a fraction such as `.5` as microseconds; further digits are truncated.
-fn fraction(rest: &mut &[u8]) -> i64 {
+pub(super) fn fraction(rest: &mut &[u8]) -> i64 {
     if !skipped(rest, |byte| byte == b'.') {
         return 0;
     }
@@ -63,9 +63,9 @@ pub fn month_days(year: i64, month: i64) -> i64 {
     }
 }
 
+/// A date whose parts are in range. It may have zero parts, or a day that its month lacks.
 fn date_of(year: i64, month: i64, day: i64) -> Option<(i64, i64, i64)> {
-    let real = (1..=12).contains(&month) && (1..=month_days(year, month)).contains(&day);
-    (real && (1..=9999).contains(&year)).then_some((year, month, day))
+    (year <= 9999 && month <= 12 && day <= 31).then_some((year, month, day))
 }
 
 fn clock_of(hour: i64, minute: i64, second: i64) -> Option<(i64, i64, i64)> {
@@ -73,9 +73,28 @@ fn clock_of(hour: i64, minute: i64, second: i64) -> Option<(i64, i64, i64)> {
 }
 
 impl Moment {
+    /// `0000-00-00`, which MySQL stores for a missing date.
+    pub const ZERO: Moment = Moment { date: Some((0, 0, 0)), clock: None, micros: 0 };
+
+    pub fn is_zero(&self) -> bool {
+        self.date == Moment::ZERO.date
+    }
+
+    /// Returns whether the date is a day of the calendar, in the years 1 to 9999.
+    pub fn is_real(&self) -> bool {
+        self.date.is_none_or(|(year, month, day)| {
+            (1..=9999).contains(&year) && month > 0 && (1..=month_days(year, month)).contains(&day)
+        })
+    }
+
     /// Parses a date with or without a time in any form that MySQL accepts: `2024-02-29 12:34:56.5`, `24.2.9`,
     /// `20240229123456`. `None` if the date does not exist.
     pub fn read(text: &str) -> Option<(Moment, Fit)> {
+        Moment::read_any(text).filter(|(moment, _)| moment.is_real())
+    }
+
+    /// Like [`read`](Moment::read), but also accepts `0000-00-00`, `2024-00-10` and `2024-02-31`.
+    pub fn read_any(text: &str) -> Option<(Moment, Fit)> {
         let mut rest = text.trim_ascii().as_bytes();
         let run = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
         let compact = run > 4 && matches!(rest.get(run), None | Some(b'.' | b'T'));
@@ -88,8 +107,9 @@ impl Moment {
             if parted { number(rest, 2).map(|(n, _)| n) } else { None }
         };
         let (year, digits) = number(&mut rest, if compact && run != 8 && run < 14 { 2 } else { 4 })?;
-        let year = if digits == 2 { year + century(year) } else { year };
-        let date = date_of(year, part(&mut rest)?, part(&mut rest)?)?;
+        let (month, day) = (part(&mut rest)?, part(&mut rest)?);
+        let year = if digits == 2 && (year, month, day) != (0, 0, 0) { year + century(year) } else { year };
+        let date = date_of(year, month, day)?;
         let (mut clock, mut micros, behind) = (None, 0, rest);
         if !skipped(&mut rest, |byte| byte == b'T' || (!compact && byte.is_ascii_punctuation())) {
             rest = rest.trim_ascii_start();
@@ -167,7 +187,21 @@ impl Moment {
             let clock = clock_of(whole / 10_000, whole / 100 % 100, whole % 100)?;
             return Some((Moment { date: None, clock: Some(clock), micros }, Fit::Whole));
         }
-        Moment::of_digits(whole, micros.min(999_999)).map(|moment| (moment, Fit::Whole))
+        Moment::of_digits(whole, micros.min(999_999))
+            .filter(Moment::is_real)
+            .map(|moment| (moment, Fit::Whole))
+    }
+
+    /// Converts a value to a date that may be zero or invalid. See [`read_any`](Moment::read_any).
+    pub fn of_any(datum: &Datum) -> Option<(Moment, Fit)> {
+        let found = match datum {
+            Datum::Text(text) if text == "0" => Some(Moment::ZERO),
+            Datum::Text(_) | Datum::Bytes(_) => return Moment::read_any(&datum.to_text()?),
+            _ if !datum.is_true()? => Some(Moment::ZERO),
+            Datum::Int(n) => Moment::of_digits((*n).into(), 0),
+            _ => return Moment::of(datum, ColumnType::Date),
+        };
+        found.map(|moment| (moment, Fit::Whole))
     }
 
     /// Parses a text that contains only a date or time.
@@ -206,6 +240,11 @@ impl Moment {
         self.date.map(|(year, month, day)| format!("{year:04}-{month:02}-{day:02}"))
     }
 
+    /// The date and the time, with `digits` digits of a second. Further digits are cut off.
+    pub fn date_time_text(&self, digits: u8) -> Option<String> {
+        Some(format!("{} {}", self.date_text()?, self.clock_text(digits)))
+    }
+
     pub fn clock_text(&self, digits: u8) -> String {
         let (hour, minute, second) = self.clock.unwrap_or_default();
         let clock = format!("{hour:02}:{minute:02}:{second:02}");
@@ -229,8 +268,8 @@ impl Moment {
             ColumnType::Time => self.clock.map(|_| self.clock_text(0)),
             ColumnType::DateTime { digits } | ColumnType::Timestamp { digits } => {
                 self.date?;
-                let moment = rounded(digits)?;
-                Some(format!("{} {}", moment.date_text()?, moment.clock_text(digits)))
+                let exact = self.micros == 0 || !self.is_real();
+                if exact { Some(*self) } else { rounded(digits) }?.date_time_text(digits)
             }
             _ => None,
         }
@@ -260,8 +299,8 @@ pub const NONE: &str = "0000-00-00";
 
 /// Returns whether a column of this type stores dates or times.
 pub fn is_moment(kind: ColumnType) -> bool {
-    use ColumnType::{Date, DateTime, Time, Timestamp};
-    matches!(kind, Date | Time | DateTime { .. } | Timestamp { .. })
+    use ColumnType::{Date, DateTime, PreciseTime, Time, Timestamp};
+    matches!(kind, Date | Time | PreciseTime { .. } | DateTime { .. } | Timestamp { .. })
 }
 
 #[cfg(test)]

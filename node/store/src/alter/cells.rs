@@ -1,0 +1,95 @@
+//! Converts the cells of a row for an ALTER that copies a table.
+//!
+//! An operation that carries an `sql_mode` converts as an INSERT does. One without it is from a log of disk format 7
+//! or earlier, and keeps the effect that it had there.
+
+use super::AlterRules;
+use crate::definition::{Column, ColumnType, Form, TableDef};
+use crate::error::Error;
+use crate::op::{Alter, Source};
+use crate::row;
+use crate::value::convert::{self, Mode};
+use crate::value::{Datum, Moment, Time, Value, is_moment};
+
+/// Returns whether existing rows may get `value` in a new column.
+pub fn addable(column: &Column, value: &Value, mode: Option<Mode>) -> bool {
+    let Some(mode) = mode else { return row::fitted(column, value).is_ok() };
+    let dated = is_moment(column.kind) && !column.kind.is_time();
+    let refused =
+        dated && mode.strict && Moment::of_any(&Datum::of(value)).is_some_and(|(at, _)| !mode.allows(&at));
+    !refused && row::fits(column, value).is_ok()
+}
+
+/// The error for adding a NOT NULL date column without a default to a table that has rows.
+fn no_zero_date(column: &Column, zero: &Value) -> Error {
+    let kind = if column.kind == ColumnType::Date { "date" } else { "datetime" };
+    let why = format!("Incorrect {kind} value: '{zero}' for column '{}' at row 1", column.name);
+    Error::Cells { code: 1292, why }
+}
+
+/// The values of a stored row under the new definition.
+pub fn converted(
+    rules: AlterRules,
+    alter: &Alter,
+    old: &TableDef,
+    new: &TableDef,
+    row: &[u8],
+) -> Result<Vec<Value>, Error> {
+    let (values, mode) = (row::kept(row), alter.def.mode);
+    let misfit = |error: Error| match error {
+        Error::NotNull { .. } => Error::Cells { code: 1138, why: "Invalid use of NULL value".into() },
+        error => Error::Cells { code: error.code().0, why: error.to_string() },
+    };
+    let cell = |(cell, column): (&Source, &Column)| match (cell, mode) {
+        (Source::Value(value), _) if addable(column, value, mode) => Ok(value.clone()),
+        (Source::Value(value), _) => Err(no_zero_date(column, value)),
+        (Source::Column(at), Some(mode)) => {
+            cast(&old.columns[*at], column, &values[*at], mode).map_err(misfit)
+        }
+        (Source::Column(at), None)
+            if old.columns[*at].kind == column.kind
+                && !matches!(column.form, Form::Fixed | Form::Scaled { .. }) =>
+        {
+            Ok(values[*at].clone())
+        }
+        (Source::Column(at), None) => (rules.cast)(column, &values[*at]).map_err(misfit),
+    };
+    let row: Vec<Value> =
+        alter.cells.iter().flatten().zip(&new.columns).map(cell).collect::<Result<_, _>>()?;
+    let fits = if mode.is_some() { row::fits } else { row::fitted };
+    new.columns.iter().zip(&row).try_for_each(|(column, value)| fits(column, value)).map_err(misfit)?;
+    Ok(row)
+}
+
+fn cast(old: &Column, new: &Column, value: &Value, mode: Mode) -> Result<Value, Error> {
+    use ColumnType::{Bytes, Text};
+    if *value == Value::Null && !new.nullable && !mode.strict {
+        return Ok(convert::implicit_default(new));
+    }
+    // A column that keeps its type keeps its values, even a zero date that the mode would refuse.
+    if (old.kind, old.form, &old.members) == (new.kind, new.form, &new.members)
+        && row::fits(new, value).is_ok()
+    {
+        return Ok(value.clone());
+    }
+    let numeric = !matches!(new.kind, Text { .. } | Bytes { .. }) && !is_moment(new.kind);
+    let datum = match (value, &old.members) {
+        (Value::Text(text), Some(members)) if numeric => Datum::unsigned(members.number(text)),
+        (Value::Text(text), _) if numeric && old.kind.is_time() => {
+            Datum::Dec(Time::read(text).map_or(Time(0), |(time, _)| time).digits())
+        }
+        (Value::Text(text), _) if numeric && is_moment(old.kind) => {
+            let at = Moment::read_any(text).map_or(Moment::ZERO, |(at, _)| at);
+            if new.form == Form::Year {
+                Datum::Int(at.date.unwrap_or_default().0)
+            } else {
+                Datum::Dec(at.digits())
+            }
+        }
+        (Value::Text(text), _) if matches!(new.kind, Bytes { .. }) => {
+            Datum::Bytes(old.collation.charset().encode(text))
+        }
+        _ => Datum::of(value),
+    };
+    convert::assign(new, datum, mode, 1, &mut |_, _| {})
+}

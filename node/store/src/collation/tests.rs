@@ -1,0 +1,116 @@
+//! Tests that keys, comparisons and LIKE ranges agree, and that no weight changes.
+
+use super::*;
+use proptest::prelude::*;
+
+fn named(name: &str) -> Collation {
+    Collation::named(name).expect("the collation exists")
+}
+
+fn key_of(collation: Collation, text: &str) -> Vec<u8> {
+    let mut out = Vec::new();
+    collation.push_key(&mut out, text);
+    out
+}
+
+/// Stored keys hold weights. If this test fails after an update of ICU4X or Rust, rows of existing tables would no
+/// longer be found: keep the old weights, and do not change the digests.
+#[test]
+fn no_weight_changes() {
+    let digest = |name: &str| {
+        // Planes 0 and 1 hold all weights that are not computed from the code point.
+        let rest = ('\u{20000}'..=char::MAX).step_by(0x4001);
+        let all: String = ('\0'..'\u{20000}').chain(rest).flat_map(|c| [c, '0']).collect();
+        crate::row::hash(&named(name).weights(&all))
+    };
+    let names = [
+        "utf8mb4_general_ci",
+        "latin1_swedish_ci",
+        "utf8mb4_unicode_ci",
+        "utf8mb4_unicode_520_ci",
+        "utf8mb4_0900_ai_ci",
+    ];
+    assert_eq!(
+        names.map(digest),
+        [
+            0xacf5_0fa9_5544_81ed,
+            0x9f2a_4f8e_692f_30a6,
+            0xe259_7151_a217_e178,
+            0xbdf8_5502_284c_8a26,
+            0x38b6_c2ff_fc70_6aef
+        ]
+    );
+}
+
+#[test]
+fn texts_compare_as_in_mysql() {
+    use Ordering::{Equal, Greater, Less};
+    let names = [
+        "utf8mb4_bin",
+        "utf8_general_ci",
+        "utf8mb4_unicode_ci",
+        "utf8mb4_unicode_520_ci",
+        "utf8mb4_0900_ai_ci",
+    ];
+    let cases = [
+        ("Ann", "ANN", [Greater, Equal, Equal, Equal, Equal]),
+        ("é", "E", [Greater, Equal, Equal, Equal, Equal]),
+        ("a", "a  ", [Equal, Equal, Equal, Equal, Less]),
+        ("ß", "ss", [Greater, Less, Equal, Equal, Equal]),
+        ("ł", "l", [Greater, Greater, Greater, Equal, Equal]),
+        ("й", "и", [Greater, Greater, Greater, Greater, Greater]),
+        ("🍣", "🍺", [Less, Equal, Equal, Less, Less]),
+        ("a_b", "ab", [Less, Greater, Less, Less, Less]),
+        ("^", "_", [Less, Less, Less, Less, Greater]),
+    ];
+    for (a, b, orders) in cases {
+        assert_eq!(names.map(|name| named(name).compare(a, b)), orders, "{a} and {b}");
+    }
+    assert_eq!(named("latin1_swedish_ci").compare("Müller", "myller"), Equal);
+    assert_eq!(named("latin1_swedish_ci").compare("ä", "z"), Greater);
+}
+
+#[test]
+fn each_character_set_has_its_collations() {
+    for charset in Charset::ALL {
+        assert_eq!([charset.default_collation().charset(), charset.bin_collation().charset()], [charset; 2]);
+        assert!(charset.bin_collation().is_bytewise());
+    }
+    let bytes: Vec<u8> = (0..=255).collect();
+    let text = Charset::Latin1.decode(&bytes).expect("every byte is a character");
+    assert_eq!(Charset::Latin1.encode(&text), bytes);
+    assert_eq!(Charset::Utf8mb3.encode("a🍣"), &b"a?"[..]);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(2000))]
+
+    #[test]
+    fn keys_are_ordered_as_the_texts_are(
+        a in "[aAbsßéè _^\\x00\\t\u{a0}\u{301}łøйж가🍣\u{ffff}]{0,4}",
+        b in "[aAbsßéè _^\\x00\\t\u{a0}\u{301}łøйж가🍣\u{ffff}]{0,4}",
+    ) {
+        for collation in Collation::ALL {
+            let (x, y) = (key_of(collation, &a), key_of(collation, &b));
+            prop_assert_eq!(x.cmp(&y), collation.compare(&a, &b), "{:?}", collation);
+            prop_assert_eq!(key::length(&[x.clone(), y].concat(), 1), Some(x.len()));
+            if let Some((from, to)) = collation.prefix_range(&a) {
+                let longer = key_of(collation, &format!("{a}{b}"));
+                prop_assert!(from <= longer && longer < to, "{:?}", collation);
+            }
+        }
+    }
+
+    #[test]
+    fn the_default_collation_has_the_keys_of_stored_tables(text in "[ab \\x00é]{0,4}") {
+        prop_assert_eq!(key_of(Collation::default(), &text), key::encode(&[text.as_str().into()]));
+    }
+
+    #[test]
+    fn characters_match_if_they_weigh_the_same(a in "[ -~éß]", b in "[ -~éß]") {
+        let first = |text: &str| text.chars().next().expect("it has one");
+        for collation in Collation::ALL {
+            prop_assert_eq!(collation.same(first(&a), first(&b)), collation.weights(&a) == collation.weights(&b));
+        }
+    }
+}
