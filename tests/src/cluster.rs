@@ -357,12 +357,12 @@ fn block_is_free(base: u16) -> bool {
     (base..base + BLOCK).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok())
 }
 
-/// Finds a block of free ports, away from the default block and below the ephemeral ports.
+/// Finds a block of free ports, away from the default block and below the ephemeral ports. A second test process
+/// (`PLAIT_TEST_PORTS=second`) has blocks of its own, because the ports of a cluster that is down look free.
 fn free_block() -> u16 {
-    let first = std::process::id() % 90;
-    let blocks = (0..90).map(|i| 18_000 + ((first + i) % 90) as u16 * BLOCK);
-    blocks
-        .into_iter()
-        .find(|base| block_is_free(*base))
-        .expect("a free block of 100 ports between 18000 and 27000")
+    let is_second = std::env::var("PLAIT_TEST_PORTS").is_ok_and(|which| which == "second");
+    let (lowest, count) = if is_second { (27_200, 6) } else { (18_000, 90) };
+    let first = std::process::id() % count;
+    let mut blocks = (0..count).map(|i| lowest + ((first + i) % count) as u16 * BLOCK);
+    blocks.find(|base| block_is_free(*base)).expect("a free block of 100 ports between 18000 and 28000")
 }
