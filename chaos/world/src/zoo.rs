@@ -105,6 +105,7 @@ impl Bug {
                 O::NewLeaderForgets
                 | O::NoHeartbeatRound
                 | O::LeaseFromArrival
+                | O::LeaseFromNewestRequest
                 | O::LeaseSurvivesRestart
                 | O::StableTooEarly
                 | O::DriftIgnored
@@ -115,6 +116,7 @@ impl Bug {
                 | O::FloorIsStable => &["lease"],
                 O::GrantsToLaggards => &["stall"],
                 O::LeaseByCommit => &["busy"],
+                O::OnlyNewestRequest => &["renewal"],
                 // This node votes although it has forgotten its promises. So there are two leaders, or Raft finds that
                 // a committed entry is missing.
                 O::WipedVotes => &["leader", "commit", "ack", "ledger", "panic", "reseed"],
@@ -179,6 +181,7 @@ impl Bug {
     pub fn profile(self, asked: &str) -> &str {
         match self {
             Bug::Order(order::Bug::LeaseByCommit) => "rebuild",
+            Bug::Order(order::Bug::OnlyNewestRequest | order::Bug::LeaseFromNewestRequest) => "distant",
             Bug::Cache(
                 cache::Bug::LossNotCounted | cache::Bug::OldBatchAccepted | cache::Bug::DeposedUnnoticed,
             )

@@ -17,7 +17,8 @@
 //! - [`Stable`]: the lowest applied index of the leader and of every node whose lease may still be valid. It
 //!   never decreases.
 //! - [`Holder`], at every node: the node asks for a lease at its local time `s`, and may use the lease until
-//!   `s + L`. A valid lease is simply extended. *A node without a valid lease may use a new one only after it
+//!   `s + L`. On a slow link several requests are open at once, and each grant counts from the time of its
+//!   own request. A valid lease is simply extended. *A node without a valid lease may use a new one only after it
 //!   has applied everything up to the grant's floor*, which is the leader's commit index. If the node has
 //!   caught up once since it started ([`Grants::has_caught_up`]), the leader's applied index is enough. So a
 //!   node that lost its lease for a moment need not wait for the end of a long apply.
@@ -32,6 +33,7 @@ mod lateness;
 use crate::zoo::{self, Bug};
 use lateness::Lateness;
 use plait_base::{BootEpoch, Index, Mono, Slot, Term};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 /// Maximum extra time that a follower gets to apply a slow entry without losing its lease. The time starts
@@ -324,7 +326,9 @@ pub struct Holder {
     lengths: Lengths,
     epoch: BootEpoch,
     counter: u64,
-    asked: Option<(Ask, Mono)>,
+    /// The unanswered requests of one term with their times, oldest first. A request is dropped when a lease from
+    /// its time would have expired, so there are at most four.
+    asked: VecDeque<(Ask, Mono)>,
     last_asked: Mono,
     until: Mono,
     floor: Index,
@@ -340,7 +344,7 @@ impl Holder {
             lengths,
             epoch,
             counter: 0,
-            asked: None,
+            asked: VecDeque::new(),
             last_asked: Mono(0),
             until,
             floor: Index::ZERO,
@@ -372,12 +376,12 @@ impl Holder {
         gap > self.lengths.lease / 2 && self.forget()
     }
 
-    /// Drops the lease and the outstanding request after a vote, a higher term, a restart or a gap between ticks.
+    /// Drops the lease and the outstanding requests after a vote, a higher term, a restart or a gap between ticks.
     /// Returns true if there was a lease or a request.
     pub fn forget(&mut self) -> bool {
-        let had = self.until > Mono(0) || self.asked.is_some();
+        let had = self.until > Mono(0) || !self.asked.is_empty();
         self.until = Mono(0);
-        self.asked = None;
+        self.asked.clear();
         had
     }
 
@@ -391,13 +395,16 @@ impl Holder {
     /// Returns a lease request if it is time to send one. The interval between requests is a third of the lease
     /// length. A request is due immediately if the node has neither a lease nor a request in this term.
     pub fn ask(&mut self, now: Mono, term: Term) -> Option<Ask> {
-        let fresh = self.asked.is_some_and(|(ask, _)| ask.term == term) || self.until > now;
+        let fresh = self.asked.back().is_some_and(|(ask, _)| ask.term == term) || self.until > now;
         if now < self.barred_until || fresh && now.since(self.last_asked) < self.lengths.lease / 3 {
             return None;
         }
         self.counter += 1;
         let ask = Ask { term, epoch: self.epoch, counter: self.counter };
-        self.asked = Some((ask, now));
+        let is_forgetful = zoo::on(Bug::OnlyNewestRequest);
+        self.asked
+            .retain(|(open, since)| open.term == term && now < *since + self.lengths.lease && !is_forgetful);
+        self.asked.push_back((ask, now));
         self.last_asked = now;
         Some(ask)
     }
@@ -407,13 +414,12 @@ impl Holder {
         self.last_asked + self.lengths.lease / 3
     }
 
-    /// Accepts a lease grant if it answers the outstanding request. Returns true if the grant was accepted.
+    /// Accepts a lease grant if it answers an outstanding request. Older requests are dropped, because their grants
+    /// could add nothing. Returns true if the grant was accepted.
     pub fn granted(&mut self, now: Mono, ask: Ask, floor: Index, applied: Index) -> bool {
-        let Some((outstanding, since)) = self.asked else { return false };
-        if outstanding != ask {
-            return false;
-        }
-        self.asked = None;
+        let Some(at) = self.asked.iter().position(|(open, _)| *open == ask) else { return false };
+        let since = if zoo::on(Bug::LeaseFromNewestRequest) { self.last_asked } else { self.asked[at].1 };
+        self.asked.drain(..=at);
         let valid = self.usable(now, applied);
         let from = if zoo::on(Bug::LeaseFromArrival) { now } else { since };
         self.until = self.until.max(from + self.lengths.lease);

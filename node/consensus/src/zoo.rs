@@ -19,6 +19,10 @@ plait_base::planted_bugs! {
     NoHeartbeatRound,
     /// Lease mutation (d): the lease period starts when the grant arrives, not when the request was sent.
     LeaseFromArrival,
+    /// The lease period starts at the node's newest request, not at the request that the grant answers.
+    LeaseFromNewestRequest,
+    /// A grant is ignored unless it answers the node's newest request.
+    OnlyNewestRequest,
     /// Lease mutation (f): a lease survives a restart.
     LeaseSurvivesRestart,
     /// Lease mutation (g): the stable index advances without waiting for a node that still holds a lease.

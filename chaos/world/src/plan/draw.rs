@@ -12,8 +12,9 @@ use plait_base::Draws;
 
 /// Names of the profiles. In `rebuild`, applying some entries takes longer than several lease periods. Half
 /// of the `rebuild` seeds also have faults. In `failover`, the cache and the files are busy, and nodes lose their
-/// roles without dying. In `contents`, the files are busy, and their packs and transfers fail.
-pub const PROFILES: [&str; 5] = ["swarm-std", "calm", "rebuild", "failover", "contents"];
+/// roles without dying. In `contents`, the files are busy, and their packs and transfers fail. In `distant`, a
+/// grant of a lease takes longer than the time between two requests; half of its seeds have faults.
+pub const PROFILES: [&str; 6] = ["swarm-std", "calm", "rebuild", "failover", "contents", "distant"];
 
 /// Start and end of each storm (a period with faults), in ms.
 const STORMS_MS: [(u64, u64); 3] = [(2500, 8500), (11_000, 17_000), (20_000, 26_500)];
@@ -40,7 +41,8 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         }
         "rebuild" if seed.is_multiple_of(2) => faults(seed, &kinds),
         "failover" => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW_CPU]),
-        "calm" | "rebuild" => Vec::new(),
+        "distant" if seed.is_multiple_of(2) => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW]),
+        "calm" | "rebuild" | "distant" => Vec::new(),
         _ => return None,
     };
     let mut d = Draws::new(seed, "plan", 0);
@@ -122,8 +124,27 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "rebuild" => rebuilding(plan),
         "failover" => failing_over(plan),
         "contents" => with_busy_files(plan),
+        "distant" => far_apart(plan),
         _ => plan,
     })
+}
+
+/// Puts the nodes 26 to 44 ms apart. The clients read and write registers, and need few round trips for that.
+fn far_apart(mut plan: Plan) -> Plan {
+    plan.net.delay_us = Draws::new(plan.seed, "plan.distant", 0).between(26_000, 44_000);
+    plan.step_us = 15;
+    (plan.limits.commit_timeout_ms, plan.limits.stable_timeout_ms) = (3000, 2000);
+    let audit = plan.loads.pop().expect("each plan has an audit");
+    let register = LoadPlan {
+        kind: "register".to_owned(),
+        clients: 9,
+        keys: 8,
+        pause_us: 100_000,
+        read_per_mille: 500,
+        ..audit.clone()
+    };
+    plan.loads = vec![register, audit];
+    plan
 }
 
 /// Lets many clients write to few files, so that merges meet writes, and packs fill and are compacted.

@@ -181,6 +181,11 @@ impl World {
                     ),
                 );
             }
+            Event::Consensus(Consensus::LeaseLost { why, .. }) => {
+                if let Err(why) = crate::invariant::renewal::lost(&self.plan, why) {
+                    self.judge.broken("renewal", format!("{slot}: {why}"));
+                }
+            }
             Event::Consensus(Consensus::MessageRefused { from, why }) => {
                 let what = format!("{slot} refuses a message of {from}, and {from} is sound: {why}");
                 self.judge.broken("refused", what);

@@ -15,6 +15,15 @@ fn a_calm_run_is_valid_and_busy() {
 }
 
 #[test]
+fn nodes_that_are_far_apart_keep_their_leases() {
+    for seed in 1..=3 {
+        let plan = plan::draw(seed, "distant").expect("the profile exists");
+        let report = run(&plan, false, None).expect("the harness is sound");
+        assert_eq!(report.verdict, Verdict::Valid, "seed {seed}: {:?}", report.violations);
+    }
+}
+
+#[test]
 fn one_plan_has_one_run() {
     let plan = plan::draw(5, "swarm-std").expect("the profile exists");
     let (a, b) = (run(&plan, true, None), run(&plan, true, None));

@@ -8,6 +8,10 @@ use crate::zoo::{self, Bug};
 use plait_base::{BootEpoch, Index, Lane, MemberId, Mono, Now, Room, Slot, Term};
 use raft::StateRole;
 
+/// Largest number of heartbeat rounds of one room that are under way at once. Three nodes make nine requests in the
+/// length of a lease.
+const ROUNDS_MAX: usize = 9;
+
 impl Member {
     /// Checks that this node may serve a read now; the error gives the reason if it may not. The caller must read
     /// the clock (`now`) after receiving the request, and take the snapshot after this call.
@@ -146,11 +150,11 @@ impl Member {
     /// Leader: begins a heartbeat round for the waiting lease requests. A request is granted only after a
     /// majority has answered a heartbeat in this term, and that heartbeat must have been sent after the request
     /// arrived. Raft's read index is exactly such a round. Raft refuses the round until an entry of this term is
-    /// committed.
+    /// committed. Rounds overlap, because on a slow link a wait for the previous round would use up the lease.
     fn begin_round(&mut self, now: Now, room: Room) {
         let group = &mut self.group;
         let state = group.room(room);
-        if state.grants.is_none() || state.round.is_some() || state.next_round.is_empty() {
+        if state.grants.is_none() || state.in_rounds.len() >= ROUNDS_MAX || state.next_round.is_empty() {
             return;
         }
         let own_term = group.raw.raft.commit_to_current_term();
@@ -158,12 +162,12 @@ impl Member {
         if !own_term && !zoo::on(Bug::GrantsTooSoon) {
             return;
         }
-        state.in_round = std::mem::take(&mut state.next_round);
+        let asks = std::mem::take(&mut state.next_round);
         group.rounds += 1;
         let round = group.rounds;
-        group.room_mut(room).round = Some(round);
+        group.room_mut(room).in_rounds.insert(round, asks);
         if zoo::on(Bug::NoHeartbeatRound) || (zoo::on(Bug::GrantsTooSoon) && !own_term) {
-            return self.grant(now, room);
+            return self.grant(now, room, round);
         }
         group.raw.read_index(round.to_le_bytes().to_vec());
     }
@@ -172,14 +176,14 @@ impl Member {
         let group = &mut self.group;
         let Ok(context) = <[u8; 8]>::try_from(context) else { return };
         let round = u64::from_le_bytes(context);
-        let done = group.rooms.iter().filter(|s| s.round == Some(round)).map(|s| s.room);
+        let done = group.rooms.iter().filter(|s| s.in_rounds.contains_key(&round)).map(|s| s.room);
         for room in done.collect::<Vec<_>>() {
             self.announce_commit();
-            self.grant(now, room);
+            self.grant(now, room, round);
         }
     }
 
-    fn grant(&mut self, now: Now, room: Room) {
+    fn grant(&mut self, now: Now, room: Room, round: u64) {
         let lengths = self.config.lengths;
         let me = self.config.slot;
         let group = &mut self.group;
@@ -189,11 +193,13 @@ impl Member {
         // stable in earlier terms precede the first entry of the current term.
         let applied_own_term = group.raw.store().term_at(applied) == Some(Term(group.raw.raft.term));
         let state = group.room_mut(room);
-        state.round = None;
+        let asks = state.in_rounds.remove(&round).unwrap_or_default();
+        // Raft completes rounds in their order, so an older one was dropped and never ends.
+        state.in_rounds.retain(|open, _| *open > round);
         let stable = state.stable.known();
         let Some(grants) = &mut state.grants else { return };
         let mut own = None;
-        for (slot, ask) in std::mem::take(&mut state.in_round) {
+        for (slot, ask) in asks {
             let lag = applied.0.saturating_sub(grants.reported(slot).0);
             let was_refused = grants.is_refused(slot);
             if !grants.near_enough(slot, lag, &lengths) {

@@ -233,11 +233,10 @@ struct RoomState {
     waited: bool,
     /// The leader's table of leases; `None` on the other nodes.
     grants: Option<Grants>,
-    /// The lease requests in `in_round` wait for the current heartbeat round. The requests in `next_round` wait
-    /// for the next round.
-    in_round: Vec<(Slot, crate::lease::Ask)>,
+    /// The heartbeat rounds under way, by their numbers, each with the lease requests that wait for it.
+    in_rounds: BTreeMap<u64, Vec<(Slot, crate::lease::Ask)>>,
+    /// The lease requests that wait for the next round.
     next_round: Vec<(Slot, crate::lease::Ask)>,
-    round: Option<u64>,
     reads: reads::Rounds,
 }
 
@@ -633,9 +632,8 @@ impl RoomState {
             waited: false,
             repeated_stable: Index::ZERO,
             grants: None,
-            in_round: Vec::new(),
+            in_rounds: BTreeMap::new(),
             next_round: Vec::new(),
-            round: None,
             reads: reads::Rounds::default(),
         }
     }

@@ -144,9 +144,8 @@ impl Member {
         group.snapshots.clear();
         for state in &mut group.rooms {
             state.grants = None;
-            state.in_round.clear();
+            state.in_rounds.clear();
             state.next_round.clear();
-            state.round = None;
         }
     }
 

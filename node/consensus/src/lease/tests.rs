@@ -147,3 +147,18 @@ fn an_entry_that_takes_the_leader_long_costs_no_follower_its_lease() {
     assert!(!keeps_up(4200, 10, 31, 31));
     assert!(keeps_up(4300, 31, 31, 31));
 }
+
+#[test]
+fn a_late_grant_counts_from_its_own_request() {
+    let at = |ms: u64| Mono(0) + Duration::from_millis(ms);
+    let mut holder = Holder::new(at(1000), BootEpoch(1), table().1);
+    let asks = [1000, 1100, 1200, 1300].map(|ms| holder.ask(at(ms), Term(1)).expect("it is due"));
+    let mut grant =
+        |ms: u64, ask: Ask| holder.granted(at(ms), ask, Index(0), Index(0)).then(|| holder.until());
+    assert_eq!(grant(1310, asks[0]), None, "its lease would be over");
+    assert_eq!(grant(1320, asks[2]), Some(at(1500)));
+    assert_eq!(grant(1330, asks[1]), None, "a newer grant has overtaken it");
+    assert_eq!(grant(1340, asks[2]), None, "it is a copy");
+    holder.forget();
+    assert!(!holder.granted(at(1350), asks[3], Index(0), Index(0)), "the node has voted meanwhile");
+}
