@@ -74,7 +74,7 @@ enum Way {
     /// The rows stay as they are, and are read under this definition from now on.
     InPlace(Arc<TableInfo>, Vec<Built>),
     /// Each row is copied into this new table.
-    Copy(Box<Table>),
+    Copy(Box<Table>, cells::Formulas),
 }
 
 /// A secondary key of the new definition.
@@ -116,7 +116,7 @@ impl Store {
                     && checks.0.is_empty()
                     && built.iter().all(|built| matches!(built, Built::Kept(_)))
             }
-            Way::Copy(_) => alter.cells.is_none(),
+            Way::Copy(..) => alter.cells.is_none(),
         };
         let lo = from.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
         let mut last: Option<&Key> = None;
@@ -142,9 +142,10 @@ impl Store {
                     });
                     fits.and_then(|()| enter(info, built, key, entry))
                 }
-                Way::Copy(copy) => table.info().row(&entry.newest).map_or(Ok(()), |row| {
-                    let new =
+                Way::Copy(copy, formulas) => table.info().row(&entry.newest).map_or(Ok(()), |row| {
+                    let mut new =
                         cells::converted(self.alter_rules, alter, &table.info().def, &copy.info().def, &row)?;
+                    formulas.fill(self.compile, alter, &copy.info().def, copy.live, &mut new)?;
                     let row = copied(table.info(), copy, key, new, seqno)?;
                     meets(def, checks, &row)?;
                     self.have_parents(seqno, def, foreign, &row)
@@ -208,12 +209,14 @@ impl Store {
                 info.ids_of = table.info().ids_of;
             }
             // Ids are never reused, except that TRUNCATE creates a new table and restarts from 1.
-            let marks = if cells.is_some() { table.marks() } else { Marks::default() };
+            let renumbers =
+                def.auto_increment.zip(cells).is_some_and(|(at, cells)| cells[at] == Source::Computed);
+            let marks = if cells.is_some() && !renumbers { table.marks() } else { Marks::default() };
             let mut copy = Table::new(info, (seqno, marks));
             if counts_on {
                 copy.known = table.known;
             }
-            Way::Copy(Box::new(copy))
+            Way::Copy(Box::new(copy), cells::Formulas::default())
         };
         checks.retain(|_| self.alter_rules.checks);
         let ids_from = alter.def.ids_from;
@@ -275,7 +278,7 @@ impl Store {
                 self.set_head(id, TableHead { seqno, info, marks });
                 self.name(id, name);
             }
-            Way::Copy(mut copy) => {
+            Way::Copy(mut copy, _) => {
                 self.next_table += 1;
                 let new = copy.info().id;
                 copy.heads[0].marks = copy.heads[0].marks.all_below(ids_from);
@@ -333,6 +336,7 @@ fn rows_stay(old: &TableDef, new: &TableDef, cells: &[Source], mode: Option<Mode
         && cells.iter().zip(&new.columns).all(|(cell, column)| match cell {
             Source::Column(at) => fits(&old.columns[*at], column),
             Source::Value(value) => cells::addable(column, value, mode),
+            Source::Computed => false,
         })
 }
 
@@ -374,7 +378,7 @@ fn meets(def: &TableDef, checks: &(Vec<Check>, Conditions), row: &[Value]) -> Re
 fn enter(info: &TableInfo, built: &mut [Built], key: &[u8], row: &Entry) -> Result<(), Error> {
     for (built, index_def) in built.iter_mut().zip(&info.def.indexes) {
         let Built::New { index, taken } = built else { continue };
-        if let Some(now) = info.row(&row.newest) {
+        if let Some(now) = info.row(&row.newest).filter(|_| !index_def.fulltext) {
             let (place, null) = index::place_of(info, index_def, &now);
             fits(&place, key)?;
             if index_def.unique && !null && !taken.insert(place.clone()) {
@@ -382,8 +386,10 @@ fn enter(info: &TableInfo, built: &mut [Built], key: &[u8], row: &Entry) -> Resu
             }
         }
         for version in index::versions(row).filter_map(|version| info.row(version)) {
-            let (place, _) = index::place_of(info, index_def, &version);
-            index.entries.insert(Key::from(index::entry(place, key).as_slice()));
+            let entries = &mut index.entries;
+            index::places(info, index_def, &version, |place| {
+                _ = entries.insert(Key::from(index::entry(place, key).as_slice()))
+            });
         }
     }
     Ok(())
@@ -414,7 +420,7 @@ fn copied(
     if copy.rows.contains_key(key.as_slice()) {
         return Err(info.duplicate(None, &new));
     }
-    for (at, def) in info.def.indexes.iter().enumerate() {
+    for (at, def) in info.def.indexes.iter().enumerate().filter(|(_, def)| !def.fulltext) {
         let (place, null) = index::place(&info, def, |column| new[column].clone());
         fits(&place, &key)?;
         if def.unique && !null && copy.holder(at, &place, |_| false).0.is_some() {

@@ -223,6 +223,9 @@ fn indexes(def: &mut TableDef) -> Result<(), Error> {
         if before.iter().any(|other| other.name.eq_ignore_ascii_case(&index.name)) {
             return Err(refuse(1061, "42000", format!("Duplicate key name '{}'", index.name)));
         }
+        if index.fulltext && index.unique {
+            return Err(Error::Misuse { why: "a FULLTEXT key is not unique".into() });
+        }
         if index.parts.is_empty() || index.parts.len() > INDEX_PARTS_MAX {
             let message = format!("Too many key parts specified; max {INDEX_PARTS_MAX} parts allowed");
             return Err(refuse(1070, "42000", message));

@@ -10,7 +10,7 @@
 
 use crate::definition::{Check, TableDef};
 use crate::error::Error;
-use crate::value::Value;
+use crate::value::{Datum, Value};
 use std::fmt;
 use std::sync::Arc;
 
@@ -18,6 +18,11 @@ use std::sync::Arc;
 pub trait Condition: fmt::Debug + Send + Sync {
     /// Evaluates the condition for a row; `None` means unknown (NULL).
     fn evaluate(&self, row: &[Value]) -> Result<Option<bool>, Error>;
+
+    /// The value of the expression for a row. An ALTER fills a computed column with it.
+    fn value(&self, row: &[Value]) -> Result<Datum<'static>, Error> {
+        Ok(self.evaluate(row)?.map_or(Datum::Null, |truth| Datum::Int(truth.into())))
+    }
 
     /// Returns whether the condition reads the column at this position.
     fn reads(&self, column: usize) -> bool;

@@ -11,7 +11,7 @@ use crate::definition::{IndexDef, TableDef};
 use crate::key::Key;
 use crate::table::{Entry, Table, TableInfo, Version};
 use crate::value::Value;
-use crate::{key, row};
+use crate::{fulltext, key, row};
 use plait_base::Seqno;
 use std::collections::BTreeSet;
 
@@ -59,6 +59,15 @@ pub(crate) fn place_of(info: &TableInfo, def: &IndexDef, row: &[u8]) -> (Vec<u8>
     place(info, def, |column| row::cell(row, column))
 }
 
+/// Calls `each` with every place of an encoded row: one for each word in a FULLTEXT key, and otherwise exactly one.
+pub(crate) fn places(info: &TableInfo, def: &IndexDef, row: &[u8], mut each: impl FnMut(Vec<u8>)) {
+    if def.fulltext {
+        fulltext::terms(info, def, row).into_iter().for_each(each)
+    } else {
+        each(place_of(info, def, row).0)
+    }
+}
+
 /// An index entry: the encoded values and the row's key.
 pub(crate) fn entry(mut place: Vec<u8>, key: &[u8]) -> Vec<u8> {
     place.extend_from_slice(key);
@@ -67,12 +76,16 @@ pub(crate) fn entry(mut place: Vec<u8>, key: &[u8]) -> Vec<u8> {
 
 /// Splits an entry into the encoded values and the row's key.
 pub(crate) fn split<'e>(def: &IndexDef, entry: &'e [u8]) -> (&'e [u8], &'e [u8]) {
-    entry.split_at(key::length(entry, def.parts.len()).expect("an entry begins with its index's values"))
+    let parts = if def.fulltext { 1 } else { def.parts.len() };
+    entry.split_at(key::length(entry, parts).expect("an entry begins with its index's values"))
 }
 
 /// Returns whether `version` is a row whose encoded index values equal `place`.
 pub(crate) fn stands(info: &TableInfo, def: &IndexDef, version: Option<&Version>, place: &[u8]) -> bool {
-    version.and_then(|version| info.row(version)).is_some_and(|row| place_of(info, def, &row).0 == place)
+    version.and_then(|version| info.row(version)).is_some_and(|row| match def.fulltext {
+        true => fulltext::has_term(info, def, &row, place),
+        false => place_of(info, def, &row).0 == place,
+    })
 }
 
 /// Adds the index entries of a version that is about to replace `before`.
@@ -84,6 +97,16 @@ pub(crate) fn enter(
     now: &Version,
 ) {
     for (index, def) in indexes.iter_mut().zip(&info.def.indexes) {
+        if def.fulltext {
+            let (old, new) = (terms(info, def, before), terms(info, def, [now]));
+            if !old.is_subset(&new) {
+                index.left = now.seqno;
+            }
+            index
+                .entries
+                .extend(new.difference(&old).map(|term| Key::from(entry(term.clone(), key).as_slice())));
+            continue;
+        }
         let place = |version: &Version| info.row(version).map(|row| place_of(info, def, &row).0);
         let (old, new) = (before.and_then(place), place(now));
         if old == new {
@@ -96,6 +119,19 @@ pub(crate) fn enter(
             index.entries.insert(Key::from(entry(new, key).as_slice()));
         }
     }
+}
+
+/// The terms that some versions of a row have in a FULLTEXT key.
+fn terms<'v>(
+    info: &TableInfo,
+    def: &IndexDef,
+    versions: impl IntoIterator<Item = &'v Version>,
+) -> BTreeSet<Vec<u8>> {
+    versions
+        .into_iter()
+        .filter_map(|version| info.row(version))
+        .flat_map(|row| fulltext::terms(info, def, &row))
+        .collect()
 }
 
 impl Table {
@@ -112,6 +148,14 @@ impl Table {
         let row = &self.rows[key];
         for version in gone.iter().filter_map(|version| info.row(version)) {
             for (index, def) in self.indexes.iter_mut().zip(&info.def.indexes) {
+                if def.fulltext {
+                    for term in
+                        fulltext::terms(&info, def, &version).difference(&terms(&info, def, versions(row)))
+                    {
+                        index.entries.remove(entry(term.clone(), key).as_slice());
+                    }
+                    continue;
+                }
                 let (place, _) = place_of(&info, def, &version);
                 if !versions(row).any(|version| stands(&info, def, Some(version), &place)) {
                     index.entries.remove(entry(place, key).as_slice());
@@ -152,5 +196,8 @@ pub(crate) fn versions(row: &Entry) -> impl Iterator<Item = &Version> {
 /// Returns whether `column` is the first column of the primary key or of a secondary key.
 pub fn leads(def: &TableDef, column: usize) -> bool {
     def.primary.first() == Some(&column)
-        || def.indexes.iter().any(|index| index.parts.first().is_some_and(|part| part.column == column))
+        || def
+            .indexes
+            .iter()
+            .any(|index| !index.fulltext && index.parts.first().is_some_and(|part| part.column == column))
 }

@@ -48,6 +48,7 @@ impl Cell {
         match source {
             Source::Column(at) => Cell::Kept(*at),
             Source::Value(value) => Cell::Added(row::encode(std::slice::from_ref(value)).into()),
+            Source::Computed => unreachable!("a table with a computed column is copied"),
         }
     }
 }
@@ -64,7 +65,7 @@ pub(crate) fn altered(old: &[Layout], width: usize, sources: &[Source], seqno: S
     for layout in &mut layouts {
         let cell = |source: &Source| match source {
             Source::Column(at) => layout.columns[*at].clone(),
-            added @ Source::Value(_) => Cell::of(added),
+            added => Cell::of(added),
         };
         layout.columns = sources.iter().map(cell).collect();
     }

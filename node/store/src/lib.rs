@@ -23,6 +23,7 @@ mod definition;
 pub mod error;
 pub mod export;
 pub mod foreign;
+pub mod fulltext;
 mod ids;
 pub mod index;
 pub mod key;

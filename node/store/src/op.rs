@@ -89,6 +89,8 @@ pub enum Source {
     /// The old column at this position.
     Column(usize),
     Value(Value),
+    /// The column's own expression, or for the auto-increment column the row's number.
+    Computed,
 }
 
 /// The reads and writes of a transaction. It is certified as a whole, and applied as a whole or not at all.
@@ -201,6 +203,7 @@ impl Op {
                     match cell {
                         Source::Column(at) => drop(w.u8(1).varint(*at as u64)),
                         Source::Value(value) => row::push(w.u8(2), value),
+                        Source::Computed => drop(w.u8(3)),
                     }
                 }
             }
@@ -280,6 +283,7 @@ impl Op {
                     cells.push(match r.u8()? {
                         1 => Source::Column(r.varint()? as usize),
                         2 => Source::Value(row::pull(&mut r)?),
+                        3 => Source::Computed,
                         tag => return Err(Error::Tag { what: "a column's source", tag: tag.into() }),
                     });
                 }

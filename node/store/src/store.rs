@@ -176,6 +176,11 @@ impl Store {
         self.tables.get(&id).map_or(0, |table| table.live)
     }
 
+    /// Size of a table in a checkpoint after the newest applied operation, in bytes; 0 if the table is gone.
+    pub fn bytes_about(&self, id: TableId) -> u64 {
+        self.tables.get(&id).map_or(0, |table| table.hash.bytes())
+    }
+
     /// Estimates the number of keys between two bounds, at most `max`. `index` is the position of a secondary key;
     /// `None` means the primary key. Old versions may be counted too.
     pub fn keys_about(

@@ -304,6 +304,13 @@ impl Txn {
         self.rest_on(store.catalogue_changed());
     }
 
+    /// Like [`tables`](Txn::tables), but only the table with this name.
+    pub fn table_if_any(&mut self, store: &Store, name: &str) -> Option<Arc<TableInfo>> {
+        self.unlocked.give_up();
+        self.read_catalogue(store);
+        store.table(name, self.at()).filter(|_| !names::is_hidden(name)).cloned()
+    }
+
     /// All tables, sorted by name.
     pub fn tables(&mut self, store: &Store) -> Vec<Arc<TableInfo>> {
         // A new table would change this result. That dependency is not tracked, so the snapshot must not move

@@ -4,12 +4,16 @@
 //! or earlier, and keeps the effect that it had there.
 
 use super::AlterRules;
-use crate::definition::{Column, ColumnType, Form, TableDef};
+use crate::check::{Compile, Condition};
+use crate::definition::{Check, Column, ColumnType, Form, TableDef};
 use crate::error::Error;
 use crate::op::{Alter, Source};
 use crate::row;
 use crate::value::convert::{self, Mode};
 use crate::value::{Datum, Moment, Time, Value, is_moment};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::sync::Arc;
 
 /// Returns whether existing rows may get `value` in a new column.
 pub fn addable(column: &Column, value: &Value, mode: Option<Mode>) -> bool {
@@ -41,6 +45,7 @@ pub fn converted(
         error => Error::Cells { code: error.code().0, why: error.to_string() },
     };
     let cell = |(cell, column): (&Source, &Column)| match (cell, mode) {
+        (Source::Computed, _) => Ok(convert::implicit_default(column)),
         (Source::Value(value), _) if addable(column, value, mode) => Ok(value.clone()),
         (Source::Value(value), _) => Err(no_zero_date(column, value)),
         (Source::Column(at), Some(mode)) => {
@@ -59,6 +64,53 @@ pub fn converted(
     let fits = if mode.is_some() { row::fits } else { row::fitted };
     new.columns.iter().zip(&row).try_for_each(|(column, value)| fits(column, value)).map_err(misfit)?;
     Ok(row)
+}
+
+/// The compiled expressions of the computed columns, by position. Each is compiled when the first row needs it.
+#[derive(Default)]
+pub struct Formulas(BTreeMap<usize, Arc<dyn Condition>>);
+
+impl Formulas {
+    /// Computes the cells whose source is [`Source::Computed`], from left to right. `before` rows were copied already.
+    pub fn fill(
+        &mut self,
+        compile: Compile,
+        alter: &Alter,
+        def: &TableDef,
+        before: u64,
+        row: &mut [Value],
+    ) -> Result<(), Error> {
+        let computed =
+            alter.cells.iter().flatten().enumerate().filter(|(_, cell)| **cell == Source::Computed);
+        for (at, _) in computed {
+            let column = &def.columns[at];
+            let datum = match def.auto_increment == Some(at) {
+                true => Ok(Datum::unsigned(before.saturating_add(alter.def.ids_from.max(1) as u64))),
+                false => self.formula(compile, def, at).and_then(|formula| formula.value(row)),
+            };
+            let value = datum.and_then(|datum| {
+                convert::assign(column, datum, alter.def.mode.unwrap_or_default(), before + 1, &mut |_, _| {})
+            });
+            let value = value.and_then(|value| row::fits(column, &value).map(|()| value));
+            row[at] = value.map_err(|error| Error::Cells { code: error.code().0, why: error.to_string() })?;
+        }
+        Ok(())
+    }
+
+    fn formula(&mut self, compile: Compile, def: &TableDef, at: usize) -> Result<&dyn Condition, Error> {
+        let slot = match self.0.entry(at) {
+            Entry::Occupied(known) => return Ok(&**known.into_mut()),
+            Entry::Vacant(slot) => slot,
+        };
+        let column = &def.columns[at];
+        let text =
+            column.generated.as_ref().map(|generated| &generated.text).or(column.default_expr.as_ref());
+        let check =
+            Check { name: column.name.clone(), column: None, condition: text.cloned().unwrap_or_default() };
+        // Every node computes the values by itself, so they may depend on nothing but the row.
+        let what = "a new column in a table with rows, whose default depends on more than its row";
+        Ok(&**slot.insert(compile(def, &check).map_err(|_| Error::Unsupported { what: what.into() })?))
+    }
 }
 
 fn cast(old: &Column, new: &Column, value: &Value, mode: Mode) -> Result<Value, Error> {

@@ -23,10 +23,10 @@ impl Part {
         let info = Arc::clone(&self.info);
         for (places, def) in self.places.iter_mut().zip(&info.def.indexes) {
             if let Some(row) = before {
-                places.remove(&index::entry(index::place_of(&info, def, row).0, key));
+                index::places(&info, def, row, |place| _ = places.remove(&index::entry(place, key)));
             }
             if let Some(row) = now {
-                places.insert(index::entry(index::place_of(&info, def, row).0, key));
+                index::places(&info, def, row, |place| _ = places.insert(index::entry(place, key)));
             }
         }
     }
@@ -228,7 +228,7 @@ impl Txn {
         except: &[&[u8]],
         values: &[Value],
     ) -> Result<(), Error> {
-        for def in &info.def.indexes {
+        for def in info.def.indexes.iter().filter(|def| !def.fulltext) {
             let (place, _) = index::place(info, def, |column| values[column].clone());
             let (got, max) = (place.len() as u64, key::KEY_BYTES_MAX as u64);
             if got > max {

@@ -141,7 +141,9 @@ fn checks_stay(old: &TableDef, alter: &Alter) -> bool {
             old.columns.get(*at).is_some_and(|old| (old.kind, old.form) == (new.kind, new.form))
         }
         // A new column matters only if it replaces one that a condition may read.
-        Source::Value(_) => old.columns.iter().all(|old| !old.name.eq_ignore_ascii_case(&new.name)),
+        Source::Value(_) | Source::Computed => {
+            old.columns.iter().all(|old| !old.name.eq_ignore_ascii_case(&new.name))
+        }
     });
     checks.is_empty()
         || same_types && checks.iter().all(|new| old.checks.iter().any(|old| old.condition == new.condition))

@@ -1,0 +1,101 @@
+//! FULLTEXT keys: an inverted index from each word to the rows that contain it.
+//!
+//! Such a key is an ordinary index in which a row has one entry for each of its words. So it has versions, sees a
+//! transaction's own writes, and is certified like any other key.
+//! Invariant: the words of a text depend on nothing but the rules here, not even on a version of Unicode, because
+//! verdicts depend on them.
+//! Source: InnoDB's default parser, its token sizes and its list of stopwords.
+//! Not here: the meaning of `MATCH … AGAINST` (the SQL crate).
+
+use crate::collation::Collation;
+use crate::definition::IndexDef;
+use crate::table::TableInfo;
+use crate::txn::Scan;
+use crate::value::Value;
+use crate::{key, row};
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+/// Lengths of the words that are indexed, in characters.
+pub const WORD_CHARS: RangeInclusive<usize> = 3..=84;
+
+const STOPWORDS: [&str; 18] = [
+    "about", "are", "com", "for", "from", "how", "that", "the", "this", "und", "was", "what", "when",
+    "where", "who", "will", "with", "www",
+];
+
+/// Returns whether a character is part of words. All others separate words: blanks, punctuation and symbols.
+pub fn is_letter(c: char) -> bool {
+    match c {
+        '\0'..='\u{7f}' => c.is_ascii_alphanumeric() || c == '_',
+        'ª' | 'µ' | 'º' => true,
+        '\u{80}'..='\u{bf}'
+        | '×'
+        | '÷'
+        | '\u{2000}'..='\u{2bff}'
+        | '\u{3000}'..='\u{3004}'
+        | '\u{3008}'..='\u{3020}' => false,
+        _ => !matches!(c, '\u{fe00}'..='\u{fe6f}' | '\u{ff00}'..='\u{ff0f}' | '\u{1f000}'..='\u{1faff}'),
+    }
+}
+
+/// All words of a text, in order. Only those that pass [`is_indexed`] are in a key.
+pub fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c| !is_letter(c)).filter(|word| !word.is_empty())
+}
+
+/// Returns false for a word that is too short, too long or too common to be indexed.
+pub fn is_indexed(word: &str) -> bool {
+    let common = STOPWORDS.iter().any(|stopword| stopword.eq_ignore_ascii_case(word));
+    WORD_CHARS.contains(&word.chars().count()) && !common
+}
+
+/// The key part of a word. Words that are equal under the collation have the same term.
+pub fn term(word: &str, collation: Collation) -> Vec<u8> {
+    let mut out = Vec::with_capacity(word.len() + 4);
+    collation.push_key(&mut out, word);
+    out
+}
+
+/// The collation of a FULLTEXT key. All its columns have the same.
+pub fn collation(info: &TableInfo, def: &IndexDef) -> Collation {
+    info.def.columns[def.parts[0].column].collation
+}
+
+/// The terms of an encoded row.
+pub(crate) fn terms(info: &TableInfo, def: &IndexDef, row: &[u8]) -> BTreeSet<Vec<u8>> {
+    let (mut terms, collation) = (BTreeSet::new(), collation(info, def));
+    for part in &def.parts {
+        if let Value::Text(text) = row::cell(row, part.column) {
+            terms.extend(words(&text).filter(|word| is_indexed(word)).map(|word| term(word, collation)));
+        }
+    }
+    terms
+}
+
+/// Returns whether an encoded row has a word with this term.
+pub(crate) fn has_term(info: &TableInfo, def: &IndexDef, row: &[u8], wanted: &[u8]) -> bool {
+    let (mut made, collation) = (Vec::new(), collation(info, def));
+    def.parts.iter().any(|part| {
+        let Value::Text(text) = row::cell(row, part.column) else { return false };
+        words(&text).any(|word| {
+            made.clear();
+            collation.push_key(&mut made, word);
+            made == wanted && is_indexed(word)
+        })
+    })
+}
+
+impl Scan {
+    /// Scans the rows that contain a word, through the FULLTEXT key at position `index`. With `prefix`, scans the rows
+    /// with a word that begins so; a row then comes once for each such word.
+    pub fn words(info: Arc<TableInfo>, index: usize, word: &str, prefix: bool, lock: bool) -> Scan {
+        let collation = collation(&info, &info.def.indexes[index]);
+        let (from, to) = match prefix {
+            true => collation.prefix_range(word).map_or((Vec::new(), None), |(from, to)| (from, Some(to))),
+            false => (term(word, collation), Some(key::past(&term(word, collation)))),
+        };
+        Scan::through(info, index, from, to, lock)
+    }
+}
