@@ -10,6 +10,7 @@
 //! `statement::insert` or `statement::change` executes the statement.
 //! Not here: isolation, certification and ids (the row store); the MySQL protocol (`wire`).
 
+mod bridge;
 mod contention;
 mod ddl;
 mod dispatch;
@@ -33,5 +34,5 @@ pub use plait_store::{
     Cell, Charset, Check, Collation, Column, ColumnHead, ColumnType, Done, Error, ForeignKey, Form, IndexDef,
     IndexPart, Isolation, Members, Referential, RowList, Rows, Settings, Stamp, StepResult, TableDef, Value,
 };
-pub use request::{Change, Client, PART_BYTES, Param, Patience, Prepared, Reply, Request, Rest, Step};
+pub use request::{Change, Client, PART_BYTES, Param, Patience, Prepared, Reply, Request, Rest, Step, Texts};
 pub use session::{Context, Progress, RETRIES_MAX, Session};

@@ -1,8 +1,21 @@
-//! SQL text: its tokens, the parser's dialect, and the trees from which statements are planned.
+//! SQL text: its tokens, the grammar of commands, and the trees from which statements are planned.
 
+pub(crate) mod alter;
+mod blocks;
 pub(crate) mod bulk;
+pub(crate) mod column;
+pub(crate) mod command;
+pub(crate) mod cursor;
 pub(crate) mod dialect;
 mod escapes;
+pub(crate) mod expression;
+pub(crate) mod name;
 pub(crate) mod plans;
+pub(crate) mod set;
+pub(crate) mod show;
+mod source;
+pub(crate) mod stored;
+pub(crate) mod table;
 pub(crate) mod text;
 pub(crate) mod tree;
+pub(crate) mod types;

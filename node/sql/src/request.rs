@@ -1,7 +1,7 @@
 //! Requests of a session, and their replies.
 
 use plait_base::Seqno;
-use plait_store::{ColumnHead, Datum, Isolation, StepResult, TableDef, Value};
+use plait_store::{Charset, Collation, ColumnHead, Datum, Isolation, StepResult, TableDef, Value};
 
 /// A request to a session.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -88,8 +88,14 @@ pub struct Client {
     pub host: String,
     /// The selected database; `None` if there is none. An unknown name is refused with error 1049.
     pub database: Option<String>,
-    /// Name of the only database; if empty, `shop`.
+    /// Name of the home database, which exists from the start; if empty, `shop`.
     pub home: String,
+    /// The server's default collation. It is also the home database's, until a statement alters that.
+    pub collation: Collation,
+    /// The number of the collation that the client asked for when it connected; 0 if it asked for none.
+    pub handshake_collation: u16,
+    /// The value of `max_allowed_packet`; `None` means 16 MiB.
+    pub packet_bytes_max: Option<usize>,
     pub connection: u32,
     /// True if affected-row counts report matched rows instead of changed rows (MySQL's CLIENT_FOUND_ROWS).
     pub found_rows: bool,
@@ -99,6 +105,20 @@ pub struct Client {
     pub part_bytes: usize,
     /// Initial time-outs.
     pub patience: Patience,
+}
+
+/// The character sets in which a client writes and reads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Texts {
+    pub client: Charset,
+    /// `None` means that each text is sent in the character set of its column.
+    pub results: Option<Charset>,
+}
+
+impl Default for Texts {
+    fn default() -> Texts {
+        Texts { client: Charset::Utf8mb4, results: Some(Charset::Utf8mb4) }
+    }
 }
 
 /// How long the server waits for its client, in seconds. These are variables of the session.
@@ -215,6 +235,7 @@ pub struct Reply {
     /// its snapshot.
     pub rest: Rest,
     pub patience: Patience,
+    pub texts: Texts,
 }
 
 impl Default for Reply {
@@ -228,6 +249,7 @@ impl Default for Reply {
             prepared: None,
             rest: Rest::Nothing,
             patience: Patience::default(),
+            texts: Texts::default(),
         }
     }
 }

@@ -72,14 +72,8 @@ impl Script {
                 return Some(Ok(action));
             }
             // Catch panics, so that a parser bug ends only this statement and its session instead of crashing the node.
-            let planned =
-                catch_unwind(AssertUnwindSafe(|| self.plan(vars, plans, ctx))).unwrap_or_else(|panic| {
-                    let why = panic.downcast_ref::<String>().map(String::as_str);
-                    let why = why
-                        .or_else(|| panic.downcast_ref::<&str>().copied())
-                        .unwrap_or("a panic without words");
-                    Err(Error::Internal { why: why.to_owned() })
-                });
+            let planned = catch_unwind(AssertUnwindSafe(|| self.plan(vars, plans, ctx)));
+            let planned = planned.unwrap_or_else(|panic| Err(panicked(&*panic)));
             match planned {
                 Ok(Some(actions)) => self.actions = actions.into(),
                 Ok(None) => return None,
@@ -109,14 +103,13 @@ impl Script {
                 return Ok(Some(vec![action]));
             }
             let statements = self.read(vars)?;
-            // Only MariaDB executes `/*M! … */` comments. In all known cases they change settings that are irrelevant to
-            // Plait.
-            let only_mariadb = statements.is_empty() && self.sql.trim_start().starts_with("/*M!");
-            if statements.is_empty() && !only_mariadb {
+            // As in MySQL, a comment alone is a statement that does nothing. Dumps have such lines for other servers.
+            let only_comment = statements.is_empty() && self.sql.trim_start().starts_with("/*");
+            if statements.is_empty() && !only_comment {
                 return Err(Error::Sql { code: 1065, state: "42000", message: "Query was empty".into() });
             }
             self.rest = Some(statements);
-            if only_mariadb {
+            if only_comment {
                 return Ok(Some(vec![done()]));
             }
         }
@@ -166,6 +159,13 @@ impl Script {
         }
         Ok(statements.into())
     }
+}
+
+/// The error for a panic that was caught.
+pub(crate) fn panicked(panic: &(dyn std::any::Any + Send)) -> Error {
+    let why =
+        panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
+    Error::Internal { why: why.unwrap_or("a panic without words").to_owned() }
 }
 
 /// The answer of a statement that has nothing to report.

@@ -8,9 +8,13 @@
 //! Not here: leases, proposals and time-outs (replica).
 
 pub(crate) mod action;
+pub(crate) mod collations;
+mod known;
+pub(crate) mod mode;
 pub(crate) mod named;
 pub(crate) mod settings;
 pub(crate) mod steps;
+pub(crate) mod system;
 pub(crate) mod vars;
 pub(crate) mod work;
 
@@ -346,15 +350,15 @@ impl Session {
             },
             Phase::Alter { alter, tries_left } => match job.ruled(store) {
                 Ok(_) => {
-                    job.results.push(StepResult::Done(Done::default()));
+                    job.results.push(StepResult::Done(alter.applied(store, &mut self.vars)));
                     Flow::Continue
                 }
                 Err(Error::SchemaChanged { .. }) if tries_left > 0 => {
                     self.alter(job, store, ctx, alter, tries_left - 1)
                 }
-                Err(Error::SchemaChanged { .. }) => {
-                    Flow::Fail(Error::SchemaChanged { table: alter.table.name.clone() })
-                }
+                Err(Error::SchemaChanged { table }) => Flow::Fail(Error::SchemaChanged {
+                    table: alter.table().map_or(table, |it| it.name.clone()),
+                }),
                 Err(error) => Flow::Fail(error),
             },
             Phase::Drop(mut drops) => {
@@ -379,6 +383,7 @@ impl Session {
             prepared: self.vars.prepared.take(),
             rest,
             patience: self.vars.patience,
+            texts: self.vars.texts(),
         };
         Flow::Return(Progress::Reply { reply: Ok(reply), depends_on: job.depends_on, hangup: false })
     }
@@ -489,11 +494,16 @@ impl Session {
             Action::Attach(client) => {
                 self.txn = None;
                 self.vars = Vars::new(self.slot);
-                match self.vars.attach(*client) {
+                match self.vars.attach(*client, store, ctx) {
                     Ok(()) => Flow::Continue,
                     Err(error) => Flow::Fail(error),
                 }
             }
+            Action::AfterCommit(then) => self.commit(job, store, ctx, Some(*then)),
+            Action::Use(name) => match self.vars.use_database(&name, store, ctx) {
+                Ok(()) => self.act(job, crate::script::done(), store, ctx),
+                Err(error) => Flow::Fail(error),
+            },
             Action::Answer(result) => {
                 // Disable replay: this statement may have changed a variable that an earlier statement read.
                 self.log.forget();
@@ -515,7 +525,7 @@ impl Session {
         let mut txn = Txn::new(Isolation::ReadCommitted);
         let planned = txn
             .statement(store, &ctx.may_read, &ctx.may_go_on)
-            .and_then(|()| alter.planned(&mut txn, store, &self.vars, ctx));
+            .and_then(|()| alter.planned(&mut txn, store, &mut self.vars, ctx));
         job.rest_on(txn.depends_on());
         match planned {
             Err(error) => Flow::Fail(error),
@@ -541,8 +551,7 @@ impl Session {
             return Flow::Return(Progress::Order(op));
         }
         if !drops.missing.is_empty() {
-            let names: Vec<_> =
-                drops.missing.iter().map(|name| format!("{}.{name}", self.vars.home)).collect();
+            let names: Vec<_> = drops.missing.iter().map(|name| self.vars.dotted(name)).collect();
             let (code, what) = if drops.view { (4092, "VIEW:") } else { (1051, "table") };
             let message = format!("Unknown {what} '{}'", names.join(","));
             if !drops.if_exists {

@@ -9,12 +9,11 @@ use crate::select::explain::explain;
 use crate::select::view::writable;
 use crate::select::{Place, Select};
 use crate::session::action::{Env, Turn};
-use crate::show::Show;
-use crate::show::information_schema::Listed;
+use crate::show::information_schema;
 use crate::statement::change::Change;
 use crate::statement::insert::Insert;
 use crate::statement::prepared::Prepare;
-use plait_store::{ColumnHead, Error, Store, TableInfo, Txn};
+use plait_store::{ColumnHead, Error, TableInfo};
 use std::cell::RefCell;
 use std::sync::Arc;
 
@@ -27,7 +26,6 @@ pub(crate) enum Query {
     Insert(InsertTree),
     /// UPDATE or DELETE.
     Change(ChangeTree),
-    Show(Show),
     /// Shows how a statement would run.
     Explain(Box<Query>),
     /// Takes the transaction's snapshot, and returns nothing.
@@ -43,7 +41,6 @@ pub(crate) enum Stage {
     Insert(Box<Insert>),
     Change(Box<Change>),
     Explain(Box<Stage>),
-    Show,
     Snapshot,
     Prepare,
 }
@@ -98,7 +95,6 @@ impl Statement {
             (Stage::Insert(insert), Query::Insert(tree)) => insert.run(tree, env),
             (Stage::Change(change), _) => change.run(env),
             (Stage::Explain(stage), _) => explain(stage, env),
-            (Stage::Show, Query::Show(show)) => show.run(env),
             (Stage::Snapshot, _) => Turn::Done(Ok(())),
             (Stage::Prepare, Query::Prepare(prepare)) => prepare.run(env),
             _ => unreachable!("a statement is run by what it was planned for"),
@@ -132,13 +128,14 @@ fn planned_as(query: &Query, env: &mut Env<'_>) -> Result<Stage, Error> {
             writable(&info, if tree.set.is_some() { "UPDATE" } else { "DELETE" })?;
             let Env { txn, store, vars, ctx, .. } = env;
             let txn = RefCell::new(&mut **txn);
-            let find = |table: &TableRef| txn.borrow_mut().table(store, vars.table(table)?);
-            let list = || listed(&mut txn.borrow_mut(), store);
+            let find = |table: &TableRef| txn.borrow_mut().table(store, &vars.table(table)?);
+            let list = |name: &str| {
+                information_schema::rows(name, &mut txn.borrow_mut(), store, vars, ctx, None, None)
+            };
             let place = Place { vars, ctx, tables: Some(&find), list: Some(&list), outer: None };
             Stage::Change(Box::new(Change::new(tree, info, place)?))
         }
         Query::Explain(query) => Stage::Explain(Box::new(planned_as(query, env)?)),
-        Query::Show(_) => Stage::Show,
         Query::Snapshot => Stage::Snapshot,
         Query::Prepare(_) => Stage::Prepare,
     })
@@ -148,20 +145,13 @@ fn planned_as(query: &Query, env: &mut Env<'_>) -> Result<Stage, Error> {
 pub fn planned(tree: &SelectTree, env: &mut Env<'_>) -> Result<Select, Error> {
     let Env { txn, store, vars, ctx, .. } = env;
     let txn = RefCell::new(&mut **txn);
-    let find = |table: &TableRef| txn.borrow_mut().table(store, vars.table(table)?);
-    let list = || listed(&mut txn.borrow_mut(), store);
+    let find = |table: &TableRef| txn.borrow_mut().table(store, &vars.table(table)?);
+    let list =
+        |name: &str| information_schema::rows(name, &mut txn.borrow_mut(), store, vars, ctx, None, None);
     Select::new(tree, Place { vars, ctx, tables: Some(&find), list: Some(&list), outer: None })
-}
-
-pub fn listed(txn: &mut Txn, store: &Store) -> Vec<Listed> {
-    let count = |info: Arc<TableInfo>| {
-        let (rows, next_id) = (store.rows_about(info.id), store.next_id_about(info.id));
-        Listed { info, rows, next_id }
-    };
-    txn.tables(store).into_iter().map(count).collect()
 }
 
 fn find(table: &TableRef, env: &mut Env<'_>) -> Result<Arc<TableInfo>, Error> {
     let name = env.vars.table(table)?;
-    env.txn.table(env.store, name)
+    env.txn.table(env.store, &name)
 }

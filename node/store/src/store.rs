@@ -176,9 +176,10 @@ impl Store {
         self.tables.get(&id).map_or(0, |table| table.live)
     }
 
-    /// Size of a table in a checkpoint after the newest applied operation, in bytes; 0 if the table is gone.
+    /// Size of a table's rows in a checkpoint after the newest applied operation, in bytes; 0 if the table is gone.
     pub fn bytes_about(&self, id: TableId) -> u64 {
-        self.tables.get(&id).map_or(0, |table| table.hash.bytes())
+        let head = |table: &Table| (table_key(id).len() + crate::catalogue::value(table.head()).len()) as u64;
+        self.tables.get(&id).map_or(0, |table| table.hash.bytes().saturating_sub(head(table)))
     }
 
     /// Estimates the number of keys between two bounds, at most `max`. `index` is the position of a secondary key;

@@ -417,6 +417,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             found_rows: self.found_rows,
             part_bytes: store::PART_BYTES,
             patience: self.shared.patience,
+            ..store::Client::default()
         };
         self.ask(store::Request::Attach(Box::new(client))).await
     }

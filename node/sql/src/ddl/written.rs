@@ -2,13 +2,24 @@
 //!
 //! Parsing the output gives the same definition again. Dumps rely on this.
 
+use crate::ddl::routine::{Direction, Routine, word};
 use crate::ddl::{LONGTEXT, MEDIUMTEXT, TEXT, long};
-use plait_store::{Column, ColumnType, Form, IndexPart, TableDef, Value, foreign};
+use crate::parse::stored::ACCESS;
+use crate::session::vars::Vars;
+use plait_store::{
+    Column, ColumnType, Event, Form, IndexDef, IndexPart, TableDef, Trigger, Value, foreign, names,
+};
 use std::fmt::Write as _;
 
 /// Name of a type, as in MariaDB.
 fn type_name(kind: ColumnType, form: Form) -> String {
     let width = |own: u8| if let Form::Width(width) = form { width } else { own };
+    match form {
+        Form::Json => return "json".into(),
+        Form::Year => return "year(4)".into(),
+        Form::Bit(bits) => return format!("bit({bits})"),
+        _ => {}
+    }
     match kind {
         ColumnType::Int { bits: 8 } => format!("tinyint({})", width(4)),
         ColumnType::Int { bits: 16 } => format!("smallint({})", width(6)),
@@ -57,9 +68,23 @@ fn type_name(kind: ColumnType, form: Form) -> String {
 
 /// The complete type of a column.
 pub fn type_of(column: &Column) -> String {
-    let Some(members) = &column.members else { return type_name(column.kind, column.form) };
-    let names: Vec<_> = members.names.iter().map(|name| format!("'{}'", name.replace('\'', "''"))).collect();
+    let Some(members) = &column.members else {
+        let marks = [(column.unsigned, " unsigned"), (column.zerofill, " zerofill")];
+        return marks
+            .iter()
+            .filter(|(set, _)| *set)
+            .fold(type_name(column.kind, column.form), |name, (_, mark)| name + mark);
+    };
+    let names: Vec<_> = members.names.iter().map(|name| text(name)).collect();
     format!("{}({})", if members.set { "set" } else { "enum" }, names.join(","))
+}
+
+/// ` CHARACTER SET … COLLATE …` for a text column, and nothing for other types.
+pub fn collation_clause(column: &Column) -> String {
+    if !matches!(column.kind, ColumnType::Text { .. }) || column.form == Form::Json {
+        return String::new();
+    }
+    format!(" CHARACTER SET {} COLLATE {}", column.collation.charset().name(), column.collation.name())
 }
 
 pub fn quoted(name: &str) -> String {
@@ -89,7 +114,7 @@ fn comment(comment: &str, sign: &str) -> String {
 }
 
 /// A value as a literal.
-pub fn literal(value: &Value) -> String {
+fn literal(value: &Value) -> String {
     match value {
         // Write ASCII bytes as a string. In hex, an empty value would be `0x`, which MariaDB reads as a name.
         Value::Bytes(bytes) if bytes.is_ascii() => text(&String::from_utf8_lossy(bytes)),
@@ -113,90 +138,197 @@ fn now(kind: ColumnType) -> String {
     }
 }
 
+/// A column's constant default as this session sees it. The text of a BIT is a literal already.
+fn default_value(column: &Column, vars: &Vars) -> Option<Value> {
+    Some(match (column.default.as_ref()?, column.kind, column.form) {
+        (Value::Text(utc), ColumnType::Timestamp { .. }, _) => Value::Text(vars.zone().to_local(utc)),
+        (Value::Int(bits), _, Form::Bit(_)) => Value::Text(format!("b'{bits:b}'")),
+        (Value::UInt(bits), _, Form::Bit(_)) => Value::Text(format!("b'{bits:b}'")),
+        (value, ..) => value.clone(),
+    })
+}
+
 /// Default of a column in DESCRIBE; `None` is NULL.
-pub fn default_shown(def: &TableDef, at: usize) -> Option<String> {
+pub fn default_shown(def: &TableDef, at: usize, vars: &Vars) -> Option<String> {
     let column = &def.columns[at];
     if def.stamps.iter().any(|stamp| stamp.column == at && stamp.default) {
         return Some(now(column.kind));
     }
-    column.default.as_ref().map(|value| match value {
-        Value::Bytes(bytes) => String::from_utf8_lossy(bytes).into_owned(),
-        other => other.to_string(),
+    column.default_expr.clone().or_else(|| {
+        default_value(column, vars).map(|value| match value {
+            Value::Bytes(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+            other => other.to_string(),
+        })
     })
 }
 
 /// The column "Extra" of DESCRIBE.
 pub fn extra(def: &TableDef, at: usize) -> String {
-    if def.auto_increment == Some(at) {
-        return "auto_increment".into();
-    }
-    match def.stamps.iter().any(|stamp| stamp.column == at && stamp.on_update) {
-        true => format!("on update {}", now(def.columns[at].kind)),
-        false => String::new(),
+    let column = &def.columns[at];
+    match &column.generated {
+        Some(generated) => format!("{} GENERATED", if generated.stored { "STORED" } else { "VIRTUAL" }),
+        None if def.auto_increment == Some(at) => "auto_increment".into(),
+        None if def.stamps.iter().any(|stamp| stamp.column == at && stamp.on_update) => {
+            format!("on update {}", now(column.kind))
+        }
+        None if column.default_expr.is_some() => "DEFAULT_GENERATED".into(),
+        None => String::new(),
     }
 }
 
-/// The statement that creates this table. `next_id` is the lowest id that the table may still assign.
-pub fn show_create(def: &TableDef, next_id: Option<i64>) -> String {
-    let mut lines = Vec::new();
-    for (at, column) in def.columns.iter().enumerate() {
-        let mut line = format!("  {} {}", quoted(&column.name), type_of(column));
-        if !column.nullable {
-            line += " NOT NULL";
-        } else if matches!(column.kind, ColumnType::Timestamp { .. }) {
-            // Old servers treat a TIMESTAMP column as NOT NULL unless it is explicitly declared NULL.
-            line += " NULL";
-        }
-        let stamp = def.stamps.iter().find(|stamp| stamp.column == at);
-        match &column.default {
-            _ if stamp.is_some_and(|stamp| stamp.default) => {
-                line += &format!(" DEFAULT {}", now(column.kind))
-            }
-            Some(value) => line += &format!(" DEFAULT {}", literal(value)),
-            // MySQL omits `DEFAULT NULL` for TEXT and BLOB.
-            None if column.nullable && !long(column.kind) => line += " DEFAULT NULL",
-            None => {}
-        }
-        if stamp.is_some_and(|stamp| stamp.on_update) {
-            line += &format!(" ON UPDATE {}", now(column.kind));
-        }
-        if def.auto_increment == Some(at) {
-            line += " AUTO_INCREMENT";
-        }
-        line += &comment(&column.comment, " ");
-        for check in def.checks.iter().filter(|check| check.column == Some(at)) {
-            line += &format!(" CHECK ({})", check.condition);
-        }
-        lines.push(line);
+fn column_line(def: &TableDef, at: usize, vars: &Vars) -> String {
+    let column = &def.columns[at];
+    let mut line = format!("{} {}", quoted(&column.name), type_of(column));
+    if column.collation != def.collation {
+        line += &collation_clause(column);
     }
+    if let Some(generated) = &column.generated {
+        line += &format!(
+            " GENERATED ALWAYS AS ({}) {}",
+            generated.text,
+            if generated.stored { "STORED" } else { "VIRTUAL" }
+        );
+    }
+    if !column.nullable {
+        line += " NOT NULL";
+    } else if matches!(column.kind, ColumnType::Timestamp { .. }) && column.generated.is_none() {
+        // Old servers treat a TIMESTAMP column as NOT NULL unless it is explicitly declared NULL.
+        line += " NULL";
+    }
+    let stamp = def.stamps.iter().find(|stamp| stamp.column == at);
+    match (&column.default_expr, default_value(column, vars)) {
+        _ if stamp.is_some_and(|stamp| stamp.default) => line += &format!(" DEFAULT {}", now(column.kind)),
+        (Some(computed), _) => line += &format!(" DEFAULT ({computed})"),
+        (_, Some(bits)) if matches!(column.form, Form::Bit(_)) => line += &format!(" DEFAULT {bits}"),
+        (_, Some(value)) => line += &format!(" DEFAULT {}", literal(&value)),
+        // MySQL omits `DEFAULT NULL` for TEXT and BLOB.
+        _ if column.nullable && !long(column.kind) && column.generated.is_none() => line += " DEFAULT NULL",
+        _ => {}
+    }
+    if stamp.is_some_and(|stamp| stamp.on_update) {
+        line += &format!(" ON UPDATE {}", now(column.kind));
+    }
+    if def.auto_increment == Some(at) {
+        line += " AUTO_INCREMENT";
+    }
+    line += &comment(&column.comment, " ");
+    for check in def.checks.iter().filter(|check| check.column == Some(at)) {
+        line += &format!(" CHECK ({})", check.condition);
+    }
+    line
+}
+
+fn key_line(def: &TableDef, index: &IndexDef) -> String {
+    let part = |part: &IndexPart| {
+        let name = quoted(&def.columns[part.column].name);
+        let name = if part.prefix == 0 { name } else { format!("{name}({})", part.prefix) };
+        if part.desc { name + " DESC" } else { name }
+    };
+    let parts: Vec<_> = index.parts.iter().map(part).collect();
+    let kind = match (index.unique, index.fulltext) {
+        (true, _) => "UNIQUE ",
+        (_, true) => "FULLTEXT ",
+        _ => "",
+    };
+    format!("{kind}KEY {} ({}){}", quoted(&index.name), parts.join(","), comment(&index.comment, " "))
+}
+
+/// The statement that creates this table. `next_id` is the lowest id that the table may still assign.
+pub fn show_create(def: &TableDef, next_id: Option<i64>, vars: &Vars) -> String {
+    let mut lines: Vec<_> = (0..def.columns.len()).map(|at| column_line(def, at, vars)).collect();
     if !def.primary.is_empty() {
         let key: Vec<_> = def.primary.iter().map(|at| quoted(&def.columns[*at].name)).collect();
-        lines.push(format!("  PRIMARY KEY ({})", key.join(",")));
+        lines.push(format!("PRIMARY KEY ({})", key.join(",")));
     }
-    for index in &def.indexes {
-        let part = |part: &IndexPart| {
-            let name = quoted(&def.columns[part.column].name);
-            let name = if part.prefix == 0 { name } else { format!("{name}({})", part.prefix) };
-            if part.desc { name + " DESC" } else { name }
-        };
-        let parts: Vec<_> = index.parts.iter().map(part).collect();
-        let unique = if index.unique { "UNIQUE " } else { "" };
-        let comment = comment(&index.comment, " ");
-        lines.push(format!("  {unique}KEY {} ({}){comment}", quoted(&index.name), parts.join(",")));
-    }
+    lines.extend(def.indexes.iter().map(|index| key_line(def, index)));
     // InnoDB lists foreign keys sorted by name.
     let mut keys: Vec<_> = def.foreign.iter().collect();
     keys.sort_by(|one, other| one.name.cmp(&other.name));
-    lines.extend(keys.into_iter().map(|key| format!("  {}", foreign::shown(def, key))));
+    let (unnamed, home) =
+        (format!("REFERENCES {}.", foreign::HOME), format!("REFERENCES {}.", quoted(&vars.home)));
+    lines.extend(keys.into_iter().map(|key| foreign::shown(def, key).replacen(&unnamed, &home, 1)));
     for check in def.checks.iter().filter(|check| check.column.is_none()) {
-        lines.push(format!("  CONSTRAINT {} CHECK ({})", quoted(&check.name), check.condition));
+        lines.push(format!("CONSTRAINT {} CHECK ({})", quoted(&check.name), check.condition));
     }
-    let name = quoted(&def.name);
-    let body = lines.join(",\n");
+    let (name, body) = (quoted(names::bare(&def.name)), lines.join(",\n  "));
     // MySQL omits the AUTO_INCREMENT option if no id has been used yet.
     let ids = next_id.filter(|id| *id > 1).map_or_else(String::new, |id| format!(" AUTO_INCREMENT={id}"));
-    let comment = comment(&def.comment, "=");
+    let (charset, collation, comment) =
+        (def.collation.charset().name(), def.collation.name(), comment(&def.comment, "="));
     format!(
-        "CREATE TABLE {name} (\n{body}\n) ENGINE=InnoDB{ids} DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin{comment}"
+        "CREATE TABLE {name} (\n  {body}\n) ENGINE=InnoDB{ids} DEFAULT CHARSET={charset} COLLATE={collation}{comment}"
     )
+}
+
+/// Writes `user@host` as a DEFINER clause.
+fn definer(account: &str) -> String {
+    let (user, host) = account.rsplit_once('@').unwrap_or((account, "%"));
+    format!("DEFINER={}@{}", quoted(user), quoted(host))
+}
+
+/// The statement that creates this view. A view has no owner, so `reader` is shown as its definer.
+pub fn show_create_view(def: &TableDef, reader: &str) -> String {
+    let columns: Vec<_> = def.columns.iter().map(|column| quoted(&column.name)).collect();
+    let (name, query) = (quoted(names::bare(&def.name)), def.query.as_deref().unwrap_or_default());
+    format!(
+        "CREATE ALGORITHM=UNDEFINED {} SQL SECURITY DEFINER VIEW {name} ({}) AS {query}",
+        definer(reader),
+        columns.join(",")
+    )
+}
+
+/// The timing and the event of a trigger.
+pub fn trigger_words(trigger: &Trigger) -> (&'static str, &'static str) {
+    let event = match trigger.event {
+        Event::Insert => "INSERT",
+        Event::Update => "UPDATE",
+        Event::Delete => "DELETE",
+    };
+    (if trigger.before { "BEFORE" } else { "AFTER" }, event)
+}
+
+pub fn show_create_trigger(trigger: &Trigger, table: &str) -> String {
+    let ((timing, event), name, table) = (trigger_words(trigger), quoted(&trigger.name), quoted(table));
+    format!(
+        "CREATE {} TRIGGER {name} {timing} {event} ON {table} FOR EACH ROW {}",
+        definer(&trigger.definer),
+        trigger.body
+    )
+}
+
+pub fn direction_word(direction: Direction) -> &'static str {
+    match direction {
+        Direction::In => "IN",
+        Direction::Out => "OUT",
+        Direction::InOut => "INOUT",
+    }
+}
+
+pub fn show_create_routine(routine: &Routine) -> String {
+    let typed = |column: &Column| match column.collation == routine.database_collation {
+        true => type_of(column),
+        false => type_of(column) + &collation_clause(column),
+    };
+    let param = |(direction, column): &(Direction, Column)| {
+        let direction =
+            if routine.function { String::new() } else { format!("{} ", direction_word(*direction)) };
+        format!("{direction}{} {}", quoted(&column.name), typed(column))
+    };
+    let params = routine.params.iter().map(param).collect::<Vec<_>>().join(", ");
+    let mut out = format!(
+        "CREATE {} {} {}({params})",
+        definer(&routine.definer),
+        word(routine.function),
+        quoted(&routine.name)
+    );
+    routine.returns.iter().for_each(|returns| out += &format!(" RETURNS {}", typed(returns)));
+    let comment = format!("COMMENT {}", text(&routine.comment));
+    let traits = [
+        (routine.access != ACCESS[0], routine.access),
+        (routine.deterministic, "DETERMINISTIC"),
+        (routine.invoker, "SQL SECURITY INVOKER"),
+        (!routine.comment.is_empty(), &comment),
+    ];
+    traits.iter().filter(|(set, _)| *set).for_each(|(_, words)| out += &format!("\n    {words}"));
+    format!("{out}\n{}", routine.body)
 }

@@ -10,9 +10,6 @@ use crate::session::vars::Vars;
 use plait_base::{Mono, Now, Slot, Wall};
 use plait_store::check::Condition;
 use plait_store::{Check, Column, ColumnHead, Error, TableDef, Value};
-use sqlparser::ast;
-use sqlparser::dialect::GenericDialect;
-use sqlparser::tokenizer::{Token, Tokenizer, Whitespace};
 use std::sync::Arc;
 
 /// The clause name shown in MySQL's "unknown column" error.
@@ -28,6 +25,10 @@ impl Condition for Expr {
         let checks = Checks::strict();
         let datum = self.eval(Row::of(row), &checks)?;
         checks.truth(&datum)
+    }
+
+    fn value(&self, row: &[Value]) -> Result<plait_store::Datum<'static>, Error> {
+        Ok(self.eval(Row::of(row), &Checks::strict())?.into_owned())
     }
 
     fn reads(&self, column: usize) -> bool {
@@ -49,33 +50,4 @@ fn compiled(def: &TableDef, check: &Check) -> Result<Expr, Error> {
     let (vars, ctx) = (Vars::new(Slot::ALL[0]), Context::alone(Now { mono: Mono(0), wall: Wall(0) }));
     let columns = Columns { database: &vars.home, table: &def.name, heads: &heads };
     Compiler::new(&vars, &ctx, Some(columns), CLAUSE).compile(&tree)
-}
-
-/// Formats a condition for storage and display. Column names are quoted and spelled as in the table
-/// definition. All other words are in lower case.
-pub fn written(tree: &ast::Expr, columns: &[Column]) -> String {
-    let text = tree.to_string();
-    // The parser prints string literals without escapes, so use a tokenizer that does not interpret escapes.
-    let Ok(tokens) = Tokenizer::new(&GenericDialect {}, &text).tokenize() else { return text };
-    let mut out = String::with_capacity(text.len());
-    for (at, token) in tokens.iter().enumerate() {
-        match token {
-            Token::SingleQuotedString(value) => out += &crate::ddl::written::text(value),
-            Token::Word(word) if word.quote_style == Some('"') => {
-                out += &crate::ddl::written::text(&word.value)
-            }
-            Token::Word(word) if tokens.get(at + 1) != Some(&Token::LParen) => {
-                let named = columns.iter().find(|column| column.name.eq_ignore_ascii_case(&word.value));
-                match (named, word.quote_style) {
-                    (Some(column), _) => out += &crate::ddl::written::quoted(&column.name),
-                    (None, Some(_)) => out += &crate::ddl::written::quoted(&word.value),
-                    (None, None) => out += &word.value.to_lowercase(),
-                }
-            }
-            Token::Word(word) => out += &word.value.to_lowercase(),
-            Token::Whitespace(Whitespace::Space) => out.push(' '),
-            other => out += &other.to_string(),
-        }
-    }
-    out
 }

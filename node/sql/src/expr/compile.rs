@@ -16,7 +16,6 @@ use crate::select::sub::{Kind, Sub};
 use crate::select::{Place, Select, compound};
 use crate::session::Context;
 use crate::session::vars::Vars;
-use crate::show::information_schema::Listed;
 use plait_store::{ColumnHead, ColumnType, Datum, Error, Moment, TableInfo, is_moment};
 use sqlparser::ast::{self, BinaryOperator, Expr as Ast, UnaryOperator};
 use std::cell::RefCell;
@@ -98,7 +97,7 @@ pub struct Compiler<'a> {
 }
 
 /// Lists all tables, with their numbers of rows.
-pub type List<'a> = &'a dyn Fn() -> Vec<Listed>;
+pub type List<'a> = &'a dyn Fn(&str) -> Vec<Vec<plait_store::Value>>;
 
 /// Finds a table's definition.
 pub type Tables<'a> = &'a dyn Fn(&TableRef) -> Result<Arc<TableInfo>, Error>;

@@ -5,15 +5,16 @@
 //! but not the length of operator chains, which it builds in a loop. So this module measures those chains
 //! before parsing.
 
-use crate::ddl::written::text as literal;
+use crate::parse::blocks::statement_length;
 use crate::parse::dialect::MySql;
 use crate::parse::escapes::without_c_escapes;
+pub use crate::parse::source::Source;
+use crate::parse::source::{Places, versioned};
 use plait_store::Error;
 use sqlparser::ast::{Expr, Query, Statement as Ast};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer, Word};
-use std::cell::Cell;
 
 /// Maximum depth of a statement's syntax tree, which is dropped and compared recursively. Each operator in a
 /// chain such as `a OR b OR c` adds one level. Default 1,000; a deeper tree is refused with `TooLarge`.
@@ -23,13 +24,14 @@ pub const EXPR_DEPTH_MAX: usize = 200;
 /// Maximum nesting of an expression. Default 60; more is refused with `TooLarge`.
 pub const NESTING_MAX: usize = 60;
 
-const DIALECT: MySql = MySql::new();
+static DIALECT: MySql = MySql::new();
 
 /// The tokens of one statement.
 #[derive(Debug, Default)]
 pub struct Tokens {
     tokens: Vec<TokenWithSpan>,
     params: usize,
+    source: Source,
 }
 
 /// The part of `sql_mode` that changes the meaning of tokens.
@@ -39,43 +41,59 @@ pub struct Modes {
     pub ansi_quotes: bool,
     /// `||` concatenates texts instead of meaning OR.
     pub pipes_concat: bool,
+    /// True if the type REAL is FLOAT instead of DOUBLE.
+    pub real_as_float: bool,
 }
 
 /// The modes for parsing stored SQL. In stored SQL, a logical OR is always written `OR`, never `||`.
-const KEPT: Modes = Modes { ansi_quotes: false, pipes_concat: true };
+pub const KEPT: Modes = Modes { ansi_quotes: false, pipes_concat: true, real_as_float: false };
 
-/// Splits a request into statements, skipping empty statements.
+/// Splits a request into statements, skipping empty statements. The body of a stored program stays whole.
 pub fn statements(sql: &str, modes: Modes) -> Result<Vec<Tokens>, Error> {
-    let tokens = Tokenizer::new(&DIALECT, &without_c_escapes(sql)).tokenize_with_location();
-    let tokens = tokens.map_err(|error| Error::Syntax { why: error.to_string() })?;
-    let mut list = vec![Tokens::default()];
-    for token in tokens {
-        let statement = list.last_mut().expect("there is always a statement under way");
-        let TokenWithSpan { token, span } = token;
+    let (tokens, source) = tokenized(sql, modes)?;
+    let (mut rest, mut list) = (tokens.into_iter(), Vec::new());
+    while !rest.as_slice().is_empty() {
+        let length = statement_length(rest.as_slice());
+        if length > 0 {
+            list.push(Tokens::new(rest.by_ref().take(length).collect(), &source));
+        }
+        rest.next();
+    }
+    Ok(list)
+}
+
+/// All tokens of a text, with its semicolons.
+pub fn whole(sql: &str, modes: Modes) -> Result<Tokens, Error> {
+    tokenized(sql, modes).map(|(tokens, source)| Tokens::new(tokens, &source))
+}
+
+fn tokenized(sql: &str, modes: Modes) -> Result<(Vec<TokenWithSpan>, Source), Error> {
+    let sql = versioned(sql);
+    let tokens = Tokenizer::new(&DIALECT, &without_c_escapes(&sql)).tokenize_with_location();
+    let mut tokens = tokens.map_err(|error| Error::Syntax { why: error.to_string() })?;
+    tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
+    for TokenWithSpan { token, .. } in &mut tokens {
         match token {
-            Token::SemiColon => list.push(Tokens::default()),
-            Token::Whitespace(_) => {}
             Token::DoubleQuotedString(name) if modes.ansi_quotes => {
-                let token =
-                    Token::Word(Word { value: name, quote_style: Some('`'), keyword: Keyword::NoKeyword });
-                statement.tokens.push(TokenWithSpan { token, span });
+                *token = Token::Word(Word {
+                    value: std::mem::take(name),
+                    quote_style: Some('`'),
+                    keyword: Keyword::NoKeyword,
+                });
             }
-            Token::StringConcat if !modes.pipes_concat => {
-                let token = Token::make_keyword("OR");
-                statement.tokens.push(TokenWithSpan { token, span });
+            Token::StringConcat if !modes.pipes_concat => *token = Token::make_keyword("OR"),
+            Token::Word(word) if modes.real_as_float && word.keyword == Keyword::REAL => {
+                *token = Token::make_keyword("FLOAT")
             }
-            // Number the placeholders here, because the parser does not.
-            Token::Placeholder(name) if name == "?" => {
-                let token = Token::Placeholder(format!("?{}", statement.params));
-                statement.params += 1;
-                statement.tokens.push(TokenWithSpan { token, span });
-            }
-            other => statement.tokens.push(TokenWithSpan { token: other, span }),
+            _ => {}
         }
     }
-    list.retain(|statement| !statement.tokens.is_empty());
-    list.iter_mut().for_each(Tokens::bind_binary);
-    Ok(list)
+    Ok((tokens, Source(sql.into())))
+}
+
+/// A parser for these tokens.
+pub fn parser_of(tokens: Vec<TokenWithSpan>) -> Parser<'static> {
+    Parser::new(&DIALECT).with_recursion_limit(NESTING_MAX).with_tokens_with_locations(tokens)
 }
 
 /// Parses a condition.
@@ -90,12 +108,10 @@ pub fn query(sql: &str) -> Result<Query, Error> {
 
 fn alone<T>(sql: &str, parse: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError>) -> Result<T, Error> {
     let mut list = statements(sql, KEPT)?;
-    let (Some(statement), true) = (list.pop(), list.is_empty()) else {
+    let (Some(mut statement), true) = (list.pop(), list.is_empty()) else {
         return Err(Error::Syntax { why: "this is one expression or query".into() });
     };
-    statement.check_depth()?;
-    let parser = Parser::new(&DIALECT).with_recursion_limit(NESTING_MAX);
-    let mut parser = parser.with_tokens_with_locations(statement.tokens);
+    let mut parser = statement.parser()?;
     let tree = parse(&mut parser).map_err(refused)?;
     match parser.next_token().token {
         Token::EOF => Ok(tree),
@@ -116,15 +132,43 @@ fn is(token: Option<&TokenWithSpan>, text: &str) -> bool {
 }
 
 impl Tokens {
+    fn new(mut tokens: Vec<TokenWithSpan>, source: &Source) -> Tokens {
+        let mut params = 0;
+        // Number the placeholders here, because the parser does not.
+        for token in &mut tokens {
+            if let Token::Placeholder(name) = &mut token.token
+                && name == "?"
+            {
+                *name = format!("?{params}");
+                params += 1;
+            }
+        }
+        let mut tokens = Tokens { tokens, params, source: source.clone() };
+        tokens.bind_binary();
+        tokens
+    }
+
+    /// Takes the tokens that a parser has not read yet.
+    pub fn rest_of(parser: &mut Parser<'_>, source: &Source) -> Tokens {
+        let rest =
+            std::iter::repeat_with(|| parser.next_token()).take_while(|token| token.token != Token::EOF);
+        Tokens::new(rest.collect(), source)
+    }
+
+    /// The text that the tokens' places refer to.
+    pub fn source(&self) -> Source {
+        self.source.clone()
+    }
+
+    /// Checks the statement's depth, and moves its tokens into a parser.
+    pub fn parser(&mut self) -> Result<Parser<'static>, Error> {
+        self.check_depth()?;
+        Ok(parser_of(std::mem::take(&mut self.tokens)))
+    }
+
     /// Returns whether the statement begins with these words.
     pub fn begins(&self, words: &[&str]) -> bool {
         words.iter().enumerate().all(|(at, text)| is(self.tokens.get(at), text))
-    }
-
-    /// Returns the consecutive words starting at position `from`, in upper case.
-    pub fn words(&self, from: usize) -> Vec<String> {
-        let words = self.tokens.iter().skip(from).map_while(word);
-        words.map(|word| word.value.to_ascii_uppercase()).collect()
     }
 
     /// Number of `?` placeholders.
@@ -132,13 +176,24 @@ impl Tokens {
         self.params
     }
 
-    /// Removes a comma at the end. Returns false if there is none.
-    pub fn cut_last_comma(&mut self) -> bool {
-        self.tokens.pop_if(|token| token.token == Token::Comma).is_some()
-    }
-
     pub fn is_comma(&self, at: usize) -> bool {
         self.tokens.get(at).is_some_and(|token| token.token == Token::Comma)
+    }
+
+    /// Returns whether this is a SET whose targets are all user variables.
+    pub fn sets_only_user_variables(&self) -> bool {
+        let is_user = |at: usize| match self.tokens.get(at) {
+            Some(token) if token.token == Token::AtSign => true,
+            token => token
+                .and_then(word)
+                .is_some_and(|word| word.value.starts_with('@') && !word.value.starts_with("@@")),
+        };
+        let mut depth = 0_i64;
+        let mut fits = |(at, token): (usize, &TokenWithSpan)| {
+            depth += i64::from(token.token == Token::LParen) - i64::from(token.token == Token::RParen);
+            token.token != Token::Comma || depth > 0 || is_user(at + 1)
+        };
+        self.is(0, "SET") && is_user(1) && self.tokens.iter().enumerate().all(&mut fits)
     }
 
     /// Number of times that a word occurs.
@@ -178,184 +233,6 @@ impl Tokens {
         self.tokens[0].span.start
     }
 
-    /// Returns the text after the first AS outside parentheses, rewritten to mean the same in any sql_mode. Also
-    /// returns whether that text contains a variable or a `?`.
-    pub fn behind_as(&self) -> Option<(String, bool)> {
-        let mut depth = 0_usize;
-        let at = self.tokens.iter().position(|token| {
-            match token.token {
-                Token::LParen => depth += 1,
-                Token::RParen => depth = depth.saturating_sub(1),
-                _ => {}
-            }
-            depth == 0 && is(Some(token), "AS")
-        })?;
-        let (mut out, mut varies) = (String::new(), false);
-        let mut end: Option<Location> = None;
-        for token in &self.tokens[at + 1..] {
-            if end.is_some_and(|end| end != token.span.start) {
-                out.push(' ');
-            }
-            end = Some(token.span.end);
-            match &token.token {
-                Token::SingleQuotedString(value) | Token::DoubleQuotedString(value) => out += &literal(value),
-                other => {
-                    varies |= matches!(other, Token::Placeholder(_) | Token::AtSign)
-                        || word(token).is_some_and(|word| word.value.starts_with('@'));
-                    out += &other.to_string();
-                }
-            }
-        }
-        Some((out, varies))
-    }
-
-    /// The names of all collations in the statement.
-    pub fn collations(&self) -> Vec<String> {
-        let mut names: Vec<String> = Vec::new();
-        for at in (0..self.tokens.len()).filter(|at| self.is(*at, "COLLATE")) {
-            let equals = self.tokens.get(at + 1).is_some_and(|token| token.token == Token::Eq);
-            let at = at + 1 + usize::from(equals);
-            if let Some(name) = self.literal(at).or_else(|| self.name(at))
-                && !names.iter().any(|known| known == name)
-            {
-                names.push(name.to_owned());
-            }
-        }
-        names
-    }
-
-    /// Returns whether the statement contains these words in sequence.
-    pub fn has(&self, words: &[&str]) -> bool {
-        (0..self.tokens.len()).any(|from| words.iter().enumerate().all(|(at, text)| self.is(from + at, text)))
-    }
-
-    /// Removes the table options from an ALTER TABLE and returns them as a CREATE TABLE statement. This is needed
-    /// because the parser supports few options in ALTER TABLE. `CONVERT TO CHARACTER SET` is treated as an
-    /// option, and FORCE is dropped.
-    pub fn cut_options(&mut self) -> Option<Tokens> {
-        const OPTIONS: &[&str] = &[
-            "AUTO_INCREMENT",
-            "AVG_ROW_LENGTH",
-            "CHARSET",
-            "CHECKSUM",
-            "COLLATE",
-            "COMMENT",
-            "DELAY_KEY_WRITE",
-            "ENGINE",
-            "KEY_BLOCK_SIZE",
-            "MAX_ROWS",
-            "MIN_ROWS",
-            "PACK_KEYS",
-            "PAGE_CHECKSUM",
-            "ROW_FORMAT",
-            "STATS_AUTO_RECALC",
-            "STATS_PERSISTENT",
-            "STATS_SAMPLE_PAGES",
-            "TRANSACTIONAL",
-        ];
-        let period = self.tokens.get(3).is_some_and(|token| token.token == Token::Period);
-        let from = if period { 5 } else { 3 };
-        if !self.begins(&["ALTER", "TABLE"]) || self.tokens.len() <= from {
-            return None;
-        }
-        let (mut clauses, mut depth) = (vec![Vec::new()], 0_usize);
-        for token in &self.tokens[from..] {
-            match token.token {
-                Token::LParen => depth += 1,
-                Token::RParen => depth = depth.saturating_sub(1),
-                Token::Comma if depth == 0 => {
-                    clauses.push(Vec::new());
-                    continue;
-                }
-                _ => {}
-            }
-            clauses.last_mut().expect("there is always a clause under way").push(token.clone());
-        }
-        let (all, mut options) = (clauses.len(), Vec::new());
-        clauses.retain_mut(|clause| {
-            let begins = |words: &[&str]| words.iter().enumerate().all(|(at, text)| is(clause.get(at), text));
-            let skip = match () {
-                () if begins(&["FORCE"]) && clause.len() == 1 => 1,
-                () if begins(&["CONVERT", "TO"]) => 2,
-                () if begins(&["CHARACTER", "SET"]) || OPTIONS.iter().any(|option| begins(&[option])) => 0,
-                () if ["CHARSET", "CHARACTER", "COLLATE"].iter().any(|what| begins(&["DEFAULT", what])) => 0,
-                () => return true,
-            };
-            options.extend(clause.drain(skip..));
-            false
-        });
-        let kept = clauses.len();
-        if kept == all {
-            return None;
-        }
-        self.tokens.truncate(from);
-        for (at, clause) in clauses.into_iter().enumerate() {
-            if at > 0 {
-                self.tokens.push(TokenWithSpan::wrap(Token::Comma));
-            }
-            self.tokens.extend(clause);
-        }
-        let words = |list: &mut Vec<TokenWithSpan>, text: &str| {
-            let cut = statements(text, KEPT).unwrap_or_default();
-            list.extend(cut.into_iter().flat_map(|statement| statement.tokens));
-        };
-        if kept == 0 {
-            words(&mut self.tokens, "ALGORITHM = DEFAULT");
-        }
-        let mut tokens = Vec::new();
-        words(&mut tokens, "CREATE TABLE t (a INT)");
-        tokens.extend(options);
-        Some(Tokens { tokens, params: 0 })
-    }
-
-    /// Removes options of other storage engines, which the parser does not know.
-    fn cut_pages(&mut self) {
-        let mut at = 0;
-        while at < self.tokens.len() {
-            if self.is(at, "PAGE_CHECKSUM") || self.is(at, "TRANSACTIONAL") {
-                let equals = self.tokens.get(at + 1).is_some_and(|token| token.token == Token::Eq);
-                let end = at + 1 + usize::from(equals);
-                if self.literal(end).is_some() {
-                    self.tokens.drain(at..=end);
-                    continue;
-                }
-            }
-            at += 1;
-        }
-    }
-
-    /// Replaces types that the parser does not know: `NATIONAL CHAR` and `NCHAR` by `CHAR`, `LONG` by `MEDIUMTEXT`, and
-    /// `LONG BYTE` by `MEDIUMBLOB`.
-    fn cut_national(&mut self) {
-        for at in (1..self.tokens.len()).rev() {
-            let name = self.tokens[at - 1].token.clone();
-            if !self.is(at, "LONG") || !matches!(name, Token::Word(_)) || self.is(at - 1, "KEY") {
-                continue;
-            }
-            let bytes = self.is(at + 1, "BYTE") || self.is(at + 1, "VARBINARY");
-            if bytes || self.is(at + 1, "VARCHAR") {
-                self.tokens.remove(at + 1);
-            }
-            let keyword = if bytes { Keyword::MEDIUMBLOB } else { Keyword::MEDIUMTEXT };
-            let value = if bytes { "MEDIUMBLOB" } else { "MEDIUMTEXT" }.to_owned();
-            self.tokens[at].token = Token::Word(Word { value, quote_style: None, keyword });
-        }
-        for at in (1..self.tokens.len()).rev() {
-            let text = ["CHAR", "CHARACTER", "VARCHAR", "VARCHARACTER"];
-            if self.is(at - 1, "NATIONAL") && text.iter().any(|text| self.is(at, text)) {
-                self.tokens.remove(at - 1);
-            }
-        }
-        for at in 1..self.tokens.len() {
-            if self.is(at, "NCHAR")
-                && !self.tokens[at - 1].token.eq(&Token::Comma)
-                && let Token::Word(word) = &mut self.tokens[at].token
-            {
-                (word.value, word.keyword) = ("CHAR".into(), Keyword::CHAR);
-            }
-        }
-    }
-
     /// Replaces the first keyword.
     pub fn instead_of_first(&mut self, keyword: &str) {
         self.tokens[0].token = Token::make_keyword(keyword);
@@ -373,23 +250,6 @@ impl Tokens {
 
     /// Replaces syntax that the parser does not know, such as `LOCK IN SHARE MODE`.
     fn translate(&mut self) {
-        if self.begins(&["CREATE", "TABLE"]) {
-            self.cut_pages();
-        }
-        if self.begins(&["CREATE", "TABLE"]) || self.begins(&["ALTER", "TABLE"]) {
-            self.cut_national();
-        }
-        if self.begins(&["ALTER", "TABLE"]) {
-            // `DROP KEY k` means `DROP INDEX k`.
-            for at in 3..self.tokens.len() {
-                if self.is(at, "KEY")
-                    && self.is(at - 1, "DROP")
-                    && let Token::Word(word) = &mut self.tokens[at].token
-                {
-                    (word.value, word.keyword) = ("INDEX".into(), Keyword::INDEX);
-                }
-            }
-        }
         if !self.begins(&["SELECT"]) {
             return;
         }
@@ -411,7 +271,7 @@ impl Tokens {
 
     /// Replaces `BINARY x` by a CAST. The parser would apply BINARY to everything that follows.
     fn bind_binary(&mut self) {
-        let defines = [&["CREATE", "TABLE"][..], &["ALTER"], &["SHOW"], &["PURGE"], &["SET"]];
+        let defines = [&["CREATE"][..], &["ALTER"], &["SHOW"], &["PURGE"], &["SET"]];
         if self.count("BINARY") == 0 || defines.iter().any(|words| self.begins(words)) {
             return;
         }
@@ -535,11 +395,8 @@ impl Tokens {
 
     /// Parses the statement.
     pub fn parse(&mut self) -> Result<Ast, Error> {
-        self.check_depth()?;
         self.translate();
-        let tokens = std::mem::take(&mut self.tokens);
-        let mut parser =
-            Parser::new(&DIALECT).with_recursion_limit(NESTING_MAX).with_tokens_with_locations(tokens);
+        let mut parser = self.parser()?;
         let tree = parser.parse_statement().map_err(refused)?;
         let next = parser.next_token();
         if next.token != Token::EOF {
@@ -620,7 +477,7 @@ impl Tokens {
 }
 
 /// Converts an error of the parser.
-fn refused(error: ParserError) -> Error {
+pub fn refused(error: ParserError) -> Error {
     match error {
         ParserError::TokenizerError(why) | ParserError::ParserError(why) => Error::Syntax { why },
         ParserError::RecursionLimitExceeded => Error::TooLarge {
@@ -628,40 +485,6 @@ fn refused(error: ParserError) -> Error {
             got: NESTING_MAX as u64 + 1,
             max: NESTING_MAX as u64,
         },
-    }
-}
-
-/// Converts the tokenizer's line and column numbers to offsets in the text. Lookups in ascending order need
-/// only one pass over the text.
-struct Places<'s> {
-    sql: &'s str,
-    /// Start of each line.
-    lines: Vec<usize>,
-    /// Result of the last lookup: the 0-based line and column, and the offset in the text.
-    last: Cell<(usize, usize, usize)>,
-}
-
-impl<'s> Places<'s> {
-    fn new(sql: &'s str) -> Places<'s> {
-        let ends = sql.bytes().enumerate().filter(|(_, byte)| *byte == b'\n').map(|(at, _)| at + 1);
-        Places { sql, lines: std::iter::once(0).chain(ends).collect(), last: Cell::default() }
-    }
-
-    fn at(&self, place: Location) -> usize {
-        let line = usize::try_from(place.line).unwrap_or(1).saturating_sub(1);
-        let column = usize::try_from(place.column).unwrap_or(1).saturating_sub(1);
-        let Some(begin) = self.lines.get(line) else { return self.sql.len() };
-        let (skipped, begin) = match self.last.get() {
-            (last_line, last_column, at) if last_line == line && last_column <= column => (last_column, at),
-            _ => (0, *begin),
-        };
-        let at = self.sql[begin..].char_indices().nth(column - skipped).map(|(at, _)| begin + at);
-        at.inspect(|at| self.last.set((line, column, *at))).unwrap_or(self.sql.len())
-    }
-
-    fn between(&self, from: Location, to: Location) -> &'s str {
-        let (from, to) = (self.at(from), self.at(to));
-        self.sql.get(from..to).unwrap_or_default().trim()
     }
 }
 

@@ -15,15 +15,7 @@ use sqlparser::parser::Parser;
 use std::mem;
 use std::sync::{Arc, OnceLock};
 
-/// A table that a statement names.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TableRef {
-    /// The database in a qualified name (`db.table`), if given. The session validates it.
-    pub database: Option<String>,
-    pub name: String,
-    /// The name that qualifies the table's columns: its alias if it has one, otherwise its name.
-    pub alias: String,
-}
+pub use crate::parse::name::TableRef;
 
 #[derive(Debug)]
 // A statement has few items, so their size does not matter.
@@ -151,11 +143,6 @@ pub fn table_name(name: &ast::ObjectName) -> Result<TableRef, Error> {
         [database, table] => (Some(database), table),
         _ => return Err(Error::Syntax { why: format!("'{name}' is no name of a table") }),
     };
-    const NOT_OURS: [&str; 3] = ["performance_schema", "mysql", "sys"];
-    if let Some(database) = database.filter(|name| NOT_OURS.iter().any(|not| not.eq_ignore_ascii_case(name)))
-    {
-        return unsupported(format!("the tables of {database}"));
-    }
     Ok(TableRef { database: database.map(str::to_owned), name: table.to_owned(), alias: table.to_owned() })
 }
 

@@ -68,7 +68,7 @@ pub fn access(info: &TableInfo, filter: Option<&Expr>) -> Access {
             return best.1;
         }
     }
-    for (at, index) in info.def.indexes.iter().enumerate() {
+    for (at, index) in info.def.indexes.iter().enumerate().filter(|(_, index)| !index.fulltext) {
         // A key is useless if there is no condition on its first column.
         let first = index.parts[0].column;
         if !parts.iter().any(|condition| condition.looks_at(first)) {

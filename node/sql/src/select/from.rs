@@ -198,20 +198,14 @@ pub(crate) fn tables(
     let mut names: Vec<&str> = Vec::new();
     for joined in &tree.from {
         let (from, own, alias) = match &joined.factor {
-            Factor::Table(table)
-                if table
-                    .database
-                    .as_deref()
-                    .is_some_and(|name| name.eq_ignore_ascii_case(information_schema::NAME)) =>
-            {
-                let list = place.list.map_or_else(Vec::new, |list| list());
-                let made =
-                    information_schema::table(&table.name, &list, place.vars).ok_or_else(|| Error::Sql {
-                        code: 1109,
-                        state: "42S02",
-                        message: format!("Unknown table '{}' in information_schema", table.name),
-                    })?;
-                (From::Given(made.rows.into()), made.heads, &table.alias)
+            Factor::Table(table) if place.vars.is_information_schema(table) => {
+                let heads = information_schema::heads(&table.name)
+                    .ok_or_else(|| information_schema::unknown(&table.name))?;
+                (
+                    From::Given(place.list.map_or_else(Vec::new, |list| list(&table.name)).into()),
+                    heads,
+                    &table.alias,
+                )
             }
             Factor::Table(table) => {
                 let find = place.tables.expect("a query with tables is planned where there are some");

@@ -82,7 +82,7 @@ impl Select {
             (_, having) => (filter, having),
         };
         let out_heads = plan.out_heads(&items, names, &aggregates);
-        if grouped && place.vars.full_group_by() {
+        if grouped && place.vars.mode().has(crate::session::mode::SqlMode::ONLY_FULL_GROUP_BY) {
             let shown = items.iter().chain(order.iter().map(|(expr, _)| expr)).chain(&having);
             full_group_by(shown, &keys, &levels, heads)?;
         }

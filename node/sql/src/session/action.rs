@@ -9,6 +9,7 @@ use crate::session::Context;
 use crate::session::named::Named;
 use crate::session::steps::Steps;
 use crate::session::vars::Vars;
+use crate::show::Show;
 use crate::statement::Statement;
 use plait_base::{Bytes, Mono};
 use plait_store::{Done, Error, Isolation, StepResult, Store, TableDef, TableId, TableInfo, Txn};
@@ -34,11 +35,16 @@ pub(crate) enum Action {
     Drop(Drops),
     /// Another client takes over the session: the open transaction is rolled back, and all settings are reset.
     Attach(Box<Client>),
+    /// Commits the open transaction, and then does this action.
+    AfterCommit(Box<Action>),
+    /// Selects a database.
+    Use(String),
     /// An answer that needs no table.
     Answer(StepResult),
 }
 
 /// An operation on a named savepoint.
+#[derive(Debug)]
 pub(crate) enum Savepoint {
     Set(String),
     Back(String),
@@ -74,6 +80,7 @@ pub(crate) enum Work {
     Steps(Steps),
     Sql(Box<Statement>),
     Named(Box<Named>),
+    Show(Box<Show>),
 }
 
 /// The outcome of running a `Work` for one time slice.
@@ -145,6 +152,7 @@ impl Work {
             Work::Steps(steps) => steps.run(env),
             Work::Sql(statement) => statement.run(env),
             Work::Named(named) => named.run(env),
+            Work::Show(show) => show.run(env),
         }
     }
 
@@ -154,6 +162,7 @@ impl Work {
             Work::Steps(_) => StepResult::Done(Done { affected: changed, ..Done::default() }),
             Work::Sql(_) => added(found, changed, vars),
             Work::Named(_) => unreachable!("a lock function orders rows of its own"),
+            Work::Show(_) => unreachable!("SHOW orders nothing"),
         }
     }
 
@@ -162,6 +171,7 @@ impl Work {
             Work::Steps(steps) => steps.restart(),
             Work::Sql(statement) => statement.restart(),
             Work::Named(named) => named.restart(),
+            Work::Show(show) => show.restart(),
         }
     }
 }

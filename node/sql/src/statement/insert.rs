@@ -337,7 +337,9 @@ impl Insert {
         let auto = info.def.auto_increment;
         let mut drew = 0;
         if let Some(at) = auto
-            && (row[at] == Value::Null || (row[at] == Value::Int(0) && !env.vars.zero_is_an_id()))
+            && (row[at] == Value::Null
+                || (row[at] == Value::Int(0)
+                    && !env.vars.mode().has(crate::session::mode::SqlMode::NO_AUTO_VALUE_ON_ZERO)))
         {
             let Some(id) = env.next_id(&info) else { return Ok(false) };
             (row[at], drew) = (Value::Int(id), id);

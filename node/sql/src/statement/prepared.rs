@@ -7,7 +7,7 @@
 use crate::dispatch::{self, Planning};
 use crate::expr::function::cluster_names;
 use crate::parse::text::Tokens;
-use crate::parse::{text, tree};
+use crate::parse::{command, text, tree};
 use crate::request::Prepared;
 use crate::script::done;
 use crate::select::compound;
@@ -212,11 +212,11 @@ pub(crate) fn prepare(
         ["SELECT", "INSERT", "REPLACE", "UPDATE", "DELETE", "WITH"].iter().any(|word| tokens.begins(&[word]));
     // Do not parse the statements listed here, because the parser does not fully support them. All other
     // statements are checked for syntax errors.
-    let beside =
-        ["SHOW", "START", "SET", "LOCK", "UNLOCK", "FLUSH", "KILL"].iter().any(|word| tokens.begins(&[word]));
+    let beside = ["SET", "LOCK", "UNLOCK", "KILL"].iter().any(|word| tokens.begins(&[word]));
     let asks = cluster_names().any(|name| tokens.count(name) > 0);
     let tree = match beside || asks {
         true => None,
+        false if command::is_command(&tokens) => command::parse(tokens).map(|_| None)?,
         false if tables => tables_of(tokens.parse()?, &texts)?,
         false => tokens.parse().map(|_| None)?,
     };

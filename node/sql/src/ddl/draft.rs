@@ -1,0 +1,323 @@
+//! A table's definition while it is being built: resolves the columns of keys and constraints, and names them.
+
+use crate::ddl::column::constant;
+use crate::ddl::{long, refuse};
+use crate::parse::column::{ColumnSyntax, DefaultValue};
+use crate::parse::cursor::unsupported;
+use crate::parse::expression::Expression;
+use crate::parse::table::{CheckSyntax, Element, Key, KeyKind, KeyPart, Options, Reference};
+use crate::session::mode::SqlMode;
+use crate::session::vars::Vars;
+use plait_store::{
+    Check, Collation, ColumnType, Error, ForeignKey, Form, Generated, IndexDef, IndexPart, PRIMARY, Stamp,
+    TableDef, foreign, index, names,
+};
+
+#[derive(Debug, Default)]
+pub struct Draft {
+    pub def: TableDef,
+    /// For each new foreign key: its position, and the name of the index to create for it.
+    foreign: Vec<(usize, Option<String>)>,
+    /// New expressions, each with the name of its column, if any. They may refer to columns that are defined later.
+    expressions: Vec<(Option<String>, Role, Expression)>,
+}
+
+/// What an expression is for.
+#[derive(Debug)]
+enum Role {
+    Default,
+    Generated { stored: bool },
+    Check { name: Option<String> },
+}
+
+fn one_auto_column() -> Error {
+    let why = "Incorrect table definition; there can be only one auto column and it must be defined as a key";
+    refuse(1075, "42000", why)
+}
+
+impl Draft {
+    pub fn of(def: TableDef) -> Draft {
+        Draft { def, ..Draft::default() }
+    }
+
+    pub fn column(&self, name: &str) -> Option<usize> {
+        self.def.columns.iter().position(|column| column.name.eq_ignore_ascii_case(name))
+    }
+
+    pub fn index_named(&self, name: &str) -> Option<usize> {
+        self.def.indexes.iter().position(|index| index.name.eq_ignore_ascii_case(name))
+    }
+
+    /// Applies table options. `outer` is the collation that stays if they name none.
+    pub fn options(&mut self, options: &Options, outer: Collation, vars: &mut Vars) -> Result<(), Error> {
+        self.def.collation = vars.defaults().resolve(options.declared, outer)?;
+        if let Some(comment) = &options.comment {
+            self.def.comment.clone_from(comment);
+        }
+        let Some(engine) = options.engine.as_ref().filter(|name| !name.eq_ignore_ascii_case("InnoDB")) else {
+            return Ok(());
+        };
+        let is = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(engine));
+        // The last three keep no rows of their own.
+        let must_be_known =
+            vars.mode().has(SqlMode::NO_ENGINE_SUBSTITUTION) || is(&["BLACKHOLE", "FEDERATED", "MERGE"]);
+        if must_be_known && !is(&["MyISAM", "MEMORY", "HEAP", "Aria"]) {
+            return Err(refuse(1286, "42000", format!("Unknown storage engine '{engine}'")));
+        }
+        vars.note(1266, format!("Using storage engine InnoDB for table '{}'", names::bare(&self.def.name)));
+        Ok(())
+    }
+
+    /// Adds everything but the type that is declared with the column at position `at`.
+    pub fn attach(&mut self, at: usize, syntax: &ColumnSyntax, vars: &Vars) -> Result<(), Error> {
+        let name = self.def.columns[at].name.clone();
+        let (default, on_update) = (matches!(syntax.default, Some(DefaultValue::Now)), syntax.on_update);
+        self.def.stamps.retain(|stamp| stamp.column != at);
+        if default || on_update {
+            self.def.stamps.push(Stamp { column: at, default, on_update });
+        }
+        if let Some(DefaultValue::Expression(value)) = &syntax.default {
+            self.expressions.push((Some(name.clone()), Role::Default, value.clone()));
+        }
+        if let Some((value, stored)) = &syntax.generated {
+            self.expressions.push((Some(name.clone()), Role::Generated { stored: *stored }, value.clone()));
+        }
+        if syntax.primary {
+            self.primary(vec![at])?;
+        }
+        if syntax.unique {
+            let parts = vec![IndexPart { column: at, ..IndexPart::default() }];
+            self.index(None, IndexDef { parts, unique: true, ..IndexDef::default() })?;
+        }
+        if syntax.auto_increment && self.def.auto_increment.replace(at).is_some_and(|other| other != at) {
+            return Err(one_auto_column());
+        }
+        self.def.checks.retain(|check| check.column != Some(at));
+        for CheckSyntax { name: own, condition } in &syntax.checks {
+            // As in MySQL, a named CHECK constraint belongs to the table, not to the column.
+            let column = own.is_none().then(|| name.clone());
+            self.expressions.push((column, Role::Check { name: own.clone() }, condition.clone()));
+        }
+        syntax
+            .reference
+            .as_ref()
+            .map_or(Ok(()), |reference| self.foreign_key(reference, vec![at], None, vars))
+    }
+
+    /// `ALTER COLUMN … SET DEFAULT`, or `DROP DEFAULT`.
+    pub fn set_default(&mut self, at: usize, value: Option<&DefaultValue>, vars: &Vars) -> Result<(), Error> {
+        let column = &mut self.def.columns[at];
+        column.default = value.map(|value| constant(column, value, vars)).transpose()?.flatten();
+        column.default_expr = None;
+        if let Some(DefaultValue::Expression(value)) = value {
+            self.expressions.push((Some(column.name.clone()), Role::Default, value.clone()));
+        }
+        let default = matches!(value, Some(DefaultValue::Now));
+        let on_update = self.def.stamps.iter().any(|stamp| stamp.column == at && stamp.on_update);
+        self.def.stamps.retain(|stamp| stamp.column != at);
+        if default || on_update {
+            self.def.stamps.push(Stamp { column: at, default, on_update });
+        }
+        Ok(())
+    }
+
+    fn primary(&mut self, places: Vec<usize>) -> Result<(), Error> {
+        if !self.def.primary.is_empty() {
+            return Err(refuse(1068, "42000", "Multiple primary key defined"));
+        }
+        self.def.primary = places;
+        Ok(())
+    }
+
+    /// Adds a key. An unnamed key is named after its first column.
+    fn index(&mut self, name: Option<&str>, index: IndexDef) -> Result<(), Error> {
+        let taken = |name: &str| self.index_named(name).is_some() || name.eq_ignore_ascii_case(PRIMARY);
+        let name = match name {
+            Some(name) if self.index_named(name).is_some() => {
+                return Err(refuse(1061, "42000", format!("Duplicate key name '{name}'")));
+            }
+            Some(name) => name.to_owned(),
+            None => {
+                let base = &self.def.columns[index.parts[0].column].name;
+                let mut names = std::iter::once(base.clone()).chain((2..).map(|n| format!("{base}_{n}")));
+                names.find(|name| !taken(name)).expect("the numbers do not end")
+            }
+        };
+        self.def.indexes.push(IndexDef { name, ..index });
+        Ok(())
+    }
+
+    /// Adds a key or a constraint. Does nothing for a column.
+    pub fn constraint(&mut self, element: &Element, vars: &mut Vars) -> Result<(), Error> {
+        match element {
+            Element::Column(_) => Ok(()),
+            Element::Key(key) => self.key(key, vars),
+            Element::Foreign { columns, index, reference } => {
+                let columns = columns.iter().map(|name| self.key_column(name)).collect::<Result<_, _>>()?;
+                self.foreign_key(reference, columns, index.clone(), vars)
+            }
+            Element::Check(CheckSyntax { name, condition }) => {
+                self.expressions.push((None, Role::Check { name: name.clone() }, condition.clone()));
+                Ok(())
+            }
+        }
+    }
+
+    fn key_column(&self, name: &str) -> Result<usize, Error> {
+        self.column(name)
+            .ok_or_else(|| refuse(1072, "42000", format!("Key column '{name}' doesn't exist in table")))
+    }
+
+    fn key(&mut self, key: &Key, vars: &mut Vars) -> Result<(), Error> {
+        if let Some(name) =
+            key.name.as_ref().filter(|name| key.if_not_exists && self.index_named(name).is_some())
+        {
+            vars.note(1061, format!("Duplicate key name '{name}'"));
+            return Ok(());
+        }
+        let fulltext = key.kind == KeyKind::Fulltext;
+        let part = |part: &KeyPart| {
+            let column = self.key_column(&part.column)?;
+            // A prefix that covers the whole column is the same as no prefix.
+            let (kind, tiny) = (self.def.columns[column].kind, self.def.columns[column].form == Form::Tiny);
+            let whole = !tiny && size(kind) == Some(part.prefix);
+            Ok(IndexPart { column, prefix: if whole || fulltext { 0 } else { part.prefix }, desc: part.desc })
+        };
+        let parts: Vec<IndexPart> = key.parts.iter().map(part).collect::<Result<_, Error>>()?;
+        if key.kind != KeyKind::Primary {
+            let (unique, comment) = (key.kind == KeyKind::Unique, key.comment.clone());
+            return self.index(
+                key.name.as_deref(),
+                IndexDef { name: String::new(), parts, unique, comment, fulltext },
+            );
+        }
+        if parts.iter().any(|part| part.prefix > 0) {
+            return unsupported("a primary key of the first characters of a column");
+        }
+        if parts.iter().any(|part| part.desc) {
+            return unsupported("DESC in a primary key");
+        }
+        self.primary(parts.iter().map(|part| part.column).collect())
+    }
+
+    fn foreign_key(
+        &mut self,
+        key: &Reference,
+        columns: Vec<usize>,
+        index: Option<String>,
+        vars: &Vars,
+    ) -> Result<(), Error> {
+        let parent = vars.table_in(Some(vars.split(&self.def.name).0), &key.parent)?;
+        self.foreign.push((self.def.foreign.len(), key.name.clone().or(index)));
+        self.def.foreign.push(ForeignKey {
+            name: key.name.clone().unwrap_or_default(),
+            columns,
+            parent,
+            parent_columns: key.columns.clone(),
+            on_delete: key.on_delete,
+            on_update: key.on_update,
+        });
+        Ok(())
+    }
+
+    /// Names the new foreign keys. Creates an index on each key's referencing columns, unless one already exists.
+    fn keys_of_foreign(&mut self) -> Result<(), Error> {
+        for (at, index) in std::mem::take(&mut self.foreign) {
+            if self.def.foreign[at].name.is_empty() {
+                let prefix = format!("{}_ibfk_", names::bare(&self.def.name));
+                let numbers = self.def.foreign.iter().filter_map(|key| key.name.strip_prefix(&prefix));
+                let last = numbers.filter_map(|number| number.parse::<u64>().ok()).max().unwrap_or(0);
+                self.def.foreign[at].name = format!("{prefix}{}", last + 1);
+            }
+            let columns = &self.def.foreign[at].columns;
+            if foreign::path(&self.def, columns).is_none() {
+                let parts = columns
+                    .iter()
+                    .map(|column| IndexPart { column: *column, ..IndexPart::default() })
+                    .collect();
+                self.index(index.as_deref(), IndexDef { parts, ..IndexDef::default() })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Converts the new expressions to text, and names the CHECK constraints.
+    fn write_expressions(&mut self) {
+        for (column, role, value) in std::mem::take(&mut self.expressions) {
+            let (at, text) =
+                (column.as_deref().and_then(|name| self.column(name)), value.stored(&self.def.columns));
+            match (role, at) {
+                (Role::Default, Some(at)) => self.def.columns[at].default_expr = Some(text),
+                (Role::Generated { stored }, Some(at)) => {
+                    self.def.columns[at].generated = Some(Generated { text, stored })
+                }
+                (Role::Check { name }, _) => {
+                    let checks = &self.def.checks;
+                    let taken =
+                        |name: &str| checks.iter().any(|other| other.column.is_none() && other.name == name);
+                    let numbered = || (1..).map(|n| format!("CONSTRAINT_{n}")).find(|name| !taken(name));
+                    let name = column.or(name).or_else(numbered).expect("the numbers do not end");
+                    self.def.checks.push(Check { name, column: at, condition: text });
+                }
+                (_, None) => {}
+            }
+        }
+    }
+
+    /// Checks and returns the definition.
+    pub fn finished(mut self, vars: &Vars) -> Result<TableDef, Error> {
+        self.keys_of_foreign()?;
+        self.write_expressions();
+        let mut def = self.def;
+        def.indexes.iter().filter(|index| index.fulltext).try_for_each(|index| of_words(&def, index))?;
+        let ordered = def.indexes.iter().filter(|index| !index.fulltext).flat_map(|index| &index.parts);
+        let mut whole = ordered.filter(|part| part.prefix == 0).map(|part| &part.column).chain(&def.primary);
+        if whole.any(|at| long(def.columns[*at].kind) || def.columns[*at].form == Form::Tiny) {
+            return Err(refuse(
+                1170,
+                "42000",
+                "BLOB/TEXT column used in key specification without a key length",
+            ));
+        }
+        if let Some(at) = def.auto_increment {
+            if !index::leads(&def, at) {
+                return Err(one_auto_column());
+            }
+            def.columns[at].nullable = false;
+        }
+        if def.primary.is_empty() && vars.number("sql_require_primary_key") == 1 {
+            let message = "Unable to create or change a table without a primary key, when the system variable \
+                           'sql_require_primary_key' is set";
+            return Err(refuse(3750, "HY000", message));
+        }
+        crate::bridge::check_computed(&def)?;
+        Ok(def)
+    }
+}
+
+/// The length of a string type.
+pub fn size(kind: ColumnType) -> Option<u32> {
+    match kind {
+        ColumnType::Text { chars_max } => Some(chars_max),
+        ColumnType::Bytes { bytes_max } => Some(bytes_max),
+        _ => None,
+    }
+}
+
+/// Refuses a FULLTEXT key unless its columns are texts of one collation.
+fn of_words(def: &TableDef, index: &IndexDef) -> Result<(), Error> {
+    let first = def.columns[index.parts[0].column].collation;
+    for column in index.parts.iter().map(|part| &def.columns[part.column]) {
+        let is_text = matches!(column.kind, ColumnType::Text { .. })
+            && column.members.is_none()
+            && column.form != Form::Json;
+        if !is_text || column.collation != first {
+            return Err(refuse(
+                1283,
+                "HY000",
+                format!("Column '{}' cannot be part of FULLTEXT index", column.name),
+            ));
+        }
+    }
+    Ok(())
+}

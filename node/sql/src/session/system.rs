@@ -1,0 +1,398 @@
+//! Reads and sets the system variables of a session (`@@name`).
+//!
+//! A variable that statements read often is a typed field of [`System`]. The others are kept as texts.
+//! Not here: which variables exist (`known`).
+
+use crate::ddl::refuse;
+use crate::expr::Warning;
+use crate::parse::types::Declared;
+use crate::request::{Client, Texts};
+use crate::session::Context;
+use crate::session::collations::{Defaults, charset_named, collation_named};
+use crate::session::known::{Initial, KNOWN, Known, Rule, known};
+use crate::session::mode::SqlMode;
+use crate::session::vars::Vars;
+use plait_base::Wall;
+use plait_store::{Charset, Collation, Datum, Error, Isolation, Zone};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The system variables of a session.
+#[derive(Debug)]
+pub struct System {
+    /// Variables without a field, if they were set.
+    set: BTreeMap<&'static str, String>,
+    mode: SqlMode,
+    zone: Zone,
+    texts: Texts,
+    connection: Collation,
+    server: Collation,
+    /// The default collation of the selected database.
+    pub database: Collation,
+    planner: bool,
+    /// The time of `SET timestamp`; `None` means the clock.
+    timestamp: Option<Wall>,
+    foreign_checks: bool,
+    safe_updates: bool,
+    /// True if transactions may not write unless they say so.
+    pub read_only: bool,
+    group_concat_max: u64,
+    select_limit: u64,
+    execution_ms: u64,
+}
+
+impl System {
+    pub fn new(client: &Client) -> System {
+        let connection = Defaults::of(client.collation).of_handshake(client.handshake_collation);
+        System {
+            set: BTreeMap::new(),
+            mode: SqlMode::default(),
+            zone: Zone::default(),
+            texts: Texts { client: connection.charset(), results: Some(connection.charset()) },
+            connection,
+            server: client.collation,
+            database: client.collation,
+            planner: true,
+            timestamp: None,
+            foreign_checks: true,
+            safe_updates: false,
+            read_only: false,
+            group_concat_max: 1024,
+            select_limit: u64::MAX,
+            execution_ms: 0,
+        }
+    }
+}
+
+fn unknown(name: &str) -> Error {
+    refuse(1193, "HY000", format!("Unknown system variable '{name}'"))
+}
+
+fn wrong(name: &str, value: &str) -> Error {
+    refuse(1231, "42000", format!("Variable '{name}' can't be set to the value of '{value}'"))
+}
+
+fn wrong_type(name: &str) -> Error {
+    refuse(1232, "42000", format!("Incorrect argument type to variable '{name}'"))
+}
+
+fn digit(on: bool) -> String {
+    u8::from(on).to_string()
+}
+
+/// Typed access, for planning and running statements.
+impl Vars {
+    pub fn mode(&self) -> SqlMode {
+        self.system.mode
+    }
+
+    pub fn set_mode(&mut self, mode: SqlMode) {
+        self.system.mode = mode;
+    }
+
+    pub fn zone(&self) -> &Zone {
+        &self.system.zone
+    }
+
+    /// The collation of literals.
+    pub fn connection_collation(&self) -> Collation {
+        self.system.connection
+    }
+
+    /// The collation of a new database that names none (`collation_server`).
+    pub fn server_collation(&self) -> Collation {
+        self.system.server
+    }
+
+    pub fn defaults(&self) -> Defaults {
+        Defaults::of(self.client.collation)
+    }
+
+    pub fn texts(&self) -> Texts {
+        self.system.texts
+    }
+
+    /// Maximum length of the result of GROUP_CONCAT, in bytes.
+    pub fn group_concat_max(&self) -> usize {
+        usize::try_from(self.system.group_concat_max).unwrap_or(usize::MAX)
+    }
+
+    /// Maximum number of rows of a SELECT that has no LIMIT (`sql_select_limit`).
+    pub fn select_limit(&self) -> Option<u64> {
+        Some(self.system.select_limit).filter(|limit| *limit != u64::MAX)
+    }
+
+    /// False after `SET optimizer_switch = 'planner=off'`.
+    pub fn planner(&self) -> bool {
+        self.system.planner
+    }
+
+    /// How long a SELECT may run (`max_execution_time`).
+    pub fn max_execution(&self) -> Option<Duration> {
+        Some(Duration::from_millis(self.system.execution_ms)).filter(|span| !span.is_zero())
+    }
+
+    /// Maximum number of rounds of a recursive query (`cte_max_recursion_depth`).
+    pub fn recursion_max(&self) -> u64 {
+        self.number("cte_max_recursion_depth")
+    }
+
+    /// Returns whether UPDATE and DELETE need a key or a LIMIT (`sql_safe_updates`).
+    pub fn safe_updates(&self) -> bool {
+        self.system.safe_updates
+    }
+
+    /// Returns whether foreign keys are checked.
+    pub fn foreign_checks(&self) -> bool {
+        self.system.foreign_checks
+    }
+
+    /// The time of the statement.
+    pub fn now(&self, ctx: &Context<'_>) -> Wall {
+        self.system.timestamp.unwrap_or(ctx.now.wall)
+    }
+
+    /// How long a statement waits for a row lock (`innodb_lock_wait_timeout`).
+    pub fn lock_wait(&self) -> Duration {
+        Duration::from_secs(self.number("innodb_lock_wait_timeout"))
+    }
+
+    /// The value of a numeric or boolean variable that has no field.
+    pub fn number(&self, name: &str) -> u64 {
+        self.value(known(name).expect("the caller names a variable"))
+            .parse()
+            .expect("it was checked when it was set")
+    }
+}
+
+/// Access by name.
+impl Vars {
+    /// Value of `@@name`.
+    pub fn system(&self, name: &str, ctx: &Context<'_>) -> Result<Datum<'static>, Error> {
+        Ok(match name.to_ascii_lowercase().as_str() {
+            "error_count" => Datum::Int(self.warnings.iter().filter(|w| w.level == "Error").count() as i64),
+            "warning_count" => Datum::Int(self.warnings().into()),
+            "identity" | "last_insert_id" => Datum::Int(self.last_insert_id),
+            "pseudo_thread_id" => Datum::Int(self.connection(ctx)),
+            "timestamp" => Datum::Double(self.now(ctx).0 as f64 / 1e6),
+            "character_set_results" if self.system.texts.results.is_none() => Datum::Null,
+            lower => {
+                let text = self.value_on_node(known(lower).ok_or_else(|| unknown(name))?, ctx);
+                text.parse().map_or_else(|_| Datum::text(text), Datum::unsigned)
+            }
+        })
+    }
+
+    /// Value of `@@global.name`: the value with which a session begins.
+    pub fn global(&self, name: &str, ctx: &Context<'_>) -> Result<Datum<'static>, Error> {
+        self.fresh().system(name, ctx)
+    }
+
+    /// All variables, for `SHOW VARIABLES`.
+    pub fn all(&self, global: bool, ctx: &Context<'_>) -> Vec<(String, String)> {
+        let fresh = global.then(|| self.fresh());
+        let shown = |entry: &Known| match (entry.2, fresh.as_ref().unwrap_or(self).value_on_node(entry, ctx))
+        {
+            (Initial::Flag(_), value) => if value == "1" { "ON" } else { "OFF" }.to_owned(),
+            (_, value) => value,
+        };
+        KNOWN.iter().map(|entry| (entry.0.to_owned(), shown(entry))).collect()
+    }
+
+    fn value_on_node(&self, entry: &Known, ctx: &Context<'_>) -> String {
+        match entry.0 {
+            "galera_compat" => digit(ctx.galera),
+            "server_uuid" => ctx.cluster.to_string(),
+            _ => self.value(entry),
+        }
+    }
+
+    fn value(&self, Known(name, _, initial): &Known) -> String {
+        let system = &self.system;
+        match *name {
+            "auto_increment_offset" | "server_id" => self.slot.get().to_string(),
+            "hostname" => format!("n{}", self.slot.get()),
+            "autocommit" => digit(self.autocommit),
+            "transaction_read_only" | "tx_read_only" => digit(system.read_only),
+            "transaction_isolation" | "tx_isolation" => match self.isolation {
+                Isolation::ReadCommitted if self.uncommitted => "READ-UNCOMMITTED",
+                Isolation::ReadCommitted => "READ-COMMITTED",
+                Isolation::RepeatableRead => "REPEATABLE-READ",
+                Isolation::Serializable => "SERIALIZABLE",
+            }
+            .into(),
+            "idle_transaction_timeout" => self.patience.idle_transaction_s.to_string(),
+            "net_read_timeout" => self.patience.read_s.to_string(),
+            "net_write_timeout" => self.patience.write_s.to_string(),
+            "wait_timeout" => self.patience.wait_s.to_string(),
+            "max_allowed_packet" => self.client.packet_bytes_max.unwrap_or(16 << 20).to_string(),
+            "sql_mode" => system.mode.to_string(),
+            "optimizer_switch" => format!("planner={}", if system.planner { "on" } else { "off" }),
+            "character_set_client" => system.texts.client.name().into(),
+            "character_set_results" => system.texts.results.map_or("", Charset::name).into(),
+            "character_set_connection" => system.connection.charset().name().into(),
+            "character_set_database" => system.database.charset().name().into(),
+            "character_set_server" => system.server.charset().name().into(),
+            "collation_connection" => system.connection.name().into(),
+            "collation_database" => system.database.name().into(),
+            "collation_server" => system.server.name().into(),
+            "default_collation_for_utf8mb4" => self.defaults().of_charset(Charset::Utf8mb4).name().into(),
+            name => match (system.set.get(name), initial) {
+                (Some(value), _) => value.clone(),
+                (None, Initial::Flag(on)) => digit(*on),
+                (None, Initial::Is(value)) => (*value).to_owned(),
+                (None, Initial::Computed) => String::new(),
+            },
+        }
+    }
+
+    /// `SET name = value`; `None` restores the initial value.
+    pub fn assign(&mut self, name: &str, value: Option<&Datum>) -> Result<(), Error> {
+        let lower = name.to_ascii_lowercase();
+        if matches!(lower.as_str(), "timestamp" | "identity" | "last_insert_id") {
+            let number = value.map_or(Some(0.0), |value| value.to_text()?.parse::<f64>().ok());
+            let number = number.filter(|n| (0.0..1e18).contains(n)).ok_or_else(|| wrong_type(name))?;
+            match lower.as_str() {
+                "timestamp" if number >= 2_147_483_648.0 => return Err(wrong(name, &number.to_string())),
+                "timestamp" => {
+                    self.system.timestamp = (number > 0.0).then(|| Wall((number * 1e6).round() as i64))
+                }
+                _ => self.last_insert_id = number as i64,
+            }
+            return Ok(());
+        }
+        let entry @ Known(name, rule, _) = known(name).ok_or_else(|| unknown(name))?;
+        if *rule == Rule::Fixed {
+            return Err(refuse(1238, "HY000", format!("Variable '{name}' is a read only variable")));
+        }
+        let text = match value.map(Datum::to_text) {
+            None => self.fresh().value(entry),
+            Some(Some(text)) => self.checked(entry, &text)?,
+            Some(None) if *name == "character_set_results" => {
+                self.system.texts.results = None;
+                return Ok(());
+            }
+            Some(None) => return Err(wrong(name, "NULL")),
+        };
+        match rule {
+            Rule::Same if text.eq_ignore_ascii_case(&self.value(entry)) => Ok(()),
+            Rule::Same => Err(Error::Unsupported { what: format!("SET {name} = {text}") }),
+            _ if name.starts_with("character_set_") || name.starts_with("collation_") => {
+                self.set_texts(name, &text)
+            }
+            _ => self.keep(name, text),
+        }
+    }
+
+    /// Checks a value against its variable's type, and returns it as it is kept.
+    fn checked(&mut self, Known(name, rule, initial): &Known, text: &str) -> Result<String, Error> {
+        if let Initial::Flag(_) = initial {
+            return match text.to_ascii_uppercase().as_str() {
+                "ON" | "TRUE" | "1" => Ok(digit(true)),
+                "OFF" | "FALSE" | "0" => Ok(digit(false)),
+                _ => Err(wrong(name, text)),
+            };
+        }
+        let Rule::Range(least, most) = *rule else { return Ok(text.to_owned()) };
+        let asked = text.parse::<i128>().map_err(|_| wrong_type(name))?;
+        let kept = asked.clamp(least.into(), most.into());
+        if kept != asked {
+            let message = format!("Truncated incorrect {name} value: '{text}'");
+            self.warnings.push(Warning { level: "Warning", code: 1292, message });
+        }
+        Ok(kept.to_string())
+    }
+
+    fn keep(&mut self, name: &'static str, text: String) -> Result<(), Error> {
+        let (system, on, number) = (&mut self.system, text == "1", text.parse::<u64>().unwrap_or(0));
+        match name {
+            "autocommit" => self.autocommit = on,
+            "transaction_isolation" | "tx_isolation" => {
+                self.isolation = isolation_named(&text).ok_or_else(|| wrong(name, &text))?;
+                self.uncommitted = text.eq_ignore_ascii_case("READ-UNCOMMITTED");
+                self.next_isolation = None;
+            }
+            "transaction_read_only" | "tx_read_only" => system.read_only = on,
+            "idle_transaction_timeout" => self.patience.idle_transaction_s = number as u32,
+            "net_read_timeout" => self.patience.read_s = number as u32,
+            "net_write_timeout" => self.patience.write_s = number as u32,
+            "wait_timeout" => self.patience.wait_s = number as u32,
+            "sql_mode" => system.mode = SqlMode::parse(&text)?,
+            "optimizer_switch" => system.planner = planner(&text, system.planner)?,
+            "foreign_key_checks" => system.foreign_checks = on,
+            "sql_safe_updates" => system.safe_updates = on,
+            "group_concat_max_len" => system.group_concat_max = number,
+            "sql_select_limit" => system.select_limit = number,
+            "max_execution_time" => system.execution_ms = number,
+            "time_zone" => {
+                let unknown = || refuse(1298, "HY000", format!("Unknown or incorrect time zone: '{text}'"));
+                system.zone = Zone::named(&text).ok_or_else(unknown)?;
+                system.set.insert(name, system.zone.to_string());
+                return Ok(());
+            }
+            _ => {}
+        }
+        system.set.insert(name, text);
+        Ok(())
+    }
+
+    /// Sets one of the variables that name a character set or a collation.
+    fn set_texts(&mut self, name: &str, text: &str) -> Result<(), Error> {
+        let by_number = text.parse().ok().and_then(Collation::of_id);
+        let collation = match by_number {
+            Some(collation) => collation,
+            None if name.starts_with("collation_") => collation_named(text)?,
+            None => self.defaults().of_charset(charset_named(text)?),
+        };
+        match name.rsplit('_').next() {
+            Some("client") => self.system.texts.client = collation.charset(),
+            Some("results") => self.system.texts.results = Some(collation.charset()),
+            Some("connection") => self.system.connection = collation,
+            Some("database") => self.system.database = collation,
+            _ => self.system.server = collation,
+        }
+        Ok(())
+    }
+
+    /// `SET NAMES`: the character set in which the client writes and reads, and the collation of its literals.
+    pub fn names(&mut self, charset: Option<&str>, collation: Option<&str>) -> Result<(), Error> {
+        let (charset, collation) =
+            (charset.map(charset_named).transpose()?, collation.map(collation_named).transpose()?);
+        let declared = Declared { charset, collation, bytewise: false };
+        let connection = self.defaults().resolve(declared, self.client.collation)?;
+        self.system.connection = connection;
+        self.system.texts = Texts { client: connection.charset(), results: Some(connection.charset()) };
+        Ok(())
+    }
+
+    /// `SET CHARACTER SET`: like `SET NAMES`, but literals get the collation of the selected database.
+    pub fn character_set(&mut self, charset: Option<&str>) -> Result<(), Error> {
+        self.names(charset, None)?;
+        self.system.connection = self.system.database;
+        Ok(())
+    }
+}
+
+/// Uncommitted data is never visible, so READ UNCOMMITTED is the same as READ COMMITTED.
+pub fn isolation_named(name: &str) -> Option<Isolation> {
+    Some(match name.to_ascii_uppercase().as_str() {
+        "READ-UNCOMMITTED" | "READ-COMMITTED" => Isolation::ReadCommitted,
+        "REPEATABLE-READ" => Isolation::RepeatableRead,
+        "SERIALIZABLE" => Isolation::Serializable,
+        _ => return None,
+    })
+}
+
+/// Reads a value of `optimizer_switch`, and returns whether the planner is on. MySQL's switches change no result.
+fn planner(switches: &str, mut on: bool) -> Result<bool, Error> {
+    for switch in switches.to_ascii_lowercase().split(',').map(str::trim).filter(|switch| !switch.is_empty())
+    {
+        match switch.split_once('=') {
+            None if switch == "default" => on = true,
+            Some(("planner", value @ ("on" | "off" | "default"))) => on = value != "off",
+            Some((_, "on" | "off" | "default")) => {}
+            _ => return Err(wrong("optimizer_switch", switch)),
+        }
+    }
+    Ok(on)
+}

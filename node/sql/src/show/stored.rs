@@ -1,0 +1,134 @@
+//! The subjects of SHOW that describe databases, triggers, routines and grants.
+
+use crate::ddl::routine::{self, Routine, word};
+use crate::ddl::written::{quoted, show_create_routine, show_create_trigger, trigger_words};
+use crate::ddl::{database, trigger};
+use crate::parse::name::{Account, TableRef};
+use crate::show::{Answer, Catalogue, NULL, row};
+use plait_base::Wall;
+use plait_store::convert::now;
+use plait_store::{Charset, ColumnType, Error, Value};
+
+pub const ROUTINES: &[&str] = &[
+    "=Db",
+    "Name",
+    "Type",
+    "Definer",
+    "Modified",
+    "Created",
+    "Security_type",
+    "Comment",
+    "character_set_client",
+    "collation_connection",
+    "Database Collation",
+];
+
+/// The last three columns of every list of stored programs.
+const CONTEXT: [&str; 3] = ["character_set_client", "collation_connection", "Database Collation"];
+
+pub fn databases(it: &Catalogue<'_>, pattern: Option<&str>) -> Answer {
+    let first = format!("=Database{}", pattern.map(|pattern| format!(" ({pattern})")).unwrap_or_default());
+    Answer::of(&[&first], database::all(it.store, it.vars).into_iter().map(|(name, _)| row![name]))
+}
+
+pub fn create_database(it: &Catalogue<'_>, name: &str, if_not_exists: bool) -> Result<Answer, Error> {
+    let collation = database::existing(it.store, it.vars, name)?;
+    let made = format!(
+        "CREATE DATABASE {}{} /*!40100 DEFAULT CHARACTER SET {} COLLATE {} */",
+        if if_not_exists { "/*!32312 IF NOT EXISTS*/ " } else { "" },
+        quoted(name),
+        collation.charset().name(),
+        collation.name()
+    );
+    Ok(Answer::of(&["Database", "Create Database"], [row![name, made]]))
+}
+
+/// The cells of [`CONTEXT`] for a trigger. Its text is stored as UTF-8, whatever its author's character set was.
+pub fn trigger_context(it: &Catalogue<'_>, database: &str) -> Vec<Value> {
+    row![
+        Charset::Utf8mb4,
+        it.vars.defaults().of_charset(Charset::Utf8mb4),
+        database::collation(it.store, it.vars, database)
+    ]
+}
+
+pub fn triggers(it: &mut Catalogue<'_>, database: Option<&str>) -> Result<Answer, Error> {
+    let mut rows = Vec::new();
+    for table in it.tables_of(database)? {
+        let mut triggers: Vec<_> = table.info.def.triggers.iter().collect();
+        triggers.sort_by_key(|trigger| (trigger.event as u8, !trigger.before));
+        for trigger in triggers {
+            let (timing, event) = trigger_words(trigger);
+            let own = row![
+                &trigger.name,
+                event,
+                &table.name,
+                &trigger.body,
+                timing,
+                NULL,
+                &trigger.sql_mode,
+                &trigger.definer
+            ];
+            rows.push([own, trigger_context(it, &table.database)].concat());
+        }
+    }
+    let own = ["Trigger", "Event", "=Table", "Statement", "Timing", "Created", "sql_mode", "Definer"];
+    Ok(Answer { named_by: 2, ..Answer::of(&[&own[..], &CONTEXT].concat(), rows) })
+}
+
+pub fn create_trigger(it: &mut Catalogue<'_>, name: &TableRef) -> Result<Answer, Error> {
+    let (info, at) = trigger::find(it.txn, it.store, it.vars, name)?.ok_or_else(trigger::missing)?;
+    let ((database, table), trigger) = (it.vars.split(info.name()), &info.def.triggers[at]);
+    let own = row![&trigger.name, &trigger.sql_mode, show_create_trigger(trigger, table)];
+    let columns = [&["Trigger", "sql_mode", "SQL Original Statement"][..], &CONTEXT, &["Created"]].concat();
+    Ok(Answer::of(&columns, [[own, trigger_context(it, database), row![NULL]].concat()]))
+}
+
+/// The cells of [`CONTEXT`] for a routine.
+pub fn routine_context(routine: &Routine) -> Vec<Value> {
+    row![routine.connection_collation.charset(), routine.connection_collation, routine.database_collation]
+}
+
+pub fn security(routine: &Routine) -> &'static str {
+    if routine.invoker { "INVOKER" } else { "DEFINER" }
+}
+
+/// A time in the session's zone.
+pub fn time(it: &Catalogue<'_>, at: Wall) -> String {
+    it.vars.zone().to_local(&now(ColumnType::DateTime { digits: 0 }, at))
+}
+
+pub fn routines(it: &mut Catalogue<'_>, function: bool) -> Answer {
+    let all = routine::all(it.txn, it.store, it.vars, function);
+    let one = |routine: &Routine| {
+        let mut row = row![&routine.database, &routine.name, word(function), &routine.definer];
+        row.extend(row![
+            time(it, routine.modified),
+            time(it, routine.created),
+            security(routine),
+            &routine.comment
+        ]);
+        [row, routine_context(routine)].concat()
+    };
+    Answer { named_by: 1, ..Answer::of(ROUTINES, all.iter().map(one)) }
+}
+
+pub fn create_routine(it: &mut Catalogue<'_>, name: &TableRef, function: bool) -> Result<Answer, Error> {
+    let database = it.vars.database_or_selected(name.database.as_deref())?;
+    let found = routine::routine(it.txn, it.store, it.vars, database, &name.name, function);
+    let routine = found.ok_or_else(|| routine::missing(database, &name.name, function))?;
+    let own = row![&routine.name, routine.sql_mode.to_string(), show_create_routine(&routine)];
+    let columns = if function {
+        ["Function", "sql_mode", "Create Function"]
+    } else {
+        ["Procedure", "sql_mode", "Create Procedure"]
+    };
+    Ok(Answer::of(&[columns, CONTEXT].concat(), [[own, routine_context(&routine)].concat()]))
+}
+
+/// All users have all privileges.
+pub fn grants(it: &Catalogue<'_>, account: Option<&Account>) -> Result<Answer, Error> {
+    let user = account.map_or(&it.vars.client.user, |account| &account.user);
+    let grant = format!("GRANT ALL PRIVILEGES ON *.* TO {}@`%`", quoted(user));
+    Ok(Answer::of(&[&format!("Grants for {user}@%")], [row![grant]]))
+}
