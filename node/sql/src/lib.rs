@@ -15,6 +15,8 @@ mod contention;
 mod ddl;
 mod dispatch;
 mod expr;
+#[allow(dead_code, unused_imports, reason = "the binder does not call it yet")]
+mod function;
 mod local;
 mod parse;
 mod request;

@@ -35,8 +35,8 @@ fn no_weight_changes() {
         [
             0xacf5_0fa9_5544_81ed,
             0x9f2a_4f8e_692f_30a6,
-            0xe259_7151_a217_e178,
-            0xbdf8_5502_284c_8a26,
+            0xf938_bc70_a6bd_4fa1,
+            0xa6af_1c1c_1300_2d0f,
             0x38b6_c2ff_fc70_6aef
         ]
     );

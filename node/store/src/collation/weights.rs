@@ -201,11 +201,17 @@ fn after(base: char, rank: u8, out: &mut Vec<u8>) {
     out.extend_from_slice(&[u8::MAX, u8::MAX, rank]);
 }
 
-/// Version 5.2 of the algorithm sorts two accents before the punctuation.
+/// Version 5.2 of the algorithm sorts two accents before the punctuation, and counts more Cyrillic letters as
+/// letters of their own.
 fn uca_520(c: char, out: &mut Vec<u8>) {
     match c {
         '`' => after(' ', 1, out),
         '^' => after(' ', 2, out),
+        'Ґ' | 'ґ' => after('г', 1, out),
+        'Ѓ' | 'ѓ' => after('ђ', 1, out),
+        'Ї' | 'ї' => after('і', 1, out),
+        'Ќ' | 'ќ' => after('ћ', 1, out),
+        'Ў' | 'ў' => after('у', 1, out),
         _ => uca(c, out),
     }
 }
@@ -219,6 +225,7 @@ fn uca_400(c: char, out: &mut Vec<u8>) {
         'Đ' | 'đ' => after('d', 1, out),
         'Ð' | 'ð' => after('d', 2, out),
         'Ħ' | 'ħ' => after('h', 1, out),
+        'Ŀ' | 'ŀ' => ['l', '·'].into_iter().for_each(|c| uca(c, out)),
         'Ł' | 'ł' => after('l', 1, out),
         'Ø' | 'ø' | 'Ǿ' | 'ǿ' => after('o', 1, out),
         _ => uca_520(c, out),
