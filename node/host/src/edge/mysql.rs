@@ -8,6 +8,8 @@
 //! part. So a client that stops reading holds only one part in memory, and is disconnected after
 //! `net_write_timeout`.
 
+mod columns;
+
 use super::Shared;
 use super::accept::Door;
 use super::brake::Brake;
@@ -16,11 +18,10 @@ use crate::config::{Config, Host, Sql};
 use crate::inbox::{Answer, Asked, Doors, ReplyTo};
 use crate::net::Net;
 use crate::sys;
+use columns::{Shape, column};
 use plait_base::{ClusterId, Slot};
 use plait_sql as store;
-use plait_wire::mysql::{
-    Cell, Column, ColumnKind, Command, Connection, Event, Hello, Login, Okay, Param, Stored, auth,
-};
+use plait_wire::mysql::{Cell, Column, Command, Connection, Event, Hello, Login, Okay, Param, Stored, auth};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -158,7 +159,7 @@ struct Talk<S> {
     /// True while a prepared statement runs. Its rows are sent in the binary format.
     binary: bool,
     /// Columns of a result that is written in parts.
-    open: Option<Vec<ColumnKind>>,
+    open: Option<Shape>,
     /// True when the machine has ended the session.
     over: bool,
     patience: store::Patience,
@@ -513,25 +514,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 self.conn.ok(&okay, more, &mut self.out);
             }
             store::StepResult::Rows(rows) => {
-                let kinds = self.open.take().unwrap_or_else(|| {
+                let shape = self.open.take().unwrap_or_else(|| {
                     let columns: Vec<Column> =
                         rows.columns.iter().map(|head| column(&self.shared.database, head)).collect();
                     self.conn.begin_rows(&columns, &mut self.out);
-                    columns.iter().map(|column| column.kind).collect()
+                    Shape::of(&columns)
                 });
                 // Estimate the size as the cell data plus a fixed overhead per row.
                 self.out.reserve(rows.rows.bytes() + rows.rows.len() * ROW_BYTES);
-                let mut cells = rows.rows.cells().map(cell);
-                for _ in 0..rows.rows.len() {
-                    let row = cells.by_ref().take(kinds.len());
-                    if self.binary {
-                        self.conn.row_binary(&kinds, row, &mut self.out);
-                    } else {
-                        self.conn.row(row, &mut self.out);
-                    }
-                }
+                shape.write(&rows.rows, self.binary, &mut self.conn, &mut self.out);
                 if goes_on {
-                    self.open = Some(kinds);
+                    self.open = Some(shape);
                 } else {
                     self.conn.end_rows(plain.warnings, more, &mut self.out);
                 }
@@ -613,31 +606,6 @@ async fn read<S: AsyncRead + Unpin>(stream: &mut S, conn: &mut Connection) -> io
     .await
 }
 
-fn column<'a>(schema: &'a str, head: &'a store::ColumnHead) -> Column<'a> {
-    let width = if let store::Form::Width(width) = head.form { width } else { 0 };
-    let fixed = head.form == store::Form::Fixed;
-    let kind = match head.kind {
-        store::ColumnType::Int { bits } => ColumnKind::Int { bits, unsigned: false, width },
-        store::ColumnType::Text { chars_max } if fixed => ColumnKind::Char { chars: chars_max },
-        store::ColumnType::Bytes { bytes_max } if fixed => ColumnKind::Binary { bytes: bytes_max },
-        store::ColumnType::Text { .. } if head.form == store::Form::Tiny => ColumnKind::TinyText,
-        store::ColumnType::Bytes { .. } if head.form == store::Form::Tiny => ColumnKind::TinyBlob,
-        store::ColumnType::Text { chars_max } => ColumnKind::Text { chars_max },
-        store::ColumnType::Bytes { bytes_max } => ColumnKind::Bytes { bytes_max },
-        store::ColumnType::Decimal { digits, scale } => ColumnKind::Decimal { digits, scale },
-        store::ColumnType::Double => ColumnKind::Double,
-        store::ColumnType::UInt { bits } => ColumnKind::Int { bits, unsigned: true, width },
-        store::ColumnType::Float => ColumnKind::Double,
-        store::ColumnType::DateTime { digits } | store::ColumnType::Timestamp { digits } => {
-            ColumnKind::DateTime { digits }
-        }
-        store::ColumnType::Date => ColumnKind::Date,
-        store::ColumnType::Time | store::ColumnType::PreciseTime { .. } => ColumnKind::Time,
-    };
-    let schema = if head.table.is_empty() { "" } else { schema };
-    Column { schema, table: &head.table, name: &head.name, kind, flags: 0 }
-}
-
 fn param(param: Param) -> store::Param {
     match param {
         Param::Null => store::Param::Null,
@@ -646,18 +614,6 @@ fn param(param: Param) -> store::Param {
         Param::Double(n) => store::Param::Double(n.to_bits()),
         Param::Text(text) => store::Param::Text(text),
         Param::Bytes(bytes) => store::Param::Bytes(bytes),
-    }
-}
-
-fn cell(cell: store::Cell<'_>) -> Cell<'_> {
-    match cell {
-        store::Cell::Null => Cell::Null,
-        store::Cell::Int(n) => Cell::Int(n),
-        store::Cell::UInt(n) => Cell::UInt(n),
-        store::Cell::Text(bytes) | store::Cell::Bytes(bytes) => Cell::Bytes(bytes),
-        store::Cell::Dec(_) | store::Cell::Double(_) => {
-            unreachable!("the rows of SQL have texts in their place")
-        }
     }
 }
 

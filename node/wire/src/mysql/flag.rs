@@ -84,6 +84,8 @@ pub mod kind {
     pub const TIME: u8 = 11;
     pub const DATETIME: u8 = 12;
     pub const YEAR: u8 = 13;
+    pub const BIT: u8 = 16;
+    pub const JSON: u8 = 0xf5;
     pub const NEWDECIMAL: u8 = 0xf6;
     pub const TINY_BLOB: u8 = 0xf9;
     pub const MEDIUM_BLOB: u8 = 0xfa;
@@ -97,11 +99,17 @@ pub mod kind {
 pub mod column {
     pub const NOT_NULL: u16 = 1;
     pub const PRI_KEY: u16 = 1 << 1;
+    pub const UNIQUE_KEY: u16 = 1 << 2;
+    pub const MULTIPLE_KEY: u16 = 1 << 3;
     pub const BLOB: u16 = 1 << 4;
     pub const UNSIGNED: u16 = 1 << 5;
+    pub const ZEROFILL: u16 = 1 << 6;
     pub const BINARY: u16 = 1 << 7;
+    pub const ENUM: u16 = 1 << 8;
     pub const AUTO_INCREMENT: u16 = 1 << 9;
+    pub const SET: u16 = 1 << 11;
     pub const NO_DEFAULT_VALUE: u16 = 1 << 12;
+    pub const PART_KEY: u16 = 1 << 14;
     pub const NUM: u16 = 1 << 15;
 }
 

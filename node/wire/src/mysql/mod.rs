@@ -24,7 +24,7 @@
 //!         Ok(Event::Login(login)) if login.proves(&auth::stored("plait")) => conn.ok(&Okay::default(), false, &mut out),
 //!         Ok(Event::Login(login)) => conn.deny(&login, "127.0.0.1", &mut out),
 //!         Ok(Event::Command(Command::Query(_text))) => {
-//!             let columns = [Column { schema: "shop", table: "t", name: "n", kind: ColumnKind::Int { bits: 32, unsigned: false, width: 0 }, flags: 0 }];
+//!             let columns = [Column::new("n", ColumnKind::Int { bits: 32, unsigned: false, width: 0 })];
 //!             conn.begin_rows(&columns, &mut out);
 //!             conn.row([Cell::Int(1)], &mut out);
 //!             conn.end_rows(0, false, &mut out);
@@ -533,8 +533,7 @@ impl Connection {
             out.extend_from_slice(&params.to_le_bytes());
             out.extend_from_slice(&[0; 3]);
         });
-        let blank =
-            Column { schema: "", table: "", name: "?", kind: ColumnKind::Bytes { bytes_max: 0 }, flags: 0 };
+        let blank = Column::new("?", ColumnKind::Bytes { bytes_max: 0 });
         for _ in 0..params {
             self.packet(out, |out| reply::definition(out, &blank, None));
         }

@@ -243,17 +243,28 @@ fn value_out(out: &mut Vec<u8>, kind: ColumnKind, cell: Cell<'_>) {
             };
             out.extend_from_slice(&n.to_le_bytes()[..width]);
         }
-        (ColumnKind::Double, cell) => {
+        (ColumnKind::Year, cell) => {
+            value_out(out, ColumnKind::Int { bits: 16, unsigned: true, width: 4 }, cell)
+        }
+        (ColumnKind::Double | ColumnKind::Float | ColumnKind::Scaled { .. }, cell) => {
             let n = match cell {
                 Cell::Int(n) => n as f64,
                 Cell::UInt(n) => n as f64,
                 Cell::Bytes(bytes) => text(bytes).parse().unwrap_or(0.0),
                 Cell::Null => 0.0,
             };
-            out.extend_from_slice(&n.to_le_bytes());
+            match kind {
+                ColumnKind::Float | ColumnKind::Scaled { single: true, .. } => {
+                    out.extend((n as f32).to_le_bytes())
+                }
+                _ => out.extend(n.to_le_bytes()),
+            }
         }
-        (ColumnKind::DateTime { .. } | ColumnKind::Date, Cell::Bytes(bytes)) => moment_out(out, text(bytes)),
-        (ColumnKind::Time, Cell::Bytes(bytes)) => time_out(out, text(bytes)),
+        (
+            ColumnKind::DateTime { .. } | ColumnKind::Timestamp { .. } | ColumnKind::Date,
+            Cell::Bytes(bytes),
+        ) => moment_out(out, text(bytes)),
+        (ColumnKind::Time | ColumnKind::PreciseTime { .. }, Cell::Bytes(bytes)) => time_out(out, text(bytes)),
         (_, Cell::Int(n)) => counted(out, n.to_string().as_bytes()),
         (_, Cell::UInt(n)) => counted(out, n.to_string().as_bytes()),
         (_, Cell::Bytes(bytes)) => counted(out, bytes),

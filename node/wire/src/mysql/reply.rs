@@ -26,6 +26,15 @@ pub struct Column<'a> {
     /// Extra [`flag::column`](super::flag::column) bits. The flags implied by the column's type are added
     /// automatically.
     pub flags: u16,
+    /// Names of the stored table and column, without aliases; `None` for a computed value.
+    pub origin: Option<(&'a str, &'a str)>,
+}
+
+impl<'a> Column<'a> {
+    /// A computed column.
+    pub fn new(name: &'a str, kind: ColumnKind) -> Column<'a> {
+        Column { schema: "", table: "", name, kind, flags: 0, origin: None }
+    }
 }
 
 /// Type of a column, as it is reported to a client.
@@ -68,6 +77,27 @@ pub enum ColumnKind {
     },
     Date,
     Time,
+    /// A duration with `digits` digits of fractional seconds.
+    PreciseTime {
+        digits: u8,
+    },
+    Timestamp {
+        digits: u8,
+    },
+    Year,
+    /// A floating point number of 32 bits.
+    Float,
+    /// `FLOAT(digits, scale)` if `single`, and `DOUBLE(digits, scale)` otherwise.
+    Scaled {
+        single: bool,
+        digits: u8,
+        scale: u8,
+    },
+    /// A field of bits. Its cells are bytes, with the most significant first.
+    Bit {
+        bits: u8,
+    },
+    Json,
     /// A column that contains only NULL.
     Null,
 }
@@ -76,9 +106,17 @@ pub enum ColumnKind {
 const VARCHAR_MAX: u32 = 16_383;
 
 impl ColumnKind {
+    /// The display length in bytes.
+    pub fn length(self) -> u32 {
+        self.wire().1
+    }
+
     /// Returns the protocol fields for this type: (type code, display length in bytes, decimals, flags, character
     /// set).
     fn wire(self) -> (u8, u32, u8, u16, u8) {
+        let timed = |code, width: u32, digits: u8| {
+            (code, width + u32::from(digits) + u32::from(digits > 0), digits, column::BINARY, charset::BINARY)
+        };
         match self {
             ColumnKind::Int { bits, unsigned, width } => {
                 let (code, own) = match bits {
@@ -113,11 +151,20 @@ impl ColumnKind {
             }
             // A `decimals` value of 31 means that the number of digits after the point is not fixed.
             ColumnKind::Double => (kind::DOUBLE, 23, 31, column::NUM | column::BINARY, charset::BINARY),
-            // `digits` tells the client how many digits of fractional seconds to display.
-            ColumnKind::DateTime { digits } => {
-                let width = 19 + u32::from(digits) + u32::from(digits > 0);
-                (kind::DATETIME, width, digits, column::BINARY, charset::BINARY)
+            ColumnKind::Float => (kind::FLOAT, 12, 31, column::NUM | column::BINARY, charset::BINARY),
+            ColumnKind::Scaled { single, digits, scale } => {
+                let code = if single { kind::FLOAT } else { kind::DOUBLE };
+                (code, digits.into(), scale, column::NUM | column::BINARY, charset::BINARY)
             }
+            // `digits` tells the client how many digits of fractional seconds to display.
+            ColumnKind::DateTime { digits } => timed(kind::DATETIME, 19, digits),
+            ColumnKind::Timestamp { digits } => timed(kind::TIMESTAMP, 19, digits),
+            ColumnKind::PreciseTime { digits } => timed(kind::TIME, 10, digits),
+            ColumnKind::Year => {
+                (kind::YEAR, 4, 0, column::NUM | column::UNSIGNED | column::ZEROFILL, charset::BINARY)
+            }
+            ColumnKind::Bit { bits } => (kind::BIT, bits.into(), 0, column::UNSIGNED, charset::BINARY),
+            ColumnKind::Json => (kind::JSON, u32::MAX, 0, column::BLOB | column::BINARY, charset::UTF8MB4),
             ColumnKind::Date => (kind::DATE, 10, 0, column::BINARY, charset::BINARY),
             ColumnKind::Time => (kind::TIME, 10, 0, column::BINARY, charset::BINARY),
             ColumnKind::Null => (kind::NULL, 0, 0, column::BINARY, charset::BINARY),
@@ -189,12 +236,16 @@ pub(super) fn cell(out: &mut Vec<u8>, cell: Cell) {
 /// Writes a column definition. The column's `default` value is sent only in the answer to COM_FIELD_LIST.
 pub(super) fn definition(out: &mut Vec<u8>, column: &Column, default: Option<Cell>) {
     let (code, length, decimals, flags, charset) = column.kind.wire();
+    let (stored_table, stored_name) = column.origin.unwrap_or_default();
+    // MySQL marks only computed numbers as binary.
+    let stored_number = column.origin.is_some() && flags & column::NUM != 0;
+    let flags = if stored_number { flags & !column::BINARY } else { flags };
     counted(out, b"def");
     counted(out, column.schema.as_bytes());
     counted(out, column.table.as_bytes());
-    counted(out, column.table.as_bytes());
+    counted(out, stored_table.as_bytes());
     counted(out, column.name.as_bytes());
-    counted(out, column.name.as_bytes());
+    counted(out, stored_name.as_bytes());
     lenenc(out, 12);
     out.extend_from_slice(&u16::from(charset).to_le_bytes());
     out.extend_from_slice(&length.to_le_bytes());

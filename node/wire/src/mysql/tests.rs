@@ -270,8 +270,9 @@ fn select(conn: &mut Connection) -> Vec<(u8, Vec<u8>)> {
             name: "n",
             kind: ColumnKind::Int { bits: 64, unsigned: false, width: 0 },
             flags: 0,
+            origin: Some(("u", "m")),
         },
-        Column { schema: "shop", table: "t", name: "t", kind: ColumnKind::Text { chars_max: 10 }, flags: 0 },
+        Column::new("t", ColumnKind::Text { chars_max: 10 }),
     ];
     conn.begin_rows(&columns, &mut out);
     conn.row([Cell::Int(-120), Cell::Bytes(b"x")], &mut out);
@@ -289,9 +290,9 @@ fn rows_end_with_eof_or_with_an_ok_in_its_place() {
     assert_eq!(list.len(), 8);
     assert!(list.iter().zip(1..).all(|((seq, _), want)| *seq == want));
     assert_eq!(list[0].1, [2]);
-    assert_eq!(&list[1].1[..17], b"\x03def\x04shop\x01t\x01t\x01n\x01n");
-    assert_eq!(&list[1].1[17..], [12, 63, 0, 20, 0, 0, 0, 8, 0x80, 0x80, 0, 0, 0]);
-    assert_eq!(&list[2].1[17..], [12, 45, 0, 40, 0, 0, 0, 0xfd, 0, 0, 0, 0, 0]);
+    assert_eq!(&list[1].1[..17], b"\x03def\x04shop\x01t\x01u\x01n\x01m");
+    assert_eq!(&list[1].1[17..], [12, 63, 0, 20, 0, 0, 0, 8, 0, 0x80, 0, 0, 0]);
+    assert_eq!(&list[2].1[10..], [12, 45, 0, 40, 0, 0, 0, 0xfd, 0, 0, 0, 0, 0]);
     assert_eq!(list[3].1, [0xfe, 0, 0, 1, 0]);
     assert_eq!(list[4].1, b"\x04-120\x01x");
     assert_eq!(list[5].1, b"\x14-9223372036854775808\xfb");
@@ -483,7 +484,7 @@ fn a_prepared_statement_takes_its_values_and_answers_in_binary() {
     let mut out = Vec::new();
     let (event, _) = command(&mut conn, b"\x16SELECT ?");
     assert_eq!(event, Some(Ok(Event::Command(Command::Prepare("SELECT ?".into())))));
-    let name = |name, kind| Column { schema: "", table: "", name, kind, flags: 0 };
+    let name = Column::new;
     let columns = [name("n", ColumnKind::Int { bits: 32, unsigned: false, width: 0 })];
     conn.prepared(7, 8, &columns, &mut out);
     let sent = packets(&out);
