@@ -51,7 +51,7 @@ const UNSIGNED: Yields = Yields::Kind(ColumnType::UInt { bits: 32 });
 const DECODED: Yields = Yields::By(|args| Ok(bytes(args[0].width())));
 const ENCODED: Yields = Yields::By(|args| {
     let each = if matches!(args[0].kind, ColumnType::Text { .. }) { 8 } else { 2 };
-    Ok(ColumnType::Text { chars_max: args[0].width().max(2).saturating_mul(each) })
+    Ok(ColumnType::Text { chars_max: args[0].width().saturating_mul(each).max(16) })
 });
 
 const fn bytes(bytes_max: u32) -> ColumnType {

@@ -145,12 +145,14 @@ fn truncate<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
         let cut = exact.rem(step).and_then(|rest| exact.sub(rest)).map(|cut| cut.round(digits));
         return Ok(match (cut, n) {
             (Some(cut), Number::Int(_)) => cut.to_i64().map_or(Datum::Null, Datum::Int),
-            (cut, _) => cut.map_or(Datum::Null, Datum::Dec),
+            (cut, _) => Datum::Dec(or_null!(cut).round(places.clamp(0, SCALE_MAX.into()) as u8)),
         });
     }
     let (n, by) = (n.to_f64(), 10_f64.powi(places.clamp(-400, 400) as i32));
     Ok(Datum::Double(match (n * by).trunc() / by {
-        cut if cut.is_finite() => cut,
+        // A double of this size has no digits that far behind the point.
+        _ if places >= 0 && (n * by).abs() > 1e16 => n,
+        cut if cut.is_finite() => cut + 0.0,
         // `places` is beyond the range of a double. The result is `n` if `places` is positive, and 0 if it is
         // negative.
         _ if places > 0 => n,
@@ -219,7 +221,8 @@ fn format<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
         Some("de_DE") => ('.', ','),
         Some(other) => return Err(Error::Unsupported { what: format!("FORMAT with the locale {other}") }),
     };
-    let exact = n.to_decimal().map(|n| n.round(places as u8)).filter(|n| i64::from(n.scale()) == places);
+    let exact = n.to_decimal().or_else(|| Decimal::of_double(round_double(n.to_f64(), places), places as u8));
+    let exact = exact.map(|n| n.round(places as u8)).filter(|n| i64::from(n.scale()) == places);
     let plain = match exact {
         Some(n) => n.to_string(),
         None => format!("{:.*}", places as usize, round_double(n.to_f64(), places) + 0.0),

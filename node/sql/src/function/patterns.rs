@@ -78,12 +78,11 @@ fn translated(source: &str, caseless: bool) -> String {
                 class = None;
             }
             (_, Some(cases)) if caseless && other(c).is_some() => {
-                let last =
-                    rest.as_str().strip_prefix('-').and_then(|rest| rest.chars().next()).and_then(other);
-                cases.extend(other(c));
-                cases.extend(
-                    last.filter(|last| Some(*last) >= other(c)).into_iter().flat_map(|last| ['-', last]),
-                );
+                // The range `à-ö` adds `À-Ö`, if both ends are equally far from their other case.
+                let distance = |c: char| other(c).map(|other| other as i32 - c as i32);
+                let last = rest.as_str().strip_prefix('-').and_then(|rest| rest.chars().next());
+                let last = last.filter(|last| distance(*last) == distance(c)).and_then(other);
+                cases.extend(other(c).into_iter().chain(last.into_iter().flat_map(|last| ['-', last])));
                 out.push(c);
             }
             (_, None) if caseless && other(c).is_some() => {

@@ -29,7 +29,7 @@ fn added(args: &[Arg]) -> Result<ColumnType, Error> {
 }
 
 /// The date of a value that is written as a date, not as a duration.
-fn dated(datum: &Datum) -> Option<Moment> {
+pub fn dated(datum: &Datum) -> Option<Moment> {
     let (text, (at, _)) = (datum.to_text()?, Moment::of_any(datum)?);
     let long = text.bytes().take_while(u8::is_ascii_digit).count() >= 12;
     (long

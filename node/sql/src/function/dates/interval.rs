@@ -170,11 +170,14 @@ fn extract<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     if unit.times == 7 {
         return Ok(Datum::Int(week(or_null!(real(args, 1, cx)?.and_then(|at| at.date)), week_mode(0)).1));
     }
-    let ((year, month, day), time) = match unit.first > 2 || cx.call.args[1].kind.is_time() {
+    let duration =
+        unit.last > 2 && clock::dated(&args[1]).is_none() && !matches!(args[1], Datum::Int(10_000_000..));
+    let ((year, month, day), time) = match duration || unit.first > 2 || cx.call.args[1].kind.is_time() {
         true => ((0, 0, 0), or_null!(clock::read(&args[1], cx)?).clamped()),
         false => or_null!(loose(args, 1, cx)?.and_then(|at| Some((at.date?, Time::of_moment(&at))))),
     };
     let (hour, minute, second, micros) = time.parts();
+    let (day, hour) = if unit.first == 2 { (day + hour / 24, hour % 24) } else { (day, hour) };
     let fields =
         [year, if unit.times == 3 { (month + 2) / 3 } else { month }, day, hour, minute, second, micros];
     let joined =
