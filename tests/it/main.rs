@@ -31,6 +31,7 @@ mod stories;
 mod surface;
 mod tidy;
 mod tools;
+mod turns;
 mod units;
 mod upgrade;
 mod wire;

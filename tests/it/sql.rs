@@ -82,7 +82,10 @@ fn no_write_skew() {
     if !need::program("mariadb") {
         return;
     }
-    let cluster = Cluster::up("skew");
+    let mut cluster = Cluster::new("skew");
+    // Without the queues, both sessions get their rows at once, and certification alone must refuse one.
+    cluster.set("limits.row_queues", "off");
+    cluster.start();
     let mut sessions = [Session::open(&cluster, 1), Session::open(&cluster, 3)];
     sessions[0].rows("CREATE TABLE duty (who INT PRIMARY KEY, here INT)");
     sessions[0].rows("INSERT INTO duty VALUES (0, 1), (1, 1)");

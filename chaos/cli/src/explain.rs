@@ -126,7 +126,7 @@ fn title(plan: &Plan, report: &Report) -> String {
         "leader" => "Two leaders in one term",
         "ids" => "An id that was given twice",
         "skew" => "Write skew",
-        "live" | "stall" | "busy" | "renewal" => "A cluster that does not answer",
+        "live" | "stall" | "busy" | "renewal" | "queue" => "A cluster that does not answer",
         other => other,
     };
     let needed: Vec<String> = cause::needed(plan).iter().map(|fault| fault.kind.say()).collect();

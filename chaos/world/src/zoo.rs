@@ -158,13 +158,14 @@ impl Bug {
                 S::ReadKeysDropped | S::RangesDropped => &["skew", "orders", HISTORY],
                 S::TombstonesForgotten => &["checkpoint", "linear"],
                 S::HashOrder | S::ClockRead => &["chain", "twin"],
-                S::IdMarkLost => &["ids"],
+                S::IdMarkLost | S::IdsInterleaved => &["ids"],
                 S::UniqueNotCertified => &["seats"],
                 S::AdditionLost | S::OldRowNewSchema => &["count"],
                 S::SnapshotMovesBlindly => &["count", "total", "linear", "skew", "list", HISTORY],
-                S::WaiterForgotten => &["stall"],
+                S::WaiterForgotten | S::DeadlockUnseen => &["stall"],
+                S::RowGrantedEarly => &["queue"],
                 S::ParentNotCertified => &["orders"],
-                S::LockNotFenced => &["count"],
+                S::LockNotFenced | S::TableLockNotCertified => &["count"],
                 S::ReplayBlind => &["total"],
             },
         }
@@ -187,6 +188,12 @@ impl Bug {
             )
             | Bug::Files(files::Bug::EndedLockWrites | files::Bug::CachedBeyondLease) => "failover",
             Bug::Files(files::Bug::MergeOverwrites | files::Bug::PackRemovedBeforeSync) => "contents",
+            Bug::Store(
+                store::Bug::IdsInterleaved
+                | store::Bug::TableLockNotCertified
+                | store::Bug::RowGrantedEarly
+                | store::Bug::DeadlockUnseen,
+            ) => "queues",
             _ => asked,
         }
     }

@@ -314,6 +314,9 @@ pub struct Limits {
     /// A leader releases a node's named locks (`GET_LOCK`) after hearing nothing from that node for
     /// this long. Default 5 s.
     pub lock_timeout: Duration,
+    /// True if this node's transactions wait for those of other nodes when they read rows `FOR UPDATE`. Otherwise the
+    /// later commit is refused. Default true.
+    pub row_queues: bool,
     /// Maximum number of this node's proposals that wait for a verdict. Default 4,096.
     pub proposals_max: usize,
     /// Maximum size of the proposals in one log entry, in bytes. Default 1 MiB. A larger proposal gets
@@ -370,6 +373,7 @@ impl Default for Limits {
             lease_timeout: Duration::from_secs(2),
             leaderless_max: Duration::from_millis(600),
             lock_timeout: Duration::from_secs(5),
+            row_queues: true,
             proposals_max: 4096,
             entry_bytes_max: 1 << 20,
             checkpoint_log_bytes: 4 << 20,

@@ -27,6 +27,7 @@ mod mail;
 mod node;
 mod replies;
 mod rooms;
+mod row_queues;
 mod sessions;
 mod status;
 pub mod tally;

@@ -1,6 +1,6 @@
 //! Frames between nodes. A frame carries bytes from a component of one node to the same component of another.
 //!
-//! Consensus, snapshots and file contents each have their own messages. A frame begins with the format and
+//! Consensus, snapshots, file contents and row queues each have their own messages. A frame begins with the format and
 //! the number of the component.
 //! Invariant: a damaged frame is refused. Its last four bytes are the CRC-32C of all preceding bytes. (TCP's
 //! own checksum has only 16 bits, and a proxy or a network card may recompute it over damaged bytes.)
@@ -8,6 +8,7 @@
 use crate::event::Event;
 use crate::files::contents::Message as Contents;
 use crate::node::Replica;
+use crate::row_queues::Message as RowQueues;
 use crate::transfer::Message as Transfer;
 use plait_base::{Bytes, Now, PROTOCOL, Reader, Slot, Writer, codec};
 use plait_consensus::Envelope;
@@ -19,11 +20,13 @@ pub enum Frame {
     Consensus(Envelope),
     Snapshot(Transfer),
     Contents(Contents),
+    RowQueues(RowQueues),
 }
 
 const CONSENSUS: u8 = 1;
 const SNAPSHOT: u8 = 2;
 const CONTENTS: u8 = 3;
+const ROW_QUEUES: u8 = 4;
 const SUM_BYTES: usize = 4;
 
 impl Frame {
@@ -32,6 +35,7 @@ impl Frame {
             Frame::Consensus(envelope) => envelope.size(),
             Frame::Snapshot(message) => message.size(),
             Frame::Contents(message) => message.size(),
+            Frame::RowQueues(_) => 0,
         };
         let mut w = Writer::with_capacity(size);
         w.u16(PROTOCOL);
@@ -39,6 +43,7 @@ impl Frame {
             Frame::Consensus(envelope) => envelope.encode(w.u8(CONSENSUS)),
             Frame::Snapshot(message) => message.encode(w.u8(SNAPSHOT)),
             Frame::Contents(message) => message.encode(w.u8(CONTENTS)),
+            Frame::RowQueues(message) => message.encode(w.u8(ROW_QUEUES)),
         }
         Frame::seal(w)
     }
@@ -73,6 +78,7 @@ impl Frame {
             CONSENSUS => Frame::Consensus(Envelope::decode(from, r, bytes)?),
             SNAPSHOT => Frame::Snapshot(Transfer::decode(r, bytes)?),
             CONTENTS => Frame::Contents(Contents::decode(r, bytes)?),
+            ROW_QUEUES => Frame::RowQueues(RowQueues::decode(r)?),
             part => return Err(codec::Error::Tag { what: "a part of a node", tag: part.into() }),
         })
     }
@@ -81,7 +87,7 @@ impl Frame {
     pub fn messages(&self) -> &[plait_consensus::Message] {
         match self {
             Frame::Consensus(envelope) => &envelope.messages,
-            Frame::Snapshot(_) | Frame::Contents(_) => &[],
+            Frame::Snapshot(_) | Frame::Contents(_) | Frame::RowQueues(_) => &[],
         }
     }
 }
@@ -93,6 +99,7 @@ impl Replica {
             Ok(Frame::Consensus(envelope)) => self.consensus.receive(now, from, envelope),
             Ok(Frame::Snapshot(message)) => self.transfer_received(now, from, message),
             Ok(Frame::Contents(message)) => self.contents_received(now, from, message),
+            Ok(Frame::RowQueues(message)) => self.row_queues_received(now, from, message),
             Err(why) => self.event(Event::FrameRefused { from, why: why.to_string() }),
         }
     }
@@ -102,19 +109,23 @@ impl Replica {
 mod tests {
     use super::*;
     use plait_base::{Index, MemberId};
+    use plait_sql::row_queues::Letter;
 
     const N1: Slot = Slot::ALL[0];
 
-    fn frames() -> [Frame; 3] {
+    fn frames() -> [Frame; 5] {
         let (from, messages) =
             (Some(MemberId::first(N1)), vec![plait_consensus::Message::Join { nonce: 77 }]);
         let envelope = Envelope { from, confirmed: Default::default(), stored: Index(5), messages };
         let (cursor, chunk) = (Bytes::from_static(b"from here"), Bytes::from_static(b"rows"));
+        let rows = vec![(plait_store::TableId(3), b"key".to_vec())];
         let content = Contents::NotStored { name: plait_base::Digest([7; 32]), full: true };
         [
             Frame::Consensus(envelope),
             Frame::Snapshot(Transfer::Chunk { index: Index(9), cursor, chunk }),
             Frame::Contents(content),
+            Frame::RowQueues(RowQueues::ToLeader(Letter::Ask { txn: 4, number: 2, rows })),
+            Frame::RowQueues(RowQueues::ToLeader(Letter::Alive { txns: vec![(4, None), (5, Some(4))] })),
         ]
     }
 

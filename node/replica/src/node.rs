@@ -21,6 +21,7 @@ use plait_base::{Index, Mono, Now, Room, Seqno, Slot, Term, kv};
 use plait_consensus::zoo::{self, Bug};
 use plait_consensus::{Consensus, Effect, Image};
 use plait_sql::Local;
+use plait_sql::row_queues::{Arbiter, Member};
 use std::collections::BTreeSet;
 
 pub use plait_consensus::OpenError;
@@ -32,6 +33,8 @@ pub struct Replica {
     pub(crate) rooms: Rooms,
     /// State that the SQL sessions of this node share, and that is not replicated: row locks, reserved ids, plans.
     pub(crate) local: Local,
+    /// The cluster's queues for rows that are read `FOR UPDATE`. They are empty unless this node leads.
+    pub(crate) arbiter: Arbiter,
     /// The log entry named by [`Config::avoid`]; `None` until this node reaches that entry.
     pub(crate) refused_entry: Option<Index>,
     pub(crate) sessions: Sessions,
@@ -127,6 +130,7 @@ impl Replica {
         boot.contents.list(&mut each).map_err(|why| OpenError::Refused(why.to_string()))?;
         let mut replica = Replica {
             local: local(&config),
+            arbiter: Arbiter::default(),
             sessions: Sessions::new(config.limits.sessions_max),
             cache_clients: CacheClients::new(
                 map_key ^ config.nonce ^ u64::from(config.slot.get()),
@@ -227,6 +231,7 @@ impl Replica {
         }
         self.expire_replies(now);
         self.tend_locks(now);
+        self.tick_row_queues(now);
         self.tick_transfers(now);
         self.tick_checkpoints();
         self.tick_cache(now);
@@ -458,7 +463,11 @@ impl Replica {
 
 /// Creates the node-local SQL state. Called at startup, and after the replicated state was replaced.
 pub(crate) fn local(config: &Config) -> Local {
-    Local::new(config.slot).with_held_max(config.limits.held_bytes_max)
+    let mut local = Local::new(config.slot).with_held_max(config.limits.held_bytes_max);
+    if config.limits.row_queues {
+        local.queues.cluster = Member::new(crate::row_queues::patience(config));
+    }
+    local
 }
 
 /// Returns the hash seed for the rooms' hash maps. It is the same on all nodes.

@@ -219,6 +219,7 @@ impl Replica {
         self.try_indexes_again(now);
         self.wake_late(now);
         self.local.queues.applied(&self.rooms.store.state);
+        self.serve_row_queues(now);
         self.call_waiting();
         let mut budget = self.config.limits.step_work_max;
         let cut_off = self.is_cut_off(now) || self.refused_entry.is_some();
@@ -293,6 +294,7 @@ impl Replica {
                     self.answered(now, id, Err(Error::Internal { why }), Seqno::ZERO, true);
                 }
             }
+            self.serve_row_queues(now);
             self.call_waiting();
         }
     }

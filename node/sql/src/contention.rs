@@ -3,12 +3,17 @@
 //! Certification alone decides which transaction commits; nothing here changes its verdict. The mechanisms,
 //! in the order in which they apply to a transaction:
 //! - `row_locks`: transactions of one node wait for each other's rows instead of conflicting.
+//! - `table_locks`: a statement waits while another session has locked one of its tables (`LOCK TABLES`).
+//! - `row_queues`: transactions of all nodes wait for each other's rows, if they read them `FOR UPDATE`.
 //! - `addition`: a standalone `UPDATE t SET n = n + 1 WHERE id = 7` goes into the log as a statement, so it
 //!   cannot conflict.
 //! - `retry`: a statement is run again after a conflict, in a new transaction or with a newer snapshot.
 //! - `replay`: a write-only transaction that failed certification at COMMIT is run again.
 
 pub(crate) mod addition;
+mod ids;
 pub(crate) mod replay;
 pub(crate) mod retry;
 pub(crate) mod row_locks;
+pub mod row_queues;
+pub(crate) mod table_locks;

@@ -30,6 +30,7 @@ mod statement;
 mod tests;
 
 pub use contention::row_locks::RowLockTable;
+pub use contention::row_queues;
 pub use expr::check::compile as compile_check;
 pub use local::Local;
 pub use plait_store::{

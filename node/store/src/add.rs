@@ -46,6 +46,7 @@ impl Store {
         let Some(table) = table.filter(|table| table.info().schema_version == add.schema_version) else {
             return Err(Error::SchemaChanged { table: format!("#{}", add.table.0) });
         };
+        self.certify_table_locks(&[(add.table, add.schema_version)], &[], |_| true, self.newest)?;
         let info = table.info();
         let stamps = || add.stamps.iter().map(|(at, _)| at);
         if !add.by.iter().all(|(at, _)| may_add(info, *at))

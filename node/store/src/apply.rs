@@ -238,7 +238,8 @@ impl Store {
                 why: format!("a write-set at seqno {seqno} says that it read later"),
             });
         }
-        Ok(())
+        let changes = |table| set.rows.iter().any(|row| row.table == table);
+        self.certify_table_locks(&set.tables, &set.reads, changes, set.read_at)
     }
 
     /// Writes one certified row as a new version, and updates hash, tombstones and counters.

@@ -7,6 +7,7 @@
 //! with the remaining range of the column's type.
 //! Invariant: each id lies in a block that was reserved since the node last started. Blocks of one class
 //! never overlap, and contain no id of the class that was used before the reservation.
+//! The ids of one multi-row INSERT are a *run*: they are taken together, so each is three above the one before.
 //! Not here: ids without gaps, or ascending ids over all nodes. As long as the column's type has enough ids
 //! left, a node's new ids start above the highest id it has seen in the table, as in a Galera cluster.
 
@@ -14,6 +15,7 @@ use crate::apply::id_above;
 use crate::op::Op;
 use crate::store::Store;
 use crate::table::{Table, TableId};
+use crate::zoo::{self, Bug};
 use plait_base::{Bytes, Slot};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -47,6 +49,28 @@ struct Blocks {
     reserved: u64,
     /// Value of `reserved` at the time of the last request for a large block (more than one id).
     asked_at: Option<u64>,
+    /// Length of the run for which the next block is requested; 0 if it is for a single id.
+    wanted: u64,
+}
+
+/// The evenly spaced ids of one statement. Ids that the statement does not use are lost, as in MySQL.
+#[derive(Debug, Default)]
+pub struct IdRun {
+    next: i64,
+    left: u64,
+    /// True once a block was requested for this run.
+    has_asked: bool,
+}
+
+impl IdRun {
+    /// Makes the id that was taken last available again. Returns false if it is not from this run.
+    pub fn give_back(&mut self, id: i64) -> bool {
+        let is_last = id > 0 && id.saturating_add(3) == self.next;
+        if is_last {
+            (self.next, self.left) = (id, self.left + 1);
+        }
+        is_last
+    }
 }
 
 impl Blocks {
@@ -55,6 +79,19 @@ impl Blocks {
         let (last, all) = (table.info().last_id(), table.known_max());
         let room = last.saturating_sub(all) >= ROOM.min(last / 2);
         self.given.max(if room { all } else { table.known.of(slot) })
+    }
+
+    /// Takes the ids in `span` consecutive numbers above `above` from the first block that has them all, and drops the
+    /// blocks before it. Returns the first id.
+    fn take(&mut self, slot: Slot, above: i64, span: i64) -> Option<i64> {
+        let (at, first) = self.left.iter().enumerate().find_map(|(at, (next, last))| {
+            let first = id_above(slot, above.max(*next - 1))?;
+            (first.checked_add(span - 3)? <= *last).then_some((at, first))
+        })?;
+        self.left.drain(..at);
+        self.given = first + (span - 3);
+        self.left[0].0 = self.given.saturating_add(3);
+        Some(first)
     }
 }
 
@@ -86,6 +123,36 @@ impl IdBlocks {
         None
     }
 
+    /// Returns the next id of a statement that has `rows` rows left, including the present one. The first call takes
+    /// ids for all of them. `None` means that a block must be reserved first. If the column's type has too few ids left
+    /// for all rows, they get single ids.
+    pub fn next_of_run(&mut self, store: &Store, table: TableId, run: &mut IdRun, rows: u64) -> Option<i64> {
+        if run.left == 0 {
+            let (slot, of) = (self.slot, store.tables.get(&table)?);
+            let blocks = self.tables.entry(of.info().ids_of).or_default();
+            let span = i64::try_from(rows).unwrap_or(i64::MAX).saturating_mul(3);
+            // A block that was reserved for this run is used even if other nodes have passed it meanwhile. Otherwise a
+            // long run might never get its ids.
+            let above = if run.has_asked { blocks.given } else { blocks.above(slot, of) };
+            if rows <= 1 || zoo::on(Bug::IdsInterleaved) {
+                return self.next_id(store, table);
+            }
+            let Some(first) = blocks.take(slot, above, span) else {
+                if of.info().last_id().saturating_sub(blocks.above(slot, of).max(of.marks().of(slot))) < span
+                {
+                    return self.next_id(store, table);
+                }
+                blocks.left.retain(|(_, last)| *last > above);
+                (blocks.wanted, run.has_asked) = (rows, true);
+                return None;
+            };
+            (run.next, run.left) = (first, rows);
+        }
+        let id = run.next;
+        (run.next, run.left) = (id.saturating_add(3), run.left - 1);
+        Some(id)
+    }
+
     /// Makes the last assigned id available again. The caller guarantees that no client has seen it. Does nothing if
     /// `id` is 0.
     pub fn give_back(&mut self, store: &Store, table: TableId, id: i64) {
@@ -111,6 +178,7 @@ impl IdBlocks {
         // If several sessions request a block at the same time, only the first requests a large one.
         let first = blocks.asked_at.replace(blocks.reserved) != Some(blocks.reserved);
         let count = if first { blocks.reserved.min(left.unsigned_abs()).clamp(1, most) } else { 1 };
+        let count = count.max(std::mem::take(&mut blocks.wanted));
         Op::Reserve { table: id, slot, above, count }.encode()
     }
 

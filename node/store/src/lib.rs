@@ -54,7 +54,7 @@ pub use definition::{
 };
 pub use error::Error;
 pub use export::{Head, Importer};
-pub use ids::IdBlocks;
+pub use ids::{IdBlocks, IdRun};
 pub use named::{COLUMNS as LOCK_COLUMNS, Lock, TABLE as LOCK_TABLE};
 pub use op::Op;
 pub use results::{Done, Rows, StepResult};

@@ -4,14 +4,19 @@
 //! row; if two sessions insert it at once, certification decides, as for any row.
 //! Invariant: a transaction that commits while its session holds a lock is certified against the lock's row. So a
 //! session that lost a lock without knowing it (its node was cut off, and the others released the lock) cannot commit.
+//! `LOCK TABLES … WRITE` takes a lock with a reserved name for each table. While its row exists, only a write-set that
+//! is certified against that row may change the table.
 //! The table is created when the first lock is requested. No client sees it.
 //! Not here: the lock functions of SQL, and the release of locks whose session or node is gone.
 
 use crate::definition::{Column, ColumnType, TableDef};
 use crate::error::Error;
+use crate::op::ReadKey;
 use crate::store::Store;
+use crate::table::{Table, TableId};
 use crate::txn::{Isolation, Txn};
 use crate::value::Value;
+use crate::zoo::{self, Bug};
 use crate::{key, row};
 use plait_base::{BootEpoch, Seqno, Slot};
 
@@ -19,6 +24,11 @@ use plait_base::{BootEpoch, Seqno, Slot};
 pub const TABLE: &str = "plait$locks";
 /// Maximum length of a lock's name, in characters. MySQL has the same limit.
 pub const NAME_CHARS_MAX: usize = 64;
+/// Beginning of the name of a table's lock. Names of `GET_LOCK` are in lower case, so none begins with it.
+pub const OF_TABLE: &str = "TABLE ";
+/// Number of characters of a table's name that its lock's name shows.
+const SHOWN_CHARS_MAX: usize = 40;
+
 /// A named lock, decoded from its row in the lock table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lock {
@@ -98,6 +108,39 @@ impl Store {
         let table = self.table(TABLE, self.applied()).and_then(|info| self.tables.get(&info.id));
         table.map_or(Seqno::ZERO, |table| table.changed)
     }
+
+    /// Refuses a change of a locked table in the log's order, unless the change is certified against the lock's row.
+    /// `tables` and `reads` are those of the write-set, and `changes` tells whether it has rows of the n-th table.
+    pub(crate) fn certify_table_locks(
+        &self,
+        tables: &[(TableId, u32)],
+        reads: &[ReadKey],
+        changes: impl Fn(usize) -> bool,
+        read_at: Seqno,
+    ) -> Result<(), Error> {
+        let Some(locks) = self.table(TABLE, self.newest).filter(|_| !zoo::on(Bug::TableLockNotCertified))
+        else {
+            return Ok(());
+        };
+        let rows = &self.tables[&locks.id].rows;
+        for (at, (id, _)) in tables.iter().enumerate() {
+            let Some(info) = self.tables.get(id).map(Table::info) else { continue };
+            let key = key_of(&lock_of_table(info.name()));
+            let Some(lock) = rows.get(&key[..]).filter(|entry| entry.newest.is_row()) else { continue };
+            let is_holder = |read: &ReadKey| tables[read.table].0 == locks.id && read.key == key;
+            if changes(at) && !reads.iter().any(is_holder) {
+                let (table, key) = (info.name().to_owned(), "* (LOCK TABLES)".to_owned());
+                return Err(Error::Conflict { table, key, read_at, winner: lock.newest.seqno });
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The name of a table's lock. Verdicts depend on it, so it is part of the disk format.
+pub fn lock_of_table(table: &str) -> String {
+    let shown: String = table.chars().filter(|c| !c.is_control()).take(SHOWN_CHARS_MAX).collect();
+    format!("{OF_TABLE}{shown} {:016x}", row::hash(table.as_bytes()))
 }
 
 pub fn key_of(name: &str) -> Vec<u8> {

@@ -37,4 +37,12 @@ plait_base::planted_bugs! {
     /// Reserved and used ids do not raise the high-water mark, so ids of deleted rows are assigned again after a
     /// restart.
     IdMarkLost,
+    /// The rows of one INSERT take their ids one by one, so other sessions' ids come between them.
+    IdsInterleaved,
+    /// A write to a table that another session has locked is held up only on its own node, and not refused in the log.
+    TableLockNotCertified,
+    /// A transaction that gets a row from the cluster's queue goes on before its node has applied the last holder's commit.
+    RowGrantedEarly,
+    /// The leader does not look for cycles among the transactions that wait for rows.
+    DeadlockUnseen,
 }

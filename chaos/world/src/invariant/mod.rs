@@ -20,6 +20,7 @@ pub mod live;
 pub mod loss;
 pub mod names;
 pub mod orders;
+pub mod queue;
 pub mod renewal;
 pub mod seats;
 pub mod silence;

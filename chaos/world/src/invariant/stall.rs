@@ -12,7 +12,8 @@
 //! A node is not yet sound if it has not been in sync since its start, or is receiving a snapshot. The time
 //! to catch up depends on the size of the state; `live` checks that the node does catch up.
 //! Not checked: periods in which any link between two nodes is faulty. A node that reaches only one other
-//! node may legitimately have no leader.
+//! node may legitimately have no leader. Also not checked, in a run with faults: a wait for a row or a table that a
+//! client of the faulty node may hold.
 
 use crate::plan::FaultKind;
 use plait_base::Slot;
@@ -34,6 +35,9 @@ pub const ANSWER_NS_MAX: u64 = 1_500_000_000;
 /// Minimum waiting time that is logged, in nanoseconds. It must also be the longest so far.
 pub const TOLD_NS_MIN: u64 = 400_000_000;
 
+/// A wait in the cluster's row queues counts as long from this time on.
+pub const ROW_WAIT: std::time::Duration = std::time::Duration::from_millis(100);
+
 #[derive(Debug, Default, Clone, Copy)]
 struct Node {
     /// Number of active faults on the node.
@@ -51,6 +55,8 @@ pub struct Stalls {
     /// these requests.
     pub judged: u64,
     pub longest_ns: u64,
+    /// For each node, the last time at which one of its transactions had waited for [`ROW_WAIT`] for a row.
+    pub row_awaited_ns: [u64; 3],
 }
 
 fn touched(kind: &FaultKind) -> Vec<Slot> {

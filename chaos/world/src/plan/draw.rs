@@ -13,8 +13,9 @@ use plait_base::Draws;
 /// Names of the profiles. In `rebuild`, applying some entries takes longer than several lease periods. Half
 /// of the `rebuild` seeds also have faults. In `failover`, the cache and the files are busy, and nodes lose their
 /// roles without dying. In `contents`, the files are busy, and their packs and transfers fail. In `distant`, a
-/// grant of a lease takes longer than the time between two requests; half of its seeds have faults.
-pub const PROFILES: [&str; 6] = ["swarm-std", "calm", "rebuild", "failover", "contents", "distant"];
+/// grant of a lease takes longer than the time between two requests; half of its seeds have faults. In `queues`,
+/// clients compete for rows, tables and ids; two thirds of its seeds have faults.
+pub const PROFILES: [&str; 7] = ["swarm-std", "calm", "rebuild", "failover", "contents", "distant", "queues"];
 
 /// Start and end of each storm (a period with faults), in ms.
 const STORMS_MS: [(u64, u64); 3] = [(2500, 8500), (11_000, 17_000), (20_000, 26_500)];
@@ -42,7 +43,8 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "rebuild" if seed.is_multiple_of(2) => faults(seed, &kinds),
         "failover" => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW_CPU]),
         "distant" if seed.is_multiple_of(2) => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW]),
-        "calm" | "rebuild" | "distant" => Vec::new(),
+        "queues" if seed % 3 != 1 => faults(seed, &kinds),
+        "calm" | "rebuild" | "distant" | "queues" => Vec::new(),
         _ => return None,
     };
     let mut d = Draws::new(seed, "plan", 0);
@@ -125,8 +127,30 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "failover" => failing_over(plan),
         "contents" => with_busy_files(plan),
         "distant" => far_apart(plan),
+        "queues" => competing(plan),
         _ => plan,
     })
+}
+
+/// Lets clients on all nodes compete for a few rows, for one table, and for ids.
+fn competing(mut plan: Plan) -> Plan {
+    let audit = plan.loads.pop().expect("each plan has an audit");
+    let like = |kind: &str, clients: u32, keys: u32, pause_us: u64| LoadPlan {
+        kind: kind.to_owned(),
+        clients,
+        keys,
+        pause_us,
+        think_us: 4000,
+        roam_per_mille: 300,
+        ..audit.clone()
+    };
+    plan.loads = vec![
+        like("turns", 6, 2, 150_000),
+        like("table-locks", 4, 1, 300_000),
+        like("batches", 6, 1, 900_000),
+    ];
+    plan.loads.push(audit);
+    plan
 }
 
 /// Puts the nodes 26 to 44 ms apart. The clients read and write registers, and need few round trips for that.

@@ -32,6 +32,14 @@ impl Locks {
     }
 }
 
+/// True if the error says that the session has lost a lock.
+pub(super) fn is_lost(error: &Error) -> bool {
+    match error {
+        Error::After { error, .. } => matches!(**error, Error::LockLost { .. }),
+        error => matches!(error, Error::LockLost { .. }),
+    }
+}
+
 impl Workload for Locks {
     type Op = Op;
 
@@ -80,12 +88,8 @@ impl Workload for Locks {
     }
 
     fn done(&mut self, op: Op, end: &End, judge: &mut Judge) {
-        let lost = |error: &Error| match error {
-            Error::After { error, .. } => matches!(**error, Error::LockLost { .. }),
-            error => matches!(error, Error::LockLost { .. }),
-        };
         // An error about a lost lock is expected. Any other error may indicate a bug.
-        if !end.error.is_some_and(lost) {
+        if !end.error.is_some_and(is_lost) {
             defect(end, judge);
         }
         match end.outcome {

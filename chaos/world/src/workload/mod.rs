@@ -7,6 +7,7 @@
 //! leads to the same run.
 
 pub mod audit;
+pub mod batches;
 pub mod bulk;
 pub mod cache;
 mod counts;
@@ -23,8 +24,10 @@ pub mod register;
 pub mod seats;
 pub mod skew;
 pub mod sql;
+pub mod table_locks;
 pub mod tally;
 pub mod transfers;
+pub mod turns;
 
 use crate::invariant::Judge;
 use crate::plan::LoadPlan;
@@ -49,7 +52,7 @@ pub const OF_THE_STORE: [&str; 11] = [
 
 /// Names of all workloads. The workloads from `plait_load` also run on real servers.
 pub fn names() -> Vec<&'static str> {
-    let others = ["rebuild", "audit", "tally", "cache", "files"];
+    let others = ["rebuild", "audit", "tally", "cache", "files", "batches", "table-locks", "turns"];
     [&OF_THE_STORE[..], &others, &plait_load::NAMES, &plait_load::CACHE_NAMES].concat()
 }
 
@@ -283,6 +286,9 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         "skew" => drive(plan, skew::Skew::new(plan.clone())),
         "sql" => drive(plan, sql::Sql::new(plan.clone())),
         "tally" => drive(plan, tally::Tally::new(plan.clone())),
+        "batches" => drive(plan, batches::Batches::default()),
+        "table-locks" => drive(plan, table_locks::TableLocks::new(plan)),
+        "turns" => drive(plan, turns::Turns::new(plan)),
         "audit" => drive(plan, audit::Audit),
         _ => Box::new(recorded::Recording::new(plan)),
     }

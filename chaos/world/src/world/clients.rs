@@ -9,12 +9,13 @@
 //! between client and node is not included, because it would only make the checks weaker.
 
 mod clerk;
+mod waits;
 
 pub(super) use clerk::Clerk;
 
 use super::story::Level;
 use super::{Happening, MS, World};
-use crate::invariant::{busy, stall};
+use crate::invariant::{busy, queue};
 use crate::marks::Mark;
 use crate::plan::{OpPlan, Plan};
 use crate::workload::{At, End, Form, Next, Run, Writes};
@@ -430,7 +431,9 @@ impl World {
         let (stage, form) = (running.stage, running.form);
         let next = match stage {
             Stage::Whole | Stage::Commit => {
-                if form == Form::Statements && self.clients[c].draws.chance(700) {
+                if form == Form::Statements
+                    && (self.clients[c].draws.chance(700) || self.runs(c, "table-locks"))
+                {
                     // The node itself must release everything that the session still holds.
                     self.leave_session(c);
                 }
@@ -477,41 +480,6 @@ impl World {
             let commits = r.writes && matches!(r.stage, Stage::Whole | Stage::Commit);
             commits && r.waiting.is_some() && r.arrived && on(r.at.slot)
         })
-    }
-
-    /// Checks how long a client has waited for the answer to its request.
-    fn waited(&mut self, c: usize, what: impl Fn() -> String) {
-        let Some(running) = &self.clients[c].running else { return };
-        if self.plan.loads.iter().any(|load| load.kind == "rebuild") {
-            // Writes to the SQL store wait while the table is copied, even if all nodes are healthy. Requests to other
-            // rooms do not wait.
-            let waited_ns = self.now_ns.saturating_sub(running.asked_ns);
-            if (!running.writes || running.form == Form::Request)
-                && self.plan.faults.is_empty()
-                && let Err(why) = busy::read(waited_ns)
-            {
-                let (op, slot) = (running.at.op, running.at.slot);
-                self.judge.broken("busy", format!("transaction {op} on {slot}: {why}, {}", what()));
-            }
-            return;
-        }
-        let (slot, asked_ns, now_ns) = (running.at.slot, running.asked_ns, self.now_ns);
-        let whole = Slot::ALL.map(|slot| self.hosts[slot.at()].caught_up);
-        let longest_ns = self.judge.stalls.longest_ns;
-        let found = self.judge.stalls.waited(slot, asked_ns, now_ns, whole, &what);
-        let news = self.judge.stalls.longest_ns > longest_ns.max(stall::TOLD_NS_MIN);
-        if news && self.tells(Level::Story) {
-            let waited_ms = self.judge.stalls.longest_ns / MS;
-            let why = what();
-            self.tell(
-                format!("client {c}"),
-                format!("has waited {waited_ms} ms for a sound node ({slot}), {why}"),
-                None,
-            );
-        }
-        if let Err(why) = found {
-            self.judge.broken("stall", why);
-        }
     }
 
     /// Ends the client's session. The node rolls back any open transaction.
@@ -596,6 +564,13 @@ impl World {
             && let Some(Err(why)) = error.map(busy::ended)
         {
             self.judge.broken("busy", format!("transaction {} on {}: {why}", running.at.op, running.at.slot));
+        }
+        if self.plan.faults.is_empty()
+            && self.runs(c, "turns")
+            && let Some(Err(why)) = error.map(queue::ended)
+        {
+            self.judge
+                .broken("queue", format!("transaction {} on {}: {why}", running.at.op, running.at.slot));
         }
         if matches!((error, running.form), (Some(Error::SchemaChanged { .. }), Form::Session(_))) {
             self.marks.set(Mark::SchemaMoved);

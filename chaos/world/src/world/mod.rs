@@ -347,6 +347,10 @@ impl World {
             let whole = look.status.state == plait_replica::State::Synced
                 && member.is_some_and(|m| look.status.voters.contains(&m));
             let host = &mut self.hosts[look.slot.at()];
+            let since = look.mono - crate::invariant::stall::ROW_WAIT;
+            if host.machine.as_ref().is_some_and(|machine| machine.awaits_row(since)) {
+                self.judge.stalls.row_awaited_ns[look.slot.at()] = self.now_ns;
+            }
             if whole && (host.destroyed || !host.caught_up) {
                 host.destroyed = false;
                 host.caught_up = true;

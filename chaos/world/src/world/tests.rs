@@ -16,8 +16,17 @@ fn a_calm_run_is_valid_and_busy() {
 
 #[test]
 fn nodes_that_are_far_apart_keep_their_leases() {
-    for seed in 1..=3 {
-        let plan = plan::draw(seed, "distant").expect("the profile exists");
+    are_valid("distant", 3);
+}
+
+#[test]
+fn clients_take_turns_at_rows_tables_and_ids() {
+    are_valid("queues", 6);
+}
+
+fn are_valid(profile: &str, seeds: u64) {
+    for seed in 1..=seeds {
+        let plan = plan::draw(seed, profile).expect("the profile exists");
         let report = run(&plan, false, None).expect("the harness is sound");
         assert_eq!(report.verdict, Verdict::Valid, "seed {seed}: {:?}", report.violations);
     }

@@ -115,6 +115,7 @@ knobs! {
     "limits.lease_timeout" limits.lease_timeout: "how long a request waits for a usable lease";
     "limits.leaderless_max" limits.leaderless_max: "how long a node may know no leader before it counts as cut off";
     "limits.lock_timeout" limits.lock_timeout: "how long a node is silent before the leader gives its named locks away";
+    "limits.row_queues" limits.row_queues: "FOR UPDATE waits for transactions of other nodes; off = the later commit is refused";
     "limits.proposals_max" limits.proposals_max: "proposals of this node that wait for a verdict";
     "limits.entry_bytes_max" limits.entry_bytes_max: "bytes of proposals in one entry of the log";
     "limits.checkpoint_log_bytes" limits.checkpoint_log_bytes: "size of the log at which a checkpoint is made";

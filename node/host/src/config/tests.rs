@@ -149,6 +149,7 @@ fn every_limit_has_a_key() {
         lease_timeout: _,
         leaderless_max: _,
         lock_timeout: _,
+        row_queues: _,
         proposals_max: _,
         entry_bytes_max: _,
         checkpoint_log_bytes: _,
@@ -166,5 +167,5 @@ fn every_limit_has_a_key() {
         store:
             Settings { tombstone_seqnos_max: _, tombstone_bytes_max: _, writeset_bytes_max: _, id_block: _ },
     } = Limits::default();
-    assert_eq!(KNOBS.iter().filter(|knob| knob.key.starts_with("limits.")).count(), 31);
+    assert_eq!(KNOBS.iter().filter(|knob| knob.key.starts_with("limits.")).count(), 32);
 }

@@ -4,14 +4,18 @@
 //! - A statement of an open transaction is run again if the transaction's snapshot can move past the
 //!   conflicting write (`plait_store::Txn::extend`). Otherwise the transaction must begin again.
 //! - If a statement wrote a row that is locked by another transaction of this node, the statement is undone.
-//!   It runs again once it has the lock (`row_locks`).
+//!   It runs again once it has the lock (`row_locks`). The same holds for a locked table, and for the rows of
+//!   `FOR UPDATE`, which it must also get from the cluster's queue.
 
-use super::row_locks::{HELD_MAX, RowLock};
+use super::row_locks::{Awaited, HELD_MAX, RowLock};
+use super::table_locks;
 use crate::local::Local;
+use crate::session::action::Work;
+use crate::session::named::UNLOCK;
 use crate::session::work::{WaitsFor, Working};
-use crate::session::{Context, Flow, Job, Phase, Progress, Session};
+use crate::session::{Context, Flow, Job, Phase, Progress, RETRIES_MAX, Session};
 use plait_base::Mono;
-use plait_store::{Error, Store, Txn};
+use plait_store::{Error, StepResult, Store, Txn};
 use std::ops::ControlFlow;
 
 type Waited = ControlFlow<Flow, Box<Working>>;
@@ -34,6 +38,8 @@ impl Session {
         if working.own.is_some() {
             if lost && working.tries_left > 0 {
                 working.tries_left -= 1;
+                // An addition conflicts only with a table's lock. As an ordinary update, it waits for that lock.
+                working.as_statement &= !matches!(error, Error::Conflict { .. });
                 let waits_for = match error {
                     Error::Conflict { winner, .. } if winner > store.applied() => {
                         WaitsFor::Position(winner, None)
@@ -93,25 +99,53 @@ impl Session {
         ControlFlow::Continue(working)
     }
 
-    /// Requests the locks of all rows that the statement wrote or read under lock.
-    pub(crate) fn lock_rows(&self, working: &Working, local: &mut Local, ctx: &Context<'_>) -> RowLock {
+    /// Checks that the statement has used no locked table, and requests the locks of all rows that it wrote or read
+    /// under lock.
+    pub(crate) fn lock_rows(
+        &self,
+        job: &Job,
+        working: &Working,
+        store: &Store,
+        local: &mut Local,
+        ctx: &Context<'_>,
+    ) -> RowLock {
         let txn = working.own.as_ref().or(self.txn.as_ref()).expect("work has a transaction");
+        let has_rows =
+            || job.results.iter().skip(working.results_before).any(|r| matches!(r, StepResult::Rows(_)));
+        // A statement that has sent a part of its rows has no tries left, and must not run again.
+        let is_told = working.tries_left == 0 && matches!(working.work, Work::Sql(_)) && has_rows();
+        if !is_told && let Some(name) = table_locks::in_the_way(txn, &self.vars, store) {
+            local.queues.wait_for(ctx.connection, Awaited::Table(name));
+            return RowLock::Waits;
+        }
+        // Whoever has a row of a locked table waits for that table, so the table's holder must not wait for the row.
+        if self.vars.locks.has_tables() {
+            return RowLock::Held;
+        }
         for (table, key) in txn.touched().take(HELD_MAX) {
             match local.queues.ask(ctx.connection, table, key) {
                 RowLock::Held => {}
                 other => return other,
             }
         }
-        RowLock::Held
+        let rows = txn.locked_keys();
+        if rows.is_empty() || working.own.is_some() || is_told || ctx.galera || !has_rows() {
+            return RowLock::Held;
+        }
+        local.queues.cluster.ask(ctx.now.mono, ctx.connection, rows)
     }
 
     /// Undoes the statement. It is run again when the session gets the lock.
     pub(crate) fn wait_for_row_lock(
         &mut self,
         job: &mut Job,
-        working: Box<Working>,
+        mut working: Box<Working>,
         ctx: &Context<'_>,
     ) -> Flow {
+        // The holder usually changes the row, and that conflict must not use up the statement's tries.
+        if working.tries_left > 0 {
+            working.tries_left = RETRIES_MAX;
+        }
         job.results.truncate(working.results_before);
         if let (None, Some(txn)) = (&working.own, &mut self.txn) {
             txn.forget();
@@ -129,16 +163,29 @@ impl Session {
         local: &mut Local,
         ctx: &Context<'_>,
     ) -> Waited {
-        if !local.queues.waits(ctx.connection) {
-            return ControlFlow::Continue(working);
+        if local.queues.cluster.take_deadlock(ctx.connection) {
+            return ControlFlow::Break(self.failed(job, working, Error::Deadlock, store));
         }
-        let wait = self.vars.lock_wait();
+        let (what, wait) = if local.queues.waits(ctx.connection) {
+            ("another transaction of this node, for a row,", self.vars.lock_wait())
+        } else if local.queues.cluster.waits(ctx.connection) {
+            ("a transaction of another node, for a row,", self.vars.lock_wait())
+        } else if local.queues.awaits_table(ctx.connection) {
+            (UNLOCK, table_locks::patience(&self.vars))
+        } else {
+            // The snapshot may be from the middle of the work that the table's lock has protected.
+            if local.queues.take_table(ctx.connection)
+                && let (None, Some(txn)) = (&working.own, &mut self.txn)
+            {
+                txn.extend(store);
+            }
+            return ControlFlow::Continue(working);
+        };
         if ctx.now.mono < since + wait {
             job.phase = Phase::Work(working);
             return ControlFlow::Break(Flow::Return(Progress::Wait(since + wait)));
         }
         local.queues.leave(ctx.connection);
-        let what = "another transaction of this node, for a row,";
         let error = Error::TimedOut { what, waited_ms: wait.as_millis() as u64 };
         ControlFlow::Break(self.failed(job, working, error, store))
     }

@@ -1,19 +1,20 @@
 //! Row locks between the transactions of one node. If another transaction has written a row, a transaction
 //! waits for that row instead of failing with a conflict at commit.
 //!
-//! Invariant: row locks are only an optimization. Certification ignores them, and they do not block
-//! transactions on other nodes.
+//! Invariant: row locks are only an optimization. Certification ignores them, and other nodes know only
+//! those of `FOR UPDATE` (`row_queues`).
 //! A lock is taken at the end of the statement that wrote the row (or read it `FOR UPDATE`), and is held
 //! until the transaction ends. A request that would cause a deadlock is refused at once.
 //! Not here: restarting statements (`retry`), waking sessions (replica).
 
-use plait_base::Seqno;
+use super::row_queues::{Letter, Member};
+use plait_base::{Mono, Seqno};
 use plait_store::key::Key;
 use plait_store::zoo::Bug;
 use plait_store::{Store, TableId, zoo};
 use std::collections::{BTreeMap, VecDeque};
 
-type Place = (TableId, Key);
+pub(super) type Place = (TableId, Key);
 
 /// Maximum number of locks that one transaction holds, or that one statement requests. Default 4,096.
 /// Conflicts on further rows are found at the commit.
@@ -29,15 +30,21 @@ pub struct RowLockTable {
     awaiting: BTreeMap<u64, Awaited>,
     /// Sessions that can continue.
     called: Vec<u64>,
+    /// This node's part in the queues of the whole cluster.
+    pub cluster: Member,
 }
 
 /// An event that a session waits for. It may originate on any node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Awaited {
     /// A named lock is taken or released after position `changed`.
     Lock { changed: Seqno },
     /// The operation at this position is applied.
     Position(Seqno),
+    /// The table's lock with this name is released.
+    Table(String),
+    /// That has happened, and the session has not run since.
+    FreeTable,
 }
 
 #[derive(Debug)]
@@ -87,21 +94,48 @@ impl RowLockTable {
         self.waiting.contains_key(&session)
     }
 
+    pub(crate) fn awaits_table(&self, session: u64) -> bool {
+        matches!(self.awaiting.get(&session), Some(Awaited::Table(_)))
+    }
+
+    /// True, once, if the table that the session has waited for is free.
+    pub(crate) fn take_table(&mut self, session: u64) -> bool {
+        self.awaiting.get(&session) == Some(&Awaited::FreeTable) && self.awaiting.remove(&session).is_some()
+    }
+
+    /// At a tick: repeats this node's requests to the cluster's queues, and tells the leader that its transactions live.
+    pub fn tick(&mut self, now: Mono) {
+        let (waiting, lines) = (&self.waiting, &self.lines);
+        self.cluster.tick(now, |session| waiting.get(&session).map(|place| lines[place].holder));
+    }
+
+    /// Takes the messages for the leader. `applied` is this node's published position.
+    pub fn letters(&mut self, applied: Seqno) -> Vec<Letter> {
+        self.cluster.letters(applied)
+    }
+
     pub(crate) fn wait_for(&mut self, session: u64, what: Awaited) {
         self.awaiting.insert(session, what);
     }
 
     /// Wakes the sessions whose event has occurred. Called after operations were applied.
     pub fn applied(&mut self, store: &Store) {
+        self.cluster.applied(store.applied());
         if self.awaiting.is_empty() {
             return;
         }
         let (applied, locks_changed) = (store.applied(), store.named_locks_changed());
         let called = &mut self.called;
         self.awaiting.retain(|session, what| {
-            let over = match *what {
-                Awaited::Lock { changed } => locks_changed > changed,
-                Awaited::Position(seqno) => applied >= seqno,
+            let over = match what {
+                Awaited::Lock { changed } => locks_changed > *changed,
+                Awaited::Position(seqno) => applied >= *seqno,
+                Awaited::Table(name) if store.named_lock_row(name).is_none() => {
+                    *what = Awaited::FreeTable;
+                    called.push(*session);
+                    false
+                }
+                Awaited::Table(_) | Awaited::FreeTable => false,
             };
             if over {
                 called.push(*session);
@@ -113,6 +147,7 @@ impl RowLockTable {
     /// Ends a session's wait.
     pub(crate) fn leave(&mut self, session: u64) {
         self.awaiting.remove(&session);
+        self.cluster.leave(session);
         if let Some(place) = self.waiting.remove(&session) {
             let line = self.lines.get_mut(&place).expect("who waits stands in a line");
             line.next.retain(|other| *other != session);
@@ -122,6 +157,7 @@ impl RowLockTable {
     /// Releases a session's locks when its transaction has ended. Each lock is granted to the next waiting
     /// session.
     pub fn release(&mut self, session: u64) {
+        self.cluster.release(session);
         self.leave(session);
         for place in self.held.remove(&session).unwrap_or_default() {
             let line = self.lines.get_mut(&place).expect("who holds a key has its line");
@@ -141,12 +177,14 @@ impl RowLockTable {
 
     /// Returns the sessions that have been woken since the last call.
     pub fn called(&mut self) -> Vec<u64> {
+        self.called.append(&mut self.cluster.called);
         std::mem::take(&mut self.called)
     }
 
     /// Removes all locks and waiting sessions.
     pub fn clear(&mut self) {
-        *self = RowLockTable::default();
+        self.cluster.clear();
+        *self = RowLockTable { cluster: std::mem::take(&mut self.cluster), ..RowLockTable::default() };
     }
 }
 

@@ -1,4 +1,4 @@
-//! The session's side of lock functions (such as `GET_LOCK`), and of waiting for a log position.
+//! The session's side of lock functions (such as `GET_LOCK`), of `LOCK TABLES`, and of waiting for a log position.
 //!
 //! Not here: the locks' rows (`plait_store::named`), and the release of locks whose session or node is gone
 //! (replica).
@@ -9,10 +9,10 @@ use crate::session::Context;
 use crate::session::action::{Env, Turn};
 use crate::session::vars::Vars;
 use plait_base::{Mono, Seqno};
-use plait_store::named::{Lock, TABLE, key_of, table};
+use plait_store::named::{Lock, OF_TABLE, TABLE, key_of, lock_of_table, table};
 use plait_store::zoo::{self, Bug};
-use plait_store::{Error, StepResult, Store, TableInfo, Txn, row};
-use std::collections::BTreeMap;
+use plait_store::{Done, Error, StepResult, Store, TableInfo, Txn, row};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,6 +20,9 @@ use std::time::Duration;
 const LOCKS_MAX: usize = 1024;
 /// The duration used to represent an unlimited wait.
 pub const WAIT_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
+
+/// The event that a session waits for while a table is locked, for the error of a time-out.
+pub(crate) const UNLOCK: &str = "another session's UNLOCK TABLES";
 
 /// A call of a lock function; names are in lower case.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,6 +40,15 @@ pub(crate) enum Ask {
     },
     IsUsed {
         name: String,
+    },
+    /// Takes the locks of all these tables at once, so two such statements never wait for each other in a cycle.
+    LockTables {
+        tables: Vec<String>,
+        wait: Duration,
+    },
+    /// Releases the locks of tables. Without `answers`, the statement goes on with another action.
+    UnlockTables {
+        answers: bool,
     },
     /// Waits until this position is applied on this node.
     Upto {
@@ -64,6 +76,24 @@ impl Held {
 
     pub fn has(&self, name: &str) -> bool {
         self.0.contains_key(name)
+    }
+
+    /// True if the session holds the lock of a table.
+    pub fn has_tables(&self) -> bool {
+        self.0.keys().any(|name| name.starts_with(OF_TABLE))
+    }
+
+    /// The names of the locks of tables, or of all other locks.
+    fn names(&self, of_tables: bool) -> Vec<String> {
+        self.0.keys().filter(|name| name.starts_with(OF_TABLE) == of_tables).cloned().collect()
+    }
+
+    fn check_room(&self, more: usize) -> Result<(), Error> {
+        let (got, max) = ((self.0.len() + more) as u64, LOCKS_MAX as u64);
+        if got > max {
+            return Err(Error::TooLarge { what: "the number of a session's locks", got, max });
+        }
+        Ok(())
     }
 
     /// Returns an error if this session has lost one of its locks, because the cluster has released it.
@@ -94,7 +124,8 @@ impl Held {
 /// A call of a lock function, with the statement that contains it.
 pub(crate) struct Named {
     ask: Ask,
-    statement: Asking,
+    /// `None` for `LOCK TABLES` and `UNLOCK TABLES`.
+    statement: Option<Asking>,
     deadline: Option<Mono>,
     found: Found,
 }
@@ -102,8 +133,8 @@ pub(crate) struct Named {
 /// The result of a lock function. It is reported only after the function's writes are committed.
 enum Found {
     Nothing,
-    /// The lock was free, and the session has taken it.
-    Took(Lock),
+    /// The locks were free, and the session has taken them.
+    Took(Vec<Lock>),
     /// The session already held the lock.
     Again,
     Gave(Vec<String>),
@@ -114,7 +145,11 @@ enum Found {
 
 impl Named {
     pub fn new(ask: Ask, statement: Asking) -> Named {
-        Named { ask, statement, deadline: None, found: Found::Nothing }
+        Named { statement: Some(statement), ..Named::of_tables(ask) }
+    }
+
+    pub fn of_tables(ask: Ask) -> Named {
+        Named { ask, statement: None, deadline: None, found: Found::Nothing }
     }
 
     pub fn restart(&mut self) {
@@ -144,7 +179,9 @@ impl Named {
         };
         let info = match (env.txn.table(env.store, TABLE), &self.ask) {
             (Ok(info), _) => info,
-            (Err(Error::NoTable { .. }), Ask::Get { .. }) => return Ok(Turn::Create(table())),
+            (Err(Error::NoTable { .. }), Ask::Get { .. } | Ask::LockTables { .. }) => {
+                return Ok(Turn::Create(table()));
+            }
             // The table of locks does not exist, so no lock has ever been taken.
             (Err(Error::NoTable { .. }), ask) => {
                 self.found = Found::Answer(match ask {
@@ -164,16 +201,7 @@ impl Named {
             Ask::IsFree { name } => Found::Answer(Some(i64::from(look(name, false)?.is_none()))),
             Ask::IsUsed { name } => Found::Answer(look(name, false)?.map(|lock| lock.connection)),
             Ask::Get { name, wait } => match look(name, true)? {
-                None => {
-                    let (held, max) = (env.vars.locks.0.len(), LOCKS_MAX);
-                    if held >= max {
-                        let (got, max) = (held as u64 + 1, max as u64);
-                        return Err(Error::TooLarge { what: "the number of a session's locks", got, max });
-                    }
-                    let lock = Lock { name: name.clone(), ..me };
-                    env.txn.insert(env.store, &info, key_of(name), &lock.values())?;
-                    Found::Took(lock)
-                }
+                None => take(env, &info, [name.clone()].into(), &me)?,
                 Some(lock) if lock.is_of(&me) && env.vars.locks.has(name) => Found::Again,
                 Some(_) => {
                     let now = env.ctx.now.mono;
@@ -191,13 +219,30 @@ impl Named {
                 Some(_) if env.vars.locks.0.get(name).is_some_and(|hold| hold.times > 1) => Found::Less,
                 Some(_) => give_back(env, &info, vec![name.clone()])?,
             },
-            Ask::ReleaseAll => {
-                let names = env.vars.locks.0.keys().cloned().collect();
-                give_back(env, &info, names)?
+            Ask::ReleaseAll => give_back(env, &info, env.vars.locks.names(false))?,
+            Ask::UnlockTables { .. } => give_back(env, &info, env.vars.locks.names(true))?,
+            Ask::LockTables { tables, wait } => {
+                let (wait, mut names) = (*wait, BTreeSet::new());
+                for table in tables {
+                    names.insert(lock_of_table(env.txn.table(env.store, table)?.name()));
+                }
+                if names.iter().any(|name| env.store.named_lock_row(name).is_some()) {
+                    return self.wait_for_tables(wait, env);
+                }
+                take(env, &info, names, &me)?
             }
             Ask::Upto { .. } => unreachable!("it touches no lock"),
         };
         Ok(Turn::Done(Ok(())))
+    }
+
+    fn wait_for_tables(&mut self, wait: Duration, env: &Env<'_>) -> Result<Turn, Error> {
+        let now = env.ctx.now.mono;
+        let deadline = *self.deadline.get_or_insert(now + wait);
+        if now < deadline {
+            return Ok(Turn::Wait(deadline, Awaited::Lock { changed: env.store.named_locks_changed() }));
+        }
+        Err(Error::TimedOut { what: UNLOCK, waited_ms: wait.as_millis() as u64 })
     }
 
     /// `WSREP_SYNC_WAIT_UPTO_GTID`. It reads no table, so it needs no lease.
@@ -214,19 +259,22 @@ impl Named {
         Err(Error::TimedOut { what: "the position of a GTID", waited_ms: wait.as_millis() as u64 })
     }
 
-    /// Records and returns the result, after the call's writes were committed at `seqno`.
+    /// Records and returns the result, after the call's writes were committed at `seqno`. Returns `None` if the
+    /// statement's next action gives the result.
     pub fn finish(
         &mut self,
         vars: &mut Vars,
         ctx: &Context<'_>,
         seqno: Option<Seqno>,
-    ) -> Result<StepResult, Error> {
+    ) -> Result<Option<StepResult>, Error> {
         let held = &mut vars.locks.0;
         let answer = match (std::mem::replace(&mut self.found, Found::Nothing), &self.ask) {
-            (Found::Took(lock), _) => {
+            (Found::Took(locks), _) => {
                 let since = seqno.expect("a lock is taken by an order");
-                let row = row::encode(&lock.values());
-                held.insert(lock.name, Hold { times: 1, row, since });
+                for lock in locks {
+                    let row = row::encode(&lock.values());
+                    held.insert(lock.name, Hold { times: 1, row, since });
+                }
                 Some(1)
             }
             (Found::Again, Ask::Get { name, .. }) => {
@@ -247,8 +295,26 @@ impl Named {
                 unreachable!("it is run before it is finished")
             }
         };
-        self.statement.answer(answer, vars, ctx)
+        match &mut self.statement {
+            Some(statement) => statement.answer(answer, vars, ctx).map(Some),
+            None if self.ask == (Ask::UnlockTables { answers: false }) => Ok(None),
+            None => Ok(Some(StepResult::Done(Done::default()))),
+        }
     }
+}
+
+fn take(
+    env: &mut Env<'_>,
+    info: &Arc<TableInfo>,
+    names: BTreeSet<String>,
+    me: &Lock,
+) -> Result<Found, Error> {
+    env.vars.locks.check_room(names.len())?;
+    let locks: Vec<Lock> = names.into_iter().map(|name| Lock { name, ..me.clone() }).collect();
+    for lock in &locks {
+        env.txn.insert(env.store, info, key_of(&lock.name), &lock.values())?;
+    }
+    Ok(Found::Took(locks))
 }
 
 fn give_back(env: &mut Env<'_>, info: &Arc<TableInfo>, names: Vec<String>) -> Result<Found, Error> {

@@ -1,6 +1,7 @@
 //! Statements that change the session: SET, savepoints, LOCK TABLES, and the beginning of transactions.
 
 use crate::bridge;
+use crate::contention::table_locks;
 use crate::parse::set::{Assigned, Setting, Transaction};
 use crate::parse::text::Tokens;
 use crate::script::{done, query};
@@ -23,33 +24,44 @@ pub(crate) fn plain(sql: &str, vars: &mut Vars) -> Option<Action> {
         _ => return None,
     };
     if matches!(action, Action::Begin(_)) {
+        // The locks of tables must be released first, which is an action of its own.
+        if vars.locks.has_tables() {
+            return None;
+        }
         vars.locked = false;
     }
     vars.warnings.clear();
     Some(action)
 }
 
-/// `LOCK TABLES`: begins a transaction with one snapshot, so that reads see one state of the tables. Writers
-/// are not blocked: if two transactions change the same row, the later commit is refused. Requesting a write
-/// lock gives a warning about this.
-pub(crate) fn lock_tables(tokens: &Tokens, vars: &mut Vars) -> Vec<Action> {
+/// `LOCK TABLES`. With `READ` only, it begins a transaction with one snapshot, so that reads see one state of the
+/// tables; writers are not blocked. Under Galera's rules, `WRITE` locks nothing and gives a note about this.
+pub(crate) fn lock_tables(
+    tokens: &mut Tokens,
+    vars: &mut Vars,
+    ctx: &Context<'_>,
+) -> Result<Vec<Action>, Error> {
     vars.warnings.clear();
-    if tokens.count("WRITE") > 0 {
-        vars.note(
-            1235,
-            "LOCK TABLES … WRITE locks nothing here: of two writers of a row the later is refused".into(),
-        );
-        return vec![Action::Commit];
+    let writes = tokens.count("WRITE") > 0;
+    let mut actions = Vec::from_iter(table_locks::unlock(vars, false));
+    if !writes {
+        vars.read_only = false;
+        actions.extend([Action::Begin(Some(Isolation::RepeatableRead)), query(Query::Snapshot)]);
+    } else if ctx.galera {
+        vars.note(1235, "LOCK TABLES … WRITE locks nothing with galera_compat".into());
+        actions.push(Action::Commit);
+    } else {
+        actions.push(table_locks::lock(tokens, vars)?);
     }
-    vars.locked = true;
-    vars.read_only = false;
-    vec![Action::Begin(Some(Isolation::RepeatableRead)), query(Query::Snapshot)]
+    vars.locked = !writes;
+    Ok(actions)
 }
 
-/// `UNLOCK TABLES`: ends the open transaction, but only if LOCK TABLES began it.
+/// `UNLOCK TABLES`: ends the open transaction, but only if the session has locked tables.
 pub(crate) fn unlock_tables(vars: &mut Vars) -> Vec<Action> {
     vars.warnings.clear();
-    vec![if std::mem::take(&mut vars.locked) { Action::Commit } else { done() }]
+    let commit = std::mem::take(&mut vars.locked).then_some(Action::Commit);
+    vec![table_locks::unlock(vars, true).or(commit).unwrap_or_else(done)]
 }
 
 /// Plans a statement that begins or ends a transaction, or a part of one.
@@ -58,7 +70,12 @@ pub(crate) fn transaction(what: Transaction, vars: &mut Vars) -> Vec<Action> {
         Transaction::Begin { read_only, snapshot } => {
             vars.next_read_only = read_only.or(vars.next_read_only);
             vars.locked = false;
-            std::iter::once(Action::Begin(None)).chain(snapshot.then(|| query(Query::Snapshot))).collect()
+            let unlock = table_locks::unlock(vars, false);
+            unlock
+                .into_iter()
+                .chain([Action::Begin(None)])
+                .chain(snapshot.then(|| query(Query::Snapshot)))
+                .collect()
         }
         Transaction::Commit => vec![Action::Commit],
         Transaction::Rollback => vec![Action::Rollback],

@@ -239,7 +239,7 @@ impl Session {
         // Lock functions such as `GET_LOCK` must also wait for other nodes, so node-local row locks would not help.
         let locks_rows = !matches!(working.work, Work::Named(_));
         if locks_rows {
-            match self.lock_rows(&working, local, ctx) {
+            match self.lock_rows(job, &working, store, local, ctx) {
                 RowLock::Held => {}
                 RowLock::Waits => return self.wait_for_row_lock(job, working, ctx),
                 RowLock::Deadlock => return self.failed(job, working, Error::Deadlock, store),
@@ -275,7 +275,7 @@ impl Session {
         let Work::Named(mut named) = working.work else { return Flow::Continue };
         match named.finish(&mut self.vars, ctx, seqno) {
             Ok(result) => {
-                job.results.push(result);
+                job.results.extend(result);
                 Flow::Continue
             }
             Err(error) => Flow::Fail(error),

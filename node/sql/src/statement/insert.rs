@@ -41,6 +41,7 @@ pub struct Insert {
     explicit: i64,
     checks: Checks,
     duplicates: u64,
+    ids: plait_store::IdRun,
 }
 
 /// The value of an assignment.
@@ -123,6 +124,7 @@ impl Insert {
             explicit: 0,
             checks: Checks::strict(),
             duplicates: 0,
+            ids: plait_store::IdRun::default(),
         })
     }
 
@@ -165,7 +167,7 @@ impl Insert {
             {
                 return Turn::Done(Err(error));
             }
-            let inserted = self.row(tree, env);
+            let inserted = self.row(tree, env, records - self.at);
             self.checks.pay(env.budget);
             match inserted {
                 Ok(true) => self.at += 1,
@@ -329,7 +331,7 @@ impl Insert {
 
     /// Inserts the next row. Returns false if ids must be reserved first, or if a cascade to other tables is
     /// unfinished.
-    fn row(&mut self, tree: &InsertTree, env: &mut Env<'_>) -> Result<bool, Error> {
+    fn row(&mut self, tree: &InsertTree, env: &mut Env<'_>, rows_left: usize) -> Result<bool, Error> {
         self.checks.next_row();
         let info = Arc::clone(&self.info);
         self.checks.reads(info.def.columns.len() * CELL_BYTES);
@@ -341,7 +343,7 @@ impl Insert {
                 || (row[at] == Value::Int(0)
                     && !env.vars.mode().has(crate::session::mode::SqlMode::NO_AUTO_VALUE_ON_ZERO)))
         {
-            let Some(id) = env.next_id(&info) else { return Ok(false) };
+            let Some(id) = env.next_id_of(&info, &mut self.ids, rows_left) else { return Ok(false) };
             (row[at], drew) = (Value::Int(id), id);
         }
         let explicit = auto.filter(|_| drew == 0).map_or(0, |at| id_in(&row[at]));
@@ -349,7 +351,7 @@ impl Insert {
         row::check(&info.def, &row)?;
         let key = if info.hidden_key() {
             let Some(id) = env.next_id(&info) else {
-                env.give_back(&info, drew);
+                env.give_back_to(&info, &mut self.ids, drew);
                 return Ok(false);
             };
             key::encode(&[Value::Int(id)])
@@ -359,7 +361,7 @@ impl Insert {
         let inserted = match (&tree.on_duplicate, &self.on_duplicate) {
             (OnDuplicate::Replace, _) => {
                 if !self.replace(env, &info, key, &row)? {
-                    env.give_back(&info, drew);
+                    env.give_back_to(&info, &mut self.ids, drew);
                     return Ok(false);
                 }
                 true

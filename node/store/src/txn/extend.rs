@@ -11,13 +11,14 @@ use crate::txn::{Isolation, Txn};
 use crate::zoo;
 use crate::zoo::Bug;
 use plait_base::{Bytes, Seqno, Slot};
+use std::collections::BTreeSet;
 
 /// Maximum number of tracked keys (`KEYS_MAX`) and ranges (`RANGES_MAX`). A transaction that reads more
 /// cannot move its snapshot forward.
-const KEYS_MAX: usize = 256;
-const RANGES_MAX: usize = 32;
+const KEYS_MAX: usize = 1_024;
+const RANGES_MAX: usize = 512;
 /// Maximum number of keys that one snapshot extension examines when it rechecks ranges.
-const LOOKS_MAX: u32 = 4_096;
+const LOOKS_MAX: u32 = 16_384;
 /// Maximum number of keys tracked for row locks, per statement.
 const LOCKED_MAX: usize = 1_000;
 
@@ -88,6 +89,23 @@ impl Txn {
         if self.locked.len() < LOCKED_MAX {
             self.locked.push((table, key.to_vec()));
         }
+    }
+
+    /// Keys that the current statement has read under lock.
+    pub fn locked_keys(&self) -> &[(TableId, Vec<u8>)] {
+        &self.locked
+    }
+
+    /// The tables whose rows the current statement has written or read. A table is missing if its reads are not
+    /// tracked, because there were too many or because they only repeat the last one.
+    pub fn tables_used(&self) -> BTreeSet<TableId> {
+        let (keys, ranges) = self.unlocked_at_mark;
+        let keys = self.unlocked.keys.iter().skip(keys).map(|key| key.0);
+        let ranges = self.unlocked.ranges.iter().skip(ranges).map(|range| range.0);
+        let certified = self.noted.iter().map(|read| read.0);
+        let mut tables = BTreeSet::new();
+        tables.extend(self.touched().map(|(table, _)| table).chain(certified).chain(keys).chain(ranges));
+        tables
     }
 
     /// Moves the snapshot to the newest published state if all reads and writes are still valid in that state.

@@ -1,0 +1,53 @@
+//! Judges how long the clients wait for their answers.
+
+use crate::invariant::{busy, stall};
+use crate::workload::Form;
+use crate::world::story::Level;
+use crate::world::{MS, World};
+use plait_base::Slot;
+
+impl World {
+    /// Checks how long a client has waited for the answer to its request.
+    pub(super) fn waited(&mut self, c: usize, what: impl Fn() -> String) {
+        let Some(running) = &self.clients[c].running else { return };
+        if self.plan.loads.iter().any(|load| load.kind == "rebuild") {
+            // Writes to the SQL store wait while the table is copied, even if all nodes are healthy. Requests to other
+            // rooms do not wait.
+            let waited_ns = self.now_ns.saturating_sub(running.asked_ns);
+            if (!running.writes || running.form == Form::Request)
+                && self.plan.faults.is_empty()
+                && let Err(why) = busy::read(waited_ns)
+            {
+                let (op, slot) = (running.at.op, running.at.slot);
+                self.judge.broken("busy", format!("transaction {op} on {slot}: {why}, {}", what()));
+            }
+            return;
+        }
+        let (slot, asked_ns, now_ns) = (running.at.slot, running.asked_ns, self.now_ns);
+        let awaits_row =
+            running.form != Form::Request && self.judge.stalls.row_awaited_ns[slot.at()] > asked_ns;
+        if !self.plan.faults.is_empty() && (awaits_row || self.runs(c, "table-locks")) {
+            return;
+        }
+        let whole = Slot::ALL.map(|slot| self.hosts[slot.at()].caught_up);
+        let longest_ns = self.judge.stalls.longest_ns;
+        let found = self.judge.stalls.waited(slot, asked_ns, now_ns, whole, &what);
+        let news = self.judge.stalls.longest_ns > longest_ns.max(stall::TOLD_NS_MIN);
+        if news && self.tells(Level::Story) {
+            let waited_ms = self.judge.stalls.longest_ns / MS;
+            let why = what();
+            self.tell(
+                format!("client {c}"),
+                format!("has waited {waited_ms} ms for a sound node ({slot}), {why}"),
+                None,
+            );
+        }
+        if let Err(why) = found {
+            self.judge.broken("stall", why);
+        }
+    }
+
+    pub(super) fn runs(&self, c: usize, workload: &str) -> bool {
+        self.plan.loads[self.clients[c].load].kind == workload
+    }
+}

@@ -1,0 +1,182 @@
+//! A node's side of the row queues: the requests of its sessions, and their repetition after a loss.
+
+use super::{Answer, Letter, Standing};
+use crate::contention::row_locks::{HELD_MAX, RowLock};
+use plait_base::{Mono, Seqno};
+use plait_store::TableId;
+use plait_store::zoo::{self, Bug};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+type Row = (TableId, Vec<u8>);
+
+/// Maximum number of requests of one statement. It may find new rows each time that it runs.
+const ASKS_MAX: u32 = 8;
+/// Number of times that a request is sent before its transaction goes on without an answer.
+const SENDS: u32 = 4;
+
+/// The transactions of this node that have asked for rows. By default, the queues are off.
+#[derive(Debug, Default)]
+pub struct Member {
+    /// How long a transaction waits without any answer of a leader. `None`: the queues are off.
+    patience: Option<Duration>,
+    /// The transactions, by their sessions.
+    txns: BTreeMap<u64, Claim>,
+    last_txn: u64,
+    letters: Vec<Letter>,
+    ended: Vec<u64>,
+    /// Sessions that can continue.
+    pub(in crate::contention) called: Vec<u64>,
+}
+
+#[derive(Debug)]
+struct Claim {
+    txn: u64,
+    /// Number of the newest request.
+    number: u64,
+    held: BTreeSet<Row>,
+    /// Number of requests of the current statement.
+    asks: u32,
+    state: State,
+}
+
+#[derive(Debug)]
+enum State {
+    Idle,
+    /// Waits for `rows`. Holds the times of the first and the last sending, and of the leader's last answer.
+    Asking {
+        rows: Vec<Row>,
+        began: Mono,
+        sent: Mono,
+        heard: Mono,
+    },
+    /// Has its rows, and waits until this position is applied.
+    Granted(Seqno),
+    Refused,
+}
+
+impl Member {
+    pub fn new(patience: Duration) -> Member {
+        Member { patience: Some(patience), ..Member::default() }
+    }
+
+    /// Requests those of the rows that the session's transaction does not have yet.
+    pub(crate) fn ask(&mut self, now: Mono, session: u64, rows: &[Row]) -> RowLock {
+        if self.patience.is_none() {
+            return RowLock::Held;
+        }
+        let claim = self.txns.entry(session).or_insert_with(|| {
+            // With the time in it, the number differs from those of this node's earlier processes.
+            self.last_txn = now.0.max(self.last_txn + 1);
+            Claim { txn: self.last_txn, number: 0, held: BTreeSet::new(), asks: 0, state: State::Idle }
+        });
+        let missing: BTreeSet<&Row> = rows.iter().filter(|row| !claim.held.contains(*row)).collect();
+        if missing.is_empty() || claim.asks >= ASKS_MAX || claim.held.len() >= HELD_MAX {
+            claim.asks = 0;
+            return RowLock::Held;
+        }
+        let rows: Vec<Row> = missing.into_iter().cloned().collect();
+        (claim.number, claim.asks) = (claim.number + 1, claim.asks + 1);
+        self.letters.push(Letter::Ask { txn: claim.txn, number: claim.number, rows: rows.clone() });
+        claim.state = State::Asking { rows, began: now, sent: now, heard: now };
+        RowLock::Waits
+    }
+
+    /// Handles an answer of the leader. `applied` is this node's published position.
+    pub fn take(&mut self, now: Mono, answer: Answer, applied: Seqno) {
+        let asked = |claim: &Claim| (claim.txn, claim.number) == (answer.txn, answer.number);
+        let Some((session, claim)) = self.txns.iter_mut().find(|(_, claim)| asked(claim)) else { return };
+        let State::Asking { rows, heard, .. } = &mut claim.state else { return };
+        match answer.standing {
+            Standing::Queued => *heard = now,
+            Standing::Granted(position) => {
+                claim.held.extend(std::mem::take(rows));
+                claim.state = State::Granted(if zoo::on(Bug::RowGrantedEarly) { applied } else { position });
+                self.applied(applied);
+            }
+            Standing::Deadlock => {
+                claim.state = State::Refused;
+                self.called.push(*session);
+            }
+        }
+    }
+
+    pub(in crate::contention) fn applied(&mut self, applied: Seqno) {
+        for (session, claim) in &mut self.txns {
+            if matches!(claim.state, State::Granted(position) if position <= applied) {
+                claim.state = State::Idle;
+                self.called.push(*session);
+            }
+        }
+    }
+
+    /// `holder` gives the session whose row lock a session waits for on this node.
+    pub(in crate::contention) fn tick(&mut self, now: Mono, holder: impl Fn(u64) -> Option<u64>) {
+        let Some(patience) = self.patience.filter(|_| !self.txns.is_empty()) else { return };
+        for (session, claim) in &mut self.txns {
+            let State::Asking { rows, sent, heard, .. } = &mut claim.state else { continue };
+            if now.since(*heard) >= patience {
+                claim.held.extend(std::mem::take(rows));
+                claim.state = State::Idle;
+                self.called.push(*session);
+            } else if now.since(*sent) >= patience / SENDS {
+                *sent = now;
+                self.letters.push(Letter::Ask { txn: claim.txn, number: claim.number, rows: rows.clone() });
+            }
+        }
+        // The leader knows only the transactions that have asked, so the others in a chain of waiters are skipped.
+        let awaited = |session: u64| {
+            let mut chain = std::iter::successors(holder(session), |other| holder(*other));
+            chain.find_map(|other| self.txns.get(&other)).map(|claim| claim.txn)
+        };
+        let txns = self.txns.iter().map(|(session, claim)| (claim.txn, awaited(*session))).collect();
+        self.letters.push(Letter::Alive { txns });
+    }
+
+    /// True if a transaction has been waiting for a leader's grant since `since` or longer.
+    pub fn has_waited(&self, since: Mono) -> bool {
+        self.txns.values().any(|claim| matches!(claim.state, State::Asking { began, .. } if began <= since))
+    }
+
+    pub(in crate::contention) fn letters(&mut self, applied: Seqno) -> Vec<Letter> {
+        // The releases come first, because `Alive` would end these transactions without their position.
+        let mut letters: Vec<Letter> =
+            self.ended.drain(..).map(|txn| Letter::Release { txn, applied }).collect();
+        letters.append(&mut self.letters);
+        letters
+    }
+
+    pub(crate) fn waits(&self, session: u64) -> bool {
+        self.txns
+            .get(&session)
+            .is_some_and(|claim| matches!(claim.state, State::Asking { .. } | State::Granted(_)))
+    }
+
+    /// True, once, if the session's request was refused.
+    pub(crate) fn take_deadlock(&mut self, session: u64) -> bool {
+        let claim = self.txns.get_mut(&session).filter(|claim| matches!(claim.state, State::Refused));
+        claim.map(|claim| claim.state = State::Idle).is_some()
+    }
+
+    /// Ends a session's wait. Its transaction keeps the rows that it has.
+    pub(in crate::contention) fn leave(&mut self, session: u64) {
+        let Some(claim) = self.txns.get_mut(&session) else { return };
+        claim.asks = 0;
+        if matches!(std::mem::replace(&mut claim.state, State::Idle), State::Asking { .. }) {
+            claim.number += 1;
+            self.letters.push(Letter::Ask { txn: claim.txn, number: claim.number, rows: Vec::new() });
+        }
+    }
+
+    /// Gives up the rows of a session whose transaction has ended.
+    pub(in crate::contention) fn release(&mut self, session: u64) {
+        if let Some(claim) = self.txns.remove(&session) {
+            self.letters.retain(|letter| !matches!(letter, Letter::Ask { txn, .. } if *txn == claim.txn));
+            self.ended.push(claim.txn);
+        }
+    }
+
+    pub(in crate::contention) fn clear(&mut self) {
+        *self = Member { patience: self.patience, last_txn: self.last_txn, ..Member::default() };
+    }
+}

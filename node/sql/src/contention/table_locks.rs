@@ -1,0 +1,68 @@
+//! `LOCK TABLES … WRITE`: named locks that keep all other sessions of the cluster away from some tables.
+//!
+//! A statement that has used a table which another session has locked is undone, and runs again when the lock is gone.
+//! Invariant: safety does not depend on that wait. The log refuses each write to a locked table, except those of the
+//! holder (`plait_store::named`).
+//! Not here: taking and releasing the locks' rows (`session::named`).
+
+use crate::parse::cursor::Cursor;
+use crate::parse::name::TableRef;
+use crate::parse::text::Tokens;
+use crate::session::action::{Action, Work};
+use crate::session::named::{Ask, Named, WAIT_MAX};
+use crate::session::vars::Vars;
+use plait_store::named::lock_of_table;
+use plait_store::{Error, Store, Txn};
+use sqlparser::parser::Parser;
+use std::time::Duration;
+
+/// Plans `LOCK TABLES` with at least one `WRITE`. Its other tables are locked in the same way, since a reader's
+/// snapshot would not show the session's own writes.
+pub(crate) fn lock(tokens: &mut Tokens, vars: &Vars) -> Result<Action, Error> {
+    let mut p = tokens.parser()?;
+    p.want("LOCK")?;
+    p.eat_one(&["TABLES", "TABLE"]);
+    let tables = p.list(item)?.iter().map(|table| vars.table(table)).collect::<Result<_, _>>()?;
+    let wait = if p.eat("NOWAIT") {
+        Duration::ZERO
+    } else if p.eat("WAIT") {
+        Duration::from_secs(p.number()?).min(WAIT_MAX)
+    } else {
+        patience(vars)
+    };
+    p.end().map(|()| aside(Ask::LockTables { tables, wait }))
+}
+
+/// Reads `table [[AS] alias] mode`.
+fn item(p: &mut Parser<'_>) -> Result<TableRef, Error> {
+    const MODES: [&str; 5] = ["READ LOCAL", "READ", "LOW_PRIORITY WRITE", "WRITE CONCURRENT", "WRITE"];
+    let table = p.table()?;
+    if p.eat("AS") || p.at_name() && !MODES.iter().any(|mode| p.at(mode)) {
+        p.name()?;
+    }
+    p.eat_one(&MODES).map(|_| table).ok_or_else(|| p.unexpected("READ or WRITE"))
+}
+
+/// The action that commits the open transaction and releases the session's table locks; `None` if it has no such
+/// locks. With `answers`, the action gives the statement's result.
+pub(crate) fn unlock(vars: &Vars, answers: bool) -> Option<Action> {
+    vars.locks.has_tables().then(|| aside(Ask::UnlockTables { answers }))
+}
+
+fn aside(ask: Ask) -> Action {
+    Action::AfterCommit(Box::new(Action::Aside(Work::Named(Box::new(Named::of_tables(ask))))))
+}
+
+/// How long a statement waits for a locked table (`lock_wait_timeout`).
+pub(crate) fn patience(vars: &Vars) -> Duration {
+    Duration::from_secs(vars.number("lock_wait_timeout")).min(WAIT_MAX)
+}
+
+/// The name of a lock that another session holds on a table which the current statement has used.
+pub(super) fn in_the_way(txn: &Txn, vars: &Vars, store: &Store) -> Option<String> {
+    if store.named_locks_changed().0 == 0 {
+        return None;
+    }
+    let mut locks = txn.tables_used().into_iter().filter_map(|id| store.name_of(id)).map(lock_of_table);
+    locks.find(|name| store.named_lock_row(name).is_some() && !vars.locks.has(name))
+}
