@@ -32,6 +32,9 @@ use std::process::Command;
 const FORMAT: i64 = 1;
 /// The bound on the cache's memory in the file of a new cluster. Without this line, the cache has no bound.
 const CACHE_MEMORY: &str = "1GiB";
+/// The key of the default collation, and its value in the file of a new cluster. Without this line, texts are compared by
+/// their bytes, as they are in a cluster that an earlier release has made.
+const COLLATION: (&str, &str) = ("sql.collation", "utf8mb4_general_ci");
 const OWN_KEYS: [&str; 4] = ["format", "id", "born", "port_base"];
 /// Prefix of the keys that set the passwords of SQL users.
 pub const USERS: &str = "sql.users.";
@@ -78,9 +81,14 @@ impl Cluster {
              # `plait config show` lists them all, `plait config explain` says where each value comes from.\n\
              format = {FORMAT}\nid = \"{id}\"\nborn = false\nport_base = {base}\n\
              # Memory for the keys of the cache, on each node; 0 means no bound.\n\
-             \"cache.memory_bytes_max\" = \"{CACHE_MEMORY}\"\n"
+             \"cache.memory_bytes_max\" = \"{CACHE_MEMORY}\"\n\
+             # How SQL compares texts by default; utf8mb4_bin compares their bytes.\n\
+             \"{}\" = \"{}\"\n",
+            COLLATION.0, COLLATION.1
         );
-        let rest = BTreeMap::from([("cache.memory_bytes_max".to_owned(), CACHE_MEMORY.into())]);
+        let rest = [("cache.memory_bytes_max", CACHE_MEMORY), COLLATION]
+            .map(|(key, value)| (key.to_owned(), value.into()))
+            .into();
         Ok(Cluster { id, born: false, base, rest, text })
     }
 
@@ -143,13 +151,18 @@ impl Cluster {
         Block::new(self.base).expect("a loaded cluster has a port base in range")
     }
 
-    /// Copies SQL users from command-line flags into the file's text, so that the users still exist at the next
-    /// start. Call `save` to write the file.
+    /// Copies SQL users and the default collation from command-line flags into the file's text, so that they still
+    /// hold at the next start. Call `save` to write the file.
     pub fn keep_users(&mut self, settings: &[Setting]) {
         let mut document: toml_edit::DocumentMut = self.text.parse().expect("a loaded cluster is TOML");
         for Setting { key, value, origin } in settings {
             if let (Some(user), Origin::Flag) = (key.strip_prefix(USERS), origin) {
                 document["sql"]["users"][user] = toml_edit::value(value.as_str().unwrap_or_default());
+                self.rest.insert(key.clone(), value.clone());
+            }
+            if key == COLLATION.0 && *origin == Origin::Flag {
+                document.get_mut("sql").and_then(|sql| sql.as_table_like_mut()?.remove("collation"));
+                document[COLLATION.0] = toml_edit::value(value.as_str().unwrap_or_default());
                 self.rest.insert(key.clone(), value.clone());
             }
         }

@@ -137,8 +137,10 @@ pub struct Files {
 
 #[derive(Debug, Clone)]
 pub struct Sql {
-    /// Name of the database.
+    /// Name of the database that exists from the start.
     pub database: String,
+    /// Default collation of that database, of new databases, and of connections.
+    pub collation: plait_sql::Collation,
     /// Passwords by user.
     pub users: BTreeMap<String, String>,
 }
@@ -277,6 +279,7 @@ impl Default for Config {
             tls: Tls::default(),
             sql: Sql {
                 database: "shop".to_owned(),
+                collation: plait_sql::Collation::default(),
                 users: BTreeMap::from([("plait".into(), "plait".into())]),
             },
             reads: Reads::default(),

@@ -23,6 +23,10 @@ pub fn refuse(code: u16, state: &'static str, message: impl Into<String>) -> Err
     Error::Sql { code, state, message: message.into() }
 }
 
+pub fn read_only() -> Error {
+    refuse(1792, "25006", "Cannot execute statement in a READ ONLY transaction")
+}
+
 /// Maximum lengths of `TEXT`, `MEDIUMTEXT` and `LONGTEXT`, in characters. MySQL has the same limits in bytes.
 pub const TEXT: u32 = 65_535;
 pub const MEDIUMTEXT: u32 = 16_777_215;

@@ -15,6 +15,8 @@ use crate::session::settings;
 use crate::session::vars::Vars;
 use crate::show::{self, Show};
 use crate::statement::prepared;
+use crate::users::access::may_define;
+use crate::users::rights::Privilege;
 use plait_store::Error;
 
 /// A statement that is being planned.
@@ -53,7 +55,6 @@ static FIRST_WORDS: &[(&[&str], Plan)] = &[
     (&["CACHE"], not_supported),
     (&["CALL"], not_supported),
     (&["CHANGE"], not_supported),
-    (&["GRANT"], not_supported),
     (&["HANDLER"], not_supported),
     (&["HELP"], not_supported),
     (&["INSTALL"], not_supported),
@@ -62,8 +63,6 @@ static FIRST_WORDS: &[(&[&str], Plan)] = &[
     (&["LOCK", "INSTANCE"], not_supported),
     (&["PURGE"], not_supported),
     (&["RESET"], not_supported),
-    (&["REVOKE"], not_supported),
-    (&["SET", "PASSWORD"], not_supported),
     (&["SIGNAL"], not_supported),
     (&["STOP"], not_supported),
     (&["START", "SLAVE"], not_supported),
@@ -93,6 +92,20 @@ pub(crate) fn planned(command: Command, vars: &mut Vars, ctx: &Context<'_>) -> A
         Command::Show(Subject::Node(OfNode::Warnings { .. } | OfNode::WarningCount { .. }), _)
     ) {
         vars.warnings.clear();
+    }
+    match &command {
+        Command::Define(definition) => may_define(definition, vars)?,
+        Command::Drop { temporary: false, .. } if vars.system.read_only => {
+            return Err(crate::ddl::read_only());
+        }
+        Command::Drop { tables, temporary: false, .. } => {
+            tables.iter().try_for_each(|table| vars.may_use(Privilege::DROP, table))?
+        }
+        Command::Upkeep(_, tables) => {
+            tables.iter().try_for_each(|table| vars.may_use(Privilege::SELECT, table))?
+        }
+        Command::Flush => vars.may_everywhere(Privilege::RELOAD)?,
+        _ => {}
     }
     let work = |show: Show| Work::Show(Box::new(show));
     Ok(vec![match command {

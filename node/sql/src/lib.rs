@@ -25,6 +25,7 @@ mod select;
 mod session;
 mod show;
 mod statement;
+mod users;
 
 #[cfg(test)]
 mod tests;

@@ -19,3 +19,4 @@ pub(crate) mod table;
 pub(crate) mod text;
 pub(crate) mod tree;
 pub(crate) mod types;
+pub(crate) mod users;

@@ -43,6 +43,12 @@ pub enum Request {
     /// A client takes over the session: the open transaction is rolled back, and all settings are reset. This
     /// request is sent after a login and for MySQL's COM_RESET_CONNECTION. It is optional.
     Attach(Box<Client>),
+    /// Looks up the stored account as which `user` logs in from an address. The result has one row, or none: the account's
+    /// host, 1 if it is locked, 1 if it has the privilege SUPER, and the hashes of its password (see the protocol).
+    Account {
+        user: String,
+        address: String,
+    },
 }
 
 /// A value for a `?`.
@@ -84,10 +90,17 @@ pub struct Prepared {
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct Client {
     pub user: String,
+    /// The host of the stored account as which the user logged in; `None` for a user of the configuration, who may do
+    /// everything.
+    pub account_host: Option<String>,
+    /// The names of the configuration's users.
+    pub configured: Vec<String>,
     /// Address of the client.
     pub host: String,
     /// The selected database; `None` if there is none. An unknown name is refused with error 1049.
     pub database: Option<String>,
+    /// True if the session keeps its selected database instead, as after COM_RESET_CONNECTION.
+    pub keeps_database: bool,
     /// Name of the home database, which exists from the start; if empty, `shop`.
     pub home: String,
     /// The server's default collation. It is also the home database's, until a statement alters that.

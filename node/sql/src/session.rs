@@ -199,6 +199,7 @@ impl Session {
             Request::CreateTable(def) => Action::Create(*def),
             Request::DropTable { name, if_exists } => Action::Drop(Drops::new([name], if_exists, false)),
             Request::Attach(client) => Action::Attach(client),
+            Request::Account { user, address } => Action::Aside(crate::show::Show::login(user, address)),
             Request::More => unreachable!("it was looked at above"),
             Request::Close(number) => {
                 self.vars.prepared_statements.close(number);
@@ -273,6 +274,7 @@ impl Session {
         if !self.vars.held.is(&local.held) {
             self.vars.held = local.held.clone();
         }
+        self.vars.access.refresh(store);
         let progress = self.go_on(store, local, ctx, budget);
         let own =
             matches!(self.job.as_ref().map(|job| &job.phase), Some(Phase::Work(_) | Phase::Commit { .. }));
@@ -491,7 +493,10 @@ impl Session {
                 }
                 self.drop_next(job, drops)
             }
-            Action::Attach(client) => {
+            Action::Attach(mut client) => {
+                if client.keeps_database {
+                    client.database = self.vars.database.take();
+                }
                 self.txn = None;
                 self.vars = Vars::new(self.slot);
                 match self.vars.attach(*client, store, ctx) {

@@ -8,15 +8,19 @@ pub(crate) mod node;
 pub(crate) mod stored;
 mod tables;
 pub(crate) mod upkeep;
+mod users;
 
 use crate::bridge;
 use crate::ddl::database;
+use crate::ddl::routine::{self, Routine};
 use crate::parse::show::{Filter, OfCatalogue};
 use crate::session::Context;
-use crate::session::action::{Env, Turn};
+use crate::session::action::{Env, Turn, Work};
 use crate::session::vars::Vars;
+use crate::users::rights::Privilege;
 use plait_store::{
-    Charset, Collation, ColumnHead, ColumnType, Error, Rows, StepResult, Store, TableInfo, Txn, Value,
+    Charset, Collation, ColumnHead, ColumnType, Error, Rows, StepResult, Store, TableInfo, Trigger, Txn,
+    Value,
 };
 use std::sync::Arc;
 
@@ -171,7 +175,9 @@ impl Catalogue<'_> {
         };
         let wanted = |info: &Arc<TableInfo>| {
             let (database, name) = vars.split(info.name());
-            self.schema.is_none_or(|only| only == database) && self.table.is_none_or(|only| only == name)
+            vars.sees(database, Some(name))
+                && self.schema.is_none_or(|only| only == database)
+                && self.table.is_none_or(|only| only == name)
         };
         let mut tables: Vec<_> =
             tables.into_iter().filter(wanted).map(|info| Listed::of(info, vars)).collect();
@@ -179,10 +185,54 @@ impl Catalogue<'_> {
         tables
     }
 
+    /// The collation of a database. Fails if there is no such database, or the session may not know of it.
+    fn database(&self, name: &str) -> Result<Collation, Error> {
+        if self.vars.sees(name, None) {
+            database::existing(self.store, self.vars, name)
+        } else {
+            Err(self.vars.denied(name))
+        }
+    }
+
+    /// The databases that the session may know of.
+    fn databases(&self) -> Vec<(String, Collation)> {
+        let (mut all, lists_all) = (
+            database::all(self.store, self.vars),
+            self.vars.may_everywhere(Privilege::SHOW_DATABASES).is_ok(),
+        );
+        all.retain(|(name, _)| lists_all || self.vars.sees(name, None));
+        all
+    }
+
+    /// The functions or the procedures that the session may know of.
+    fn routines(&mut self, function: bool) -> Vec<Routine> {
+        let mut all = routine::all(self.txn, self.store, self.vars, function);
+        all.retain(|routine| self.may_read(&routine.database).is_ok());
+        all
+    }
+
+    /// Fails unless the session may read the routines of a database.
+    fn may_read(&self, database: &str) -> Result<(), Error> {
+        let needs =
+            [Privilege::EXECUTE, Privilege::CREATE_ROUTINE, Privilege::ALTER_ROUTINE, Privilege::SELECT];
+        if needs.iter().any(|one| self.vars.may(*one, database, None).is_ok()) {
+            Ok(())
+        } else {
+            Err(self.vars.denied(database))
+        }
+    }
+
+    /// The triggers of a table, if the session may see them.
+    fn triggers<'t>(&self, table: &'t Listed) -> &'t [Trigger] {
+        self.vars
+            .may(Privilege::TRIGGER, &table.database, Some(&table.name))
+            .map_or(&[], |()| &table.info.def.triggers)
+    }
+
     /// The tables of one database, which must exist. `None` is the selected database.
     fn tables_of(&mut self, database: Option<&str>) -> Result<Vec<Listed>, Error> {
         let database = self.vars.database_or_selected(database)?;
-        database::existing(self.store, self.vars, database)?;
+        self.database(database)?;
         Ok(Catalogue { txn: self.txn, schema: Some(database), table: None, ..*self }.tables())
     }
 
@@ -204,7 +254,8 @@ impl Catalogue<'_> {
             OfCatalogue::CreateTrigger(name) => stored::create_trigger(self, name),
             OfCatalogue::Routines { function } => Ok(stored::routines(self, *function)),
             OfCatalogue::CreateRoutine { name, function } => stored::create_routine(self, name, *function),
-            OfCatalogue::Grants(account) => stored::grants(self, account.as_ref()),
+            OfCatalogue::Grants(account) => users::grants(self, account.as_ref()),
+            OfCatalogue::Login { user, address } => Ok(users::login(self, user, address)),
         }
     }
 }
@@ -217,6 +268,10 @@ pub enum Show {
 }
 
 impl Show {
+    pub fn login(user: String, address: String) -> Work {
+        Work::Show(Box::new(Show::Catalogue(OfCatalogue::Login { user, address }, Filter::All)))
+    }
+
     pub fn run(&mut self, env: &mut Env<'_>) -> Turn {
         let result = match self {
             Show::Catalogue(subject, filter) => env.statement().and_then(|()| {

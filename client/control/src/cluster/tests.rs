@@ -8,7 +8,9 @@ fn key(name: &str) -> Key {
 }
 
 fn keys() -> Vec<Key> {
-    ["timing_scale", "limits.lease", "power", "sql.database", "cache.memory_bytes_max"].map(key).into()
+    ["timing_scale", "limits.lease", "power", "sql.database", "sql.collation", "cache.memory_bytes_max"]
+        .map(key)
+        .into()
 }
 
 fn cluster(more: &str) -> Cluster {

@@ -100,7 +100,8 @@ knobs! {
     "tls.key" tls.key: "file with this node's private key";
     "read" reads: "how reads are served: lease (no round trip, never stale), index (one round trip, never stale), local (may be old)";
     "galera_compat" galera_compat: "transactions of this node follow Galera's rules, with lost updates, write skew and stale reads";
-    "sql.database" sql.database: "name of the one database";
+    "sql.database" sql.database: "name of the database that exists from the start";
+    "sql.collation" sql.collation: "how texts compare unless a statement says otherwise; utf8mb4_bin is by bytes, and a new cluster gets utf8mb4_general_ci";
 
     "limits.tick" limits.tick: "length of a tick; some other times are counted in ticks";
     "limits.election_ticks" limits.election_ticks: "election time-outs of the three slots, in ticks";

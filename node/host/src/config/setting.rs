@@ -128,6 +128,17 @@ impl Setting for Reads {
     }
 }
 
+impl Setting for plait_sql::Collation {
+    const KIND: &'static str =
+        "a collation that SHOW COLLATION lists, such as utf8mb4_general_ci or utf8mb4_bin";
+    fn show(&self) -> String {
+        self.name().to_owned()
+    }
+    fn read(text: &str) -> Option<plait_sql::Collation> {
+        plait_sql::Collation::named(text)
+    }
+}
+
 impl Setting for Slot {
     const KIND: &'static str = "1, 2 or 3";
     fn show(&self) -> String {

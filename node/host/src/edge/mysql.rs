@@ -9,6 +9,7 @@
 //! `net_write_timeout`.
 
 mod columns;
+mod login;
 
 use super::Shared;
 use super::accept::Door;
@@ -20,8 +21,8 @@ use crate::net::Net;
 use crate::sys;
 use columns::{Shape, column};
 use plait_base::{ClusterId, Slot};
-use plait_sql as store;
-use plait_wire::mysql::{Cell, Column, Command, Connection, Event, Hello, Login, Okay, Param, Stored, auth};
+use plait_sql::{self as store, Charset};
+use plait_wire::mysql::{Cell, Column, Command, Connection, Event, Hello, Okay, Param, Stored, auth};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -64,6 +65,7 @@ pub struct MysqlDoor {
     cluster: ClusterId,
     slot: Slot,
     database: String,
+    collation: store::Collation,
     users: BTreeMap<String, Stored>,
     brake: Brake,
     packet_bytes_max: usize,
@@ -86,6 +88,7 @@ impl MysqlDoor {
             cluster,
             slot,
             database: sql.database.clone(),
+            collation: sql.collation,
             users,
             brake: Brake::default(),
             packet_bytes_max: host.sql_packet_bytes_max,
@@ -151,8 +154,11 @@ struct Talk<S> {
     place: Place,
     conn: Connection,
     out: Vec<u8>,
-    user: String,
-    found_rows: bool,
+    /// What the session was told about its client at the login.
+    client: store::Client,
+    /// True if the user may end the connections of other users.
+    may_kill: bool,
+    texts: store::Texts,
     to: mpsc::UnboundedSender<Answer>,
     answers: mpsc::UnboundedReceiver<Answer>,
     logged_in: bool,
@@ -224,8 +230,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             place,
             conn,
             out,
-            user: String::new(),
-            found_rows: false,
+            client: store::Client::default(),
+            may_kill: false,
+            texts: store::Texts::default(),
             to,
             answers,
             logged_in: false,
@@ -356,7 +363,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 Ok(())
             }
             Event::Command(Command::Execute { number, params }) => {
-                let params = params.into_iter().map(param).collect();
+                let params = params.into_iter().map(|value| param(value, self.texts.client)).collect();
                 self.binary = true;
                 let answered = self.answer(store::Request::Execute { number, params }, None).await;
                 self.binary = false;
@@ -375,52 +382,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 Ok(())
             }
             Event::Command(Command::ResetConnection) => {
-                let database = Some(self.shared.database.clone());
-                let answer = self.attach(database).await?;
+                let client = store::Client { keeps_database: true, ..self.client.clone() };
+                let answer = self.ask(store::Request::Attach(Box::new(client))).await?;
                 self.tell(answer, None);
                 Ok(())
             }
             Event::Command(Command::Quit) => Ok(()),
         }
-    }
-
-    async fn login(&mut self, login: Login) -> io::Result<()> {
-        self.shared.brake.pause().await;
-        let known = self.shared.users.get(&login.user).is_some_and(|kept| login.proves(kept));
-        if !known {
-            self.shared.brake.wrong();
-            tracing::info!(user = login.user, host = self.host, "a login was denied");
-            let host = self.host.clone();
-            self.conn.deny(&login, &host, &mut self.out);
-            return Ok(());
-        }
-        if !self.place.log_in() {
-            self.conn.err(1040, "08004", &self.shared.too_many(), &mut self.out);
-            return Ok(());
-        }
-        self.user = login.user;
-        self.found_rows = login.found_rows;
-        let answer = self.attach(login.database).await?;
-        self.logged_in = answer.is_ok();
-        // The client is disconnected if its login is refused, for example because the node is cut off.
-        self.over |= answer.is_err();
-        self.tell(answer, None);
-        Ok(())
-    }
-
-    async fn attach(&mut self, database: Option<String>) -> io::Result<Result<store::Reply, store::Error>> {
-        let client = store::Client {
-            user: self.user.clone(),
-            host: self.host.clone(),
-            database,
-            home: self.shared.database.clone(),
-            connection: self.place.number(),
-            found_rows: self.found_rows,
-            part_bytes: store::PART_BYTES,
-            patience: self.shared.patience,
-            ..store::Client::default()
-        };
-        self.ask(store::Request::Attach(Box::new(client))).await
     }
 
     /// Sends a request to the machine and writes the answer. Each part is sent after the client has read the
@@ -472,6 +440,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
         match answer {
             Ok(reply) => {
                 (self.in_transaction, self.patience) = (reply.in_transaction, reply.patience);
+                self.set_texts(reply.texts);
                 self.conn.set_status(reply.in_transaction, reply.autocommit);
                 let gtid = reply.seqno.map(|seqno| format!("{}:{}", self.shared.cluster, seqno));
                 let plain =
@@ -500,6 +469,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
         }
     }
 
+    fn set_texts(&mut self, texts: store::Texts) {
+        self.texts = texts;
+        self.conn.set_decoder((texts.client == Charset::Latin1).then_some(from_latin1));
+    }
+
+    /// The character set into which the texts of results are converted; `None` if they are sent as UTF-8. A cluster that
+    /// compares bytes has never replaced the characters that `utf8mb3` and `ascii` lack, and does not begin to.
+    fn results_charset(&self) -> Option<Charset> {
+        let narrows = |charset| {
+            matches!(charset, Charset::Utf8mb3 | Charset::Ascii) && !self.shared.collation.is_bytewise()
+        };
+        self.texts.results.filter(|charset| *charset == Charset::Latin1 || narrows(*charset))
+    }
+
     /// Writes one result. `more` is true if another result follows. `goes_on` is true if more rows of the same
     /// result follow.
     fn result(&mut self, result: &store::StepResult, plain: Okay, more: bool, goes_on: bool) {
@@ -515,10 +498,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             }
             store::StepResult::Rows(rows) => {
                 let shape = self.open.take().unwrap_or_else(|| {
-                    let columns: Vec<Column> =
+                    let mut columns: Vec<Column> =
                         rows.columns.iter().map(|head| column(&self.shared.database, head)).collect();
+                    let charset = self.results_charset();
+                    columns
+                        .iter_mut()
+                        .for_each(|column| column.collation = charset.map(|it| it.default_collation().id()));
                     self.conn.begin_rows(&columns, &mut self.out);
-                    Shape::of(&columns)
+                    Shape::of(&columns, charset)
                 });
                 // Estimate the size as the cell data plus a fixed overhead per row.
                 self.out.reserve(rows.rows.bytes() + rows.rows.len() * ROW_BYTES);
@@ -534,6 +521,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
 
     /// Executes `KILL`. The door handles this statement itself, because it knows the connections.
     async fn kill(&mut self, kill: Kill) {
+        let owner = self.shared.places.user(kill.number);
+        if !self.may_kill && owner.is_some_and(|user| user != self.client.user) {
+            let message = format!("You are not owner of thread {}", kill.number);
+            return self.conn.err(1095, "HY000", &message, &mut self.out);
+        }
         let killed = match kill.query {
             true => self.shared.places.session(kill.number),
             false => self.shared.places.end(kill.number),
@@ -606,8 +598,13 @@ async fn read<S: AsyncRead + Unpin>(stream: &mut S, conn: &mut Connection) -> io
     .await
 }
 
-fn param(param: Param) -> store::Param {
+fn from_latin1(bytes: &[u8]) -> String {
+    Charset::Latin1.decode_lossy(bytes).into_owned()
+}
+
+fn param(param: Param, charset: Charset) -> store::Param {
     match param {
+        Param::Text(text) if charset == Charset::Latin1 => store::Param::Text(from_latin1(text.as_bytes())),
         Param::Null => store::Param::Null,
         Param::Int(n) => store::Param::Int(n),
         Param::UInt(n) => store::Param::UInt(n),

@@ -27,6 +27,8 @@ pub struct Places {
 struct Inside {
     /// Maps each connection number to its session and to the signal that closes the connection.
     ends: HashMap<u32, (SessionId, Arc<Notify>)>,
+    /// The user of each connection that has named one.
+    users: HashMap<u32, String>,
     /// Connections that have not logged in, the oldest first.
     strangers: VecDeque<u32>,
 }
@@ -91,6 +93,11 @@ impl Places {
         inside.ends.get(&number).filter(|_| !inside.strangers.contains(&number)).map(|(session, _)| *session)
     }
 
+    /// The user of connection `number`.
+    pub fn user(&self, number: u32) -> Option<String> {
+        self.inside().users.get(&number).cloned()
+    }
+
     /// Ends the connection with this number, and returns its session. `None`: no client has this number.
     pub fn end(&self, number: u32) -> Option<SessionId> {
         let session = self.session(number)?;
@@ -114,6 +121,14 @@ impl Place {
         true
     }
 
+    /// Records the user of a connection that has logged in.
+    pub fn belongs_to(&self, user: &str) {
+        let mut inside = self.places.inside();
+        if inside.ends.contains_key(&self.number) {
+            inside.users.insert(self.number, user.to_owned());
+        }
+    }
+
     pub fn number(&self) -> u32 {
         self.number
     }
@@ -135,6 +150,7 @@ impl Drop for Place {
         // reused.
         if inside.ends.get(&self.number).is_some_and(|(_, end)| Arc::ptr_eq(end, &self.end)) {
             inside.ends.remove(&self.number);
+            inside.users.remove(&self.number);
             inside.strangers.retain(|number| *number != self.number);
         }
     }

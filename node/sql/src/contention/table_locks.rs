@@ -11,6 +11,7 @@ use crate::parse::text::Tokens;
 use crate::session::action::{Action, Work};
 use crate::session::named::{Ask, Named, WAIT_MAX};
 use crate::session::vars::Vars;
+use crate::users::rights::Privilege;
 use plait_store::named::lock_of_table;
 use plait_store::{Error, Store, Txn};
 use sqlparser::parser::Parser;
@@ -22,7 +23,12 @@ pub(crate) fn lock(tokens: &mut Tokens, vars: &Vars) -> Result<Action, Error> {
     let mut p = tokens.parser()?;
     p.want("LOCK")?;
     p.eat_one(&["TABLES", "TABLE"]);
-    let tables = p.list(item)?.iter().map(|table| vars.table(table)).collect::<Result<_, _>>()?;
+    let tables = p.list(item)?;
+    for table in &tables {
+        vars.may(Privilege::LOCK_TABLES, vars.database_or_selected(table.database.as_deref())?, None)?;
+        vars.may_use(Privilege::SELECT, table)?;
+    }
+    let tables = tables.iter().map(|table| vars.table(table)).collect::<Result<_, _>>()?;
     let wait = if p.eat("NOWAIT") {
         Duration::ZERO
     } else if p.eat("WAIT") {

@@ -31,7 +31,7 @@ impl Alter {
         ctx: &Context<'_>,
     ) -> Result<Option<Op>, Error> {
         if vars.system.read_only {
-            return Err(refuse(1792, "25006", "Cannot execute statement in a READ ONLY transaction"));
+            return Err(crate::ddl::read_only());
         }
         // A statement that is planned again makes its notes again.
         vars.warnings.clear();
@@ -50,6 +50,7 @@ impl Alter {
                 let info = it.base_table(table)?;
                 Ok(Some(it.replace(&info, info.def.clone(), None)))
             }
+            Definition::Users(statement) => crate::users::statements::planned(it, statement),
             Definition::Rename(pairs) => rename(it, pairs).map(Some),
             Definition::CreateView(made) => view::create(it, made),
             Definition::CreateTrigger(made) => trigger::create(it, made),

@@ -9,7 +9,7 @@ use crate::parse::stored::IfExists;
 use crate::parse::types::Declared;
 use crate::session::vars::{Vars, is_reserved};
 use crate::show::information_schema;
-use plait_store::objects::{Edit, Kind, Name};
+use plait_store::objects::{Change, Edit, Kind, Name};
 use plait_store::{Charset, Collation, Error, Op, Store};
 
 fn object(vars: &Vars, name: &str) -> Name {
@@ -57,6 +57,13 @@ fn edit(it: &mut Planner<'_>, name: &str, collation: Option<Collation>) -> Resul
     let missing = object.database.is_empty().then(Vec::new);
     let after = collation.map(|collation| collation.id().to_le_bytes().to_vec()).or(missing);
     Ok(Edit::of(object.clone(), it.txn.object(it.store, &object), after))
+}
+
+/// The part of an edit that makes it fail if a database is altered or dropped first.
+pub fn unchanged(it: &mut Planner<'_>, name: &str) -> Change {
+    let name = object(it.vars, name);
+    let value = it.txn.object(it.store, &name);
+    Change { name, before: value.clone(), after: value }
 }
 
 /// Makes an edit of a database drop its tables and routines.

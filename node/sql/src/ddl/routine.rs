@@ -199,7 +199,9 @@ pub fn create(it: &mut Planner<'_>, made: &CreateRoutine) -> Result<Option<Op>, 
         let exists = refuse(1304, "42000", format!("{} {name} already exists", word(function)));
         return it.excused(made.if_exists == IfExists::Keep, exists);
     }
-    Ok(Some(Op::Edit(Edit::of(object, before, Some(routine.encode())))))
+    let mut edit = Edit::of(object, before, Some(routine.encode()));
+    edit.changes.push(database::unchanged(it, &routine.database));
+    Ok(Some(Op::Edit(edit)))
 }
 
 pub fn alter(

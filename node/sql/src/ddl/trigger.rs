@@ -10,6 +10,7 @@ use crate::ddl::{check_name, refuse};
 use crate::parse::name::TableRef;
 use crate::parse::stored::{CreateTrigger, IfExists};
 use crate::session::vars::Vars;
+use crate::users::rights::Privilege;
 use plait_store::op::Source;
 use plait_store::{Error, Op, Store, TableDef, TableInfo, Trigger, Txn};
 use std::sync::Arc;
@@ -81,6 +82,8 @@ pub fn drop(it: &mut Planner<'_>, name: &TableRef, if_exists: bool) -> Result<Op
     let Some((info, at)) = find(it.txn, it.store, it.vars, name)? else {
         return it.excused(if_exists, missing());
     };
+    let (database, table) = it.vars.split(info.name());
+    it.vars.may(Privilege::TRIGGER, database, Some(table))?;
     let mut triggers = info.def.triggers.clone();
     triggers.remove(at);
     Ok(Some(with_triggers(it, &info, triggers)))

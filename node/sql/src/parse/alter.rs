@@ -12,6 +12,8 @@ use sqlparser::parser::Parser;
 pub struct AlterTable {
     pub table: TableRef,
     pub if_exists: bool,
+    /// True for CREATE INDEX and DROP INDEX, which need another privilege.
+    pub is_index_statement: bool,
     pub changes: Vec<Change>,
     pub options: Options,
 }
@@ -73,7 +75,13 @@ pub enum Position {
 
 impl AlterTable {
     fn of(table: TableRef, changes: Vec<Change>) -> AlterTable {
-        AlterTable { table, if_exists: false, changes, options: Options::default() }
+        AlterTable {
+            table,
+            if_exists: false,
+            is_index_statement: !changes.is_empty(),
+            changes,
+            options: Options::default(),
+        }
     }
 }
 

@@ -12,6 +12,7 @@ use crate::parse::stored::{self, CreateRoutine, CreateTrigger, CreateView, IfExi
 use crate::parse::table::{CreateTable, create_table, no_encryption};
 use crate::parse::text::{Source, Tokens};
 use crate::parse::types::Declared;
+use crate::parse::users::{self, UserStatement};
 use plait_store::Error;
 use sqlparser::parser::Parser;
 
@@ -74,9 +75,12 @@ pub enum Definition {
         name: String,
         if_exists: bool,
     },
+    Users(UserStatement),
 }
 
 const FIRST_WORDS: &[&str] = &[
+    "GRANT",
+    "REVOKE",
     "SET",
     "SHOW",
     "BEGIN",
@@ -117,6 +121,9 @@ pub fn parse(mut tokens: Tokens) -> Result<Command, Error> {
 }
 
 fn command(p: &mut Parser<'_>, source: &Source) -> Result<Command, Error> {
+    if let Some(statement) = users::statement(p)? {
+        return Ok(Command::Define(Definition::Users(statement)));
+    }
     if p.eat("SET") {
         return set::set(p).map(Command::Set);
     }

@@ -75,6 +75,11 @@ pub enum OfCatalogue {
     },
     /// `None` is the session's own account.
     Grants(Option<Account>),
+    /// No statement asks for this; see [`Request::Account`](crate::Request::Account).
+    Login {
+        user: String,
+        address: String,
+    },
 }
 
 #[derive(Debug)]

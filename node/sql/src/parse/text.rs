@@ -271,7 +271,7 @@ impl Tokens {
 
     /// Replaces `BINARY x` by a CAST. The parser would apply BINARY to everything that follows.
     fn bind_binary(&mut self) {
-        let defines = [&["CREATE"][..], &["ALTER"], &["SHOW"], &["PURGE"], &["SET"]];
+        let defines = [&["CREATE"][..], &["ALTER"], &["SHOW"], &["PURGE"], &["FLUSH"], &["SET"]];
         if self.count("BINARY") == 0 || defines.iter().any(|words| self.begins(words)) {
             return;
         }

@@ -13,6 +13,7 @@ use crate::session::system::System;
 use crate::session::{Context, named};
 use crate::show::information_schema;
 use crate::statement::prepared::PreparedStatements;
+use crate::users::access::Access;
 use plait_base::{Seqno, Slot};
 use plait_store::{Datum, Error, Isolation, Store, Value, names};
 use std::cell::Cell;
@@ -45,6 +46,7 @@ pub struct Vars {
     /// The selected database; `None` if none was selected.
     pub database: Option<String>,
     pub system: System,
+    pub access: Access,
     user: BTreeMap<String, Value>,
     pub warnings: Vec<Warning>,
     /// The first id that the last INSERT generated.
@@ -92,6 +94,7 @@ impl Vars {
             home: DATABASE.into(),
             database: Some(DATABASE.into()),
             system: System::new(&Client::default()),
+            access: Access::default(),
             user: BTreeMap::new(),
             warnings: Vec::new(),
             last_insert_id: 0,
@@ -128,6 +131,10 @@ impl Vars {
         let database = client.database.clone();
         self.client = client;
         *self = self.fresh();
+        if self.client.account_host.is_some() {
+            self.access = Access::of(self.account());
+            self.access.refresh(store);
+        }
         database.map_or(Ok(()), |name| self.use_database(&name, store, ctx))
     }
 
@@ -175,16 +182,8 @@ impl Vars {
 
     /// The definer of a stored program, as `user@host`. `None` is the session's own account.
     pub fn definer(&self, account: Option<&Account>) -> String {
-        account.map_or_else(|| format!("{}@%", self.client.user), |it| format!("{}@{}", it.user, it.host))
-    }
-
-    /// The error for a database that this session may not change.
-    pub fn denied(&self, database: &str) -> Error {
-        refuse(
-            1044,
-            "42000",
-            format!("Access denied for user '{}'@'%' to database '{database}'", self.client.user),
-        )
+        let Account { user, host } = account.cloned().unwrap_or_else(|| self.account());
+        format!("{user}@{host}")
     }
 
     /// The database that a statement names, or else the selected one.
@@ -237,6 +236,9 @@ impl Vars {
 
     /// Selects a database. A node that is cut off allows this for the databases that it knows.
     pub fn use_database(&mut self, name: &str, store: &Store, ctx: &Context<'_>) -> Result<(), Error> {
+        if !self.sees(name, None) {
+            return Err(self.denied(name));
+        }
         self.system.database = match (database::existing(store, self, name), &ctx.may_read) {
             (Err(_), Err(why)) => return Err(Error::NotPrimary { why: why.clone() }),
             (found, _) => found?,

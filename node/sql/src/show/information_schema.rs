@@ -9,7 +9,8 @@ mod objects;
 use crate::ddl::refuse;
 use crate::session::Context;
 use crate::session::vars::Vars;
-use crate::show::{Catalogue, head, node};
+use crate::show::{Catalogue, head, node, row, users};
+use crate::users::rights::Level;
 use plait_store::{Column, ColumnHead, Error, Store, TableDef, Txn, Value};
 
 /// The name of the schema.
@@ -125,7 +126,12 @@ static TABLES: &[Table] = &[
         "CATALOG_NAME =SCHEMA_NAME DEFAULT_CHARACTER_SET_NAME DEFAULT_COLLATION_NAME SQL_PATH DEFAULT_ENCRYPTION",
         objects::schemata,
     ),
-    Table("SCHEMA_PRIVILEGES", "GRANTEE TABLE_CATALOG =TABLE_SCHEMA PRIVILEGE_TYPE IS_GRANTABLE", none),
+    Table("SCHEMA_PRIVILEGES", "GRANTEE TABLE_CATALOG =TABLE_SCHEMA PRIVILEGE_TYPE IS_GRANTABLE", |it| {
+        users::privileges(
+            it,
+            |level| if let Level::Databases(pattern) = level { Some(row![pattern]) } else { None },
+        )
+    }),
     Table(
         "STATISTICS",
         "TABLE_CATALOG =TABLE_SCHEMA =TABLE_NAME #NON_UNIQUE =INDEX_SCHEMA INDEX_NAME #SEQ_IN_INDEX COLUMN_NAME \
@@ -147,7 +153,11 @@ static TABLES: &[Table] = &[
     Table(
         "TABLE_PRIVILEGES",
         "GRANTEE TABLE_CATALOG =TABLE_SCHEMA =TABLE_NAME PRIVILEGE_TYPE IS_GRANTABLE",
-        none,
+        |it| {
+            users::privileges(it, |level| {
+                if let Level::Table(schema, table) = level { Some(row![schema, table]) } else { None }
+            })
+        },
     ),
     Table(
         "TRIGGERS",
@@ -157,7 +167,9 @@ static TABLES: &[Table] = &[
          CREATED SQL_MODE DEFINER CHARACTER_SET_CLIENT COLLATION_CONNECTION DATABASE_COLLATION",
         objects::triggers,
     ),
-    Table("USER_PRIVILEGES", "GRANTEE TABLE_CATALOG PRIVILEGE_TYPE IS_GRANTABLE", objects::user_privileges),
+    Table("USER_PRIVILEGES", "GRANTEE TABLE_CATALOG PRIVILEGE_TYPE IS_GRANTABLE", |it| {
+        users::privileges(it, |level| (*level == Level::Server).then(Vec::new))
+    }),
     Table(
         "VIEWS",
         "TABLE_CATALOG =TABLE_SCHEMA =TABLE_NAME VIEW_DEFINITION CHECK_OPTION IS_UPDATABLE DEFINER SECURITY_TYPE \

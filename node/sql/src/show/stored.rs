@@ -1,10 +1,11 @@
-//! The subjects of SHOW that describe databases, triggers, routines and grants.
+//! The subjects of SHOW that describe databases, triggers and routines.
 
 use crate::ddl::routine::{self, Routine, word};
 use crate::ddl::written::{quoted, show_create_routine, show_create_trigger, trigger_words};
 use crate::ddl::{database, trigger};
-use crate::parse::name::{Account, TableRef};
+use crate::parse::name::TableRef;
 use crate::show::{Answer, Catalogue, NULL, row};
+use crate::users::rights::Privilege;
 use plait_base::Wall;
 use plait_store::convert::now;
 use plait_store::{Charset, ColumnType, Error, Value};
@@ -28,11 +29,11 @@ const CONTEXT: [&str; 3] = ["character_set_client", "collation_connection", "Dat
 
 pub fn databases(it: &Catalogue<'_>, pattern: Option<&str>) -> Answer {
     let first = format!("=Database{}", pattern.map(|pattern| format!(" ({pattern})")).unwrap_or_default());
-    Answer::of(&[&first], database::all(it.store, it.vars).into_iter().map(|(name, _)| row![name]))
+    Answer::of(&[&first], it.databases().into_iter().map(|(name, _)| row![name]))
 }
 
 pub fn create_database(it: &Catalogue<'_>, name: &str, if_not_exists: bool) -> Result<Answer, Error> {
-    let collation = database::existing(it.store, it.vars, name)?;
+    let collation = it.database(name)?;
     let made = format!(
         "CREATE DATABASE {}{} /*!40100 DEFAULT CHARACTER SET {} COLLATE {} */",
         if if_not_exists { "/*!32312 IF NOT EXISTS*/ " } else { "" },
@@ -55,7 +56,7 @@ pub fn trigger_context(it: &Catalogue<'_>, database: &str) -> Vec<Value> {
 pub fn triggers(it: &mut Catalogue<'_>, database: Option<&str>) -> Result<Answer, Error> {
     let mut rows = Vec::new();
     for table in it.tables_of(database)? {
-        let mut triggers: Vec<_> = table.info.def.triggers.iter().collect();
+        let mut triggers: Vec<_> = it.triggers(&table).iter().collect();
         triggers.sort_by_key(|trigger| (trigger.event as u8, !trigger.before));
         for trigger in triggers {
             let (timing, event) = trigger_words(trigger);
@@ -79,6 +80,7 @@ pub fn triggers(it: &mut Catalogue<'_>, database: Option<&str>) -> Result<Answer
 pub fn create_trigger(it: &mut Catalogue<'_>, name: &TableRef) -> Result<Answer, Error> {
     let (info, at) = trigger::find(it.txn, it.store, it.vars, name)?.ok_or_else(trigger::missing)?;
     let ((database, table), trigger) = (it.vars.split(info.name()), &info.def.triggers[at]);
+    it.vars.may(Privilege::TRIGGER, database, Some(table))?;
     let own = row![&trigger.name, &trigger.sql_mode, show_create_trigger(trigger, table)];
     let columns = [&["Trigger", "sql_mode", "SQL Original Statement"][..], &CONTEXT, &["Created"]].concat();
     Ok(Answer::of(&columns, [[own, trigger_context(it, database), row![NULL]].concat()]))
@@ -99,7 +101,7 @@ pub fn time(it: &Catalogue<'_>, at: Wall) -> String {
 }
 
 pub fn routines(it: &mut Catalogue<'_>, function: bool) -> Answer {
-    let all = routine::all(it.txn, it.store, it.vars, function);
+    let all = it.routines(function);
     let one = |routine: &Routine| {
         let mut row = row![&routine.database, &routine.name, word(function), &routine.definer];
         row.extend(row![
@@ -115,6 +117,7 @@ pub fn routines(it: &mut Catalogue<'_>, function: bool) -> Answer {
 
 pub fn create_routine(it: &mut Catalogue<'_>, name: &TableRef, function: bool) -> Result<Answer, Error> {
     let database = it.vars.database_or_selected(name.database.as_deref())?;
+    it.may_read(database)?;
     let found = routine::routine(it.txn, it.store, it.vars, database, &name.name, function);
     let routine = found.ok_or_else(|| routine::missing(database, &name.name, function))?;
     let own = row![&routine.name, routine.sql_mode.to_string(), show_create_routine(&routine)];
@@ -124,11 +127,4 @@ pub fn create_routine(it: &mut Catalogue<'_>, name: &TableRef, function: bool) -
         ["Procedure", "sql_mode", "Create Procedure"]
     };
     Ok(Answer::of(&[columns, CONTEXT].concat(), [[own, routine_context(&routine)].concat()]))
-}
-
-/// All users have all privileges.
-pub fn grants(it: &Catalogue<'_>, account: Option<&Account>) -> Result<Answer, Error> {
-    let user = account.map_or(&it.vars.client.user, |account| &account.user);
-    let grant = format!("GRANT ALL PRIVILEGES ON *.* TO {}@`%`", quoted(user));
-    Ok(Answer::of(&[&format!("Grants for {user}@%")], [row![grant]]))
 }

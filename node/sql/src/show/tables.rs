@@ -5,12 +5,16 @@ use crate::ddl::view::not_of_type;
 use crate::ddl::written::{default_shown, extra, show_create, show_create_view, type_of};
 use crate::parse::name::TableRef;
 use crate::show::{Answer, Catalogue, Listed, NULL, information_schema, row};
+use crate::users::rights::Privilege;
 use plait_store::{Collation, Column, ColumnType, Error, IndexDef, IndexPart, PRIMARY, TableDef, Value};
 
 /// What every user may do with a column.
 pub const PRIVILEGES: &str = "select,insert,update,references";
 
 fn find(it: &mut Catalogue<'_>, table: &TableRef) -> Result<Listed, Error> {
+    if !it.vars.sees(it.vars.database_or_selected(table.database.as_deref())?, Some(&table.name)) {
+        it.vars.may_use(Privilege::SELECT, table)?;
+    }
     Ok(Listed::of(bridge::table(it.txn, it.store, it.vars, table)?, it.vars))
 }
 
@@ -78,6 +82,7 @@ pub fn status(
 pub fn create(it: &mut Catalogue<'_>, table: &TableRef, view: bool) -> Result<Answer, Error> {
     let Listed { name, info, .. } = find(it, table)?;
     if info.is_view() {
+        it.vars.may_use(Privilege::SHOW_VIEW, table)?;
         let (made, collation) = (show_create_view(&info.def, &it.vars.definer(None)), info.def.collation);
         let columns = ["View", "Create View", "character_set_client", "collation_connection"];
         return Ok(Answer::of(&columns, [row![name, made, collation.charset(), collation]]));
@@ -133,7 +138,15 @@ pub fn indexes(it: &mut Catalogue<'_>, table: &TableRef) -> Result<Answer, Error
 
 /// The value of MySQL's `Key` field, which shows how a column is used in keys.
 pub fn key_mark(def: &TableDef, at: usize) -> &'static str {
-    if def.primary.contains(&at) {
+    // As in MySQL, the first unique key without NULLs stands in for a missing primary key.
+    let whole = |part: &IndexPart| part.prefix == 0 && !def.columns[part.column].nullable;
+    let stand_in = def
+        .indexes
+        .iter()
+        .find(|index| def.primary.is_empty() && index.unique && index.parts.iter().all(whole));
+    if def.primary.contains(&at)
+        || stand_in.is_some_and(|index| index.parts.iter().any(|part| part.column == at))
+    {
         return "PRI";
     }
     let mut leads = def.indexes.iter().filter(|index| index.parts[0].column == at);

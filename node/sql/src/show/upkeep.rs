@@ -28,7 +28,7 @@ pub struct Run {
 struct Reading {
     /// The scans that are left, the current one last. Each has the name of its key.
     scans: Vec<(Scan, String)>,
-    /// Sum of the hashes of the rows that the current scan has found.
+    /// Sum of the CRC-32 of each row that the current scan has found.
     sum: u64,
     /// The sum of the first scan, which reads the table by its primary key.
     of_table: Option<u64>,
@@ -53,7 +53,7 @@ impl Reading {
         while let Some((scan, key)) = self.scans.last_mut() {
             let sum = &mut self.sum;
             let mut add = |_: &[u8], row: &[u8]| {
-                *sum = sum.wrapping_add(plait_store::row::hash(row));
+                *sum = sum.wrapping_add(crc32fast::hash(row).into());
                 ControlFlow::Continue(())
             };
             if env.txn.walk(env.store, scan, env.budget, &mut add)? == Walk::Yield {

@@ -1,6 +1,7 @@
 //! Tests of sessions on the row store: property tests and short scenarios.
 
 mod add;
+mod catalogue;
 mod export;
 mod foreign;
 mod ids;

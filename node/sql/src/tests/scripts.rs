@@ -1,6 +1,8 @@
 //! Scripts of SQL statements with their expected output.
 //!
 //! A line `name> statement` runs in the session with that name, and the following lines are its output.
+//! The session `multi` may send several statements at once, `caseless` is on a server that compares texts without case,
+//! and `ann` has logged in as the stored user of that name.
 //! If `PLAIT_GOLDEN` is `write` in the environment, the expected output in the files is replaced by the current output.
 //! Review the difference before you commit it.
 //! The scripts must give the same output for any size of the slices in which statements run.
@@ -77,7 +79,14 @@ impl Node {
     fn session(&mut self, name: &str) -> Session {
         let mut session = Session::new(Slot::ALL[0]);
         let client = Client {
-            user: "plait".into(),
+            user: if name == "ann" { name } else { "plait" }.into(),
+            account_host: (name == "ann").then(|| "%".into()),
+            configured: vec!["plait".into()],
+            collation: if name == "caseless" {
+                crate::Collation::GENERAL
+            } else {
+                crate::Collation::default()
+            },
             host: "127.0.0.1".into(),
             database: Some("shop".into()),
             home: String::new(),
@@ -285,8 +294,10 @@ scripts!(
     checks,
     clauses,
     clients,
+    columns,
     comments,
     conversions,
+    databases,
     deletes,
     definitions,
     explains,
@@ -306,7 +317,9 @@ scripts!(
     moments,
     operators,
     prepared,
+    programs,
     refusals,
+    renames,
     savepoints,
     selects,
     shows,
@@ -315,6 +328,8 @@ scripts!(
     unions,
     unsigned,
     updates,
+    upkeep,
+    users,
     variables,
     views,
     written,

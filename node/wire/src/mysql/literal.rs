@@ -16,6 +16,20 @@ pub fn text(body: Vec<u8>) -> Result<String, usize> {
     }
 }
 
+/// Converts the bytes of a statement in a character set that has one byte for each character.
+pub fn decoded(body: &[u8], decode: fn(&[u8]) -> String) -> String {
+    let (mut out, mut copied, mut binary) = (String::with_capacity(body.len()), 0, false);
+    for Token { kind, start, end } in Lexer::resume(body, 0) {
+        if binary && matches!(kind, Kind::Text { .. } | Kind::DoubleQuoted) {
+            out += &decode(&body[copied..start]);
+            hex(&mut out, &body[start..end], body[start]);
+            copied = end;
+        }
+        binary = body[start..end].eq_ignore_ascii_case(b"_binary");
+    }
+    out + &decode(&body[copied..])
+}
+
 fn rewritten(body: &[u8]) -> Result<String, usize> {
     let (mut out, mut copied) = (String::with_capacity(body.len() * 2), 0);
     for Token { kind, start, end } in Lexer::resume(body, 0) {

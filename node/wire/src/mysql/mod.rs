@@ -155,6 +155,8 @@ pub struct Connection {
     statements: Statements,
     /// True if the login in progress uses the SHA-256 plugin.
     sha2: bool,
+    /// Converts the client's statements to UTF-8; `None` if they are UTF-8 already.
+    decode: Option<fn(&[u8]) -> String>,
 }
 
 impl std::fmt::Debug for Asked {
@@ -181,6 +183,7 @@ impl Connection {
             status: status::AUTOCOMMIT,
             statements: Statements::default(),
             sha2: false,
+            decode: None,
         };
         let salt = conn.salt;
         let greeting = Greeting { version: hello.version, connection: hello.connection, salt: &salt };
@@ -339,6 +342,18 @@ impl Connection {
         None
     }
 
+    /// Sets how the client's statements are converted to UTF-8, from a character set with one byte for each character.
+    pub fn set_decoder(&mut self, decode: Option<fn(&[u8]) -> String>) {
+        self.decode = decode;
+    }
+
+    fn statement_text(&self, body: Vec<u8>) -> Result<String, usize> {
+        match self.decode {
+            Some(decode) if !body.is_ascii() => Ok(literal::decoded(&body, decode)),
+            _ => literal::text(body),
+        }
+    }
+
     fn command(&mut self, packet: Packet, out: &mut Vec<u8>) -> Result<Option<Event>, Error> {
         let body = packet.body;
         let command = match packet.head {
@@ -346,7 +361,7 @@ impl Connection {
                 self.close();
                 Command::Quit
             }
-            Some(com::QUERY) => match literal::text(body) {
+            Some(com::QUERY) => match self.statement_text(body) {
                 Ok(text) => Command::Query(text),
                 Err(at) => {
                     self.not_text(at, out);
@@ -385,7 +400,7 @@ impl Connection {
                 self.set_option(&body, out);
                 return Ok(None);
             }
-            Some(com::STMT_PREPARE) => match literal::text(body) {
+            Some(com::STMT_PREPARE) => match self.statement_text(body) {
                 Ok(text) => Command::Prepare(text),
                 Err(at) => {
                     self.not_text(at, out);

@@ -26,6 +26,8 @@ pub struct Column<'a> {
     /// Extra [`flag::column`](super::flag::column) bits. The flags implied by the column's type are added
     /// automatically.
     pub flags: u16,
+    /// The number of the collation in which a text is sent; `None` means utf8mb4.
+    pub collation: Option<u16>,
     /// Names of the stored table and column, without aliases; `None` for a computed value.
     pub origin: Option<(&'a str, &'a str)>,
 }
@@ -33,7 +35,7 @@ pub struct Column<'a> {
 impl<'a> Column<'a> {
     /// A computed column.
     pub fn new(name: &'a str, kind: ColumnKind) -> Column<'a> {
-        Column { schema: "", table: "", name, kind, flags: 0, origin: None }
+        Column { schema: "", table: "", name, kind, flags: 0, collation: None, origin: None }
     }
 }
 
@@ -236,6 +238,7 @@ pub(super) fn cell(out: &mut Vec<u8>, cell: Cell) {
 /// Writes a column definition. The column's `default` value is sent only in the answer to COM_FIELD_LIST.
 pub(super) fn definition(out: &mut Vec<u8>, column: &Column, default: Option<Cell>) {
     let (code, length, decimals, flags, charset) = column.kind.wire();
+    let collation = column.collation.filter(|_| charset == charset::UTF8MB4 && code != kind::JSON);
     let (stored_table, stored_name) = column.origin.unwrap_or_default();
     // MySQL marks only computed numbers as binary.
     let stored_number = column.origin.is_some() && flags & column::NUM != 0;
@@ -247,7 +250,7 @@ pub(super) fn definition(out: &mut Vec<u8>, column: &Column, default: Option<Cel
     counted(out, column.name.as_bytes());
     counted(out, stored_name.as_bytes());
     lenenc(out, 12);
-    out.extend_from_slice(&u16::from(charset).to_le_bytes());
+    out.extend_from_slice(&collation.unwrap_or(charset.into()).to_le_bytes());
     out.extend_from_slice(&length.to_le_bytes());
     out.push(code);
     out.extend_from_slice(&(flags | column.flags).to_le_bytes());

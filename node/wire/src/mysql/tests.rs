@@ -270,6 +270,7 @@ fn select(conn: &mut Connection) -> Vec<(u8, Vec<u8>)> {
             name: "n",
             kind: ColumnKind::Int { bits: 64, unsigned: false, width: 0 },
             flags: 0,
+            collation: None,
             origin: Some(("u", "m")),
         },
         Column::new("t", ColumnKind::Text { chars_max: 10 }),

@@ -1,7 +1,7 @@
 //! Result columns as MySQL describes them, and their cells as MySQL sends them. Drivers convert a value by the
 //! description of its column.
 
-use plait_sql::{self as store, ColumnHead, ColumnType, Form, RowList};
+use plait_sql::{self as store, Charset, ColumnHead, ColumnType, Form, RowList};
 use plait_wire::mysql::flag::column as flag;
 use plait_wire::mysql::{Cell, Column, ColumnKind, Connection};
 
@@ -16,6 +16,7 @@ pub fn column<'a>(home: &'a str, head: &'a ColumnHead) -> Column<'a> {
         name: &head.name,
         kind: kind(head),
         flags: flags(head),
+        collation: None,
         origin: names,
     }
 }
@@ -71,6 +72,8 @@ enum Dress {
     Zeros(usize),
     /// A number is sent as this many bytes.
     Bits(usize),
+    /// A text is converted to this character set.
+    Encoded(Charset),
 }
 
 impl Dress {
@@ -89,7 +92,10 @@ impl Dress {
     /// The bytes to send; `None` if the cell is sent as it is.
     fn apply(self, cell: Cell) -> Option<Vec<u8>> {
         Some(match (self, cell) {
-            (Dress::Plain, _) | (_, Cell::Null) => return None,
+            (Dress::Encoded(charset), Cell::Bytes(text)) if !text.is_ascii() => {
+                charset.encode(std::str::from_utf8(text).ok()?).into_owned()
+            }
+            (Dress::Plain | Dress::Encoded(_), _) | (_, Cell::Null) => return None,
             (Dress::Bits(bytes), Cell::Int(n)) => n.to_be_bytes()[8 - bytes..].to_vec(),
             (Dress::Bits(bytes), Cell::UInt(n)) => n.to_be_bytes()[8 - bytes..].to_vec(),
             (Dress::Bits(bytes), Cell::Bytes(digits)) => {
@@ -112,9 +118,16 @@ pub struct Shape {
 }
 
 impl Shape {
-    pub fn of(columns: &[Column]) -> Shape {
-        let plain = columns.iter().all(|column| Dress::of(column) == Dress::Plain);
-        let dresses = if plain { Vec::new() } else { columns.iter().map(Dress::of).collect() };
+    /// `charset` is that of the texts; `None` means UTF-8.
+    pub fn of(columns: &[Column], charset: Option<Charset>) -> Shape {
+        let dress = |column: &Column| match (column.kind, charset) {
+            (ColumnKind::Text { .. } | ColumnKind::Char { .. } | ColumnKind::TinyText, Some(charset)) => {
+                Dress::Encoded(charset)
+            }
+            _ => Dress::of(column),
+        };
+        let plain = columns.iter().all(|column| dress(column) == Dress::Plain);
+        let dresses = if plain { Vec::new() } else { columns.iter().map(dress).collect() };
         Shape { kinds: columns.iter().map(|column| column.kind).collect(), dresses }
     }
 

@@ -1,19 +1,20 @@
 //! The tables of `information_schema` that describe databases, tables, columns and stored programs.
 
 use super::Rows;
-use crate::ddl::routine::{self, Routine, word};
+use crate::ddl::long;
+use crate::ddl::routine::{Routine, word};
 use crate::ddl::written::{default_shown, direction_word, extra, trigger_words, type_of};
-use crate::ddl::{database, long};
 use crate::show::stored::{routine_context, security, time, trigger_context};
 use crate::show::tables::{PRIVILEGES, collation_of, key_mark, kind, status_cells};
 use crate::show::{Catalogue, Listed, NULL, row};
+use crate::users::rights::Privilege;
 use plait_store::{Collation, Column, ColumnType, Form, Value};
 
 pub fn schemata(it: &mut Catalogue<'_>) -> Rows {
     let one = |(name, collation): (String, Collation)| {
         row!["def", name, collation.charset(), collation, NULL, false]
     };
-    database::all(it.store, it.vars).into_iter().map(one).collect()
+    it.databases().into_iter().map(one).collect()
 }
 
 pub fn tables(it: &mut Catalogue<'_>) -> Rows {
@@ -29,7 +30,8 @@ pub fn tables(it: &mut Catalogue<'_>) -> Rows {
 pub fn views(it: &mut Catalogue<'_>) -> Rows {
     let (vars, tables) = (it.vars, it.tables());
     let one = |Listed { database, name, info }: &Listed| {
-        let (query, collation) = (info.def.query.as_ref()?, info.def.collation);
+        let (query, collation) = (info.def.query.as_deref()?, info.def.collation);
+        let query = vars.may(Privilege::SHOW_VIEW, database, Some(name)).map_or("", |()| query);
         Some(row![
             "def",
             database,
@@ -106,8 +108,8 @@ fn type_cells(column: &Column) -> Vec<Value> {
 
 pub fn triggers(it: &mut Catalogue<'_>) -> Rows {
     let mut rows = Vec::new();
-    for Listed { database, name, info } in &it.tables() {
-        for (at, trigger) in info.def.triggers.iter().enumerate() {
+    for table @ Listed { database, name, info } in &it.tables() {
+        for (at, trigger) in it.triggers(table).iter().enumerate() {
             let (timing, event) = trigger_words(trigger);
             let order = info.def.triggers[..=at]
                 .iter()
@@ -143,7 +145,7 @@ pub fn triggers(it: &mut Catalogue<'_>) -> Rows {
 }
 
 fn all_routines(it: &mut Catalogue<'_>) -> Vec<Routine> {
-    [true, false].into_iter().flat_map(|function| routine::all(it.txn, it.store, it.vars, function)).collect()
+    [true, false].into_iter().flat_map(|function| it.routines(function)).collect()
 }
 
 pub fn routines(it: &mut Catalogue<'_>) -> Rows {
@@ -183,10 +185,4 @@ pub fn parameters(it: &mut Catalogue<'_>) -> Rows {
         }
     }
     rows
-}
-
-pub fn user_privileges(it: &mut Catalogue<'_>) -> Rows {
-    let all = "SELECT,INSERT,UPDATE,DELETE,CREATE,DROP,RELOAD,PROCESS,REFERENCES,INDEX,ALTER,SHOW DATABASES,\
-               CREATE TEMPORARY TABLES,LOCK TABLES,EXECUTE,CREATE VIEW,SHOW VIEW,CREATE ROUTINE,ALTER ROUTINE,EVENT,TRIGGER";
-    all.split(',').map(|right| row![format!("'{}'@'%'", it.vars.client.user), "def", right, true]).collect()
 }

@@ -1,0 +1,100 @@
+//! Lets a client in: checks its password against a user of the configuration, or against a user that SQL has created.
+
+use super::Talk;
+use plait_sql::{self as store, StepResult, Value};
+use plait_wire::mysql::{Login, Stored};
+use std::io;
+use tokio::io::{AsyncRead, AsyncWrite};
+
+/// The account as which a client wants to log in.
+struct Account {
+    /// `None` for a user of the configuration.
+    host: Option<String>,
+    password: Stored,
+    locked: bool,
+    may_kill: bool,
+}
+
+impl Account {
+    /// Reads the answer to [`store::Request::Account`].
+    fn of(reply: &store::Reply) -> Option<Account> {
+        let Some(StepResult::Rows(found)) = reply.results.first() else { return None };
+        let [Value::Text(host), Value::Int(locked), Value::Int(may_kill), Value::Bytes(hashes)] =
+            &found.rows.values().pop()?[..]
+        else {
+            return None;
+        };
+        let password = match hashes.split_first_chunk() {
+            Some((old, new)) => Some((*old, new.try_into().ok()?)),
+            None => None,
+        };
+        Some(Account { host: Some(host.clone()), password, locked: *locked == 1, may_kill: *may_kill == 1 })
+    }
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
+    pub(super) async fn login(&mut self, login: Login) -> io::Result<()> {
+        self.shared.brake.pause().await;
+        let account = match self.shared.users.get(&login.user) {
+            Some(password) => {
+                Ok(Some(Account { host: None, password: *password, locked: false, may_kill: true }))
+            }
+            None => {
+                let request =
+                    store::Request::Account { user: login.user.clone(), address: self.host.clone() };
+                self.ask(request).await?.map(|reply| Account::of(&reply))
+            }
+        };
+        let answer = match account.map(|account| account.filter(|account| login.proves(&account.password))) {
+            Ok(None) => {
+                self.shared.brake.wrong();
+                tracing::info!(user = login.user, host = self.host, "a login was denied");
+                let host = self.host.clone();
+                self.conn.deny(&login, &host, &mut self.out);
+                return Ok(());
+            }
+            Ok(Some(Account { locked: true, .. })) => {
+                let message =
+                    format!("Access denied for user '{}'@'{}'. Account is locked.", login.user, self.host);
+                Err(store::Error::Sql { code: 3118, state: "HY000", message })
+            }
+            Ok(Some(_)) if !self.place.log_in() => {
+                self.conn.err(1040, "08004", &self.shared.too_many(), &mut self.out);
+                return Ok(());
+            }
+            Ok(Some(account)) => self.attach(login, account).await?,
+            Err(error) => Err(error),
+        };
+        self.logged_in = answer.is_ok();
+        // The client is disconnected if its login is refused, for example because the node is cut off.
+        self.over |= answer.is_err();
+        self.tell(answer, None);
+        Ok(())
+    }
+
+    async fn attach(
+        &mut self,
+        login: Login,
+        account: Account,
+    ) -> io::Result<Result<store::Reply, store::Error>> {
+        self.place.belongs_to(&login.user);
+        self.may_kill = account.may_kill;
+        self.client = store::Client {
+            user: login.user,
+            account_host: account.host,
+            configured: self.shared.users.keys().cloned().collect(),
+            host: self.host.clone(),
+            database: login.database,
+            keeps_database: false,
+            home: self.shared.database.clone(),
+            collation: self.shared.collation,
+            handshake_collation: login.charset.into(),
+            packet_bytes_max: Some(self.shared.packet_bytes_max),
+            connection: self.place.number(),
+            found_rows: login.found_rows,
+            part_bytes: store::PART_BYTES,
+            patience: self.shared.patience,
+        };
+        self.ask(store::Request::Attach(Box::new(self.client.clone()))).await
+    }
+}

@@ -1,0 +1,181 @@
+//! The grammar of the statements about users and their privileges.
+
+use crate::parse::cursor::{Cursor, unsupported};
+use crate::parse::name::{Account, TableRef};
+use crate::users::rights::Privilege;
+use plait_store::Error;
+use sqlparser::parser::Parser;
+
+/// In all statements an account that is `None` is the session's own.
+#[derive(Debug)]
+pub enum UserStatement {
+    Create {
+        users: Vec<UserSpec>,
+        if_not_exists: bool,
+    },
+    /// Also SET PASSWORD.
+    Alter {
+        users: Vec<UserSpec>,
+        if_exists: bool,
+        locked: Option<bool>,
+    },
+    Drop {
+        users: Vec<Option<Account>>,
+        if_exists: bool,
+    },
+    Rename(Vec<(Option<Account>, Option<Account>)>),
+    Grant(Grant),
+    Revoke(Grant),
+}
+
+#[derive(Debug)]
+pub struct UserSpec {
+    pub account: Option<Account>,
+    pub password: Option<String>,
+}
+
+#[derive(Debug)]
+pub struct Grant {
+    pub privileges: Privilege,
+    /// True if the list has ALL, whose meaning depends on the level.
+    pub all: bool,
+    /// `None` revokes everything, at all levels.
+    pub on: Option<On>,
+    pub users: Vec<UserSpec>,
+}
+
+#[derive(Debug)]
+pub enum On {
+    Server,
+    /// `None` is the selected database.
+    Database(Option<String>),
+    Table(TableRef),
+}
+
+/// Reads a statement about users; `None` if another statement comes.
+pub fn statement(p: &mut Parser<'_>) -> Result<Option<UserStatement>, Error> {
+    let first = ["CREATE USER", "ALTER USER", "DROP USER", "RENAME USER", "SET PASSWORD", "GRANT", "REVOKE"];
+    let Some(first) = p.eat_one(&first) else { return Ok(None) };
+    Ok(Some(match first {
+        "CREATE USER" => {
+            let (if_not_exists, users) = (p.eat("IF NOT EXISTS"), p.list(spec)?);
+            if options(p)? == Some(true) {
+                return unsupported("ACCOUNT LOCK in CREATE USER");
+            }
+            UserStatement::Create { users, if_not_exists }
+        }
+        "ALTER USER" => {
+            UserStatement::Alter { if_exists: p.eat("IF EXISTS"), users: p.list(spec)?, locked: options(p)? }
+        }
+        "DROP USER" => UserStatement::Drop { if_exists: p.eat("IF EXISTS"), users: p.list(Cursor::account)? },
+        "RENAME USER" => {
+            UserStatement::Rename(p.list(|p| Ok((p.account()?, p.want("TO").and_then(|()| p.account())?)))?)
+        }
+        "SET PASSWORD" => set_password(p)?,
+        "GRANT" => UserStatement::Grant(grant(p, "TO")?),
+        _ => UserStatement::Revoke(grant(p, "FROM")?),
+    }))
+}
+
+fn spec(p: &mut Parser<'_>) -> Result<UserSpec, Error> {
+    let own = p.at("USER") && p.sign_at(1, '(');
+    let account = if own {
+        p.want("USER").and_then(|()| "()".chars().try_for_each(|sign| p.want_sign(sign))).map(|()| None)?
+    } else {
+        p.account()?
+    };
+    if !p.eat("IDENTIFIED") {
+        return Ok(UserSpec { account, password: None });
+    }
+    // Every user can log in with both methods.
+    if p.eat_one(&["WITH", "VIA"]).is_some() {
+        let method = p.name_or_text()?.to_ascii_lowercase();
+        if !matches!(method.as_str(), "mysql_native_password" | "caching_sha2_password") {
+            return unsupported(format!("the authentication plugin {method}"));
+        }
+    }
+    if let Some(what) = p.eat_one(&["BY PASSWORD", "BY RANDOM", "AS", "USING"]) {
+        return unsupported(format!("IDENTIFIED {what}"));
+    }
+    Ok(UserSpec { account, password: Some(if p.eat("BY") { p.text()? } else { String::new() }) })
+}
+
+/// Reads the options of an account, and returns whether they lock it.
+fn options(p: &mut Parser<'_>) -> Result<Option<bool>, Error> {
+    let mut locked = None;
+    let known = [
+        "REQUIRE NONE",
+        "PASSWORD EXPIRE NEVER",
+        "PASSWORD EXPIRE DEFAULT",
+        "ACCOUNT UNLOCK",
+        "ACCOUNT LOCK",
+    ];
+    while let Some(words) = p.eat_one(&known) {
+        locked = words.strip_prefix("ACCOUNT ").map(|how| how == "LOCK").or(locked);
+    }
+    let missing =
+        ["REQUIRE", "WITH", "PASSWORD", "DEFAULT ROLE", "FAILED_LOGIN_ATTEMPTS", "COMMENT", "ATTRIBUTE"];
+    p.eat_one(&missing).map_or(Ok(locked), |what| unsupported(format!("the account option {what}")))
+}
+
+fn set_password(p: &mut Parser<'_>) -> Result<UserStatement, Error> {
+    let account = if p.eat("FOR") { p.account()? } else { None };
+    p.want_sign('=')?;
+    // MariaDB writes `PASSWORD('text')`.
+    let password = if p.eat("PASSWORD") { p.group(Cursor::text)?.concat() } else { p.text()? };
+    Ok(UserStatement::Alter {
+        users: vec![UserSpec { account, password: Some(password) }],
+        if_exists: false,
+        locked: None,
+    })
+}
+
+/// Reads what follows GRANT or REVOKE. `before_users` is TO or FROM.
+fn grant(p: &mut Parser<'_>, before_users: &str) -> Result<Grant, Error> {
+    let mut it = Grant { privileges: Privilege::NONE, all: false, on: None, users: Vec::new() };
+    p.list(|p| {
+        let mut words = Vec::new();
+        while p.word_at(0).is_some() && !p.at("ON") && !p.at(before_users) {
+            words.push(p.name()?.to_ascii_uppercase());
+        }
+        match words.join(" ").as_str() {
+            _ if p.sign_at(0, '(') => return unsupported("privileges for columns"),
+            "ALL" | "ALL PRIVILEGES" => it.all = true,
+            "" => return if p.at_text() { unsupported("roles") } else { Err(p.unexpected("a privilege")) },
+            words => {
+                it.privileges = it.privileges.with(
+                    Privilege::named(words)
+                        .map_or_else(|| unsupported(format!("the privilege or role {words}")), Ok)?,
+                )
+            }
+        }
+        Ok(())
+    })?;
+    if before_users == "TO" || !it.all || p.at("ON") {
+        p.want("ON")?;
+        it.on = Some(level(p)?);
+    }
+    p.want(before_users)?;
+    it.users = p.list(spec)?;
+    p.eat("REQUIRE NONE");
+    if before_users == "TO" && p.eat("WITH GRANT OPTION") {
+        it.privileges = it.privileges.with(Privilege::GRANT_OPTION);
+    }
+    if options(p)?.is_some() { Err(p.unexpected("the end of the statement")) } else { Ok(it) }
+}
+
+fn level(p: &mut Parser<'_>) -> Result<On, Error> {
+    if p.at("FUNCTION") || p.at("PROCEDURE") {
+        return unsupported("privileges for one routine");
+    }
+    p.eat("TABLE");
+    if p.eat_sign('*') {
+        return if p.eat_sign('.') { p.want_sign('*').map(|()| On::Server) } else { Ok(On::Database(None)) };
+    }
+    if !p.sign_at(2, '*') {
+        return p.table().map(On::Table);
+    }
+    let database = p.name()?;
+    ".*".chars().try_for_each(|sign| p.want_sign(sign))?;
+    Ok(On::Database(Some(database)))
+}
