@@ -159,7 +159,7 @@ impl Bug {
                 S::TombstonesForgotten => &["checkpoint", "linear"],
                 S::HashOrder | S::ClockRead => &["chain", "twin"],
                 S::IdMarkLost | S::IdsInterleaved => &["ids"],
-                S::UniqueNotCertified => &["seats"],
+                S::UniqueNotCertified | S::CollationNotCertified => &["seats"],
                 S::AdditionLost | S::OldRowNewSchema => &["count"],
                 S::SnapshotMovesBlindly => &["count", "total", "linear", "skew", "list", HISTORY],
                 S::WaiterForgotten | S::DeadlockUnseen => &["stall"],
@@ -194,6 +194,7 @@ impl Bug {
                 | store::Bug::RowGrantedEarly
                 | store::Bug::DeadlockUnseen,
             ) => "queues",
+            Bug::Store(store::Bug::CollationNotCertified) => "names",
             _ => asked,
         }
     }

@@ -198,7 +198,13 @@ impl Store {
             };
             let (holder, looks) = table.holder(n, &place, |key| key == op.key.as_ref() || moves(key));
             *budget = budget.saturating_sub(looks);
-            if let Some(holder) = holder {
+            let same_bytes = |holder: &&key::Key| {
+                let held = info.row(&table.rows[*holder].newest).unwrap_or_default();
+                def.parts.iter().all(|part| row::cell(&held, part.column) == row::cell(&after, part.column))
+            };
+            if let Some(holder) =
+                holder.filter(|holder| !zoo::on(Bug::CollationNotCertified) || same_bytes(holder))
+            {
                 let winner = table.rows[holder].newest.seqno;
                 return Err(if winner > op.read_at {
                     conflict(info, holder, op.read_at, winner)

@@ -45,4 +45,6 @@ plait_base::planted_bugs! {
     RowGrantedEarly,
     /// The leader does not look for cycles among the transactions that wait for rows.
     DeadlockUnseen,
+    /// The apply compares unique values by their bytes, so 'Ann' on one node and 'ANN' on another both commit.
+    CollationNotCertified,
 }

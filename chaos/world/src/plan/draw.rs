@@ -14,8 +14,10 @@ use plait_base::Draws;
 /// of the `rebuild` seeds also have faults. In `failover`, the cache and the files are busy, and nodes lose their
 /// roles without dying. In `contents`, the files are busy, and their packs and transfers fail. In `distant`, a
 /// grant of a lease takes longer than the time between two requests; half of its seeds have faults. In `queues`,
-/// clients compete for rows, tables and ids; two thirds of its seeds have faults.
-pub const PROFILES: [&str; 7] = ["swarm-std", "calm", "rebuild", "failover", "contents", "distant", "queues"];
+/// clients compete for rows, tables and ids; two thirds of its seeds have faults. `names` is alike, with
+/// texts that differ only in case.
+pub const PROFILES: [&str; 8] =
+    ["swarm-std", "calm", "rebuild", "failover", "contents", "distant", "queues", "names"];
 
 /// Start and end of each storm (a period with faults), in ms.
 const STORMS_MS: [(u64, u64); 3] = [(2500, 8500), (11_000, 17_000), (20_000, 26_500)];
@@ -43,8 +45,8 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "rebuild" if seed.is_multiple_of(2) => faults(seed, &kinds),
         "failover" => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW_CPU]),
         "distant" if seed.is_multiple_of(2) => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW]),
-        "queues" if seed % 3 != 1 => faults(seed, &kinds),
-        "calm" | "rebuild" | "distant" | "queues" => Vec::new(),
+        "queues" | "names" if seed % 3 != 1 => faults(seed, &kinds),
+        "calm" | "rebuild" | "distant" | "queues" | "names" => Vec::new(),
         _ => return None,
     };
     let mut d = Draws::new(seed, "plan", 0);
@@ -128,6 +130,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "contents" => with_busy_files(plan),
         "distant" => far_apart(plan),
         "queues" => competing(plan),
+        "names" => namesakes(plan),
         _ => plan,
     })
 }
@@ -150,6 +153,23 @@ fn competing(mut plan: Plan) -> Plan {
         like("batches", 6, 1, 900_000),
     ];
     plan.loads.push(audit);
+    plan
+}
+
+/// Lets clients on all nodes compete for a few names, in different spellings.
+fn namesakes(mut plan: Plan) -> Plan {
+    let audit = plan.loads.pop().expect("each plan has an audit");
+    let (clients, keys, pause_us, think_us) = (6, 1, 150_000, 4000);
+    let names = LoadPlan {
+        kind: "names".to_owned(),
+        clients,
+        keys,
+        pause_us,
+        think_us,
+        read_per_mille: 250,
+        ..audit.clone()
+    };
+    plan.loads = vec![names, audit];
     plan
 }
 

@@ -17,6 +17,7 @@ pub mod increments;
 pub mod inserts;
 mod lists;
 pub mod locks;
+pub mod names;
 pub mod orders;
 pub mod rebuild;
 pub mod recorded;
@@ -52,7 +53,7 @@ pub const OF_THE_STORE: [&str; 11] = [
 
 /// Names of all workloads. The workloads from `plait_load` also run on real servers.
 pub fn names() -> Vec<&'static str> {
-    let others = ["rebuild", "audit", "tally", "cache", "files", "batches", "table-locks", "turns"];
+    let others = ["rebuild", "audit", "tally", "cache", "files", "batches", "table-locks", "turns", "names"];
     [&OF_THE_STORE[..], &others, &plait_load::NAMES, &plait_load::CACHE_NAMES].concat()
 }
 
@@ -289,6 +290,7 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         "batches" => drive(plan, batches::Batches::default()),
         "table-locks" => drive(plan, table_locks::TableLocks::new(plan)),
         "turns" => drive(plan, turns::Turns::new(plan)),
+        "names" => drive(plan, names::Names::new(plan.clone())),
         "audit" => drive(plan, audit::Audit),
         _ => Box::new(recorded::Recording::new(plan)),
     }

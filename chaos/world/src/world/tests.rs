@@ -24,6 +24,11 @@ fn clients_take_turns_at_rows_tables_and_ids() {
     are_valid("queues", 6);
 }
 
+#[test]
+fn names_that_differ_in_case_conflict() {
+    are_valid("names", 2);
+}
+
 fn are_valid(profile: &str, seeds: u64) {
     for seed in 1..=seeds {
         let plan = plan::draw(seed, profile).expect("the profile exists");
