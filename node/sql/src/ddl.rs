@@ -32,6 +32,9 @@ pub const TEXT: u32 = 65_535;
 pub const MEDIUMTEXT: u32 = 16_777_215;
 pub const LONGTEXT: u32 = u32::MAX;
 
+/// The storage engines that a statement may ask for. Every table is stored like InnoDB's.
+pub const ENGINES: &[&str] = &["InnoDB", "MyISAM", "MEMORY", "HEAP", "Aria"];
+
 /// Maximum length of a name, in characters. MySQL has the same limit.
 const NAME_CHARS_MAX: usize = 64;
 

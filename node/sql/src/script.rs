@@ -103,8 +103,9 @@ impl Script {
                 return Ok(Some(vec![action]));
             }
             let statements = self.read(vars)?;
-            // As in MySQL, a comment alone is a statement that does nothing. Dumps have such lines for other servers.
-            let only_comment = statements.is_empty() && self.sql.trim_start().starts_with("/*");
+            // As in MySQL, a comment alone is a statement that does nothing. The `mysql` client sends those of a dump.
+            let only_comment = statements.is_empty()
+                && ["/*", "--", "#"].iter().any(|mark| self.sql.trim_start().starts_with(mark));
             if statements.is_empty() && !only_comment {
                 return Err(Error::Sql { code: 1065, state: "42000", message: "Query was empty".into() });
             }

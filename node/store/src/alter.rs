@@ -313,7 +313,9 @@ fn rows_stay(old: &TableDef, new: &TableDef, cells: &[Source], mode: Option<Mode
     let form = |a: &Column, b: &Column| match (a.form, b.form) {
         (Form::Fixed, Form::Fixed) => a.kind == b.kind || matches!(a.kind, ColumnType::Text { .. }),
         (_, Form::Fixed) => false,
-        (a, b @ (Form::Scaled { .. } | Form::Json | Form::Year | Form::Bit(_))) => a == b,
+        (a, b @ (Form::Scaled { .. } | Form::Json | Form::Year | Form::Bit(_) | Form::Geometry { .. })) => {
+            a == b
+        }
         _ => true,
     };
     // Members may be appended to an ENUM or SET.

@@ -101,6 +101,9 @@ pub enum Form {
     Year,
     /// BIT: an unsigned integer of 64 bits, with this number of them in use. A client gets it as bytes.
     Bit(u8),
+    /// A byte string that holds a geometry. `shape` is a position in [`SHAPES`](crate::value::geometry::SHAPES). With
+    /// `srid`, all values have that reference system.
+    Geometry { shape: u8, srid: Option<u32> },
 }
 
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
@@ -251,6 +254,10 @@ pub struct TableDef {
     pub checks: Vec<Check>,
     /// SQL of a view's query; `None` for a table.
     pub query: Option<String>,
+    /// The user who owns a view, as `user@host`. Empty for a table, and for a view from before users were stored.
+    pub definer: String,
+    /// True if a view reads its tables with the rights of its reader, and not with those of its definer.
+    pub invoker: bool,
     pub comment: String,
     pub if_not_exists: bool,
     /// Lowest id to assign; 0 means that there is no lower limit. It applies only to this operation and is not stored.

@@ -316,6 +316,11 @@ pub fn fits(column: &Column, value: &Value) -> Result<(), Error> {
             }
         }
         (ColumnType::Text { .. }, _) => bad("string"),
+        (ColumnType::Bytes { .. }, Value::Bytes(bytes)) if matches!(column.form, Form::Geometry { shape, srid } if !crate::value::geometry::is_valid(bytes, shape, srid)) =>
+        {
+            let message = "Cannot get geometry object from data you send to the GEOMETRY field".into();
+            Err(Error::Sql { code: 1416, state: "22003", message })
+        }
         (ColumnType::Bytes { bytes_max }, Value::Bytes(bytes))
             if column.form == Form::Fixed && bytes.len() < bytes_max as usize =>
         {

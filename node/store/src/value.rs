@@ -4,6 +4,7 @@ pub mod convert;
 pub mod datum;
 pub mod days;
 mod decimal;
+pub mod geometry;
 pub mod json;
 pub mod moment;
 pub(crate) mod time;

@@ -1,7 +1,7 @@
 //! A table's definition while it is being built: resolves the columns of keys and constraints, and names them.
 
 use crate::ddl::column::constant;
-use crate::ddl::{long, refuse};
+use crate::ddl::{ENGINES, long, refuse};
 use crate::parse::column::{ColumnSyntax, DefaultValue};
 use crate::parse::cursor::unsupported;
 use crate::parse::expression::Expression;
@@ -61,7 +61,7 @@ impl Draft {
         // The last three keep no rows of their own.
         let must_be_known =
             vars.mode().has(SqlMode::NO_ENGINE_SUBSTITUTION) || is(&["BLACKHOLE", "FEDERATED", "MERGE"]);
-        if must_be_known && !is(&["MyISAM", "MEMORY", "HEAP", "Aria"]) {
+        if must_be_known && !is(ENGINES) {
             return Err(refuse(1286, "42000", format!("Unknown storage engine '{engine}'")));
         }
         vars.note(1266, format!("Using storage engine InnoDB for table '{}'", names::bare(&self.def.name)));
@@ -178,6 +178,21 @@ impl Draft {
         let fulltext = key.kind == KeyKind::Fulltext;
         let part = |part: &KeyPart| {
             let column = self.key_column(&part.column)?;
+            // No function searches by position, so a SPATIAL key is an ordinary one of the first bytes. MySQL shows it so.
+            match (matches!(self.def.columns[column].form, Form::Geometry { .. }), key.kind) {
+                (true, KeyKind::Spatial | KeyKind::Plain) if key.parts.len() == 1 => {
+                    return Ok(IndexPart { column, prefix: 32, desc: false });
+                }
+                (true, _) => return unsupported("a geometry in another key than a SPATIAL one"),
+                (false, KeyKind::Spatial) => {
+                    return Err(refuse(
+                        1687,
+                        "42000",
+                        "A SPATIAL index may only contain a geometrical type column",
+                    ));
+                }
+                (false, _) => {}
+            }
             // A prefix that covers the whole column is the same as no prefix.
             let (kind, tiny) = (self.def.columns[column].kind, self.def.columns[column].form == Form::Tiny);
             let whole = !tiny && size(kind) == Some(part.prefix);

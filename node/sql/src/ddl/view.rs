@@ -31,10 +31,10 @@ pub fn create(it: &mut Planner<'_>, view: &CreateView) -> Result<Option<Op>, Err
         head.name = format!("Name_exp_{}", at + 1);
     }
     let (columns, query) = (heads.into_iter().map(column).collect(), Some(view.query.text.clone()));
-    let collation = it.vars.connection_collation();
+    let (collation, definer) = (it.vars.connection_collation(), it.vars.definer(view.definer.as_ref()));
     let def = catalogue::normal(
         crate::compile_check,
-        &TableDef { name, columns, query, collation, ..TableDef::default() },
+        &TableDef { name, columns, query, collation, definer, invoker: view.invoker, ..TableDef::default() },
     )?;
     match (it.existing(&def.name)?, view.if_exists) {
         (None, _) if view.must_exist => Err(Error::NoTable { table: def.name }),

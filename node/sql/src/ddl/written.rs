@@ -6,6 +6,7 @@ use crate::ddl::routine::{Direction, Routine, word};
 use crate::ddl::{LONGTEXT, MEDIUMTEXT, TEXT, long};
 use crate::parse::stored::ACCESS;
 use crate::session::vars::Vars;
+use plait_store::value::geometry::SHAPES;
 use plait_store::{
     Column, ColumnType, Event, Form, IndexDef, IndexPart, TableDef, Trigger, Value, foreign, names,
 };
@@ -16,6 +17,9 @@ fn type_name(kind: ColumnType, form: Form) -> String {
     let width = |own: u8| if let Form::Width(width) = form { width } else { own };
     match form {
         Form::Json => return "json".into(),
+        Form::Geometry { shape, .. } => {
+            return SHAPES.get(usize::from(shape)).unwrap_or(&SHAPES[0]).to_string();
+        }
         Form::Year => return "year(4)".into(),
         Form::Bit(bits) => return format!("bit({bits})"),
         _ => {}
@@ -195,6 +199,10 @@ fn column_line(def: &TableDef, at: usize, vars: &Vars) -> String {
         // Old servers treat a TIMESTAMP column as NOT NULL unless it is explicitly declared NULL.
         line += " NULL";
     }
+    if let Form::Geometry { srid: Some(srid), .. } = column.form {
+        // MariaDB skips comments for MySQL 8.
+        line += &format!(" /*!80003 SRID {srid} */");
+    }
     let stamp = def.stamps.iter().find(|stamp| stamp.column == at);
     match (&column.default_expr, default_value(column, vars)) {
         _ if stamp.is_some_and(|stamp| stamp.default) => line += &format!(" DEFAULT {}", now(column.kind)),
@@ -218,16 +226,25 @@ fn column_line(def: &TableDef, at: usize, vars: &Vars) -> String {
     line
 }
 
+pub fn is_spatial(def: &TableDef, index: &IndexDef) -> bool {
+    matches!(def.columns[index.parts[0].column].form, Form::Geometry { .. })
+}
+
 fn key_line(def: &TableDef, index: &IndexDef) -> String {
     let part = |part: &IndexPart| {
         let name = quoted(&def.columns[part.column].name);
-        let name = if part.prefix == 0 { name } else { format!("{name}({})", part.prefix) };
+        let name = if part.prefix == 0 || is_spatial(def, index) {
+            name
+        } else {
+            format!("{name}({})", part.prefix)
+        };
         if part.desc { name + " DESC" } else { name }
     };
     let parts: Vec<_> = index.parts.iter().map(part).collect();
     let kind = match (index.unique, index.fulltext) {
         (true, _) => "UNIQUE ",
         (_, true) => "FULLTEXT ",
+        _ if is_spatial(def, index) => "SPATIAL ",
         _ => "",
     };
     format!("{kind}KEY {} ({}){}", quoted(&index.name), parts.join(","), comment(&index.comment, " "))
@@ -266,13 +283,19 @@ fn definer(account: &str) -> String {
     format!("DEFINER={}@{}", quoted(user), quoted(host))
 }
 
-/// The statement that creates this view. A view has no owner, so `reader` is shown as its definer.
-pub fn show_create_view(def: &TableDef, reader: &str) -> String {
+/// The definer of a view, and its `SQL SECURITY`. For a view that has no definer, the reader is shown.
+pub fn view_owner(def: &TableDef, vars: &Vars) -> (String, &'static str) {
+    let definer = if def.definer.is_empty() { vars.definer(None) } else { def.definer.clone() };
+    (definer, if def.invoker { "INVOKER" } else { "DEFINER" })
+}
+
+pub fn show_create_view(def: &TableDef, vars: &Vars) -> String {
+    let (owner, security) = view_owner(def, vars);
     let columns: Vec<_> = def.columns.iter().map(|column| quoted(&column.name)).collect();
     let (name, query) = (quoted(names::bare(&def.name)), def.query.as_deref().unwrap_or_default());
     format!(
-        "CREATE ALGORITHM=UNDEFINED {} SQL SECURITY DEFINER VIEW {name} ({}) AS {query}",
-        definer(reader),
+        "CREATE ALGORITHM=UNDEFINED {} SQL SECURITY {security} VIEW {name} ({}) AS {query}",
+        definer(&owner),
         columns.join(",")
     )
 }

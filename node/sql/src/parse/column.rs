@@ -6,7 +6,7 @@ use crate::parse::expression::{Expression, enclosed, expression};
 use crate::parse::table::{CheckSyntax, Reference, check, reference};
 use crate::parse::types::{Declared, Type, written_type};
 use crate::session::collations::Defaults;
-use plait_store::{Collation, Column, ColumnType, Datum, Error};
+use plait_store::{Collation, Column, ColumnType, Datum, Error, Form};
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 
@@ -99,10 +99,15 @@ fn attribute(p: &mut Parser<'_>, it: &mut ColumnSyntax) -> Result<bool, Error> {
         let value = enclosed(p)?;
         let stored = p.eat_one(&["STORED", "PERSISTENT", "VIRTUAL"]).is_some_and(|how| how != "VIRTUAL");
         it.generated = Some((value, stored));
+    } else if p.eat("SRID") {
+        let Form::Geometry { srid, .. } = &mut column.form else {
+            return Err(crate::ddl::refuse(1221, "HY000", "Incorrect usage of SRID and non-geometry column"));
+        };
+        *srid = Some(u32::try_from(p.number()?).map_err(|_| p.unexpected("a smaller SRID"))?);
     } else if p.eat_one(&["COLUMN_FORMAT", "STORAGE"]).is_some() {
         // Only NDB uses these.
         p.name()?;
-    } else if let Some(what) = p.eat_one(&["INVISIBLE", "COMPRESSED", "SRID", "WITH SYSTEM VERSIONING"]) {
+    } else if let Some(what) = p.eat_one(&["INVISIBLE", "COMPRESSED", "WITH SYSTEM VERSIONING"]) {
         return unsupported(format!("the column option {what}"));
     } else {
         return Ok(p.eat("VISIBLE") || it.written.declared.eat(p)?);

@@ -169,15 +169,14 @@ fn no_such_object<T>(p: &mut Parser<'_>, verb: &str) -> Result<T, Error> {
     }
 }
 
-/// Takes ALGORITHM, DEFINER and SQL SECURITY, and returns the definer. `None` is the current user.
-fn definer(p: &mut Parser<'_>) -> Result<Option<Account>, Error> {
+/// Takes ALGORITHM, DEFINER and SQL SECURITY, and returns the definer, and true for INVOKER. `None` is the current user.
+fn definer(p: &mut Parser<'_>) -> Result<(Option<Account>, bool), Error> {
     if p.eat("ALGORITHM") {
         p.want_sign('=')?;
         p.name()?;
     }
     let definer = if p.eat("DEFINER") { p.want_sign('=').and_then(|()| p.account())? } else { None };
-    p.eat_one(&["SQL SECURITY DEFINER", "SQL SECURITY INVOKER"]);
-    Ok(definer)
+    Ok((definer, !p.eat("SQL SECURITY DEFINER") && p.eat("SQL SECURITY INVOKER")))
 }
 
 fn create(p: &mut Parser<'_>, source: &Source) -> Result<Definition, Error> {
@@ -197,9 +196,9 @@ fn create(p: &mut Parser<'_>, source: &Source) -> Result<Definition, Error> {
         let (if_exists, name) = (IfExists::read(p, or_replace)?, p.name()?);
         return Ok(Definition::CreateDatabase { name, if_exists, declared: database_options(p)? });
     }
-    let definer = definer(p)?;
+    let (definer, invoker) = definer(p)?;
     match p.eat_one(&["VIEW", "TRIGGER", "PROCEDURE", "FUNCTION"]) {
-        Some("VIEW") => stored::view(p, or_replace).map(Definition::CreateView),
+        Some("VIEW") => stored::view(p, or_replace, (definer, invoker)).map(Definition::CreateView),
         Some("TRIGGER") => stored::trigger(p, source, or_replace, definer).map(Definition::CreateTrigger),
         Some(word) => stored::routine(p, source, (word == "FUNCTION", or_replace), definer)
             .map(Definition::CreateRoutine),
@@ -239,11 +238,11 @@ fn alter(p: &mut Parser<'_>) -> Result<Definition, Error> {
         let (name, function) = (p.table()?, word == "FUNCTION");
         return Ok(Definition::AlterRoutine { name, function, traits: stored::traits(p)? });
     }
-    definer(p)?;
+    let owner = definer(p)?;
     if !p.eat("VIEW") {
         return no_such_object(p, "ALTER");
     }
-    Ok(Definition::CreateView(CreateView { must_exist: true, ..stored::view(p, true)? }))
+    Ok(Definition::CreateView(CreateView { must_exist: true, ..stored::view(p, true, owner)? }))
 }
 
 fn drop(p: &mut Parser<'_>) -> Result<Command, Error> {

@@ -36,6 +36,9 @@ pub struct CreateView {
     pub if_exists: IfExists,
     /// True for ALTER VIEW.
     pub must_exist: bool,
+    pub definer: Option<Account>,
+    /// True for `SQL SECURITY INVOKER`.
+    pub invoker: bool,
     pub columns: Vec<String>,
     pub query: QueryText,
 }
@@ -84,7 +87,11 @@ pub struct Traits {
 }
 
 /// Reads what follows the word VIEW.
-pub fn view(p: &mut Parser<'_>, or_replace: bool) -> Result<CreateView, Error> {
+pub fn view(
+    p: &mut Parser<'_>,
+    or_replace: bool,
+    (definer, invoker): (Option<Account>, bool),
+) -> Result<CreateView, Error> {
     let (if_exists, name) = (IfExists::read(p, or_replace)?, p.table()?);
     let columns = if p.sign_at(0, '(') { p.group(Cursor::name)? } else { Vec::new() };
     p.want("AS")?;
@@ -92,7 +99,7 @@ pub fn view(p: &mut Parser<'_>, or_replace: bool) -> Result<CreateView, Error> {
     if !p.at_end() {
         return unsupported("WITH CHECK OPTION");
     }
-    Ok(CreateView { name, if_exists, must_exist: false, columns, query })
+    Ok(CreateView { name, if_exists, must_exist: false, definer, invoker, columns, query })
 }
 
 /// Reads what follows the word TRIGGER.

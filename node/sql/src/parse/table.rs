@@ -49,6 +49,7 @@ pub enum KeyKind {
     Unique,
     Plain,
     Fulltext,
+    Spatial,
 }
 
 #[derive(Debug, Clone)]
@@ -251,7 +252,7 @@ pub fn key_kind(p: &mut Parser<'_>) -> Result<KeyKind, Error> {
         None => Ok(KeyKind::Plain),
         Some("UNIQUE") => Ok(KeyKind::Unique),
         Some("FULLTEXT") => Ok(KeyKind::Fulltext),
-        Some(_) => unsupported("SPATIAL keys"),
+        Some(_) => Ok(KeyKind::Spatial),
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::ddl::{LONGTEXT, MEDIUMTEXT, TEXT, refuse};
 use crate::parse::cursor::{Cursor, unsupported};
 use crate::session::collations::{charset_named, collation_named};
+use plait_store::value::geometry::SHAPES;
 use plait_store::{Charset, Collation, Column, ColumnType, Error, Form, Members};
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
@@ -61,21 +62,7 @@ const INTEGERS: &[(&str, u8)] = &[
     ("INT8", 64),
 ];
 
-const MISSING: &[&str] = &[
-    "GEOMETRY",
-    "POINT",
-    "LINESTRING",
-    "POLYGON",
-    "MULTIPOINT",
-    "MULTILINESTRING",
-    "MULTIPOLYGON",
-    "GEOMETRYCOLLECTION",
-    "GEOMCOLLECTION",
-    "UUID",
-    "INET4",
-    "INET6",
-    "VECTOR",
-];
+const MISSING: &[&str] = &["UUID", "INET4", "INET6", "VECTOR"];
 
 pub fn written_type(p: &mut Parser<'_>) -> Result<Type, Error> {
     let column = Column { nullable: true, ..Column::default() };
@@ -203,6 +190,13 @@ pub fn smallest(bytes: u64) -> (u32, Form) {
 }
 
 fn bytes(p: &mut Parser<'_>, column: &mut Column) -> Result<bool, Error> {
+    if let Some(shape) =
+        SHAPES.iter().position(|name| p.eat(name)).or_else(|| p.eat("GEOMCOLLECTION").then_some(7))
+    {
+        (column.kind, column.form) =
+            (ColumnType::Bytes { bytes_max: LONGTEXT }, Form::Geometry { shape: shape as u8, srid: None });
+        return Ok(true);
+    }
     let names =
         ["BINARY", "VARBINARY", "TINYBLOB", "BLOB", "MEDIUMBLOB", "LONG VARBINARY", "LONG BYTE", "LONGBLOB"];
     let Some(name) = p.eat_one(&names) else { return Ok(false) };

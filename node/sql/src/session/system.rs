@@ -3,7 +3,7 @@
 //! A variable that statements read often is a typed field of [`System`]. The others are kept as texts.
 //! Not here: which variables exist (`known`).
 
-use crate::ddl::refuse;
+use crate::ddl::{ENGINES, refuse};
 use crate::expr::Warning;
 use crate::parse::types::Declared;
 use crate::request::{Client, Texts};
@@ -324,6 +324,15 @@ impl Vars {
             "group_concat_max_len" => system.group_concat_max = number,
             "sql_select_limit" => system.select_limit = number,
             "max_execution_time" => system.execution_ms = number,
+            // The variable keeps saying InnoDB, because that is what a new table gets.
+            "default_storage_engine" | "default_tmp_storage_engine" | "storage_engine" => {
+                match ENGINES.iter().position(|engine| engine.eq_ignore_ascii_case(&text)) {
+                    None => return Err(refuse(1286, "42000", format!("Unknown storage engine '{text}'"))),
+                    Some(0) => {}
+                    Some(_) => self.note(1266, format!("Using storage engine InnoDB instead of {text}")),
+                }
+                return Ok(());
+            }
             "time_zone" => {
                 let unknown = || refuse(1298, "HY000", format!("Unknown or incorrect time zone: '{text}'"));
                 system.zone = Zone::named(&text).ok_or_else(unknown)?;

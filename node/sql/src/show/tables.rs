@@ -2,7 +2,7 @@
 
 use crate::bridge;
 use crate::ddl::view::not_of_type;
-use crate::ddl::written::{default_shown, extra, show_create, show_create_view, type_of};
+use crate::ddl::written::{default_shown, extra, is_spatial, show_create, show_create_view, type_of};
 use crate::parse::name::TableRef;
 use crate::show::{Answer, Catalogue, Listed, NULL, information_schema, row};
 use crate::users::rights::Privilege;
@@ -83,7 +83,7 @@ pub fn create(it: &mut Catalogue<'_>, table: &TableRef, view: bool) -> Result<An
     let Listed { name, info, .. } = find(it, table)?;
     if info.is_view() {
         it.vars.may_use(Privilege::SHOW_VIEW, table)?;
-        let (made, collation) = (show_create_view(&info.def, &it.vars.definer(None)), info.def.collation);
+        let (made, collation) = (show_create_view(&info.def, it.vars), info.def.collation);
         let columns = ["View", "Create View", "character_set_client", "collation_connection"];
         return Ok(Answer::of(&columns, [row![name, made, collation.charset(), collation]]));
     }
@@ -109,8 +109,16 @@ pub fn key_cells(it: &Catalogue<'_>, Listed { info, .. }: &Listed) -> Vec<Vec<Va
         for (at, part) in key.parts.iter().enumerate() {
             let column = &info.def.columns[part.column];
             let order = (!key.fulltext).then_some(if part.desc { "D" } else { "A" });
-            let (null, how) =
-                (if column.nullable { "YES" } else { "" }, if key.fulltext { "FULLTEXT" } else { "BTREE" });
+            let (null, how) = (
+                if column.nullable { "YES" } else { "" },
+                if key.fulltext {
+                    "FULLTEXT"
+                } else if is_spatial(&info.def, &key) {
+                    "SPATIAL"
+                } else {
+                    "BTREE"
+                },
+            );
             let mut row = row![i64::from(!key.unique), &key.name, at + 1, &column.name, order, count];
             row.extend(row![
                 (part.prefix > 0).then_some(part.prefix),

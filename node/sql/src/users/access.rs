@@ -174,9 +174,9 @@ pub fn may_define(definition: &Definition, vars: &Vars) -> Result<(), Error> {
         }
         Definition::Truncate(table) => vars.may_use(Privilege::DROP, table),
         Definition::Rename(pairs) => pairs.iter().try_for_each(|(old, new)| may_rename(old, new, vars)),
-        Definition::CreateView(view) => {
-            vars.may_use(Privilege::CREATE_VIEW.with(replaces(view.if_exists, Privilege::DROP)), &view.name)
-        }
+        Definition::CreateView(view) => vars
+            .may_use(Privilege::CREATE_VIEW.with(replaces(view.if_exists, Privilege::DROP)), &view.name)
+            .and_then(|()| defines_as(&view.definer)),
         Definition::CreateTrigger(trigger) => {
             let database = vars.database_or_selected(trigger.name.database.as_deref())?;
             vars.may(Privilege::TRIGGER, database, Some(&trigger.table.name))

@@ -43,6 +43,7 @@ pub(crate) fn table_def(w: &mut Writer, def: &TableDef) {
             Form::Json => w.u8(5),
             Form::Year => w.u8(6),
             Form::Bit(bits) => w.u8(7).u8(bits),
+            Form::Geometry { shape, srid } => w.u8(8).u8(shape).bool(srid.is_some()).u32(srid.unwrap_or(0)),
         };
         w.str(&column.comment).bool(column.nullable).bool(column.default.is_some());
         if let Some(value) = &column.default {
@@ -126,6 +127,7 @@ fn read_column(r: &mut Reader<'_>) -> Result<Column, Error> {
         5 => Form::Json,
         6 => Form::Year,
         7 => Form::Bit(r.u8()?),
+        8 => Form::Geometry { shape: r.u8()?, srid: r.bool()?.then_some(r.u32()?) },
         tag => return Err(Error::Tag { what: "a column's form", tag: tag.into() }),
     };
     let (comment, nullable) = (r.str("a column's comment")?.to_owned(), r.bool()?);

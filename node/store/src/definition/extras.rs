@@ -17,6 +17,7 @@ const COLLATION: u8 = 5;
 const DEFAULT_EXPR: u8 = 6;
 const GENERATED: u8 = 7;
 const SIGN: u8 = 8;
+const DEFINER: u8 = 9;
 
 /// Encodes the extras of a definition. The result is empty if there are none.
 pub fn encode(def: &TableDef) -> Vec<u8> {
@@ -26,6 +27,9 @@ pub fn encode(def: &TableDef) -> Vec<u8> {
     }
     if let Some(mode) = def.mode {
         w.u8(MODE).bool(mode.strict).bool(mode.zero_date).bool(mode.zero_in_date).bool(mode.invalid_dates);
+    }
+    if !def.definer.is_empty() || def.invoker {
+        w.u8(DEFINER).str(&def.definer).bool(def.invoker);
     }
     for trigger in &def.triggers {
         w.u8(TRIGGER).str(&trigger.name).bool(trigger.before).u8(trigger.event as u8);
@@ -65,6 +69,7 @@ pub fn decode(r: &mut Reader<'_>, def: &mut TableDef) -> Result<(), Error> {
                 def.mode =
                     Some(Mode { strict, zero_date, zero_in_date: r.bool()?, invalid_dates: r.bool()? });
             }
+            DEFINER => (def.definer, def.invoker) = (text(r)?, r.bool()?),
             TRIGGER => def.triggers.push(trigger(r)?),
             FULLTEXT => one(r, &mut def.indexes)?.fulltext = true,
             COLLATION => {

@@ -3,7 +3,7 @@
 use super::Rows;
 use crate::ddl::long;
 use crate::ddl::routine::{Routine, word};
-use crate::ddl::written::{default_shown, direction_word, extra, trigger_words, type_of};
+use crate::ddl::written::{default_shown, direction_word, extra, trigger_words, type_of, view_owner};
 use crate::show::stored::{routine_context, security, time, trigger_context};
 use crate::show::tables::{PRIVILEGES, collation_of, key_mark, kind, status_cells};
 use crate::show::{Catalogue, Listed, NULL, row};
@@ -32,6 +32,7 @@ pub fn views(it: &mut Catalogue<'_>) -> Rows {
     let one = |Listed { database, name, info }: &Listed| {
         let (query, collation) = (info.def.query.as_deref()?, info.def.collation);
         let query = vars.may(Privilege::SHOW_VIEW, database, Some(name)).map_or("", |()| query);
+        let (definer, security) = view_owner(&info.def, vars);
         Some(row![
             "def",
             database,
@@ -39,8 +40,8 @@ pub fn views(it: &mut Catalogue<'_>) -> Rows {
             query,
             "NONE",
             false,
-            vars.definer(None),
-            "DEFINER",
+            definer,
+            security,
             collation.charset(),
             collation
         ])
@@ -74,7 +75,7 @@ pub fn columns(it: &mut Catalogue<'_>) -> Rows {
 fn type_cells(column: &Column) -> Vec<Value> {
     let (name, collation) = (type_of(column), collation_of(column));
     let (chars, bytes) = match column.kind {
-        _ if column.form == Form::Json => (None, None),
+        _ if matches!(column.form, Form::Json | Form::Geometry { .. }) => (None, None),
         ColumnType::Text { chars_max } if long(column.kind) || column.form == Form::Tiny => {
             (Some(chars_max), Some(chars_max))
         }
