@@ -11,7 +11,6 @@
 //! - `replay`: a write-only transaction that failed certification at COMMIT is run again.
 
 pub(crate) mod addition;
-mod ids;
 pub(crate) mod replay;
 pub(crate) mod retry;
 pub(crate) mod row_locks;

@@ -1,12 +1,12 @@
 //! Dispatch: finds the function that plans a statement.
 //!
 //! A command (`parse::command`) defines, shows or sets something. [`FIRST_WORDS`] lists the other statements that have
-//! a function of their own, or are refused by their name. All others read or write rows, and go to `bridge`.
+//! a function of their own, or are refused by their name. All others read or write rows, and go to `statement`.
 
 use crate::bridge;
-use crate::ddl::alter::Alter;
-use crate::parse::command::{self, Command, Definition};
+use crate::parse::command::{self, Command};
 use crate::parse::cursor::unsupported;
+use crate::parse::rows;
 use crate::parse::show::{OfNode, Subject, Upkeep};
 use crate::parse::text::Tokens;
 use crate::session::Context;
@@ -14,7 +14,8 @@ use crate::session::action::{Action, Drops, Work};
 use crate::session::settings;
 use crate::session::vars::Vars;
 use crate::show::{self, Show};
-use crate::statement::prepared;
+use crate::statement::compiled::Parsed;
+use crate::statement::{self, prepared};
 use crate::users::access::may_define;
 use crate::users::rights::Privilege;
 use plait_store::Error;
@@ -22,8 +23,6 @@ use plait_store::Error;
 /// A statement that is being planned.
 pub(crate) struct Planning<'a> {
     pub tokens: Tokens,
-    /// The text of the request.
-    pub sql: &'a str,
     pub vars: &'a mut Vars,
     pub ctx: &'a Context<'a>,
 }
@@ -35,10 +34,6 @@ type Plan = fn(&mut Planning<'_>, &[&str]) -> Actions;
 
 /// Statements that are recognised by their first words. The first row that fits is used.
 static FIRST_WORDS: &[(&[&str], Plan)] = &[
-    // Frequent statements come first, to end the search early.
-    (&["SELECT"], |it, _| bridge::statement(it)),
-    (&["INSERT"], |it, _| bridge::statement(it)),
-    (&["UPDATE"], |it, _| bridge::statement(it)),
     (&["PREPARE"], |it, _| prepared::prepare_named(it)),
     (&["EXECUTE"], |it, _| prepared::execute_named(it)),
     (&["DEALLOCATE", "PREPARE"], |it, _| prepared::deallocate(it)),
@@ -53,7 +48,6 @@ static FIRST_WORDS: &[(&[&str], Plan)] = &[
     }),
     (&["BINLOG"], not_supported),
     (&["CACHE"], not_supported),
-    (&["CALL"], not_supported),
     (&["CHANGE"], not_supported),
     (&["HANDLER"], not_supported),
     (&["HELP"], not_supported),
@@ -72,13 +66,29 @@ static FIRST_WORDS: &[(&[&str], Plan)] = &[
     (&["XA"], not_supported),
 ];
 
+/// Returns whether a statement reads or writes rows. A SET of user variables may have subqueries, so it counts too.
+pub(crate) fn is_on_rows(tokens: &Tokens) -> bool {
+    let explains = ["EXPLAIN", "DESCRIBE", "DESC"].iter().any(|word| tokens.is(0, word));
+    tokens.is_on_rows() || tokens.sets_only_user_variables() || (explains && !command::is_command(tokens))
+}
+
 /// Plans one statement.
-pub(crate) fn plan(tokens: Tokens, sql: &str, vars: &mut Vars, ctx: &Context<'_>) -> Actions {
-    match FIRST_WORDS.iter().find(|(words, _)| tokens.begins(words)) {
-        Some((words, plan)) => plan(&mut Planning { tokens, sql, vars, ctx }, words),
-        None if command::is_command(&tokens) => planned(command::parse(tokens)?, vars, ctx),
-        None => bridge::statement(&mut Planning { tokens, sql, vars, ctx }),
+pub(crate) fn plan(mut tokens: Tokens, vars: &mut Vars, ctx: &Context<'_>) -> Actions {
+    if is_on_rows(&tokens) {
+        return Ok(vec![statement::start(Parsed::new(rows::statement(&mut tokens)?), vars, ctx)?]);
     }
+    match FIRST_WORDS.iter().find(|(words, _)| tokens.begins(words)) {
+        Some((words, plan)) => plan(&mut Planning { tokens, vars, ctx }, words),
+        None => planned(command::parse(tokens)?, vars, ctx),
+    }
+}
+
+/// Checks the syntax of a command that will be planned later.
+pub(crate) fn check(tokens: Tokens) -> Result<(), Error> {
+    if is_on_rows(&tokens) || FIRST_WORDS.iter().any(|(words, _)| tokens.begins(words)) {
+        return Ok(());
+    }
+    command::parse(tokens).map(drop)
 }
 
 fn not_supported(_: &mut Planning<'_>, words: &[&str]) -> Actions {
@@ -109,19 +119,13 @@ pub(crate) fn planned(command: Command, vars: &mut Vars, ctx: &Context<'_>) -> A
     }
     let work = |show: Show| Work::Show(Box::new(show));
     Ok(vec![match command {
-        Command::Define(Definition::CreateTable(table)) if table.temporary || table.query.is_some() => {
-            return bridge::create_table(table, vars);
-        }
-        Command::Define(definition) => Action::Alter(Box::new(Alter(definition))),
-        Command::Drop { tables, if_exists, temporary: true, .. } => {
-            return bridge::drop_temporary(tables, if_exists, vars);
-        }
-        Command::Drop { tables, if_exists, views, .. } => {
+        Command::Define(definition) => return bridge::define(definition, vars),
+        Command::Drop { tables, if_exists, views, temporary } => {
             let names = tables.iter().map(|table| vars.table(table)).collect::<Result<Vec<_>, _>>()?;
-            Action::Drop(Drops {
-                view: views,
-                ..Drops::new(names, if_exists, !views && !vars.foreign_checks())
-            })
+            if !views {
+                return bridge::drop_tables(names, if_exists, temporary, vars);
+            }
+            Action::Drop(Drops { view: true, ..Drops::new(names, if_exists, false) })
         }
         Command::Show(Subject::Node(subject), filter) => {
             Action::Answer(show::node::answer(&subject, vars, ctx).filtered(&filter, vars, ctx)?)

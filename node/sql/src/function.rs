@@ -21,14 +21,14 @@ mod texts;
 pub mod types;
 
 pub use cast::Target;
-pub use checks::{Checks, UNIT_STEPS, WARNINGS_MAX, Warning, out_of_range, truncated};
+pub use checks::{Checks, WARNINGS_MAX, Warning, out_of_range, truncated};
 pub use encodings::from_hex;
-pub use operators::{Arith, Bits, Comparison};
+pub use operators::Arith;
 
 use plait_store::{Collation, ColumnType, Datum, Decimal, Error, Form};
 use std::borrow::Cow;
 use std::ops::Deref;
-use types::{BIGINT, UBIGINT};
+use types::BIGINT;
 
 /// All functions, grouped by topic.
 static TABLE: [&[Function]; 10] = [
@@ -390,12 +390,6 @@ pub fn find(name: &str, args: usize) -> Option<Result<&'static Function, Error>>
     }
 }
 
-/// A function that the binder itself uses.
-pub fn builtin(name: &str) -> &'static Function {
-    let found = TABLE.iter().copied().flatten().find(|row| row.name == name);
-    found.expect("the binder uses functions of the table")
-}
-
 /// Error 1582: a function was called with a wrong number of arguments.
 pub fn wrong_count(name: &str) -> Error {
     let name = name.to_ascii_lowercase();
@@ -412,43 +406,6 @@ pub fn letters(arg: &Datum) -> Datum<'static> {
         other => other.clone().into_owned(),
     }
 }
-
-/// Checks that arithmetic with an unsigned integer has an unsigned result. The second argument is the
-/// expression to show in the error message.
-pub static UNSIGNED: Function = row("UNSIGNED", 2, 2, Yields::Kind(UBIGINT), |args, _| {
-    let fits = match &args[0] {
-        Datum::Int(n) => *n >= 0,
-        Datum::Dec(n) => n.as_whole().is_none_or(|n| u64::try_from(n).is_ok()),
-        _ => true,
-    };
-    if fits {
-        return Ok(args[0].clone());
-    }
-    Err(out_of_range("BIGINT UNSIGNED", &args[1].to_text().unwrap_or_default()))
-});
-
-/// A literal such as `0x10` or `b'101'`, which acts as a byte string or as a number depending on the context.
-/// The first argument is the byte string, and the second is the number.
-pub static BITS: Function =
-    row("BITS", 2, 2, Yields::By(|args| Ok(args[0].kind)), |args, _| Ok(args[0].clone()));
-
-/// The 1-based index of an ENUM value. The first argument is the value; the others are the names of all
-/// members.
-pub static MEMBER: Function = row("MEMBER", 1, ANY, INT, |args, _| {
-    let chosen = or_null!(args[0].to_text());
-    let at = args[1..].iter().position(|name| name.to_text().is_some_and(|name| name == chosen));
-    Ok(Datum::Int(at.map_or(0, |at| at as i64 + 1)))
-});
-
-/// The bit mask of a SET value, with the first member as the lowest bit. The first argument is the value; the
-/// others are the names of all members.
-pub static MEMBERS: Function = row("MEMBERS", 1, 65, INT, |args, _| {
-    let chosen = or_null!(args[0].to_text());
-    let has = |name: &Datum| name.to_text().is_some_and(|name| chosen.split(',').any(|one| one == name));
-    let bits =
-        args[1..].iter().enumerate().filter(|(_, name)| has(name)).fold(0, |bits, (at, _)| bits | 1 << at);
-    Ok(Datum::unsigned(bits))
-});
 
 /// Maximum size of a text that a function returns, in bytes (MySQL's `max_allowed_packet`). A longer result is replaced
 /// by NULL with a warning, as in MySQL.

@@ -4,35 +4,37 @@
 //! through a transaction of the row store ([`plait_store::Txn`]).
 //! Where MySQL leaves a choice, Plait follows MySQL 8, including its error numbers.
 //!
-//! The path of a statement: `script` splits the text into statements, and `dispatch` finds the function that
-//! plans each statement. The parser builds a syntax tree, and `parse::tree` extracts the supported parts.
-//! `expr::compile` replaces names by positions, and `select::access` finds the keys to read. Then `select`,
-//! `statement::insert` or `statement::change` executes the statement.
+//! The path of a statement: `script` splits the text into statements, and `dispatch` tells commands from statements
+//! on rows. `parse` builds the syntax tree of such a statement. `bind` resolves its names and types, `plan` turns it
+//! into operators, and `execute` runs them. Every changed row goes through `write`.
 //! Not here: isolation, certification and ids (the row store); the MySQL protocol (`wire`).
 
+mod bind;
 mod bridge;
 mod contention;
 mod ddl;
 mod dispatch;
+mod execute;
 mod expr;
-#[allow(dead_code, unused_imports, reason = "the binder does not call it yet")]
 mod function;
 mod local;
 mod parse;
+mod plan;
+mod program;
 mod request;
 mod script;
-mod select;
 mod session;
 mod show;
 mod statement;
 mod users;
+mod write;
 
 #[cfg(test)]
 mod tests;
 
+pub use bind::stored::compile_check;
 pub use contention::row_locks::RowLockTable;
 pub use contention::row_queues;
-pub use expr::check::compile as compile_check;
 pub use local::Local;
 pub use plait_store::{
     Cell, Charset, Check, Collation, Column, ColumnHead, ColumnType, Done, Error, ForeignKey, Form, IndexDef,

@@ -1,8 +1,9 @@
 //! Node-local state shared by all sessions. It is not replicated, and is lost on restart.
 
 use crate::contention::row_locks::RowLockTable;
-use crate::parse::plans::Plans;
-use crate::select::rows::Held;
+use crate::execute::held::Held;
+use crate::program::Programs;
+use crate::statement::cache::Plans;
 use plait_base::Slot;
 use plait_store::IdBlocks;
 
@@ -12,13 +13,14 @@ pub struct Local {
     pub queues: RowLockTable,
     pub(crate) ids: IdBlocks,
     pub(crate) plans: Plans,
+    pub(crate) programs: Programs,
     pub(crate) held: Held,
 }
 
 impl Local {
     pub fn new(slot: Slot) -> Local {
         let (queues, plans, held) = (RowLockTable::default(), Plans::default(), Held::default());
-        Local { queues, ids: IdBlocks::new(slot), plans, held }
+        Local { queues, ids: IdBlocks::new(slot), plans, programs: Programs::default(), held }
     }
 
     /// Limits the total size, in bytes, of the rows that running statements keep for sorting, grouping and joins.

@@ -6,20 +6,23 @@
 //! statement can be paused between two rows and resumed later, or restarted in a new transaction.
 
 use crate::dispatch;
-use crate::parse::plans::Plans;
+use crate::parse::syntax::{self, Rows};
 use crate::parse::text::{self, Tokens};
-use crate::parse::{bulk, tree};
+use crate::parse::{bulk, rows};
+use crate::program::{Interpreter, Next};
 use crate::request::Param;
-use crate::session::Context;
-use crate::session::action::{Action, Work};
+use crate::session::action::Action;
 use crate::session::settings::plain;
 use crate::session::vars::Vars;
+use crate::session::{Context, hangs_up};
+use crate::statement::cache::Plans;
+use crate::statement::compiled::Parsed;
 use crate::statement::prepared::{execute, prepare};
-use crate::statement::{Query, Statement};
+use crate::statement::{Statement, start};
 use plait_store::{Datum, Done, Error, StepResult};
-use sqlparser::ast::Statement as Tree;
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 
 /// The statements of one request.
 pub(crate) struct Script {
@@ -31,6 +34,26 @@ pub(crate) struct Script {
     /// Actions of the current statement that are still to be done.
     actions: VecDeque<Action>,
     what: What,
+    /// True if the result of the current action is not for the client.
+    quiet: bool,
+    /// The action that drops a new table if the current action fails to fill it.
+    undo: Option<Box<Action>>,
+    /// The procedure that the current statement has called, and whether one of its statements is running.
+    call: Option<(Box<Interpreter>, bool)>,
+}
+
+/// An action that decides which others follow.
+pub(crate) enum Control {
+    /// Does the action, and drops its result.
+    Quietly(Box<Action>),
+    /// Fills the table that was just made, unless it existed. With `commits`, that is a transaction of its own.
+    Fill {
+        insert: Arc<Parsed>,
+        undo: Box<Action>,
+        commits: bool,
+    },
+    Call(Box<Interpreter>),
+    Fail(Error),
 }
 
 /// The purpose of the request.
@@ -44,7 +67,16 @@ enum What {
 impl Script {
     /// Creates a script. If `multi` is true, `sql` may contain several statements.
     pub fn new(sql: String, multi: bool) -> Script {
-        Script { sql, multi, rest: None, actions: VecDeque::new(), what: What::Run }
+        Script {
+            sql,
+            multi,
+            rest: None,
+            actions: VecDeque::new(),
+            what: What::Run,
+            quiet: false,
+            undo: None,
+            call: None,
+        }
     }
 
     pub fn prepare(sql: String) -> Script {
@@ -68,8 +100,23 @@ impl Script {
         ctx: &Context<'_>,
     ) -> Option<Result<Action, Error>> {
         loop {
-            if let Some(action) = self.actions.pop_front() {
-                return Some(Ok(action));
+            match self.actions.pop_front() {
+                Some(Action::Script(Control::Call(interpreter))) => self.call = Some((interpreter, false)),
+                Some(Action::Script(Control::Fail(error))) => return Some(Err(error)),
+                Some(Action::Script(Control::Quietly(action))) => {
+                    self.quiet = true;
+                    return Some(Ok(*action));
+                }
+                Some(Action::Script(Control::Fill { .. })) if vars.excused => return Some(Ok(done())),
+                Some(Action::Script(Control::Fill { insert, undo, commits })) => {
+                    self.undo = Some(undo);
+                    return Some(Ok(match Statement::action(insert) {
+                        Action::Work(work) if commits => Action::Aside(work),
+                        action => action,
+                    }));
+                }
+                Some(action) => return Some(Ok(action)),
+                None => {}
             }
             // Catch panics, so that a parser bug ends only this statement and its session instead of crashing the node.
             let planned = catch_unwind(AssertUnwindSafe(|| self.plan(vars, plans, ctx)));
@@ -82,6 +129,66 @@ impl Script {
         }
     }
 
+    /// Called when an action has succeeded. Drops its result if that is not for the client. Returns false in the middle of
+    /// a procedure's statement, whose results are not yet sorted out.
+    pub fn settle(&mut self, results: &mut Vec<StepResult>, vars: &mut Vars) -> bool {
+        self.undo = None;
+        let mut quiet = std::mem::take(&mut self.quiet);
+        if let Some((interpreter, running @ true)) = &mut self.call
+            && self.actions.is_empty()
+        {
+            interpreter.exchange(vars);
+            interpreter.succeeded(vars);
+            (*running, quiet) = (false, true);
+        }
+        results.pop_if(|result| quiet && matches!(result, StepResult::Done(_)));
+        self.call.as_ref().is_none_or(|(_, running)| !running)
+    }
+
+    /// Called when an action has failed. `Ok` means that the script goes on: to drop a table that it could not fill,
+    /// or with a procedure's handler.
+    pub fn recover(&mut self, error: Error, vars: &mut Vars) -> Result<(), Error> {
+        (self.quiet, self.actions) = (false, VecDeque::new());
+        if let Some(undo) = self.undo.take().filter(|_| !hangs_up(&error)) {
+            self.actions = [Control::Quietly(undo), Control::Fail(error)].map(Action::Script).into();
+            return Ok(());
+        }
+        let Some((mut interpreter, true)) = self.call.take() else { return Err(error) };
+        interpreter.exchange(vars);
+        if hangs_up(&error) || error.code().0 == 1317 {
+            return Err(error);
+        }
+        interpreter.failed(error, vars)?;
+        self.call = Some((interpreter, false));
+        Ok(())
+    }
+
+    /// Ends the script early.
+    pub fn abandon(&mut self, vars: &mut Vars) {
+        if let Some((mut interpreter, true)) = self.call.take() {
+            interpreter.exchange(vars);
+        }
+    }
+
+    /// Plans the next statement of the called procedure, or else the result of CALL.
+    fn plan_called(&mut self, vars: &mut Vars, ctx: &Context<'_>) -> Result<Vec<Action>, Error> {
+        let (interpreter, running) = self.call.as_mut().expect("the caller looked");
+        let next = interpreter.next(vars)?;
+        if let Next::End = next {
+            self.call = None;
+            let affected = vars.row_count.max(0) as u64;
+            return Ok(vec![Action::Answer(StepResult::Done(Done { affected, ..Done::default() }))]);
+        }
+        interpreter.exchange(vars);
+        *running = true;
+        match next {
+            Next::Run(parsed) if parsed.syntax.asks => Ok(vec![start(parsed, vars, ctx)?]),
+            Next::Run(parsed) => Ok(vec![Statement::action(parsed)]),
+            Next::Command(text) => dispatch::plan(text::whole(&text, vars.text_modes())?, vars, ctx),
+            Next::End => unreachable!("it was looked at above"),
+        }
+    }
+
     /// Plans the next statement; `None` after the last one.
     fn plan(
         &mut self,
@@ -89,6 +196,9 @@ impl Script {
         plans: &mut Plans,
         ctx: &Context<'_>,
     ) -> Result<Option<Vec<Action>>, Error> {
+        if self.call.is_some() {
+            return self.plan_called(vars, ctx).map(Some);
+        }
         vars.params.clear();
         if let What::Execute(asked) = &mut self.what {
             let Some((number, params)) = asked.take() else { return Ok(None) };
@@ -98,7 +208,7 @@ impl Script {
         }
         if self.rest.is_none() {
             let runs = matches!(self.what, What::Run);
-            if let Some(action) = if runs { self.known(vars, plans)? } else { None } {
+            if let Some(action) = if runs { self.known(vars, plans, ctx)? } else { None } {
                 self.rest = Some(VecDeque::new());
                 return Ok(Some(vec![action]));
             }
@@ -117,33 +227,28 @@ impl Script {
         let Some(tokens) = self.rest.as_mut().and_then(VecDeque::pop_front) else { return Ok(None) };
         match self.what {
             What::Prepare => prepare(tokens, &self.sql, None, vars).map(Some),
-            _ => dispatch::plan(tokens, &self.sql, vars, ctx).map(Some),
+            _ => dispatch::plan(tokens, vars, ctx).map(Some),
         }
     }
 
     /// Recognises a frequent statement by its text, or reads a long INSERT in parts.
-    fn known(&self, vars: &mut Vars, plans: &mut Plans) -> Result<Option<Action>, Error> {
+    fn known(&self, vars: &mut Vars, plans: &mut Plans, ctx: &Context<'_>) -> Result<Option<Action>, Error> {
         if let Some(action) = plain(&self.sql, vars) {
             return Ok(Some(action));
         }
         if let Some((query, values)) = plans.get(&self.sql) {
             vars.params = values;
-            vars.warnings.clear();
-            return Ok(Some(Action::Work(Work::Sql(Box::new(Statement::of(query))))));
+            return start(query, vars, ctx).map(Some);
         }
         if vars.text_modes() != text::Modes::default() {
             return Ok(None);
         }
         let Some((short, bulk)) = bulk::cut(&self.sql) else { return Ok(None) };
         let mut statements = text::statements(&short, text::Modes::default())?;
-        if let (Some(mut only), true) = (statements.pop(), statements.is_empty())
-            && let Tree::Insert(tree) = only.parse()?
-        {
-            vars.warnings.clear();
-            let tree = tree::InsertTree { bulk: Some(bulk), ..tree::insert(tree)? };
-            return Ok(Some(query(Query::Insert(tree))));
-        }
-        Err(Error::Syntax { why: "this is no INSERT".into() })
+        let mut syntax = rows::statement(&mut statements.swap_remove(0))?;
+        let syntax::What::Insert(insert) = &mut syntax.what else { unreachable!("only an INSERT is cut") };
+        insert.rows = Rows::Bulk(bulk);
+        start(Parsed::new(syntax), vars, ctx).map(Some)
     }
 
     /// Splits the text into statements and their tokens.
@@ -172,9 +277,4 @@ pub(crate) fn panicked(panic: &(dyn std::any::Any + Send)) -> Error {
 /// The answer of a statement that has nothing to report.
 pub(crate) fn done() -> Action {
     Action::Answer(StepResult::Done(Done::default()))
-}
-
-/// An action that reads or writes tables.
-pub(crate) fn query(query: Query) -> Action {
-    Action::Work(Work::Sql(Box::new(Statement::new(query))))
 }

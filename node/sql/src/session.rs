@@ -9,28 +9,31 @@
 
 pub(crate) mod action;
 pub(crate) mod collations;
+pub(crate) mod env;
+mod job;
 mod known;
 pub(crate) mod mode;
 pub(crate) mod named;
 pub(crate) mod settings;
 pub(crate) mod steps;
 pub(crate) mod system;
+pub(crate) mod temporary;
 pub(crate) mod vars;
 pub(crate) mod work;
 
-use crate::contention::replay::{Replay, StatementLog};
+use crate::contention::replay::StatementLog;
 use crate::ddl::alter::Alter;
-use crate::expr::check::compile;
 use crate::local::Local;
-use crate::parse::plans::Plans;
-use crate::request::{PART_RESULTS, Reply, Request, Rest};
+use crate::request::{Reply, Request, Rest};
 use crate::script::Script;
 use crate::session::action::{Action, Drops, Savepoint, Work};
 use crate::session::steps::Steps;
 use crate::session::vars::Vars;
+use job::Plan;
+pub(crate) use job::{Job, Phase};
 use plait_base::{BootEpoch, Bytes, ClusterId, Mono, Now, ProposalId, Seqno, Slot};
 use plait_store::{Done, Error, Isolation, Op, StepResult, Store, Txn, Verdict, catalogue, op};
-use work::{WaitsFor, Working};
+use work::Working;
 
 /// Maximum number of retries after a conflict, for a statement that runs in its own transaction.
 pub const RETRIES_MAX: u32 = 4;
@@ -104,53 +107,6 @@ pub struct Session {
     pub(crate) vars: Vars,
     /// Number of successful replays at COMMIT. The caller may set it to 0.
     pub replays: u64,
-}
-
-/// The current request.
-pub(crate) struct Job {
-    pub(crate) plan: Plan,
-    pub(crate) results: Vec<StepResult>,
-    pub(crate) seqno: Option<Seqno>,
-    pub(crate) depends_on: Seqno,
-    pub(crate) phase: Phase,
-    pub(crate) verdict: Option<Result<Verdict, Error>>,
-    /// A replay in progress.
-    pub(crate) replay: Option<Box<Replay>>,
-    pub(crate) replays_left: Option<u32>,
-    /// True if a part of the answer was sent, and the client has not asked for more.
-    pub(crate) told: bool,
-    /// True if the request must fail as soon as possible.
-    pub(crate) interrupted: bool,
-}
-
-/// The source of the next action.
-pub(crate) enum Plan {
-    One(Option<Action>),
-    Sql(Script),
-}
-
-// A session has only one `Phase`, so the size of the enum does not matter.
-#[allow(clippy::large_enum_variant)]
-pub(crate) enum Phase {
-    /// The next action must be fetched.
-    Next,
-    Work(Box<Working>),
-    /// Waits for the verdict of a commit, and then continues with the action that caused the commit.
-    Commit {
-        txn: Box<Txn>,
-        log: StatementLog,
-        then: Option<Action>,
-    },
-    /// Waits for the verdict of CREATE TABLE.
-    Create,
-    /// Waits for the verdict of a statement that changes a definition, such as ALTER TABLE or CREATE INDEX. If the
-    /// table was changed meanwhile, the statement is planned again, at most `tries_left` times.
-    Alter {
-        alter: Box<Alter>,
-        tries_left: u32,
-    },
-    /// Waits for the verdict of dropping the first table in the list.
-    Drop(Drops),
 }
 
 /// Result of one step of the interpreter.
@@ -231,7 +187,9 @@ impl Session {
 
     /// Drops the rest of an answer that the client will not ask for.
     pub fn drop_rest(&mut self) {
-        self.job.take_if(|job| job.told);
+        if let Some(Job { plan: Plan::Sql(script), .. }) = &mut self.job.take_if(|job| job.told) {
+            script.abandon(&mut self.vars);
+        }
     }
 
     /// Makes the current statement fail the next time it runs, unless it is waiting for a verdict.
@@ -298,12 +256,10 @@ impl Session {
                 }
                 Flow::Fail(error) => {
                     let Err(error) = self.replay_failed(&mut job, error) else { continue };
+                    let Err(error) = job.recover(error, &mut self.vars) else { continue };
                     self.vars.failed(&error);
                     let after = matches!(job.plan, Plan::Sql(_)) && !job.results.is_empty();
-                    let hangup = matches!(
-                        error,
-                        Error::Unknown { .. } | Error::Internal { .. } | Error::LockLost { .. }
-                    );
+                    let hangup = hangs_up(&error);
                     if hangup {
                         self.txn = None;
                     }
@@ -328,13 +284,7 @@ impl Session {
     ) -> Flow {
         match std::mem::replace(&mut job.phase, Phase::Next) {
             Phase::Next if job.replay.is_some() => self.go_on_replaying(job, store, ctx),
-            Phase::Next if job.fills_part(self.vars.client.part_bytes) => self.part(job, Rest::Results),
-            Phase::Next => match job.next(&mut self.vars, &mut local.plans, ctx) {
-                Some(Ok(_)) if std::mem::take(&mut job.interrupted) => Flow::Fail(interrupted()),
-                Some(Ok(action)) => self.act(job, action, store, ctx),
-                Some(Err(error)) => Flow::Fail(error),
-                None => self.answer(job, Rest::Nothing),
-            },
+            Phase::Next => self.next(job, store, local, ctx),
             Phase::Work(working) => self.work(job, working, store, local, ctx, budget),
             Phase::Commit { txn, log, then } => {
                 if let Err(error) = job.ruled(store) {
@@ -372,6 +322,24 @@ impl Session {
                 }
                 self.drop_next(job, drops)
             }
+        }
+    }
+
+    /// Begins the request's next action, or answers.
+    fn next(&mut self, job: &mut Job, store: &Store, local: &mut Local, ctx: &Context<'_>) -> Flow {
+        self.vars.temporary.settle(self.txn.is_some());
+        let between = match &mut job.plan {
+            Plan::Sql(script) => script.settle(&mut job.results, &mut self.vars),
+            Plan::One(_) => true,
+        };
+        if between && job.fills_part(self.vars.client.part_bytes) {
+            return self.part(job, Rest::Results);
+        }
+        match job.next(&mut self.vars, &mut local.plans, ctx) {
+            Some(Ok(_)) if std::mem::take(&mut job.interrupted) => Flow::Fail(interrupted()),
+            Some(Ok(action)) => self.act(job, action, store, ctx),
+            Some(Err(error)) => Flow::Fail(error),
+            None => self.answer(job, Rest::Nothing),
         }
     }
 
@@ -453,7 +421,7 @@ impl Session {
                 if self.txn.is_some() {
                     return self.commit(job, store, ctx, Some(Action::Create(def)));
                 }
-                if let Err(error) = catalogue::normal(compile, &def) {
+                if let Err(error) = catalogue::normal(crate::compile_check, &def) {
                     return Flow::Fail(error);
                 }
                 job.phase = Phase::Create;
@@ -465,16 +433,17 @@ impl Session {
                     let isolation = self.vars.take_isolation();
                     self.open(isolation);
                 }
-                let done = match (&mut self.txn, what) {
-                    (Some(txn), Savepoint::Set(name)) => txn.savepoint(name),
-                    (Some(txn), Savepoint::Back(name)) => txn.back_to(&name),
-                    (Some(txn), Savepoint::Release(name)) => txn.release(&name),
+                let done = match (&mut self.txn, &what) {
+                    (Some(txn), Savepoint::Set(name)) => txn.savepoint(name.clone()),
+                    (Some(txn), Savepoint::Back(name)) => txn.back_to(name),
+                    (Some(txn), Savepoint::Release(name)) => txn.release(name),
                     // Outside a transaction, SAVEPOINT has no effect: the savepoint would be released when the statement ends.
                     (None, Savepoint::Set(_)) => Ok(()),
-                    (None, Savepoint::Back(name) | Savepoint::Release(name)) => Err(Txn::no_savepoint(&name)),
+                    (None, Savepoint::Back(name) | Savepoint::Release(name)) => Err(Txn::no_savepoint(name)),
                 };
                 match done {
                     Ok(()) => {
+                        self.vars.temporary.savepoint(&what);
                         job.results.push(StepResult::Done(Done::default()));
                         Flow::Continue
                     }
@@ -504,6 +473,7 @@ impl Session {
                     Err(error) => Flow::Fail(error),
                 }
             }
+            Action::Script(_) => unreachable!("a script keeps these for itself"),
             Action::AfterCommit(then) => self.commit(job, store, ctx, Some(*then)),
             Action::Use(name) => match self.vars.use_database(&name, store, ctx) {
                 Ok(()) => self.act(job, crate::script::done(), store, ctx),
@@ -570,6 +540,7 @@ impl Session {
 
     /// After an implicit commit, runs the action `then` that caused it. Otherwise reports the result of COMMIT.
     fn committed(&mut self, job: &mut Job, store: &Store, ctx: &Context<'_>, then: Option<Action>) -> Flow {
+        self.vars.temporary.commit();
         match then {
             Some(action) => self.act(job, action, store, ctx),
             None => {
@@ -612,96 +583,14 @@ impl Session {
     }
 }
 
-impl Job {
-    fn new(plan: Plan) -> Job {
-        Job {
-            plan,
-            results: Vec::new(),
-            seqno: None,
-            depends_on: Seqno::ZERO,
-            phase: Phase::Next,
-            verdict: None,
-            replay: None,
-            replays_left: None,
-            told: false,
-            interrupted: false,
-        }
-    }
-
-    /// Returns whether enough results have been collected to send one part of the answer.
-    fn fills_part(&self, part_bytes: usize) -> bool {
-        if part_bytes == 0 || self.results.len() < 2 {
-            return false;
-        }
-        let bytes = |result: &StepResult| match result {
-            StepResult::Rows(rows) => rows.rows.bytes(),
-            StepResult::Done(_) => 0,
-        };
-        self.results.len() >= PART_RESULTS || self.results.iter().map(bytes).sum::<usize>() >= part_bytes
-    }
-
-    fn next(
-        &mut self,
-        vars: &mut Vars,
-        plans: &mut Plans,
-        ctx: &Context<'_>,
-    ) -> Option<Result<Action, Error>> {
-        match &mut self.plan {
-            Plan::One(action) => action.take().map(Ok),
-            Plan::Sql(script) => {
-                vars.last_written = self.seqno.or(vars.last_written);
-                script.next(vars, plans, ctx)
-            }
-        }
-    }
-
-    /// Size of the request's text, in bytes.
-    pub(crate) fn text_bytes(&self) -> usize {
-        match &self.plan {
-            Plan::One(_) => 0,
-            Plan::Sql(script) => script.bytes(),
-        }
-    }
-
-    /// Returns whether the request waits for the verdict of an operation.
-    fn waits(&self) -> bool {
-        match &self.phase {
-            Phase::Next => false,
-            Phase::Work(working) => {
-                matches!(
-                    working.waits_for,
-                    WaitsFor::Ids(..) | WaitsFor::Commit | WaitsFor::Operation | WaitsFor::Table
-                )
-            }
-            Phase::Commit { .. } | Phase::Create | Phase::Alter { .. } | Phase::Drop(_) => true,
-        }
-    }
-
-    fn rest_on(&mut self, seqno: Seqno) {
-        self.depends_on = self.depends_on.max(seqno);
-    }
-
-    /// Takes the verdict and returns its `first` and `last` fields: reserved ids, or row counts of an addition.
-    /// If the operation was refused, the reply must wait until the newest published position is stable.
-    fn ruled(&mut self, store: &Store) -> Result<(i64, i64), Error> {
-        match self.verdict.take().expect("it was waited for") {
-            Ok(Verdict::Done { seqno, first, last }) => {
-                self.seqno = Some(seqno);
-                self.rest_on(seqno);
-                Ok((first, last))
-            }
-            Ok(Verdict::Refused(error)) => {
-                self.rest_on(store.applied());
-                Err(error)
-            }
-            Err(error) => Err(error),
-        }
-    }
-}
-
 /// The error for a statement that was interrupted by `KILL QUERY`.
 fn interrupted() -> Error {
     Error::Sql { code: 1317, state: "70100", message: "Query execution was interrupted".into() }
+}
+
+/// Returns whether the client's connection must be closed after this error.
+pub(crate) fn hangs_up(error: &Error) -> bool {
+    matches!(error, Error::Unknown { .. } | Error::Internal { .. } | Error::LockLost { .. })
 }
 
 fn bounded(op: &Bytes, store: &Store) -> Result<(), Error> {

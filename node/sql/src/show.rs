@@ -15,7 +15,8 @@ use crate::ddl::database;
 use crate::ddl::routine::{self, Routine};
 use crate::parse::show::{Filter, OfCatalogue};
 use crate::session::Context;
-use crate::session::action::{Env, Turn, Work};
+use crate::session::action::{Turn, Work};
+use crate::session::env::Env;
 use crate::session::vars::Vars;
 use crate::users::rights::Privilege;
 use plait_store::{
@@ -94,22 +95,6 @@ impl Answer {
 
     pub fn new(columns: &[&str]) -> Answer {
         Answer::of(columns, [])
-    }
-
-    /// Gives the columns at the positions in `places` an integer type.
-    pub fn ints(mut self, places: &[usize]) -> Answer {
-        places.iter().for_each(|at| self.heads[*at].kind = ColumnType::Int { bits: 64 });
-        self
-    }
-
-    pub fn push<const N: usize>(&mut self, cells: [Option<String>; N]) {
-        let cells = cells.into_iter().enumerate().map(|(at, cell)| match (cell, self.heads[at].kind) {
-            (None, _) => Value::Null,
-            (Some(text), ColumnType::Int { .. }) => text.parse().map_or(Value::Text(text), Value::Int),
-            (Some(text), _) => Value::Text(text),
-        });
-        let row = cells.collect();
-        self.rows.push(row);
     }
 
     pub fn filtered(

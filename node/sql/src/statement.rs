@@ -1,157 +1,184 @@
-//! Plans and runs statements that access tables.
+//! Statements that read or write rows, as a session runs them: they are compiled, run in slices, and run again from their
+//! start after a conflict.
 
-pub(crate) mod change;
-pub(crate) mod insert;
+pub(crate) mod cache;
+pub(crate) mod compiled;
 pub(crate) mod prepared;
+mod results;
+pub(crate) mod run;
 
-use crate::parse::tree::{ChangeTree, InsertTree, SelectTree, TableRef};
-use crate::select::explain::explain;
-use crate::select::view::writable;
-use crate::select::{Place, Select};
-use crate::session::action::{Env, Turn};
-use crate::show::information_schema;
-use crate::statement::change::Change;
-use crate::statement::insert::Insert;
-use crate::statement::prepared::Prepare;
-use plait_store::{ColumnHead, Error, TableInfo};
-use std::cell::RefCell;
+use crate::bind::Reach;
+use crate::bind::cluster::Asks;
+use crate::execute::Stop;
+use crate::parse::syntax::What;
+use crate::program::Interpreter;
+use crate::script::Control;
+use crate::session::Context;
+use crate::session::action::{Action, Turn, Work};
+use crate::session::env::{Env, without_tables};
+use crate::session::named::Named;
+use crate::session::vars::{Saved, Vars};
+use compiled::{Compiled, Parsed};
+use plait_base::Mono;
+use plait_store::{Error, Op, StepResult};
+use prepared::Prepare;
+use run::{Ended, Run};
 use std::sync::Arc;
 
-/// A parsed statement. It does not change when the statement restarts.
-#[derive(Debug)]
-// A session has only one `Query`, so the size of the enum does not matter.
-#[allow(clippy::large_enum_variant)]
-pub(crate) enum Query {
-    Select(SelectTree),
-    Insert(InsertTree),
-    /// UPDATE or DELETE.
-    Change(ChangeTree),
-    /// Shows how a statement would run.
-    Explain(Box<Query>),
+enum Task {
+    Rows(Arc<Parsed>),
     /// Takes the transaction's snapshot, and returns nothing.
     Snapshot,
     Prepare(Box<Prepare>),
 }
 
-/// Progress of a statement.
-#[derive(Debug)]
-pub(crate) enum Stage {
-    Begin,
-    Select(Box<Select>),
-    Insert(Box<Insert>),
-    Change(Box<Change>),
-    Explain(Box<Stage>),
-    Snapshot,
-    Prepare,
-}
-
-/// A statement that can be interrupted, and restarted in a new transaction by [`restart`](Statement::restart).
-#[derive(Debug)]
+/// A statement that can be paused, and restarted in a new transaction.
 pub(crate) struct Statement {
-    query: Arc<Query>,
-    stage: Stage,
+    task: Task,
+    run: Option<Box<Run>>,
+    /// What the session was like when the statement first began.
+    before: Option<Saved>,
+    deadline: Option<Mono>,
+    /// True if it reads or changes something of the session, so that running it later would not be the same.
+    touches_session: bool,
 }
 
 impl Statement {
-    pub fn new(query: Query) -> Statement {
-        Statement::of(Arc::new(query))
+    fn new(task: Task) -> Statement {
+        Statement { task, run: None, before: None, deadline: None, touches_session: false }
     }
 
-    /// Creates a statement from a shared syntax tree.
-    pub fn of(query: Arc<Query>) -> Statement {
-        Statement { query, stage: Stage::Begin }
+    /// The action that runs a parsed statement.
+    pub fn action(parsed: Arc<Parsed>) -> Action {
+        Action::Work(Work::Sql(Box::new(Statement::new(Task::Rows(parsed)))))
     }
 
-    /// The columns of a query's result.
-    pub fn heads(query: &Arc<Query>, env: &mut Env<'_>) -> Result<Vec<ColumnHead>, Error> {
-        Ok(match planned_as(query, env)? {
-            Stage::Select(select) => select.heads().to_vec(),
-            _ => Vec::new(),
-        })
+    /// The action that takes the snapshot of the open transaction.
+    pub fn snapshot() -> Action {
+        Action::Work(Work::Sql(Box::new(Statement::new(Task::Snapshot))))
     }
 
-    pub fn query(&self) -> Arc<Query> {
-        Arc::clone(&self.query)
+    pub fn prepare(prepare: Prepare) -> Action {
+        Action::Aside(Work::Sql(Box::new(Statement::new(Task::Prepare(Box::new(prepare))))))
+    }
+
+    /// The statement, if a replay of its transaction may run it again.
+    pub fn replayable(&self) -> Option<Arc<Parsed>> {
+        if let (Task::Rows(parsed), false) = (&self.task, self.touches_session) {
+            Some(Arc::clone(parsed))
+        } else {
+            None
+        }
     }
 
     pub fn restart(&mut self) {
-        self.stage = Stage::Begin;
+        self.run = None;
     }
 
     /// Continues until the statement yields, needs ids, or has its result.
     pub fn run(&mut self, env: &mut Env<'_>) -> Turn {
-        if matches!(self.stage, Stage::Begin) {
-            if *env.budget == 0 {
-                return Turn::Yield;
-            }
-            *env.budget -= 1;
-            match self.begin(env) {
-                Ok(stage) => self.stage = stage,
-                Err(error) => return Turn::Done(Err(error)),
-            }
-        }
-        match (&mut self.stage, &*self.query) {
-            (Stage::Select(select), _) => select.run(env),
-            (Stage::Insert(insert), Query::Insert(tree)) => insert.run(tree, env),
-            (Stage::Change(change), _) => change.run(env),
-            (Stage::Explain(stage), _) => explain(stage, env),
-            (Stage::Snapshot, _) => Turn::Done(Ok(())),
-            (Stage::Prepare, Query::Prepare(prepare)) => prepare.run(env),
-            _ => unreachable!("a statement is run by what it was planned for"),
+        match self.resume(env) {
+            Ok(turn) => turn,
+            Err(Stop::Pause) => env.wants_ids.take().map_or(Turn::Yield, Turn::Ids),
+            Err(Stop::Fail(error)) => Turn::Done(Err(*error)),
         }
     }
 
-    fn begin(&self, env: &mut Env<'_>) -> Result<Stage, Error> {
+    fn resume(&mut self, env: &mut Env<'_>) -> Result<Turn, Stop> {
+        if self.run.is_none()
+            && let Some(turn) = self.begin(env)?
+        {
+            return Ok(turn);
+        }
+        if self.deadline.is_some_and(|deadline| env.ctx.now.mono >= deadline) {
+            let message = "Query execution was interrupted, maximum statement execution time exceeded".into();
+            return Err(Error::Sql { code: 3024, state: "HY000", message }.into());
+        }
+        let (result, turn) = match self.run.as_mut().expect("it has begun").resume(env)? {
+            Ended::Part(rows) => (StepResult::Rows(rows), Turn::Part),
+            Ended::Whole(result) => (result, Turn::Done(Ok(()))),
+        };
+        env.results.push(result);
+        Ok(turn)
+    }
+
+    /// Returns the outcome if there is nothing to run.
+    fn begin(&mut self, env: &mut Env<'_>) -> Result<Option<Turn>, Stop> {
+        env.vars.temporary.begin(env.budget)?;
+        if *env.budget == 0 {
+            return Err(Stop::Pause);
+        }
         env.statement()?;
-        planned_as(&self.query, env)
+        let parsed = match &self.task {
+            Task::Rows(parsed) => parsed,
+            Task::Snapshot => return Ok(Some(Turn::Done(Ok(())))),
+            Task::Prepare(prepare) => return Ok(Some(Turn::Done(prepare.run(env)))),
+        };
+        if let Some(before) = &self.before {
+            env.vars.restore(before);
+        }
+        let compiled = parsed.compiled(env)?;
+        self.touches_session = compiled.needs.session || env.vars.locals.program.is_some();
+        self.before.get_or_insert_with(|| {
+            env.vars.save(compiled.needs.session || env.vars.locals.program.is_some())
+        });
+        if let (What::Select(..), None) = (&parsed.syntax.what, self.deadline) {
+            self.deadline = env.vars.max_execution().map(|most| env.ctx.now.mono + most);
+        }
+        let run = Run::new(Arc::clone(parsed), compiled, env.vars.client.part_bytes, env)?;
+        *env.budget -= 1;
+        if let Some(add) = run.addition(env) {
+            return Ok(Some(Turn::Order(Op::Add(add).encode())));
+        }
+        self.run = Some(Box::new(run));
+        Ok(None)
     }
 }
 
-fn planned_as(query: &Query, env: &mut Env<'_>) -> Result<Stage, Error> {
-    if env.vars.read_only && matches!(query, Query::Insert(_) | Query::Change(_)) {
-        let message = "Cannot execute statement in a READ ONLY transaction".into();
-        return Err(Error::Sql { code: 1792, state: "25006", message });
-    }
-    Ok(match query {
-        Query::Select(tree) => Stage::Select(Box::new(planned(tree, env)?)),
-        Query::Insert(tree) => {
-            let info = find(&tree.table, env)?;
-            writable(&info, "INSERT")?;
-            let insert = Insert::new(tree, info, env)?;
-            Stage::Insert(Box::new(match &tree.source {
-                None => insert,
-                Some(source) => insert.of(planned(source, env)?)?,
-            }))
+/// The action for a statement of a client.
+pub(crate) fn start(parsed: Arc<Parsed>, vars: &mut Vars, ctx: &Context<'_>) -> Result<Action, Error> {
+    // A statement without tables needs no snapshot, so it also works on a node that is cut off. It is bound before the
+    // warnings are cleared, and can read the last statement's `@@warning_count`.
+    let alone = parsed
+        .syntax
+        .has_no_from()
+        .then(|| without_tables(vars, ctx, |env| parsed.without_tables(env, Asks::Gathered(None))));
+    let alone = alone.transpose()?.flatten();
+    vars.warnings.clear();
+    Ok(match alone {
+        Some((_, Asks::Gathered(Some(ask)))) => {
+            Action::Aside(Work::Named(Box::new(Named::new(ask, Asking(parsed)))))
         }
-        Query::Change(tree) => {
-            let info = find(&tree.table, env)?;
-            writable(&info, if tree.set.is_some() { "UPDATE" } else { "DELETE" })?;
-            let Env { txn, store, vars, ctx, .. } = env;
-            let txn = RefCell::new(&mut **txn);
-            let find = |table: &TableRef| txn.borrow_mut().table(store, &vars.table(table)?);
-            let list = |name: &str| {
-                information_schema::rows(name, &mut txn.borrow_mut(), store, vars, ctx, None, None)
-            };
-            let place = Place { vars, ctx, tables: Some(&find), list: Some(&list), outer: None };
-            Stage::Change(Box::new(Change::new(tree, info, place)?))
+        Some((compiled, _)) => Action::Answer(at_once(parsed, compiled, vars, ctx)?),
+        None if matches!(parsed.syntax.what, What::Call(..)) => {
+            Action::Script(Control::Call(Box::new(Interpreter::of_call(parsed, vars))))
         }
-        Query::Explain(query) => Stage::Explain(Box::new(planned_as(query, env)?)),
-        Query::Snapshot => Stage::Snapshot,
-        Query::Prepare(_) => Stage::Prepare,
+        None => Statement::action(parsed),
     })
 }
 
-/// Plans a query for the tables that the transaction sees.
-pub fn planned(tree: &SelectTree, env: &mut Env<'_>) -> Result<Select, Error> {
-    let Env { txn, store, vars, ctx, .. } = env;
-    let txn = RefCell::new(&mut **txn);
-    let find = |table: &TableRef| txn.borrow_mut().table(store, &vars.table(table)?);
-    let list =
-        |name: &str| information_schema::rows(name, &mut txn.borrow_mut(), store, vars, ctx, None, None);
-    Select::new(tree, Place { vars, ctx, tables: Some(&find), list: Some(&list), outer: None })
+fn at_once(
+    parsed: Arc<Parsed>,
+    compiled: Compiled,
+    vars: &mut Vars,
+    ctx: &Context<'_>,
+) -> Result<StepResult, Error> {
+    without_tables(vars, ctx, |env| Run::new(parsed, Arc::new(compiled), 0, env)?.run_to_end(env))
 }
 
-fn find(table: &TableRef, env: &mut Env<'_>) -> Result<Arc<TableInfo>, Error> {
-    let name = env.vars.table(table)?;
-    env.txn.table(env.store, &name)
+/// A statement that calls a function of the cluster, such as `GET_LOCK`.
+pub(crate) struct Asking(Arc<Parsed>);
+
+impl Asking {
+    /// The statement's result, once the function's is known.
+    pub fn answer(
+        &self,
+        answer: Option<i64>,
+        vars: &mut Vars,
+        ctx: &Context<'_>,
+    ) -> Result<StepResult, Error> {
+        let compiled =
+            without_tables(vars, ctx, |env| self.0.compile(env, Reach::Session, Asks::Answered(answer)).0)?;
+        at_once(Arc::clone(&self.0), compiled, vars, ctx)
+    }
 }

@@ -62,17 +62,6 @@ pub struct IdRun {
     has_asked: bool,
 }
 
-impl IdRun {
-    /// Makes the id that was taken last available again. Returns false if it is not from this run.
-    pub fn give_back(&mut self, id: i64) -> bool {
-        let is_last = id > 0 && id.saturating_add(3) == self.next;
-        if is_last {
-            (self.next, self.left) = (id, self.left + 1);
-        }
-        is_last
-    }
-}
-
 impl Blocks {
     /// Returns the exclusive lower bound for the next id.
     fn above(&self, slot: Slot, table: &Table) -> i64 {

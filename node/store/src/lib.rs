@@ -21,6 +21,7 @@ mod collation;
 mod collect;
 mod definition;
 pub mod error;
+mod estimate;
 pub mod export;
 pub mod foreign;
 pub mod fulltext;

@@ -18,6 +18,8 @@ const UINT: u8 = 4;
 const DEC: u8 = 5;
 const DOUBLE: u8 = 6;
 
+const WHOLE: &str = "a kept row was whole when it was applied";
+
 pub fn encode(values: &[Value]) -> Vec<u8> {
     let mut w = Writer::with_capacity(values.len() * 12);
     values.iter().for_each(|value| push(&mut w, value));
@@ -146,24 +148,27 @@ pub fn decode(row: &[u8]) -> Result<Vec<Value>, codec::Error> {
     Ok(values)
 }
 
-/// Decodes the `wanted` cells of a stored row into `cells`, and sets the other cells to NULL. Reuses the
-/// strings already in `cells` to avoid allocations.
+/// Decodes the `wanted` cells of a stored row into `cells`, and leaves the others as they are.
 #[inline]
-pub fn pick(row: &[u8], wanted: &[bool], cells: &mut Vec<Value>) {
-    const WHOLE: &str = "a kept row was whole when it was applied";
-    cells.resize(wanted.len(), Value::Null);
-    let mut rest = row;
+pub fn pick(mut row: &[u8], wanted: &[bool], cells: &mut [Value]) {
     for (wanted, cell) in wanted.iter().zip(cells) {
-        let bytes = skip(&mut rest).expect(WHOLE);
-        match cell {
-            _ if !wanted => *cell = Value::Null,
-            Value::Text(text) if bytes[0] == TEXT => {
-                text.clear();
-                text.push_str(Reader::new(&bytes[1..]).str("a text cell").expect(WHOLE));
-            }
-            cell => *cell = pull(&mut Reader::new(bytes)).expect(WHOLE),
-        }
+        if *wanted { take(&mut row, cell) } else { _ = skip(&mut row).expect(WHOLE) }
     }
+}
+
+/// Decodes the first cell of a stored row, and moves `row` behind it. A text reuses the memory of the one in `cell`.
+#[inline]
+pub fn take(row: &mut &[u8], cell: &mut Value) {
+    let mut r = Reader::new(row);
+    match (row[0], cell) {
+        (INT, Value::Int(cell)) => {
+            let n = r.u8().and_then(|_| r.varint()).expect(WHOLE);
+            *cell = (n >> 1) as i64 ^ -((n & 1) as i64);
+        }
+        (TEXT, Value::Text(cell)) => r.u8().and_then(|_| r.str("a text cell")).expect(WHOLE).clone_into(cell),
+        (_, cell) => *cell = pull(&mut r).expect(WHOLE),
+    }
+    *row = &row[row.len() - r.left()..];
 }
 
 /// Decodes a stored row, which is always valid.

@@ -29,6 +29,7 @@ mod savepoint;
 mod scan;
 
 use extend::UnlockedReads;
+pub use savepoint::Mark;
 pub use scan::{Scan, Visitor, Walk};
 
 /// Isolation level: which changes of other transactions are visible, and which reads are certified.

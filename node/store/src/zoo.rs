@@ -39,6 +39,8 @@ plait_base::planted_bugs! {
     IdMarkLost,
     /// The rows of one INSERT take their ids one by one, so other sessions' ids come between them.
     IdsInterleaved,
+    /// Of the rows of one statement, only the first fires its triggers.
+    TriggerSkipped,
     /// A write to a table that another session has locked is held up only on its own node, and not refused in the log.
     TableLockNotCertified,
     /// A transaction that gets a row from the cluster's queue goes on before its node has applied the last holder's commit.

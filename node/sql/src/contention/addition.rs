@@ -4,116 +4,105 @@
 //! `UPDATE t SET n = n + 1 WHERE id = 7` reads its row only when it is applied, so it cannot conflict. This
 //! makes frequently updated counters fast.
 
-use crate::expr::function::UNSIGNED;
-use crate::expr::{Arith, Comparison, Expr};
+use crate::bind::tree::{Block, Frame, Part};
+use crate::bind::write::Change;
+use crate::expr::{Expr, Op};
+use crate::function::Checks;
+use crate::function::operators::{Arith, Comparison};
 use crate::session::vars::Vars;
-use crate::statement::insert::Assigned;
-use plait_base::{Bytes, Wall};
-use plait_store::may_add;
+use crate::write::stamp;
+use plait_base::Bytes;
 use plait_store::op::Add;
-use plait_store::value::convert::now;
-use plait_store::{ColumnType, Datum, Done, StepResult, TableInfo, Value, key, row};
+use plait_store::{ColumnType, Datum, Done, StepResult, TableInfo, Value, key, may_add, row};
 
-/// Converts a planned UPDATE to an addition; `None` if the UPDATE does anything other than add constants.
-pub fn addition(
-    info: &TableInfo,
-    filter: Option<&Expr>,
-    set: &[(usize, Assigned)],
-    wall: Wall,
-) -> Option<Add> {
-    let key = point(info, filter?)?;
-    let mut by = Vec::with_capacity(set.len());
-    for (at, value) in set {
-        let (arith, sides) = sum(value)?;
-        let amount = match (arith, sides) {
-            (Arith::Add, [Expr::Column(from), Expr::Const(Datum::Int(n))])
-            | (Arith::Add, [Expr::Const(Datum::Int(n)), Expr::Column(from)])
-                if from == at =>
-            {
-                *n
-            }
-            (Arith::Sub, [Expr::Column(from), Expr::Const(Datum::Int(n))]) if from == at => {
-                n.checked_neg()?
-            }
-            _ => return None,
-        };
-        if !may_add(info, *at) || by.iter().any(|(other, _)| other == at) {
-            return None;
-        }
-        by.push((*at, amount));
-    }
-    by.sort_unstable();
-    let stamps = info.def.stamps.iter().filter(|stamp| stamp.on_update);
-    let stamp = |column: usize| {
-        let cell = row::encode(&[Value::Text(now(info.def.columns[column].kind, wall))]);
-        (column, Bytes::from(cell))
-    };
-    Some(Add {
-        table: info.id,
-        schema_version: info.schema_version,
-        key: Bytes::from(key),
-        by,
-        stamps: stamps.map(|at| stamp(at.column)).collect(),
-    })
+/// An UPDATE that has the form of an addition. Whether it is one also depends on the values of its parameters.
+#[derive(Debug)]
+pub struct Shape {
+    /// The value of each column of the primary key.
+    key: Vec<Expr>,
+    /// Each column with its amount, and whether that is subtracted.
+    by: Vec<(usize, Expr, bool)>,
 }
 
-/// Returns the operator and operands if the assigned value is a sum. For an unsigned column, the sum is
-/// wrapped in a range check. That check is skipped here, because the range is also checked when the addition
-/// is applied.
-fn sum(value: &Assigned) -> Option<(Arith, &[Expr; 2])> {
-    let Assigned::Of(expr) = value else { return None };
-    let mut expr = expr;
-    if let Expr::Call(function, args) = expr
-        && std::ptr::eq(*function, &raw const UNSIGNED)
-    {
-        expr = &args[0];
-    }
-    match expr {
-        Expr::Arith(arith, sides) => Some((*arith, sides)),
-        _ => None,
-    }
-}
-
-/// The key that `filter` selects, if the filter consists of `column = integer` for each primary key column.
-fn point(info: &TableInfo, filter: &Expr) -> Option<Vec<u8>> {
-    let parts: &[Expr] = match filter {
-        Expr::And(parts) => parts,
-        one => std::slice::from_ref(one),
-    };
-    let primary = &info.def.primary;
-    if primary.is_empty() || parts.len() != primary.len() {
-        return None;
-    }
-    let mut values = vec![None; primary.len()];
-    for part in parts {
-        let Expr::Compare(Comparison::Eq, sides) = part else { return None };
-        let (column, n) = match &**sides {
-            [Expr::Column(column), Expr::Const(Datum::Int(n))]
-            | [Expr::Const(Datum::Int(n)), Expr::Column(column)] => (column, *n),
-            _ => return None,
+impl Shape {
+    pub fn of(change: &Change, block: &Block, frame: &Frame) -> Option<Shape> {
+        let ([table], [Part::Relation(_)], None) = (&change.tables[..], &block.joins.parts[..], &block.limit)
+        else {
+            return None;
         };
-        let fits = match info.def.columns[*column].kind {
-            ColumnType::Int { .. } => true,
-            ColumnType::UInt { .. } => n >= 0,
-            _ => false,
-        };
-        let place = primary.iter().position(|at| at == column).filter(|_| fits)?;
-        if values[place].replace(Value::Int(n)).is_some() {
+        let (target, info) = (&table.target, &table.target.table.info);
+        // A trigger or a generated column needs the row at the statement's node.
+        let plain = target.triggers.is_empty()
+            && target.generated.is_empty()
+            && !target.table.temporary
+            && !change.ignore;
+        if !plain || info.def.primary.is_empty() || block.joins.conditions.len() != info.def.primary.len() {
             return None;
         }
+        // The other operand, if one of two is this column and the other a constant.
+        let beside = |expr: &Expr, column: usize| {
+            let at = expr.args.iter().position(|arg| arg.as_column() == Some(table.first + column))?;
+            Some((at, expr.args[1 - at].clone())).filter(|(_, other)| frame.is_constant(other))
+        };
+        let equalities =
+            || block.joins.conditions.iter().filter(|it| matches!(it.op, Op::Compare(Comparison::Eq, _)));
+        let key =
+            info.def.primary.iter().map(|column| Some(equalities().find_map(|it| beside(it, *column))?.1));
+        let mut by = Vec::new();
+        for assignment in change.set.as_ref()? {
+            let value = assignment.value.as_ref()?;
+            // The range of an unsigned column is checked when the addition is applied.
+            let sum = if let Op::Unsigned(_) = value.op { &value.args[0] } else { value };
+            let Op::Arith(how @ (Arith::Add | Arith::Sub)) = sum.op else { return None };
+            let (at, amount) = beside(sum, assignment.column)?;
+            if (how, at) == (Arith::Sub, 1) || !may_add(info, assignment.column) {
+                return None;
+            }
+            by.push((assignment.column, amount, how == Arith::Sub));
+        }
+        by.sort_by_key(|(column, ..)| *column);
+        let once = by.windows(2).all(|pair| pair[0].0 != pair[1].0);
+        Some(Shape { key: key.collect::<Option<_>>()?, by }).filter(|_| once)
     }
-    Some(key::encode(&values.into_iter().collect::<Option<Vec<_>>>()?))
+
+    /// The operation; `None` unless all values are integers.
+    pub fn operation(&self, info: &TableInfo, row: &[Value], checks: &Checks) -> Option<Add> {
+        let integer =
+            |expr: &Expr| if let Ok(Datum::Int(n)) = expr.pure(row, checks) { Some(n) } else { None };
+        let part = |(expr, column): (&Expr, &usize)| match (info.def.columns[*column].kind, integer(expr)?) {
+            (ColumnType::Int { .. }, n) | (ColumnType::UInt { .. }, n @ 0..) => Some(Value::Int(n)),
+            _ => None,
+        };
+        let key: Vec<Value> = self.key.iter().zip(&info.def.primary).map(part).collect::<Option<_>>()?;
+        let amount = |(column, expr, less): &(usize, Expr, bool)| {
+            Some((*column, if *less { integer(expr)?.checked_neg()? } else { integer(expr)? }))
+        };
+        let stamps = info.def.stamps.iter().filter(|it| it.on_update).map(|it| it.column);
+        Some(Add {
+            table: info.id,
+            schema_version: info.schema_version,
+            key: Bytes::from(key::encode(&key)),
+            by: self.by.iter().map(amount).collect::<Option<_>>()?,
+            stamps: stamps
+                .map(|at| (at, row::encode(&[stamp(&info.def.columns[at], checks)]).into()))
+                .collect(),
+        })
+    }
 }
 
 /// The result of an addition that was applied.
 pub fn added(found: u64, changed: u64, vars: &mut Vars) -> StepResult {
-    updated(found, changed, 0, vars)
+    let done = updated(found, changed, 0, vars);
+    vars.row_count = done.affected as i64;
+    StepResult::Done(done)
 }
 
 /// The result of an UPDATE.
-pub fn updated(found: u64, changed: u64, warnings: usize, vars: &mut Vars) -> StepResult {
+pub fn updated(found: u64, changed: u64, warnings: usize, vars: &Vars) -> Done {
     let affected = if vars.client.found_rows { found } else { changed };
-    vars.row_count = affected as i64;
-    let info = format!("Rows matched: {found}  Changed: {changed}  Warnings: {warnings}");
-    StepResult::Done(Done { affected, insert_id: 0, info })
+    Done {
+        affected,
+        insert_id: 0,
+        info: format!("Rows matched: {found}  Changed: {changed}  Warnings: {warnings}"),
+    }
 }

@@ -10,7 +10,8 @@
 use crate::session::action::{Action, Work};
 use crate::session::vars::Vars;
 use crate::session::{Context, Flow, Job, Session};
-use crate::statement::{Query, Statement};
+use crate::statement::Statement;
+use crate::statement::compiled::Parsed;
 use plait_store::zoo::Bug;
 use plait_store::{Datum, Done, Error, Isolation, StepResult, Store, zoo};
 use std::sync::Arc;
@@ -33,7 +34,7 @@ pub(crate) struct StatementLog {
 
 #[derive(Debug, Clone)]
 struct Part {
-    query: Arc<Query>,
+    query: Arc<Parsed>,
     params: Vec<Datum<'static>>,
     answer: Answer,
 }
@@ -86,9 +87,10 @@ impl Session {
         let generated =
             |answer: &Answer| matches!(answer.done.insert_id, id if id != 0 && id == answer.last_insert_id);
         let answer = answer(job, before, &self.vars).filter(|answer| !generated(answer));
-        match (work, answer) {
-            (Work::Sql(statement), Some(answer)) => {
-                let (query, params) = (statement.query(), std::mem::take(&mut self.vars.params));
+        let query = if let Work::Sql(statement) = work { statement.replayable() } else { None };
+        match (query, answer) {
+            (Some(query), Some(answer)) => {
+                let params = std::mem::take(&mut self.vars.params);
                 self.log.push(Part { query, params, answer }, job.text_bytes());
             }
             _ => self.log.forget(),
@@ -149,8 +151,8 @@ impl Session {
         replay.at += 1;
         self.vars.params = part.params.clone();
         self.vars.warnings.clear();
-        let statement = Statement::of(Arc::clone(&part.query));
-        self.act(job, Action::Work(Work::Sql(Box::new(statement))), store, ctx)
+        let action = Statement::action(Arc::clone(&part.query));
+        self.act(job, action, store, ctx)
     }
 
     /// Handles a statement that failed during a replay. After another conflict, the replay restarts. `Err` is the

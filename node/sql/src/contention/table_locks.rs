@@ -28,7 +28,9 @@ pub(crate) fn lock(tokens: &mut Tokens, vars: &Vars) -> Result<Action, Error> {
         vars.may(Privilege::LOCK_TABLES, vars.database_or_selected(table.database.as_deref())?, None)?;
         vars.may_use(Privilege::SELECT, table)?;
     }
-    let tables = tables.iter().map(|table| vars.table(table)).collect::<Result<_, _>>()?;
+    let mut tables: Vec<String> = tables.iter().map(|table| vars.table(table)).collect::<Result<_, _>>()?;
+    // Nobody else can see a temporary table.
+    tables.retain(|name| vars.temporary.table(name).is_none());
     let wait = if p.eat("NOWAIT") {
         Duration::ZERO
     } else if p.eat("WAIT") {

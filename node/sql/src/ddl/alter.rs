@@ -141,6 +141,7 @@ impl Planner<'_> {
             return Err(error);
         }
         self.vars.note(error.code().0, error.mysql_text(&self.vars.home));
+        self.vars.excused = true;
         Ok(None)
     }
 }

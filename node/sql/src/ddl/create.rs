@@ -8,7 +8,7 @@ use crate::parse::table::{CreateTable, Element};
 use plait_store::{Column, Error, Op, TableDef, catalogue};
 
 pub fn planned(it: &mut Planner<'_>, table: &CreateTable) -> Result<Option<Op>, Error> {
-    let def = definition(it, table, &[])?;
+    let def = definition(it, table)?;
     match it.existing(&def.name)? {
         None => Ok(Some(Op::Create(def))),
         Some(old) if table.or_replace && old.is_view() => {
@@ -19,8 +19,8 @@ pub fn planned(it: &mut Planner<'_>, table: &CreateTable) -> Result<Option<Op>, 
     }
 }
 
-/// The definition of a new table, ready for an operation. `selected` are the columns of the query that fills the table.
-pub fn definition(it: &mut Planner<'_>, table: &CreateTable, selected: &[Column]) -> Result<TableDef, Error> {
+/// The definition of a new table, ready for an operation.
+pub fn definition(it: &mut Planner<'_>, table: &CreateTable) -> Result<TableDef, Error> {
     if table.or_replace && table.if_not_exists {
         return Err(refuse(1221, "HY000", "Incorrect usage of OR REPLACE and IF NOT EXISTS"));
     }
@@ -34,7 +34,10 @@ pub fn definition(it: &mut Planner<'_>, table: &CreateTable, selected: &[Column]
             }
             TableDef { name, foreign: Vec::new(), triggers: Vec::new(), ..model.def.clone() }
         }
-        None => built(it, name, table, selected)?,
+        None => {
+            let selected = crate::bridge::selected(it, table)?;
+            built(it, name, table, &selected)?
+        }
     };
     let def = catalogue::normal(crate::compile_check, &def)?;
     Ok(it.for_operation(TableDef {

@@ -6,11 +6,11 @@
 //! when its row is reached; the whole statement is then rolled back.
 //! If the row boundaries are unclear, the text is parsed as a whole, subject to the limit [`COMMAS_MAX`].
 
-use crate::parse::text;
-use crate::parse::tree::{InsertTree, insert};
+use crate::parse::cursor::Cursor;
+use crate::parse::{rows, text};
 use plait_base::lexer::{Kind, Lexer, Token};
 use plait_store::Error;
-use sqlparser::ast::{Expr as Ast, Statement as Tree};
+use sqlparser::ast::Expr as Ast;
 use std::ops::Range;
 
 /// An INSERT is split only if its text has at least this size, in bytes.
@@ -130,20 +130,18 @@ impl Bulk {
     /// Parses the rows of a group.
     pub fn piece(&self, at: usize) -> Result<Vec<Vec<Ast>>, Error> {
         let Some(piece) = self.pieces.get(at) else { return Ok(Vec::new()) };
-        let rows = self.sql[piece.clone()].trim_end().trim_end_matches(',');
-        let wrong =
-            |why: &str| Error::Syntax { why: format!("{why} in the rows from byte {} on", piece.start) };
-        let mut cut = text::statements(&format!("INSERT INTO t VALUES {rows}"), text::Modes::default())?;
-        let (Some(mut only), true) = (cut.pop(), cut.is_empty()) else {
-            return Err(wrong("a semicolon stands"));
+        let text = self.sql[piece.clone()].trim_end().trim_end_matches(',');
+        let parse = || {
+            let mut parser = text::whole(text, text::Modes::default())?.parser()?;
+            let rows = parser.list(rows::row)?;
+            parser.end().map(|()| rows)
         };
-        match only.parse()? {
-            Tree::Insert(tree) => {
-                let InsertTree { rows, .. } = insert(tree)?;
-                Ok(rows)
+        parse().map_err(|error| match error {
+            Error::Syntax { why } => {
+                Error::Syntax { why: format!("{why}, in the rows from byte {} on", piece.start) }
             }
-            _ => Err(wrong("something else stands")),
-        }
+            other => other,
+        })
     }
 }
 

@@ -4,7 +4,8 @@
 //! `||` is equal to `*`. So `3*2^2` would be 4 instead of 0, and `1=1 XOR 2=3` would be false.
 //! Source: MariaDB's `sql_yacc.yy`, "Operator precedence".
 
-use sqlparser::ast::{Expr, Statement};
+use crate::parse::forms;
+use sqlparser::ast::Expr;
 use sqlparser::dialect::{BindPlaceholderStyle, Dialect, MySqlDialect, Precedence};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
@@ -41,6 +42,8 @@ const BIT_XOR: u8 = 45;
 const CONCAT: u8 = 47;
 /// Precedence of the unary operators `+`, `-` and `~`.
 const SIGN: u8 = 50;
+/// Precedence of `->`, `->>` and `:=` towards their left, where only a name can stand.
+const NAME: u8 = 58;
 
 /// Forwards methods to the parser's own dialect.
 macro_rules! as_mysql {
@@ -83,7 +86,8 @@ impl Dialect for MySql {
             Token::ShiftLeft | Token::ShiftRight => SHIFT,
             Token::Plus | Token::Minus => PLUS,
             Token::Mul | Token::Div | Token::Mod => TIMES,
-            Token::Word(word) if word.keyword == Keyword::DIV => TIMES,
+            Token::Word(word) if matches!(word.keyword, Keyword::DIV | Keyword::MOD) => TIMES,
+            Token::Arrow | Token::LongArrow | Token::Assignment => NAME,
             Token::StringConcat => CONCAT,
             _ => return None,
         }))
@@ -123,11 +127,16 @@ impl Dialect for MySql {
         expr: &Expr,
         precedence: u8,
     ) -> Option<Result<Expr, ParserError>> {
-        self.0.parse_infix(parser, expr, precedence)
+        forms::infix(parser, expr, precedence).or_else(|| self.0.parse_infix(parser, expr, precedence))
     }
 
-    fn parse_statement(&self, parser: &mut Parser) -> Option<Result<Statement, ParserError>> {
-        self.0.parse_statement(parser)
+    fn parse_prefix(&self, parser: &mut Parser) -> Option<Result<Expr, ParserError>> {
+        forms::prefix(parser)
+    }
+
+    fn is_column_alias(&self, keyword: &Keyword, parser: &mut Parser) -> bool {
+        !matches!(keyword, Keyword::FOR | Keyword::LOCK | Keyword::ON | Keyword::WINDOW)
+            && self.0.is_column_alias(keyword, parser)
     }
 
     as_mysql!(

@@ -20,7 +20,11 @@ pub struct Source(pub(super) Arc<str>);
 impl Source {
     /// The text from one place up to another, without blanks at its ends.
     pub fn between(&self, from: Location, to: Location) -> &str {
-        Places::new(&self.0).between(from, to)
+        self.places().between(from, to)
+    }
+
+    pub fn places(&self) -> Places<'_> {
+        Places::new(&self.0)
     }
 }
 

@@ -5,10 +5,13 @@ use crate::parse::column::{ColumnSyntax, column};
 use crate::parse::cursor::{Cursor, unsupported};
 use crate::parse::expression::{Expression, enclosed};
 use crate::parse::name::TableRef;
+use crate::parse::rows::filling;
 use crate::parse::text::{Source, Tokens};
 use crate::parse::types::Declared;
+use crate::statement::compiled::Parsed;
 use plait_store::{Error, Referential};
 use sqlparser::parser::Parser;
+use std::sync::Arc;
 
 #[derive(Debug)]
 pub struct CreateTable {
@@ -20,18 +23,8 @@ pub struct CreateTable {
     pub like: Option<TableRef>,
     pub elements: Vec<Element>,
     pub options: Options,
-    /// The query of `CREATE TABLE … SELECT`.
-    pub query: Option<Filling>,
-}
-
-/// The query that fills a new table.
-#[derive(Debug)]
-pub struct Filling {
-    pub tokens: Tokens,
-    /// True if a row that duplicates a key is skipped.
-    pub ignore: bool,
-    /// True if a row that duplicates a key replaces the earlier row.
-    pub replace: bool,
+    /// For `CREATE TABLE … SELECT`, the INSERT that fills the table.
+    pub query: Option<Arc<Parsed>>,
 }
 
 /// One entry in the parentheses of CREATE TABLE, or after an ADD of ALTER TABLE.
@@ -161,7 +154,7 @@ pub fn create_table(p: &mut Parser<'_>, source: &Source) -> Result<CreateTable, 
             return Err(p.unexpected("a query"));
         }
         let (ignore, replace) = (duplicates == Some("IGNORE"), duplicates == Some("REPLACE"));
-        it.query = Some(Filling { tokens: Tokens::rest_of(p, source), ignore, replace });
+        it.query = Some(Parsed::new(filling(it.name.clone(), Tokens::rest_of(p, source), ignore, replace)?));
     }
     Ok(it)
 }

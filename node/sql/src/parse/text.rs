@@ -1,5 +1,4 @@
-//! Splits the tokens of a request into statements, checks their depth, and rewrites syntax that the parser
-//! does not support.
+//! Splits the tokens of a request into statements, and checks their depth.
 //!
 //! The parser and its trees are recursive, and a stack overflow cannot be caught. The parser limits nesting,
 //! but not the length of operator chains, which it builds in a loop. So this module measures those chains
@@ -9,9 +8,8 @@ use crate::parse::blocks::statement_length;
 use crate::parse::dialect::MySql;
 use crate::parse::escapes::without_c_escapes;
 pub use crate::parse::source::Source;
-use crate::parse::source::{Places, versioned};
+use crate::parse::source::versioned;
 use plait_store::Error;
-use sqlparser::ast::{Expr, Query, Statement as Ast};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer, Word};
@@ -96,29 +94,6 @@ pub fn parser_of(tokens: Vec<TokenWithSpan>) -> Parser<'static> {
     Parser::new(&DIALECT).with_recursion_limit(NESTING_MAX).with_tokens_with_locations(tokens)
 }
 
-/// Parses a condition.
-pub fn condition(sql: &str) -> Result<Expr, Error> {
-    alone(sql, |parser| parser.parse_expr())
-}
-
-/// Parses a query.
-pub fn query(sql: &str) -> Result<Query, Error> {
-    alone(sql, |parser| parser.parse_query().map(|query| *query))
-}
-
-fn alone<T>(sql: &str, parse: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError>) -> Result<T, Error> {
-    let mut list = statements(sql, KEPT)?;
-    let (Some(mut statement), true) = (list.pop(), list.is_empty()) else {
-        return Err(Error::Syntax { why: "this is one expression or query".into() });
-    };
-    let mut parser = statement.parser()?;
-    let tree = parse(&mut parser).map_err(refused)?;
-    match parser.next_token().token {
-        Token::EOF => Ok(tree),
-        other => Err(Error::Syntax { why: format!("unexpected '{other}' behind it") }),
-    }
-}
-
 /// The word of a token, if it is not quoted.
 fn word(token: &TokenWithSpan) -> Option<&Word> {
     match &token.token {
@@ -143,9 +118,7 @@ impl Tokens {
                 params += 1;
             }
         }
-        let mut tokens = Tokens { tokens, params, source: source.clone() };
-        tokens.bind_binary();
-        tokens
+        Tokens { tokens, params, source: source.clone() }
     }
 
     /// Takes the tokens that a parser has not read yet.
@@ -176,8 +149,9 @@ impl Tokens {
         self.params
     }
 
-    pub fn is_comma(&self, at: usize) -> bool {
-        self.tokens.get(at).is_some_and(|token| token.token == Token::Comma)
+    /// Returns whether the statement reads or writes rows.
+    pub fn is_on_rows(&self) -> bool {
+        self.tokens.first().is_some_and(|first| crate::parse::rows::begins(&first.token))
     }
 
     /// Returns whether this is a SET whose targets are all user variables.
@@ -231,100 +205,6 @@ impl Tokens {
     /// Position of the statement in the request.
     pub fn place(&self) -> Location {
         self.tokens[0].span.start
-    }
-
-    /// Replaces the first keyword.
-    pub fn instead_of_first(&mut self, keyword: &str) {
-        self.tokens[0].token = Token::make_keyword(keyword);
-    }
-
-    /// Removes these words from the end; returns false if the statement does not end with them.
-    pub fn cut_end(&mut self, words: &[&str]) -> bool {
-        let Some(from) = self.tokens.len().checked_sub(words.len()) else { return false };
-        let ends = words.iter().enumerate().all(|(at, text)| is(self.tokens.get(from + at), text));
-        if ends {
-            self.tokens.truncate(from);
-        }
-        ends
-    }
-
-    /// Replaces syntax that the parser does not know, such as `LOCK IN SHARE MODE`.
-    fn translate(&mut self) {
-        if !self.begins(&["SELECT"]) {
-            return;
-        }
-        let share = self.cut_end(&["LOCK", "IN", "SHARE", "MODE"]);
-        if self.count("FROM") == 0 {
-            // Without tables there is nothing to lock, and the parser would read FOR as an alias.
-            self.cut_end(&["NOWAIT"]);
-            let _ = self.cut_end(&["FOR", "UPDATE"]) || self.cut_end(&["FOR", "SHARE"]);
-            return;
-        }
-        if !share {
-            return;
-        }
-        for (text, keyword) in [("FOR", Keyword::FOR), ("SHARE", Keyword::SHARE)] {
-            let word = Word { value: text.into(), quote_style: None, keyword };
-            self.tokens.push(TokenWithSpan::wrap(Token::Word(word)));
-        }
-    }
-
-    /// Replaces `BINARY x` by a CAST. The parser would apply BINARY to everything that follows.
-    fn bind_binary(&mut self) {
-        let defines = [&["CREATE"][..], &["ALTER"], &["SHOW"], &["PURGE"], &["FLUSH"], &["SET"]];
-        if self.count("BINARY") == 0 || defines.iter().any(|words| self.begins(words)) {
-            return;
-        }
-        for at in (1..self.tokens.len()).rev() {
-            let names = ["AS", "COLLATE", "SET", "CHARSET", "USING"].iter().any(|word| self.is(at - 1, word));
-            if !self.is(at, "BINARY") || names {
-                continue;
-            }
-            let Some(end) = self.value_end(at + 1) else { continue };
-            let span = self.tokens[end - 1].span;
-            let close = [Token::make_keyword("AS"), Token::make_keyword("BINARY"), Token::RParen];
-            let close = close.map(|token| TokenWithSpan { token, span });
-            self.tokens.splice(end..end, close);
-            let span = self.tokens[at].span;
-            let open = [Token::make_keyword("CAST"), Token::LParen];
-            self.tokens.splice(at..=at, open.map(|token| TokenWithSpan { token, span }));
-        }
-    }
-
-    /// Returns the end of the value that starts at `from`. A value is a literal, a name, a call, or an expression
-    /// in parentheses.
-    fn value_end(&self, from: usize) -> Option<usize> {
-        let token = |at: usize| self.tokens.get(at).map(|token| &token.token);
-        let mut at = from;
-        match token(at)? {
-            Token::SingleQuotedString(_)
-            | Token::DoubleQuotedString(_)
-            | Token::Number(..)
-            | Token::HexStringLiteral(_)
-            | Token::Placeholder(_) => return Some(at + 1),
-            Token::Word(_) => {
-                at += 1;
-                while token(at) == Some(&Token::Period) {
-                    at += 2;
-                }
-                if token(at) != Some(&Token::LParen) {
-                    return Some(at);
-                }
-            }
-            Token::LParen => {}
-            _ => return None,
-        }
-        let mut depth = 0_usize;
-        while let Some(token) = token(at) {
-            match token {
-                Token::LParen => depth += 1,
-                Token::RParen if depth == 1 => return Some(at + 1),
-                Token::RParen => depth -= 1,
-                _ => {}
-            }
-            at += 1;
-        }
-        None
     }
 
     /// Refuses a statement whose tree would be too deep. Each operator in a chain adds one level, and parentheses
@@ -391,88 +271,6 @@ impl Tokens {
             }
         }
         Ok(())
-    }
-
-    /// Parses the statement.
-    pub fn parse(&mut self) -> Result<Ast, Error> {
-        self.translate();
-        let mut parser = self.parser()?;
-        let tree = parser.parse_statement().map_err(refused)?;
-        let next = parser.next_token();
-        if next.token != Token::EOF {
-            let why = format!(
-                "unexpected '{}' at line {}, column {}",
-                next.token, next.span.start.line, next.span.start.column
-            );
-            return Err(Error::Syntax { why });
-        }
-        Ok(tree)
-    }
-
-    /// Returns whether the select list contains only plain columns. If so, the result columns can be named
-    /// without the original SQL text.
-    pub fn lists_columns(&self) -> bool {
-        let list = self.tokens.iter().skip(1).take_while(|token| !is(Some(token), "FROM"));
-        let mut list = list.peekable();
-        list.peek().is_some()
-            && list.all(|token| {
-                matches!(token.token, Token::Word(_) | Token::Period | Token::Comma | Token::Mul)
-            })
-    }
-
-    /// The items of a SELECT as they were written. MySQL uses these texts as names of columns without an alias.
-    pub fn items<'s>(&self, sql: &'s str) -> Vec<&'s str> {
-        let mut items = Vec::new();
-        let mut depth = 0_usize;
-        let mut first: Option<&TokenWithSpan> = None;
-        let mut last: Option<&TokenWithSpan> = None;
-        let places = Places::new(sql);
-        let mut end = |first: &mut Option<&TokenWithSpan>, last: Option<&TokenWithSpan>| {
-            if let (Some(first), Some(last)) = (first.take(), last) {
-                items.push(places.between(first.span.start, last.span.end));
-            }
-        };
-        for token in self.tokens.iter().skip(1) {
-            if depth == 0
-                && let Some(word) = word(token)
-            {
-                let modifier = matches!(
-                    word.value.to_ascii_uppercase().as_str(),
-                    "DISTINCT" | "DISTINCTROW" | "ALL" | "HIGH_PRIORITY" | "STRAIGHT_JOIN" | "SQL_NO_CACHE"
-                );
-                if modifier && first.is_none() {
-                    continue;
-                }
-                if matches!(
-                    word.keyword,
-                    Keyword::FROM
-                        | Keyword::WHERE
-                        | Keyword::ORDER
-                        | Keyword::GROUP
-                        | Keyword::HAVING
-                        | Keyword::LIMIT
-                        | Keyword::FOR
-                        | Keyword::LOCK
-                        | Keyword::UNION
-                        | Keyword::INTO
-                ) {
-                    break;
-                }
-            }
-            match token.token {
-                Token::LParen => depth += 1,
-                Token::RParen => depth = depth.saturating_sub(1),
-                Token::Comma if depth == 0 => {
-                    end(&mut first, last);
-                    continue;
-                }
-                _ => {}
-            }
-            first.get_or_insert(token);
-            last = Some(token);
-        }
-        end(&mut first, last);
-        items
     }
 }
 

@@ -1,18 +1,19 @@
-//! The actions that a request consists of, and the environment in which they run.
+//! The actions that a request consists of.
 
 use crate::contention::addition::added;
 use crate::contention::row_locks::Awaited;
 use crate::ddl::alter::Alter;
-use crate::local::Local;
 use crate::request::Client;
-use crate::session::Context;
+use crate::script::Control;
+use crate::session::env::Env;
 use crate::session::named::Named;
 use crate::session::steps::Steps;
+use crate::session::temporary::Defining;
 use crate::session::vars::Vars;
 use crate::show::Show;
 use crate::statement::Statement;
 use plait_base::{Bytes, Mono};
-use plait_store::{Done, Error, Isolation, StepResult, Store, TableDef, TableId, TableInfo, Txn};
+use plait_store::{Done, Error, Isolation, StepResult, TableDef, TableId};
 use std::collections::VecDeque;
 
 /// One action of a request.
@@ -41,6 +42,8 @@ pub(crate) enum Action {
     Use(String),
     /// An answer that needs no table.
     Answer(StepResult),
+    /// Something that the script does itself. The session never gets it.
+    Script(Control),
 }
 
 /// An operation on a named savepoint.
@@ -81,6 +84,7 @@ pub(crate) enum Work {
     Sql(Box<Statement>),
     Named(Box<Named>),
     Show(Box<Show>),
+    Temporary(Box<Defining>),
 }
 
 /// The outcome of running a `Work` for one time slice.
@@ -102,50 +106,6 @@ pub(crate) enum Turn {
     Done(Result<(), Error>),
 }
 
-/// The environment in which a `Work` runs.
-pub(crate) struct Env<'a> {
-    /// True if the work is a whole transaction, so it may go into the log as a statement instead of a write-set.
-    pub alone: bool,
-    pub txn: &'a mut Txn,
-    pub store: &'a Store,
-    pub local: &'a mut Local,
-    pub ctx: &'a Context<'a>,
-    /// The remaining budget for this time slice. Processing a row costs about one unit.
-    pub budget: &'a mut u32,
-    pub vars: &'a mut Vars,
-    pub results: &'a mut Vec<StepResult>,
-    /// The table for which [`Env::next_id`] had no id.
-    pub wants_ids: Option<TableId>,
-}
-
-impl Env<'_> {
-    /// Begins a statement. It takes a snapshot if the isolation level needs one, and must be called before any read.
-    pub fn statement(&mut self) -> Result<(), Error> {
-        self.txn.as_galera(self.ctx.galera);
-        self.txn.foreign_checks = self.vars.foreign_checks();
-        self.txn.statement(self.store, &self.ctx.may_read, &self.ctx.may_go_on)
-    }
-
-    /// Cascades the last change to other tables. Call this until it returns `true` before making the next change.
-    pub fn cascade(&mut self) -> Result<bool, Error> {
-        self.txn.cascade(self.store, self.budget)
-    }
-
-    /// Returns the most recently taken id to the pool, because inserting the row will be retried.
-    pub fn give_back(&mut self, info: &TableInfo, id: i64) {
-        self.local.ids.give_back(self.store, info.id, id);
-    }
-
-    /// Takes an id for a new row; `None` means that the work must return `Turn::Ids` for this table.
-    pub fn next_id(&mut self, info: &TableInfo) -> Option<i64> {
-        let id = self.local.ids.next_id(self.store, info.id);
-        if id.is_none() {
-            self.wants_ids = Some(info.id);
-        }
-        id
-    }
-}
-
 impl Work {
     pub(crate) fn run(&mut self, env: &mut Env<'_>) -> Turn {
         match self {
@@ -153,6 +113,7 @@ impl Work {
             Work::Sql(statement) => statement.run(env),
             Work::Named(named) => named.run(env),
             Work::Show(show) => show.run(env),
+            Work::Temporary(defining) => defining.run(env),
         }
     }
 
@@ -162,7 +123,7 @@ impl Work {
             Work::Steps(_) => StepResult::Done(Done { affected: changed, ..Done::default() }),
             Work::Sql(_) => added(found, changed, vars),
             Work::Named(_) => unreachable!("a lock function orders rows of its own"),
-            Work::Show(_) => unreachable!("SHOW orders nothing"),
+            Work::Show(_) | Work::Temporary(_) => unreachable!("these order nothing"),
         }
     }
 
@@ -172,6 +133,7 @@ impl Work {
             Work::Sql(statement) => statement.restart(),
             Work::Named(named) => named.restart(),
             Work::Show(show) => show.restart(),
+            Work::Temporary(_) => {}
         }
     }
 }

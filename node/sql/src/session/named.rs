@@ -4,10 +4,11 @@
 //! (replica).
 
 use crate::contention::row_locks::Awaited;
-use crate::expr::function::cluster::Asking;
 use crate::session::Context;
-use crate::session::action::{Env, Turn};
+use crate::session::action::Turn;
+use crate::session::env::Env;
 use crate::session::vars::Vars;
+use crate::statement::Asking;
 use plait_base::{Mono, Seqno};
 use plait_store::named::{Lock, OF_TABLE, TABLE, key_of, lock_of_table, table};
 use plait_store::zoo::{self, Bug};

@@ -4,12 +4,12 @@ use crate::bridge;
 use crate::contention::table_locks;
 use crate::parse::set::{Assigned, Setting, Transaction};
 use crate::parse::text::Tokens;
-use crate::script::{done, query};
+use crate::script::done;
 use crate::session::Context;
 use crate::session::action::Action;
 use crate::session::system::isolation_named;
 use crate::session::vars::Vars;
-use crate::statement::Query;
+use crate::statement::Statement;
 use plait_store::{Datum, Error, Isolation};
 
 /// Recognises the common statements that begin or end a transaction, without parsing. Parsing these
@@ -46,7 +46,7 @@ pub(crate) fn lock_tables(
     let mut actions = Vec::from_iter(table_locks::unlock(vars, false));
     if !writes {
         vars.read_only = false;
-        actions.extend([Action::Begin(Some(Isolation::RepeatableRead)), query(Query::Snapshot)]);
+        actions.extend([Action::Begin(Some(Isolation::RepeatableRead)), Statement::snapshot()]);
     } else if ctx.galera {
         vars.note(1235, "LOCK TABLES … WRITE locks nothing with galera_compat".into());
         actions.push(Action::Commit);
@@ -74,7 +74,7 @@ pub(crate) fn transaction(what: Transaction, vars: &mut Vars) -> Vec<Action> {
             unlock
                 .into_iter()
                 .chain([Action::Begin(None)])
-                .chain(snapshot.then(|| query(Query::Snapshot)))
+                .chain(snapshot.then(Statement::snapshot))
                 .collect()
         }
         Transaction::Commit => vec![Action::Commit],

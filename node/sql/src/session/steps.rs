@@ -1,7 +1,14 @@
 //! Steps: transactions that access rows directly by primary key, without SQL.
 
+use crate::bind::stored::Target;
+use crate::bind::tree::Table;
+use crate::bind::{Binder, Reach};
+use crate::execute::{Cx, Memory, Stop};
+use crate::plan::Annex;
 use crate::request::{Change, Step};
-use crate::session::action::{Env, Turn};
+use crate::session::action::Turn;
+use crate::session::env::Env;
+use crate::write::{RowWrite, Rules, Written};
 use plait_base::Bytes;
 use plait_store::may_add;
 use plait_store::op::Add;
@@ -13,8 +20,10 @@ use std::sync::Arc;
 /// refused with `TooLarge`.
 pub const RESULT_BYTES_MAX: u64 = 64 << 20;
 
+/// A step writes its values as they are.
+const EXACT: Rules = Rules { ignore: false, forgives_null: false, exact: true, number: 1 };
+
 /// A list of steps in progress.
-#[derive(Debug)]
 pub(crate) struct Steps {
     steps: Vec<Step>,
     /// Position of the next step.
@@ -22,17 +31,17 @@ pub(crate) struct Steps {
     /// The current step's scan, the rows it has read so far, and its row limit.
     scan: Option<(Scan, RowList, u64)>,
     begun: bool,
-    /// The result of the current step, kept here while the step's changes cascade to other tables.
-    given: Option<StepResult>,
+    /// The current step's write, once it has begun.
+    write: Option<Box<(Target, RowWrite)>>,
 }
 
 impl Steps {
     pub fn new(steps: Vec<Step>) -> Steps {
-        Steps { steps, at: 0, scan: None, begun: false, given: None }
+        Steps { steps, at: 0, scan: None, begun: false, write: None }
     }
 
     pub fn restart(&mut self) {
-        (self.at, self.scan, self.begun, self.given) = (0, None, false, None);
+        (self.at, self.scan, self.begun, self.write) = (0, None, false, None);
     }
 
     pub fn run(&mut self, env: &mut Env<'_>) -> Turn {
@@ -70,6 +79,9 @@ impl Steps {
             return Ok(None);
         };
         let info = env.txn.table(env.store, table)?;
+        if !info.def.triggers.is_empty() || info.def.columns.iter().any(|column| column.generated.is_some()) {
+            return Ok(None);
+        }
         let mut by = Vec::new();
         for (column, change) in set {
             let (at, Change::Add(amount)) = (column_of(&info, column)?, change) else { return Ok(None) };
@@ -88,31 +100,46 @@ impl Steps {
     }
 
     fn step(&mut self, env: &mut Env<'_>) -> Turn {
-        let given = match self.given.take() {
-            Some(given) => Ok(Some(given)),
-            None => self.try_step(env),
-        };
-        match given {
-            Ok(Some(result)) => match env.cascade() {
-                Ok(true) => {
-                    env.results.push(result);
-                    Turn::Done(Ok(()))
-                }
-                Ok(false) => {
-                    self.given = Some(result);
-                    Turn::Yield
-                }
-                Err(error) => Turn::Done(Err(error)),
-            },
-            Ok(None) => match env.wants_ids.take() {
-                Some(table) => Turn::Ids(table),
-                None => Turn::Yield,
-            },
-            Err(error) => Turn::Done(Err(error)),
+        let begun = if self.write.is_some() { Ok(None) } else { self.try_step(env) };
+        match begun.map_err(Stop::from).and_then(|result| result.map_or_else(|| self.finish_write(env), Ok)) {
+            Ok(result) => {
+                env.results.push(result);
+                Turn::Done(Ok(()))
+            }
+            Err(Stop::Pause) => env.wants_ids.take().map_or(Turn::Yield, Turn::Ids),
+            Err(Stop::Fail(error)) => Turn::Done(Err(*error)),
         }
     }
 
-    /// Runs the current step. Returns `None` if the step has paused and must be resumed later.
+    fn begin_write(
+        &mut self,
+        info: Arc<TableInfo>,
+        write: RowWrite,
+        env: &mut Env<'_>,
+    ) -> Result<Option<StepResult>, Error> {
+        let target = Binder::new(env, Reach::Tables).target(Table { info, temporary: false })?;
+        self.write = Some(Box::new((target, write)));
+        Ok(None)
+    }
+
+    /// Continues the current step's write. Without one, the step is a scan that has paused.
+    fn finish_write(&mut self, env: &mut Env<'_>) -> Result<StepResult, Stop> {
+        let (target, write) = &mut **self.write.as_mut().ok_or(Stop::Pause)?;
+        let (checks, annex, memory) = (&env.checks(true), &Annex::default(), &mut Memory::default());
+        if !target.triggers.is_empty() {
+            memory.writing.push((target.table.info.id, false));
+        }
+        let changed = write.finish(target, &mut Cx { env, checks, annex, memory })? == Written::Changed;
+        let result = match self.steps[self.at] {
+            // As in MySQL, a replaced row counts as two affected rows: one deleted and one inserted.
+            Step::Put { .. } if !write.old.is_empty() => done(2, 0),
+            _ => done(u64::from(changed), write.drew),
+        };
+        self.write = None;
+        Ok(result)
+    }
+
+    /// Runs the current step, or begins its write. Returns `None` if the step has no result yet.
     fn try_step(&mut self, env: &mut Env<'_>) -> Result<Option<StepResult>, Error> {
         match &self.steps[self.at] {
             Step::Get { table, key, lock } => {
@@ -160,37 +187,46 @@ impl Steps {
                 }
                 Ok(Some(rows(scan.info(), found)))
             }
-            Step::Insert { table, row } => {
+            step @ (Step::Insert { table, row } | Step::Put { table, row }) => {
                 let info = env.txn.table(env.store, table)?;
-                let Some((key, row, id)) = place(env, &info, row)? else { return Ok(None) };
-                env.txn.insert(env.store, &info, key, &row)?;
-                Ok(Some(done(1, id)))
-            }
-            Step::Put { table, row } => {
-                let info = env.txn.table(env.store, table)?;
-                let Some((key, row, id)) = place(env, &info, row)? else { return Ok(None) };
-                // As in MySQL, a replaced row counts as two affected rows: one deleted and one inserted.
-                let there = env.txn.put(env.store, &info, key, &row)?;
-                Ok(Some(done(1 + u64::from(there), id)))
+                if row.len() != info.heads.len() {
+                    row::check(&info.def, row)?;
+                }
+                let keyed = !info.hidden_key()
+                    && info.def.primary.iter().all(|at| row::fits(&info.def.columns[*at], &row[*at]).is_ok());
+                if keyed && matches!(step, Step::Put { .. }) {
+                    let key = info.key_of(row);
+                    let found = env.txn.find(env.store, &info, &key)?;
+                    if found.row.is_some() {
+                        let mut write = RowWrite::update(key, found, EXACT);
+                        write.new.clone_from(row);
+                        return self.begin_write(info, write, env);
+                    }
+                }
+                self.begin_write(info, RowWrite::insert(row.clone(), Vec::new(), EXACT), env)
             }
             Step::Update { table, key, set } => {
                 let info = env.txn.table(env.store, table)?;
                 let key = whole_key(&info, key)?;
                 let found = env.txn.find(env.store, &info, &key)?;
-                let Some(row) = &found.row else { return Ok(Some(done(0, 0))) };
-                let mut row = row::kept(row);
+                if found.row.is_none() {
+                    return Ok(Some(done(0, 0)));
+                }
+                let mut write = RowWrite::update(key, found, EXACT);
                 for (column, change) in set {
                     let at = column_of(&info, column)?;
-                    row[at] = changed(&row[at], change, &info.def.columns[at].name)?;
+                    write.new[at] = changed(&write.new[at], change, &info.def.columns[at].name)?;
                 }
-                let changed = env.txn.replace_found(env.store, &info, key, found, &row)?;
-                Ok(Some(done(u64::from(changed), 0)))
+                self.begin_write(info, write, env)
             }
             Step::Delete { table, key } => {
                 let info = env.txn.table(env.store, table)?;
                 let key = whole_key(&info, key)?;
-                let there = env.txn.delete(env.store, &info, key)?;
-                Ok(Some(done(u64::from(there), 0)))
+                let found = env.txn.find(env.store, &info, &key)?;
+                if found.row.is_none() {
+                    return Ok(Some(done(0, 0)));
+                }
+                self.begin_write(info, RowWrite::delete(key, found, EXACT), env)
             }
             Step::Check { table, key, column, least, most } => {
                 let info = env.txn.table(env.store, table)?;
@@ -263,34 +299,4 @@ fn changed(now: &Value, change: &Change, column: &str) -> Result<Value, Error> {
             column: column.to_owned(),
         }),
     }
-}
-
-/// Returns the key and values of a row to insert, generating an id if needed. Returns `None` if ids must be
-/// reserved first.
-#[allow(clippy::type_complexity)]
-fn place(
-    env: &mut Env<'_>,
-    info: &Arc<TableInfo>,
-    row: &[Value],
-) -> Result<Option<(Vec<u8>, Vec<Value>, i64)>, Error> {
-    let mut row = row.to_vec();
-    let mut given = 0;
-    if let Some(at) = info.def.auto_increment
-        && row.get(at) == Some(&Value::Null)
-    {
-        let Some(id) = env.next_id(info) else { return Ok(None) };
-        (row[at], given) = (Value::Int(id), id);
-    }
-    // Validate the row before building the key from it.
-    row::check(&info.def, &row)?;
-    let key = if info.hidden_key() {
-        let Some(id) = env.next_id(info) else {
-            env.give_back(info, given);
-            return Ok(None);
-        };
-        key::encode(&[Value::Int(id)])
-    } else {
-        info.key_of(&row)
-    };
-    Ok(Some((key, row, given)))
 }

@@ -4,7 +4,7 @@
 //! Not here: which variables exist (`known`).
 
 use crate::ddl::{ENGINES, refuse};
-use crate::expr::Warning;
+use crate::function::Warning;
 use crate::parse::types::Declared;
 use crate::request::{Client, Texts};
 use crate::session::Context;
@@ -86,8 +86,12 @@ impl Vars {
         self.system.mode
     }
 
-    pub fn set_mode(&mut self, mode: SqlMode) {
-        self.system.mode = mode;
+    /// Replaces the settings by which statements are read, and returns the former ones.
+    pub fn exchange_rules(&mut self, mode: SqlMode, collation: Collation) -> (SqlMode, Collation) {
+        (
+            std::mem::replace(&mut self.system.mode, mode),
+            std::mem::replace(&mut self.system.connection, collation),
+        )
     }
 
     pub fn zone(&self) -> &Zone {

@@ -3,20 +3,20 @@
 //! Not here: the system variables (`system`).
 
 use crate::ddl::{database, refuse};
-use crate::expr::function::cluster::Asks;
-use crate::expr::{WARNINGS_MAX, Warning};
+use crate::execute::held::Held;
+use crate::function::{WARNINGS_MAX, Warning};
 use crate::parse::name::{Account, TableRef};
 use crate::parse::text::Modes;
+use crate::program::Locals;
 use crate::request::{Client, Patience, Prepared};
-use crate::select::rows::Held;
 use crate::session::system::System;
+use crate::session::temporary::Temporary;
 use crate::session::{Context, named};
 use crate::show::information_schema;
 use crate::statement::prepared::PreparedStatements;
 use crate::users::access::Access;
 use plait_base::{Seqno, Slot};
 use plait_store::{Datum, Error, Isolation, Store, Value, names};
-use std::cell::Cell;
 use std::collections::BTreeMap;
 
 /// Default name of the database.
@@ -69,12 +69,15 @@ pub struct Vars {
     pub row_count: i64,
     /// Named locks of the session.
     pub locks: named::Held,
-    /// How lock functions are handled in the statement that is being planned.
-    pub asks: Asks,
+    /// The variables of the stored program that is running.
+    pub(crate) locals: Locals,
+    pub temporary: Temporary,
+    /// True if the last definition did nothing because of IF EXISTS or IF NOT EXISTS.
+    pub excused: bool,
     /// Position of the last commit.
     pub last_written: Option<Seqno>,
-    /// Nesting depth of the view that is being planned.
-    pub views: Cell<u32>,
+    /// Number of seeds that statements have got.
+    pub(super) seeds: u64,
     /// True if the client requested READ UNCOMMITTED, which is the same as READ COMMITTED here.
     pub uncommitted: bool,
     /// The memory account of the node's statements.
@@ -107,14 +110,22 @@ impl Vars {
             params: Vec::new(),
             row_count: -1,
             locks: named::Held::default(),
-            asks: Asks::Refused,
+            locals: Locals::default(),
+            temporary: Temporary::default(),
+            excused: false,
             last_written: None,
-            views: Cell::new(0),
+            seeds: 0,
             uncommitted: false,
             held: Held::default(),
             patience: Patience::default(),
         }
     }
+}
+
+/// See [`Vars::save`].
+pub struct Saved {
+    last_insert_id: i64,
+    variables: Option<(BTreeMap<String, Value>, Vec<Value>)>,
 }
 
 /// MySQL's own databases, whose tables Plait does not have.
@@ -260,6 +271,27 @@ impl Vars {
     /// Value of `@name`; NULL if it was never set.
     pub fn user_var(&self, name: &str) -> Datum<'static> {
         self.user.get(&name.to_ascii_lowercase()).map_or(Datum::Null, |value| Datum::of(value).into_owned())
+    }
+
+    /// Removes a user variable, and returns its value.
+    pub fn take_user_var(&mut self, name: &str) -> Datum<'static> {
+        self.user.remove(name).map_or(Datum::Null, |value| Datum::of(&value).into_owned())
+    }
+
+    /// What a statement may change in the session. Without `variables` it sets none.
+    pub fn save(&self, variables: bool) -> Saved {
+        Saved {
+            last_insert_id: self.last_insert_id,
+            variables: variables.then(|| (self.user.clone(), self.locals.values.clone())),
+        }
+    }
+
+    /// Goes back to before a statement, so that it can run again.
+    pub fn restore(&mut self, saved: &Saved) {
+        self.last_insert_id = saved.last_insert_id;
+        if let Some(variables) = &saved.variables {
+            (self.user, self.locals.values) = variables.clone();
+        }
     }
 
     pub fn set_user_var(&mut self, name: &str, value: Datum) -> Result<(), Error> {

@@ -5,7 +5,8 @@ use crate::contention::row_locks::RowLock;
 use crate::local::Local;
 use crate::request::Rest;
 use crate::session::Context;
-use crate::session::action::{Env, Turn, Work};
+use crate::session::action::{Turn, Work};
+use crate::session::env::Env;
 use plait_base::{Bytes, Mono, Seqno};
 use plait_store::{Error, Op, Store, TableId, Txn, Verdict};
 use std::ops::ControlFlow;
@@ -248,6 +249,7 @@ impl Session {
         let Some(own) = &mut working.own else {
             let txn = self.txn.as_mut().expect("work has a transaction");
             txn.statement_ended();
+            self.vars.temporary.succeeded();
             self.log_statement(job, &working.work, working.results_before);
             return Flow::Continue;
         };
@@ -272,6 +274,10 @@ impl Session {
         ctx: &Context<'_>,
         seqno: Option<Seqno>,
     ) -> Flow {
+        self.vars.temporary.succeeded();
+        if self.txn.is_none() {
+            self.vars.temporary.commit();
+        }
         let Work::Named(mut named) = working.work else { return Flow::Continue };
         match named.finish(&mut self.vars, ctx, seqno) {
             Ok(result) => {

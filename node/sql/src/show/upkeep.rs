@@ -6,7 +6,7 @@
 use crate::bridge;
 use crate::parse::name::TableRef;
 use crate::parse::show::Upkeep;
-use crate::session::action::Env;
+use crate::session::env::Env;
 use crate::show::{Answer, NULL, row};
 use plait_store::{Error, Scan, TableInfo, Value, Walk};
 use std::ops::ControlFlow;
@@ -103,7 +103,7 @@ impl Run {
             }
             let problem = found.err().map(|error| (error.code().0, error.mysql_text(&env.vars.home)));
             if let (Some((code, message)), Upkeep::Checksum) = (&problem, self.what) {
-                env.vars.warnings.push(crate::expr::Warning {
+                env.vars.warnings.push(crate::function::Warning {
                     level: "Error",
                     code: *code,
                     message: message.clone(),

@@ -1,23 +1,26 @@
 //! Prepared statements: parsed once, and executed with different values.
 //!
-//! Invariant: the session keeps parameter values only for the request that executes the statement. The
-//! statement is planned again for each execution, so it sees changes to its tables.
+//! Invariant: the session keeps parameter values only for the request that executes the statement. A plan
+//! is kept between executions for as long as it serves (`compiled`).
 //! Not here: the binary protocol (`wire`).
 
+use crate::bind::Reach;
+use crate::bind::cluster::Asks;
+use crate::bind::write::Effect;
 use crate::dispatch::{self, Planning};
-use crate::expr::function::cluster_names;
+use crate::parse::syntax::Receiver;
 use crate::parse::text::Tokens;
-use crate::parse::{command, text, tree};
+use crate::parse::{rows, text};
 use crate::request::Prepared;
 use crate::script::done;
-use crate::select::compound;
 use crate::session::Context;
-use crate::session::action::{Action, Env, Turn, Work};
+use crate::session::action::Action;
+use crate::session::env::Env;
 use crate::session::settings::plain;
 use crate::session::vars::Vars;
-use crate::statement::{Query, Statement};
+use crate::statement::compiled::Parsed;
+use crate::statement::{Statement, start};
 use plait_store::{ColumnHead, Datum, Error};
-use sqlparser::ast::Statement as Tree;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -39,7 +42,7 @@ pub struct PreparedStatement {
 #[derive(Debug, Clone)]
 pub enum What {
     /// The parsed statement.
-    Query(Arc<Query>),
+    Query(Arc<Parsed>),
     /// The SQL text of a statement whose syntax tree is not worth keeping. It is parsed again for each execution.
     Text(Arc<str>),
 }
@@ -142,18 +145,15 @@ impl Prepare {
         Ok(())
     }
 
-    pub fn run(&self, env: &mut Env<'_>) -> Turn {
-        Turn::Done(self.try_run(env))
-    }
-
-    fn try_run(&self, env: &mut Env<'_>) -> Result<(), Error> {
-        let columns = match &self.prepared.what {
-            What::Text(_) => Vec::new(),
-            What::Query(query) => {
-                env.vars.fill(self.prepared.params);
-                Statement::heads(query, env)?
+    pub fn run(&self, env: &mut Env<'_>) -> Result<(), Error> {
+        let mut columns = Vec::new();
+        if let What::Query(parsed) = &self.prepared.what {
+            env.vars.fill(self.prepared.params);
+            let effect = parsed.compile(env, Reach::Tables, Asks::Answered(None)).0?.effect;
+            if let Effect::Query { heads, receiver: Receiver::Client } = effect {
+                columns = heads;
             }
-        };
+        }
         self.keep(env.vars, columns)?;
         if self.name.is_some() {
             env.results.push(plait_store::StepResult::Done(plait_store::Done::default()));
@@ -176,10 +176,7 @@ pub(crate) fn execute(
     }
     vars.params = params;
     match &prepared.what {
-        What::Query(tree) => {
-            vars.warnings.clear();
-            Ok(vec![Action::Work(Work::Sql(Box::new(Statement::of(tree.clone()))))])
-        }
+        What::Query(parsed) => Ok(vec![start(Arc::clone(parsed), vars, ctx)?]),
         What::Text(text) => {
             if let Some(action) = plain(text, vars) {
                 return Ok(vec![action]);
@@ -187,7 +184,7 @@ pub(crate) fn execute(
             let tokens = text::statements(text, vars.text_modes())?
                 .pop()
                 .expect("it was one statement when it was prepared");
-            dispatch::plan(tokens, text, vars, ctx)
+            dispatch::plan(tokens, vars, ctx)
         }
     }
 }
@@ -206,39 +203,12 @@ pub(crate) fn prepare(
             return Err(Error::Sql { code: 1295, state: "HY000", message });
         }
     }
-    let texts =
-        if tokens.begins(&["SELECT"]) && !tokens.lists_columns() { tokens.items(sql) } else { Vec::new() };
-    let tables =
-        ["SELECT", "INSERT", "REPLACE", "UPDATE", "DELETE", "WITH"].iter().any(|word| tokens.begins(&[word]));
-    // Do not parse the statements listed here, because the parser does not fully support them. All other
-    // statements are checked for syntax errors.
-    let beside = ["SET", "LOCK", "UNLOCK", "KILL"].iter().any(|word| tokens.begins(&[word]));
-    let asks = cluster_names().any(|name| tokens.count(name) > 0);
-    let tree = match beside || asks {
-        true => None,
-        false if command::is_command(&tokens) => command::parse(tokens).map(|_| None)?,
-        false if tables => tables_of(tokens.parse()?, &texts)?,
-        false => tokens.parse().map(|_| None)?,
-    };
-    let what = match tree {
-        Some(tree) => What::Query(tree.into()),
-        None => What::Text(sql.into()),
+    let what = match dispatch::is_on_rows(&tokens) {
+        true => What::Query(Parsed::new(rows::statement(&mut tokens)?)),
+        false => dispatch::check(tokens).map(|()| What::Text(sql.into()))?,
     };
     vars.warnings.clear();
-    let prepare = Prepare::new(PreparedStatement::new(what, params, sql.len() + 256), name);
-    let query = Query::Prepare(Box::new(prepare));
-    Ok(vec![Action::Aside(Work::Sql(Box::new(Statement::new(query))))])
-}
-
-/// Converts a statement that accesses tables to a `Query`; `None` for other statements.
-pub(crate) fn tables_of(tree: Tree, texts: &[&str]) -> Result<Option<Query>, Error> {
-    Ok(match tree {
-        Tree::Query(tree) => Some(Query::Select(compound::query(*tree, texts, &None)?)),
-        Tree::Insert(tree) => Some(Query::Insert(tree::insert(tree)?)),
-        Tree::Update(tree) => Some(Query::Change(tree::update(tree)?)),
-        Tree::Delete(tree) => Some(Query::Change(tree::delete(tree)?)),
-        _ => None,
-    })
+    Ok(vec![Statement::prepare(Prepare::new(PreparedStatement::new(what, params, sql.len() + 256), name))])
 }
 
 /// The error for a malformed PREPARE, EXECUTE or DEALLOCATE.

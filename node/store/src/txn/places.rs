@@ -10,6 +10,7 @@ use crate::error::Error;
 use crate::index::stands;
 use crate::store::Store;
 use crate::table::{Entry, TableInfo};
+use crate::txn::scan::{Ahead, earlier};
 use crate::txn::{Isolation, Part, Scan, Txn, Visitor, Walk};
 use crate::value::Value;
 use crate::{index, key};
@@ -57,41 +58,33 @@ impl Txn {
             return Err(Error::SchemaChanged { table: info.name().to_owned() });
         };
         let certified = scan.lock || self.isolation == Isolation::Serializable;
-        let lo = match &scan.last {
-            Some(last) => Bound::Excluded(last.as_slice()),
-            None => Bound::Included(scan.from.as_slice()),
-        };
-        let hi = scan.to.as_ref().map_or(Bound::Unbounded, |to| Bound::Excluded(to.as_slice()));
-        let empty =
-            matches!((lo, hi), (Bound::Included(lo) | Bound::Excluded(lo), Bound::Excluded(hi)) if lo >= hi);
-        let part = self.tables.get(&info.id);
-        let mut theirs = (!empty).then(|| table.indexes[n].entries.range::<[u8], _>((lo, hi)).peekable());
-        let mut own =
-            part.filter(|_| !empty).map(|part| part.places[n].range::<[u8], _>((lo, hi)).peekable());
-        let mut last: Option<Vec<u8>> = None;
+        let (part, rest) = (self.tables.get(&info.id), scan.rest());
+        let mut theirs =
+            Ahead::new(rest.map(|rest| table.indexes[n].entries.range::<[u8], _>(rest)), scan.backwards);
+        let mut own = Ahead::new(
+            part.zip(rest).map(|(part, rest)| part.places[n].range::<[u8], _>(rest)),
+            scan.backwards,
+        );
+        let mut last: Option<&[u8]> = None;
         let mut ended = Walk::End;
         let mut newest = table.indexes[n].left.min(at);
-        let mut read: Vec<Vec<u8>> = Vec::new();
+        let mut read: Vec<&[u8]> = Vec::new();
         let mut lost = None;
         loop {
-            let first = theirs.as_mut().and_then(|theirs| theirs.peek().map(|entry| &***entry));
-            let second = own.as_mut().and_then(|own| own.peek().map(|entry| entry.as_slice()));
-            let (mine, both, entry) = match (first, second) {
-                (None, None) => break,
-                (Some(first), Some(second)) if second <= first => (true, second == first, second),
-                (None, Some(second)) => (true, false, second),
-                (Some(first), _) => (false, false, first),
-            };
+            let (first, second) = (theirs.first.map(|entry| &**entry), own.first.map(Vec::as_slice));
+            let order = earlier(first, second, scan.backwards);
+            let mine = order.is_ge();
+            let Some(entry) = (if mine { second } else { first }) else { break };
             if *budget == 0 {
                 ended = Walk::Yield;
                 break;
             }
             *budget -= 1;
             if mine {
-                own.as_mut().and_then(Iterator::next);
+                own.take();
             }
-            if both || !mine {
-                theirs.as_mut().and_then(Iterator::next);
+            if order.is_le() {
+                theirs.take();
             }
             let (place, key) = index::split(def, entry);
             let write = part.and_then(|part| part.writes.get(key));
@@ -121,7 +114,7 @@ impl Txn {
                     }
                 },
             };
-            last = Some(entry.to_vec());
+            last = Some(entry);
             match seen {
                 Seen::Nobody => {}
                 Seen::Lost(key, row) => {
@@ -132,9 +125,7 @@ impl Txn {
                     break;
                 }
                 Seen::Row(key, row) => {
-                    if !mine {
-                        read.push(key.to_vec());
-                    }
+                    read.extend(first.filter(|_| !mine).map(|entry| &entry[place.len()..]));
                     if each(key, &row).is_break() {
                         ended = Walk::Stopped;
                         break;
@@ -142,6 +133,7 @@ impl Txn {
                 }
             }
         }
+        let last = last.map(<[u8]>::to_vec);
         self.rest_on(newest);
         for key in &read {
             match certified {

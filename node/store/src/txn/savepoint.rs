@@ -1,12 +1,42 @@
 //! Savepoints of a transaction.
 
 use crate::error::Error;
+use crate::table::TableId;
 use crate::txn::Txn;
 
 /// Maximum number of savepoints in one transaction.
 const SAVEPOINTS_MAX: usize = 1_000;
 
+/// A moment within a statement, to which its writes can be undone.
+#[derive(Debug, Clone, Copy)]
+pub struct Mark {
+    writes: usize,
+    bytes: u64,
+}
+
 impl Txn {
+    /// The present moment of the current statement. No cascade may be under way.
+    pub fn here(&self) -> Mark {
+        Mark { writes: self.undo.len(), bytes: self.bytes }
+    }
+
+    /// Undoes the writes since a moment of the current statement. Its reads stay recorded.
+    pub fn undo_since(&mut self, mark: Mark) {
+        if self.undo.len() > mark.writes {
+            self.unlocked.give_up();
+        }
+        self.cascades.clear();
+        self.chain.clear();
+        self.undo_to(mark.writes, mark.bytes);
+    }
+
+    /// Forgets all reads and writes of a table that is about to be dropped. The savepoints are lost too.
+    pub fn discard(&mut self, table: TableId) {
+        self.tables.remove(&table);
+        self.savepoints.clear();
+        self.mark();
+    }
+
     /// Sets a savepoint for [`back_to`](Txn::back_to). Replaces any savepoint with the same name.
     pub fn savepoint(&mut self, name: String) -> Result<(), Error> {
         self.savepoints.retain(|(other, ..)| *other != name);

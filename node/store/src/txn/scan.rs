@@ -12,6 +12,7 @@ use crate::table::{Entry, TableInfo};
 use crate::txn::{Isolation, Range, Txn, Write};
 use plait_base::Seqno;
 use std::borrow::Cow;
+use std::cmp::Ordering;
 use std::collections::btree_map;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
@@ -31,6 +32,7 @@ pub struct Scan {
     pub(super) lock: bool,
     /// True if the scan looks for children of a foreign key.
     pub(super) foreign: bool,
+    pub(super) backwards: bool,
     /// The last key that was looked at.
     pub(super) last: Option<Vec<u8>>,
 }
@@ -53,7 +55,7 @@ impl Scan {
     /// Scans the rows with `from <= key < to` (encoded keys) in key order. If `to` is `None`, scans to the end of
     /// the table. If `lock` is true (`FOR UPDATE`), the reads are certified.
     pub fn new(info: Arc<TableInfo>, from: Vec<u8>, to: Option<Vec<u8>>, lock: bool) -> Scan {
-        Scan { info, index: None, from, to, lock, foreign: false, last: None }
+        Scan { info, index: None, from, to, lock, foreign: false, backwards: false, last: None }
     }
 
     /// Like [`new`](Scan::new), but scans a secondary index, in index order.
@@ -64,7 +66,23 @@ impl Scan {
         to: Option<Vec<u8>>,
         lock: bool,
     ) -> Scan {
-        Scan { info, index: Some(index), from, to, lock, foreign: false, last: None }
+        Scan { info, index: Some(index), from, to, lock, foreign: false, backwards: false, last: None }
+    }
+
+    /// With `backwards`, the scan begins at the greatest key.
+    pub fn reversed(self, backwards: bool) -> Scan {
+        Scan { backwards, ..self }
+    }
+
+    /// The keys that are left; `None` if there are none.
+    pub(super) fn rest(&self) -> Option<(Bound<&[u8]>, Bound<&[u8]>)> {
+        let (from, to) = match (self.last.as_deref(), self.backwards) {
+            (Some(last), false) => (Bound::Excluded(last), self.to.as_deref()),
+            (last, _) => (Bound::Included(&self.from[..]), last.or(self.to.as_deref())),
+        };
+        let empty =
+            matches!((from, to), (Bound::Included(from) | Bound::Excluded(from), Some(to)) if from >= to);
+        (!empty).then_some((from, to.map_or(Bound::Unbounded, Bound::Excluded)))
     }
 
     pub fn info(&self) -> &Arc<TableInfo> {
@@ -86,30 +104,19 @@ impl Txn {
             return self.walk_places(store, scan, budget, each);
         }
         let at = self.at();
-        let (lo, empty) = match (&scan.last, &scan.to) {
-            (Some(last), to) => (Bound::Excluded(last.as_slice()), to.as_ref().is_some_and(|to| last >= to)),
-            (None, to) => {
-                (Bound::Included(scan.from.as_slice()), to.as_ref().is_some_and(|to| scan.from >= *to))
-            }
-        };
-        let hi = scan.to.as_ref().map_or(Bound::Unbounded, |to| Bound::Excluded(to.as_slice()));
         let mut seen: Option<Vec<u8>> = None;
         let mut ended = Walk::End;
         let mut lost = None;
         let mut newest = Seqno::ZERO;
         let mut locked: Vec<Vec<u8>> = Vec::new();
-        if !empty {
-            let mut rows = store.tables.get(&scan.info.id).map(|t| t.rows.range::<[u8], _>((lo, hi)));
-            let mut own = self.tables.get(&scan.info.id).map(|p| p.writes.range::<[u8], _>((lo, hi)));
-            let mut merged = Merged {
-                row: rows.as_mut().and_then(Iterator::next),
-                write: own.as_mut().and_then(Iterator::next),
-                rows,
-                own,
-            };
+        if let Some(rest) = scan.rest() {
+            let rows = store.tables.get(&scan.info.id).map(|t| t.rows.range::<[u8], _>(rest));
+            let own = self.tables.get(&scan.info.id).map(|p| p.writes.range::<[u8], _>(rest));
+            let mut merged =
+                Merged { rows: Ahead::new(rows, scan.backwards), own: Ahead::new(own, scan.backwards) };
             let mut last: Option<&[u8]> = None;
             loop {
-                if merged.row.is_none() && merged.write.is_none() {
+                if merged.rows.first.is_none() && merged.own.first.is_none() {
                     break;
                 }
                 if *budget == 0 {
@@ -170,30 +177,32 @@ impl Txn {
 
     /// Records the scanned part of a range, for certification or for snapshot extension.
     pub(super) fn walked(&mut self, scan: &Scan, ended: Walk) {
-        let to = match ended {
-            Walk::Yield => return,
-            Walk::Stopped => scan.last.as_ref().map(|last| key::after(last)),
-            Walk::End => scan.to.clone(),
+        let (from, to) = match (ended, &scan.last) {
+            (Walk::Yield, _) => return,
+            (Walk::Stopped, Some(last)) if scan.backwards => (last.clone(), scan.to.clone()),
+            (Walk::Stopped, Some(last)) => (scan.from.clone(), Some(key::after(last))),
+            _ => (scan.from.clone(), scan.to.clone()),
         };
         if scan.lock || self.isolation == Isolation::Serializable {
-            self.note_range(scan, to);
+            self.note_range(scan, from, to);
         } else {
-            self.unlocked.range(scan.info.id, scan.index, scan.from.clone(), to);
+            self.unlocked.range(scan.info.id, scan.index, from, to);
         }
     }
 
-    /// Marks the scanned range for certification. The range ends at the key `to`.
-    fn note_range(&mut self, scan: &Scan, to: Option<Vec<u8>>) {
+    /// Marks the scanned range for certification.
+    fn note_range(&mut self, scan: &Scan, from: Vec<u8>, to: Option<Vec<u8>>) {
         let read_at = self.at();
         let Scan { index, foreign, .. } = *scan;
-        let range = Range { index, from: scan.from.clone(), to, read_at, foreign };
+        let range = Range { index, from, to, read_at, foreign };
         let part = self.part(&scan.info);
         if let Some(last) = part.ranges.last_mut()
             && (last.index, last.read_at, last.foreign) == (index, read_at, foreign)
-            && last.from == range.from
+            && (last.from == range.from || (scan.backwards && last.to == range.to))
         {
             // An interrupted scan was resumed, so extend the range already recorded for it.
             last.to = last.to.take().zip(range.to).map(|(a, b)| a.max(b));
+            last.from = range.from.min(std::mem::take(&mut last.from));
             return;
         }
         if !part.ranges.contains(&range) {
@@ -208,43 +217,57 @@ impl Txn {
     }
 }
 
+/// Sorted items that are taken from one end, with the next one at hand.
+pub(super) struct Ahead<I: Iterator> {
+    pub first: Option<I::Item>,
+    rest: Option<I>,
+    backwards: bool,
+}
+
+impl<I: DoubleEndedIterator> Ahead<I> {
+    pub fn new(items: Option<I>, backwards: bool) -> Ahead<I> {
+        let mut ahead = Ahead { first: None, rest: items, backwards };
+        ahead.take();
+        ahead
+    }
+
+    #[inline]
+    pub fn take(&mut self) -> Option<I::Item> {
+        let next =
+            self.rest.as_mut().and_then(|rest| if self.backwards { rest.next_back() } else { rest.next() });
+        std::mem::replace(&mut self.first, next)
+    }
+}
+
+/// Which of the next keys of two lists comes first: `Less` means `a`, and `Equal` both.
+#[inline]
+pub(super) fn earlier(a: Option<&[u8]>, b: Option<&[u8]>, backwards: bool) -> Ordering {
+    match (a, b) {
+        (Some(a), Some(b)) if backwards => b.cmp(a),
+        (Some(a), Some(b)) => a.cmp(b),
+        (_, None) => Ordering::Less,
+        (None, _) => Ordering::Greater,
+    }
+}
+
 /// Merges two sorted lists: the keys in the store and the keys written by the transaction.
 struct Merged<'a> {
-    rows: Option<btree_map::Range<'a, Key, Entry>>,
-    own: Option<btree_map::Range<'a, Vec<u8>, Write>>,
-    row: Option<(&'a Key, &'a Entry)>,
-    write: Option<(&'a Vec<u8>, &'a Write)>,
+    rows: Ahead<btree_map::Range<'a, Key, Entry>>,
+    own: Ahead<btree_map::Range<'a, Vec<u8>, Write>>,
 }
 
 impl<'a> Merged<'a> {
     #[allow(clippy::type_complexity)]
+    #[inline]
     fn next(&mut self) -> Option<(&'a [u8], Option<&'a Entry>, Option<&'a Write>)> {
         // Usually the transaction has no writes in the rest of this range.
-        if self.write.is_none() {
-            let (key, entry) = self.row.take()?;
-            self.row = self.rows.as_mut().and_then(Iterator::next);
-            return Some((key, Some(entry), None));
-        }
-        let take_row = match (&self.row, &self.write) {
-            (None, None) => return None,
-            (Some(_), None) => true,
-            (None, Some(_)) => false,
-            (Some((row, _)), Some((write, _))) => ***row <= ***write,
+        let Some((written, _)) = self.own.first else {
+            return self.rows.take().map(|(key, entry)| (&**key, Some(entry), None));
         };
-        let take_write = match (&self.row, &self.write) {
-            (Some((row, _)), Some((write, _))) => ***write <= ***row,
-            (None, Some(_)) => true,
-            _ => false,
-        };
-        let row = if take_row { self.row.take() } else { None };
-        let write = if take_write { self.write.take() } else { None };
-        if take_row {
-            self.row = self.rows.as_mut().and_then(Iterator::next);
-        }
-        if take_write {
-            self.write = self.own.as_mut().and_then(Iterator::next);
-        }
-        let key = row.map(|(key, _)| &**key).or(write.map(|(key, _)| key.as_slice()))?;
+        let order = earlier(self.rows.first.map(|(key, _)| &**key), Some(written), self.rows.backwards);
+        let row = if order.is_le() { self.rows.take() } else { None };
+        let write = if order.is_ge() { self.own.take() } else { None };
+        let key = row.map_or(&written[..], |(key, _)| &**key);
         Some((key, row.map(|(_, entry)| entry), write.map(|(_, write)| write)))
     }
 }

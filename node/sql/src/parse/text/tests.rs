@@ -2,8 +2,12 @@
 
 use super::*;
 
+fn parse(sql: String) -> Result<crate::parse::syntax::Syntax, Error> {
+    crate::parse::rows::statement(&mut statements(&sql, Modes::default()).unwrap()[0])
+}
+
 fn items(sql: &str) -> Vec<String> {
-    statements(sql, Modes::default()).unwrap()[0].items(sql).iter().map(|item| (*item).to_owned()).collect()
+    parse(sql.into()).unwrap().texts.remove(0).1
 }
 
 #[test]
@@ -26,7 +30,6 @@ fn statements_are_cut_at_semicolons_outside_of_texts() {
 
 #[test]
 fn depth_is_bounded_before_the_stack_is() {
-    let parse = |sql: String| statements(&sql, Modes::default()).unwrap().remove(0).parse();
     let too_deep = |sql: String| matches!(parse(sql), Err(Error::TooLarge { .. }));
     assert!(too_deep(format!("SELECT 1{}", "+1".repeat(TREE_DEPTH_MAX + 1))));
     assert!(too_deep(format!("SELECT {}1{}", "(".repeat(500), ")".repeat(500))));

@@ -95,7 +95,7 @@ fn many_answers_to_one_request_come_in_parts() {
 #[test]
 fn statements_share_the_room_for_sorting() {
     let mut node = node(2000, 1000);
-    node.local = crate::local::Local::new(plait_base::Slot::ALL[0]).with_held_max(3 << 20);
+    node.local = crate::local::Local::new(plait_base::Slot::ALL[0]).with_held_max(6 << 20);
     node.part_bytes = PART_BYTES;
     let mut first = node.session("first");
     let sort = || Request::Sql { text: "SELECT s FROM t ORDER BY s, id".into(), multi: false };
@@ -112,14 +112,18 @@ fn statements_share_the_room_for_sorting() {
 #[test]
 fn costly_rows_pause_more_often() {
     let mut node = node(500, 10);
-    let list = (0..5000).map(|n| (n * 3 + 1).to_string()).collect::<Vec<_>>().join(",");
+    // A list of constants alone would be hashed.
+    let list = (0..5000)
+        .map(|n| if n == 0 { "a.id - 9999".to_owned() } else { (n * 3 + 1).to_string() })
+        .collect::<Vec<_>>()
+        .join(",");
     for (text, least) in [
         ("SELECT COUNT(x) FROM t".to_owned(), 0),
         ("SELECT MAX(LENGTH(REPEAT(s, 20000))) FROM t".to_owned(), 100),
         ("SELECT COUNT(*) FROM t WHERE LENGTH(REPEAT(s, 20000)) = 7".to_owned(), 100),
         ("UPDATE t SET x = x + 1 WHERE LENGTH(REPEAT(s, 20000)) = 7".to_owned(), 100),
         ("UPDATE t SET x = LENGTH(REPEAT(s, 20000))".to_owned(), 100),
-        (format!("SELECT COUNT(*) FROM t WHERE x + 0 IN ({list})"), 50),
+        (format!("SELECT COUNT(*) FROM t a WHERE x + 0 IN ({list})"), 50),
         (format!("SELECT COUNT(*) FROM t a JOIN t b ON b.id = a.id AND a.x + b.x IN ({list})"), 50),
         (format!("SELECT (SELECT COUNT(*) FROM t b WHERE b.id = a.id AND b.x IN ({list})) FROM t a"), 50),
     ] {

@@ -1,0 +1,324 @@
+//! The binder: gives a parsed statement its meaning. It resolves names, infers types and collations, and refuses what
+//! is wrong or not supported.
+//!
+//! Intuition: every value that a statement works with gets a column in one row, its *frame*. Tables fill their columns,
+//! aggregates fill theirs, and parameters are columns that are filled first. So a view or a simple subquery can be merged
+//! into its query by using its expressions in place of its names.
+//! Invariant: whatever a bound statement depends on is recorded in [`Needs`], or else it is not used again.
+//! Not here: the order of joins and the choice of keys (`plan`).
+
+mod aggregate;
+mod call;
+pub(crate) mod cluster;
+mod coerce;
+mod expr;
+mod from;
+mod grouping;
+mod literal;
+mod query;
+mod scope;
+mod select;
+mod session;
+pub(crate) mod stored;
+mod subquery;
+pub(crate) mod tree;
+pub(crate) mod write;
+
+pub(crate) use literal::param_kind;
+pub(crate) use query::Query;
+
+use crate::expr::{ColumnId, Expr, Type};
+use crate::function::Checks;
+use crate::parse::name::TableRef;
+use crate::parse::syntax::Syntax;
+use crate::program::{Program, Visible};
+use crate::session::env::Env;
+use plait_store::{Datum, Error, Value};
+use query::Named;
+use scope::Scope;
+use sqlparser::ast;
+use sqlparser::tokenizer::Location;
+use std::rc::Rc;
+use std::sync::Arc;
+use tree::{Frame, From, Input, Search, Subquery, Table};
+
+/// Maximum number of operators and columns in a bound statement. A short text can mean far more, because a view or a
+/// WITH query counts each time it is named.
+const SIZE_MAX: usize = 500_000;
+
+/// What the expressions of a statement may use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Reach {
+    /// Only the row, as in CHECK and in a generated column.
+    Row,
+    /// The row, the clock and random numbers, as in a column's default.
+    Clock,
+    /// Values of the session too, but no subquery and no `:=`, as in `SHOW … WHERE`.
+    Constants,
+    /// All of the session. A table or a stored function makes binding fail with [`Needs::snapshot`].
+    Session,
+    Tables,
+}
+
+/// What a bound statement depends on.
+#[derive(Debug, Default)]
+pub struct Needs {
+    /// The tables and views, by their names in the store.
+    pub tables: Vec<(String, Table)>,
+    /// True if a value of the session or of a parameter went into the statement, so it serves only once.
+    pub once: bool,
+    /// True if the statement reads or changes something that a rollback does not restore, such as a user variable.
+    pub session: bool,
+    /// True if binding has failed because it had no tables.
+    pub snapshot: bool,
+}
+
+/// The parts of a statement to which its expressions refer by number.
+#[derive(Debug, Default)]
+pub struct Annex {
+    pub subqueries: Vec<Subquery>,
+    pub functions: Vec<Arc<Program>>,
+    pub searches: Vec<Search>,
+    /// Number of long IN lists.
+    pub lists: usize,
+}
+
+/// Binds one statement.
+pub struct Binder<'a, 'e> {
+    pub env: &'a mut Env<'e>,
+    pub needs: Needs,
+    pub annex: Annex,
+    pub asks: cluster::Asks,
+    reach: Reach,
+    /// The frames of the statement and of the subqueries that are being bound, innermost last.
+    frames: Vec<Frame>,
+    /// The names of the queries that are being bound, innermost last.
+    scopes: Vec<Scope>,
+    /// The queries of WITH clauses that can be named here.
+    named: Option<Rc<Named>>,
+    /// The variables of a stored program that can be named here.
+    locals: Visible,
+    /// See [`Syntax::texts`].
+    texts: Rc<[(Location, Vec<String>)]>,
+    assigns: bool,
+    /// The types that `:=` has given to user variables.
+    assigned: Vec<(Arc<str>, Type)>,
+    /// The database of the view that is being bound, and how deep views are nested.
+    view: Option<(String, u32)>,
+    /// How deep expressions and queries are nested here.
+    depth: usize,
+    size: usize,
+}
+
+/// Error 1235: a feature is not supported.
+pub fn unsupported<T>(what: impl Into<String>) -> Result<T, Error> {
+    Err(Error::Unsupported { what: what.into() })
+}
+
+pub fn refuse<T>(code: u16, state: &'static str, message: impl Into<String>) -> Result<T, Error> {
+    Err(Error::Sql { code, state, message: message.into() })
+}
+
+/// The parts of a dotted name.
+fn parts(name: &ast::ObjectName) -> Result<Vec<&str>, Error> {
+    let part = |part| match part {
+        &ast::ObjectNamePart::Identifier(ref ident) => Ok(ident.value.as_str()),
+        ast::ObjectNamePart::Function(_) => unsupported("a function as a name"),
+    };
+    name.0.iter().map(part).collect()
+}
+
+/// The start of a tree's text, for an error.
+fn clipped(tree: &impl std::fmt::Display) -> String {
+    tree.to_string().chars().take(80).collect()
+}
+
+impl<'a, 'e> Binder<'a, 'e> {
+    pub fn new(env: &'a mut Env<'e>, reach: Reach) -> Binder<'a, 'e> {
+        Binder {
+            env,
+            needs: Needs::default(),
+            annex: Annex::default(),
+            asks: cluster::Asks::Refused,
+            reach,
+            frames: vec![Frame::default()],
+            scopes: Vec::new(),
+            named: None,
+            locals: Visible::default(),
+            texts: Rc::new([]),
+            assigns: false,
+            assigned: Vec::new(),
+            view: None,
+            depth: 0,
+            size: 0,
+        }
+    }
+
+    /// Prepares for binding this statement, which can name these variables.
+    pub fn begin(&mut self, syntax: &Syntax, locals: &Visible) {
+        (self.texts, self.assigns) = (syntax.texts.as_slice().into(), syntax.assigns);
+        self.locals = locals.clone();
+    }
+
+    /// Takes the frame of the statement.
+    pub fn take_frame(&mut self) -> Frame {
+        std::mem::take(&mut self.frames[0])
+    }
+
+    fn frame(&mut self) -> &mut Frame {
+        self.frames.last_mut().expect("the statement has a frame")
+    }
+
+    /// Adds columns to the innermost frame.
+    fn columns(&mut self, count: usize) -> Result<std::ops::Range<ColumnId>, Error> {
+        self.grow(count)?;
+        Ok(self.frame().add(count))
+    }
+
+    fn column(&mut self) -> ColumnId {
+        self.frame().add(1).start
+    }
+
+    fn grow(&mut self, by: usize) -> Result<(), Error> {
+        self.size += by;
+        if self.size <= SIZE_MAX {
+            return Ok(());
+        }
+        let (got, max) = (self.size as u64, SIZE_MAX as u64);
+        Err(Error::TooLarge { what: "the number of operators and columns in a statement", got, max })
+    }
+
+    /// Copies an expression, which counts towards the statement's size.
+    fn copy(&mut self, expr: &Expr) -> Result<Expr, Error> {
+        self.grow(size_of(expr))?;
+        Ok(expr.clone())
+    }
+
+    /// Runs `bind` one level deeper.
+    fn nested<T>(
+        &mut self,
+        levels: usize,
+        bind: impl FnOnce(&mut Self) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let max = crate::parse::text::EXPR_DEPTH_MAX;
+        // The outermost query does not count.
+        let got = (self.depth + levels).saturating_sub(query::QUERY_LEVELS);
+        if got > max {
+            let (got, max) = (got as u64, max as u64);
+            return Err(Error::TooLarge { what: "the depth of an expression", got, max });
+        }
+        self.depth += levels;
+        let bound = bind(self);
+        self.depth -= levels;
+        bound
+    }
+
+    /// Makes a value from outside the statement a column of the innermost frame.
+    fn given(&mut self, from: From, value: Value, ty: Type) -> Expr {
+        let same = |input: &&Input| match (&input.from, &from) {
+            (From::Local(a), From::Local(b)) => a == b,
+            _ => false,
+        };
+        let frame = &mut self.frames[0];
+        let known = if let From::Local(_) = from { frame.inputs.iter().find(same) } else { None };
+        let column = known.map(|input| input.column).unwrap_or_else(|| {
+            let (column, literal) = (frame.add(1).start, matches!(from, From::Param(_)));
+            frame.inputs.push(Input { column, from, fixed: Some(value), literal });
+            column
+        });
+        self.import(Expr::column(column, ty), 0)
+    }
+
+    /// Passes an expression of the frame with this number down to the innermost frame.
+    fn import(&mut self, mut expr: Expr, from: usize) -> Expr {
+        for level in from + 1..self.frames.len() {
+            if expr.as_constant().is_some() {
+                break;
+            }
+            let outer = expr.as_column().and_then(|id| self.frames[level - 1].input(id));
+            let (fixed, literal) = outer.map_or((None, false), |input| (input.fixed.clone(), input.literal));
+            let (frame, ty) = (&mut self.frames[level], expr.ty.clone());
+            let same = |input: &&Input| matches!(&input.from, From::Outer(other) if other.same(&expr));
+            let known = frame.inputs.iter().filter(|_| !literal).find(same).map(|input| input.column);
+            let column = known.unwrap_or_else(|| {
+                let column = frame.add(1).start;
+                frame.inputs.push(Input { column, from: From::Outer(expr), fixed, literal });
+                column
+            });
+            expr = Expr::column(column, ty);
+        }
+        expr
+    }
+
+    /// The value of an expression of literals and parameters; `None` for others, and if it fails or warns.
+    fn literal_value(&mut self, expr: &Expr) -> Option<Datum<'static>> {
+        if let Some(datum) = expr.as_constant() {
+            return Some(datum.clone());
+        }
+        let frame = self.frames.last().expect("the statement has a frame");
+        let mut literal = expr.clone();
+        let mut params = false;
+        literal.replace(&mut |part| {
+            let input = frame.input(part.as_column()?).filter(|input| input.literal)?;
+            params = true;
+            let datum = Datum::of(input.fixed.as_ref()?).into_owned();
+            Some(Expr { ty: part.ty.clone(), ..Expr::constant(datum) })
+        });
+        if literal.any(&mut |part| part.as_column().is_some() || coerce::reads_clock(part))
+            || literal.reaches_out()
+            || literal.is_volatile()
+        {
+            return None;
+        }
+        self.needs.once |= params;
+        self.evaluated(&literal)
+    }
+
+    /// The value of an expression without columns; `None` if it fails or warns.
+    fn evaluated(&self, expr: &Expr) -> Option<Datum<'static>> {
+        let checks: Checks = self.env.checks(false);
+        let datum = expr.pure(&[], &checks).ok()?.into_owned();
+        let plain = checks.warnings.borrow().is_empty();
+        plain.then_some(datum)
+    }
+
+    /// Fails unless the statement may read tables and stored programs.
+    fn may_read(&mut self) -> Result<(), Error> {
+        self.needs.snapshot |= self.reach == Reach::Session;
+        if self.reach == Reach::Tables {
+            Ok(())
+        } else {
+            unsupported("tables and stored functions in this place")
+        }
+    }
+
+    /// The name of a table in the store. A view looks for tables in its own database.
+    fn stored_name(&self, name: &TableRef) -> Result<String, Error> {
+        match &self.view {
+            Some((database, _)) => self.env.vars.table_in(Some(database), name),
+            None => self.env.vars.table(name),
+        }
+    }
+
+    /// Looks up a table or view.
+    pub fn table(&mut self, name: &TableRef) -> Result<Table, Error> {
+        self.may_read()?;
+        let name = self.stored_name(name)?;
+        let table = self.env.table(&name)?;
+        self.needs.session |= table.temporary;
+        if self.needs.tables.iter().all(|(known, _)| *known != name) {
+            self.needs.tables.push((name, table.clone()));
+        }
+        Ok(table)
+    }
+}
+
+/// Number of operators in an expression.
+fn size_of(expr: &Expr) -> usize {
+    1 + expr.args.iter().map(size_of).sum::<usize>()
+}
+
+/// Number of levels of an expression.
+fn depth_of(expr: &Expr) -> usize {
+    1 + expr.args.iter().map(depth_of).max().unwrap_or(0)
+}

@@ -1,0 +1,242 @@
+//! The conversions that MySQL makes without being asked. They depend on the operands' types, not on their values.
+//!
+//! A date is stored as a text, an ENUM as the name of its member, and `0x10` as bytes. In arithmetic all three are
+//! numbers. A text that is compared with a date is a date.
+
+use crate::bind::Binder;
+use crate::expr::{Expr, Op, Strength, Type};
+use crate::function::cast::Target;
+use crate::function::operators::Comparison;
+use crate::function::types::{BIGINT, UBIGINT, of_cast, wider};
+use plait_store::{Collation, ColumnType, Datum, Error, Form, is_moment};
+
+/// Returns whether values of this type have a date.
+fn has_date(kind: ColumnType) -> bool {
+    is_moment(kind) && !kind.is_time()
+}
+
+/// Returns whether an operator's value depends on the time of the statement, or on the session's zone.
+pub fn reads_clock(expr: &Expr) -> bool {
+    match &expr.op {
+        Op::Call(call) => call.function.stable,
+        op => matches!(op, Op::Cast(Target::Today(_))),
+    }
+}
+
+/// The narrowest type that holds the values of all these types.
+pub fn widest<'t>(types: impl IntoIterator<Item = &'t Type> + Clone, operation: &str) -> Result<Type, Error> {
+    let nullable = types.clone().into_iter().any(|ty| ty.nullable);
+    let mut known = types.clone().into_iter().filter(|ty| !ty.is_null());
+    let Some(first) = known.next() else { return Ok(Type::of_datum(&Datum::Null)) };
+    let mut all = first.clone();
+    for ty in known {
+        let form = if (all.kind, all.form) == (ty.kind, ty.form) { all.form } else { Form::Plain };
+        let members = all.members.take().filter(|members| Some(members) == ty.members.as_ref());
+        all = Type { form, members, ..Type::of(wider(all.kind, ty.kind)) };
+    }
+    if let Some((collation, strength)) = Type::meeting(types, operation)? {
+        all = all.collated(collation, strength);
+    }
+    Ok(Type { nullable, ..all })
+}
+
+impl Binder<'_, '_> {
+    /// Replaces an operator on constants by its value, unless that fails or warns: those must happen when a row is
+    /// evaluated.
+    pub(super) fn folded(&self, expr: Expr) -> Expr {
+        let small = |arg: &Expr| arg.as_constant().is_some();
+        let grows = matches!(expr.op, Op::Cast(Target::Bytes { bytes_max: Some(_) }));
+        if grows || reads_clock(&expr) || !expr.args.iter().all(small) {
+            return expr;
+        }
+        match self.evaluated(&expr) {
+            Some(datum) => {
+                let ty = Type { nullable: datum.is_null(), ..expr.ty };
+                Expr::new(Op::Const(datum), Vec::new(), ty)
+            }
+            None => expr,
+        }
+    }
+
+    /// Applies a conversion as it is.
+    fn converted(&self, expr: Expr, target: Target) -> Expr {
+        let made = of_cast(target, expr.ty.kind);
+        let total =
+            !matches!(target, Target::Moment(_) | Target::Digits(_) | Target::Today(_) | Target::Year);
+        let ty = Type { form: made.form, nullable: expr.ty.nullable || !total, ..Type::of(made.kind) };
+        let ty = match target {
+            Target::Text { charset: Some(charset), .. } => {
+                ty.collated(charset.default_collation(), Strength::Column)
+            }
+            Target::Json | Target::JsonScalar => ty.collated(Collation::default(), Strength::Column),
+            _ => ty.collated(self.env.vars.connection_collation(), Strength::Number),
+        };
+        self.folded(Expr::new(Op::Cast(target), vec![expr], ty))
+    }
+
+    fn convert(&self, expr: &mut Expr, target: Target) {
+        *expr = self.converted(expr.take(), target);
+    }
+
+    /// `CAST(expr AS target)`.
+    pub(super) fn cast(&self, mut expr: Expr, mut target: Target) -> Result<Expr, Error> {
+        match (target, expr.ty.kind) {
+            (Target::Text { chars_max, charset: Some(charset) }, _)
+                if charset == Collation::BINARY.charset() =>
+            {
+                target = Target::Bytes { bytes_max: chars_max };
+            }
+            (Target::Moment(kind), _) => self.dated(&mut expr, kind),
+            // The fraction of the second is cut off.
+            (
+                Target::Signed | Target::Unsigned,
+                ColumnType::DateTime { .. } | ColumnType::Timestamp { .. },
+            ) => {
+                self.convert(&mut expr, Target::Digits(ColumnType::DateTime { digits: 0 }));
+            }
+            (
+                Target::Signed | Target::Unsigned | Target::Decimal { .. } | Target::Double | Target::Float,
+                _,
+            ) => {
+                expr = self.number(expr);
+            }
+            _ => {}
+        }
+        if target == Target::Signed && matches!(expr.ty.kind, ColumnType::UInt { .. }) {
+            target = Target::SameBits;
+        }
+        let mut cast = self.converted(expr, target);
+        if let Target::Text { charset, .. } = target {
+            // A text keeps the connection's collation if the character set is the connection's.
+            let own = self.env.vars.connection_collation();
+            let collation =
+                charset.filter(|charset| *charset != own.charset()).map_or(own, |it| it.default_collation());
+            cast.ty = cast.ty.collated(collation, Strength::System);
+        }
+        Ok(cast)
+    }
+
+    /// Converts for arithmetic: a date to its digits, an ENUM to the number of its member, a SET to its bits.
+    pub(super) fn number(&self, expr: Expr) -> Expr {
+        match (&expr.op, expr.ty.members.clone()) {
+            (Op::Hex(_, number), _) => Expr::constant(Datum::unsigned(*number)),
+            (_, Some(members)) => {
+                let ty = Type {
+                    nullable: expr.ty.nullable,
+                    ..Type::of(if members.set { UBIGINT } else { BIGINT })
+                };
+                Expr::new(Op::Member(members), vec![expr], ty)
+            }
+            _ if is_moment(expr.ty.kind) => {
+                let kind = expr.ty.kind;
+                self.converted(expr, Target::Digits(kind))
+            }
+            _ if expr.ty.form == Form::Json => self.converted(expr, Target::JsonScalar),
+            _ => expr,
+        }
+    }
+
+    /// Converts a value to sort by. An ENUM or SET is sorted by its number.
+    pub(super) fn sortable(&self, expr: Expr) -> Expr {
+        if expr.ty.members.is_some() || expr.ty.form == Form::Json { self.number(expr) } else { expr }
+    }
+
+    /// Converts a value that is assigned to a column or variable of this kind.
+    pub(super) fn assignable(&self, mut expr: Expr, kind: ColumnType) -> Expr {
+        self.dated(&mut expr, kind);
+        // Bytes of a connection with one byte for a character have arrived as a text.
+        if matches!(kind, ColumnType::Bytes { .. })
+            && expr.ty.is_text()
+            && expr.ty.collation.charset().bytes_max() == 1
+        {
+            self.convert(&mut expr, Target::Bytes { bytes_max: None });
+        }
+        if crate::function::types::is_number(kind) { self.number(expr) } else { expr }
+    }
+
+    /// Gives a TIME today's date, if the type `wanted` has a date.
+    fn dated(&self, expr: &mut Expr, wanted: ColumnType) {
+        if has_date(wanted) && expr.ty.kind.is_time() {
+            self.convert(expr, Target::Today(ColumnType::DateTime { digits: expr.ty.kind.fraction() }));
+        }
+    }
+
+    /// Converts the operands of a comparison, and returns the collation for it. If one operand is a date or time, all
+    /// become that. Otherwise, if one is a number, all become numbers.
+    pub(super) fn alike(&self, parts: &mut [Expr], operation: &str) -> Result<Collation, Error> {
+        for part in parts.iter_mut().filter(|part| part.ty.form == Form::Json) {
+            self.convert(part, Target::JsonScalar);
+        }
+        // A key can be used only for a column that is not converted. So a column decides the type, and of two
+        // columns the one of the later table.
+        let moments = parts.iter().filter(|part| is_moment(part.ty.kind));
+        let first = |part: &&Expr| (has_date(part.ty.kind), part.as_column());
+        if let Some(kind) = moments.max_by_key(first).map(|part| part.ty.kind) {
+            for part in parts {
+                self.dated(part, kind);
+                if part.ty.kind != kind && !part.ty.is_null() {
+                    self.convert(part, Target::Compared(kind));
+                }
+            }
+            return Ok(Collation::of(kind, Collation::default()));
+        }
+        if parts.iter().any(|part| part.ty.is_number()) {
+            let year = parts[0].ty.form == Form::Year && parts[0].as_column().is_some();
+            for part in parts.iter_mut() {
+                let short = |datum: &Datum| datum.to_text().is_some_and(|text| text.len() <= 2);
+                if year && part.as_constant().is_some_and(short) {
+                    self.convert(part, Target::Year);
+                }
+                *part = self.number(part.take());
+            }
+            // Texts among the operands are still compared with each other as texts.
+            return Ok(Type::comparing(parts.iter().map(|part| &part.ty), operation).unwrap_or_default());
+        }
+        Type::comparing(parts.iter().map(|part| &part.ty), operation)
+    }
+
+    pub(super) fn compare(&self, how: Comparison, left: Expr, right: Expr) -> Result<Expr, Error> {
+        let mut sides = vec![left, right];
+        let collation = self.alike(&mut sides, if how == Comparison::Eq { "=" } else { "comparison" })?;
+        Ok(Expr::test(Op::Compare(how, collation), sides))
+    }
+
+    /// If one of the values is a date or time, converts them all to the widest such type among them.
+    pub(super) fn as_moments(&self, parts: &mut [Expr]) {
+        let moments = parts.iter().map(|part| part.ty.kind).filter(|kind| is_moment(*kind));
+        let Some(kind) = moments.reduce(wider) else { return };
+        for part in parts.iter_mut().filter(|part| part.ty.kind != kind) {
+            self.dated(part, kind);
+            self.convert(part, Target::Moment(kind));
+        }
+    }
+
+    /// Converts the possible results of an expression to one type, so that equal values look the same in all rows.
+    /// Returns that type.
+    pub(super) fn unite(&self, mut values: Vec<&mut Expr>, operation: &str) -> Result<Type, Error> {
+        let ty = widest(values.iter().map(|value| &value.ty), operation)?;
+        values.iter_mut().for_each(|value| self.widen(value, &ty));
+        let collation = self.env.vars.connection_collation();
+        let texts = values.iter().any(|value| value.ty.is_text() && value.ty.strength < Strength::Number);
+        Ok(Type { members: None, ..if texts { ty } else { ty.collated(collation, Strength::Number) } })
+    }
+
+    /// Converts a value to a type that holds all its values.
+    pub(super) fn widen(&self, value: &mut Expr, ty: &Type) {
+        if value.ty.kind == ty.kind || value.ty.is_null() {
+            return;
+        }
+        self.dated(value, ty.kind);
+        let target = match ty.kind {
+            ColumnType::Decimal { scale, .. } if value.ty.is_number() => Target::Scale(scale),
+            ColumnType::Double if value.ty.is_number() => Target::Double,
+            ColumnType::Text { .. } if value.ty.is_number() => {
+                Target::Text { chars_max: None, charset: None }
+            }
+            ColumnType::Bytes { .. } if !value.ty.is_bytes() => Target::Bytes { bytes_max: None },
+            kind if is_moment(kind) => Target::Moment(kind),
+            _ => return,
+        };
+        self.convert(value, target);
+    }
+}

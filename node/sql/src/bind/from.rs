@@ -1,0 +1,338 @@
+//! Binds FROM: tables, views, derived tables and the joins between them.
+//!
+//! Inner joins become one list of tables and conditions. The side of an outer join that may be missing stays a group of
+//! its own. A view or derived table that only joins and filters is merged into the list.
+
+use crate::bind::query::{Query, column_names, rename};
+use crate::bind::scope::{Names, Offer, Place, Values, same_name};
+use crate::bind::tree::{Joins, Part, Relation, Source, Table};
+use crate::bind::{Binder, clipped, parts, refuse, size_of, unsupported};
+use crate::expr::{ColumnId, Expr, Type};
+use crate::function::operators::Comparison;
+use crate::parse::name::TableRef;
+use crate::parse::syntax::{What, is_dual};
+use crate::show::information_schema;
+use plait_store::Error;
+use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
+
+/// Maximum number of tables in one FROM. InnoDB has the same limit.
+const TABLES_MAX: usize = 61;
+/// Maximum nesting of views.
+const VIEWS_MAX: u32 = 16;
+/// A derived table is not merged if one of its items has more operators than this, because each use copies them.
+const MERGED_SIZE_MAX: usize = 16;
+
+type From = (Joins, Names);
+
+/// The side of a join that may be missing.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Missing {
+    Neither,
+    Left,
+    Right,
+}
+
+fn kind_of(join: &ast::Join) -> Result<(Missing, &JoinConstraint), Error> {
+    use JoinOperator as J;
+    let (missing, constraint) = match &join.join_operator {
+        J::Join(on) | J::Inner(on) | J::CrossJoin(on) | J::StraightJoin(on) => (Missing::Neither, on),
+        J::Left(on) | J::LeftOuter(on) => (Missing::Right, on),
+        J::Right(on) | J::RightOuter(on) => (Missing::Left, on),
+        J::FullOuter(_) => return unsupported("FULL JOIN"),
+        _ => return unsupported("this kind of JOIN"),
+    };
+    if missing != Missing::Neither && *constraint == JoinConstraint::None {
+        return Err(Error::Syntax { why: "a LEFT or RIGHT JOIN wants ON".into() });
+    }
+    Ok((missing, constraint))
+}
+
+pub fn table_name(name: &ast::ObjectName) -> Result<TableRef, Error> {
+    match parts(name)?[..] {
+        [table] => Ok(TableRef::new(None, table.into())),
+        [database, table] => Ok(TableRef::new(Some(database.into()), table.into())),
+        _ => Err(Error::Syntax { why: format!("'{name}' is no name of a table") }),
+    }
+}
+
+impl Binder<'_, '_> {
+    pub(super) fn from(&mut self, list: &[ast::TableWithJoins]) -> Result<From, Error> {
+        let mut all = From::default();
+        for table in list.iter().filter(|table| !(is_dual(&table.relation) && table.joins.is_empty())) {
+            let (joins, names) = self.joined(table, &all.1, false)?;
+            all.0.absorb(joins);
+            all.1.extend(names)?;
+            few_tables(&all.1)?;
+        }
+        Ok(all)
+    }
+
+    /// Binds a table and those joined to it. `before` has the names that LATERAL can use. With `optional`, all of it
+    /// is on the side of an outer join that may be missing.
+    fn joined(&mut self, table: &ast::TableWithJoins, before: &Names, optional: bool) -> Result<From, Error> {
+        let kinds = table.joins.iter().map(kind_of).collect::<Result<Vec<_>, _>>()?;
+        let later =
+            |from: usize| optional || kinds[from..].iter().any(|(missing, _)| *missing == Missing::Left);
+        let first = self.frame().width;
+        let (mut joins, mut names) = self.factor(&table.relation, &[before], later(0))?;
+        for (at, (join, (missing, constraint))) in table.joins.iter().zip(&kinds).enumerate() {
+            let visible = if *missing == Missing::Left { &[before][..] } else { &[before, &names] };
+            let (mut right, more) =
+                self.factor(&join.relation, visible, *missing == Missing::Right || later(at + 1))?;
+            let border = names.extend(more)?;
+            few_tables(&names)?;
+            let mut on = Joins::default();
+            match constraint {
+                JoinConstraint::On(tree) => {
+                    let (_, scope) =
+                        self.within(names, first, "on clause", |binder| binder.filter(tree, &mut on))?;
+                    names = scope.names;
+                }
+                JoinConstraint::None => {}
+                _ => on.conditions = self.using(constraint, &mut names, border, *missing)?,
+            }
+            let nullable = match missing {
+                Missing::Neither => 0..0,
+                Missing::Left => 0..border,
+                Missing::Right => border..names.offers.len(),
+            };
+            names.offers[nullable].iter_mut().for_each(|offer| offer.nullable = true);
+            if *missing == Missing::Left {
+                std::mem::swap(&mut joins, &mut right);
+            }
+            right.absorb(on);
+            if *missing == Missing::Neither {
+                joins.absorb(right)
+            } else {
+                joins.parts.push(Part::Optional(right))
+            }
+        }
+        Ok((joins, names))
+    }
+
+    /// The conditions of USING or NATURAL. The offers from `border` on are the right side. The joined columns come first
+    /// in `*`, and only once.
+    fn using(
+        &mut self,
+        how: &JoinConstraint,
+        names: &mut Names,
+        border: usize,
+        missing: Missing,
+    ) -> Result<Vec<Expr>, Error> {
+        let (left, right): (Vec<Place>, Vec<Place>) =
+            names.star.iter().partition(|(offer, _)| *offer < border);
+        let (kept, other) = if missing == Missing::Left { (right, left) } else { (left, right) };
+        let find = |side: &[Place], name: &str| {
+            let mut found = side.iter().copied().filter(|place| same_name(&names.head(*place).name, name));
+            match (found.next(), found.next()) {
+                (_, Some(_)) => refuse(1052, "23000", format!("Column '{name}' in from clause is ambiguous")),
+                (found, None) => Ok(found),
+            }
+        };
+        let mut pairs = Vec::new();
+        match how {
+            JoinConstraint::Using(list) => {
+                for name in list {
+                    let name = parts(name)?.join(".");
+                    let pair = find(&kept, &name)?.zip(find(&other, &name)?);
+                    pairs.push(pair.ok_or(Error::NoColumn { column: name, place: "from clause".into() })?);
+                }
+            }
+            JoinConstraint::Natural => {
+                for place in &kept {
+                    let name = &names.head(*place).name;
+                    if let Some(second) = find(&other, name)? {
+                        pairs.extend(find(&kept, name)?.map(|first| (first, second)));
+                    }
+                }
+            }
+            _ => return unsupported("USING … AS"),
+        }
+        let (common, rest): (Vec<Place>, Vec<Place>) =
+            kept.iter().partition(|place| pairs.iter().any(|pair| pair.0 == **place));
+        let others = other.into_iter().filter(|place| pairs.iter().all(|pair| pair.1 != *place));
+        names.star = common.into_iter().chain(rest).chain(others).collect();
+        let value = |(offer, column): Place| self.offered(&names.offers[offer], column);
+        pairs.into_iter().map(|(a, b)| self.compare(Comparison::Eq, value(a), value(b))).collect()
+    }
+
+    fn factor(&mut self, factor: &TableFactor, before: &[&Names], optional: bool) -> Result<From, Error> {
+        match factor {
+            _ if is_dual(factor) => unsupported("DUAL in a JOIN"),
+            // Index hints do not change the result.
+            TableFactor::Table {
+                name,
+                alias,
+                args: None,
+                with_hints,
+                version: None,
+                partitions,
+                sample: None,
+                ..
+            } if with_hints.is_empty() && alias.as_ref().is_none_or(|alias| alias.columns.is_empty()) => {
+                if !partitions.is_empty() {
+                    return unsupported("PARTITION");
+                }
+                let mut name = table_name(name)?;
+                if let Some(alias) = alias {
+                    name.alias.clone_from(&alias.name.value);
+                }
+                self.named_table(&name, optional)
+            }
+            TableFactor::Derived { alias: None, .. } => {
+                refuse(1248, "42000", "Every derived table must have its own alias")
+            }
+            TableFactor::Derived { lateral, subquery, alias: Some(alias), sample: None } => {
+                let first = self.frame().width;
+                let query = if *lateral {
+                    let mut names = Names::default();
+                    before.iter().try_for_each(|more| names.extend((*more).clone()).map(drop))?;
+                    self.within(names, first, "from clause", |binder| binder.query(subquery))?.0
+                } else {
+                    self.query(subquery)?
+                };
+                self.subtable(query, &alias.name.value, &column_names(alias), first, optional)
+            }
+            TableFactor::NestedJoin { table_with_joins, alias: None } => {
+                self.nested(1, |binder| binder.joined(table_with_joins, &Names::default(), optional))
+            }
+            TableFactor::JsonTable { .. } => unsupported("JSON_TABLE"),
+            other => unsupported(format!("FROM {}", clipped(other))),
+        }
+    }
+
+    /// Binds a name in FROM: a WITH query, a table of information_schema, a view or a table.
+    pub(super) fn named_table(&mut self, name: &TableRef, optional: bool) -> Result<From, Error> {
+        if name.database.is_none()
+            && let Some(named) = self.named_query(&name.name, &name.alias, optional)?
+        {
+            return Ok(named);
+        }
+        if (name.database.is_some() || self.view.is_none()) && self.env.vars.is_information_schema(name) {
+            return self.schema_table(name);
+        }
+        let table = self.table(name)?;
+        if table.info.is_view() {
+            return self.view(&table, &name.alias, optional);
+        }
+        self.stored(table, &name.alias)
+    }
+
+    /// Gives the columns of a table their ids.
+    pub(super) fn stored(&mut self, table: Table, alias: &str) -> Result<From, Error> {
+        let columns = self.columns(table.info.heads.len() + 1)?;
+        let database = Some(self.env.vars.split(table.info.name()).0.to_owned());
+        let values = Values::Stored(table.info.clone(), columns.start);
+        let names = Names::of(Offer { alias: alias.into(), database, values, nullable: false });
+        let relation =
+            Relation { alias: alias.into(), columns, source: Source::Table { table, lock: false } };
+        Ok((Joins { parts: vec![Part::Relation(relation)], conditions: Vec::new() }, names))
+    }
+
+    fn schema_table(&mut self, name: &TableRef) -> Result<From, Error> {
+        self.may_read()?;
+        let Some(heads) = information_schema::heads(&name.name) else {
+            return refuse(1109, "42S02", format!("Unknown table '{}' in information_schema", name.name));
+        };
+        let columns = self.columns(heads.len())?;
+        let exprs =
+            columns.clone().zip(&heads).map(|(id, head)| Expr::column(id, Type::of_head(head))).collect();
+        let (database, values) =
+            (Some("information_schema".into()), Values::Derived(heads.clone().into(), exprs));
+        let names = Names::of(Offer { alias: name.alias.clone(), database, values, nullable: false });
+        let relation = Relation {
+            alias: name.alias.clone(),
+            columns,
+            source: Source::Schema { name: name.name.clone(), heads },
+        };
+        Ok((Joins { parts: vec![Part::Relation(relation)], conditions: Vec::new() }, names))
+    }
+
+    /// Binds a view's query, which sees none of the statement's names.
+    fn view(&mut self, view: &Table, alias: &str, optional: bool) -> Result<From, Error> {
+        let depth = self.view.as_ref().map_or(0, |(_, depth)| *depth) + 1;
+        if depth > VIEWS_MAX {
+            return Err(Error::TooLarge {
+                what: "the depth of views in views",
+                got: depth.into(),
+                max: VIEWS_MAX.into(),
+            });
+        }
+        let (database, name) = self.env.vars.split(view.info.name());
+        let (database, whole) = (database.to_owned(), format!("{database}.{name}"));
+        let syntax = crate::parse::rows::stored(view.info.def.query.as_deref().expect("the caller looked"))?;
+        let What::Select(query, _) = &syntax.what else { return unsupported("a view that is no query") };
+        let outside = (
+            std::mem::take(&mut self.scopes),
+            self.named.take(),
+            std::mem::take(&mut self.locals),
+            self.view.replace((database.clone(), depth)),
+        );
+        let first = self.frame().width;
+        let columns: Vec<String> = view.info.def.columns.iter().map(|column| column.name.clone()).collect();
+        let bound =
+            self.query(query).and_then(|query| self.subtable(query, alias, &columns, first, optional));
+        (self.scopes, self.named, self.locals, self.view) = outside;
+        let (joins, mut names) = bound.or_else(|error| match error {
+            Error::NoTable { .. } | Error::NoColumn { .. } | Error::Sql { code: 1353 | 1305, .. } => {
+                let message = format!(
+                    "View '{whole}' references invalid table(s) or column(s) or function(s) or definer/invoker of view \
+                     lack rights to use them"
+                );
+                refuse(1356, "HY000", message)
+            }
+            error => Err(error),
+        })?;
+        names.offers[0].database = Some(database);
+        Ok((joins, names))
+    }
+
+    /// Uses a query as a table. `first` is the first column that it uses.
+    pub(super) fn subtable(
+        &mut self,
+        mut query: Query,
+        alias: &str,
+        columns: &[String],
+        first: ColumnId,
+        optional: bool,
+    ) -> Result<From, Error> {
+        self.may_read()?;
+        rename(&mut query.heads, columns)?;
+        let block = &query.block;
+        let relations = block.joins.relations();
+        // Where the table may be missing, its items must become NULL with its rows.
+        let vanishes = |item: &Expr| {
+            item.as_column().is_some_and(|id| relations.iter().any(|it| it.columns.contains(&id)))
+        };
+        let exact = |item: &Expr| {
+            item.args.is_empty() || !matches!(item.ty.kind, plait_store::ColumnType::Decimal { .. })
+        };
+        let fits = |item: &Expr| {
+            size_of(item) <= MERGED_SIZE_MAX
+                && !item.has_subquery()
+                && exact(item)
+                && (!optional || vanishes(item))
+        };
+        let merges = self.env.vars.planner()
+            && block.is_plain()
+            && !block.distinct
+            && block.order.is_empty()
+            && (1..=TABLES_MAX / 4).contains(&relations.len())
+            && block.items.iter().all(fits);
+        if !merges {
+            return self.derived(query.into(), alias.into(), first);
+        }
+        let values = Values::Derived(query.heads.into(), query.block.items.into());
+        Ok((
+            query.block.joins,
+            Names::of(Offer { alias: alias.into(), database: None, values, nullable: false }),
+        ))
+    }
+}
+
+fn few_tables(names: &Names) -> Result<(), Error> {
+    if names.offers.len() <= TABLES_MAX {
+        return Ok(());
+    }
+    refuse(1116, "HY000", format!("Too many tables; MySQL can only use {TABLES_MAX} tables in a join"))
+}

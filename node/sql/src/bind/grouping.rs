@@ -1,0 +1,121 @@
+//! Completes a grouped query: later clauses read the keys of a group, and ONLY_FULL_GROUP_BY refuses a column that can
+//! have several values in one.
+
+use crate::bind::tree::{Aggregate, Block, Grouping, Joins, Part, Source};
+use crate::bind::{Binder, refuse};
+use crate::expr::{ColumnId, Expr, Op};
+use crate::function::operators::Comparison;
+use crate::session::mode::SqlMode;
+use plait_store::Error;
+use std::collections::BTreeSet;
+
+impl Binder<'_, '_> {
+    /// Makes a block a grouped one. Its scope is the innermost.
+    pub(super) fn group(
+        &mut self,
+        block: &mut Block,
+        keys: Vec<Expr>,
+        aggregates: Vec<(ColumnId, Aggregate)>,
+        rollup: bool,
+    ) -> Result<(), Error> {
+        let is_aggregate = |id| aggregates.iter().any(|(column, _)| *column == id);
+        if keys.iter().any(|key| key.any(&mut |part| part.as_column().is_some_and(is_aggregate))) {
+            return refuse(1056, "42000", "Can't group on an aggregate");
+        }
+        let keys: Vec<_> = keys.into_iter().map(|key| (self.column(), key)).collect();
+        let may_be_empty = keys.is_empty() || rollup;
+        for item in
+            block.items.iter_mut().filter(|item| may_be_empty && !item.as_column().is_some_and(is_aggregate))
+        {
+            item.ty.nullable |= item.as_constant().is_none();
+        }
+        for expr in block.late_mut() {
+            expr.replace(&mut |part| {
+                let (column, _) =
+                    keys.iter().find(|(_, key)| key.as_constant().is_none() && key.same(part))?;
+                Some(Expr::column(*column, part.ty.clone()))
+            });
+        }
+        if self.env.vars.mode().has(SqlMode::ONLY_FULL_GROUP_BY) {
+            self.refuse_strays(block, &keys)?;
+        }
+        block.grouping = Some(Grouping { keys, aggregates, rollup: rollup.then(|| self.column()) });
+        Ok(())
+    }
+
+    fn refuse_strays(&self, block: &Block, keys: &[(ColumnId, Expr)]) -> Result<(), Error> {
+        let relations = block.joins.relations();
+        let own = |id: ColumnId| relations.iter().any(|relation| relation.columns.contains(&id));
+        let stored =
+            |key: &Expr| if let Op::Zoned(_) = key.op { key.args[0].as_column() } else { key.as_column() };
+        let mut single: BTreeSet<ColumnId> = keys.iter().filter_map(|(_, key)| stored(key)).collect();
+        while determine(&block.joins, &own, None, &mut single) {}
+        let Some(id) = block.late().find_map(|expr| stray(expr, &|id| own(id) && !single.contains(&id)))
+        else {
+            return Ok(());
+        };
+        let name = self.column_name(id).and_then(|name| name.last().copied()).unwrap_or("?");
+        let (code, rule) = match keys.is_empty() {
+            true => (1140, "there is no GROUP BY, and an aggregate makes one row of all"),
+            false => (1055, "it is neither in GROUP BY nor in an aggregate"),
+        };
+        let message =
+            format!("Column '{name}' has no one value in a group: {rule} (sql_mode=only_full_group_by)");
+        refuse(code, "42000", message)
+    }
+}
+
+/// The first column of an expression that can vary, outside of ANY_VALUE.
+fn stray(expr: &Expr, varies: &dyn Fn(ColumnId) -> bool) -> Option<ColumnId> {
+    match expr.op {
+        Op::Column(id) => varies(id).then_some(id),
+        Op::Coalesce if expr.args.len() == 1 => None,
+        _ => expr.args.iter().find_map(|arg| stray(arg, varies)),
+    }
+}
+
+/// Adds the columns that have one value in a group because those of `single` have: by a unique key, or by `=`. Inside an
+/// outer join, `=` says something only about the `optional` side. Returns whether a column was added.
+fn determine(
+    joins: &Joins,
+    own: &dyn Fn(ColumnId) -> bool,
+    optional: Option<&Joins>,
+    single: &mut BTreeSet<ColumnId>,
+) -> bool {
+    let before = single.len();
+    let inner = optional.map(Joins::relations);
+    let may =
+        |id: ColumnId| inner.as_ref().is_none_or(|inner| inner.iter().any(|it| it.columns.contains(&id)));
+    let varies = |single: &BTreeSet<ColumnId>, id| own(id) && !single.contains(&id);
+    // Whether an outer join finds a row must not differ within a group.
+    let steady = optional.is_none()
+        || joins.conditions.iter().all(|it| stray(it, &|id| !may(id) && varies(single, id)).is_none());
+    for condition in
+        joins.conditions.iter().filter(|it| steady && matches!(it.op, Op::Compare(Comparison::Eq, _)))
+    {
+        for (a, b) in [(0, 1), (1, 0)] {
+            let known = stray(&condition.args[b], &|id| varies(single, id)).is_none();
+            single.extend(condition.args[a].as_column().filter(|id| known && may(*id)));
+        }
+    }
+    for part in &joins.parts {
+        match part {
+            Part::Optional(inner) => drop(determine(inner, own, Some(inner), single)),
+            Part::Relation(relation) => {
+                let Source::Table { table, .. } = &relation.source else { continue };
+                let def = &table.info.def;
+                let known =
+                    |at: usize| !def.columns[at].nullable && single.contains(&(relation.columns.start + at));
+                let by_primary = !def.primary.is_empty() && def.primary.iter().all(|at| known(*at));
+                let unique = |index: &plait_store::IndexDef| {
+                    index.unique && index.parts.iter().all(|it| known(it.column))
+                };
+                if by_primary || def.indexes.iter().any(unique) {
+                    single.extend(relation.columns.clone());
+                }
+            }
+            Part::Semi(_) | Part::Anti(_) => {}
+        }
+    }
+    single.len() > before
+}

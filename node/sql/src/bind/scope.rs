@@ -1,0 +1,293 @@
+//! Scopes: what a name means where it stands.
+//!
+//! A name is looked for among the variables of a stored program, then in its own query, then in the queries around it.
+
+use crate::bind::tree::{Aggregate, From, Window};
+use crate::bind::{Binder, depth_of, refuse};
+use crate::expr::{ColumnId, Expr, Op, Type};
+use plait_store::{ColumnHead, ColumnType, Error, TableInfo, Value};
+use sqlparser::ast::{self, Ident};
+use std::rc::Rc;
+use std::sync::Arc;
+
+/// The columns that one name in FROM offers.
+#[derive(Debug, Clone)]
+pub struct Offer {
+    pub alias: String,
+    pub database: Option<String>,
+    pub values: Values,
+    /// True on the optional side of an outer join.
+    pub nullable: bool,
+}
+
+#[derive(Debug, Clone)]
+pub enum Values {
+    /// The columns of a table, which have the ids from this one on.
+    Stored(Arc<TableInfo>, ColumnId),
+    /// The items of a query.
+    Derived(Rc<[ColumnHead]>, Rc<[Expr]>),
+}
+
+/// The position of an offer, and of a column in it.
+pub type Place = (usize, usize);
+
+/// The columns of a FROM clause.
+#[derive(Debug, Default, Clone)]
+pub struct Names {
+    pub offers: Vec<Offer>,
+    /// The columns that `*` shows, in its order. Only these can be named without their table: of two columns that
+    /// USING has joined, one is missing here.
+    pub star: Vec<Place>,
+}
+
+/// An item of the select list, for the clauses that can use its name.
+#[derive(Debug)]
+pub struct Alias {
+    pub name: String,
+    pub expr: Expr,
+    /// The column that holds the item's value, if it is evaluated before HAVING.
+    pub early: Option<ColumnId>,
+}
+
+/// Whether a clause can use the names of the select list.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub enum Aliases {
+    #[default]
+    Hidden,
+    /// GROUP BY: a column of the same name comes first.
+    Grouping,
+    /// ORDER BY: a column of the same name comes first, except for a name that stands alone.
+    Ordering,
+    /// HAVING: only a column that is in GROUP BY comes first.
+    Having,
+}
+
+/// One query, while it is being bound.
+#[derive(Debug, Default)]
+pub struct Scope {
+    /// The number of its frame, and the first column that it has added there.
+    pub frame: usize,
+    pub first: ColumnId,
+    pub names: Names,
+    /// The clause that is being bound, as MySQL calls it in errors.
+    pub clause: &'static str,
+    pub aliases: Vec<Alias>,
+    pub visible: Aliases,
+    pub keys: Vec<Expr>,
+    pub aggregates: Vec<(ColumnId, Aggregate)>,
+    pub may_aggregate: bool,
+    pub windows: Vec<Window>,
+    pub may_window: bool,
+    pub named_windows: Vec<ast::NamedWindowDefinition>,
+    /// The new row, in ON DUPLICATE KEY UPDATE.
+    pub inserted: Option<Offer>,
+}
+
+impl Offer {
+    pub fn heads(&self) -> &[ColumnHead] {
+        match &self.values {
+            Values::Stored(info, _) => &info.heads,
+            Values::Derived(heads, _) => heads,
+        }
+    }
+
+    pub fn position(&self, name: &str) -> Option<usize> {
+        self.heads().iter().position(|head| same_name(&head.name, name))
+    }
+}
+
+/// Returns whether two names of columns are the same. Case does not matter.
+pub fn same_name(a: &str, b: &str) -> bool {
+    a.eq_ignore_ascii_case(b) || (!a.is_ascii() && a.to_lowercase() == b.to_lowercase())
+}
+
+impl Names {
+    pub fn of(offer: Offer) -> Names {
+        Names { star: (0..offer.heads().len()).map(|at| (0, at)).collect(), offers: vec![offer] }
+    }
+
+    pub fn head(&self, (offer, column): Place) -> &ColumnHead {
+        &self.offers[offer].heads()[column]
+    }
+
+    /// Adds the names of the next table. Returns the position of its first offer.
+    pub fn extend(&mut self, other: Names) -> Result<usize, Error> {
+        let first = self.offers.len();
+        for offer in other.offers {
+            let clashes = |known: &Offer| {
+                let apart = matches!((&known.database, &offer.database), (Some(a), Some(b)) if a != b);
+                known.alias == offer.alias && !apart
+            };
+            if self.offers.iter().any(clashes) {
+                return refuse(1066, "42000", format!("Not unique table/alias: '{}'", offer.alias));
+            }
+            self.offers.push(offer);
+        }
+        self.star.extend(other.star.into_iter().map(|(offer, column)| (first + offer, column)));
+        Ok(first)
+    }
+
+    /// Finds a column by its name, which may have a table and a database before it.
+    pub fn find(&self, name: &[&str], clause: &str) -> Result<Option<Place>, Error> {
+        let (first, second) = match *name {
+            [column] => {
+                let mut found =
+                    self.star.iter().copied().filter(|place| same_name(&self.head(*place).name, column));
+                (found.next(), found.next())
+            }
+            [.., table, column] if name.len() <= 3 => {
+                let database = (name.len() == 3).then(|| name[0]);
+                let fits = |offer: &Offer| {
+                    offer.alias == table
+                        && database.is_none_or(|name| offer.database.as_deref() == Some(name))
+                };
+                let offers = self.offers.iter().enumerate().filter(|(_, offer)| fits(offer));
+                let mut found = offers.filter_map(|(at, offer)| Some((at, offer.position(column)?)));
+                (found.next(), found.next())
+            }
+            _ => (None, None),
+        };
+        if second.is_some() { ambiguous(name, clause) } else { Ok(first) }
+    }
+}
+
+fn ambiguous<T>(name: &[&str], clause: &str) -> Result<T, Error> {
+    refuse(1052, "23000", format!("Column '{}' in {clause} is ambiguous", name.join(".")))
+}
+
+impl Binder<'_, '_> {
+    pub(super) fn scope(&mut self) -> &mut Scope {
+        self.scopes.last_mut().expect("an expression is bound in a scope")
+    }
+
+    /// Runs `bind` in a new scope with these names. `first` is the first column of its query.
+    pub(super) fn within<T>(
+        &mut self,
+        names: Names,
+        first: ColumnId,
+        clause: &'static str,
+        bind: impl FnOnce(&mut Self) -> Result<T, Error>,
+    ) -> Result<(T, Scope), Error> {
+        self.scopes.push(Scope { frame: self.frames.len() - 1, first, names, clause, ..Scope::default() });
+        let bound = bind(self);
+        let scope = self.scopes.pop().expect("it was pushed above");
+        Ok((bound?, scope))
+    }
+
+    /// A stored value as the session sees it.
+    pub(super) fn zoned(&self, expr: Expr) -> Expr {
+        if !matches!(expr.ty.kind, ColumnType::Timestamp { .. }) || self.env.vars.zone().is_utc() {
+            return expr;
+        }
+        let ty = expr.ty.clone();
+        Expr::new(Op::Zoned(self.env.vars.zone().clone()), vec![expr], ty)
+    }
+
+    /// The value of an offer's column.
+    pub(super) fn offered(&self, offer: &Offer, column: usize) -> Expr {
+        let mut expr = match &offer.values {
+            Values::Stored(info, first) => {
+                self.zoned(Expr::column(first + column, Type::of_head(&info.heads[column])))
+            }
+            Values::Derived(_, exprs) => exprs[column].clone(),
+        };
+        expr.ty.nullable |= offer.nullable;
+        expr
+    }
+
+    /// Resolves a name. Also returns the description of the column, if `described` and the name is one of a table.
+    pub(super) fn name(
+        &mut self,
+        parts: &[Ident],
+        described: bool,
+    ) -> Result<(Expr, Option<ColumnHead>), Error> {
+        if parts[0].quote_style.is_none() && parts[0].value.starts_with('@') {
+            return Ok((self.variable(parts)?, None));
+        }
+        let name: Vec<&str> = parts.iter().map(|part| part.value.as_str()).collect();
+        if let Some((at, column)) = self.locals.find(&name) {
+            let ty = Type { nullable: true, ..Type::of_column(column) };
+            let value = self.env.vars.locals.values.get(at).cloned().unwrap_or(Value::Null);
+            let local = self.given(From::Local(at), value, ty);
+            return Ok((self.zoned(local), None));
+        }
+        for level in (0..self.scopes.len()).rev() {
+            if let Some((expr, head)) = self.name_in(level, &name, described)? {
+                return Ok((self.import(expr, self.scopes[level].frame), head));
+            }
+        }
+        Err(Error::NoColumn { column: name.join("."), place: self.scope().clause.into() })
+    }
+
+    fn name_in(
+        &mut self,
+        level: usize,
+        name: &[&str],
+        described: bool,
+    ) -> Result<Option<(Expr, Option<ColumnHead>)>, Error> {
+        let scope = &self.scopes[level];
+        let column = scope.names.find(name, scope.clause);
+        let value = |place: Place| self.offered(&scope.names.offers[place.0], place.1);
+        let column_first = match (&column, scope.visible) {
+            (_, Aliases::Hidden) => true,
+            (Ok(Some(place)), Aliases::Having) => scope.keys.iter().any(|key| key.same(&value(*place))),
+            (column, _) => matches!(column, Ok(Some(_))),
+        };
+        if let (false, [name]) = (column_first, name)
+            && let Some(alias) = self.alias(level, name)?
+        {
+            return Ok(Some((alias, None)));
+        }
+        let Some(place) = column? else { return Ok(None) };
+        let offer = &self.scopes[level].names.offers[place.0];
+        let head =
+            described.then(|| ColumnHead { table: offer.alias.clone(), ..offer.heads()[place.1].clone() });
+        let expr = self.offered(offer, place.1);
+        self.grow(super::size_of(&expr))?;
+        Ok(Some((expr, head)))
+    }
+
+    /// The item of a select list that has this name.
+    pub(super) fn alias(&mut self, level: usize, name: &str) -> Result<Option<Expr>, Error> {
+        let scope = &self.scopes[level];
+        let mut found = scope.aliases.iter().enumerate().filter(|(_, alias)| same_name(&alias.name, name));
+        let Some((at, first)) = found.next() else { return Ok(None) };
+        let plain = |alias: &Alias| alias.expr.as_column().is_some();
+        if plain(first) && found.any(|(_, other)| plain(other) && !other.expr.same(&first.expr)) {
+            return ambiguous(&[name], scope.clause);
+        }
+        self.item(level, at).map(Some)
+    }
+
+    /// The value of an item of a select list, for another clause.
+    pub(super) fn item(&mut self, level: usize, at: usize) -> Result<Expr, Error> {
+        let scope = &self.scopes[level];
+        let (expr, frame, grouping) =
+            (scope.aliases[at].expr.clone(), scope.frame, scope.visible == Aliases::Grouping);
+        self.grow(super::size_of(&expr))?;
+        self.nested(depth_of(&expr), |_| Ok(()))?;
+        let scope = &mut self.scopes[level];
+        let is_window =
+            |id| scope.windows.iter().any(|window| window.calls.iter().any(|call| call.column == id));
+        let windowed = expr.any(&mut |part| part.as_column().is_some_and(is_window));
+        if windowed && scope.visible != Aliases::Ordering {
+            let name = &scope.aliases[at].name;
+            let message = format!(
+                "You cannot use the alias '{name}' of an expression containing a window function in this context."
+            );
+            return refuse(3594, "HY000", message);
+        }
+        let is_aggregate = |id| scope.aggregates.iter().any(|(column, _)| *column == id);
+        if !grouping
+            && !scope.may_aggregate
+            && expr.any(&mut |part| part.as_column().is_some_and(is_aggregate))
+        {
+            return refuse(1111, "HY000", "Invalid use of group function");
+        }
+        if grouping || windowed || !scope.may_aggregate || !(expr.is_volatile() || expr.has_subquery()) {
+            return Ok(expr);
+        }
+        let column = *scope.aliases[at].early.get_or_insert_with(|| self.frames[frame].add(1).start);
+        Ok(Expr::column(column, expr.ty))
+    }
+}

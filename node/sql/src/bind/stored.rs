@@ -1,0 +1,137 @@
+//! Binds SQL that is stored in the catalogue: CHECK conditions, defaults, generated columns, triggers and routines.
+
+use crate::bind::scope::{Names, Offer, Values};
+use crate::bind::tree::Table;
+use crate::bind::{Binder, Reach};
+use crate::expr::{Expr, Type};
+use crate::function::Checks;
+use crate::parse::name::TableRef;
+use crate::parse::rows::stored_expr;
+use crate::program::Program;
+use crate::session::Context;
+use crate::session::env::without_tables;
+use crate::session::vars::Vars;
+use plait_base::{Now, Slot};
+use plait_store::check::Condition;
+use plait_store::{Check, ColumnHead, Datum, Error, Event, TableDef, Value};
+use sqlparser::ast::Expr as Ast;
+use std::sync::Arc;
+
+/// A table that is written, with all that it computes by itself. Its expressions read the row: a column's id is its
+/// position in the table.
+#[derive(Debug)]
+pub struct Target {
+    pub table: Table,
+    /// The defaults that are expressions, and the generated columns, each with its position.
+    pub defaults: Vec<(usize, Expr)>,
+    pub generated: Vec<(usize, Expr)>,
+    /// Each trigger, with its event and whether it runs before it.
+    pub triggers: Vec<(Event, bool, Arc<Program>)>,
+}
+
+impl Binder<'_, '_> {
+    /// Binds what a table needs for being written.
+    pub fn target(&mut self, table: Table) -> Result<Target, Error> {
+        let info = Arc::clone(&table.info);
+        let mut target = Target { table, defaults: Vec::new(), generated: Vec::new(), triggers: Vec::new() };
+        for (at, column) in info.def.columns.iter().enumerate() {
+            if let Some(text) = &column.default_expr {
+                target.defaults.push((at, computed(&info.def, at, text, Reach::Clock)?));
+            }
+            if let Some(generated) = &column.generated {
+                target.generated.push((at, computed(&info.def, at, &generated.text, Reach::Row)?));
+            }
+        }
+        for trigger in &info.def.triggers {
+            let program = self.env.local.programs.trigger(&info, trigger, self.env.vars)?;
+            target.triggers.push((trigger.event, trigger.before, program));
+            self.needs.session = true;
+        }
+        Ok(target)
+    }
+
+    /// Looks up a stored function or procedure.
+    pub(super) fn routine(&mut self, name: &TableRef, function: bool) -> Result<Option<Arc<Program>>, Error> {
+        self.may_read()?;
+        let env = &mut *self.env;
+        let home = self.view.as_ref().map(|(database, _)| database).or(env.vars.database.as_ref());
+        let Some(database) = name.database.as_ref().or(home) else { return Ok(None) };
+        let Some(routine) =
+            crate::ddl::routine::routine(env.txn, env.store, env.vars, database, &name.name, function)
+        else {
+            return Ok(None);
+        };
+        (self.needs.once, self.needs.session) = (true, true);
+        env.local.programs.routine(&routine).map(Some)
+    }
+
+    /// Binds an expression over one row, whose columns have their positions as ids.
+    pub fn over_row(
+        &mut self,
+        heads: Vec<ColumnHead>,
+        alias: &str,
+        tree: &Ast,
+        clause: &'static str,
+    ) -> Result<Expr, Error> {
+        let exprs = self
+            .columns(heads.len())?
+            .zip(&heads)
+            .map(|(id, head)| Expr::column(id, Type::of_head(head)))
+            .collect();
+        let values = Values::Derived(heads.into(), exprs);
+        let names = Names::of(Offer { alias: alias.into(), database: None, values, nullable: false });
+        Ok(self.within(names, 0, clause, |binder| binder.expr(tree))?.0)
+    }
+
+    /// Like [`over_row`](Binder::over_row), for a condition.
+    pub fn condition_on(
+        &mut self,
+        heads: Vec<ColumnHead>,
+        alias: &str,
+        tree: &Ast,
+        clause: &'static str,
+    ) -> Result<Expr, Error> {
+        let expr = self.over_row(heads, alias, tree, clause)?;
+        Ok(self.number(expr))
+    }
+}
+
+/// Runs `bind` in a session of its own. What a table's definition means must not depend on who uses it.
+fn apart<T>(reach: Reach, bind: impl FnOnce(&mut Binder<'_, '_>) -> Result<T, Error>) -> Result<T, Error> {
+    let (mut vars, ctx) = (Vars::new(Slot::ALL[0]), Context::alone(Now::default()));
+    without_tables(&mut vars, &ctx, |env| bind(&mut Binder::new(env, reach)))
+}
+
+fn heads(def: &TableDef) -> Vec<ColumnHead> {
+    def.columns.iter().map(ColumnHead::of).collect()
+}
+
+/// Binds the default or the definition of the column `at`.
+pub fn computed(def: &TableDef, at: usize, text: &str, reach: Reach) -> Result<Expr, Error> {
+    let clause = if reach == Reach::Row { "GENERATED ALWAYS AS" } else { "DEFAULT" };
+    apart(reach, |binder| {
+        let expr = binder.over_row(heads(def), &def.name, &stored_expr(text)?, clause)?;
+        Ok(binder.assignable(expr, def.columns[at].kind))
+    })
+}
+
+/// Compiles a CHECK condition for the row store.
+pub fn compile_check(def: &TableDef, check: &Check) -> Result<Arc<dyn Condition>, Error> {
+    let tree = stored_expr(&check.condition)?;
+    Ok(Arc::new(apart(Reach::Row, |binder| binder.condition_on(heads(def), &def.name, &tree, "CHECK"))?))
+}
+
+impl Condition for Expr {
+    fn evaluate(&self, row: &[Value]) -> Result<Option<bool>, Error> {
+        let checks = Checks::strict();
+        checks.truth(&self.pure(row, &checks)?)
+    }
+
+    fn value(&self, row: &[Value]) -> Result<Datum<'static>, Error> {
+        Ok(self.pure(row, &Checks::strict())?.into_owned())
+    }
+
+    fn reads(&self, column: usize) -> bool {
+        self.any(&mut |part| part.as_column() == Some(column))
+    }
+}

@@ -1,0 +1,243 @@
+//! The operators that read tables.
+//!
+//! A scan reads a batch of rows at a time, because finding its place in the store again costs as much as several rows. It
+//! decodes only the columns that the query uses, and keeps only the rows that pass its filter.
+
+use crate::execute::held::Keys;
+use crate::execute::{Cx, Operator, Stop};
+use crate::function::Checks;
+use crate::plan::access::{Access, How};
+use crate::plan::spans::{Span, spans};
+use crate::plan::tree;
+use crate::show::information_schema;
+use plait_store::{Isolation, Scan as Range, Value, Walk, row};
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+/// Maximum number of rows in a batch.
+const BATCH_MAX: usize = 256;
+
+/// One read of the store.
+enum Read {
+    Point(Vec<u8>),
+    Range(Range),
+}
+
+pub struct Scan {
+    plan: Arc<tree::Scan>,
+    /// The reads that are left, the next one last. `None` before they are known.
+    reads: Option<Vec<Read>>,
+    /// The keys of the rows that were returned, if a row can be found twice.
+    seen: Option<Keys>,
+    /// The values of the batch's rows, one row after the other.
+    values: Vec<Value>,
+    rows: usize,
+    at: usize,
+    /// The number of rows for the next batch.
+    batch: usize,
+}
+
+/// Decodes a stored row into its columns, and returns whether it passes the filter.
+#[inline]
+fn passes(
+    plan: &tree::Scan,
+    key: &[u8],
+    bytes: &[u8],
+    row: &mut [Value],
+    mut checks: &Checks,
+) -> Result<bool, Stop> {
+    checks.reads(bytes.len());
+    row::pick(bytes, &plan.wanted, &mut row[plan.first..]);
+    checks.next_row();
+    for condition in &plan.filter {
+        if !condition.holds(row, &mut checks)? {
+            return Ok(false);
+        }
+    }
+    if let Some(column) = plan.key {
+        row[column] = Value::Bytes(key.to_vec());
+    }
+    Ok(true)
+}
+
+impl Scan {
+    pub fn new(plan: Arc<tree::Scan>) -> Scan {
+        Scan { plan, reads: None, seen: None, values: Vec::new(), rows: 0, at: 0, batch: 0 }
+    }
+
+    fn begin(&mut self, cx: &mut Cx<'_, '_>, row: &[Value]) -> Result<(), Stop> {
+        let plan = &*self.plan;
+        let (info, backwards) =
+            (&plan.table.info, matches!(plan.access, Access::Key { backwards: true, .. }));
+        let mut found = cx.attempt(|cx| {
+            let mut found = Vec::new();
+            for path in plan.access.paths() {
+                let spans = spans(path, info, &mut |operand| operand.eval(row, cx))?;
+                found.extend(spans.into_iter().map(|span| (path.index, span)));
+            }
+            Ok(found)
+        })?;
+        cx.checks.steps(8 * found.len());
+        // So the rows of several paths through one key come in the order of that key.
+        if let Access::Union(_) = plan.access {
+            found.sort_by(|(a, x), (b, y)| (a, x.start()).cmp(&(b, y.start())));
+        }
+        let range = |index, from, to| match index {
+            None => Range::new(Arc::clone(info), from, to, plan.lock),
+            Some(index) => Range::through(Arc::clone(info), index, from, to, plan.lock),
+        };
+        let read = |(index, span)| match span {
+            Span::Point(key) => Read::Point(key),
+            Span::Range(from, to) => Read::Range(range(index, from, to).reversed(backwards)),
+        };
+        let mut reads: Vec<Read> = found.into_iter().map(read).collect();
+        if let Access::Words(words) = &plan.access
+            && let How::Words(search) = words.how
+        {
+            let sought = words.operands[0].pure(row, cx.checks)?;
+            reads.extend(
+                super::search::ranges(&cx.annex.searches[search], &sought, plan.lock)?
+                    .into_iter()
+                    .map(Read::Range),
+            );
+        }
+        if !backwards {
+            reads.reverse();
+        }
+        self.seen = (!matches!(plan.access, Access::Key { .. })).then(|| Keys::new(cx));
+        (self.reads, self.batch) =
+            (Some(reads), plan.wanted_rows.map_or(BATCH_MAX, |rows| rows.clamp(1, BATCH_MAX)));
+        Ok(())
+    }
+
+    /// Reads the next batch of a range. Returns whether the range has ended.
+    fn read(&mut self, range: &mut Range, cx: &mut Cx<'_, '_>, row: &mut [Value]) -> Result<bool, Stop> {
+        let Scan { plan, seen, values, rows, batch, .. } = self;
+        let checks = cx.checks;
+        checks.begin(*cx.env.budget);
+        let (txn, store, budget) = cx.env.reader(&plan.table);
+        // What is read is certified, so a query that may stop must not read ahead.
+        let careful = plan.wanted_rows.is_some() && (plan.lock || txn.isolation() == Isolation::Serializable);
+        let most = if careful { 1 } else { std::mem::replace(batch, (*batch * 2).min(BATCH_MAX)) };
+        let (mut failed, width) = (None, plan.columns.len());
+        let walk = txn.walk(store, range, budget, &mut |key, bytes| {
+            match passes(plan, key, bytes, row, checks).and_then(|passes| Ok(passes && is_new(seen, key)?)) {
+                Ok(true) => {
+                    if values.len() < (*rows + 1) * width {
+                        values.resize((*rows + 1) * width, Value::Null);
+                    }
+                    exchange(&plan.columns, row, &mut values[*rows * width..]);
+                    *rows += 1;
+                }
+                Ok(false) => {}
+                Err(stop) => failed = Some(stop),
+            }
+            if *rows == most || failed.is_some() || checks.tired() {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        })?;
+        checks.pay(budget);
+        failed.map_or(Ok(walk == Walk::End), Err)
+    }
+}
+
+#[inline]
+fn is_new(seen: &mut Option<Keys>, key: &[u8]) -> Result<bool, Stop> {
+    Ok(seen.as_mut().map(|seen| seen.number(key)).transpose()?.is_none_or(|(_, new)| new))
+}
+
+/// Exchanges the values of these columns with others. Unlike a copy, this keeps the memory of texts in use.
+#[inline]
+fn exchange(columns: &[usize], row: &mut [Value], values: &mut [Value]) {
+    columns.iter().zip(values).for_each(|(id, value)| std::mem::swap(&mut row[*id], value));
+}
+
+impl Operator for Scan {
+    fn next(&mut self, cx: &mut Cx<'_, '_>, row: &mut [Value]) -> Result<bool, Stop> {
+        if self.reads.is_none() {
+            self.begin(cx, row)?;
+        }
+        loop {
+            if self.at < self.rows {
+                cx.proceed()?;
+                exchange(&self.plan.columns, row, &mut self.values[self.at * self.plan.columns.len()..]);
+                self.at += 1;
+                return Ok(true);
+            }
+            (self.at, self.rows) = (0, 0);
+            let reads = self.reads.as_mut().expect("they were found above");
+            if !reads.is_empty() && *cx.env.budget == 0 {
+                return Err(Stop::Pause);
+            }
+            match reads.pop() {
+                None => return Ok(false),
+                Some(Read::Point(key)) => {
+                    cx.spend()?;
+                    let (txn, store, _) = cx.env.reader(&self.plan.table);
+                    if let Some(bytes) = txn.look(store, &self.plan.table.info, &key, self.plan.lock)?
+                        && passes(&self.plan, &key, &bytes, row, cx.checks)?
+                        && is_new(&mut self.seen, &key)?
+                    {
+                        return Ok(true);
+                    }
+                }
+                Some(Read::Range(mut range)) => {
+                    // A range without rows costs its seek.
+                    cx.checks.steps(16);
+                    if !self.read(&mut range, cx, row)? {
+                        self.reads.as_mut().expect("they were found above").push(Read::Range(range));
+                    }
+                }
+            }
+        }
+    }
+
+    fn rewind(&mut self) {
+        (self.reads, self.at, self.rows) = (None, 0, 0);
+    }
+}
+
+/// Reads a table of information_schema.
+pub struct Schema {
+    plan: Arc<tree::Schema>,
+    rows: Option<std::vec::IntoIter<Vec<Value>>>,
+}
+
+impl Schema {
+    pub fn new(plan: Arc<tree::Schema>) -> Schema {
+        Schema { plan, rows: None }
+    }
+}
+
+impl Operator for Schema {
+    fn next(&mut self, cx: &mut Cx<'_, '_>, row: &mut [Value]) -> Result<bool, Stop> {
+        cx.spend()?;
+        if self.rows.is_none() {
+            let mut hints = [None, None];
+            for (hint, expr) in hints.iter_mut().zip(&self.plan.hints) {
+                let datum = expr.as_ref().map(|expr| expr.pure(row, cx.checks)).transpose()?;
+                *hint = datum.and_then(|datum| Some(datum.to_text()?.trim_end_matches(' ').to_owned()));
+            }
+            let ([schema, table], env) = (hints.each_ref().map(Option::as_deref), &mut *cx.env);
+            let rows = information_schema::rows(
+                &self.plan.name,
+                env.txn,
+                env.store,
+                env.vars,
+                env.ctx,
+                schema,
+                table,
+            );
+            self.rows = Some(rows.into_iter());
+        }
+        let Some(values) = self.rows.as_mut().and_then(Iterator::next) else { return Ok(false) };
+        row[self.plan.first..].iter_mut().zip(values).for_each(|(cell, value)| *cell = value);
+        Ok(true)
+    }
+
+    fn rewind(&mut self) {
+        self.rows = None;
+    }
+}

@@ -1,0 +1,219 @@
+//! Full-text search: `MATCH (…) AGAINST (…)`.
+//!
+//! The key finds the rows that have one of the sought words. Whether a row matches, and how well, is decided from its
+//! texts. A word adds its count in the row, times the square of log10(all rows / rows with the word).
+//! Source: the MySQL manual, "Boolean Full-Text Searches", on InnoDB's ranking.
+
+use crate::bind::tree::Search;
+use crate::bind::unsupported;
+use crate::execute::eval::{Evaluated, values};
+use crate::execute::{Cx, Stop};
+use crate::expr::Expr;
+use plait_store::fulltext::{collation, is_indexed, is_letter, words};
+use plait_store::{Collation, Datum, Error, Scan, Value, Walk};
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+/// Maximum number of words in a search, and depth of its parentheses.
+const WORDS_MAX: usize = 1_000;
+const DEPTH_MAX: usize = 16;
+
+/// A part of a search, with the operator before it: `+`, `-`, `~`, `>`, `<`, or a blank for none.
+#[derive(Debug)]
+struct Term(char, Sought);
+
+#[derive(Debug)]
+enum Sought {
+    /// The word with this number.
+    Word(usize),
+    /// These words in sequence. The numbers are those of the words that the key has.
+    Phrase(Vec<String>, Vec<usize>),
+    Group(Vec<Term>),
+}
+
+#[derive(Debug, Default)]
+struct Parsed {
+    terms: Vec<Term>,
+    /// Each word, and whether it is only the start of one.
+    words: Vec<(String, bool)>,
+}
+
+impl Parsed {
+    fn of(sought: &Datum, boolean: bool) -> Result<Parsed, Error> {
+        let (text, mut parsed) = (sought.to_text().unwrap_or_default(), Parsed::default());
+        parsed.terms = parsed.terms(&mut &*text, boolean, 0)?;
+        if parsed.words.len() > WORDS_MAX {
+            return Err(Error::TooLarge {
+                what: "the number of words in a search",
+                got: parsed.words.len() as u64,
+                max: WORDS_MAX as u64,
+            });
+        }
+        Ok(parsed)
+    }
+
+    fn word(&mut self, word: &str, start: bool) -> Option<usize> {
+        (start || is_indexed(word)).then(|| {
+            self.words.push((word.to_owned(), start));
+            self.words.len() - 1
+        })
+    }
+
+    fn terms(&mut self, rest: &mut &str, boolean: bool, depth: usize) -> Result<Vec<Term>, Error> {
+        let (mut terms, mut operator) = (Vec::new(), ' ');
+        while let Some(first) = rest.chars().next() {
+            let length = rest.find(|letter| !is_letter(letter)).unwrap_or(rest.len());
+            let (word, after) = rest.split_at(length.max(first.len_utf8()));
+            *rest = after;
+            let sought = match first {
+                _ if length > 0 => self.word(word, boolean && rest.starts_with('*')).map(Sought::Word),
+                '"' if boolean => {
+                    let (phrase, after) = rest.split_once('"').unwrap_or((rest, ""));
+                    *rest = after;
+                    let numbers: Vec<_> = words(phrase).filter_map(|word| self.word(word, false)).collect();
+                    (!numbers.is_empty())
+                        .then(|| Sought::Phrase(words(phrase).map(str::to_owned).collect(), numbers))
+                }
+                '(' if boolean && depth == DEPTH_MAX => {
+                    return unsupported("a search with parentheses this deep");
+                }
+                '(' if boolean => {
+                    Some(self.terms(rest, true, depth + 1)?).filter(|it| !it.is_empty()).map(Sought::Group)
+                }
+                ')' if depth > 0 => break,
+                '@' if boolean && rest.starts_with(|c: char| c.is_ascii_digit()) => {
+                    return unsupported("@distance in a search");
+                }
+                '+' | '-' | '~' | '>' | '<' if boolean => {
+                    operator = first;
+                    continue;
+                }
+                _ => None,
+            };
+            terms.extend(sought.map(|sought| Term(operator, sought)));
+            operator = ' ';
+        }
+        Ok(terms)
+    }
+
+    /// Adds words of which each matching row has at least one.
+    fn needed(terms: &[Term], all: &mut Vec<usize>) {
+        let required = terms.iter().find(|term| term.0 == '+');
+        for Term(_, sought) in
+            required.map_or(terms, std::slice::from_ref).iter().filter(|term| term.0 != '-')
+        {
+            match sought {
+                Sought::Word(number) => all.push(*number),
+                Sought::Phrase(_, numbers) => all.push(numbers[0]),
+                Sought::Group(terms) => Parsed::needed(terms, all),
+            }
+        }
+    }
+
+    fn range(&self, number: usize, search: &Search, lock: bool) -> Scan {
+        let (word, start) = &self.words[number];
+        Scan::words(Arc::clone(&search.table.info), search.index, word, *start, lock)
+    }
+}
+
+/// The ranges of the key that contain all rows that can match.
+pub fn ranges(search: &Search, sought: &Datum, lock: bool) -> Result<Vec<Scan>, Error> {
+    let (parsed, mut needed) = (Parsed::of(sought, search.boolean)?, Vec::new());
+    Parsed::needed(&parsed.terms, &mut needed);
+    Ok(needed.into_iter().map(|number| parsed.range(number, search, lock)).collect())
+}
+
+/// A search, with the number of rows that have each of its words.
+pub struct Searching {
+    parsed: Parsed,
+    counts: Vec<u64>,
+    /// The count that is under way.
+    counting: Option<(Scan, u64)>,
+}
+
+/// The words of one row's columns.
+struct Document<'a> {
+    columns: Vec<Vec<&'a str>>,
+    collation: Collation,
+    /// What each word of the search adds to the row's rank; `None` if the row lacks it.
+    ranks: Vec<Option<f64>>,
+}
+
+impl Document<'_> {
+    /// The rank for these terms; `None` if the row does not match.
+    fn rank(&self, terms: &[Term]) -> Option<f64> {
+        let mut rank = None;
+        for Term(operator, sought) in terms {
+            let own = match sought {
+                Sought::Word(number) => self.ranks[*number],
+                Sought::Group(terms) => self.rank(terms),
+                Sought::Phrase(words, numbers) => {
+                    let same = |part: &[&str]| {
+                        part.iter().zip(words).all(|(a, b)| self.collation.compare(a, b).is_eq())
+                    };
+                    let has = self.columns.iter().any(|column| column.windows(words.len()).any(same));
+                    has.then(|| numbers.iter().filter_map(|number| self.ranks[*number]).sum())
+                }
+            };
+            let weight = match (operator, own) {
+                ('+', None) | ('-', Some(_)) => return None,
+                (_, None) => continue,
+                ('~' | '<', Some(own)) => own / 2.0,
+                ('>', Some(own)) => own * 2.0,
+                (_, Some(own)) => own,
+            };
+            *rank.get_or_insert(0.0) += weight;
+        }
+        rank
+    }
+}
+
+impl Cx<'_, '_> {
+    /// The value of MATCH. The operands are the sought text and the row's texts.
+    pub(super) fn relevance(&mut self, at: usize, args: &[Expr], row: &[Value]) -> Evaluated<'static> {
+        let (search, args) = (&self.annex.searches[at], values(args, row, self)?);
+        self.arrived();
+        if self.memory.searches[at].is_none() {
+            let parsed = Parsed::of(&args[0], search.boolean)?;
+            self.memory.searches[at] =
+                Some(Box::new(Searching { parsed, counts: Vec::new(), counting: None }));
+        }
+        let Searching { parsed, counts, counting } =
+            &mut **self.memory.searches[at].as_mut().expect("it was made above");
+        while counts.len() < parsed.words.len() {
+            let (range, count) =
+                counting.get_or_insert_with(|| (parsed.range(counts.len(), search, false), 0));
+            let (txn, store, budget) = self.env.reader(&search.table);
+            let mut each = |_: &[u8], _: &[u8]| {
+                *count += 1;
+                ControlFlow::Continue(())
+            };
+            if txn.walk(store, range, budget, &mut each)? != Walk::End {
+                return Err(Stop::Pause);
+            }
+            counts.extend(counting.take().map(|(_, count)| count));
+        }
+        let texts: Vec<_> = args[1..].iter().filter_map(Datum::to_text).collect();
+        let columns: Vec<Vec<&str>> = texts.iter().map(|text| words(text).collect()).collect();
+        let (collation, all) = (
+            collation(&search.table.info, &search.table.info.def.indexes[search.index]),
+            self.env.rows_about(&search.table) as f64,
+        );
+        self.checks.steps(2 * parsed.words.len() * columns.iter().map(Vec::len).sum::<usize>());
+        let rank = |((word, start), count): (&(String, bool), &u64)| {
+            let letters = if *start { word.chars().count() } else { usize::MAX };
+            let is_it = |other: &&&str| {
+                let end = other.char_indices().nth(letters).map_or(other.len(), |(end, _)| end);
+                collation.compare(&other[..end], word).is_eq() && is_indexed(other)
+            };
+            let times = columns.iter().flatten().filter(is_it).count();
+            // A word that every row has still counts a little.
+            let rarity = (all / (*count).max(1) as f64).max(1.0001).log10();
+            (times > 0).then_some(times as f64 * rarity * rarity)
+        };
+        let ranks = parsed.words.iter().zip(&*counts).map(rank).collect();
+        let rank = Document { columns, collation, ranks }.rank(&parsed.terms);
+        // InnoDB calculates with 32 bits.
+        Ok(Datum::Double(rank.map_or(0.0, |rank| f64::from(rank as f32))))
+    }
+}

@@ -1,0 +1,231 @@
+//! Forms of expressions that MySQL has and the parser library lacks, or reads differently.
+//!
+//! Each is read into a node that the library has. Some become a call of a function whose name no client can write
+//! without quotes, such as [`MATCH`].
+
+use crate::parse::rows::is;
+use sqlparser::ast::{
+    self, BinaryOperator, DataType, DateTimeField, Expr, FunctionArg, FunctionArgExpr, Ident, ObjectName,
+    UnaryOperator, Value,
+};
+use sqlparser::keywords::Keyword;
+use sqlparser::parser::{Parser, ParserError};
+use sqlparser::tokenizer::Token;
+
+/// `MATCH (a, b) AGAINST (x)`. The arguments are the mode as a text, `x`, and the columns.
+pub const MATCH: &str = "MATCH AGAINST";
+
+/// Precedence of `!` and BINARY, above all binary operators.
+const TIGHTEST: u8 = 52;
+
+type Parsed = Result<Expr, ParserError>;
+
+/// Reads an expression that begins with one of our forms; `None` leaves it to the library.
+pub fn prefix(p: &mut Parser<'_>) -> Option<Parsed> {
+    let first = &p.peek_token_ref().token;
+    let called = p.peek_nth_token_ref(1).token == Token::LParen;
+    let read: fn(&mut Parser<'_>) -> Parsed = match first {
+        Token::ExclamationMark => |p| not(p.parse_subexpr(TIGHTEST)?),
+        Token::DoubleExclamationMark => |p| not(not(p.parse_subexpr(TIGHTEST)?)?),
+        Token::Word(word) if word.quote_style.is_none() && p.peek_nth_token_ref(1).token != Token::Period => {
+            match word.keyword {
+                Keyword::BINARY => {
+                    |p| Ok(convert(p.parse_subexpr(TIGHTEST)?, Some(DataType::Binary(None)), None))
+                }
+                Keyword::INTERVAL => interval,
+                Keyword::CAST | Keyword::CONVERT if called => cast,
+                Keyword::CHAR if called => char_of,
+                Keyword::MATCH => matched,
+                Keyword::EXTRACT if called => extract,
+                Keyword::TRIM if called => trim,
+                _ => return None,
+            }
+        }
+        _ => return None,
+    };
+    p.advance_token();
+    Some(read(p))
+}
+
+/// Reads one of our binary operators and its right side; `None` leaves it to the library.
+pub fn infix(p: &mut Parser<'_>, left: &Expr, precedence: u8) -> Option<Parsed> {
+    let negated = is(&p.peek_token_ref().token, "NOT");
+    let token = &p.peek_nth_token_ref(usize::from(negated)).token;
+    if is(token, "REGEXP") || is(token, "RLIKE") {
+        (0..=u8::from(negated)).for_each(|_| p.advance_token());
+        let pattern = p.parse_subexpr(precedence).map(Box::new);
+        return Some(pattern.map(|pattern| Expr::RLike {
+            negated,
+            expr: Box::new(left.clone()),
+            pattern,
+            regexp: true,
+        }));
+    }
+    let (op, precedence) = match token {
+        Token::Assignment => (BinaryOperator::Assignment, 0),
+        _ if is(token, "MOD") => (BinaryOperator::Modulo, precedence),
+        _ => return None,
+    };
+    p.advance_token();
+    let right = p.parse_subexpr(precedence).map(Box::new);
+    Some(right.map(|right| Expr::BinaryOp { left: Box::new(left.clone()), op, right }))
+}
+
+fn not(inner: Expr) -> Parsed {
+    let nested = |inner| Expr::Nested(Box::new(inner));
+    Ok(nested(Expr::UnaryOp { op: UnaryOperator::Not, expr: Box::new(nested(inner)) }))
+}
+
+fn call(name: &str, args: Vec<Expr>) -> Expr {
+    let args = args.into_iter().map(|arg| FunctionArg::Unnamed(FunctionArgExpr::Expr(arg))).collect();
+    let list = ast::FunctionArgumentList { duplicate_treatment: None, args, clauses: Vec::new() };
+    Expr::Function(ast::Function {
+        name: ObjectName::from(vec![Ident::new(name)]),
+        uses_odbc_syntax: false,
+        parameters: ast::FunctionArguments::None,
+        args: ast::FunctionArguments::List(list),
+        within_group: Vec::new(),
+        filter: None,
+        null_treatment: None,
+        over: None,
+    })
+}
+
+fn text(text: &str) -> Expr {
+    Expr::value(Value::SingleQuotedString(text.to_owned()))
+}
+
+fn convert(inner: Expr, data_type: Option<DataType>, charset: Option<ObjectName>) -> Expr {
+    let expr = Box::new(inner);
+    match (data_type, charset) {
+        (Some(data_type), None) => Expr::Cast { kind: ast::CastKind::Cast, expr, data_type, format: None },
+        (data_type, charset) => Expr::Convert {
+            is_try: false,
+            expr,
+            data_type,
+            charset,
+            target_before_value: false,
+            styles: Vec::new(),
+        },
+    }
+}
+
+fn eat(p: &mut Parser<'_>, word: &str) -> bool {
+    let there = is(&p.peek_token_ref().token, word);
+    if there {
+        p.advance_token();
+    }
+    there
+}
+
+/// Returns whether the word is a unit of time.
+fn is_unit(token: &Token) -> bool {
+    const UNITS: &[&str] =
+        &["MICROSECOND", "SECOND", "MINUTE", "HOUR", "DAY", "WEEK", "MONTH", "QUARTER", "YEAR"];
+    let Token::Word(word) = token else { return false };
+    word.value.split('_').all(|part| UNITS.iter().any(|unit| unit.eq_ignore_ascii_case(part)))
+}
+
+fn unit(p: &mut Parser<'_>) -> Result<DateTimeField, ParserError> {
+    if !is_unit(&p.peek_token_ref().token) {
+        return p.expected_ref("a unit of time", p.peek_token_ref());
+    }
+    Ok(DateTimeField::Custom(Ident::new(p.parse_identifier()?.value.to_ascii_uppercase())))
+}
+
+/// `INTERVAL 1 DAY`, or the function `INTERVAL(n, a, b)`.
+fn interval(p: &mut Parser<'_>) -> Parsed {
+    Ok(match p.parse_expr()? {
+        Expr::Tuple(args) => call("INTERVAL", args),
+        value => Expr::Interval(ast::Interval {
+            value: Box::new(value),
+            leading_field: Some(unit(p)?),
+            leading_precision: None,
+            last_field: None,
+            fractional_seconds_precision: None,
+        }),
+    })
+}
+
+fn extract(p: &mut Parser<'_>) -> Parsed {
+    p.expect_token(&Token::LParen)?;
+    let field = unit(p)?;
+    p.expect_keyword_is(Keyword::FROM)?;
+    let expr = Box::new(p.parse_expr()?);
+    p.expect_token(&Token::RParen)?;
+    Ok(Expr::Extract { field, syntax: ast::ExtractSyntax::From, expr })
+}
+
+/// `TRIM(x)` and `TRIM([BOTH | LEADING | TRAILING] [what] FROM x)`.
+fn trim(p: &mut Parser<'_>) -> Parsed {
+    use ast::TrimWhereField::{Both, Leading, Trailing};
+    p.expect_token(&Token::LParen)?;
+    let sides = [("BOTH", Both), ("LEADING", Leading), ("TRAILING", Trailing)];
+    let trim_where = sides.into_iter().find(|(word, _)| eat(p, word)).map(|(_, side)| side);
+    let (mut trim_what, bare) = (None, trim_where.is_some() && eat(p, "FROM"));
+    let mut expr = Box::new(p.parse_expr()?);
+    if !bare && eat(p, "FROM") {
+        trim_what = Some(std::mem::replace(&mut expr, Box::new(p.parse_expr()?)));
+    }
+    p.expect_token(&Token::RParen)?;
+    Ok(Expr::Trim { trim_where, trim_what, expr, trim_characters: None })
+}
+
+fn charset(p: &mut Parser<'_>) -> Result<Option<ObjectName>, ParserError> {
+    Ok(Some(ObjectName::from(vec![p.parse_identifier()?])))
+}
+
+/// `CAST(x AS type)`, `CONVERT(x, type)` and `CONVERT(x USING charset)`.
+fn cast(p: &mut Parser<'_>) -> Parsed {
+    p.expect_token(&Token::LParen)?;
+    let inner = p.parse_expr()?;
+    let made = if eat(p, "USING") {
+        convert(inner, None, charset(p)?)
+    } else {
+        if !p.consume_token(&Token::Comma) {
+            p.expect_keyword_is(Keyword::AS)?;
+        }
+        let signs = [("SIGNED", DataType::Signed), ("UNSIGNED", DataType::Unsigned)];
+        let data_type = match signs.into_iter().find(|(word, _)| eat(p, word)) {
+            Some((_, data_type)) => {
+                let _ = eat(p, "INT") || eat(p, "INTEGER");
+                data_type
+            }
+            None => p.parse_data_type()?,
+        };
+        let named = eat(p, "CHARSET") || p.parse_keywords(&[Keyword::CHARACTER, Keyword::SET]);
+        convert(inner, Some(data_type), if named { charset(p)? } else { None })
+    };
+    p.expect_token(&Token::RParen)?;
+    Ok(made)
+}
+
+/// `CHAR(65, 66 [USING charset])`.
+fn char_of(p: &mut Parser<'_>) -> Parsed {
+    p.expect_token(&Token::LParen)?;
+    let mut made = call("CHAR", p.parse_comma_separated(Parser::parse_expr)?);
+    if eat(p, "USING") {
+        made = convert(made, None, charset(p)?);
+    }
+    p.expect_token(&Token::RParen)?;
+    Ok(made)
+}
+
+fn matched(p: &mut Parser<'_>) -> Parsed {
+    let enclosed = p.consume_token(&Token::LParen);
+    let columns = p.parse_comma_separated(|p| p.parse_subexpr(TIGHTEST))?;
+    if enclosed {
+        p.expect_token(&Token::RParen)?;
+    }
+    p.expect_keyword_is(Keyword::AGAINST)?;
+    p.expect_token(&Token::LParen)?;
+    // The precedence of LIKE, so that `IN BOOLEAN MODE` is not taken for a list.
+    let sought = p.parse_subexpr(20)?;
+    let mut mode = Vec::new();
+    while let Token::Word(word) = &p.peek_token_ref().token {
+        mode.push(word.value.to_ascii_uppercase());
+        p.advance_token();
+    }
+    p.expect_token(&Token::RParen)?;
+    Ok(call(MATCH, [text(&mode.join(" ")), sought].into_iter().chain(columns).collect()))
+}

@@ -1,0 +1,138 @@
+//! The syntax of statements that read and write rows. Queries and expressions are the parser library's trees.
+
+use crate::parse::bulk::Bulk;
+use crate::parse::name::TableRef;
+use sqlparser::ast::{Expr, Ident, OrderByExpr, Query, TableWithJoins};
+use sqlparser::tokenizer::Location;
+
+/// A parsed statement.
+#[derive(Debug)]
+pub struct Syntax {
+    pub what: What,
+    /// The items of each SELECT as they were written, by the position of the word SELECT. They name the columns that
+    /// have no alias.
+    pub texts: Vec<(Location, Vec<String>)>,
+    /// True if the statement contains `:=`, so a user variable can change while it runs.
+    pub assigns: bool,
+    /// True if it may call a function of the cluster, such as `GET_LOCK`.
+    pub asks: bool,
+}
+
+#[derive(Debug)]
+pub enum What {
+    Select(Box<Query>, Receiver),
+    /// Expressions without a table: those of DO and SET, and the conditions of a stored program.
+    Values(Vec<Expr>, Receiver),
+    Insert(Box<Insert>),
+    Update(Box<Update>),
+    Delete(Box<Delete>),
+    /// CALL, with the procedure's name and its arguments.
+    Call(TableRef, Vec<Expr>),
+    Explain(Box<What>, Layout),
+}
+
+/// Who gets the rows of a query.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Receiver {
+    Client,
+    Nobody,
+    /// `INTO a, @b`: the query has one row at most.
+    Variables(Vec<Variable>),
+    /// The cursor of a stored program with this number.
+    Cursor(usize),
+}
+
+/// A variable that a statement can set.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Variable {
+    User(String),
+    /// A variable of a stored program, by its number.
+    Local(usize),
+}
+
+/// The form of EXPLAIN's answer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Layout {
+    Table,
+    Tree,
+}
+
+/// `column = value`. The column may be qualified.
+pub type Assignment = (Vec<Ident>, Expr);
+
+#[derive(Debug)]
+pub struct Insert {
+    pub table: TableRef,
+    /// `None` means all columns, in the table's order.
+    pub columns: Option<Vec<String>>,
+    /// True if the names of the query's items are the columns.
+    pub by_name: bool,
+    pub rows: Rows,
+    /// `AS new (a, b)`: the names by which ON DUPLICATE KEY UPDATE can read the new row.
+    pub alias: Option<(String, Vec<String>)>,
+    pub replace: bool,
+    pub ignore: bool,
+    pub on_duplicate: Vec<Assignment>,
+}
+
+/// Where the rows of an INSERT come from.
+#[derive(Debug)]
+pub enum Rows {
+    Values(Vec<Vec<Expr>>),
+    Bulk(Bulk),
+    Query(Box<Query>),
+}
+
+/// The clauses that choose the rows of an UPDATE or DELETE.
+#[derive(Debug)]
+pub struct Choice {
+    pub with: Option<sqlparser::ast::With>,
+    pub from: Vec<TableWithJoins>,
+    pub filter: Option<Expr>,
+    pub order: Vec<OrderByExpr>,
+    pub limit: Option<Expr>,
+    pub ignore: bool,
+}
+
+#[derive(Debug)]
+pub struct Update {
+    pub choice: Choice,
+    pub set: Vec<Assignment>,
+}
+
+#[derive(Debug)]
+pub struct Delete {
+    pub choice: Choice,
+    /// The tables that lose rows. Empty if the statement names only one table.
+    pub targets: Vec<TableRef>,
+}
+
+impl Syntax {
+    /// A statement whose columns need no names.
+    pub fn of(what: What) -> Syntax {
+        Syntax { what, texts: Vec::new(), assigns: true, asks: false }
+    }
+
+    /// Returns whether the statement has the form of a query without FROM.
+    pub fn has_no_from(&self) -> bool {
+        match &self.what {
+            What::Values(..) => true,
+            What::Select(query, _) => query.body.as_select().is_some_and(|select| {
+                select.from.iter().all(|table| table.joins.is_empty() && is_dual(&table.relation))
+            }),
+            _ => false,
+        }
+    }
+}
+
+/// Returns whether this is the word DUAL, which stands for no table.
+pub fn is_dual(factor: &sqlparser::ast::TableFactor) -> bool {
+    let sqlparser::ast::TableFactor::Table { name, .. } = factor else { return false };
+    let [only] = &name.0[..] else { return false };
+    only.as_ident().is_some_and(|word| word.quote_style.is_none() && word.value.eq_ignore_ascii_case("DUAL"))
+}
+
+/// Returns whether an expression is the word DEFAULT.
+pub fn is_default(tree: &Expr) -> bool {
+    matches!(tree, Expr::Identifier(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case("DEFAULT"))
+}

@@ -1,0 +1,406 @@
+//! The order of joins, and the way in which each table is joined.
+//!
+//! Each promising table is tried as the first. After it, the member that is cheapest and adds the fewest rows comes
+//! next. A table is joined through a key, or else by a hash table. A semi-join either tests each row, or comes first and
+//! gives its distinct values to the keys of the other tables.
+
+use crate::expr::equality::Equality;
+use crate::expr::{ColumnId, Op, SortKey};
+use crate::function::operators::Comparison;
+use crate::plan::access::{Choice, Sought};
+use crate::plan::estimate::{HASH_ROW, SORT_ROW, selectivity};
+use crate::plan::graph::{Condition, Graph, Kind, Leaf, Mask, Member, Nest, OUTSIDE, Rows};
+use crate::plan::tree::{Distinct, Exists, HashKey, Lookup, Optional, Plan, Scan};
+use crate::plan::{Planner, filtered};
+use std::sync::Arc;
+
+/// At most this many members are tried as the first of a nest.
+const STARTS_MAX: usize = 6;
+/// After this many tries in one statement, the remaining members are joined in their written order.
+const TRIES_MAX: usize = 5_000;
+/// What one more row is assumed to cost the members that follow.
+const ROW_AHEAD: f64 = 8.0;
+/// A table is not hashed if its rows might exceed the memory of a statement. The unit is rows times columns.
+const HASHED_CELLS_MAX: f64 = 1_500_000.0;
+
+/// A plan with its estimates. `rows` and `cost` are sums over all its runs.
+#[derive(Debug, Clone)]
+pub struct Step {
+    pub plan: Plan,
+    pub rows: f64,
+    pub cost: f64,
+    /// The cost that is paid once, before the first row.
+    pub setup: f64,
+    /// True if the rows come in the order that was wished for.
+    pub sorted: bool,
+}
+
+/// What is known about the use of a plan.
+#[derive(Debug, Default, Clone, Copy)]
+pub struct Wish<'a> {
+    /// How often it runs. More than 1 means that it may run again, even if that is not expected.
+    pub runs: f64,
+    /// After how many rows each run stops.
+    pub wanted: Option<f64>,
+    pub order: &'a [SortKey],
+    pub straight: bool,
+}
+
+/// A join of some members of a nest.
+#[derive(Clone)]
+struct Partial<'g> {
+    step: Step,
+    /// The leaves whose rows are known.
+    known: Mask,
+    members: Vec<&'g Member>,
+    conditions: Vec<&'g Condition>,
+    /// True once it has a member.
+    begun: bool,
+}
+
+/// How a member is joined.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Way {
+    Cheapest,
+    /// Through a key that has the order that was wished for.
+    Ordered,
+    /// A semi-join that comes first.
+    Driving,
+}
+
+impl Step {
+    /// The estimates of several steps that all run.
+    pub fn sum(steps: &[Step], plan: Plan) -> Step {
+        let sum = |part: fn(&Step) -> f64| steps.iter().map(part).sum();
+        Step {
+            plan,
+            rows: sum(|it| it.rows),
+            cost: sum(|it| it.cost),
+            setup: sum(|it| it.setup),
+            sorted: false,
+        }
+    }
+
+    /// The cost of getting what was wished for.
+    fn total(&self, wish: Wish<'_>) -> f64 {
+        if !self.sorted {
+            return self.setup + self.cost + self.rows * SORT_ROW;
+        }
+        // Twice the share, because the wanted rows may not be spread evenly.
+        let share = wish.wanted.map_or(1.0, |wanted| (2.0 * wanted * wish.runs / self.rows).min(1.0));
+        self.setup + self.cost * share
+    }
+}
+
+impl<'g> Partial<'g> {
+    /// Takes the conditions that can be evaluated once these leaves are known too.
+    fn ready(&mut self, own: Mask) -> Vec<&'g Condition> {
+        let (known, last) = (self.known | own, self.members.is_empty());
+        self.conditions.extract_if(.., |it| it.needs & !known == 0 && (last || !it.volatile)).collect()
+    }
+
+    fn filter(&mut self, conditions: &[&Condition]) {
+        self.step.rows *= conditions.iter().map(|it| selectivity(&it.expr)).product::<f64>();
+        let plan = std::mem::replace(&mut self.step.plan, Plan::One);
+        self.step.plan = filtered(plan, conditions.iter().map(|it| Arc::clone(&it.expr)).collect());
+    }
+
+    fn score(&self) -> f64 {
+        self.step.setup + self.step.cost + self.step.rows * ROW_AHEAD
+    }
+}
+
+/// The equality, if a condition is one between something of the leaves `own` and something of others. Also tells which
+/// operand is the former.
+fn bridge(condition: &Condition, own: Mask) -> Option<(usize, Equality)> {
+    let Op::Compare(Comparison::Eq, collation) = condition.expr.op else { return None };
+    let inside = |at: usize| condition.sides[at] != 0 && condition.sides[at] & !own == 0;
+    let at = (0..2).find(|at| inside(*at) && condition.sides[1 - at] & own == 0)?;
+    let args = &condition.expr.args;
+    (!condition.volatile && !condition.reaches_out)
+        .then(|| (at, Equality::of(&args[0].ty, &args[1].ty, collation)))
+}
+
+impl Planner<'_, '_> {
+    pub(super) fn join(&mut self, graph: &Graph, wish: Wish<'_>) -> Step {
+        self.order(graph, &graph.root.members, graph.root.conditions.iter().collect(), OUTSIDE, wish)
+    }
+
+    /// Joins members that can use the rows of the leaves `known`.
+    fn order<'g>(
+        &mut self,
+        graph: &Graph,
+        members: &'g [Member],
+        conditions: Vec<&'g Condition>,
+        known: Mask,
+        wish: Wish<'_>,
+    ) -> Step {
+        let step =
+            Step { plan: Plan::One, rows: wish.runs, cost: 0.0, setup: 0.0, sorted: wish.order.is_empty() };
+        let mut start = Partial { step, known, members: members.iter().collect(), conditions, begun: false };
+        let ready = start.ready(0);
+        start.filter(&ready);
+        start.step.rows = wish.runs;
+        let mut starts = Vec::new();
+        for at in self.candidates(&start, wish) {
+            let ways: &[Way] = match start.members[at].kind {
+                Kind::Leaf(_) if self.clever && !wish.order.is_empty() => &[Way::Cheapest, Way::Ordered],
+                _ => &[Way::Cheapest],
+            };
+            starts.extend(ways.iter().filter_map(|way| self.extend(graph, &start, at, *way, wish)));
+        }
+        for at in (0..start.members.len()).filter(|_| self.chooses(wish)).collect::<Vec<_>>() {
+            starts.extend(self.extend(graph, &start, at, Way::Driving, wish));
+        }
+        // A start that gives the order is kept, however dear it is alone.
+        let ordered = |it: &Partial<'_>| it.step.sorted && !wish.order.is_empty();
+        starts.sort_by(|a, b| ordered(b).cmp(&ordered(a)).then(a.score().total_cmp(&b.score())));
+        starts.truncate(STARTS_MAX);
+        let whole = starts.into_iter().map(|partial| self.complete(graph, partial, wish));
+        whole.min_by(|a, b| a.total(wish).total_cmp(&b.total(wish))).unwrap_or(start.step)
+    }
+
+    fn chooses(&self, wish: Wish<'_>) -> bool {
+        self.clever && !wish.straight && self.estimates.tries < TRIES_MAX
+    }
+
+    /// The members that may come next.
+    fn candidates(&self, partial: &Partial<'_>, wish: Wish<'_>) -> Vec<usize> {
+        let mut optional = false;
+        let ready =
+            partial.members.iter().enumerate().filter(|(_, member)| member.needs & !partial.known == 0);
+        // An outer join removes no rows, so its place among the others hardly matters.
+        let worth = ready.filter(|(_, it)| {
+            !matches!(it.kind, Kind::Optional(_)) || !std::mem::replace(&mut optional, true)
+        });
+        worth.map(|(at, _)| at).take(if self.chooses(wish) { usize::MAX } else { 1 }).collect()
+    }
+
+    fn complete(&mut self, graph: &Graph, mut partial: Partial<'_>, wish: Wish<'_>) -> Step {
+        while !partial.members.is_empty() {
+            let each = self.candidates(&partial, wish).into_iter();
+            let next = each.filter_map(|at| self.extend(graph, &partial, at, Way::Cheapest, wish));
+            partial = next
+                .min_by(|a, b| a.score().total_cmp(&b.score()))
+                .expect("a member needs only those before it");
+        }
+        partial.step
+    }
+
+    /// Joins the member `at`; `None` if that way is not open to it.
+    fn extend<'g>(
+        &mut self,
+        graph: &Graph,
+        before: &Partial<'g>,
+        at: usize,
+        way: Way,
+        wish: Wish<'_>,
+    ) -> Option<Partial<'g>> {
+        let member = before.members[at];
+        if way == Way::Driving && !matches!(member.kind, Kind::Semi(_)) {
+            return None;
+        }
+        self.estimates.tries += 1;
+        let mut next = before.clone();
+        next.members.remove(at);
+        // Even where one row is expected, there may be more.
+        let runs = if before.begun { before.step.rows.max(2.0) } else { wish.runs };
+        let inner = Wish { runs, order: if before.begun { &[] } else { wish.order }, ..wish };
+        let plain = Wish { order: &[], ..inner };
+        let mut ready = next.ready(member.own);
+        let mut step = match &member.kind {
+            Kind::Leaf(at) => {
+                self.leaf_step(&graph.leaves[*at], member.own, before.known, &mut ready, way, inner)?
+            }
+            Kind::Semi(nest) if way == Way::Driving => self.driving(graph, member, nest, &mut next, plain)?,
+            Kind::Optional(nest) => {
+                let step =
+                    self.order(graph, &nest.members, nest.conditions.iter().collect(), before.known, plain);
+                let optional = Optional { input: step.plan, columns: self.filled(graph, member.own) };
+                Step {
+                    plan: Plan::Optional(Arc::new(optional)),
+                    rows: step.rows.max(runs),
+                    sorted: false,
+                    ..step
+                }
+            }
+            Kind::Semi(nest) | Kind::Anti(nest) => {
+                let first = Wish { wanted: Some(1.0), ..plain };
+                let step =
+                    self.order(graph, &nest.members, nest.conditions.iter().collect(), before.known, first);
+                let (cost, anti) = (step.total(first) - step.setup, matches!(member.kind, Kind::Anti(_)));
+                let plan = Plan::Exists(Arc::new(Exists { input: step.plan, anti }));
+                Step { plan, rows: runs / 2.0, cost, setup: step.setup, sorted: false }
+            }
+        };
+        // The rows that were only assumed to be there do not count.
+        step.rows *= before.step.rows / runs;
+        next.step = Step {
+            plan: next.step.plan.then(step.plan),
+            rows: step.rows.max(1e-3),
+            cost: before.step.cost + step.cost,
+            setup: before.step.setup + step.setup,
+            sorted: before.step.sorted || (!before.begun && step.sorted),
+        };
+        (next.known, next.begun) = (next.known | member.own, true);
+        ready.extend(next.ready(0));
+        next.filter(&ready);
+        Some(next)
+    }
+
+    /// The columns of these leaves that are read.
+    fn filled(&self, graph: &Graph, own: Mask) -> Vec<ColumnId> {
+        let leaves = graph.leaves.iter().enumerate().filter(|(at, _)| own >> at & 1 == 1);
+        leaves.flat_map(|(_, leaf)| leaf.columns.clone()).filter(|id| self.used[*id]).collect()
+    }
+
+    /// Plans a semi-join as the distinct values of its subquery. The equalities with the other tables are added to `next`.
+    fn driving<'g>(
+        &mut self,
+        graph: &Graph,
+        member: &Member,
+        nest: &'g Nest,
+        next: &mut Partial<'g>,
+        wish: Wish<'_>,
+    ) -> Option<Step> {
+        let known = next.known | member.own;
+        let (inside, across): (Vec<_>, Vec<_>) =
+            nest.conditions.iter().partition(|it| it.needs & !known == 0);
+        let mut keys = Vec::new();
+        for condition in &across {
+            let (at, equality) = bridge(condition, member.own)?;
+            let (own, other) = (&condition.expr.args[at], &condition.expr.args[1 - at]);
+            // Two distinct values must not both equal one value of the other side.
+            let sharp = match equality {
+                Equality::Exact => own.ty.is_integer() && (other.ty.is_integer() || other.ty.is_text()),
+                Equality::Text(collation) => collation == own.ty.collation,
+                Equality::Bytes => own.ty.is_bytes(),
+                Equality::Double => false,
+            };
+            keys.push(sharp.then(|| own.clone())?);
+        }
+        if keys.is_empty() || nest.members.iter().any(|it| it.needs & !known != 0) {
+            return None;
+        }
+        let step = self.order(graph, &nest.members, inside, next.known, Wish { wanted: None, ..wish });
+        next.conditions.extend(across);
+        let plan = Plan::Distinct(Arc::new(Distinct { input: step.plan, keys }));
+        Some(Step { plan, cost: step.cost + step.rows * HASH_ROW, sorted: false, ..step })
+    }
+
+    /// Plans the reading of a leaf. It takes the conditions that it evaluates itself out of `ready`.
+    fn leaf_step(
+        &mut self,
+        leaf: &Leaf,
+        own: Mask,
+        known: Mask,
+        ready: &mut Vec<&Condition>,
+        way: Way,
+        wish: Wish<'_>,
+    ) -> Option<Step> {
+        let keys: Vec<_> = (ready.iter().filter(|it| self.clever && it.needs != own))
+            .filter_map(|it| {
+                let (at, equality) = bridge(it, own)?;
+                Some(HashKey {
+                    own: it.expr.args[at].clone(),
+                    sought: it.expr.args[1 - at].clone(),
+                    equality,
+                })
+            })
+            .collect();
+        let columns: Vec<_> = leaf.columns.clone().filter(|id| self.used[*id]).collect();
+        let (table, lock) = match &leaf.rows {
+            Rows::Table { table, lock } => (table, *lock),
+            Rows::Planned { .. } if way == Way::Ordered => return None,
+            Rows::Planned { step, .. } if wish.runs <= 1.0 => {
+                return Some(Step { sorted: wish.order.is_empty(), ..step.clone() });
+            }
+            Rows::Planned { step, depends } => {
+                let fills = if depends.is_empty() { 1.0 } else { wish.runs };
+                return Some(hashed(
+                    step,
+                    Lookup { input: step.plan.clone(), columns, keys, depends: depends.clone() },
+                    fills,
+                    wish,
+                ));
+            }
+        };
+        let sought = Sought {
+            table,
+            first: leaf.columns.start,
+            known,
+            order: wish.order,
+            ordered: way == Way::Ordered,
+        };
+        let choice = self.access(sought, ready)?;
+        let (mut rest, keyed) = (ready.clone(), !choice.access.is_whole());
+        let direct = self.scan(leaf, choice, &mut rest, wish);
+        let fits = self.rows_of(table) * (columns.len() + 2) as f64 <= HASHED_CELLS_MAX;
+        if wish.runs > 1.0 && !keys.is_empty() && way == Way::Cheapest && !(lock && keyed) {
+            let (mut local, joining): (Vec<_>, Vec<_>) =
+                ready.iter().partition(|it| it.needs == own && !it.volatile);
+            let choice = self.access(Sought { known: 0, order: &[], ..sought }, &local)?;
+            let small = fits || choice.rows * (columns.len() + 2) as f64 <= HASHED_CELLS_MAX;
+            let mut once = self.scan(leaf, choice, &mut local, Wish { runs: 1.0, ..Wish::default() });
+            once.plan = filtered(once.plan, local.iter().map(|it| Arc::clone(&it.expr)).collect());
+            let lookup = Lookup { input: once.plan.clone(), columns, keys, depends: Vec::new() };
+            let step = hashed(&once, lookup, 1.0, wish);
+            if small && (!keyed || step.setup + step.cost < direct.setup + direct.cost) {
+                *ready = joining;
+                return Some(step);
+            }
+        }
+        *ready = rest;
+        Some(direct)
+    }
+
+    /// Plans a scan, which takes the conditions that it can evaluate out of `ready`.
+    fn scan(&self, leaf: &Leaf, choice: Choice, ready: &mut Vec<&Condition>, wish: Wish<'_>) -> Step {
+        let Rows::Table { table, lock } = &leaf.rows else { unreachable!("only a table is scanned") };
+        let (first, key) = (leaf.columns.start, leaf.columns.end - 1);
+        let filter: Vec<_> = ready.extract_if(.., |it| !it.reaches_out && !it.volatile).collect();
+        // The conditions of the key are already in the estimate. Those that stay in `ready` will be counted again.
+        let share: f64 =
+            filter.iter().filter(|it| !choice.access.uses(it)).map(|it| selectivity(&it.expr)).product();
+        let again: f64 =
+            ready.iter().filter(|it| choice.access.uses(it)).map(|it| selectivity(&it.expr)).product();
+        let mut wanted = self.used[first..key].to_vec();
+        wanted.truncate(wanted.iter().rposition(|it| *it).map_or(0, |at| at + 1));
+        let (rows, cost, setup, sorted) =
+            (choice.rows * share / again, choice.cost, choice.setup(), choice.sorted);
+        let stops = sorted || wish.order.is_empty();
+        let scan = Scan {
+            table: table.clone(),
+            alias: leaf.alias.clone(),
+            first,
+            wanted,
+            columns: leaf.columns.clone().filter(|id| self.used[*id]).collect(),
+            key: self.used[key].then_some(key),
+            access: choice.access,
+            filter: filter.iter().map(|it| Arc::clone(&it.expr)).collect(),
+            lock: *lock,
+            wanted_rows: wish.wanted.filter(|_| stops).map(|wanted| wanted as usize),
+            rows: choice.rows,
+        };
+        Step {
+            plan: Plan::Scan(Arc::new(scan)),
+            rows: rows * wish.runs,
+            cost: cost * wish.runs,
+            setup,
+            sorted,
+        }
+    }
+}
+
+/// The step for a hash table over `input`, which is filled `fills` times.
+fn hashed(input: &Step, lookup: Lookup, fills: f64, wish: Wish<'_>) -> Step {
+    // Most joins find about one row for a key. The filter above counts the equalities once more, so that is undone.
+    let found = match lookup.keys.len() {
+        0 => input.rows,
+        keys => input.rows.min(2.0) * 10_f64.powi(keys as i32),
+    };
+    let read = if lookup.keys.is_empty() { input.rows } else { 2.0 };
+    let setup = input.setup + fills * (input.cost + input.rows * HASH_ROW);
+    let plan = Plan::Lookup(Arc::new(lookup));
+    Step { plan, rows: found * wish.runs, cost: (HASH_ROW + read) * wish.runs, setup, sorted: false }
+}

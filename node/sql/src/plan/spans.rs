@@ -1,0 +1,214 @@
+//! Turns an access path into the keys to read, once the values of its operands are known.
+//!
+//! Invariant: the spans are sorted, do not overlap, and contain every row that meets the path's conditions. They may
+//! contain more: an operand that the key cannot express narrows nothing.
+
+use crate::expr::Expr;
+use crate::function::like;
+use crate::plan::access::{How, Path};
+use plait_store::index::prefixed;
+use plait_store::{Column, ColumnType, Datum, Decimal, Moment, Real, TableInfo, Value, is_moment, key};
+
+/// The values of several columns are combined into this many spans at most.
+pub const SPANS_MAX: usize = 10_000;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Span {
+    /// One complete primary key.
+    Point(Vec<u8>),
+    /// The keys from the first on and before the second. `None` means to the end.
+    Range(Vec<u8>, Option<Vec<u8>>),
+}
+
+impl Span {
+    pub fn start(&self) -> &[u8] {
+        let (Span::Point(start) | Span::Range(start, _)) = self;
+        start
+    }
+}
+
+/// An operand as a value of a key's column.
+enum Meant {
+    Exactly(Value),
+    /// The operand lies between this value of the column and the next.
+    After(Value),
+    /// The comparison orders values otherwise than the key does.
+    Unclear,
+}
+
+fn meant(column: &Column, datum: &Datum) -> Meant {
+    let exact = || match datum {
+        // Some comparisons use only the digits that a quotient shows, and others use all.
+        Datum::Dec(n) if n.hides() => None,
+        Datum::Double(n) if n.fract() == 0.0 && n.abs() < 9e15 => Some(Decimal::from(*n as i64)),
+        other => other.exact(),
+    };
+    let whole =
+        |make: fn(i128) -> Option<Value>| match exact().map(|n| (n.as_whole().is_some(), make(n.floor()))) {
+            Some((true, Some(value))) => Meant::Exactly(value),
+            Some((false, Some(value))) => Meant::After(value),
+            _ => Meant::Unclear,
+        };
+    match (column.kind, datum) {
+        (ColumnType::Int { .. }, Datum::Int(n)) | (ColumnType::UInt { .. }, Datum::Int(n @ 0..)) => {
+            Meant::Exactly(Value::Int(*n))
+        }
+        (ColumnType::Int { .. }, _) => whole(|n| i64::try_from(n).ok().map(Value::Int)),
+        (ColumnType::UInt { .. }, _) => whole(|n| u64::try_from(n).ok().map(Value::unsigned)),
+        (ColumnType::Decimal { .. }, Datum::Double(_)) => Meant::Unclear,
+        (ColumnType::Decimal { scale, .. }, _) => match exact().map(|n| (n, n.round(scale))) {
+            Some((n, rounded)) if rounded == n && rounded.scale() == scale => {
+                Meant::Exactly(Value::Dec(rounded))
+            }
+            _ => Meant::Unclear,
+        },
+        (ColumnType::Double, Datum::Dec(n)) if n.hides() => Meant::Unclear,
+        (ColumnType::Double, Datum::Int(_) | Datum::Dec(_) | Datum::Double(_)) => {
+            let number = datum.to_number().and_then(|(number, _)| Real::new(number.to_f64()));
+            number.map_or(Meant::Unclear, |n| Meant::Exactly(Value::Double(n)))
+        }
+        // An operand that is compared with a date has already got the column's format.
+        (kind, Datum::Text(text))
+            if is_moment(kind) && (!kind.is_time() || Moment::parse(text, kind).is_some()) =>
+        {
+            Meant::Exactly(Value::Text(text.to_string()))
+        }
+        (ColumnType::Text { .. }, Datum::Text(text)) => Meant::Exactly(Value::Text(text.to_string())),
+        (ColumnType::Text { .. }, Datum::Bytes(bytes)) if bytes.is_ascii() => {
+            Meant::Exactly(Value::Text(String::from_utf8_lossy(bytes).into_owned()))
+        }
+        (ColumnType::Bytes { .. }, Datum::Text(_) | Datum::Bytes(_)) => {
+            Meant::Exactly(Value::Bytes(datum.to_bytes().unwrap_or_default().into_owned()))
+        }
+        _ => Meant::Unclear,
+    }
+}
+
+/// Evaluates an operand.
+pub type Evaluate<'a, 'r, E> = &'a mut dyn FnMut(&'r Expr) -> Result<Datum<'r>, E>;
+
+/// The spans of a path.
+pub fn spans<'r, E>(path: &'r Path, info: &TableInfo, evaluate: Evaluate<'_, 'r, E>) -> Result<Vec<Span>, E> {
+    let parts = path.parts(info);
+    let mut prefixes = vec![Vec::with_capacity(10 * parts.len() + 1)];
+    for (restriction, part) in path.equal.iter().zip(parts) {
+        let column = &info.def.columns[part.column];
+        let push = |key: &mut Vec<u8>, value: Value| {
+            key::push_as(key, &prefixed(value, part.prefix), column.order())
+        };
+        let mut values = Vec::new();
+        for operand in &restriction.operands {
+            let datum = evaluate(operand)?;
+            let value = match (&datum, restriction.how) {
+                (Datum::Null, How::Among { null: true }) => Value::Null,
+                (Datum::Null, _) => continue,
+                _ => match meant(column, &datum) {
+                    Meant::Exactly(value) => value,
+                    Meant::After(_) => continue,
+                    Meant::Unclear => {
+                        return Ok(prefixes.into_iter().filter_map(|it| range(it, &[], None)).collect());
+                    }
+                },
+            };
+            if restriction.operands.len() == 1 {
+                prefixes.iter_mut().rev().skip(1).for_each(|prefix| push(prefix, value.clone()));
+                prefixes.last_mut().into_iter().zip([value]).for_each(|(prefix, value)| push(prefix, value));
+                values.push(Vec::new());
+            } else {
+                values.push(Vec::new());
+                values.last_mut().into_iter().zip([value]).for_each(|(key, value)| push(key, value));
+            }
+        }
+        if restriction.operands.len() > 1 || values.is_empty() {
+            values.sort_unstable();
+            values.dedup();
+            prefixes = prefixes
+                .iter()
+                .flat_map(|prefix| values.iter().map(move |it| [&prefix[..], it].concat()))
+                .collect();
+        }
+    }
+    if path.index.is_none() && !parts.is_empty() && path.equal.len() == parts.len() {
+        return Ok(prefixes.into_iter().map(Span::Point).collect());
+    }
+    let Some((from, to)) = bounds(path, info, evaluate)? else { return Ok(Vec::new()) };
+    Ok(prefixes.into_iter().filter_map(|prefix| range(prefix, &from, to.as_deref())).collect())
+}
+
+/// What follows a prefix in the first key of a span, and in the key behind the span.
+type Ends = (Vec<u8>, Option<Vec<u8>>);
+
+/// The bounds of the column behind those that have values; `None` if no row can meet them.
+fn bounds<'r, E>(path: &'r Path, info: &TableInfo, evaluate: Evaluate<'_, 'r, E>) -> Result<Option<Ends>, E> {
+    let (mut from, mut to) = (Vec::new(), None::<Vec<u8>>);
+    for restriction in &path.bounds {
+        let part = path.parts(info)[path.equal.len()];
+        let column = &info.def.columns[part.column];
+        let datum = evaluate(&restriction.operands[0])?;
+        if datum.is_null() {
+            return Ok(None);
+        }
+        let encoded = |value: Value, past: bool| {
+            let mut key = Vec::with_capacity(10);
+            key::push_as(&mut key, &prefixed(value, part.prefix), column.order());
+            if past {
+                key::push_past(&mut key);
+            }
+            key
+        };
+        // A key that has only the start of a text cannot leave out the bound itself.
+        let cut = part.prefix > 0;
+        let (low, high) = match (restriction.how, meant(column, &datum)) {
+            (How::Like(escape), _) => like_ends(column, &datum, escape, part.prefix).unzip(),
+            (_, Meant::Unclear) => continue,
+            // In a collation where one letter can stand for two, the start of a text says little about its place.
+            _ if cut && !column.order().is_bytewise() => continue,
+            (How::Above { equal }, Meant::Exactly(value)) => (Some(encoded(value, !equal && !cut)), None),
+            (How::Above { .. }, Meant::After(value)) => (Some(encoded(value, true)), None),
+            (How::Below { equal }, Meant::Exactly(value)) => (None, Some(encoded(value, equal || cut))),
+            (How::Below { .. }, Meant::After(value)) => (None, Some(encoded(value, true))),
+            (How::Among { .. } | How::Words(_), _) => unreachable!("these are no bounds"),
+        };
+        // NULL comes first in a key, and meets no bound.
+        let low = low.or_else(|| column.nullable.then(|| encoded(Value::Null, true)));
+        from = from.max(low.unwrap_or_default());
+        to = to.into_iter().chain(high).min();
+    }
+    Ok(Some((from, to)))
+}
+
+/// The ends of the keys whose column may match a pattern of LIKE. The key has `chars` characters, or with 0 all.
+fn like_ends(
+    column: &Column,
+    pattern: &Datum,
+    escape: Option<char>,
+    chars: u32,
+) -> Option<(Vec<u8>, Vec<u8>)> {
+    let Datum::Text(pattern) = pattern else { return None };
+    let start = like::prefix(pattern, escape);
+    if !matches!(column.kind, ColumnType::Text { .. }) {
+        let mut from = Vec::new();
+        let Value::Bytes(start) = prefixed(Value::Bytes(start.into_bytes()), chars) else { return None };
+        key::push_bytes(&mut from, &start);
+        // Without the two bytes that end a value, it is the start of all longer ones.
+        from.truncate(from.len() - 2);
+        let mut to = from.clone();
+        let last =
+            to.iter().rposition(|byte| *byte != 0xff).filter(|_| pattern.is_ascii() && !start.is_empty())?;
+        to.truncate(last + 1);
+        to[last] += 1;
+        return Some((from, to));
+    }
+    let Value::Text(start) = prefixed(Value::Text(start), chars) else { return None };
+    column.order().prefix_range(&start)
+}
+
+fn range(mut prefix: Vec<u8>, from: &[u8], to: Option<&[u8]>) -> Option<Span> {
+    let to = match to {
+        Some(to) => Some([&prefix[..], to].concat()),
+        None if prefix.is_empty() => None,
+        None => Some(key::past(&prefix)),
+    };
+    prefix.extend_from_slice(from);
+    to.as_ref().is_none_or(|to| prefix < *to).then_some(Span::Range(prefix, to))
+}

@@ -1,0 +1,340 @@
+//! Decides which statement of a stored program comes next: jumps, calls, cursors, conditions and their handlers.
+
+use crate::bind::refuse;
+use crate::execute::Cx;
+use crate::execute::held::Packed;
+use crate::function::{Checks, Warning};
+use crate::parse::syntax::Variable;
+use crate::program::{Condition, Instruction, Program};
+use crate::session::mode::SqlMode;
+use crate::session::settings;
+use crate::session::vars::Vars;
+use crate::statement::compiled::Parsed;
+use crate::write::convert;
+use plait_store::{Collation, Datum, Error, TableId, Value};
+use std::sync::Arc;
+
+/// Maximum nesting of triggers, functions and procedures.
+const DEPTH_MAX: usize = 16;
+
+/// The variables of the running program, as its statements see them in the session.
+#[derive(Debug, Default)]
+pub struct Locals {
+    pub program: Option<Arc<Program>>,
+    pub values: Vec<Value>,
+    /// The rows of each open cursor, their width, and the number that were fetched.
+    pub cursors: Vec<Option<(Packed, usize, usize)>>,
+    /// The procedure that the last statement has called.
+    pub called: Option<Box<Activation>>,
+    /// The tables that the statements around this program write.
+    pub writing: Vec<(TableId, bool)>,
+    /// The names of the running programs, this one last.
+    active: Vec<String>,
+}
+
+/// One run of a program.
+#[derive(Debug)]
+pub struct Activation {
+    program: Arc<Program>,
+    at: usize,
+    pub(super) locals: Locals,
+    /// The session's settings that a program has for itself.
+    settings: (Option<String>, SqlMode, Collation),
+    /// The caller's variable for each OUT parameter.
+    outs: Vec<(usize, Variable)>,
+    /// The handlers that are running, each with the place of the failure and its error.
+    handling: Vec<(usize, usize, Error)>,
+    pub(super) returned: bool,
+}
+
+/// The programs that have called each other, the latest last.
+pub struct Interpreter {
+    pub(super) stack: Vec<Activation>,
+}
+
+/// What the caller of the interpreter must do next.
+pub enum Next {
+    Run(Arc<Parsed>),
+    Command(String),
+    End,
+}
+
+/// Gives a variable a value.
+pub fn assign(variable: &Variable, datum: Datum, checks: &Checks, vars: &mut Vars) -> Result<(), Error> {
+    match (variable, &vars.locals.program) {
+        (Variable::User(name), _) => vars.set_user_var(name, datum),
+        (Variable::Local(at), program) => {
+            let column = &program.as_ref().expect("only a program has local variables").locals[*at];
+            vars.locals.values[*at] = convert(column, datum, checks, 1)?;
+            Ok(())
+        }
+    }
+}
+
+impl Activation {
+    fn new(program: Arc<Program>, mut values: Vec<Value>, database: Option<String>) -> Activation {
+        values.resize(program.locals.len(), Value::Null);
+        let cursors = std::iter::repeat_with(|| None).take(program.cursors).collect();
+        let locals = Locals { program: Some(Arc::clone(&program)), values, cursors, ..Locals::default() };
+        let settings = (database, program.mode, program.collation);
+        Activation {
+            program,
+            at: 0,
+            locals,
+            settings,
+            outs: Vec::new(),
+            handling: Vec::new(),
+            returned: false,
+        }
+    }
+
+    /// Begins a program inside a statement. `values` are its first variables.
+    pub fn inside(program: &Arc<Program>, values: Vec<Value>, cx: &Cx<'_, '_>) -> Result<Activation, Error> {
+        let around = &cx.env.vars.locals;
+        if around.active.contains(&program.name) && program.result.is_some() {
+            return refuse(1424, "HY000", "Recursive stored functions and triggers are not allowed");
+        }
+        if around.active.len() == DEPTH_MAX {
+            return Err(Error::TooLarge {
+                what: "the depth of stored programs",
+                got: DEPTH_MAX as u64 + 1,
+                max: DEPTH_MAX as u64,
+            });
+        }
+        let mut activation = Activation::new(Arc::clone(program), values, Some(program.database.clone()));
+        activation.locals.active = around.active.iter().chain([&program.name]).cloned().collect();
+        activation.locals.writing = [&around.writing[..], &cx.memory.writing].concat();
+        Ok(activation)
+    }
+
+    /// Begins a function or procedure with these arguments.
+    pub fn of_routine<'d>(
+        program: &Arc<Program>,
+        args: impl Iterator<Item = Datum<'d>>,
+        outs: Vec<(usize, Variable)>,
+        cx: &Cx<'_, '_>,
+    ) -> Result<Activation, Error> {
+        let values = args.zip(&program.locals).map(|(arg, param)| convert(param, arg, cx.checks, 1));
+        Ok(Activation { outs, ..Activation::inside(program, values.collect::<Result<_, _>>()?, cx)? })
+    }
+
+    /// Exchanges the program's variables and settings with the session's.
+    fn exchange(&mut self, vars: &mut Vars) {
+        std::mem::swap(&mut self.locals, &mut vars.locals);
+        let (database, mode, collation) = &mut self.settings;
+        std::mem::swap(database, &mut vars.database);
+        (*mode, *collation) = vars.exchange_rules(*mode, *collation);
+    }
+
+    /// Sets variables to values that are stored ones already.
+    fn deliver(
+        &mut self,
+        pairs: impl Iterator<Item = (Variable, Value)>,
+        vars: &mut Vars,
+    ) -> Result<(), Error> {
+        let checks =
+            Checks::new(true, self.program.mode.conversion(), Default::default(), Default::default(), 0);
+        self.exchange(vars);
+        let delivered =
+            { pairs }.try_for_each(|(variable, value)| assign(&variable, Datum::of(&value), &checks, vars));
+        self.exchange(vars);
+        delivered
+    }
+
+    /// Runs an instruction that needs no statement.
+    fn step(&mut self, instruction: &Instruction, vars: &mut Vars) -> Result<(), Error> {
+        let mut next = self.at + 1;
+        match instruction {
+            Instruction::Jump(to) => next = *to,
+            Instruction::Reset(values, cursors) => {
+                self.locals.values[values.clone()].fill(Value::Null);
+                self.locals.cursors[cursors.clone()].fill_with(|| None);
+            }
+            Instruction::Set(setting, value) => {
+                let value = value.map(|at| Datum::of(&self.locals.values[at]).into_owned());
+                self.exchange(vars);
+                let applied = settings::apply(setting, value, vars);
+                self.exchange(vars);
+                applied?;
+            }
+            Instruction::Cursor { number, open, close } => match (&mut self.locals.cursors[*number], open) {
+                (None, true) => return refuse(1326, "24000", "Cursor is not open"),
+                (Some(_), false) => return refuse(1325, "24000", "Cursor is already open"),
+                (cursor, _) => drop(cursor.take_if(|_| *close)),
+            },
+            Instruction::Fetch(number, variables) => self.fetch(*number, variables, vars)?,
+            Instruction::Signal { state, text, code } => return Err(self.signal(*state, *text, *code)?),
+            Instruction::NoCase => return refuse(1339, "20000", "Case not found for CASE statement"),
+            Instruction::Return => (next, self.returned) = (self.program.code.len(), true),
+            Instruction::Handled => {
+                let (handler, failed, _) = self.handling.pop().expect("a handler was running");
+                let handler = &self.program.handlers[handler];
+                next = match &self.program.code[failed] {
+                    _ if handler.exits => handler.covers.end,
+                    Instruction::Test { end, .. } => *end,
+                    _ => failed + 1,
+                };
+            }
+            Instruction::Run(_) | Instruction::Command(_) | Instruction::Test { .. } => {
+                unreachable!("these are statements")
+            }
+        }
+        self.at = next;
+        Ok(())
+    }
+
+    fn fetch(&mut self, cursor: usize, variables: &[Variable], vars: &mut Vars) -> Result<(), Error> {
+        let Some((rows, width, fetched)) = &mut self.locals.cursors[cursor] else {
+            return refuse(1326, "24000", "Cursor is not open");
+        };
+        if *width != variables.len() {
+            return refuse(1328, "HY000", "Incorrect number of FETCH variables");
+        }
+        if *fetched == rows.len() {
+            return refuse(1329, "02000", "No data - zero rows fetched, selected, or processed");
+        }
+        let mut row = vec![Value::Null; *width];
+        rows.restore(*fetched, &mut row, 0..*width);
+        *fetched += 1;
+        self.deliver(variables.iter().cloned().zip(row), vars)
+    }
+
+    /// The condition of SIGNAL or RESIGNAL.
+    fn signal(&self, state: Option<&'static str>, text: usize, code: usize) -> Result<Error, Error> {
+        let (number, state, message) = match (state, self.handling.last()) {
+            (Some(state), _) if state.starts_with("01") => {
+                (1642, state, "Unhandled user-defined warning condition".into())
+            }
+            (Some(state), _) if state.starts_with("02") => {
+                (1643, state, "Unhandled user-defined not found condition".into())
+            }
+            (Some(state), _) => (1644, state, "Unhandled user-defined exception condition".into()),
+            (None, Some((.., error)))
+                if [text, code].iter().all(|at| self.locals.values[*at] == Value::Null) =>
+            {
+                return Ok(error.clone());
+            }
+            (None, Some((.., error))) => (error.code().0, error.code().1, error.to_string()),
+            (None, None) => return refuse(1645, "0K000", "RESIGNAL when handler not active"),
+        };
+        let code = if let Value::Int(code) = self.locals.values[code] { code as u16 } else { number };
+        let message = if let Value::Text(text) = &self.locals.values[text] { text.clone() } else { message };
+        Ok(Error::Sql { code, state, message })
+    }
+
+    /// Goes to the handler for a condition of the current instruction. Returns false if there is none.
+    fn handle(&mut self, error: &Error) -> bool {
+        let (code, state) = error.code();
+        let fits = |condition: &&Condition| match (condition, &state[..2]) {
+            (Condition::Code(wanted), _) => *wanted == code,
+            (Condition::State(wanted), _) => wanted == state,
+            (Condition::Warning, class) => class == "01",
+            (Condition::NotFound, class) => class == "02",
+            (Condition::Exception, class) => !matches!(class, "01" | "02"),
+        };
+        // The innermost block decides, and in it the most exact condition.
+        let each =
+            self.program.handlers.iter().enumerate().filter(|(_, handler)| handler.covers.contains(&self.at));
+        let each = each.filter_map(|(at, it)| {
+            Some((std::cmp::Reverse(it.covers.start), it.conditions.iter().filter(fits).min()?, at))
+        });
+        let Some((.., at)) = each.min() else { return false };
+        self.handling.push((at, self.at, error.clone()));
+        self.at = self.program.handlers[at].start;
+        true
+    }
+}
+
+impl Interpreter {
+    /// The interpreter for a client's CALL.
+    pub fn of_call(call: Arc<Parsed>, vars: &Vars) -> Interpreter {
+        let (mode, collation) = (vars.mode(), vars.connection_collation());
+        let program = Program { mode, collation, code: vec![Instruction::Run(call)], ..Program::default() };
+        Interpreter { stack: vec![Activation::new(Arc::new(program), Vec::new(), vars.database.clone())] }
+    }
+
+    pub(super) fn top(&mut self) -> &mut Activation {
+        self.stack.last_mut().expect("the first program stays")
+    }
+
+    /// Lets the session see the running program's variables and settings, or its own again. It is called before and after
+    /// each statement.
+    pub fn exchange(&mut self, vars: &mut Vars) {
+        self.top().exchange(vars);
+    }
+
+    /// Returns whether a handler might take an error of the next statement.
+    pub(super) fn may_handle(&self) -> bool {
+        self.stack.iter().any(|activation| !activation.program.handlers.is_empty())
+    }
+
+    /// Runs up to the next statement. Every loop has one, so this ends soon.
+    pub fn next(&mut self, vars: &mut Vars) -> Result<Next, Error> {
+        loop {
+            let top = self.top();
+            let program = Arc::clone(&top.program);
+            let stepped = match program.code.get(top.at) {
+                Some(Instruction::Run(statement) | Instruction::Test { statement, .. }) => {
+                    return Ok(Next::Run(Arc::clone(statement)));
+                }
+                Some(Instruction::Command(text)) => return Ok(Next::Command(text.clone())),
+                Some(instruction) => top.step(instruction, vars),
+                None if self.stack.len() == 1 => return Ok(Next::End),
+                None => {
+                    let Activation { locals, outs, .. } = self.stack.pop().expect("there are several");
+                    let values = outs.into_iter().map(|(at, variable)| (variable, locals.values[at].clone()));
+                    self.top().deliver(values, vars).map(|()| self.top().at += 1)
+                }
+            };
+            if let Err(error) = stepped {
+                self.failed(error, vars)?;
+            }
+        }
+    }
+
+    /// Goes on after the statement has succeeded.
+    pub fn succeeded(&mut self, vars: &Vars) {
+        let top = self.top();
+        if let Some(called) = top.locals.called.take() {
+            return self.stack.push(*called);
+        }
+        let condition = |warning: &Warning| {
+            let (code, message) = (warning.code, warning.message.clone());
+            Error::Sql { code, state: if code == 1329 { "02000" } else { "01000" }, message }
+        };
+        if vars.warnings.iter().any(|warning| top.handle(&condition(warning))) {
+            return;
+        }
+        top.at = match &top.program.code[top.at] {
+            Instruction::Test { truth, otherwise, .. } if top.locals.values[*truth] != Value::Int(1) => {
+                *otherwise
+            }
+            _ => top.at + 1,
+        };
+    }
+
+    /// Goes on after a failure, if a handler takes it. Otherwise returns the error.
+    pub fn failed(&mut self, error: Error, vars: &mut Vars) -> Result<(), Error> {
+        loop {
+            let top = self.top();
+            if top.handle(&error) {
+                return Ok(());
+            }
+            if error.code().1.starts_with("01")
+                && matches!(top.program.code[top.at], Instruction::Signal { .. })
+            {
+                top.at += 1;
+                vars.warnings.push(Warning {
+                    level: "Warning",
+                    code: error.code().0,
+                    message: error.to_string(),
+                });
+                return Ok(());
+            }
+            if self.stack.len() == 1 {
+                return Err(error);
+            }
+            self.stack.pop();
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Runs a trigger or a function inside the statement that has invoked it.
+//!
+//! Its statements use that statement's transaction and snapshot. An error that no handler takes fails that statement, which
+//! undoes all of it.
+
+use crate::bind::{refuse, unsupported};
+use crate::execute::{Cx, Stop};
+use crate::program::{Activation, Interpreter, Next, Program};
+use crate::session::env::{Env, Place};
+use crate::statement::compiled::Parsed;
+use crate::statement::run::{Ended, Run};
+use plait_store::{Datum, Error, StepResult, Value};
+use std::sync::Arc;
+
+pub struct Nested {
+    interpreter: Interpreter,
+    program: Arc<Program>,
+    /// The current statement, its run once it has begun, and the place before its writes if a handler may need that.
+    statement: Option<Arc<Parsed>>,
+    run: Option<Run>,
+    before: Option<Place>,
+    /// The session's `LAST_INSERT_ID()`, which a trigger or function changes only for itself.
+    last_insert_id: i64,
+}
+
+impl Nested {
+    fn new(program: &Arc<Program>, activation: Activation, cx: &Cx<'_, '_>) -> Nested {
+        let (interpreter, last_insert_id) =
+            (Interpreter { stack: vec![activation] }, cx.env.vars.last_insert_id);
+        Nested {
+            interpreter,
+            program: Arc::clone(program),
+            statement: None,
+            run: None,
+            before: None,
+            last_insert_id,
+        }
+    }
+
+    pub fn function(program: &Arc<Program>, args: Vec<Datum<'_>>, cx: &Cx<'_, '_>) -> Result<Nested, Error> {
+        Ok(Nested::new(program, Activation::of_routine(program, args.into_iter(), Vec::new(), cx)?, cx))
+    }
+
+    /// One of the rows is empty if the event has none.
+    pub fn trigger(
+        program: &Arc<Program>,
+        old: &[Value],
+        mut new: Vec<Value>,
+        cx: &Cx<'_, '_>,
+    ) -> Result<Nested, Error> {
+        let mut values = old.to_vec();
+        values.resize(old.len().max(new.len()), Value::Null);
+        values.append(&mut new);
+        Ok(Nested::new(program, Activation::inside(program, values, cx)?, cx))
+    }
+
+    /// The value of a function that has ended.
+    pub fn returned(mut self) -> Result<Value, Error> {
+        let (top, result) = (self.interpreter.top(), self.program.result.expect("only a function is asked"));
+        if !top.returned {
+            return refuse(1321, "2F005", format!("FUNCTION {} ended without RETURN", self.program.name));
+        }
+        Ok(top.locals.values.swap_remove(result))
+    }
+
+    /// The new row, as a trigger has left it.
+    pub fn new_row(mut self, width: usize) -> Vec<Value> {
+        self.interpreter.top().locals.values.drain(width..2 * width).collect()
+    }
+
+    /// Continues until the program has ended.
+    pub fn resume(&mut self, env: &mut Env<'_>) -> Result<(), Stop> {
+        let ended = self.statements(env);
+        if !matches!(ended, Err(Stop::Pause)) {
+            env.vars.last_insert_id = self.last_insert_id;
+        }
+        ended
+    }
+
+    fn statements(&mut self, env: &mut Env<'_>) -> Result<(), Stop> {
+        loop {
+            if self.statement.is_none() {
+                self.statement = match self.interpreter.next(env.vars)? {
+                    Next::End => return Ok(()),
+                    Next::Run(statement) => Some(statement),
+                    Next::Command(text) => {
+                        let words: Vec<_> = text.split_whitespace().take(2).collect();
+                        unsupported(format!(
+                            "{} in a procedure that a trigger or function calls",
+                            words.join(" ")
+                        ))?
+                    }
+                };
+                self.before = self.interpreter.may_handle().then(|| env.place());
+            }
+            self.interpreter.exchange(env.vars);
+            let ran = self.statement(env);
+            self.interpreter.exchange(env.vars);
+            match ran {
+                Err(Stop::Pause) => return Err(Stop::Pause),
+                // Only a new attempt of the whole statement helps after a conflict.
+                Err(Stop::Fail(error)) if error.retry() => return Err(Stop::Fail(error)),
+                Err(Stop::Fail(error)) => {
+                    self.interpreter.failed(*error, env.vars)?;
+                    self.before.into_iter().for_each(|before| env.back_to(before));
+                }
+                Ok(()) => self.interpreter.succeeded(env.vars),
+            }
+            (self.statement, self.run) = (None, None);
+        }
+    }
+
+    fn statement(&mut self, env: &mut Env<'_>) -> Result<(), Stop> {
+        if self.run.is_none() {
+            if *env.budget == 0 {
+                return Err(Stop::Pause);
+            }
+            let parsed = Arc::clone(self.statement.as_ref().expect("the caller has fetched it"));
+            let compiled = parsed.compiled(env)?;
+            *env.budget = env.budget.saturating_sub(if compiled.needs.once { 32 } else { 2 });
+            self.run = Some(Run::new(parsed, compiled, 0, env)?);
+        }
+        match self.run.as_mut().expect("it has begun").resume(env)? {
+            Ended::Whole(StepResult::Done(_)) => Ok(()),
+            _ => Ok(refuse(1415, "0A000", "Not allowed to return a result set from a function or trigger")?),
+        }
+    }
+}

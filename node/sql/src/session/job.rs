@@ -1,0 +1,155 @@
+//! The request that a session is working on: where its actions come from, what it waits for, and its results so far.
+
+use crate::contention::replay::{Replay, StatementLog};
+use crate::ddl::alter::Alter;
+use crate::request::PART_RESULTS;
+use crate::script::Script;
+use crate::session::Context;
+use crate::session::action::{Action, Drops};
+use crate::session::vars::Vars;
+use crate::session::work::{WaitsFor, Working};
+use crate::statement::cache::Plans;
+use plait_base::Seqno;
+use plait_store::{Error, StepResult, Store, Txn, Verdict};
+
+/// The current request.
+pub(crate) struct Job {
+    pub(crate) plan: Plan,
+    pub(crate) results: Vec<StepResult>,
+    pub(crate) seqno: Option<Seqno>,
+    pub(crate) depends_on: Seqno,
+    pub(crate) phase: Phase,
+    pub(crate) verdict: Option<Result<Verdict, Error>>,
+    /// A replay in progress.
+    pub(crate) replay: Option<Box<Replay>>,
+    pub(crate) replays_left: Option<u32>,
+    /// True if a part of the answer was sent, and the client has not asked for more.
+    pub(crate) told: bool,
+    /// True if the request must fail as soon as possible.
+    pub(crate) interrupted: bool,
+}
+
+/// The source of the next action.
+pub(crate) enum Plan {
+    One(Option<Action>),
+    Sql(Script),
+}
+
+// A session has only one `Phase`, so the size of the enum does not matter.
+#[allow(clippy::large_enum_variant)]
+pub(crate) enum Phase {
+    /// The next action must be fetched.
+    Next,
+    Work(Box<Working>),
+    /// Waits for the verdict of a commit, and then continues with the action that caused the commit.
+    Commit {
+        txn: Box<Txn>,
+        log: StatementLog,
+        then: Option<Action>,
+    },
+    /// Waits for the verdict of CREATE TABLE.
+    Create,
+    /// Waits for the verdict of a statement that changes a definition, such as ALTER TABLE or CREATE INDEX. If the
+    /// table was changed meanwhile, the statement is planned again, at most `tries_left` times.
+    Alter {
+        alter: Box<Alter>,
+        tries_left: u32,
+    },
+    /// Waits for the verdict of dropping the first table in the list.
+    Drop(Drops),
+}
+
+impl Job {
+    pub(super) fn new(plan: Plan) -> Job {
+        Job {
+            plan,
+            results: Vec::new(),
+            seqno: None,
+            depends_on: Seqno::ZERO,
+            phase: Phase::Next,
+            verdict: None,
+            replay: None,
+            replays_left: None,
+            told: false,
+            interrupted: false,
+        }
+    }
+
+    /// Returns whether enough results have been collected to send one part of the answer.
+    pub(super) fn fills_part(&self, part_bytes: usize) -> bool {
+        if part_bytes == 0 || self.results.len() < 2 {
+            return false;
+        }
+        let bytes = |result: &StepResult| match result {
+            StepResult::Rows(rows) => rows.rows.bytes(),
+            StepResult::Done(_) => 0,
+        };
+        self.results.len() >= PART_RESULTS || self.results.iter().map(bytes).sum::<usize>() >= part_bytes
+    }
+
+    pub(super) fn next(
+        &mut self,
+        vars: &mut Vars,
+        plans: &mut Plans,
+        ctx: &Context<'_>,
+    ) -> Option<Result<Action, Error>> {
+        match &mut self.plan {
+            Plan::One(action) => action.take().map(Ok),
+            Plan::Sql(script) => {
+                vars.last_written = self.seqno.or(vars.last_written);
+                script.next(vars, plans, ctx)
+            }
+        }
+    }
+
+    /// Lets a script deal with an error. `Ok` means that the request goes on.
+    pub(super) fn recover(&mut self, error: Error, vars: &mut Vars) -> Result<(), Error> {
+        match &mut self.plan {
+            Plan::One(_) => Err(error),
+            Plan::Sql(script) => script.recover(error, vars),
+        }
+    }
+
+    /// Size of the request's text, in bytes.
+    pub(crate) fn text_bytes(&self) -> usize {
+        match &self.plan {
+            Plan::One(_) => 0,
+            Plan::Sql(script) => script.bytes(),
+        }
+    }
+
+    /// Returns whether the request waits for the verdict of an operation.
+    pub(super) fn waits(&self) -> bool {
+        match &self.phase {
+            Phase::Next => false,
+            Phase::Work(working) => {
+                matches!(
+                    working.waits_for,
+                    WaitsFor::Ids(..) | WaitsFor::Commit | WaitsFor::Operation | WaitsFor::Table
+                )
+            }
+            Phase::Commit { .. } | Phase::Create | Phase::Alter { .. } | Phase::Drop(_) => true,
+        }
+    }
+
+    pub(super) fn rest_on(&mut self, seqno: Seqno) {
+        self.depends_on = self.depends_on.max(seqno);
+    }
+
+    /// Takes the verdict and returns its `first` and `last` fields: reserved ids, or row counts of an addition.
+    /// If the operation was refused, the reply must wait until the newest published position is stable.
+    pub(super) fn ruled(&mut self, store: &Store) -> Result<(i64, i64), Error> {
+        match self.verdict.take().expect("it was waited for") {
+            Ok(Verdict::Done { seqno, first, last }) => {
+                self.seqno = Some(seqno);
+                self.rest_on(seqno);
+                Ok((first, last))
+            }
+            Ok(Verdict::Refused(error)) => {
+                self.rest_on(store.applied());
+                Err(error)
+            }
+            Err(error) => Err(error),
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! Hands the rows of a query to whoever asked for them: the client, variables, a cursor, or a procedure.
+
+use crate::bind::write::Effect;
+use crate::execute::eval::{held, values};
+use crate::execute::held::{Kept, Packed, pack};
+use crate::execute::{Cursor, Cx, Stop, open};
+use crate::expr::Expr;
+use crate::parse::syntax::Receiver;
+use crate::plan::Query;
+use crate::program::{Activation, assign};
+use crate::statement::run::Ended;
+use plait_store::{ColumnHead, Datum, Done, Error, Form, RowList, Rows, StepResult, Value};
+
+/// A query in progress.
+pub struct Reading {
+    cursor: Cursor,
+    /// True if the cursor is at a row whose items are not yet evaluated.
+    pending: bool,
+    count: u64,
+    /// The rows for the client that it has not yet got, and the bytes of the current one.
+    rows: RowList,
+    cells: Vec<u8>,
+    kept: Kept,
+    part_bytes: usize,
+    /// True once the client has got a part, and with it the description of the columns.
+    told: bool,
+    /// The rows for any other receiver.
+    held: Packed,
+}
+
+/// Appends a value as the client gets it. Fractions are sent as the texts that MySQL shows for them.
+#[inline]
+fn push_cell(out: &mut Vec<u8>, value: &Value, head: &ColumnHead) {
+    let text = match (value, head.form) {
+        (Value::Double(n), Form::Scaled { scale, .. }) => format!("{:.*}", usize::from(scale), n.get()),
+        (Value::Dec(_) | Value::Double(_), _) => value.to_string(),
+        _ => return pack(out, [value]),
+    };
+    pack(out, [&Value::Text(text)]);
+}
+
+impl Reading {
+    pub fn new(query: &Query, part_bytes: usize, cx: &Cx<'_, '_>) -> Reading {
+        let (cursor, rows, kept, held) =
+            (open(&query.plan, cx), RowList::new(query.items.len()), cx.kept(), Packed::new(cx));
+        Reading {
+            cursor,
+            pending: false,
+            count: 0,
+            rows,
+            cells: Vec::new(),
+            kept,
+            part_bytes,
+            told: false,
+            held,
+        }
+    }
+
+    pub fn resume(
+        &mut self,
+        effect: &Effect,
+        items: &[Expr],
+        cx: &mut Cx<'_, '_>,
+        row: &mut [Value],
+    ) -> Result<Ended, Stop> {
+        let (heads, receiver) = match effect {
+            Effect::Query { heads, receiver } => (&heads[..], Some(receiver)),
+            _ => (&[][..], None),
+        };
+        while self.pending || self.cursor.next(cx, row)? {
+            self.pending = true;
+            match receiver {
+                Some(Receiver::Client) => self.send(heads, items, cx, row)?,
+                Some(Receiver::Nobody) => drop(cx.attempt(|cx| values(items, row, cx))?),
+                Some(Receiver::Variables(_)) if self.count == 1 => {
+                    return Err(Error::Sql {
+                        code: 1172,
+                        state: "42000",
+                        message: "Result consisted of more than one row".into(),
+                    }
+                    .into());
+                }
+                _ => {
+                    let made: Vec<Value> =
+                        cx.attempt(|cx| values(items, row, cx))?.into_iter().map(held).collect();
+                    cx.checks.reads(self.held.push(&made)?);
+                }
+            }
+            (self.pending, self.count) = (false, self.count + 1);
+            if self.part_bytes > 0 && self.rows.bytes() >= self.part_bytes {
+                // A statement that locks rows may be restarted, so its answer must not be sent in parts.
+                if cx.env.txn.touched().next().is_none() {
+                    return Ok(Ended::Part(self.part(heads)));
+                }
+                self.part_bytes = 0;
+            }
+        }
+        if receiver == Some(&Receiver::Client) {
+            cx.env.vars.found_rows = cx.memory.found.unwrap_or(self.count);
+            return Ok(Ended::Whole(StepResult::Rows(self.part(heads))));
+        }
+        self.deliver(effect, items.len(), cx)?;
+        Ok(Ended::Whole(StepResult::Done(Done {
+            affected: self.held.len().min(1) as u64,
+            ..Done::default()
+        })))
+    }
+
+    fn send(
+        &mut self,
+        heads: &[ColumnHead],
+        items: &[Expr],
+        cx: &mut Cx<'_, '_>,
+        row: &[Value],
+    ) -> Result<(), Stop> {
+        cx.attempt(|cx| {
+            self.cells.clear();
+            for (item, head) in items.iter().zip(heads) {
+                match item.as_column() {
+                    Some(id) => push_cell(&mut self.cells, &row[id], head),
+                    None => push_cell(&mut self.cells, &item.eval(row, cx)?.into_value(), head),
+                }
+            }
+            Ok(())
+        })?;
+        cx.checks.reads(self.cells.len());
+        self.rows.push_cells([&self.cells[..]]);
+        Ok(self.kept.bytes(self.cells.len() + 24)?)
+    }
+
+    fn part(&mut self, heads: &[ColumnHead]) -> Rows {
+        self.kept.clear();
+        let columns = if std::mem::replace(&mut self.told, true) { Vec::new() } else { heads.to_vec() };
+        Rows { columns, rows: std::mem::replace(&mut self.rows, RowList::new(heads.len())) }
+    }
+
+    /// Gives the rows to a receiver other than the client.
+    fn deliver(&mut self, effect: &Effect, width: usize, cx: &mut Cx<'_, '_>) -> Result<(), Error> {
+        let mut first = vec![Value::Null; width];
+        if self.held.len() > 0 {
+            self.held.restore(0, &mut first, 0..width);
+        }
+        match effect {
+            Effect::Query { receiver: Receiver::Variables(_), .. } if self.count == 0 => {
+                cx.checks.warn("Warning", 1329, "No data - zero rows fetched, selected, or processed".into());
+            }
+            Effect::Query { receiver: Receiver::Variables(variables), .. } => {
+                cx.env.vars.found_rows = cx.memory.found.unwrap_or(cx.env.vars.found_rows);
+                for (variable, value) in variables.iter().zip(&first) {
+                    assign(variable, Datum::of(value), cx.checks, cx.env.vars)?;
+                }
+            }
+            Effect::Query { receiver: Receiver::Cursor(at), .. } => {
+                let rows = std::mem::replace(&mut self.held, Packed::new(cx));
+                cx.env.vars.locals.cursors[*at] = Some((rows, width, 0));
+            }
+            Effect::Call { program, outs } => {
+                let called = Activation::of_routine(program, first.iter().map(Datum::of), outs.clone(), cx)?;
+                cx.env.vars.locals.called = Some(Box::new(called));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,226 @@
+//! INSERT and REPLACE. The rows of a query are all read before the first is written, so that it cannot find its own.
+
+use crate::bind::write::{Given, Insert};
+use crate::bind::{Binder, Reach};
+use crate::execute::eval::{held, values};
+use crate::execute::held::Packed;
+use crate::execute::{Cursor, Cx, Stop};
+use crate::expr::Expr;
+use crate::parse::bulk::Bulk;
+use crate::write::{RowWrite, Rules, Written, convert, evaluate};
+use plait_store::{Datum, Done, IdRun, Value};
+
+/// Cost of parsing a value, in steps of evaluation.
+const READ_STEPS: usize = 16;
+
+/// An INSERT in progress.
+#[derive(Default)]
+pub struct Inserting {
+    /// The query, until it has ended, and whether it is at a row that is not yet kept.
+    query: Option<(Cursor, bool)>,
+    queried: Option<Packed>,
+    /// The rows of a long INSERT that were parsed last, the number of rows before them, and of pieces.
+    piece: (Vec<Vec<Option<Expr>>>, usize, usize),
+    /// The number of the current row, and of its next value or assignment.
+    at: usize,
+    value: usize,
+    row: Option<RowWrite>,
+    /// The write to the row that the current one collides with, and whether that is ready to run.
+    rival: Option<(RowWrite, bool)>,
+    ids: IdRun,
+    affected: u64,
+    duplicates: u64,
+    /// The first id that was generated, and the last that was given.
+    generated: i64,
+    explicit: i64,
+}
+
+/// The id in a row's AUTO_INCREMENT column; 0 if there is none, or if it is too large to be reported.
+fn id_in(insert: &Insert, row: &[Value]) -> i64 {
+    if let Some(Value::Int(id)) = insert.target.table.info.def.auto_increment.map(|at| &row[at]) {
+        *id
+    } else {
+        0
+    }
+}
+
+impl Inserting {
+    pub fn new(insert: &Insert, query: impl FnOnce() -> Cursor) -> Inserting {
+        Inserting {
+            query: matches!(insert.rows, Given::Query(_)).then(|| (query(), false)),
+            ..Inserting::default()
+        }
+    }
+
+    /// `items` are those of the statement's query.
+    pub fn resume(
+        &mut self,
+        insert: &Insert,
+        items: &[Expr],
+        bulk: Option<&Bulk>,
+        cx: &mut Cx<'_, '_>,
+        row: &mut [Value],
+    ) -> Result<Done, Stop> {
+        while let Some((cursor, pending)) = &mut self.query {
+            let queried = self.queried.get_or_insert_with(|| Packed::new(cx));
+            *pending = *pending || cursor.next(cx, row)?;
+            if !*pending {
+                self.query = None;
+                break;
+            }
+            let made: Vec<Value> = cx.attempt(|cx| values(items, row, cx))?.into_iter().map(held).collect();
+            cx.checks.reads(queried.push(&made)?);
+            *pending = false;
+        }
+        let records = match (&insert.rows, bulk, &self.queried) {
+            (Given::Values(rows), ..) => rows.len(),
+            (_, bulk, queried) => bulk.map_or(0, Bulk::rows) + queried.as_ref().map_or(0, Packed::len),
+        };
+        let several = records > 1 || self.queried.is_some();
+        while self.at < records {
+            let rules = Rules {
+                ignore: insert.ignore,
+                forgives_null: several,
+                exact: false,
+                number: self.at as u64 + 1,
+            };
+            if self.row.is_none() {
+                self.row = Some(self.next_row(insert, bulk, rules, cx, row)?);
+            }
+            self.place(insert, rules, records - self.at, cx, row)?;
+            (self.row, self.at) = (None, self.at + 1);
+            // The next row begins with a test of the budget.
+            *cx.env.budget = cx.env.budget.saturating_sub(1);
+            cx.checks.pay(cx.env.budget);
+        }
+        let (vars, said) = (&mut *cx.env.vars, cx.checks.insert_id.take());
+        let insert_id = Some(self.generated).filter(|id| *id != 0).or(said);
+        vars.last_insert_id = insert_id.unwrap_or(vars.last_insert_id);
+        let (duplicates, warnings) = (self.duplicates, cx.checks.warnings.borrow().len());
+        let info = if several {
+            format!("Records: {records}  Duplicates: {duplicates}  Warnings: {warnings}")
+        } else {
+            String::new()
+        };
+        Ok(Done { affected: self.affected, insert_id: insert_id.unwrap_or(self.explicit), info })
+    }
+
+    /// Evaluates the values of the current row.
+    fn next_row(
+        &mut self,
+        insert: &Insert,
+        bulk: Option<&Bulk>,
+        rules: Rules,
+        cx: &mut Cx<'_, '_>,
+        row: &mut [Value],
+    ) -> Result<RowWrite, Stop> {
+        if *cx.env.budget == 0 {
+            return Err(Stop::Pause);
+        }
+        let columns = &insert.target.table.info.def.columns;
+        let new = insert.new..insert.new + columns.len();
+        if insert.reads_row && self.value == 0 {
+            row[new.clone()]
+                .iter_mut()
+                .zip(columns)
+                .for_each(|(cell, it)| *cell = it.default.clone().unwrap_or(Value::Null));
+        }
+        if let Some(bulk) = bulk.filter(|_| self.at == self.piece.1 + self.piece.0.len()) {
+            let trees = bulk.piece(self.piece.2)?;
+            cx.checks.steps(trees.len() * insert.columns.len() * READ_STEPS);
+            self.piece = (
+                Binder::new(cx.env, Reach::Session).bulk(&trees, insert, self.at)?,
+                self.at,
+                self.piece.2 + 1,
+            );
+        }
+        let given = match &insert.rows {
+            Given::Values(rows) => &rows[self.at][..],
+            Given::Bulk => &self.piece.0[self.at - self.piece.1],
+            Given::Query(carried) => {
+                let places = insert.columns.iter().map(|at| insert.new + at).chain(carried.iter().copied());
+                self.queried.as_ref().expect("the query has run").restore(self.at, row, places);
+                for at in &insert.columns {
+                    row[insert.new + at] =
+                        convert(&columns[*at], Datum::of(&row[insert.new + at]), cx.checks, rules.number)?;
+                }
+                &[]
+            }
+        };
+        while let Some((value, at)) = given.get(self.value).zip(insert.columns.get(self.value)) {
+            if let Some(value) = value {
+                row[insert.new + at] =
+                    convert(&columns[*at], cx.attempt(|cx| value.eval(row, cx))?, cx.checks, rules.number)?;
+            }
+            self.value += 1;
+        }
+        self.value = 0;
+        let mut has = vec![false; columns.len()];
+        insert
+            .columns
+            .iter()
+            .enumerate()
+            .for_each(|(n, at)| has[*at] = given.get(n).is_none_or(Option::is_some));
+        let values = row[new].iter_mut().map(|cell| std::mem::replace(cell, Value::Null)).collect();
+        Ok(RowWrite::insert(values, (0..columns.len()).filter(|at| !has[*at]).collect(), rules))
+    }
+
+    /// Writes the current row, or updates the one that it collides with. `left` rows are left, with this one.
+    fn place(
+        &mut self,
+        insert: &Insert,
+        rules: Rules,
+        left: usize,
+        cx: &mut Cx<'_, '_>,
+        row: &mut [Value],
+    ) -> Result<(), Stop> {
+        let (target, new) = (&insert.target, self.row.as_mut().expect("the caller has made it"));
+        new.prepare(target, &mut self.ids, left, cx)?;
+        while insert.replace || !insert.on_duplicate.is_empty() {
+            if self.rival.is_none() {
+                let Some((key, found)) = new.collision(target, cx)? else { break };
+                let rules = Rules { forgives_null: true, ..rules };
+                let write = if insert.replace {
+                    RowWrite::delete(key, found, rules)
+                } else {
+                    RowWrite::update(key, found, rules)
+                };
+                if !insert.replace {
+                    row[insert.old..][..new.new.len()].clone_from_slice(&write.old);
+                    row[insert.new..][..new.new.len()].clone_from_slice(&new.new);
+                }
+                self.rival = Some((write, insert.replace));
+            }
+            let (rival, ready) = self.rival.as_mut().expect("it was found above");
+            if !*ready {
+                evaluate(&insert.on_duplicate, &mut self.value, |_| Some(target), rules.number, cx, row)?;
+                for it in &insert.on_duplicate {
+                    rival.set(it.column, it.value.as_ref().map(|_| row[it.result].clone()));
+                }
+                *ready = true;
+            }
+            let written = rival.finish(target, cx)?;
+            // A deleted row counts as one, and an updated row as two. MariaDB also reports the id of an updated row.
+            self.affected += match written {
+                Written::Changed => 1 + u64::from(!insert.replace),
+                _ => u64::from(cx.env.vars.client.found_rows),
+            };
+            if written == Written::Changed && !insert.replace && self.queried.is_none() {
+                self.explicit = id_in(insert, &rival.new);
+            }
+            (self.rival, self.duplicates) = (None, self.duplicates + 1);
+            if !insert.replace {
+                return Ok(());
+            }
+        }
+        match new.finish(target, cx)? {
+            Written::Skipped { duplicate } => self.duplicates += u64::from(duplicate),
+            _ => {
+                self.affected += 1;
+                self.explicit = if new.drew == 0 { id_in(insert, &new.new) } else { 0 };
+                self.generated = if self.generated == 0 { new.drew } else { self.generated };
+            }
+        }
+        Ok(())
+    }
+}
