@@ -12,7 +12,7 @@ use super::{
 };
 use path::Path;
 use plait_store::value::json::{DEPTH_MAX, measure, validate};
-use plait_store::{ColumnType, Datum, Error, Form};
+use plait_store::{ColumnType, Datum, Decimal, Error, Form};
 use serde_json::{Map, Value as Json};
 
 pub(super) static FUNCTIONS: &[Function] = &[
@@ -179,16 +179,16 @@ pub(super) fn cast<'a>(datum: &Datum, checks: &Checks) -> Evaluated<'a> {
     result(&parse(&or_null!(datum.to_text()), 0, || "cast_as_json".into(), checks)?)
 }
 
-/// The SQL value by which a JSON value is compared: a number, the text of a string, or else the document with
+/// The SQL value by which a JSON value is compared: a number (1 for `true`), the text of a string, or else the document with
 /// its keys in order.
 pub(super) fn scalar<'a>(datum: &Datum, checks: &Checks) -> Evaluated<'a> {
     match parse(&or_null!(datum.to_text()), 0, || "cast_as_json".into(), checks)? {
         Json::String(text) => Ok(Datum::text(text)),
-        Json::Number(n) => Ok(match (n.as_i64(), n.as_u64()) {
-            (Some(n), _) => Datum::Int(n),
-            (None, Some(n)) => Datum::unsigned(n),
-            (None, None) => Datum::Double(or_null!(n.as_f64())),
-        }),
+        Json::Bool(yes) => Ok(Datum::Dec(Decimal::from(i64::from(yes)))),
+        // Integers and fractions must have one type, or they would be sorted apart.
+        Json::Number(n) => {
+            Ok(Decimal::parse(&n.to_string()).map_or(Datum::Double(or_null!(n.as_f64())), Datum::Dec))
+        }
         mut other => {
             other.sort_all_objects();
             result(&other)

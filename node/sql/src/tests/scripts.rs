@@ -294,6 +294,7 @@ scripts!(
     checks,
     clauses,
     clients,
+    collations,
     columns,
     comments,
     conversions,
@@ -311,7 +312,10 @@ scripts!(
     instant,
     isolation,
     joins,
+    json,
     keys,
+    lenient,
+    library,
     members,
     mixtures,
     moments,
@@ -333,6 +337,7 @@ scripts!(
     variables,
     views,
     written,
+    zones,
 );
 
 /// Generates a WHERE condition for the table created by `two_keys()`.
