@@ -33,6 +33,8 @@ use crate::parse::name::TableRef;
 use crate::parse::syntax::Syntax;
 use crate::program::{Program, Visible};
 use crate::session::env::Env;
+use crate::users::access::Demand;
+use crate::users::rights::Privilege;
 use plait_store::{Datum, Error, Value};
 use query::Named;
 use scope::Scope;
@@ -65,6 +67,7 @@ pub enum Reach {
 pub struct Needs {
     /// The tables and views, by their names in the store.
     pub tables: Vec<(String, Table)>,
+    pub privileges: Vec<Demand>,
     /// True if a value of the session or of a parameter went into the statement, so it serves only once.
     pub once: bool,
     /// True if the statement reads or changes something that a rollback does not restore, such as a user variable.
@@ -105,6 +108,8 @@ pub struct Binder<'a, 'e> {
     assigned: Vec<(Arc<str>, Type)>,
     /// The database of the view that is being bound, and how deep views are nested.
     view: Option<(String, u32)>,
+    /// The definer of the view that is being bound; `None` if the session's own rights count.
+    owner: Option<String>,
     /// How deep expressions and queries are nested here.
     depth: usize,
     size: usize,
@@ -149,6 +154,7 @@ impl<'a, 'e> Binder<'a, 'e> {
             assigns: false,
             assigned: Vec::new(),
             view: None,
+            owner: None,
             depth: 0,
             size: 0,
         }
@@ -300,10 +306,35 @@ impl<'a, 'e> Binder<'a, 'e> {
         }
     }
 
-    /// Looks up a table or view.
-    pub fn table(&mut self, name: &TableRef) -> Result<Table, Error> {
+    /// Fails unless the statement has a privilege for a table, or for a whole database.
+    fn demand(&mut self, privilege: Privilege, database: &str, table: Option<&str>) -> Result<(), Error> {
+        let demand = Demand {
+            owner: self.owner.clone(),
+            privilege,
+            database: database.into(),
+            table: table.map(str::to_owned),
+        };
+        if !self.needs.privileges.contains(&demand) {
+            demand.check(self.env.vars, self.env.store)?;
+            self.needs.privileges.push(demand);
+        }
+        Ok(())
+    }
+
+    /// Like [`demand`](Binder::demand), for a table by its name in the store. A temporary table needs no privilege.
+    fn demand_for(&mut self, privilege: Privilege, stored: &str) -> Result<(), Error> {
+        if self.env.vars.temporary.table(stored).is_some() {
+            return Ok(());
+        }
+        let database = self.env.vars.split(stored).0.to_owned();
+        self.demand(privilege, &database, Some(plait_store::names::bare(stored)))
+    }
+
+    /// Looks up a table or view, for which the statement needs a privilege.
+    pub fn table(&mut self, name: &TableRef, privilege: Privilege) -> Result<Table, Error> {
         self.may_read()?;
         let name = self.stored_name(name)?;
+        self.demand_for(privilege, &name)?;
         let table = self.env.table(&name)?;
         self.needs.session |= table.temporary;
         if self.needs.tables.iter().all(|(known, _)| *known != name) {

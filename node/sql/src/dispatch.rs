@@ -108,6 +108,9 @@ pub(crate) fn planned(command: Command, vars: &mut Vars, ctx: &Context<'_>) -> A
         Command::Drop { temporary: false, .. } if vars.system.read_only => {
             return Err(crate::ddl::read_only());
         }
+        Command::Drop { tables, views: true, .. } => {
+            tables.iter().try_for_each(|view| vars.may_stored(Privilege::DROP, view))?
+        }
         Command::Drop { tables, temporary: false, .. } => {
             tables.iter().try_for_each(|table| vars.may_use(Privilege::DROP, table))?
         }

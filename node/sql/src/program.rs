@@ -33,6 +33,8 @@ pub struct Program {
     /// `database.name`.
     pub name: String,
     pub database: String,
+    /// The user with whose rights it runs; `None` means its caller.
+    pub definer: Option<String>,
     pub mode: SqlMode,
     /// The collation of its literals.
     pub collation: Collation,
@@ -155,6 +157,7 @@ impl Program {
         let mut program = Program {
             name: format!("{}.{}", routine.database, routine.name),
             database: routine.database.clone(),
+            definer: (!routine.invoker).then(|| routine.definer.clone()),
             mode: routine.sql_mode,
             collation: routine.connection_collation,
             params,
@@ -177,6 +180,7 @@ impl Program {
         let program = Program {
             name: format!("{database}.{}", trigger.name),
             database: database.into(),
+            definer: Some(trigger.definer.clone()),
             mode: SqlMode::parse(&trigger.sql_mode)?,
             collation: table.collation,
             locals: [&table.columns[..], &table.columns].concat(),

@@ -149,6 +149,16 @@ impl Listed {
 }
 
 impl Catalogue<'_> {
+    /// Returns whether a table belongs to the session alone.
+    fn is_temporary(&self, info: &Arc<TableInfo>) -> bool {
+        self.vars.temporary.table(info.name()).is_some_and(|own| Arc::ptr_eq(&own.info, info))
+    }
+
+    /// The store that has a table's rows.
+    fn store_of(&self, info: &Arc<TableInfo>) -> &Store {
+        if self.is_temporary(info) { self.vars.temporary.store() } else { self.store }
+    }
+
     /// The wanted tables and views, sorted by database and name.
     pub fn tables(&mut self) -> Vec<Listed> {
         let vars = self.vars;

@@ -12,6 +12,7 @@ use crate::function::operators::Comparison;
 use crate::parse::name::TableRef;
 use crate::parse::syntax::{What, is_dual};
 use crate::show::information_schema;
+use crate::users::rights::Privilege;
 use plait_store::Error;
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
 
@@ -211,7 +212,7 @@ impl Binder<'_, '_> {
         if (name.database.is_some() || self.view.is_none()) && self.env.vars.is_information_schema(name) {
             return self.schema_table(name);
         }
-        let table = self.table(name)?;
+        let table = self.table(name, Privilege::SELECT)?;
         if table.info.is_view() {
             return self.view(&table, &name.alias, optional);
         }
@@ -268,13 +269,18 @@ impl Binder<'_, '_> {
             std::mem::take(&mut self.locals),
             self.view.replace((database.clone(), depth)),
         );
+        let reader = self.owner.clone();
+        if !view.info.def.invoker {
+            self.owner = Some(view.info.def.definer.clone());
+        }
         let first = self.frame().width;
         let columns: Vec<String> = view.info.def.columns.iter().map(|column| column.name.clone()).collect();
         let bound =
             self.query(query).and_then(|query| self.subtable(query, alias, &columns, first, optional));
         (self.scopes, self.named, self.locals, self.view) = outside;
+        self.owner = reader;
         let (joins, mut names) = bound.or_else(|error| match error {
-            Error::NoTable { .. } | Error::NoColumn { .. } | Error::Sql { code: 1353 | 1305, .. } => {
+            Error::NoTable { .. } | Error::NoColumn { .. } | Error::Sql { code: 1353 | 1305 | 1142 | 1370, .. } => {
                 let message = format!(
                     "View '{whole}' references invalid table(s) or column(s) or function(s) or definer/invoker of view \
                      lack rights to use them"

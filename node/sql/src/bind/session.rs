@@ -72,7 +72,7 @@ impl Binder<'_, '_> {
             |at: Option<Seqno>| Datum::text(at.map_or_else(none, |at| format!("{}:{at}", ctx.cluster)));
         Ok(match name {
             "CONNECTION_ID" => Datum::Int(vars.connection(ctx)),
-            "CURRENT_USER" => Datum::text(format!("{}@%", vars.client.user)),
+            "CURRENT_USER" => Datum::text(vars.definer(None)),
             "DATABASE" | "SCHEMA" => vars.database.clone().map_or(Datum::Null, Datum::text),
             "FOUND_ROWS" => Datum::unsigned(vars.found_rows),
             "LAST_INSERT_ID" => Datum::Int(vars.last_insert_id),

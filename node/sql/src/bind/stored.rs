@@ -62,7 +62,8 @@ impl Binder<'_, '_> {
             return Ok(None);
         };
         (self.needs.once, self.needs.session) = (true, true);
-        env.local.programs.routine(&routine).map(Some)
+        self.demand(crate::users::rights::Privilege::EXECUTE, &routine.database, None)?;
+        self.env.local.programs.routine(&routine).map(Some)
     }
 
     /// Binds an expression over one row, whose columns have their positions as ids.

@@ -9,6 +9,7 @@ use crate::expr::{ColumnId, Expr, Type};
 use crate::parse::name::TableRef;
 use crate::parse::syntax::{self, Choice, Layout, Receiver, Variable, What, is_default};
 use crate::program::{Direction, Program};
+use crate::users::rights::Privilege;
 use plait_store::{ColumnHead, Error, TableInfo};
 use sqlparser::ast::Expr as Ast;
 use std::sync::Arc;
@@ -182,7 +183,12 @@ impl Binder<'_, '_> {
     }
 
     fn insert(&mut self, insert: &syntax::Insert) -> Result<(Effect, Block), Error> {
-        let table = self.table(&insert.table)?;
+        let also = match (insert.replace, insert.on_duplicate.is_empty()) {
+            (true, _) => Privilege::DELETE,
+            (_, false) => Privilege::UPDATE.with(Privilege::SELECT),
+            _ => Privilege::NONE,
+        };
+        let table = self.table(&insert.table, Privilege::INSERT.with(also))?;
         let info = Arc::clone(&table.info);
         if info.is_view() {
             let message =
@@ -434,6 +440,10 @@ impl Binder<'_, '_> {
         else {
             unreachable!("a stored table has its relation")
         };
+        self.demand_for(
+            if verb == "DELETE" { Privilege::DELETE } else { Privilege::UPDATE },
+            table.info.name(),
+        )?;
         tables.push(Changed { target: self.target(table.clone())?, first, key: columns.end - 1 });
         Ok(tables.len() - 1)
     }

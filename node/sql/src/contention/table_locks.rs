@@ -26,7 +26,7 @@ pub(crate) fn lock(tokens: &mut Tokens, vars: &Vars) -> Result<Action, Error> {
     let tables = p.list(item)?;
     for table in &tables {
         vars.may(Privilege::LOCK_TABLES, vars.database_or_selected(table.database.as_deref())?, None)?;
-        vars.may_use(Privilege::SELECT, table)?;
+        vars.may_stored(Privilege::SELECT, table)?;
     }
     let mut tables: Vec<String> = tables.iter().map(|table| vars.table(table)).collect::<Result<_, _>>()?;
     // Nobody else can see a temporary table.

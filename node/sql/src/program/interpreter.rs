@@ -10,6 +10,7 @@ use crate::session::mode::SqlMode;
 use crate::session::settings;
 use crate::session::vars::Vars;
 use crate::statement::compiled::Parsed;
+use crate::users::access::Access;
 use crate::write::convert;
 use plait_store::{Collation, Datum, Error, TableId, Value};
 use std::sync::Arc;
@@ -40,6 +41,8 @@ pub struct Activation {
     pub(super) locals: Locals,
     /// The session's settings that a program has for itself.
     settings: (Option<String>, SqlMode, Collation),
+    /// The rights under which its statements run.
+    access: Access,
     /// The caller's variable for each OUT parameter.
     outs: Vec<(usize, Variable)>,
     /// The handlers that are running, each with the place of the failure and its error.
@@ -72,7 +75,12 @@ pub fn assign(variable: &Variable, datum: Datum, checks: &Checks, vars: &mut Var
 }
 
 impl Activation {
-    fn new(program: Arc<Program>, mut values: Vec<Value>, database: Option<String>) -> Activation {
+    fn new(
+        program: Arc<Program>,
+        mut values: Vec<Value>,
+        database: Option<String>,
+        access: Access,
+    ) -> Activation {
         values.resize(program.locals.len(), Value::Null);
         let cursors = std::iter::repeat_with(|| None).take(program.cursors).collect();
         let locals = Locals { program: Some(Arc::clone(&program)), values, cursors, ..Locals::default() };
@@ -82,6 +90,7 @@ impl Activation {
             at: 0,
             locals,
             settings,
+            access,
             outs: Vec::new(),
             handling: Vec::new(),
             returned: false,
@@ -101,7 +110,13 @@ impl Activation {
                 max: DEPTH_MAX as u64,
             });
         }
-        let mut activation = Activation::new(Arc::clone(program), values, Some(program.database.clone()));
+        let vars = &*cx.env.vars;
+        let access = program
+            .definer
+            .as_ref()
+            .map_or_else(|| vars.access.clone(), |definer| vars.access_of(cx.env.store, definer));
+        let mut activation =
+            Activation::new(Arc::clone(program), values, Some(program.database.clone()), access);
         activation.locals.active = around.active.iter().chain([&program.name]).cloned().collect();
         activation.locals.writing = [&around.writing[..], &cx.memory.writing].concat();
         Ok(activation)
@@ -121,6 +136,7 @@ impl Activation {
     /// Exchanges the program's variables and settings with the session's.
     fn exchange(&mut self, vars: &mut Vars) {
         std::mem::swap(&mut self.locals, &mut vars.locals);
+        std::mem::swap(&mut self.access, &mut vars.access);
         let (database, mode, collation) = &mut self.settings;
         std::mem::swap(database, &mut vars.database);
         (*mode, *collation) = vars.exchange_rules(*mode, *collation);
@@ -250,7 +266,14 @@ impl Interpreter {
     pub fn of_call(call: Arc<Parsed>, vars: &Vars) -> Interpreter {
         let (mode, collation) = (vars.mode(), vars.connection_collation());
         let program = Program { mode, collation, code: vec![Instruction::Run(call)], ..Program::default() };
-        Interpreter { stack: vec![Activation::new(Arc::new(program), Vec::new(), vars.database.clone())] }
+        Interpreter {
+            stack: vec![Activation::new(
+                Arc::new(program),
+                Vec::new(),
+                vars.database.clone(),
+                vars.access.clone(),
+            )],
+        }
     }
 
     pub(super) fn top(&mut self) -> &mut Activation {

@@ -12,6 +12,7 @@ use plait_store::{Collation, Column, ColumnType, Error, IndexDef, IndexPart, PRI
 pub const PRIVILEGES: &str = "select,insert,update,references";
 
 fn find(it: &mut Catalogue<'_>, table: &TableRef) -> Result<Listed, Error> {
+    // The session may not know of the table, unless it is a temporary one.
     if !it.vars.sees(it.vars.database_or_selected(table.database.as_deref())?, Some(&table.name)) {
         it.vars.may_use(Privilege::SELECT, table)?;
     }
@@ -90,7 +91,10 @@ pub fn create(it: &mut Catalogue<'_>, table: &TableRef, view: bool) -> Result<An
     if view {
         return Err(not_of_type(it.vars, info.name(), "VIEW"));
     }
-    let made = show_create(&info.def, it.store.next_id_about(info.id), it.vars);
+    let mut made = show_create(&info.def, it.store_of(&info).next_id_about(info.id), it.vars);
+    if it.is_temporary(&info) {
+        made.insert_str("CREATE ".len(), "TEMPORARY ");
+    }
     Ok(Answer::of(&["Table", "Create Table"], [row![name, made]]))
 }
 
@@ -104,7 +108,7 @@ pub fn keys(def: &TableDef) -> Vec<IndexDef> {
 
 /// One row for each column of each key: the cells of SHOW INDEX after the table's name.
 pub fn key_cells(it: &Catalogue<'_>, Listed { info, .. }: &Listed) -> Vec<Vec<Value>> {
-    let (mut rows, count) = (Vec::new(), it.store.rows_about(info.id));
+    let (mut rows, count) = (Vec::new(), it.store_of(info).rows_about(info.id));
     for key in keys(&info.def) {
         for (at, part) in key.parts.iter().enumerate() {
             let column = &info.def.columns[part.column];

@@ -3,7 +3,8 @@
 //! CHECKSUM reads all rows. CHECK reads them through each key, and compares what it finds. The others have nothing to do:
 //! the planner counts rows and keys when it plans, and rows in memory leave no gaps.
 
-use crate::bridge;
+use crate::bind::tree::Table;
+use crate::execute::Stop;
 use crate::parse::name::TableRef;
 use crate::parse::show::Upkeep;
 use crate::session::env::Env;
@@ -49,14 +50,15 @@ impl Reading {
     }
 
     /// Returns false if the budget is spent.
-    fn go_on(&mut self, env: &mut Env<'_>) -> Result<bool, Error> {
+    fn go_on(&mut self, table: &Table, env: &mut Env<'_>) -> Result<bool, Error> {
         while let Some((scan, key)) = self.scans.last_mut() {
             let sum = &mut self.sum;
             let mut add = |_: &[u8], row: &[u8]| {
                 *sum = sum.wrapping_add(crc32fast::hash(row).into());
                 ControlFlow::Continue(())
             };
-            if env.txn.walk(env.store, scan, env.budget, &mut add)? == Walk::Yield {
+            let (txn, store, budget) = env.reader(table);
+            if txn.walk(store, scan, budget, &mut add)? == Walk::Yield {
                 return Ok(false);
             }
             let sum = std::mem::take(&mut self.sum);
@@ -81,23 +83,27 @@ impl Run {
     /// Returns `None` if the budget is spent.
     pub fn go_on(&mut self, env: &mut Env<'_>) -> Result<Option<Answer>, Error> {
         if self.done.is_none() {
-            env.statement()?;
+            match env.vars.temporary.begin(env.budget) {
+                Ok(()) => env.statement()?,
+                Err(Stop::Pause) => return Ok(None),
+                Err(Stop::Fail(error)) => return Err(*error),
+            }
         }
         while let Some(table) = self.tables.get(*self.done.get_or_insert(0)) {
             let name =
                 format!("{}.{}", env.vars.database_or_selected(table.database.as_deref())?, table.name);
-            let found = match bridge::table(env.txn, env.store, env.vars, table) {
-                Ok(info) if info.is_view() => {
+            let found = match env.table(&env.vars.table(table)?) {
+                Ok(Table { info, .. }) if info.is_view() => {
                     Err(crate::ddl::view::not_of_type(env.vars, info.name(), "BASE TABLE"))
                 }
                 found @ (Ok(_) | Err(Error::NoTable { .. })) => found,
                 Err(error) => return Err(error),
             };
-            if let (Ok(info), Upkeep::Check | Upkeep::Checksum) = (&found, self.what)
+            if let (Ok(table), Upkeep::Check | Upkeep::Checksum) = (&found, self.what)
                 && !self
                     .reading
-                    .get_or_insert_with(|| Reading::new(info, self.what == Upkeep::Check))
-                    .go_on(env)?
+                    .get_or_insert_with(|| Reading::new(&table.info, self.what == Upkeep::Check))
+                    .go_on(table, env)?
             {
                 return Ok(None);
             }

@@ -1,7 +1,7 @@
 //! A parsed statement with its last plan, and the test whether that plan still serves.
 //!
 //! Invariant: a plan is used again only if binding the statement anew would give the same meaning: the same tables and
-//! definitions, the same types of parameters, the same settings. It is also made anew when a table has doubled or halved.
+//! definitions, the same types of parameters, the same settings, and a session that has its privileges. It is also made anew when a table has doubled or halved.
 
 use crate::bind::cluster::Asks;
 use crate::bind::tree::From;
@@ -81,6 +81,9 @@ impl Compiled {
         let same_type =
             |(at, kind): &(usize, _)| env.vars.params.get(*at).is_some_and(|it| param_kind(it) == *kind);
         if !self.settings.are_those_of(env.vars) || !self.params.iter().all(same_type) {
+            return false;
+        }
+        if self.needs.privileges.iter().any(|demand| demand.check(env.vars, env.store).is_err()) {
             return false;
         }
         self.needs.tables.iter().zip(&self.rows).all(|((name, table), rows)| {

@@ -44,9 +44,53 @@ impl Access {
         }
     }
 
+    #[inline]
+    fn may(&self, privilege: Privilege, database: &str, table: Option<&str>) -> Result<(), Error> {
+        let Some((account, rights)) = &self.limited else { return Ok(()) };
+        let Some(missing) = privilege.without(rights.on(Some(database), table)).names().next() else {
+            return Ok(());
+        };
+        let Account { user, host } = account;
+        Err(match table {
+            Some(table) => refuse(
+                1142,
+                "42000",
+                format!("{missing} command denied to user '{user}'@'{host}' for table '{table}'"),
+            ),
+            None if privilege == Privilege::EXECUTE => refuse(
+                1370,
+                "42000",
+                format!("execute command denied to user '{user}'@'{host}' for the routines of '{database}'"),
+            ),
+            None => denied(account, database),
+        })
+    }
+
     pub fn rights(&self) -> Arc<Rights> {
         self.limited.as_ref().map_or_else(|| Arc::new(Rights::everything()), |(_, rights)| Arc::clone(rights))
     }
+}
+
+/// A privilege that a bound statement needs. Sessions share plans, so each use of a plan checks it again.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Demand {
+    /// The definer of the view that names the table; `None` if the session itself needs the privilege.
+    pub owner: Option<String>,
+    pub privilege: Privilege,
+    pub database: String,
+    pub table: Option<String>,
+}
+
+impl Demand {
+    #[inline]
+    pub fn check(&self, vars: &Vars, store: &Store) -> Result<(), Error> {
+        let may = |access: &Access| access.may(self.privilege, &self.database, self.table.as_deref());
+        self.owner.as_ref().map_or_else(|| may(&vars.access), |owner| may(&vars.access_of(store, owner)))
+    }
+}
+
+fn denied(Account { user, host }: &Account, database: &str) -> Error {
+    refuse(1044, "42000", format!("Access denied for user '{user}'@'{host}' to database '{database}'"))
 }
 
 impl Vars {
@@ -64,37 +108,35 @@ impl Vars {
             || (self.client.account_host.is_none() && user == self.client.user)
     }
 
-    /// The access under which a stored program runs, if its definer is `user@host`. If there is no such user, the program
-    /// has only the rights of its caller.
+    /// The access under which a view or a stored program runs, if its definer is `user@host`. If there is no such user, it
+    /// has only the rights of its caller. An empty definer is from a time when all users were the configuration's.
     pub fn access_of(&self, store: &Store, definer: &str) -> Access {
         let (user, host) = definer.rsplit_once('@').unwrap_or((definer, "%"));
-        let account = Account { user: user.into(), host: host.into() };
-        match users::find(store, &account) {
-            _ if self.is_configured(user) => Access::default(),
-            Some(found) => Access { limited: Some((account, Arc::new(found.rights))), read_at: None },
-            None => self.access.clone(),
+        if definer.is_empty() || self.is_configured(user) {
+            return Access::default();
         }
+        let account = Account { user: user.into(), host: host.into() };
+        let found = users::find(store, &account).map(|found| (account, Arc::new(found.rights)));
+        found.map_or_else(|| self.access.clone(), |limited| Access { limited: Some(limited), read_at: None })
     }
 
     /// Fails unless the session has all these privileges for a table, or without a table for the whole database.
     #[inline]
     pub fn may(&self, privilege: Privilege, database: &str, table: Option<&str>) -> Result<(), Error> {
-        let Some((Account { user, host }, rights)) = &self.access.limited else { return Ok(()) };
-        let Some(missing) = privilege.without(rights.on(Some(database), table)).names().next() else {
-            return Ok(());
-        };
-        Err(match table {
-            Some(table) => refuse(
-                1142,
-                "42000",
-                format!("{missing} command denied to user '{user}'@'{host}' for table '{table}'"),
-            ),
-            None => self.denied(database),
-        })
+        self.access.may(privilege, database, table)
     }
 
-    /// Like [`may`](Vars::may), for a table as a statement names it.
+    /// Like [`may`](Vars::may), for a table as a statement names it. A session may do everything with its temporary
+    /// tables.
     pub fn may_use(&self, privilege: Privilege, table: &TableRef) -> Result<(), Error> {
+        if !self.access.is_limited() || self.temporary.table(&self.table(table)?).is_some() {
+            return Ok(());
+        }
+        self.may_stored(privilege, table)
+    }
+
+    /// Like [`may_use`](Vars::may_use), for a statement that does not look at temporary tables.
+    pub fn may_stored(&self, privilege: Privilege, table: &TableRef) -> Result<(), Error> {
         self.may(privilege, self.database_or_selected(table.database.as_deref())?, Some(&table.name))
     }
 
@@ -124,9 +166,10 @@ impl Vars {
 
     /// The error for a database that this session may not use or change.
     pub fn denied(&self, database: &str) -> Error {
-        let Account { user, host } =
-            self.access.limited.as_ref().map_or_else(|| self.account(), |(account, _)| account.clone());
-        refuse(1044, "42000", format!("Access denied for user '{user}'@'{host}' to database '{database}'"))
+        denied(
+            &self.access.limited.as_ref().map_or_else(|| self.account(), |(account, _)| account.clone()),
+            database,
+        )
     }
 }
 
@@ -149,7 +192,7 @@ pub fn may_define(definition: &Definition, vars: &Vars) -> Result<(), Error> {
         Definition::CreateTable(table) => {
             match table.temporary {
                 true => in_database(Privilege::CREATE_TEMPORARY_TABLES, &table.name)?,
-                false => vars.may_use(
+                false => vars.may_stored(
                     Privilege::CREATE.with(if table.or_replace { Privilege::DROP } else { Privilege::NONE }),
                     &table.name,
                 )?,
@@ -175,7 +218,7 @@ pub fn may_define(definition: &Definition, vars: &Vars) -> Result<(), Error> {
         Definition::Truncate(table) => vars.may_use(Privilege::DROP, table),
         Definition::Rename(pairs) => pairs.iter().try_for_each(|(old, new)| may_rename(old, new, vars)),
         Definition::CreateView(view) => vars
-            .may_use(Privilege::CREATE_VIEW.with(replaces(view.if_exists, Privilege::DROP)), &view.name)
+            .may_stored(Privilege::CREATE_VIEW.with(replaces(view.if_exists, Privilege::DROP)), &view.name)
             .and_then(|()| defines_as(&view.definer)),
         Definition::CreateTrigger(trigger) => {
             let database = vars.database_or_selected(trigger.name.database.as_deref())?;
@@ -205,8 +248,8 @@ pub fn may_define(definition: &Definition, vars: &Vars) -> Result<(), Error> {
 }
 
 fn may_rename(old: &TableRef, new: &TableRef, vars: &Vars) -> Result<(), Error> {
-    vars.may_use(Privilege::ALTER.with(Privilege::DROP), old)?;
-    vars.may_use(Privilege::CREATE.with(Privilege::INSERT), new)
+    vars.may_stored(Privilege::ALTER.with(Privilege::DROP), old)?;
+    vars.may_stored(Privilege::CREATE.with(Privilege::INSERT), new)
 }
 
 /// A foreign key reveals and constrains its parent's rows.
