@@ -160,7 +160,7 @@ impl Bug {
                 S::HashOrder | S::ClockRead => &["chain", "twin"],
                 S::IdMarkLost | S::IdsInterleaved => &["ids"],
                 S::UniqueNotCertified | S::CollationNotCertified => &["seats"],
-                S::AdditionLost | S::OldRowNewSchema => &["count"],
+                S::AdditionLost | S::OldRowNewSchema | S::TriggerSkipped => &["count"],
                 S::SnapshotMovesBlindly => &["count", "total", "linear", "skew", "list", HISTORY],
                 S::WaiterForgotten | S::DeadlockUnseen => &["stall"],
                 S::RowGrantedEarly => &["queue"],
