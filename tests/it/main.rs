@@ -1,6 +1,7 @@
 //! End-to-end tests of properties that are visible only from outside. They check safety; `plait-bench` measures speed.
 
 mod access;
+mod accounts;
 mod busy;
 mod cache;
 mod contents;

@@ -1,0 +1,118 @@
+//! What a login decides: the user and its rights, the database, and the character set.
+
+use plait_tests::cluster::{Cluster, Ran, run};
+use plait_tests::need;
+use plait_tests::raw::{COM_QUERY, Raw, Told};
+use std::process::Command;
+use std::time::Duration;
+
+const LIMIT: Duration = Duration::from_secs(60);
+const COM_RESET_CONNECTION: u8 = 31;
+
+fn client(cluster: &Cluster, node: u8, user: &str, password: &str) -> Command {
+    let mut command = Command::new("mariadb");
+    command.args([
+        "--no-defaults",
+        "--protocol=tcp",
+        "--host=127.0.0.1",
+        "--skip-ssl",
+        "--batch",
+        "--skip-column-names",
+    ]);
+    command.args([
+        format!("--port={}", cluster.sql_port(node)),
+        format!("--user={user}"),
+        format!("--password={password}"),
+    ]);
+    command
+}
+
+#[track_caller]
+fn refused(ran: &Ran, code: u16) {
+    assert!(ran.err.contains(&format!("ERROR {code}")), "{ran}");
+}
+
+#[track_caller]
+fn cell(client: &mut Raw, text: &str) -> String {
+    match client.query(text) {
+        Told::Rows(rows) => rows[0][0].clone().unwrap_or_default(),
+        other => panic!("{text}: {other:?}"),
+    }
+}
+
+fn a_user_is_known_on_every_node(cluster: &Cluster) {
+    let mut owner = Raw::open(cluster, 1);
+    for text in [
+        "CREATE DATABASE blog",
+        "CREATE TABLE blog.posts (id INT PRIMARY KEY)",
+        "CREATE USER ann@localhost IDENTIFIED BY 'secret', far@'10.%' IDENTIFIED BY 'secret'",
+        "GRANT SELECT ON blog.* TO ann@localhost",
+    ] {
+        owner.ok(text);
+    }
+    let ann = |node, password, database, text| {
+        run(client(cluster, node, "ann", password).args([database, "-e", text]), LIMIT)
+    };
+    assert_eq!(ann(2, "secret", "blog", "SHOW TABLES").ok().out, "posts\n");
+    assert_eq!(ann(3, "secret", "information_schema", "SELECT DATABASE()").ok().out, "information_schema\n");
+    refused(&ann(3, "wrong", "blog", "DO 1"), 1045);
+    refused(&ann(3, "secret", "shop", "DO 1"), 1044);
+    assert_eq!(ann(2, "secret", "blog", "SELECT COUNT(*) FROM posts").ok().out, "0\n");
+    refused(&ann(2, "secret", "blog", "INSERT INTO posts VALUES (1)"), 1142);
+    refused(&run(client(cluster, 2, "far", "secret").args(["-e", "DO 1"]), LIMIT), 1045);
+    let kill = format!("KILL {}", cell(&mut owner, "SELECT CONNECTION_ID()"));
+    refused(&ann(1, "secret", "blog", &kill), 1095);
+    owner.ok("ALTER USER ann@localhost IDENTIFIED BY 'other' ACCOUNT LOCK");
+    refused(&ann(2, "secret", "blog", "DO 1"), 1045);
+    refused(&ann(3, "other", "blog", "DO 1"), 3118);
+
+    owner.ok("USE blog");
+    assert_eq!(owner.command(COM_RESET_CONNECTION, &[]), Told::Ok);
+    assert_eq!(cell(&mut owner, "SELECT DATABASE()"), "blog");
+}
+
+fn a_client_writes_and_reads_latin1(cluster: &Cluster) {
+    let mut other = Raw::open(cluster, 2);
+    other.ok("CREATE TABLE words (s VARCHAR(9), b BLOB)");
+    let mut client = Raw::open(cluster, 1);
+    client.ok("SET NAMES latin1");
+    assert_eq!(
+        client.command(COM_QUERY, b"INSERT INTO words VALUES ('caf\xe9 \x80', _binary'\xe9')"),
+        Told::Ok
+    );
+    client.send(0, &[&[COM_QUERY][..], b"SELECT s FROM words"].concat()).expect("the connection is open");
+    // The row follows the number of columns, the column, and the end of the columns.
+    let row = std::iter::from_fn(|| client.packet()).nth(3).expect("a row").1;
+    assert_eq!(row, b"\x06caf\xe9 \x80");
+    assert_eq!(cell(&mut other, "SELECT CONCAT(s, HEX(b)) FROM words"), "café €E9");
+}
+
+/// Returns the error of a row that differs from another only in case.
+fn second_spelling(cluster: &Cluster, table: &str) -> Option<u16> {
+    let mut client = Raw::open(cluster, 1);
+    client.ok(&format!("CREATE TABLE {table} (name VARCHAR(9) PRIMARY KEY) CHARSET utf8"));
+    client.ok(&format!("INSERT INTO {table} VALUES ('Ann')"));
+    client.query(&format!("INSERT INTO {table} VALUES ('ANN')")).error()
+}
+
+#[test]
+fn a_login_has_its_user_database_and_character_set() {
+    if !need::program("mariadb") {
+        return;
+    }
+    let cluster = Cluster::up("accounts");
+    a_user_is_known_on_every_node(&cluster);
+    a_client_writes_and_reads_latin1(&cluster);
+    assert_eq!(second_spelling(&cluster, "caseless"), Some(1062));
+
+    // The file of a cluster that an earlier release has made does not have the setting.
+    cluster.down();
+    let file = cluster.dir().join("cluster.toml");
+    let text = std::fs::read_to_string(&file).expect("the cluster has this file");
+    let kept: String = text.split_inclusive('\n').filter(|line| !line.contains("sql.collation")).collect();
+    std::fs::write(&file, kept).expect("the cluster's directory can be written");
+    cluster.start();
+    assert_eq!(second_spelling(&cluster, "bytewise"), None);
+    refused(&run(client(&cluster, 2, "ann", "other").args(["-e", "DO 1"]), LIMIT), 3118);
+    cluster.down();
+}
