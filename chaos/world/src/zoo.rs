@@ -116,7 +116,7 @@ impl Bug {
                 | O::FloorIsStable => &["lease"],
                 O::GrantsToLaggards => &["stall"],
                 O::LeaseByCommit => &["busy"],
-                O::OnlyNewestRequest => &["renewal"],
+                O::OnlyNewestRequest => &["busy", "renewal"],
                 // This node votes although it has forgotten its promises. So there are two leaders, or Raft finds that
                 // a committed entry is missing.
                 O::WipedVotes => &["leader", "commit", "ack", "ledger", "panic", "reseed"],
@@ -182,7 +182,7 @@ impl Bug {
     pub fn profile(self, asked: &str) -> &str {
         match self {
             Bug::Order(order::Bug::LeaseByCommit) => "rebuild",
-            Bug::Order(order::Bug::OnlyNewestRequest | order::Bug::LeaseFromNewestRequest) => "distant",
+            Bug::Order(order::Bug::OnlyNewestRequest) => "distant",
             Bug::Cache(
                 cache::Bug::LossNotCounted | cache::Bug::OldBatchAccepted | cache::Bug::DeposedUnnoticed,
             )
