@@ -9,6 +9,7 @@
 
 mod costs;
 mod kept;
+mod planner;
 mod starts;
 
 use crate::local::Local;
@@ -305,6 +306,7 @@ scripts!(
     expressions,
     foreign,
     functions,
+    generated,
     given,
     groups,
     indexes,
@@ -320,14 +322,20 @@ scripts!(
     mixtures,
     moments,
     operators,
+    plans,
     prepared,
     programs,
     refusals,
     renames,
+    routines,
     savepoints,
+    searches,
     selects,
+    several,
     shows,
+    temporary,
     transactions,
+    triggers,
     types,
     unions,
     unsigned,
@@ -336,6 +344,7 @@ scripts!(
     users,
     variables,
     views,
+    windows,
     written,
     zones,
 );
