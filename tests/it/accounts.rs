@@ -87,6 +87,21 @@ fn a_client_writes_and_reads_latin1(cluster: &Cluster) {
     assert_eq!(cell(&mut other, "SELECT CONCAT(s, HEX(b)) FROM words"), "café €E9");
 }
 
+fn a_client_loads_its_file(cluster: &Cluster) {
+    let file = cluster.dir().join("rows.csv");
+    std::fs::write(&file, "id,name\n1,\"a,b\"\n2,\\N\n1,again\n")
+        .expect("the cluster's directory can be written");
+    Raw::open(cluster, 2).ok("CREATE TABLE loaded (id INT PRIMARY KEY, name TEXT)");
+    let load = format!(
+        "LOAD DATA LOCAL INFILE '{}' INTO TABLE loaded FIELDS TERMINATED BY ',' ENCLOSED BY '\"' IGNORE 1 LINES \
+         (id, @name) SET name = UPPER(@name); SELECT * FROM loaded ORDER BY id",
+        file.display()
+    );
+    let with = |option| run(client(cluster, 1, "plait", "plait").args([option, "shop", "-e", &load]), LIMIT);
+    refused(&with("--local-infile=0"), 3948);
+    assert_eq!(with("--local-infile=1").ok().out, "1\tA,B\n2\tNULL\n");
+}
+
 /// Returns the error of a row that differs from another only in case.
 fn second_spelling(cluster: &Cluster, table: &str) -> Option<u16> {
     let mut client = Raw::open(cluster, 1);
@@ -103,6 +118,7 @@ fn a_login_has_its_user_database_and_character_set() {
     let cluster = Cluster::up("accounts");
     a_user_is_known_on_every_node(&cluster);
     a_client_writes_and_reads_latin1(&cluster);
+    a_client_loads_its_file(&cluster);
     assert_eq!(second_spelling(&cluster, "caseless"), Some(1062));
 
     // The file of a cluster that an earlier release has made does not have the setting.

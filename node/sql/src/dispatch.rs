@@ -53,6 +53,7 @@ static FIRST_WORDS: &[(&[&str], Plan)] = &[
     (&["HELP"], not_supported),
     (&["INSTALL"], not_supported),
     (&["KILL"], not_supported),
+    (&["LOAD", "DATA"], |_, _| unsupported("LOAD DATA in a prepared statement or a procedure")),
     (&["LOAD"], not_supported),
     (&["LOCK", "INSTANCE"], not_supported),
     (&["PURGE"], not_supported),

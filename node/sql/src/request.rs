@@ -1,5 +1,6 @@
 //! Requests of a session, and their replies.
 
+use crate::parse::delimited::{File, WantedFile};
 use plait_base::Seqno;
 use plait_store::{Charset, Collation, ColumnHead, Datum, Isolation, StepResult, TableDef, Value};
 
@@ -38,6 +39,8 @@ pub enum Request {
     },
     /// Closes a prepared statement. An unknown number is not an error.
     Close(u32),
+    /// Brings the file that the last reply has asked for ([`Reply::wants_file`]), and runs its LOAD DATA statement.
+    File(std::sync::Arc<File>),
     /// Requests the next part of an answer ([`Reply::rest`]).
     More,
     /// A client takes over the session: the open transaction is rolled back, and all settings are reset. This
@@ -249,6 +252,8 @@ pub struct Reply {
     pub rest: Rest,
     pub patience: Patience,
     pub texts: Texts,
+    /// The last statement is a LOAD DATA. It has no result yet: it runs when [`Request::File`] brings this file.
+    pub wants_file: Option<Box<WantedFile>>,
 }
 
 impl Default for Reply {
@@ -263,6 +268,7 @@ impl Default for Reply {
             rest: Rest::Nothing,
             patience: Patience::default(),
             texts: Texts::default(),
+            wants_file: None,
         }
     }
 }

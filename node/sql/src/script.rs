@@ -6,6 +6,8 @@
 //! statement can be paused between two rows and resumed later, or restarted in a new transaction.
 
 use crate::dispatch;
+use crate::parse::delimited::File;
+use crate::parse::load::{self, Load};
 use crate::parse::syntax::{self, Rows};
 use crate::parse::text::{self, Tokens};
 use crate::parse::{bulk, rows};
@@ -27,6 +29,8 @@ use std::sync::Arc;
 /// The statements of one request.
 pub(crate) struct Script {
     sql: String,
+    /// Size of the file of LOAD DATA, in bytes.
+    file_bytes: usize,
     /// True if the client may send several statements at once.
     multi: bool,
     /// The statements that are not planned yet; `None` until the text is split.
@@ -69,6 +73,7 @@ impl Script {
     pub fn new(sql: String, multi: bool) -> Script {
         Script {
             sql,
+            file_bytes: 0,
             multi,
             rest: None,
             actions: VecDeque::new(),
@@ -87,9 +92,15 @@ impl Script {
         Script { what: What::Execute(Some((number, params))), ..Script::new(String::new(), false) }
     }
 
+    /// Runs a LOAD DATA statement, whose file has come.
+    pub fn load(load: Load, file: Arc<File>) -> Script {
+        let (file_bytes, actions) = (file.size(), [Statement::action(Parsed::new(load.with(file)))].into());
+        Script { file_bytes, actions, rest: Some(VecDeque::new()), ..Script::new(String::new(), false) }
+    }
+
     /// Size of the text, in bytes.
     pub fn bytes(&self) -> usize {
-        self.sql.len()
+        self.sql.len() + self.file_bytes
     }
 
     /// The next action; `None` after the last one. An error ends the script.
@@ -224,8 +235,19 @@ impl Script {
                 return Ok(Some(vec![done()]));
             }
         }
-        let Some(tokens) = self.rest.as_mut().and_then(VecDeque::pop_front) else { return Ok(None) };
+        let Some(mut tokens) = self.rest.as_mut().and_then(VecDeque::pop_front) else { return Ok(None) };
         match self.what {
+            What::Run if tokens.begins(&["LOAD", "DATA"]) => {
+                if self.rest.as_ref().is_some_and(|rest| !rest.is_empty()) {
+                    return Err(Error::Unsupported {
+                        what: "statements after LOAD DATA in one request".into(),
+                    });
+                }
+                let (load, file) = load::parse(&mut tokens, vars.system.database.charset())?;
+                vars.warnings.clear();
+                (vars.load, vars.wants_file) = (Some(Box::new(load)), Some(Box::new(file)));
+                Ok(None)
+            }
             What::Prepare => prepare(tokens, &self.sql, None, vars).map(Some),
             _ => dispatch::plan(tokens, vars, ctx).map(Some),
         }

@@ -162,6 +162,12 @@ impl Session {
                 self.job = Some(Job::new(Plan::One(None)));
                 return Ok(());
             }
+            Request::File(file) => {
+                let why = || Error::Misuse { why: "no LOAD DATA statement waits for a file".into() };
+                self.job =
+                    Some(Job::new(Plan::Sql(Script::load(*self.vars.load.take().ok_or_else(why)?, file))));
+                return Ok(());
+            }
             Request::Prepare(text) => {
                 self.job = Some(Job::new(Plan::Sql(Script::prepare(text))));
                 return Ok(());
@@ -354,6 +360,7 @@ impl Session {
             rest,
             patience: self.vars.patience,
             texts: self.vars.texts(),
+            wants_file: self.vars.wants_file.take(),
         };
         Flow::Return(Progress::Reply { reply: Ok(reply), depends_on: job.depends_on, hangup: false })
     }
@@ -427,29 +434,7 @@ impl Session {
                 job.phase = Phase::Create;
                 Flow::Return(Progress::Order(Op::Create(def).encode()))
             }
-            Action::Savepoint(what) => {
-                self.log.forget();
-                if self.txn.is_none() && !self.vars.autocommit {
-                    let isolation = self.vars.take_isolation();
-                    self.open(isolation);
-                }
-                let done = match (&mut self.txn, &what) {
-                    (Some(txn), Savepoint::Set(name)) => txn.savepoint(name.clone()),
-                    (Some(txn), Savepoint::Back(name)) => txn.back_to(name),
-                    (Some(txn), Savepoint::Release(name)) => txn.release(name),
-                    // Outside a transaction, SAVEPOINT has no effect: the savepoint would be released when the statement ends.
-                    (None, Savepoint::Set(_)) => Ok(()),
-                    (None, Savepoint::Back(name) | Savepoint::Release(name)) => Err(Txn::no_savepoint(name)),
-                };
-                match done {
-                    Ok(()) => {
-                        self.vars.temporary.savepoint(&what);
-                        job.results.push(StepResult::Done(Done::default()));
-                        Flow::Continue
-                    }
-                    Err(error) => Flow::Fail(error),
-                }
-            }
+            Action::Savepoint(what) => self.savepoint(job, what),
             Action::Alter(alter) => {
                 if self.txn.is_some() {
                     return self.commit(job, store, ctx, Some(Action::Alter(alter)));
@@ -485,6 +470,30 @@ impl Session {
                 job.results.push(result);
                 Flow::Continue
             }
+        }
+    }
+
+    fn savepoint(&mut self, job: &mut Job, what: Savepoint) -> Flow {
+        self.log.forget();
+        if self.txn.is_none() && !self.vars.autocommit {
+            let isolation = self.vars.take_isolation();
+            self.open(isolation);
+        }
+        let done = match (&mut self.txn, &what) {
+            (Some(txn), Savepoint::Set(name)) => txn.savepoint(name.clone()),
+            (Some(txn), Savepoint::Back(name)) => txn.back_to(name),
+            (Some(txn), Savepoint::Release(name)) => txn.release(name),
+            // Outside a transaction, SAVEPOINT has no effect: the savepoint would be released when the statement ends.
+            (None, Savepoint::Set(_)) => Ok(()),
+            (None, Savepoint::Back(name) | Savepoint::Release(name)) => Err(Txn::no_savepoint(name)),
+        };
+        match done {
+            Ok(()) => {
+                self.vars.temporary.savepoint(&what);
+                job.results.push(StepResult::Done(Done::default()));
+                Flow::Continue
+            }
+            Err(error) => Flow::Fail(error),
         }
     }
 

@@ -9,6 +9,7 @@
 //! `net_write_timeout`.
 
 mod columns;
+mod files;
 mod login;
 
 use super::Shared;
@@ -68,6 +69,8 @@ pub struct MysqlDoor {
     collation: store::Collation,
     users: BTreeMap<String, Stored>,
     brake: Brake,
+    /// Permits for the files of LOAD DATA.
+    files: Semaphore,
     packet_bytes_max: usize,
     login_timeout: Duration,
     patience: store::Patience,
@@ -91,6 +94,7 @@ impl MysqlDoor {
             collation: sql.collation,
             users,
             brake: Brake::default(),
+            files: Semaphore::new(files::FILES_MAX),
             packet_bytes_max: host.sql_packet_bytes_max,
             login_timeout: host.sql_login_timeout,
             patience,
@@ -396,6 +400,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
     async fn answer(&mut self, request: store::Request, schema: Option<&str>) -> io::Result<()> {
         let mut answer = self.ask(request).await?;
         loop {
+            if let Ok(reply) = &mut answer
+                && let Some(wanted) = reply.wants_file.take()
+            {
+                reply.results.iter().for_each(|result| self.result(result, Okay::default(), true, false));
+                answer = self.load(*wanted).await?;
+            }
             let rest = answer.as_ref().map_or(store::Rest::Nothing, |reply| reply.rest);
             self.tell(answer, schema);
             if rest == store::Rest::Nothing {

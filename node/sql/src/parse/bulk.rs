@@ -7,11 +7,14 @@
 //! If the row boundaries are unclear, the text is parsed as a whole, subject to the limit [`COMMAS_MAX`].
 
 use crate::parse::cursor::Cursor;
+use crate::parse::delimited::File;
+use crate::parse::load::Mapping;
 use crate::parse::{rows, text};
 use plait_base::lexer::{Kind, Lexer, Token};
 use plait_store::Error;
 use sqlparser::ast::Expr as Ast;
 use std::ops::Range;
+use std::sync::Arc;
 
 /// An INSERT is split only if its text has at least this size, in bytes.
 const LONG_BYTES: usize = 32 << 10;
@@ -21,13 +24,17 @@ const PIECE_BYTES: usize = 8 << 10;
 /// fails with `TooLarge`. At the default limit of 200,000, parsing takes about 50 ms.
 const COMMAS_MAX: usize = 200_000;
 
-/// The rows of an INSERT, as text.
+/// The rows of an INSERT that are not parsed yet.
 #[derive(Debug)]
-pub struct Bulk {
-    sql: String,
-    /// The byte range of each group of rows in `sql`, including the commas between the rows.
-    pieces: Vec<Range<usize>>,
-    rows: usize,
+pub enum Bulk {
+    Text {
+        sql: String,
+        /// The byte range of each group of rows in `sql`, including the commas between the rows.
+        pieces: Vec<Range<usize>>,
+        rows: usize,
+    },
+    /// The records of LOAD DATA.
+    File(Arc<File>, Mapping),
 }
 
 /// Splits an INSERT between its rows. Returns the statement shortened to its first row, and the text of all
@@ -80,7 +87,7 @@ pub fn cut(sql: &str) -> Option<(String, Bulk)> {
         pieces.push(from..end);
     }
     let short = format!("{} {} {rest}", &sql[..values], &sql[first?]);
-    Some((short, Bulk { sql: sql.to_owned(), pieces, rows }))
+    Some((short, Bulk::Text { sql: sql.to_owned(), pieces, rows }))
 }
 
 /// Skips to the VALUES keyword of an INSERT, ignoring anything in parentheses. Returns the position after the
@@ -124,24 +131,48 @@ pub fn readable(sql: &str) -> Result<(), Error> {
 
 impl Bulk {
     pub fn rows(&self) -> usize {
-        self.rows
+        match self {
+            Bulk::Text { rows, .. } => *rows,
+            Bulk::File(file, _) => file.records(),
+        }
     }
 
-    /// Parses the rows of a group.
-    pub fn piece(&self, at: usize) -> Result<Vec<Vec<Ast>>, Error> {
-        let Some(piece) = self.pieces.get(at) else { return Ok(Vec::new()) };
-        let text = self.sql[piece.clone()].trim_end().trim_end_matches(',');
-        let parse = || {
-            let mut parser = text::whole(text, text::Modes::default())?.parser()?;
+    /// Parses the rows of a group. A row should have `width` values. `misfit` gets the position of each record of a file
+    /// that has another number of fields, and true if it has too few.
+    pub fn piece(
+        &self,
+        at: usize,
+        width: usize,
+        misfit: &mut dyn FnMut(usize, bool),
+    ) -> Result<Vec<Vec<Ast>>, Error> {
+        let parse = |text: &str, modes| {
+            let mut parser = text::whole(text, modes)?.parser()?;
             let rows = parser.list(rows::row)?;
             parser.end().map(|()| rows)
         };
-        parse().map_err(|error| match error {
-            Error::Syntax { why } => {
-                Error::Syntax { why: format!("{why}, in the rows from byte {} on", piece.start) }
+        match self {
+            Bulk::Text { sql, pieces, .. } => {
+                let Some(piece) = pieces.get(at) else { return Ok(Vec::new()) };
+                let text = sql[piece.clone()].trim_end().trim_end_matches(',');
+                parse(text, text::Modes::default()).map_err(|error| match error {
+                    Error::Syntax { why } => {
+                        Error::Syntax { why: format!("{why}, in the rows from byte {} on", piece.start) }
+                    }
+                    other => other,
+                })
             }
-            other => other,
-        })
+            Bulk::File(file, mapping) => {
+                let fields = mapping.fields(width);
+                let records = file.piece(at, fields + 1);
+                for (at, record) in records.iter().enumerate().filter(|(_, record)| record.len() != fields) {
+                    misfit(at, record.len() < fields);
+                }
+                parse(
+                    &records.iter().map(|record| mapping.row(record, width)).collect::<Vec<_>>().join(","),
+                    text::KEPT,
+                )
+            }
+        }
     }
 }
 
@@ -170,8 +201,9 @@ mod tests {
                 "{short}"
             );
             assert_eq!(bulk.rows(), count);
-            assert!(bulk.pieces.len() >= 3);
-            let read = (0..bulk.pieces.len()).map(|at| bulk.piece(at).unwrap());
+            let Bulk::Text { pieces, .. } = &bulk else { unreachable!() };
+            assert!(pieces.len() >= 3);
+            let read = (0..pieces.len()).map(|at| bulk.piece(at, 5, &mut |_, _| {}).unwrap());
             let read: Vec<_> = read.flatten().collect();
             assert!(read.len() == count && read.iter().all(|row| row.len() == 5 && *row == read[0]));
         }

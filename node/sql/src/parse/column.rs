@@ -206,10 +206,10 @@ fn number_or_bits(p: &mut Parser<'_>) -> Result<Option<DefaultValue>, Error> {
             Some(DefaultValue::Literal(text.parse().map_or_else(|_| Datum::text(text), Datum::Int)))
         }
         _ if signed => return Err(p.unexpected("a number")),
-        Token::HexStringLiteral(digits) => packed(digits, 16),
-        Token::SingleQuotedByteStringLiteral(digits) => packed(digits, 2),
+        Token::HexStringLiteral(digits) => packed(digits, 16).map(DefaultValue::Bits),
+        Token::SingleQuotedByteStringLiteral(digits) => packed(digits, 2).map(DefaultValue::Bits),
         Token::Word(word) if word.quote_style.is_none() => {
-            word.value.strip_prefix("0b").and_then(|bits| packed(bits, 2))
+            word.value.strip_prefix("0b").and_then(|bits| packed(bits, 2)).map(DefaultValue::Bits)
         }
         _ => None,
     };
@@ -217,8 +217,8 @@ fn number_or_bits(p: &mut Parser<'_>) -> Result<Option<DefaultValue>, Error> {
 }
 
 /// The bytes that hexadecimal or binary digits stand for; `None` if a digit is wrong.
-fn packed(digits: &str, radix: u32) -> Option<DefaultValue> {
+pub(super) fn packed(digits: &str, radix: u32) -> Option<Vec<u8>> {
     let in_byte = if radix == 16 { 2 } else { 8 };
     let byte = |digits: &[u8]| u8::from_str_radix(std::str::from_utf8(digits).ok()?, radix).ok();
-    digits.as_bytes().rchunks(in_byte).rev().map(byte).collect::<Option<_>>().map(DefaultValue::Bits)
+    digits.as_bytes().rchunks(in_byte).rev().map(byte).collect()
 }

@@ -5,6 +5,8 @@
 use crate::ddl::{database, refuse};
 use crate::execute::held::Held;
 use crate::function::{WARNINGS_MAX, Warning};
+use crate::parse::delimited::WantedFile;
+use crate::parse::load::Load;
 use crate::parse::name::{Account, TableRef};
 use crate::parse::text::Modes;
 use crate::program::Locals;
@@ -47,6 +49,9 @@ pub struct Vars {
     pub database: Option<String>,
     pub system: System,
     pub access: Access,
+    /// The LOAD DATA statement that waits for its file, and that file until a reply has asked for it.
+    pub load: Option<Box<Load>>,
+    pub wants_file: Option<Box<WantedFile>>,
     user: BTreeMap<String, Value>,
     pub warnings: Vec<Warning>,
     /// The first id that the last INSERT generated.
@@ -98,6 +103,8 @@ impl Vars {
             database: Some(DATABASE.into()),
             system: System::new(&Client::default()),
             access: Access::default(),
+            load: None,
+            wants_file: None,
             user: BTreeMap::new(),
             warnings: Vec::new(),
             last_insert_id: 0,

@@ -76,7 +76,8 @@ impl Inserting {
             (Given::Values(rows), ..) => rows.len(),
             (_, bulk, queried) => bulk.map_or(0, Bulk::rows) + queried.as_ref().map_or(0, Packed::len),
         };
-        let several = records > 1 || self.queried.is_some();
+        let loads = matches!(bulk, Some(Bulk::File(..)));
+        let several = records > 1 || self.queried.is_some() || loads;
         while self.at < records {
             let rules = Rules {
                 ignore: insert.ignore,
@@ -97,7 +98,10 @@ impl Inserting {
         let insert_id = Some(self.generated).filter(|id| *id != 0).or(said);
         vars.last_insert_id = insert_id.unwrap_or(vars.last_insert_id);
         let (duplicates, warnings) = (self.duplicates, cx.checks.warnings.borrow().len());
-        let info = if several {
+        let info = if loads {
+            let (deleted, skipped) = if insert.replace { (duplicates, 0) } else { (0, duplicates) };
+            format!("Records: {records}  Deleted: {deleted}  Skipped: {skipped}  Warnings: {warnings}")
+        } else if several {
             format!("Records: {records}  Duplicates: {duplicates}  Warnings: {warnings}")
         } else {
             String::new()
@@ -126,7 +130,14 @@ impl Inserting {
                 .for_each(|(cell, it)| *cell = it.default.clone().unwrap_or(Value::Null));
         }
         if let Some(bulk) = bulk.filter(|_| self.at == self.piece.1 + self.piece.0.len()) {
-            let trees = bulk.piece(self.piece.2)?;
+            let mut misfit = |at: usize, few: bool| {
+                let (code, what) = match few {
+                    true => (1261, "doesn't contain data for all columns"),
+                    false => (1262, "was truncated; it contained more data than there were input columns"),
+                };
+                cx.checks.warn("Warning", code, format!("Row {} {what}", self.at + at + 1));
+            };
+            let trees = bulk.piece(self.piece.2, insert.columns.len(), &mut misfit)?;
             cx.checks.steps(trees.len() * insert.columns.len() * READ_STEPS);
             self.piece = (
                 Binder::new(cx.env, Reach::Session).bulk(&trees, insert, self.at)?,

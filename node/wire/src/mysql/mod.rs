@@ -281,6 +281,32 @@ impl Connection {
         }
     }
 
+    /// Answers a query by asking for a file of the client; [`file_part`](Connection::file_part) then reads it. Returns
+    /// false, and writes nothing, if the client does not allow that.
+    pub fn ask_for_file(&mut self, name: &str, out: &mut Vec<u8>) -> bool {
+        let allowed = self.caps & cap::LOCAL_FILES != 0;
+        if allowed {
+            self.packet(out, |out| out.extend([0xfb].iter().chain(name.as_bytes())));
+        }
+        allowed
+    }
+
+    /// Returns the next bytes of that file, or `None` if more must be fed first. No bytes mean its end; then answer the
+    /// query.
+    pub fn file_part(&mut self, out: &mut Vec<u8>) -> Option<Result<Vec<u8>, Error>> {
+        let why = match self.waiting.pop_front() {
+            None => self.broken.take()?,
+            Some(packet) if packet.first_seq != self.seq => {
+                Error::OutOfOrder { got: packet.first_seq, want: self.seq }
+            }
+            Some(packet) => {
+                self.seq = packet.next_seq;
+                return Some(Ok([packet.head.as_slice(), &packet.body].concat()));
+            }
+        };
+        Some(Err(self.fail(why, out)))
+    }
+
     fn fail(&mut self, why: Error, out: &mut Vec<u8>) -> Error {
         let (code, state) = why.code();
         self.packet(out, |out| err(out, code, state, &why.to_string()));
