@@ -398,15 +398,13 @@ mod tests {
     fn picked_cells_are_those_asked_for() {
         let row = encode(&[Value::Int(1), Value::Text("ab".into()), Value::Null, Value::Int(-7)]);
         let next = encode(&[Value::Int(2), Value::Text("c".into()), Value::Null, Value::Int(-8)]);
-        let mut cells = Vec::new();
+        let mut cells = vec![Value::Null; 4];
         pick(&row, &[false, true], &mut cells);
-        assert_eq!(cells, [Value::Null, Value::Text("ab".into())]);
-        pick(&next, &[false, true, true], &mut cells);
-        assert_eq!(cells, [Value::Null, Value::Text("c".into()), Value::Null]);
+        assert_eq!(cells, [Value::Null, "ab".into(), Value::Null, Value::Null]);
+        pick(&next, &[true, true, true], &mut cells);
+        assert_eq!(cells, [Value::Int(2), "c".into(), Value::Null, Value::Null]);
         pick(&row, &[true, false, false, true], &mut cells);
-        assert_eq!(cells, [Value::Int(1), Value::Null, Value::Null, Value::Int(-7)]);
-        pick(&row, &[], &mut cells);
-        assert!(cells.is_empty());
+        assert_eq!(cells, [Value::Int(1), "c".into(), Value::Null, Value::Int(-7)]);
     }
 
     proptest! {

@@ -145,3 +145,29 @@ fn cast(old: &Column, new: &Column, value: &Value, mode: Mode) -> Result<Value, 
     };
     convert::assign(new, datum, mode, 1, &mut |_, _| {})
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::TableId;
+
+    #[test]
+    fn an_alter_without_a_mode_refuses_what_format_7_refused() {
+        let def =
+            |kind| TableDef { columns: vec![Column { kind, ..Column::default() }], ..TableDef::default() };
+        let old = def(ColumnType::Text { chars_max: 20 });
+        for (kind, text) in [(ColumnType::Time, "25:00:00"), (ColumnType::Date, "0000-00-00")] {
+            let row = row::encode(&[text.into()]);
+            for source in [Source::Column(0), Source::Value(text.into())] {
+                let altered = |mode| {
+                    let (def, cells) = (TableDef { mode, ..def(kind) }, Some(vec![source.clone()]));
+                    let alter = Alter { table: TableId(1), schema_version: 1, def, cells };
+                    converted(AlterRules::default(), &alter, &old, &alter.def, &row)
+                        .map_err(|error| error.code().0)
+                };
+                assert_eq!(altered(None), Err(1292));
+                assert_eq!(altered(Some(Mode::LENIENT)), Ok(vec![text.into()]));
+            }
+        }
+    }
+}

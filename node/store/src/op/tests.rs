@@ -138,6 +138,8 @@ fn the_others_come_back() {
             sql_mode: "ANSI".into(),
         }],
         mode: Some(convert::Mode::LENIENT),
+        definer: "ann@%".into(),
+        invoker: true,
     };
     let cells = vec![Source::Column(1), Source::Value("x".into()), Source::Value(Value::Null)];
     let alter = |cells| Alter { table: TableId(7), schema_version: 3, def: def.clone(), cells };
