@@ -152,6 +152,15 @@ struct Typed {
     fraction: Option<u8>,
 }
 
+impl Typed {
+    /// The bytes of a BIT value, which is a number everywhere else; `None` for other values.
+    fn bits(&self, datum: &Datum) -> Option<Vec<u8>> {
+        let Form::Bit(bits) = self.form else { return None };
+        let n = operators::word(datum.to_number()?.0);
+        Some(n.to_be_bytes()[8 - usize::from(bits.div_ceil(8))..].to_vec())
+    }
+}
+
 /// A function together with the types of its arguments.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Call {
@@ -181,7 +190,7 @@ impl Cx<'_> {
     fn bytes<'d>(&self, args: &'d [Datum], at: usize) -> Option<Cow<'d, [u8]>> {
         match &args[at] {
             Datum::Text(text) => Some(self.call.args[at].collation.charset().encode(text)),
-            other => other.to_bytes(),
+            other => self.call.args[at].bits(other).map(Cow::Owned).or_else(|| other.to_bytes()),
         }
     }
 
@@ -263,6 +272,12 @@ impl Call {
         let binary = || args.iter().any(|arg| matches!(arg, Datum::Bytes(_)));
         match self.function.binary {
             Binary::Letters if binary() => {}
+            Binary::Own if self.args.iter().any(|arg| matches!(arg.form, Form::Bit(_))) => {
+                let plain = |(arg, typed): (&Datum<'a>, &Typed)| {
+                    typed.bits(arg).map_or_else(|| arg.clone(), |bytes| Datum::Bytes(bytes.into()))
+                };
+                return evaluate(&args.iter().zip(&self.args).map(plain).collect::<Vec<_>>(), &cx);
+            }
             Binary::Kept if binary() => return Ok(args[0].clone()),
             _ => {
                 checks.collation.set(self.collation);
@@ -371,7 +386,8 @@ impl Function {
             }
             Yields::By(rule) => rule(args)?,
         };
-        let binary = args.iter().any(|arg| matches!(arg.kind, ColumnType::Bytes { .. }));
+        let bits = |arg: &Arg| self.binary == Binary::Own && matches!(arg.form, Form::Bit(_));
+        let binary = args.iter().any(|arg| matches!(arg.kind, ColumnType::Bytes { .. }) || bits(arg));
         Ok(Yielded::from(match kind {
             ColumnType::Text { chars_max } if binary && self.binary != Binary::Ignored => {
                 ColumnType::Bytes { bytes_max: chars_max.saturating_mul(if args.len() > 1 { 4 } else { 1 }) }

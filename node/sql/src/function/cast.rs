@@ -28,6 +28,8 @@ pub enum Target {
     },
     Double,
     Float,
+    /// A FLOAT as the double with the same bits: 1.1 becomes 1.100000023841858.
+    Widened,
     Year,
     Json,
     /// A JSON value as the SQL value that it is compared and sorted by.
@@ -58,6 +60,7 @@ pub fn cast<'a>(target: Target, datum: &'a Datum<'a>, checks: &Checks) -> Evalua
             other => other.clone(),
         },
         Target::Double => Datum::Double(or_null!(checks.number(datum)?).to_f64()),
+        Target::Widened => Datum::Double((or_null!(checks.number(datum)?).to_f64() as f32).into()),
         Target::Float => {
             let n = or_null!(checks.number(datum)?).to_f64() as f32;
             Datum::Double(shortest_float(n.clamp(f32::MIN, f32::MAX)))

@@ -73,7 +73,7 @@ pub fn of_cast(target: Target, inner: ColumnType) -> Yielded {
         }
         Target::Decimal { digits, scale } => ColumnType::Decimal { digits, scale },
         Target::Scale(scale) => decimal(digits(inner).map_or(DIGITS_MAX, |(whole, _)| whole), scale),
-        Target::Double => ColumnType::Double,
+        Target::Double | Target::Widened => ColumnType::Double,
         Target::Float => ColumnType::Float,
         Target::Digits(kind) if kind.fraction() > 0 => decimal(14, kind.fraction()),
         Target::Digits(_) => BIGINT,
