@@ -195,6 +195,7 @@ impl Bug {
                 | store::Bug::DeadlockUnseen,
             ) => "queues",
             Bug::Store(store::Bug::CollationNotCertified) => "names",
+            Bug::Store(store::Bug::TriggerSkipped) => "triggers",
             _ => asked,
         }
     }

@@ -16,8 +16,9 @@ use plait_base::Draws;
 /// grant of a lease takes longer than the time between two requests; half of its seeds have faults. In `queues`,
 /// clients compete for rows, tables and ids; two thirds of its seeds have faults. `names` is alike, with
 /// texts that differ only in case.
-pub const PROFILES: [&str; 8] =
-    ["swarm-std", "calm", "rebuild", "failover", "contents", "distant", "queues", "names"];
+/// In `triggers`, each write fires a trigger.
+pub const PROFILES: [&str; 9] =
+    ["swarm-std", "calm", "rebuild", "failover", "contents", "distant", "queues", "names", "triggers"];
 
 /// Start and end of each storm (a period with faults), in ms.
 const STORMS_MS: [(u64, u64); 3] = [(2500, 8500), (11_000, 17_000), (20_000, 26_500)];
@@ -45,6 +46,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "rebuild" if seed.is_multiple_of(2) => faults(seed, &kinds),
         "failover" => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW_CPU]),
         "distant" if seed.is_multiple_of(2) => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW]),
+        "triggers" => faults(seed, &kinds),
         "queues" | "names" if seed % 3 != 1 => faults(seed, &kinds),
         "calm" | "rebuild" | "distant" | "queues" | "names" => Vec::new(),
         _ => return None,
@@ -130,6 +132,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "contents" => with_busy_files(plan),
         "distant" => far_apart(plan),
         "queues" => competing(plan),
+        "triggers" => with_triggers(plan),
         "names" => namesakes(plan),
         _ => plan,
     })
@@ -188,6 +191,17 @@ fn far_apart(mut plan: Plan) -> Plan {
         ..audit.clone()
     };
     plan.loads = vec![register, audit];
+    plan
+}
+
+/// Lets clients on all nodes update a table that has a trigger.
+fn with_triggers(mut plan: Plan) -> Plan {
+    // A look reads all rows that the trigger has written, and must not take so many steps that it counts as a stall.
+    plan.limits.step_work_max = plan.limits.step_work_max.max(16);
+    let audit = plan.loads.pop().expect("each plan has an audit");
+    let triggers =
+        LoadPlan { kind: "triggers".to_owned(), clients: 6, keys: 8, pause_us: 250_000, ..audit.clone() };
+    plan.loads = vec![triggers, audit];
     plan
 }
 

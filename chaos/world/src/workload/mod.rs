@@ -28,6 +28,7 @@ pub mod sql;
 pub mod table_locks;
 pub mod tally;
 pub mod transfers;
+pub mod triggers;
 pub mod turns;
 
 use crate::invariant::Judge;
@@ -53,7 +54,18 @@ pub const OF_THE_STORE: [&str; 11] = [
 
 /// Names of all workloads. The workloads from `plait_load` also run on real servers.
 pub fn names() -> Vec<&'static str> {
-    let others = ["rebuild", "audit", "tally", "cache", "files", "batches", "table-locks", "turns", "names"];
+    let others = [
+        "rebuild",
+        "audit",
+        "tally",
+        "cache",
+        "files",
+        "batches",
+        "table-locks",
+        "turns",
+        "names",
+        "triggers",
+    ];
     [&OF_THE_STORE[..], &others, &plait_load::NAMES, &plait_load::CACHE_NAMES].concat()
 }
 
@@ -137,6 +149,10 @@ pub trait Workload {
     fn tables(&self) -> Vec<TableDef>;
     /// Returns the steps that insert the initial rows.
     fn rows(&self) -> Vec<Step>;
+    /// SQL statements that run after `rows`, one request each. A statement may be sent twice.
+    fn texts(&self) -> Vec<String> {
+        Vec::new()
+    }
     fn next(&mut self, at: At, judge: &Judge, draws: &mut Draws) -> Task<Self::Op>;
     /// Called when the transaction's first statement reaches a node. The transaction sees at least everything
     /// acknowledged before this moment.
@@ -223,6 +239,10 @@ impl<W: Workload> Load for Driver<W> {
         self.workload.rows()
     }
 
+    fn texts(&self) -> Vec<String> {
+        self.workload.texts()
+    }
+
     fn start(&mut self, client: usize, at: At, judge: &Judge, draws: &mut Draws) -> (Form, Writes) {
         let task = self.workload.next(at, judge, draws);
         self.ops[client] = Some(task.op);
@@ -289,6 +309,7 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         "tally" => drive(plan, tally::Tally::new(plan.clone())),
         "batches" => drive(plan, batches::Batches::default()),
         "table-locks" => drive(plan, table_locks::TableLocks::new(plan)),
+        "triggers" => drive(plan, triggers::Triggers::new(plan.clone())),
         "turns" => drive(plan, turns::Turns::new(plan)),
         "names" => drive(plan, names::Names::new(plan.clone())),
         "audit" => drive(plan, audit::Audit),

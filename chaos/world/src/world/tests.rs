@@ -29,6 +29,11 @@ fn names_that_differ_in_case_conflict() {
     are_valid("names", 2);
 }
 
+#[test]
+fn the_rows_of_a_trigger_commit_or_vanish_with_their_statement() {
+    are_valid("triggers", 3);
+}
+
 fn are_valid(profile: &str, seeds: u64) {
     for seed in 1..=seeds {
         let plan = plan::draw(seed, profile).expect("the profile exists");
