@@ -66,7 +66,11 @@ pub fn whole(sql: &str, modes: Modes) -> Result<Tokens, Error> {
 }
 
 fn tokenized(sql: &str, modes: Modes) -> Result<(Vec<TokenWithSpan>, Source), Error> {
-    let sql = versioned(sql);
+    let mut sql = versioned(sql);
+    // MySQL's client sends the line `--` of a dump by itself. The tokenizer takes it for a comment only before a blank.
+    if sql.ends_with("--") {
+        sql.to_mut().push(' ');
+    }
     let tokens = Tokenizer::new(&DIALECT, &without_c_escapes(&sql)).tokenize_with_location();
     let mut tokens = tokens.map_err(|error| Error::Syntax { why: error.to_string() })?;
     tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
