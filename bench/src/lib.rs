@@ -8,6 +8,7 @@ mod cost;
 mod failover;
 mod files;
 mod peer;
+mod queries;
 mod sql;
 mod sysbench;
 mod txn;
@@ -39,6 +40,8 @@ struct Cli {
 enum Verb {
     #[command(flatten)]
     OfSql(BenchVerb),
+    /// The queries of a shop, on this cluster and on MariaDB Galera in turns
+    Queries(queries::Args),
     /// redis-benchmark on this cluster and on Redis with two replicas, in the same run
     Cache(cache::Args),
     /// Small and large files on a mount, in turns with another file system; or the memory that files cost
@@ -60,6 +63,7 @@ async fn run(ctx: &Ctx, verb: &Verb) -> Res<ExitCode> {
     match verb {
         Verb::OfSql(BenchVerb::Failover { rounds }) => failover::run(ctx, *rounds).await,
         Verb::OfSql(BenchVerb::Txn { span, clients }) => txn::run(ctx, *span, *clients).await,
+        Verb::Queries(args) => queries::run(ctx, args).await,
         Verb::Files(args) => files::run(ctx, args).await,
         Verb::Cache(args) => cache::run(ctx, args).await,
         Verb::OfSql(BenchVerb::Sql(args)) => sql::run(ctx, args).await,
@@ -107,6 +111,7 @@ mod tests {
         for line in [
             "plait-bench failover --rounds 3",
             "plait-bench txn --for 5s --clients 32 --name demo",
+            "plait-bench queries --products 50000",
             "plait-bench sql --quick --workloads oltp_insert,hot_row --threads 8,32 --auto_inc=off",
         ] {
             if let Err(e) = Cli::try_parse_from(line.split(' ')) {
