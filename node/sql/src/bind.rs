@@ -126,11 +126,8 @@ pub fn refuse<T>(code: u16, state: &'static str, message: impl Into<String>) -> 
 
 /// The parts of a dotted name.
 fn parts(name: &ast::ObjectName) -> Result<Vec<&str>, Error> {
-    let part = |part| match part {
-        &ast::ObjectNamePart::Identifier(ref ident) => Ok(ident.value.as_str()),
-        ast::ObjectNamePart::Function(_) => unsupported("a function as a name"),
-    };
-    name.0.iter().map(part).collect()
+    let each = name.0.iter().map(|part| part.as_ident().map(|ident| ident.value.as_str()));
+    each.collect::<Option<_>>().map_or_else(|| unsupported("a function as a name"), Ok)
 }
 
 /// The start of a tree's text, for an error.

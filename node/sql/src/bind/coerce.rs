@@ -3,7 +3,7 @@
 //! A date is stored as a text, an ENUM as the name of its member, and `0x10` as bytes. In arithmetic all three are
 //! numbers. A text that is compared with a date is a date.
 
-use crate::bind::Binder;
+use crate::bind::{Binder, Reach};
 use crate::expr::{Expr, Op, Strength, Type};
 use crate::function::cast::Target;
 use crate::function::operators::Comparison;
@@ -132,6 +132,12 @@ impl Binder<'_, '_> {
                 self.converted(expr, Target::Digits(kind))
             }
             _ if expr.ty.form == Form::Json => self.converted(expr, Target::JsonScalar),
+            // A stored CHECK keeps its meaning, in which a FLOAT has its decimal digits.
+            _ if (expr.ty.kind, expr.ty.form) == (ColumnType::Float, Form::Plain)
+                && self.reach > Reach::Row =>
+            {
+                self.converted(expr, Target::Widened)
+            }
             _ => expr,
         }
     }
@@ -164,8 +170,16 @@ impl Binder<'_, '_> {
     /// Converts the operands of a comparison, and returns the collation for it. If one operand is a date or time, all
     /// become that. Otherwise, if one is a number, all become numbers.
     pub(super) fn alike(&self, parts: &mut [Expr], operation: &str) -> Result<Collation, Error> {
+        let text =
+            parts.iter().any(|part| part.ty.is_text() && part.ty.form != Form::Json && !part.ty.is_null());
         for part in parts.iter_mut().filter(|part| part.ty.form == Form::Json) {
             self.convert(part, Target::JsonScalar);
+            // Otherwise the number 0 would equal any text.
+            if text {
+                let ty = part.ty.clone();
+                self.convert(part, Target::Text { chars_max: None, charset: None });
+                part.ty = ty;
+            }
         }
         // A key can be used only for a column that is not converted. So a column decides the type, and of two
         // columns the one of the later table.

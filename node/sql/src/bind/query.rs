@@ -110,8 +110,11 @@ fn tail_of(query: &ast::Query) -> Result<Tail<'_>, Error> {
 /// An operator of sets, and whether it has ALL.
 type Operator = (SetOperator, bool);
 
+/// An operator with the query on its right.
+type Link<'t> = (Operator, &'t SetExpr);
+
 /// Splits a chain of set operators. The parser builds it as a tree that is deep on the left.
-fn chain(mut body: &SetExpr) -> Result<(&SetExpr, Vec<(Operator, &SetExpr)>), Error> {
+fn chain(mut body: &SetExpr) -> Result<(&SetExpr, Vec<Link<'_>>), Error> {
     let mut rest = Vec::new();
     while let SetExpr::SetOperation { left, op, set_quantifier, right } = body {
         let all = match set_quantifier {

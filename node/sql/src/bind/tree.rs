@@ -335,12 +335,12 @@ impl Joins {
 
     /// The relations whose columns the block can read.
     pub fn relations(&self) -> Vec<&Relation> {
-        let of = |part| match part {
-            &Part::Relation(ref relation) => vec![relation],
+        let each = self.parts.iter().flat_map(|part| match part {
+            Part::Relation(relation) => vec![relation],
             Part::Optional(joins) => joins.relations(),
             Part::Semi(_) | Part::Anti(_) => Vec::new(),
-        };
-        self.parts.iter().flat_map(of).collect()
+        });
+        each.collect()
     }
 
     /// Makes the reads of the block's own tables locking reads.

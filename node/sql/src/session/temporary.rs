@@ -94,13 +94,18 @@ impl Temporary {
         self.0.as_mut().map(|private| &mut private.txn)
     }
 
+    /// Fails if no more rows may be inserted.
+    pub fn has_room(&self) -> Result<(), Error> {
+        if self.store().state_bytes() <= BYTES_MAX {
+            return Ok(());
+        }
+        let message =
+            format!("The temporary tables are full: those of a session hold {BYTES_MAX} bytes at most");
+        Err(Error::Sql { code: 1114, state: "HY000", message })
+    }
+
     pub fn new_id(&mut self, table: TableId) -> Result<i64, Stop> {
         let private = self.private();
-        if private.store.state_bytes() > BYTES_MAX {
-            let message =
-                format!("The temporary tables are full: those of a session hold {BYTES_MAX} bytes at most");
-            return Err(Error::Sql { code: 1114, state: "HY000", message }.into());
-        }
         loop {
             if let Some(id) = private.ids.next_id(&private.store, table) {
                 return Ok(id);

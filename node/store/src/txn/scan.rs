@@ -37,6 +37,8 @@ pub struct Scan {
     pub(super) last: Option<Vec<u8>>,
 }
 
+type Bounds<'a> = (Bound<&'a [u8]>, Bound<&'a [u8]>);
+
 /// Receives the key and the bytes of each row, and decides whether to continue.
 pub type Visitor<'a> = dyn FnMut(&[u8], &[u8]) -> ControlFlow<()> + 'a;
 
@@ -75,7 +77,7 @@ impl Scan {
     }
 
     /// The keys that are left; `None` if there are none.
-    pub(super) fn rest(&self) -> Option<(Bound<&[u8]>, Bound<&[u8]>)> {
+    pub(super) fn rest(&self) -> Option<Bounds<'_>> {
         let (from, to) = match (self.last.as_deref(), self.backwards) {
             (Some(last), false) => (Bound::Excluded(last), self.to.as_deref()),
             (last, _) => (Bound::Included(&self.from[..]), last.or(self.to.as_deref())),
