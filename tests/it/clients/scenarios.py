@@ -410,13 +410,14 @@ def one_table_from_three_nodes(a, b, c):
         equal(sorted(numbers, key=str), [1050, 1050, None])
     text = "CREATE TABLE IF NOT EXISTS again (id INT PRIMARY KEY)"
     equal(at_once(*(lambda node=node: error(node, text) for node in (a, b, c))), [None, None, None])
-    fails(NOT_SUPPORTED, a, "CREATE TABLE copy AS SELECT * FROM again")
-    equal(tables(), ["again"] + [f"t{i}" for i in range(10)])
+    sql(a, "INSERT INTO again VALUES (7)", "CREATE TABLE copy AS SELECT * FROM again")
+    equal(on_each_node("SELECT * FROM copy"), ((7,),))
+    equal(tables(), ["again", "copy"] + [f"t{i}" for i in range(10)])
 
 
 @scenario
 def rename_and_drop(a, b, c):
-    """23, rename, galera_drop_multi: a table goes on under its new name; several are dropped at once; no swap."""
+    """23, rename, galera_drop_multi: a table goes on under its new name; several are swapped or dropped at once."""
     sql(a, "CREATE TABLE x (id INT PRIMARY KEY)", "CREATE TABLE y (id INT PRIMARY KEY)", "INSERT INTO x VALUES (1)")
     sql(b, "BEGIN", "INSERT INTO x VALUES (2)")
     sql(a, "RENAME TABLE x TO z")
@@ -425,7 +426,8 @@ def rename_and_drop(a, b, c):
         fails(1146, node, "SELECT * FROM x")
     equal(on_each_node("SELECT * FROM z"), ((1,),))
     fails(1050, c, "RENAME TABLE z TO y")
-    fails(NOT_SUPPORTED, a, "RENAME TABLE z TO w, y TO z, w TO y")
+    sql(a, "RENAME TABLE z TO w, y TO z, w TO y")
+    equal(on_each_node("SELECT * FROM y"), ((1,),))
     sql(c, "BEGIN", "INSERT INTO y VALUES (2)")
     sql(b, "DROP TABLE y, z")
     fails(LOST, c, "COMMIT")
