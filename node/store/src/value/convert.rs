@@ -1,6 +1,6 @@
 //! Conversion of values to the type of a column.
 //!
-//! Statements use [`assign`]. [`into_column`] holds the rules of disk format 7, by which its log is applied. They
+//! Statements use [`assign()`]. [`into_column`] holds the rules of disk format 7, by which its log is applied. They
 //! must not change.
 
 mod assign;
