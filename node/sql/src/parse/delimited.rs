@@ -22,6 +22,8 @@ pub struct WantedFile {
     pub(super) escape: Option<u8>,
     /// Number of lines to skip at the start.
     pub(super) skipped: u64,
+    /// True if the file is read as Unicode, so that it may begin with a byte order mark.
+    pub(super) unicode: bool,
 }
 
 /// The content of a [`WantedFile`].
@@ -42,9 +44,38 @@ impl std::fmt::Debug for File {
 /// The fields of one record; `None` is NULL.
 pub type Record = Vec<Option<Vec<u8>>>;
 
+/// Removes a byte order mark. After one of UTF-16, the text is converted to UTF-8.
+fn without_mark(mut bytes: Vec<u8>) -> Vec<u8> {
+    let unit = match bytes[..] {
+        [0xef, 0xbb, 0xbf, ..] => return bytes.split_off(3),
+        [0xff, 0xfe, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] => u16::from_be_bytes,
+        _ => return bytes,
+    };
+    let (pairs, []) = bytes[2..].as_chunks() else { return bytes };
+    char::decode_utf16(pairs.iter().copied().map(unit))
+        .collect::<Result<String, _>>()
+        .map_or(bytes, String::into_bytes)
+}
+
+/// The ending of the file's lines, if all have the same. Editors choose it, often unknown to whoever writes the statement.
+fn only_line_end(bytes: &[u8]) -> Option<&'static str> {
+    let count = |sought: &[u8]| bytes.windows(sought.len()).filter(|part| *part == sought).count();
+    match (count(b"\n"), count(b"\r"), count(b"\r\n")) {
+        (1.., 0, _) => Some("\n"),
+        (feeds @ 1.., _, pairs) if pairs == feeds => Some("\r\n"),
+        (0, 1.., _) => Some("\r"),
+        _ => None,
+    }
+}
+
 impl WantedFile {
     /// Finds the records in the file's content. This reads all of it, so call it outside of the node's own thread.
-    pub fn with(self, bytes: Vec<u8>) -> File {
+    pub fn with(mut self, bytes: Vec<u8>) -> File {
+        let bytes = if self.unicode { without_mark(bytes) } else { bytes };
+        if matches!(&self.line_end[..], b"\n" | b"\r\n") {
+            self.line_end = only_line_end(&bytes).map_or(self.line_end, Vec::from);
+        }
         let mut rest = &bytes[..];
         for _ in 0..self.skipped.min(bytes.len() as u64) {
             while !self.field(&mut rest).1 {}
@@ -158,10 +189,23 @@ mod tests {
             quote: Some(b'"'),
             escape: Some(b'\\'),
             skipped: 0,
+            unicode: true,
         }
     }
 
-    fn read(format: WantedFile, text: &str) -> Vec<String> {
+    #[test]
+    fn a_file_reads_the_same_however_it_was_saved() {
+        let wide = |unit: fn(u16) -> [u8; 2]| {
+            "\u{feff}1,é\r\n2,b\r\n".encode_utf16().flat_map(unit).collect::<Vec<u8>>()
+        };
+        let texts = ["1,é\n2,b\n", "1,é\r\n2,b", "1,é\r2,b\r", "\u{feff}1,é\n2,b"].map(Vec::from);
+        for bytes in texts.into_iter().chain([wide(u16::to_le_bytes), wide(u16::to_be_bytes)]) {
+            assert_eq!(read(csv(), bytes.clone()), ["1|é", "2|b"]);
+            assert_eq!(read(WantedFile { line_end: "\n".into(), ..csv() }, bytes), ["1|é", "2|b"]);
+        }
+    }
+
+    fn read(format: WantedFile, text: impl Into<Vec<u8>>) -> Vec<String> {
         let file = format.with(text.into());
         let shown = |field: &Option<Vec<u8>>| {
             field.as_ref().map_or("-".into(), |bytes| String::from_utf8_lossy(bytes).into_owned())
@@ -187,6 +231,6 @@ mod tests {
 
     #[test]
     fn a_long_file_is_split_only_between_records() {
-        assert_eq!(read(csv(), &"1,\"a\r\nb\"\r\n".repeat(3000)), vec!["1|a\r\nb"; 3000]);
+        assert_eq!(read(csv(), "1,\"a\r\nb\"\r\n".repeat(3000)), vec!["1|a\r\nb"; 3000]);
     }
 }

@@ -64,15 +64,23 @@ pub fn parse(tokens: &mut Tokens, mut charset: Charset) -> Result<(Load, WantedF
     if p.eat_one(&["CHARACTER SET", "CHARSET"]).is_some() {
         charset = charset_named(&p.name_or_text()?)?;
     }
-    let file = format(p, name)?;
+    let file = format(p, name, charset.bytes_max() > 1)?;
     let (columns, values) = targets(p)?.unzip();
     p.end().map(|()| (Load { table, replace, columns, mapping: Mapping { charset, values } }, file))
 }
 
-fn format(p: &mut Parser<'_>, name: String) -> Result<WantedFile, Error> {
+fn format(p: &mut Parser<'_>, name: String, unicode: bool) -> Result<WantedFile, Error> {
     let (field_end, line_end, line_start) = ("\t".into(), "\n".into(), Vec::new());
-    let mut it =
-        WantedFile { name, field_end, line_end, line_start, quote: None, escape: Some(b'\\'), skipped: 0 };
+    let mut it = WantedFile {
+        name,
+        field_end,
+        line_end,
+        line_start,
+        quote: None,
+        escape: Some(b'\\'),
+        skipped: 0,
+        unicode,
+    };
     if p.eat_one(&["FIELDS", "COLUMNS"]).is_some() {
         while let Some(words) =
             p.eat_one(&["TERMINATED BY", "OPTIONALLY ENCLOSED BY", "ENCLOSED BY", "ESCAPED BY"])
