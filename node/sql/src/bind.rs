@@ -74,6 +74,8 @@ pub struct Needs {
     pub session: bool,
     /// True if binding has failed because it had no tables.
     pub snapshot: bool,
+    /// True if the statement must fail rather than wait for a row.
+    pub nowait: bool,
 }
 
 /// The parts of a statement to which its expressions refer by number.

@@ -41,11 +41,13 @@ pub(crate) struct Statement {
     deadline: Option<Mono>,
     /// True if it reads or changes something of the session, so that running it later would not be the same.
     touches_session: bool,
+    /// True if it has `NOWAIT`.
+    pub nowait: bool,
 }
 
 impl Statement {
     fn new(task: Task) -> Statement {
-        Statement { task, run: None, before: None, deadline: None, touches_session: false }
+        Statement { task, run: None, before: None, deadline: None, touches_session: false, nowait: false }
     }
 
     /// The action that runs a parsed statement.
@@ -118,6 +120,7 @@ impl Statement {
             env.vars.restore(before);
         }
         let compiled = parsed.compiled(env)?;
+        self.nowait = compiled.needs.nowait;
         self.touches_session = compiled.needs.session || env.vars.locals.program.is_some();
         self.before.get_or_insert_with(|| {
             env.vars.save(compiled.needs.session || env.vars.locals.program.is_some())

@@ -155,6 +155,7 @@ fn other_width<T>() -> Result<T, Error> {
 impl Binder<'_, '_> {
     pub fn query(&mut self, query: &ast::Query) -> Result<Query, Error> {
         let tail = tail_of(query)?;
+        self.needs.nowait |= query.locks.iter().any(|clause| clause.nonblock == Some(ast::NonBlock::Nowait));
         self.nested(QUERY_LEVELS, |binder| {
             binder.with(query.with.as_ref(), |binder| binder.body(&query.body, tail))
         })

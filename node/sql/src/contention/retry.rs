@@ -17,6 +17,10 @@ use crate::session::{Context, Flow, Job, Phase, Progress, RETRIES_MAX, Session};
 use plait_base::Mono;
 use plait_store::{Error, StepResult, Store, Txn};
 use std::ops::ControlFlow;
+use std::time::Duration;
+
+/// How long `NOWAIT` waits for the leader, which answers only when the row is free.
+const GRANT_WAIT: Duration = Duration::from_secs(1);
 
 type Waited = ControlFlow<Flow, Box<Working>>;
 
@@ -166,10 +170,17 @@ impl Session {
         if local.queues.cluster.take_deadlock(ctx.connection) {
             return ControlFlow::Break(self.failed(job, working, Error::Deadlock, store));
         }
+        let nowait = matches!(&working.work, Work::Sql(statement) if statement.nowait);
         let (what, wait) = if local.queues.waits(ctx.connection) {
-            ("another transaction of this node, for a row,", self.vars.lock_wait())
+            (
+                "another transaction of this node, for a row,",
+                if nowait { Duration::ZERO } else { self.vars.lock_wait() },
+            )
         } else if local.queues.cluster.waits(ctx.connection) {
-            ("a transaction of another node, for a row,", self.vars.lock_wait())
+            (
+                "a transaction of another node, for a row,",
+                if nowait { GRANT_WAIT } else { self.vars.lock_wait() },
+            )
         } else if local.queues.awaits_table(ctx.connection) {
             (UNLOCK, table_locks::patience(&self.vars))
         } else {
@@ -186,7 +197,13 @@ impl Session {
             return ControlFlow::Break(Flow::Return(Progress::Wait(since + wait)));
         }
         local.queues.leave(ctx.connection);
-        let error = Error::TimedOut { what, waited_ms: wait.as_millis() as u64 };
+        let error = if nowait && what != UNLOCK {
+            let message =
+                "Statement aborted because lock(s) could not be acquired immediately and NOWAIT is set.";
+            Error::Sql { code: 3572, state: "HY000", message: message.into() }
+        } else {
+            Error::TimedOut { what, waited_ms: wait.as_millis() as u64 }
+        };
         ControlFlow::Break(self.failed(job, working, error, store))
     }
 }

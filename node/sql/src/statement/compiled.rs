@@ -1,7 +1,8 @@
 //! A parsed statement with its last plan, and the test whether that plan still serves.
 //!
 //! Invariant: a plan is used again only if binding the statement anew would give the same meaning: the same tables and
-//! definitions, the same types of parameters, the same settings, and a session that has its privileges. It is also made anew when a table has doubled or halved.
+//! definitions, the same types of parameters, the same settings, and a session that has its privileges. It is also made
+//! anew when a table has doubled or halved.
 
 use crate::bind::cluster::Asks;
 use crate::bind::tree::From;

@@ -204,3 +204,17 @@ fn a_snapshot_does_not_move_past_an_answer() {
         assert!(matches!(reply, Err(Error::Conflict { .. })), "after {answer:?}: {reply:?}");
     }
 }
+
+#[test]
+fn nowait_fails_instead_of_waiting() {
+    let mut pair = Pair::new();
+    pair.begin(0);
+    pair.begin(1);
+    pair.done(0, Request::Run(vec![add("t", 1, 1)]));
+    let text = "SELECT * FROM t WHERE id = 1 FOR UPDATE NOWAIT".into();
+    let refused = pair.ask(1, Request::Sql { text, multi: false }).expect("it does not wait");
+    assert_eq!(refused.unwrap_err().code().0, 3572);
+    assert!(pair.sessions[1].in_transaction());
+    pair.done(0, Request::Commit);
+    assert_eq!(pair.called(), [0_u64; 0], "it has left the queue");
+}
