@@ -14,12 +14,14 @@ pub fn plant() {
     }
 }
 
-/// The test that must fail; `None` for bugs that the row store's own tests detect.
+/// The test that must fail; `None` for bugs that the row store's own tests or the simulator detect.
 fn must_fail(bug: Bug) -> Option<&'static str> {
     Some(match bug {
         Bug::LastSeenAtCommit | Bug::SameOriginSkipped | Bug::CertWindowOffByOne => SERIAL,
         Bug::ReadKeysDropped | Bug::RangesDropped | Bug::TombstonesForgotten => SERIAL,
         Bug::HashOrder | Bug::ClockRead => return None,
+        Bug::IdsInterleaved | Bug::TriggerSkipped | Bug::CollationNotCertified => return None,
+        Bug::TableLockNotCertified | Bug::RowGrantedEarly | Bug::DeadlockUnseen => return None,
         Bug::UniqueNotCertified => "tests::indexes::apply_checks_unique_values_again",
         Bug::AdditionLost => "tests::add::additions_of_three_nodes_to_one_row_all_happen",
         Bug::SnapshotMovesBlindly => "tests::queues::a_snapshot_moves_on_while_what_was_read_stands",
