@@ -132,6 +132,9 @@ pub struct LimitsPlan {
     pub tombstone_seqnos_max: u64,
     #[serde(default = "lock_timeout_ms")]
     pub lock_timeout_ms: u64,
+    /// If set, the nodes purge each tombstone that nobody needs, at this interval.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub purge_interval_ms: Option<u64>,
 }
 
 /// Default for older plans, in which the whole log is in memory.
@@ -164,6 +167,7 @@ impl LimitsPlan {
             id_block: limits.store.id_block,
             tombstone_seqnos_max: limits.store.tombstone_seqnos_max,
             lock_timeout_ms: ms(limits.lock_timeout),
+            purge_interval_ms: None,
         }
     }
 
@@ -188,6 +192,9 @@ impl LimitsPlan {
             lock_timeout: Duration::from_millis(self.lock_timeout_ms),
             ..Limits::default()
         };
+        if let Some(ms) = self.purge_interval_ms {
+            (limits.tombstones_kept, limits.purge_interval) = (0, Duration::from_millis(ms));
+        }
         limits.store.id_block = self.id_block;
         limits.store.tombstone_seqnos_max = self.tombstone_seqnos_max;
         limits

@@ -166,6 +166,9 @@ impl Bug {
                 S::RowGrantedEarly => &["queue"],
                 S::ParentNotCertified => &["orders"],
                 S::LockNotFenced | S::TableLockNotCertified => &["count"],
+                S::PurgedUnderOthers => &["horizon"],
+                S::RemovalNotExported => &["checkpoint"],
+                S::EditNotCertified | S::RenameHalfDone => &["objects"],
                 S::ReplayBlind => &["total"],
             },
         }
@@ -196,6 +199,8 @@ impl Bug {
             ) => "queues",
             Bug::Store(store::Bug::CollationNotCertified) => "names",
             Bug::Store(store::Bug::TriggerSkipped) => "triggers",
+            Bug::Store(store::Bug::PurgedUnderOthers | store::Bug::RemovalNotExported) => "purges",
+            Bug::Store(store::Bug::EditNotCertified | store::Bug::RenameHalfDone) => "objects",
             _ => asked,
         }
     }

@@ -354,6 +354,10 @@ pub struct Limits {
     /// Limit on the total memory, in bytes, that this node's statements use to sort, group, join or change rows.
     /// Default 256 MiB. A statement that would exceed the limit fails with error 1038.
     pub held_bytes_max: u64,
+    /// With more tombstones than this, the nodes agree which of them no transaction needs. Default 1,000.
+    pub tombstones_kept: usize,
+    /// Time between two rounds of that. Default 1 s.
+    pub purge_interval: Duration,
     pub store: plait_sql::Settings,
 }
 
@@ -388,6 +392,8 @@ impl Default for Limits {
             step_work_max: 1024,
             sessions_max: 4096,
             held_bytes_max: 256 << 20,
+            tombstones_kept: 1000,
+            purge_interval: Duration::from_secs(1),
             store: plait_sql::Settings::default(),
         }
     }

@@ -25,6 +25,7 @@ mod head;
 mod locks;
 mod mail;
 mod node;
+mod purge;
 mod replies;
 mod rooms;
 mod row_queues;

@@ -55,6 +55,7 @@ pub struct Replica {
     pub(crate) offer: Option<(Slot, Index, Term)>,
     pub(crate) counters: Counters,
     pub(crate) heard: Heard,
+    pub(crate) purging: crate::purge::Purging,
     pub(crate) state: State,
     pub(crate) out: Vec<Output>,
     effects: Vec<Effect>,
@@ -152,6 +153,7 @@ impl Replica {
             offer: None,
             counters: Counters::default(),
             heard: Heard::default(),
+            purging: Default::default(),
             state: State::Initialized,
             out: events.into_iter().map(Output::Event).collect(),
             effects: Vec::new(),
@@ -231,6 +233,7 @@ impl Replica {
         }
         self.expire_replies(now);
         self.tend_locks(now);
+        self.tend_tombstones(now);
         self.tick_row_queues(now);
         self.tick_transfers(now);
         self.tick_checkpoints();

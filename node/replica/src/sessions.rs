@@ -50,6 +50,8 @@ struct Client {
     ordered: Option<ProposalId>,
     /// This node's applied position at the time of the last proposal (`ordered`).
     ordered_at: Seqno,
+    /// This node's applied position when the session's transaction or request began.
+    began_at: Seqno,
 }
 
 /// A request that may have to be retried once this node has a lease.
@@ -118,6 +120,14 @@ impl Sessions {
         self.clients.values().filter_map(|c| c.session.snapshot()).min()
     }
 
+    /// No transaction that may still commit has read before this seqno. It can be older than all snapshots.
+    pub fn oldest_read(&self) -> Option<Seqno> {
+        let active = |c: &&Client| {
+            !matches!(c.doing, Doing::Nothing) || c.session.in_transaction() || c.session.snapshot().is_some()
+        };
+        self.clients.values().filter(active).map(|c| c.began_at).min()
+    }
+
     /// True if the session cannot be holding `lock`: the session has ended, or it is idle and does not have the
     /// lock.
     pub fn has_let_go(&self, session: SessionId, lock: &str) -> bool {
@@ -170,6 +180,7 @@ impl Replica {
             caught_up: false,
             ordered: None,
             ordered_at: Seqno::ZERO,
+            began_at: Seqno::ZERO,
         });
         if !matches!(client.doing, Doing::Nothing) {
             let why = "the session's last request is not answered yet; wait for its reply".to_owned();
@@ -180,6 +191,9 @@ impl Replica {
         if matches!(request, Request::More) {
             // The statement has its snapshot already, and the lease was checked when it took that snapshot.
             return self.begin(id, request);
+        }
+        if !client.session.in_transaction() {
+            client.began_at = self.rooms.store.state.applied();
         }
         client.ordered = None;
         client.caught_up = false;

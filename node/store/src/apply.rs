@@ -18,7 +18,7 @@ use crate::definition::TableDef;
 use crate::error::Error;
 use crate::key::Key;
 use crate::op::{Op, RULES, RowChange, RowOp, WriteSet};
-use crate::store::{Store, TOMBSTONE_BYTES, row_key, row_value, table_key};
+use crate::store::{Report, Store, TOMBSTONE_BYTES, row_key, row_value, table_key};
 use crate::table::{Body, Entry, Marks, Table, TableHead, TableId, TableInfo, Version};
 use crate::verdict::Verdict;
 use crate::zoo::Bug;
@@ -154,9 +154,14 @@ impl Store {
                     let verdict = self.reserve(seqno, *table, *slot, *above, *count);
                     work.rule(verdict);
                 }
+                Op::Purge { oldest, .. } => {
+                    self.reports[id.slot.at()] = Report { seqno, oldest: *oldest };
+                    work.rule(Ok(Verdict::done(seqno)));
+                }
             }
         }
-        self.purge(work.seqno, budget)
+        let through = if let Op::Purge { through, .. } = work.op { through } else { Seqno::ZERO };
+        self.purge(work.seqno, through, budget)
     }
 
     /// Certifies and then writes a write-set; returns whether both are complete.
@@ -416,13 +421,13 @@ impl Store {
         Ok(Verdict::Done { seqno, first, last })
     }
 
-    /// Purges the oldest tombstones while they exceed the limit for age or size. Returns false if the budget ran
-    /// out first.
-    fn purge(&mut self, seqno: Seqno, budget: &mut u32) -> bool {
+    /// Purges the oldest tombstones up to `through`, and while they exceed the limit for age or size. Returns false if
+    /// the budget ran out first.
+    fn purge(&mut self, seqno: Seqno, through: Seqno, budget: &mut u32) -> bool {
         loop {
             let Some((at, id, _)) = self.tombstones.first() else { return true };
             let (at, id) = (*at, *id);
-            let aged = seqno.0 - at.0 >= self.settings.tombstone_seqnos_max;
+            let aged = at <= through || seqno.0 - at.0 >= self.settings.tombstone_seqnos_max;
             if !aged && self.tombstone_bytes <= self.settings.tombstone_bytes_max {
                 return true;
             }

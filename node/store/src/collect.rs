@@ -6,7 +6,11 @@
 
 use crate::store::Store;
 use crate::table::Body;
+use crate::zoo::{self, Bug};
 use plait_base::Seqno;
+
+/// Number of places that an empty queue of garbage keeps.
+const QUEUE_KEPT: usize = 4096;
 
 impl Store {
     /// Drops versions that no snapshot at or above `oldest` can see. Returns true if the budget (about one unit
@@ -28,8 +32,7 @@ impl Store {
                 table.prune(&key, oldest);
             }
         }
-        let removable = oldest.min(self.forgotten);
-        while self.purged.front().is_some_and(|(seqno, ..)| *seqno <= removable) {
+        while self.purged.front().is_some_and(|(seqno, ..)| *seqno <= oldest) {
             if *budget == 0 {
                 return true;
             }
@@ -39,6 +42,27 @@ impl Store {
             // A row that was inserted again has a newer version and stays.
             if table.rows.get(&key).is_some_and(|entry| entry.newest.body == Body::Tombstone { purged: at }) {
                 table.rows.remove(&key);
+                if !zoo::on(Bug::RemovalNotExported) {
+                    table.removed.insert(key.clone(), at);
+                    self.removed.push_back((at, id, key));
+                }
+            }
+        }
+        let removable = oldest.min(self.forgotten);
+        while self.removed.front().is_some_and(|(seqno, ..)| *seqno <= removable) {
+            if *budget == 0 {
+                return true;
+            }
+            *budget -= 1;
+            let (at, id, key) = self.removed.pop_front().expect("it was there a moment ago");
+            if let Some(table) = self.tables.get_mut(&id).filter(|table| table.removed.get(&key) == Some(&at))
+            {
+                table.removed.remove(&key);
+            }
+        }
+        for queue in [&mut self.superseded, &mut self.purged, &mut self.removed] {
+            if queue.is_empty() {
+                queue.shrink_to(QUEUE_KEPT);
             }
         }
         while self.dropped.front().is_some_and(|(seqno, _)| *seqno <= removable) {

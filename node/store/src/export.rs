@@ -115,7 +115,15 @@ impl Store {
             }
             let mut last = after.filter(|(there, _)| there == id).map(|(_, key)| key);
             let lo = last.map_or(Bound::Unbounded, Bound::Excluded);
-            for (key, entry) in table.rows.range::<[u8], _>((lo, Bound::Unbounded)) {
+            let mut rows = table.rows.range::<[u8], _>((lo, Bound::Unbounded)).peekable();
+            let removed =
+                (since > Seqno::ZERO).then(|| table.removed.range::<[u8], _>((lo, Bound::Unbounded)));
+            let mut removed = removed.into_iter().flatten().peekable();
+            loop {
+                let firsts = [rows.peek().map(|(key, _)| *key), removed.peek().map(|(key, _)| *key)];
+                let Some(key) = firsts.into_iter().flatten().min() else { break };
+                let entry = rows.next_if(|(next, _)| *next == key).map(|(_, entry)| entry);
+                let gone = removed.next_if(|(next, _)| *next == key).map(|(_, purged)| *purged);
                 if !out.room() {
                     return Some(row_key(*id, last.unwrap_or_default()));
                 }
@@ -124,7 +132,12 @@ impl Store {
                     out.push(row_key(*id, key), None);
                     continue;
                 }
-                let Some(version) = entry.at(at) else { continue };
+                let Some(version) = entry.and_then(|entry| entry.at(at)) else {
+                    if gone.is_some_and(|purged| purged > since) {
+                        out.push(row_key(*id, key), None);
+                    }
+                    continue;
+                };
                 let forgotten = match version.body {
                     Body::Tombstone { purged } => (purged > Seqno::ZERO && purged <= at).then_some(purged),
                     Body::Row(_) => None,

@@ -61,7 +61,7 @@ pub use op::Op;
 pub use results::{Done, Rows, StepResult};
 pub use row::Cell;
 pub use rowlist::RowList;
-pub use store::Store;
+pub use store::{Report, Store};
 pub use table::{TableId, TableInfo};
 pub use txn::{Isolation, Scan, Txn, Walk};
 pub use value::convert;

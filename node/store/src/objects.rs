@@ -160,7 +160,7 @@ impl Store {
     pub(crate) fn edit(&mut self, seqno: Seqno, edit: &Edit) -> Result<Verdict, Error> {
         let mut writes = BTreeMap::new();
         for Change { name, before, after } in &edit.changes {
-            if self.object(name, seqno) != *before {
+            if self.object(name, seqno) != *before && !crate::zoo::on(crate::zoo::Bug::EditNotCertified) {
                 return Err(Error::SchemaChanged { table: format!("{}.{}", name.database, name.name) });
             }
             if before != after {

@@ -46,6 +46,12 @@ pub enum Op {
     Rename(Vec<(String, String)>),
     /// Changes databases, routines or users.
     Edit(Edit),
+    /// Purges the tombstones up to `through`. `oldest` tells the other nodes that no transaction of this one has read before
+    /// that seqno; it changes no replicated state.
+    Purge {
+        oldest: Seqno,
+        through: Seqno,
+    },
 }
 
 /// Drops a table or a view.
@@ -225,6 +231,7 @@ impl Op {
                 }
             }
             Op::Edit(edit) => edit.encode(w.u8(21)),
+            Op::Purge { oldest, through } => drop(w.u8(22).varint(oldest.0).varint(through.0)),
         }
         w.finish()
     }
@@ -306,6 +313,7 @@ impl Op {
                 Op::Rename(pairs)
             }
             21 => Op::Edit(Edit::decode(&mut r)?),
+            22 => Op::Purge { oldest: Seqno(r.varint()?), through: Seqno(r.varint()?) },
             tag => return Err(Error::Tag { what: "an operation", tag: tag.into() }),
         };
         r.end()?;

@@ -10,6 +10,7 @@ use crate::names;
 use crate::store::Store;
 use crate::table::TableId;
 use crate::verdict::Verdict;
+use crate::zoo::{self, Bug};
 use plait_base::Seqno;
 use std::collections::BTreeMap;
 
@@ -47,7 +48,8 @@ impl Store {
             }
             defs.insert(*id, def);
         }
-        for (id, def) in defs {
+        let count = if zoo::on(Bug::RenameHalfDone) { 1 } else { defs.len() };
+        for (id, def) in defs.into_iter().take(count) {
             let (name, table) = (def.name.clone(), self.tables.get_mut(&id).expect("it was found above"));
             if !table.names.contains(&name) {
                 table.names.push(name.clone());

@@ -30,6 +30,14 @@ pub(crate) const ROWS: u8 = Room::Store.tag(2);
 /// Overhead counted for each tombstone in addition to its key, in bytes.
 pub(crate) const TOMBSTONE_BYTES: u64 = 16;
 
+/// What a node said in its newest [`Op::Purge`](crate::Op::Purge). A node that has just started may not know it.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub struct Report {
+    /// The position of that operation.
+    pub seqno: Seqno,
+    pub oldest: Seqno,
+}
+
 pub struct Store {
     pub(crate) settings: Settings,
     /// Compiles the CHECK conditions of tables.
@@ -61,8 +69,11 @@ pub struct Store {
     pub(crate) work: Option<Work>,
     /// Rows whose older versions may be collected, each with the seqno of its new version.
     pub(crate) superseded: VecDeque<(Seqno, TableId, Key)>,
-    /// Purged tombstones, each with the seqno of the purge; kept for the next incremental checkpoint.
+    /// Purged tombstones that are still among the rows, each with the seqno of the purge.
     pub(crate) purged: VecDeque<(Seqno, TableId, Key)>,
+    /// The keys of all [`Table::removed`], in the order of their purges.
+    pub(crate) removed: VecDeque<(Seqno, TableId, Key)>,
+    pub(crate) reports: [Report; 3],
     /// Dropped tables, each with the seqno of the drop; kept for the next incremental checkpoint.
     pub(crate) dropped: VecDeque<(Seqno, TableId)>,
     /// An incremental export may miss removals if its `since` is below this seqno.
@@ -99,6 +110,8 @@ impl Store {
             work: None,
             superseded: VecDeque::new(),
             purged: VecDeque::new(),
+            removed: VecDeque::new(),
+            reports: Default::default(),
             dropped: VecDeque::new(),
             forgotten: Seqno::ZERO,
             added_over: None,
@@ -144,7 +157,16 @@ impl Store {
 
     /// Number of old versions, tombstones and tables that wait for [`collect`](Store::collect).
     pub fn garbage(&self) -> usize {
-        self.superseded.len() + self.purged.len() + self.dropped.len()
+        self.superseded.len() + self.purged.len() + self.removed.len() + self.dropped.len()
+    }
+
+    /// Number of the tombstones that certification still uses.
+    pub fn tombstones(&self) -> usize {
+        self.tombstones.len()
+    }
+
+    pub fn reports(&self) -> [Report; 3] {
+        self.reports
     }
 
     /// Makes everything that was applied visible to readers.

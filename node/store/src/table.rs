@@ -272,6 +272,8 @@ pub(crate) struct Table {
     /// Seqno of the last change of the table.
     pub changed: Seqno,
     pub rows: BTreeMap<Key, Entry>,
+    /// Keys that have left `rows`, each with the seqno of its purge. Only the next incremental checkpoint needs them.
+    pub removed: BTreeMap<Key, Seqno>,
     /// The indexes, in the order of the definition's secondary keys.
     pub indexes: Vec<Index>,
     /// All current and former names of the table.
@@ -294,6 +296,7 @@ impl Table {
             dropped: None,
             known: Marks::default(),
             rows: BTreeMap::new(),
+            removed: BTreeMap::new(),
             live: 0,
             tombstone_bytes: 0,
             hash: SetHash::default(),

@@ -183,7 +183,7 @@ impl Txn {
         let may = if fresh { may_read } else { may_go_on };
         may.as_ref().map_err(|why| Error::NotPrimary { why: why.clone() })?;
         if self.snapshot.is_none() || self.isolation == Isolation::ReadCommitted {
-            self.snapshot = Some(store.applied());
+            self.look_now(store);
         }
         Ok(())
     }
@@ -198,6 +198,8 @@ impl Txn {
     /// Moves the snapshot to the newest state.
     pub(crate) fn look_now(&mut self, store: &Store) {
         self.snapshot = Some(store.applied());
+        // A row may be absent because of a delete whose tombstone is gone.
+        self.rest_on(store.horizon.min(store.applied()));
     }
 
     /// Ends a statement. At `READ COMMITTED` no snapshot is held between statements, so that old versions can be

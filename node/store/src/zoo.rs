@@ -49,4 +49,12 @@ plait_base::planted_bugs! {
     DeadlockUnseen,
     /// The apply compares unique values by their bytes, so 'Ann' on one node and 'ANN' on another both commit.
     CollationNotCertified,
+    /// A node purges tombstones without regard to the open transactions of the other nodes.
+    PurgedUnderOthers,
+    /// A purged tombstone leaves the memory before a checkpoint has noted that it is gone.
+    RemovalNotExported,
+    /// A change of a database, routine or user is applied even if another one has come between.
+    EditNotCertified,
+    /// Of the tables of one RENAME, only one gets its new name.
+    RenameHalfDone,
 }

@@ -10,6 +10,7 @@ pub mod busy;
 pub mod chain;
 pub mod commit;
 pub mod count;
+pub mod horizon;
 pub mod ids;
 pub mod kernel;
 pub mod leader;

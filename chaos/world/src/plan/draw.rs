@@ -16,9 +16,21 @@ use plait_base::Draws;
 /// grant of a lease takes longer than the time between two requests; half of its seeds have faults. In `queues`,
 /// clients compete for rows, tables and ids; two thirds of its seeds have faults. `names` is alike, with
 /// texts that differ only in case.
-/// In `triggers`, each write fires a trigger.
-pub const PROFILES: [&str; 9] =
-    ["swarm-std", "calm", "rebuild", "failover", "contents", "distant", "queues", "names", "triggers"];
+/// In `triggers`, each write fires a trigger. In `purges`, rows are deleted and tombstones purged; in `objects`, tables
+/// swap their names and databases are created. Both have faults as `queues` has.
+pub const PROFILES: [&str; 11] = [
+    "swarm-std",
+    "calm",
+    "rebuild",
+    "failover",
+    "contents",
+    "distant",
+    "queues",
+    "names",
+    "triggers",
+    "purges",
+    "objects",
+];
 
 /// Start and end of each storm (a period with faults), in ms.
 const STORMS_MS: [(u64, u64); 3] = [(2500, 8500), (11_000, 17_000), (20_000, 26_500)];
@@ -47,8 +59,8 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "failover" => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW_CPU]),
         "distant" if seed.is_multiple_of(2) => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW]),
         "triggers" => faults(seed, &kinds),
-        "queues" | "names" if seed % 3 != 1 => faults(seed, &kinds),
-        "calm" | "rebuild" | "distant" | "queues" | "names" => Vec::new(),
+        "queues" | "names" | "purges" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
+        "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "objects" => Vec::new(),
         _ => return None,
     };
     let mut d = Draws::new(seed, "plan", 0);
@@ -119,6 +131,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
             id_block: *d.pick(&[4, 30, 1000]),
             tombstone_seqnos_max: *d.pick(&[1_000_000, 200, 40]),
             lock_timeout_ms: *waits.pick(&[5000, 150, 150]),
+            purge_interval_ms: None,
         },
         step_us: if starts { *d.pick(&[15, 60, 1000, 1000]) } else { *d.pick(&[15, 15, 60, 1000]) },
         proof_per_mille: if loops { *d.pick(&[500, 0, 0]) } else { *d.pick(&[1000, 500, 0]) },
@@ -132,6 +145,8 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "contents" => with_busy_files(plan),
         "distant" => far_apart(plan),
         "queues" => competing(plan),
+        "purges" => purging(plan),
+        "objects" => with_objects(plan),
         "triggers" => with_triggers(plan),
         "names" => namesakes(plan),
         _ => plan,
@@ -156,6 +171,31 @@ fn competing(mut plan: Plan) -> Plan {
         like("batches", 6, 1, 900_000),
     ];
     plan.loads.push(audit);
+    plan
+}
+
+/// Lets clients delete rows, in quick transactions and in some that stay open for many purges.
+fn purging(mut plan: Plan) -> Plan {
+    (plan.limits.purge_interval_ms, plan.limits.tombstone_seqnos_max, plan.step_us) =
+        (Some(60), 1_000_000, 15);
+    let audit = plan.loads.pop().expect("each plan has an audit");
+    let like = |kind: &str, clients: u32, think_us: u64| LoadPlan {
+        kind: kind.to_owned(),
+        clients,
+        keys: 4,
+        pause_us: 200_000,
+        think_us,
+        ..audit.clone()
+    };
+    plan.loads = vec![like("churn", 2, 300_000), like("seats", 4, 4000), like("orders", 3, 4000)];
+    plan.loads.push(audit);
+    plan
+}
+
+fn with_objects(mut plan: Plan) -> Plan {
+    let audit = plan.loads.pop().expect("each plan has an audit");
+    plan.loads =
+        vec![LoadPlan { kind: "objects".to_owned(), clients: 6, pause_us: 60_000, ..audit.clone() }, audit];
     plan
 }
 

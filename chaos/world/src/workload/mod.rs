@@ -10,6 +10,7 @@ pub mod audit;
 pub mod batches;
 pub mod bulk;
 pub mod cache;
+pub mod churn;
 mod counts;
 pub mod ddl;
 pub mod files;
@@ -18,6 +19,7 @@ pub mod inserts;
 mod lists;
 pub mod locks;
 pub mod names;
+pub mod objects;
 pub mod orders;
 pub mod rebuild;
 pub mod recorded;
@@ -65,6 +67,8 @@ pub fn names() -> Vec<&'static str> {
         "turns",
         "names",
         "triggers",
+        "churn",
+        "objects",
     ];
     [&OF_THE_STORE[..], &others, &plait_load::NAMES, &plait_load::CACHE_NAMES].concat()
 }
@@ -312,6 +316,8 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         "triggers" => drive(plan, triggers::Triggers::new(plan.clone())),
         "turns" => drive(plan, turns::Turns::new(plan)),
         "names" => drive(plan, names::Names::new(plan.clone())),
+        "churn" => drive(plan, churn::Churn::default()),
+        "objects" => drive(plan, objects::Objects::default()),
         "audit" => drive(plan, audit::Audit),
         _ => Box::new(recorded::Recording::new(plan)),
     }

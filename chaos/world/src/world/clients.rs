@@ -572,6 +572,12 @@ impl World {
             self.judge
                 .broken("queue", format!("transaction {} on {}: {why}", running.at.op, running.at.slot));
         }
+        if self.plan.faults.is_empty()
+            && self.runs(c, "churn")
+            && let Some(Err(why)) = error.map(crate::invariant::horizon::ended)
+        {
+            self.judge.broken("horizon", format!("transaction {}: {why}", running.at.op));
+        }
         if matches!((error, running.form), (Some(Error::SchemaChanged { .. }), Form::Session(_))) {
             self.marks.set(Mark::SchemaMoved);
         }

@@ -34,6 +34,16 @@ fn the_rows_of_a_trigger_commit_or_vanish_with_their_statement() {
     are_valid("triggers", 3);
 }
 
+#[test]
+fn tombstones_are_purged_behind_open_transactions() {
+    are_valid("purges", 3);
+}
+
+#[test]
+fn renamings_are_whole_and_a_database_is_created_once() {
+    are_valid("objects", 3);
+}
+
 fn are_valid(profile: &str, seeds: u64) {
     for seed in 1..=seeds {
         let plan = plan::draw(seed, profile).expect("the profile exists");

@@ -131,6 +131,8 @@ knobs! {
     "limits.step_work_max" limits.step_work_max: "units of work between two looks at what is more urgent";
     "limits.sessions_max" limits.sessions_max: "sessions of this node";
     "limits.held_bytes_max" limits.held_bytes_max: "bytes of rows that all statements under way may keep, to sort or group them (1038 beyond it)";
+    "limits.tombstones_kept" limits.tombstones_kept: "deleted rows beyond which the nodes purge those that no open transaction needs";
+    "limits.purge_interval" limits.purge_interval: "time between two such purges; a node that misses ten is not waited for";
     "limits.store.tombstone_seqnos_max" limits.store.tombstone_seqnos_max: "seqnos a tombstone is kept (alike on all nodes)";
     "limits.store.tombstone_bytes_max" limits.store.tombstone_bytes_max: "bytes of kept tombstones' keys (alike on all nodes)";
     "limits.store.writeset_bytes_max" limits.store.writeset_bytes_max: "bytes of one write-set (alike on all nodes)";

@@ -161,6 +161,7 @@ fn the_others_come_back() {
             unchecked: true,
             view: true,
         }),
+        Op::Purge { oldest: Seqno(900), through: Seqno(7) },
         Op::Reserve { table: TableId(4), slot: Slot::ALL[1], above: -5, count: 1000 },
     ] {
         assert_eq!(Op::decode(&op.encode()), Ok(op));
