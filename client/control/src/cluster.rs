@@ -319,6 +319,11 @@ pub fn node_toml(place: &Place, cluster: &Cluster, settings: &[Setting], slot: S
     if !settings.iter().any(|setting| setting.key == "power") {
         put("power", "true".into());
     }
+    if !settings.iter().any(|setting| setting.key.starts_with("sql.tls_")) {
+        for (key, file) in ["sql.tls_cert", "sql.tls_key"].into_iter().zip(crate::keys::for_sql(place)) {
+            put(key, quote(file.display().to_string()));
+        }
+    }
     for setting in settings.iter().filter(|setting| setting.key != mounts::KEY) {
         put(&setting.key, setting.value.to_string());
     }

@@ -4,6 +4,7 @@
 //! The directory `keys/` has the certificate of this cluster's certificate authority, and for each node a
 //! private key and a certificate with its slot. The authority's private key is never written, so no further
 //! certificate can be signed. To replace all keys, remove `keys/` and run `plait up`.
+//! `keys/sql/` has another authority, and the one certificate that all nodes show to the clients of SQL.
 
 use crate::fail::{Fail, Res};
 use crate::home::{self, Place};
@@ -12,30 +13,60 @@ use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, Error, ExtendedKeyUsagePurpose, IsCa,
     KeyPair, KeyUsagePurpose,
 };
+use std::path::{Path, PathBuf};
+
+const SQL: &str = "sql";
+const SQL_CERT: &str = "server.pem";
+const SQL_KEY: &str = "server.key";
+
+/// The files of the certificate for SQL and of its private key.
+pub fn for_sql(place: &Place) -> [PathBuf; 2] {
+    [SQL_CERT, SQL_KEY].map(|name| place.keys().join(SQL).join(name))
+}
 
 /// Makes the keys if there are none.
 pub fn make(place: &Place) -> Res<()> {
-    let dir = place.keys();
+    make_once(&place.keys(), || generate(&place.name))?;
+    make_once(&place.keys().join(SQL), || generate_for_sql(&place.name))
+}
+
+fn make_once(dir: &Path, generate: impl Fn() -> Result<Vec<(String, String)>, Error>) -> Res<()> {
     if dir.exists() {
         return Ok(());
     }
-    let files = generate(&place.name).map_err(|e| Fail::bug("the nodes' keys can't be made", e))?;
+    let files = generate().map_err(|e| Fail::bug("the nodes' keys can't be made", e))?;
     // The directory gets its final name when it is complete, so an interrupted attempt does no harm.
     let next = dir.with_extension("next");
     home::make_dir(&next)?;
     for (name, text) in files {
         home::write(&next.join(name), &text)?;
     }
-    std::fs::rename(&next, &dir).map_err(|e| Fail::file("make", &dir, &e))
+    std::fs::rename(&next, dir).map_err(|e| Fail::file("make", dir, &e))
 }
 
-/// Generates all certificates and keys. Returns pairs of file name and PEM text.
-fn generate(cluster: &str) -> Result<Vec<(String, String)>, Error> {
+fn authority(name: String) -> Result<CertifiedIssuer<'static, KeyPair>, Error> {
     let mut authority = CertificateParams::default();
-    authority.distinguished_name.push(DnType::CommonName, format!("plait {cluster}"));
+    authority.distinguished_name.push(DnType::CommonName, name);
     authority.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     authority.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-    let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate()?)?;
+    CertifiedIssuer::self_signed(authority, KeyPair::generate()?)
+}
+
+/// One certificate serves all nodes, because the front door passes a client to any of them.
+fn generate_for_sql(cluster: &str) -> Result<Vec<(String, String)>, Error> {
+    let (authority, key) = (authority(format!("plait {cluster} sql"))?, KeyPair::generate()?);
+    let mut server = CertificateParams::new(["localhost", "127.0.0.1", "::1"].map(str::to_owned))?;
+    server.distinguished_name.push(DnType::CommonName, "127.0.0.1");
+    server.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    server.use_authority_key_identifier_extension = true;
+    let signed = server.signed_by(&key, &authority)?;
+    let files = [("ca.pem", authority.pem()), (SQL_CERT, signed.pem()), (SQL_KEY, key.serialize_pem())];
+    Ok(files.map(|(name, text)| (name.to_owned(), text)).into())
+}
+
+/// Generates the certificates and keys between nodes. Returns pairs of file name and PEM text.
+fn generate(cluster: &str) -> Result<Vec<(String, String)>, Error> {
+    let authority = authority(format!("plait {cluster}"))?;
     let mut files = vec![("ca.pem".to_owned(), authority.pem())];
     for slot in Slot::ALL {
         let key = KeyPair::generate()?;

@@ -143,6 +143,10 @@ pub struct Sql {
     pub collation: plait_sql::Collation,
     /// Passwords by user.
     pub users: BTreeMap<String, String>,
+    /// True if clients are offered TLS, provided that the two PEM files are named.
+    pub tls: bool,
+    pub tls_cert: String,
+    pub tls_key: String,
 }
 
 /// Limits and time-outs of the host process that runs the state machine.
@@ -281,6 +285,9 @@ impl Default for Config {
                 database: "shop".to_owned(),
                 collation: plait_sql::Collation::default(),
                 users: BTreeMap::from([("plait".into(), "plait".into())]),
+                tls: true,
+                tls_cert: String::new(),
+                tls_key: String::new(),
             },
             reads: Reads::default(),
             galera_compat: false,

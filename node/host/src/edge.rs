@@ -31,6 +31,8 @@ pub struct Shared<'a> {
     pub files: &'a files::Files,
     /// The connection limit of the cache's replica port.
     pub replica_places: std::sync::Arc<places::Places>,
+    /// Present if the SQL door offers TLS.
+    pub sql_tls: Option<tokio_rustls::TlsAcceptor>,
 }
 
 /// Starts the task that serves the door of this name.

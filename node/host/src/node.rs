@@ -117,10 +117,11 @@ pub async fn run_with<N: Net>(
         Ok(sockets) => sockets,
         Err(exit) => return exit,
     };
-    let keys = match Keys::read(&config) {
-        Ok(keys) => keys.map(Arc::new),
-        Err(why) => return Exit::Environment(why),
-    };
+    let (keys, sql_tls) =
+        match Keys::read(&config).and_then(|keys| Ok((keys, edge::mysql::tls::acceptor(&config.sql)?))) {
+            Ok((keys, sql_tls)) => (keys.map(Arc::new), sql_tls),
+            Err(why) => return Exit::Environment(why),
+        };
     let disks = (&*world.files, &*world.checkpoints, &*world.contents);
     let mut replica = match open(&config, disks, (world.clock.now(), world.nonce)) {
         Ok(replica) => replica,
@@ -177,6 +178,7 @@ pub async fn run_with<N: Net>(
         doors: &doors,
         files: &shared_files,
         replica_places: edge::places::Places::shared(config.host.connections_max["replica"]),
+        sql_tls,
     };
     serve(&shared, sockets, peer, keys.as_deref(), events.ring(), &mut tasks);
     if !config.files.directory.as_os_str().is_empty() {

@@ -121,6 +121,9 @@ pub struct Client {
     pub part_bytes: usize,
     /// Initial time-outs.
     pub patience: Patience,
+    pub tls_offered: bool,
+    /// The version and the cipher of TLS, if the connection uses it.
+    pub tls: Option<(&'static str, String)>,
 }
 
 /// The character sets in which a client writes and reads.

@@ -23,6 +23,8 @@ pub struct User {
     /// user has no password.
     pub hashes: Vec<u8>,
     pub locked: bool,
+    /// `REQUIRE SSL`.
+    pub needs_tls: bool,
     pub rights: Rights,
 }
 
@@ -76,14 +78,16 @@ impl User {
             }
             .u32(privileges.0);
         }
+        if self.needs_tls {
+            w.bool(true);
+        }
         w.0
     }
 
     fn decode(value: &[u8]) -> Option<User> {
         let r = &mut Reader::new(value);
         let text = |r: &mut Reader<'_>| r.str("a name in a grant").ok().map(str::to_owned);
-        let mut user =
-            User { hashes: r.bytes().ok()?.to_vec(), locked: r.bool().ok()?, rights: Rights::default() };
+        let mut user = User { hashes: r.bytes().ok()?.to_vec(), locked: r.bool().ok()?, ..User::default() };
         for _ in 0..r.count("the grants of a user").ok()? {
             let level = match r.u8().ok()? {
                 0 => Level::Server,
@@ -92,6 +96,6 @@ impl User {
             };
             user.rights.0.insert(level, Privilege(r.u32().ok()?));
         }
-        Some(user)
+        Some(User { needs_tls: r.left() > 0 && r.bool().ok()?, ..user })
     }
 }

@@ -239,11 +239,7 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     }
     cluster.keep_users(&settings);
     choose_block(ctx, args, &mut cluster, fresh)?;
-    // Nodes on the same machine do not use the keys, so the keys can be generated while the nodes start.
-    let keys = tokio::task::spawn_blocking({
-        let place = place.clone();
-        move || keys::make(&place)
-    });
+    keys::make(place)?;
     loop {
         write_configs(ctx, &cluster, &settings)?;
         if let Some(formats) = &formats {
@@ -287,7 +283,6 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     }
     let (serving, out) = ready::majority(ctx, &cluster, since, deadline).await?;
     ready::proof(ctx, &cluster, &login, &serving, deadline).await?;
-    keys.await.map_err(|e| Fail::bug("the nodes' keys were not made", e))??;
     talk::deed(place, &Ask::Keep, talk::ANSWER_MAX).await?;
     Up::of(ctx, cluster, login, &serving, out).await
 }

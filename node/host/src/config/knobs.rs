@@ -102,6 +102,9 @@ knobs! {
     "galera_compat" galera_compat: "transactions of this node follow Galera's rules, with lost updates, write skew and stale reads";
     "sql.database" sql.database: "name of the database that exists from the start";
     "sql.collation" sql.collation: "how texts compare unless a statement says otherwise; utf8mb4_bin is by bytes, and a new cluster gets utf8mb4_general_ci";
+    "sql.tls" sql.tls: "offer TLS to the clients of SQL";
+    "sql.tls_cert" sql.tls_cert: "file with the certificate for them, and its chain; `plait up` makes one for 127.0.0.1";
+    "sql.tls_key" sql.tls_key: "file with that certificate's private key";
 
     "limits.tick" limits.tick: "length of a tick; some other times are counted in ticks";
     "limits.election_ticks" limits.election_ticks: "election time-outs of the three slots, in ticks";

@@ -164,8 +164,10 @@ fn every_limit_has_a_key() {
         step_work_max: _,
         sessions_max: _,
         held_bytes_max: _,
+        tombstones_kept: _,
+        purge_interval: _,
         store:
             Settings { tombstone_seqnos_max: _, tombstone_bytes_max: _, writeset_bytes_max: _, id_block: _ },
     } = Limits::default();
-    assert_eq!(KNOBS.iter().filter(|knob| knob.key.starts_with("limits.")).count(), 32);
+    assert_eq!(KNOBS.iter().filter(|knob| knob.key.starts_with("limits.")).count(), 34);
 }

@@ -10,7 +10,9 @@
 
 mod columns;
 mod files;
+mod kill;
 mod login;
+pub mod tls;
 
 use super::Shared;
 use super::accept::Door;
@@ -21,6 +23,7 @@ use crate::inbox::{Answer, Asked, Doors, ReplyTo};
 use crate::net::Net;
 use crate::sys;
 use columns::{Shape, column};
+use kill::Kill;
 use plait_base::{ClusterId, Slot};
 use plait_sql::{self as store, Charset};
 use plait_wire::mysql::{Cell, Column, Command, Connection, Event, Hello, Okay, Param, Stored, auth};
@@ -32,10 +35,12 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Poll, ready};
 use std::time::Duration;
+use tls::Socket;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, Sleep, sleep_until, timeout, timeout_at};
+use tokio_rustls::TlsAcceptor;
 
 /// Server version sent in the handshake. Clients parse the leading version number.
 const VERSION: &str = "8.0.42-plait";
@@ -57,7 +62,8 @@ thread_local! {
 
 pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<()>) {
     let Config { cluster, slot, sql, host, .. } = shared.config;
-    tasks.spawn(MysqlDoor::new(shared.doors.clone(), (*cluster, *slot), sql, host).serve(door));
+    let plain = MysqlDoor::new(shared.doors.clone(), (*cluster, *slot), sql, host);
+    tasks.spawn(MysqlDoor { tls: shared.sql_tls.clone(), ..plain }.serve(door));
 }
 
 /// State that all connections share.
@@ -69,6 +75,7 @@ pub struct MysqlDoor {
     collation: store::Collation,
     users: BTreeMap<String, Stored>,
     brake: Brake,
+    tls: Option<TlsAcceptor>,
     /// Permits for the files of LOAD DATA.
     files: Semaphore,
     packet_bytes_max: usize,
@@ -94,6 +101,7 @@ impl MysqlDoor {
             collation: sql.collation,
             users,
             brake: Brake::default(),
+            tls: None,
             files: Semaphore::new(files::FILES_MAX),
             packet_bytes_max: host.sql_packet_bytes_max,
             login_timeout: host.sql_login_timeout,
@@ -153,7 +161,7 @@ impl MysqlDoor {
 /// One client's connection.
 struct Talk<S> {
     shared: Arc<MysqlDoor>,
-    stream: S,
+    stream: Socket<S>,
     host: String,
     place: Place,
     conn: Connection,
@@ -224,12 +232,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
         let packet_bytes_max = shared.packet_bytes_max;
         let hello = Hello { version: VERSION, connection: place.number(), salt, packet_bytes_max };
         let mut out = Vec::new();
-        let conn = Connection::open(hello, &mut out);
+        let conn = Connection::open_offering(hello, shared.tls.is_some(), &mut out);
         let (to, answers) = mpsc::unbounded_channel();
         let patience = shared.patience;
         Talk {
             shared,
-            stream,
+            stream: Socket::Plain(stream),
             host,
             place,
             conn,
@@ -268,7 +276,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             }
             self.write().await?;
             if self.conn.closed() || self.over {
-                return self.stream.shutdown().await;
+                return self.hang_up().await;
+            }
+            if let (Some(early), Some(acceptor)) = (self.conn.begin_tls(), &shared.tls) {
+                timeout_at(login_end, self.stream.secure(acceptor, &early)).await??;
             }
             let read = if self.logged_in {
                 let silence_max = self.silence_max();
@@ -316,7 +327,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
         tracing::info!(host = self.host, number = self.place.number(), "an idle client was disconnected");
         self.conn.leave(4031, "HY000", why, &mut self.out);
         self.write().await?;
-        self.stream.shutdown().await
+        self.hang_up().await
+    }
+
+    /// Closes the socket. TLS first writes a last message, which a client might never read.
+    async fn hang_up(&mut self) -> io::Result<()> {
+        timeout(LAST_WORDS_MAX, self.stream.shutdown()).await?
     }
 
     async fn write(&mut self) -> io::Result<()> {
@@ -334,7 +350,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 timeout(within, self.stream.write_all(&self.out[sent..end])).await.map_err(late)??;
                 sent = end;
             }
-            self.stream.flush().await?;
+            if self.stream.buffers() {
+                timeout(within, self.stream.flush()).await??;
+            }
             self.out.clear();
             if self.out.capacity() > KEPT_BYTES_MAX {
                 self.out = Vec::new();
@@ -529,29 +547,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
         }
     }
 
-    /// Executes `KILL`. The door handles this statement itself, because it knows the connections.
-    async fn kill(&mut self, kill: Kill) {
-        let owner = self.shared.places.user(kill.number);
-        if !self.may_kill && owner.is_some_and(|user| user != self.client.user) {
-            let message = format!("You are not owner of thread {}", kill.number);
-            return self.conn.err(1095, "HY000", &message, &mut self.out);
-        }
-        let killed = match kill.query {
-            true => self.shared.places.session(kill.number),
-            false => self.shared.places.end(kill.number),
-        };
-        if let Some(session) = killed.filter(|_| kill.query) {
-            let _ = self.shared.doors.asked.send(Asked::Interrupt { session }).await;
-        }
-        match killed {
-            Some(_) => self.conn.ok(&Okay::default(), false, &mut self.out),
-            None => {
-                let message = format!("Unknown thread id: {}", kill.number);
-                self.conn.err(1094, "HY000", &message, &mut self.out);
-            }
-        }
-    }
-
     /// Answers `COM_FIELD_LIST`. The `mariadb` client sends it for each table, for auto-completion of names.
     async fn field_list(&mut self, table: String, pattern: &str) -> io::Result<()> {
         let text = format!("SELECT * FROM `{}` LIMIT 0", table.replace('`', "``"));
@@ -569,29 +564,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             Err(error) => self.tell(Err(error), None),
         }
         Ok(())
-    }
-}
-
-/// The statement `KILL [HARD | SOFT] [CONNECTION | QUERY] number`.
-#[derive(Debug, PartialEq, Eq)]
-struct Kill {
-    /// True for `QUERY`: only the present statement ends, and the connection stays.
-    query: bool,
-    number: u32,
-}
-
-impl Kill {
-    fn read(text: &str) -> Option<Kill> {
-        let mut words = text.trim_end_matches([';', ' ', '\n']).split_ascii_whitespace().peekable();
-        let mut next_is = |word: &str| words.next_if(|next| next.eq_ignore_ascii_case(word)).is_some();
-        if !next_is("KILL") {
-            return None;
-        }
-        let _how = next_is("HARD") || next_is("SOFT");
-        let query = next_is("QUERY");
-        let _plainly = !query && next_is("CONNECTION");
-        let number = words.next()?.parse().ok()?;
-        words.next().is_none().then_some(Kill { query, number })
     }
 }
 

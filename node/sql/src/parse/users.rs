@@ -12,12 +12,13 @@ pub enum UserStatement {
     Create {
         users: Vec<UserSpec>,
         if_not_exists: bool,
+        options: Options,
     },
     /// Also SET PASSWORD.
     Alter {
         users: Vec<UserSpec>,
         if_exists: bool,
-        locked: Option<bool>,
+        options: Options,
     },
     Drop {
         users: Vec<Option<Account>>,
@@ -26,6 +27,13 @@ pub enum UserStatement {
     Rename(Vec<(Option<Account>, Option<Account>)>),
     Grant(Grant),
     Revoke(Grant),
+}
+
+/// What a statement says about its accounts; `None` where it says nothing.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub struct Options {
+    pub locked: Option<bool>,
+    pub needs_tls: Option<bool>,
 }
 
 #[derive(Debug)]
@@ -59,13 +67,10 @@ pub fn statement(p: &mut Parser<'_>) -> Result<Option<UserStatement>, Error> {
     Ok(Some(match first {
         "CREATE USER" => {
             let (if_not_exists, users) = (p.eat("IF NOT EXISTS"), p.list(spec)?);
-            if options(p)? == Some(true) {
-                return unsupported("ACCOUNT LOCK in CREATE USER");
-            }
-            UserStatement::Create { users, if_not_exists }
+            UserStatement::Create { users, if_not_exists, options: options(p)? }
         }
         "ALTER USER" => {
-            UserStatement::Alter { if_exists: p.eat("IF EXISTS"), users: p.list(spec)?, locked: options(p)? }
+            UserStatement::Alter { if_exists: p.eat("IF EXISTS"), users: p.list(spec)?, options: options(p)? }
         }
         "DROP USER" => UserStatement::Drop { if_exists: p.eat("IF EXISTS"), users: p.list(Cursor::account)? },
         "RENAME USER" => {
@@ -100,22 +105,31 @@ fn spec(p: &mut Parser<'_>) -> Result<UserSpec, Error> {
     Ok(UserSpec { account, password: Some(if p.eat("BY") { p.text()? } else { String::new() }) })
 }
 
-/// Reads the options of an account, and returns whether they lock it.
-fn options(p: &mut Parser<'_>) -> Result<Option<bool>, Error> {
-    let mut locked = None;
+fn options(p: &mut Parser<'_>) -> Result<Options, Error> {
+    let mut it = Options::default();
     let known = [
         "REQUIRE NONE",
+        "REQUIRE SSL",
         "PASSWORD EXPIRE NEVER",
         "PASSWORD EXPIRE DEFAULT",
         "ACCOUNT UNLOCK",
         "ACCOUNT LOCK",
     ];
     while let Some(words) = p.eat_one(&known) {
-        locked = words.strip_prefix("ACCOUNT ").map(|how| how == "LOCK").or(locked);
+        it.locked = words.strip_prefix("ACCOUNT ").map(|how| how == "LOCK").or(it.locked);
+        it.needs_tls = words.strip_prefix("REQUIRE ").map(|what| what == "SSL").or(it.needs_tls);
     }
-    let missing =
-        ["REQUIRE", "WITH", "PASSWORD", "DEFAULT ROLE", "FAILED_LOGIN_ATTEMPTS", "COMMENT", "ATTRIBUTE"];
-    p.eat_one(&missing).map_or(Ok(locked), |what| unsupported(format!("the account option {what}")))
+    let missing = [
+        "REQUIRE X509",
+        "REQUIRE",
+        "WITH",
+        "PASSWORD",
+        "DEFAULT ROLE",
+        "FAILED_LOGIN_ATTEMPTS",
+        "COMMENT",
+        "ATTRIBUTE",
+    ];
+    p.eat_one(&missing).map_or(Ok(it), |what| unsupported(format!("the account option {what}")))
 }
 
 fn set_password(p: &mut Parser<'_>) -> Result<UserStatement, Error> {
@@ -126,7 +140,7 @@ fn set_password(p: &mut Parser<'_>) -> Result<UserStatement, Error> {
     Ok(UserStatement::Alter {
         users: vec![UserSpec { account, password: Some(password) }],
         if_exists: false,
-        locked: None,
+        options: Options::default(),
     })
 }
 
@@ -161,7 +175,11 @@ fn grant(p: &mut Parser<'_>, before_users: &str) -> Result<Grant, Error> {
     if before_users == "TO" && p.eat("WITH GRANT OPTION") {
         it.privileges = it.privileges.with(Privilege::GRANT_OPTION);
     }
-    if options(p)?.is_some() { Err(p.unexpected("the end of the statement")) } else { Ok(it) }
+    if options(p)? == Options::default() {
+        Ok(it)
+    } else {
+        unsupported("account options in GRANT; use ALTER USER")
+    }
 }
 
 fn level(p: &mut Parser<'_>) -> Result<On, Error> {

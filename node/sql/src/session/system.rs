@@ -215,6 +215,9 @@ impl Vars {
         let system = &self.system;
         match *name {
             "auto_increment_offset" | "server_id" => self.slot.get().to_string(),
+            "have_ssl" | "have_openssl" => {
+                if self.client.tls_offered { "YES" } else { "DISABLED" }.to_owned()
+            }
             "hostname" => format!("n{}", self.slot.get()),
             "autocommit" => digit(self.autocommit),
             "transaction_read_only" | "tx_read_only" => digit(system.read_only),

@@ -14,7 +14,11 @@ pub fn answer(subject: &OfNode, vars: &Vars, ctx: &Context<'_>) -> Answer {
         |errors: bool| vars.warnings.iter().filter(move |warning| !errors || warning.level == "Error");
     match subject {
         OfNode::Variables { global } => pairs(vars.all(*global, ctx)),
-        OfNode::Status => pairs((ctx.status)()),
+        OfNode::Status => {
+            let (version, cipher) = vars.client.tls.clone().unwrap_or_default();
+            let tls = [("Ssl_cipher".to_owned(), cipher), ("Ssl_version".to_owned(), version.to_owned())];
+            pairs(tls.into_iter().chain((ctx.status)()).collect())
+        }
         OfNode::Warnings { errors } => {
             let rows = warnings(*errors)
                 .map(|warning| row![warning.level, u32::from(warning.code), &warning.message]);

@@ -78,11 +78,11 @@ pub fn login(it: &Catalogue<'_>, user: &str, address: &str) -> Answer {
             i64::from(found.locked),
             i64::from(found.rights.on(None, None).has(Privilege::SUPER))
         ];
-        row.push(Value::Bytes(found.hashes));
+        row.extend([Value::Bytes(found.hashes), Value::Int(found.needs_tls.into())]);
         row
     };
     let mut answer = Answer::of(
-        &["host", "#locked", "#super", "hashes"],
+        &["host", "#locked", "#super", "hashes", "#ssl"],
         users::for_login(it.store, user, address).map(one),
     );
     answer.heads[3].kind = ColumnType::Bytes { bytes_max: 52 };

@@ -5,7 +5,7 @@
 use crate::ddl::alter::Planner;
 use crate::ddl::refuse;
 use crate::parse::name::Account;
-use crate::parse::users::{Grant, On, UserSpec, UserStatement};
+use crate::parse::users::{Grant, On, Options, UserSpec, UserStatement};
 use crate::users::rights::{Level, Privilege};
 use crate::users::{User, find, hashes, object};
 use plait_store::objects::{Change, Edit};
@@ -26,8 +26,10 @@ struct Changes<'a, 'p> {
 pub fn planned(it: &mut Planner<'_>, statement: &UserStatement) -> Result<Option<Op>, Error> {
     let mut changes = Changes { it, users: Vec::new(), verb: "" };
     match statement {
-        UserStatement::Create { users, if_not_exists } => changes.create(users, *if_not_exists)?,
-        UserStatement::Alter { users, if_exists, locked } => changes.alter(users, *if_exists, *locked)?,
+        UserStatement::Create { users, if_not_exists, options } => {
+            changes.create(users, *if_not_exists, *options)?
+        }
+        UserStatement::Alter { users, if_exists, options } => changes.alter(users, *if_exists, *options)?,
         UserStatement::Drop { users, if_exists } => changes.drop(users, *if_exists)?,
         UserStatement::Rename(pairs) => changes.rename(pairs)?,
         UserStatement::Grant(grant) => changes.grant(grant)?,
@@ -71,7 +73,7 @@ impl Changes<'_, '_> {
         self.it.vars.may_everywhere(Privilege::CREATE_USER)
     }
 
-    fn create(&mut self, users: &[UserSpec], if_not_exists: bool) -> Result<(), Error> {
+    fn create(&mut self, users: &[UserSpec], if_not_exists: bool, options: Options) -> Result<(), Error> {
         self.begin("CREATE USER")?;
         for UserSpec { account, password } in users {
             account.iter().try_for_each(check_name)?;
@@ -80,6 +82,8 @@ impl Changes<'_, '_> {
                 place => {
                     *place = Some(User {
                         hashes: hashes(password.as_deref().unwrap_or_default()),
+                        locked: options.locked == Some(true),
+                        needs_tls: options.needs_tls == Some(true),
                         ..User::default()
                     })
                 }
@@ -88,18 +92,21 @@ impl Changes<'_, '_> {
         Ok(())
     }
 
-    fn alter(&mut self, users: &[UserSpec], if_exists: bool, locked: Option<bool>) -> Result<(), Error> {
+    fn alter(&mut self, users: &[UserSpec], if_exists: bool, options: Options) -> Result<(), Error> {
         self.verb = "ALTER USER";
         for UserSpec { account, password } in users {
             // Everybody may change their own password.
-            if locked.is_some() || account.as_ref().is_some_and(|other| *other != self.it.vars.account()) {
+            if options != Options::default()
+                || account.as_ref().is_some_and(|other| *other != self.it.vars.account())
+            {
                 self.begin("ALTER USER")?;
             }
             match self.user(account.as_ref())? {
                 None => self.failed(account.as_ref(), if_exists)?,
                 Some(user) => {
                     password.iter().for_each(|password| user.hashes = hashes(password));
-                    user.locked = locked.unwrap_or(user.locked);
+                    user.locked = options.locked.unwrap_or(user.locked);
+                    user.needs_tls = options.needs_tls.unwrap_or(user.needs_tls);
                 }
             }
         }

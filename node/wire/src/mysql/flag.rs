@@ -24,7 +24,7 @@ pub mod cap {
     pub const SESSION_TRACK: u32 = 1 << 23;
     pub const DEPRECATE_EOF: u32 = 1 << 24;
 
-    /// Capabilities of this server. TLS and compression are not supported.
+    /// Capabilities of every connection. [`SSL`] is offered only with a certificate; compression is not supported.
     pub const SERVER: u32 = LONG_PASSWORD
         | FOUND_ROWS
         | LONG_FLAG

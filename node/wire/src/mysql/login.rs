@@ -48,12 +48,13 @@ pub struct Greeting<'a> {
     pub version: &'a str,
     pub connection: u32,
     pub salt: &'a [u8; SALT_BYTES],
+    pub tls: bool,
 }
 
 impl Greeting<'_> {
     /// Writes the greeting (handshake version 10) without its packet header.
     pub fn write(&self, out: &mut Vec<u8>) {
-        let caps = cap::SERVER.to_le_bytes();
+        let caps = (cap::SERVER | if self.tls { cap::SSL } else { 0 }).to_le_bytes();
         out.push(10);
         out.extend_from_slice(self.version.as_bytes());
         out.push(0);
@@ -96,8 +97,13 @@ impl Asked {
     }
 }
 
-/// Parses the first packet of a client.
-pub fn response(packet: &Packet, salt: &[u8; SALT_BYTES]) -> Result<Asked, Error> {
+/// Returns whether a client's first packet asks for TLS. It is the fixed part of a login, without a user.
+pub fn asks_for_tls(packet: &Packet) -> bool {
+    packet.body.len() == 31 && (u32::from(packet.body[0]) << 8) & cap::SSL != 0
+}
+
+/// Parses the login of a client. `secured` is true if it has come through TLS.
+pub fn response(packet: &Packet, salt: &[u8; SALT_BYTES], secured: bool) -> Result<Asked, Error> {
     // The first byte is the low byte of the capability flags.
     let low = packet.head.ok_or(Error::Handshake { why: "it is empty" })?;
     let mut fields = Fields(&packet.body);
@@ -113,8 +119,8 @@ pub fn response(packet: &Packet, salt: &[u8; SALT_BYTES]) -> Result<Asked, Error
     let _packet_bytes_max = fields.u32().ok_or_else(cut)?;
     let charset = fields.u8().ok_or_else(cut)?;
     fields.raw(23).ok_or_else(cut)?;
-    if claimed & cap::SSL != 0 {
-        return Err(Error::Handshake { why: "it begins TLS, which this port has not got and did not offer" });
+    if claimed & cap::SSL != 0 && !secured {
+        return Err(Error::Handshake { why: "it speaks of TLS, which this port did not offer or begin" });
     }
     let caps = claimed & cap::SERVER;
     let user = fields.zero_ended().ok_or_else(cut)?;

@@ -38,6 +38,7 @@
 //! # }
 //! ```
 
+mod answers;
 pub mod auth;
 mod error;
 pub mod flag;
@@ -122,6 +123,8 @@ pub enum Command {
 enum Phase {
     /// The greeting was sent, and the client's first packet is expected.
     Greeted,
+    /// The client has asked for TLS, and waits for the handshake.
+    Securing,
     /// The server has asked the client to switch to the native authentication plugin.
     Switching(Box<Asked>),
     /// Waiting for the host to accept or deny the login.
@@ -131,6 +134,13 @@ enum Phase {
     /// A command waits for its answer.
     Answering,
     Closed,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Tls {
+    Absent,
+    Offered,
+    Begun,
 }
 
 /// Protocol state of one client connection, from the greeting until it closes.
@@ -155,6 +165,7 @@ pub struct Connection {
     statements: Statements,
     /// True if the login in progress uses the SHA-256 plugin.
     sha2: bool,
+    tls: Tls,
     /// Converts the client's statements to UTF-8; `None` if they are UTF-8 already.
     decode: Option<fn(&[u8]) -> String>,
 }
@@ -168,6 +179,11 @@ impl std::fmt::Debug for Asked {
 impl Connection {
     /// Opens the connection of a new client, and writes the greeting.
     pub fn open(hello: Hello, out: &mut Vec<u8>) -> Connection {
+        Connection::open_offering(hello, false, out)
+    }
+
+    /// Like [`open`](Connection::open). With `tls` the greeting offers it; see [`begin_tls`](Connection::begin_tls).
+    pub fn open_offering(hello: Hello, tls: bool, out: &mut Vec<u8>) -> Connection {
         let mut conn = Connection {
             phase: Phase::Greeted,
             packets: Packets::new(hello.packet_bytes_max.min(LOGIN_BYTES_MAX)),
@@ -183,12 +199,22 @@ impl Connection {
             status: status::AUTOCOMMIT,
             statements: Statements::default(),
             sha2: false,
+            tls: if tls { Tls::Offered } else { Tls::Absent },
             decode: None,
         };
         let salt = conn.salt;
-        let greeting = Greeting { version: hello.version, connection: hello.connection, salt: &salt };
+        let greeting = Greeting { version: hello.version, connection: hello.connection, salt: &salt, tls };
         conn.packet(out, |out| greeting.write(out));
         conn
+    }
+
+    /// Call this when [`next`](Connection::next) has nothing. If the client has asked for TLS, it returns the bytes that
+    /// were fed behind the request. They begin the handshake; after it, feed only what TLS has decrypted.
+    pub fn begin_tls(&mut self) -> Option<Vec<u8>> {
+        matches!(self.phase, Phase::Securing).then(|| {
+            (self.phase, self.tls) = (Phase::Greeted, Tls::Begun);
+            std::mem::take(&mut self.held)
+        })
     }
 
     /// Writes the error for a client that cannot be accepted (such as 1040, too many connections). No connection is
@@ -205,7 +231,9 @@ impl Connection {
     pub fn feed(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() && self.broken.is_none() && !self.closed() {
             // Hold the bytes back while a login is pending, because the packet size limit depends on its result.
-            if !self.let_in && (matches!(self.phase, Phase::Entering) || !self.waiting.is_empty()) {
+            if !self.let_in
+                && (matches!(self.phase, Phase::Entering | Phase::Securing) || !self.waiting.is_empty())
+            {
                 return self.held.extend_from_slice(bytes);
             }
             match self.packets.take(&mut bytes) {
@@ -262,7 +290,7 @@ impl Connection {
     /// no more events.
     pub fn next(&mut self, out: &mut Vec<u8>) -> Option<Result<Event, Error>> {
         loop {
-            if matches!(self.phase, Phase::Entering | Phase::Answering | Phase::Closed) {
+            if matches!(self.phase, Phase::Securing | Phase::Entering | Phase::Answering | Phase::Closed) {
                 return None;
             }
             if self.waiting.is_empty() && !self.held.is_empty() {
@@ -329,8 +357,12 @@ impl Connection {
         self.seq = packet.next_seq;
         match std::mem::replace(&mut self.phase, Phase::Answering) {
             Phase::Ready => self.command(packet, out),
+            Phase::Greeted if self.tls == Tls::Offered && login::asks_for_tls(&packet) => {
+                self.phase = Phase::Securing;
+                Ok(None)
+            }
             Phase::Greeted => {
-                let asked = login::response(&packet, &self.salt)?;
+                let asked = login::response(&packet, &self.salt, self.tls == Tls::Begun)?;
                 self.caps = asked.caps;
                 self.multi_statements = asked.login.multi_statements;
                 Ok(self.enter(asked, out))
@@ -340,7 +372,9 @@ impl Connection {
                 self.phase = Phase::Entering;
                 Ok(Some(Event::Login(asked.login)))
             }
-            Phase::Entering | Phase::Answering | Phase::Closed => unreachable!("it is not the client's turn"),
+            Phase::Securing | Phase::Entering | Phase::Answering | Phase::Closed => {
+                unreachable!("it is not the client's turn")
+            }
         }
     }
 
@@ -505,168 +539,6 @@ impl Connection {
                 self.end(0, false, out);
             }
             _ => self.err(1047, "08S01", "Unknown command: COM_SET_OPTION knows the options 0 and 1", out),
-        }
-    }
-
-    /// Reports success. `more` means that another result of the same command follows.
-    pub fn ok(&mut self, okay: &Okay, more: bool, out: &mut Vec<u8>) {
-        // The SHA-256 plugin expects this message, "fast authentication succeeded", before the OK.
-        if std::mem::take(&mut self.sha2) {
-            self.packet(out, |out| out.extend_from_slice(&[1, 3]));
-        }
-        self.okay(0, okay, more, out);
-    }
-
-    /// Reports an error, which ends the answer. It may also be sent between rows. An error in reply to a login
-    /// ends the connection.
-    pub fn err(&mut self, code: u16, state: &str, message: &str, out: &mut Vec<u8>) {
-        self.due();
-        self.packet(out, |out| err(out, code, state, message));
-        match self.phase {
-            Phase::Entering => self.close(),
-            _ => self.phase = Phase::Ready,
-        }
-    }
-
-    /// Refuses a login with error 1045. `host` is the address of the client.
-    pub fn deny(&mut self, login: &Login, host: &str, out: &mut Vec<u8>) {
-        let using = if login.with_password() { "YES" } else { "NO" };
-        let message = format!("Access denied for user '{}'@'{host}' (using password: {using})", login.user);
-        self.err(1045, "28000", &message, out);
-    }
-
-    /// Begins a result with these columns. There must be at least one.
-    pub fn begin_rows(&mut self, columns: &[Column], out: &mut Vec<u8>) {
-        self.due();
-        assert!(!columns.is_empty(), "a result without columns is an OK");
-        self.packet(out, |out| reply::lenenc(out, columns.len() as u64));
-        for column in columns {
-            self.packet(out, |out| reply::definition(out, column, None));
-        }
-        if self.caps & cap::DEPRECATE_EOF == 0 {
-            self.eof(0, self.status, out);
-        }
-    }
-
-    /// Writes a row with one cell for each column.
-    pub fn row<'a>(&mut self, cells: impl IntoIterator<Item = Cell<'a>>, out: &mut Vec<u8>) {
-        self.packet(out, |out| cells.into_iter().for_each(|cell| reply::cell(out, cell)));
-    }
-
-    /// Writes a row of the answer to [`Command::Execute`]. `kinds` are the types of its columns.
-    pub fn row_binary<'a>(
-        &mut self,
-        kinds: &[ColumnKind],
-        cells: impl IntoIterator<Item = Cell<'a>>,
-        out: &mut Vec<u8>,
-    ) {
-        self.packet(out, |out| prepared::row(out, kinds, cells));
-    }
-
-    /// Answers [`Command::Prepare`] with the statement's id, its parameter count, and the columns of its result.
-    pub fn prepared(&mut self, number: u32, params: u16, columns: &[Column], out: &mut Vec<u8>) {
-        self.due();
-        self.statements.add(number, params);
-        self.packet(out, |out| {
-            out.push(0);
-            out.extend_from_slice(&number.to_le_bytes());
-            out.extend_from_slice(&(columns.len() as u16).to_le_bytes());
-            out.extend_from_slice(&params.to_le_bytes());
-            out.extend_from_slice(&[0; 3]);
-        });
-        let blank = Column::new("?", ColumnKind::Bytes { bytes_max: 0 });
-        for _ in 0..params {
-            self.packet(out, |out| reply::definition(out, &blank, None));
-        }
-        if params > 0 && self.caps & cap::DEPRECATE_EOF == 0 {
-            self.eof(0, self.status, out);
-        }
-        for column in columns {
-            self.packet(out, |out| reply::definition(out, column, None));
-        }
-        if !columns.is_empty() && self.caps & cap::DEPRECATE_EOF == 0 {
-            self.eof(0, self.status, out);
-        }
-        self.turn_over(false);
-    }
-
-    /// Ends the rows. `more` means that another result of the same command follows.
-    pub fn end_rows(&mut self, warnings: u16, more: bool, out: &mut Vec<u8>) {
-        self.end(warnings, more, out);
-    }
-
-    /// Answers [`Command::FieldList`] with columns and their default values.
-    pub fn fields<'a>(
-        &mut self,
-        columns: impl IntoIterator<Item = (Column<'a>, Cell<'a>)>,
-        out: &mut Vec<u8>,
-    ) {
-        self.due();
-        for (column, default) in columns {
-            self.packet(out, |out| reply::definition(out, &column, Some(default)));
-        }
-        self.end(0, false, out);
-    }
-
-    /// Answers [`Command::Statistics`].
-    pub fn text(&mut self, text: &str, out: &mut Vec<u8>) {
-        self.due();
-        self.packet(out, |out| out.extend_from_slice(text.as_bytes()));
-        self.phase = Phase::Ready;
-    }
-
-    fn due(&self) {
-        assert!(matches!(self.phase, Phase::Entering | Phase::Answering), "an answer belongs to a question");
-    }
-
-    fn okay(&mut self, head: u8, okay: &Okay, more: bool, out: &mut Vec<u8>) {
-        self.due();
-        let tracks = self.caps & cap::SESSION_TRACK != 0 && (okay.gtid.is_some() || okay.schema.is_some());
-        let mut bits = self.status;
-        bits |= if more { status::MORE_RESULTS } else { 0 };
-        bits |= if tracks { status::SESSION_STATE_CHANGED } else { 0 };
-        self.packet(out, |out| {
-            out.push(head);
-            reply::lenenc(out, okay.affected);
-            reply::lenenc(out, okay.insert_id);
-            out.extend_from_slice(&bits.to_le_bytes());
-            out.extend_from_slice(&okay.warnings.to_le_bytes());
-            if tracks || !okay.info.is_empty() {
-                reply::counted(out, okay.info.as_bytes());
-            }
-            if tracks {
-                reply::state(out, okay);
-            }
-        });
-        self.turn_over(more);
-    }
-
-    /// Ends a list of rows or columns with an EOF packet, or with an OK packet if the client expects that
-    /// instead.
-    fn end(&mut self, warnings: u16, more: bool, out: &mut Vec<u8>) {
-        if self.caps & cap::DEPRECATE_EOF != 0 {
-            return self.okay(0xfe, &Okay { warnings, ..Okay::default() }, more, out);
-        }
-        self.due();
-        let bits = self.status | if more { status::MORE_RESULTS } else { 0 };
-        self.eof(warnings, bits, out);
-        self.turn_over(more);
-    }
-
-    fn eof(&mut self, warnings: u16, bits: u16, out: &mut Vec<u8>) {
-        self.packet(out, |out| {
-            out.push(0xfe);
-            out.extend_from_slice(&warnings.to_le_bytes());
-            out.extend_from_slice(&bits.to_le_bytes());
-        });
-    }
-
-    fn turn_over(&mut self, more: bool) {
-        if !more {
-            // After the login, the client may send larger packets.
-            self.packets.set_bytes_max(self.packet_bytes_max);
-            self.let_in = true;
-            self.phase = Phase::Ready;
         }
     }
 

@@ -13,14 +13,20 @@ struct Account {
     password: Stored,
     locked: bool,
     may_kill: bool,
+    needs_tls: bool,
 }
 
 impl Account {
     /// Reads the answer to [`store::Request::Account`].
     fn of(reply: &store::Reply) -> Option<Account> {
         let Some(StepResult::Rows(found)) = reply.results.first() else { return None };
-        let [Value::Text(host), Value::Int(locked), Value::Int(may_kill), Value::Bytes(hashes)] =
-            &found.rows.values().pop()?[..]
+        let [
+            Value::Text(host),
+            Value::Int(locked),
+            Value::Int(may_kill),
+            Value::Bytes(hashes),
+            Value::Int(needs_tls),
+        ] = &found.rows.values().pop()?[..]
         else {
             return None;
         };
@@ -28,7 +34,13 @@ impl Account {
             Some((old, new)) => Some((*old, new.try_into().ok()?)),
             None => None,
         };
-        Some(Account { host: Some(host.clone()), password, locked: *locked == 1, may_kill: *may_kill == 1 })
+        Some(Account {
+            host: Some(host.clone()),
+            password,
+            locked: *locked == 1,
+            may_kill: *may_kill == 1,
+            needs_tls: *needs_tls == 1,
+        })
     }
 }
 
@@ -36,9 +48,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
     pub(super) async fn login(&mut self, login: Login) -> io::Result<()> {
         self.shared.brake.pause().await;
         let account = match self.shared.users.get(&login.user) {
-            Some(password) => {
-                Ok(Some(Account { host: None, password: *password, locked: false, may_kill: true }))
-            }
+            Some(password) => Ok(Some(Account {
+                host: None,
+                password: *password,
+                locked: false,
+                may_kill: true,
+                needs_tls: false,
+            })),
             None => {
                 let request =
                     store::Request::Account { user: login.user.clone(), address: self.host.clone() };
@@ -57,6 +73,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 let message =
                     format!("Access denied for user '{}'@'{}'. Account is locked.", login.user, self.host);
                 Err(store::Error::Sql { code: 3118, state: "HY000", message })
+            }
+            Ok(Some(Account { needs_tls: true, .. })) if self.stream.cipher().is_none() => {
+                let message = format!(
+                    "Access denied for user '{}'@'{}': this account requires TLS",
+                    login.user, self.host
+                );
+                Err(store::Error::Sql { code: 1045, state: "28000", message })
             }
             Ok(Some(_)) if !self.place.log_in() => {
                 self.conn.err(1040, "08004", &self.shared.too_many(), &mut self.out);
@@ -94,6 +117,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             found_rows: login.found_rows,
             part_bytes: store::PART_BYTES,
             patience: self.shared.patience,
+            tls_offered: self.shared.tls.is_some(),
+            tls: self.stream.cipher(),
         };
         self.ask(store::Request::Attach(Box::new(self.client.clone()))).await
     }
