@@ -28,8 +28,6 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use tree::Tree;
 
-/// Size of one write batch, in bytes. A larger batch would occupy sled's locks and the disk for too long.
-const BATCH_BYTES_MAX: usize = 256 << 10;
 const STACK_BYTES: usize = 512 << 10;
 
 /// Bounds on the cache and on the write rate.
@@ -252,9 +250,7 @@ impl Worker {
                 self.begin(generation, over)?;
                 Ok(None)
             }
-            kv::Op::Write { generation, rows } => {
-                self.write(generation, |open| open.tree.write(rows, BATCH_BYTES_MAX))
-            }
+            kv::Op::Write { generation, rows } => self.write(generation, |open| open.tree.write(rows)),
             kv::Op::Append { generation, block } => self.write(generation, |open| {
                 open.plain.append(&block).map_err(|error| format!("the plain file: {error}"))?;
                 Ok(block.len())

@@ -36,31 +36,21 @@ impl Tree {
     }
 
     /// Inserts rows, and removes those whose value is `None`. Returns the number of bytes written.
-    pub fn write(
-        &mut self,
-        rows: Vec<(Bytes, Option<Bytes>)>,
-        batch_bytes_max: usize,
-    ) -> Result<usize, String> {
-        let (mut batch, mut batch_bytes, mut bytes) = (sled::Batch::default(), 0, 0);
-        for (key, value) in rows {
-            let size = key.len() + value.as_ref().map_or(0, |value| value.len());
-            if batch_bytes + size > batch_bytes_max && batch_bytes > 0 {
-                self.apply(std::mem::take(&mut batch))?;
-                batch_bytes = 0;
+    ///
+    /// A `sled::Batch` would apply them in the order of their hashes, and so visit each page many times. The head file
+    /// makes a checkpoint atomic.
+    pub fn write(&mut self, rows: Vec<(Bytes, Option<Bytes>)>) -> Result<usize, String> {
+        guarded(Path::new("checkpoint"), "a row could not be written", || {
+            let mut bytes = 0;
+            for (key, value) in &rows {
+                match value {
+                    Some(value) => self.0.insert(key, &value[..])?,
+                    None => self.0.remove(key)?,
+                };
+                bytes += key.len() + value.as_ref().map_or(0, |value| value.len());
             }
-            match value {
-                Some(value) => batch.insert(&key[..], &value[..]),
-                None => batch.remove(&key[..]),
-            }
-            batch_bytes += size;
-            bytes += size;
-        }
-        self.apply(batch)?;
-        Ok(bytes)
-    }
-
-    fn apply(&self, batch: sled::Batch) -> Result<(), String> {
-        guarded(Path::new("checkpoint"), "a batch could not be written", || self.0.apply_batch(batch))
+            Ok(bytes)
+        })
     }
 
     pub fn flush(&self) -> Result<(), String> {
