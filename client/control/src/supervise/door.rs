@@ -1,7 +1,8 @@
 //! Doors that forward TCP connections to a ready node.
 //!
 //! New connections go to the door's *main* node, and wait while no node is ready. A node stays the main node as long
-//! as it is ready, so most clients write on the same node. A failed check only turns new connections away. A node's
+//! as it is ready, so most clients write on the same node. At the start n1 is preferred, because installers expect
+//! the first generated id to be 1. A failed check only turns new connections away. A node's
 //! connections are closed when another node serves, and this one is no longer the primary or has been out for a while.
 //! The table in `plait_proto::doors` has a row for each such door.
 
@@ -156,7 +157,7 @@ impl Open {
     /// Checks one node, whenever its readiness matters.
     async fn follow(self: Rc<Self>, slot: Slot) {
         let (mut changes, mut routes) = (self.supervisor.changed.subscribe(), self.routes.subscribe());
-        let mut starts = 0;
+        let (mut starts, mut first_ready) = (0, None);
         loop {
             let started = self.supervisor.read().units[slot].starts;
             if std::mem::replace(&mut starts, started) != started {
@@ -171,6 +172,12 @@ impl Open {
                     false => None,
                 };
                 let is_ready = answer.as_ref().is_some_and(|answer| answer.status == 200);
+                let lets_n1_go_first = is_ready
+                    && slot != Slot::ALL[0]
+                    && self.routes.borrow().is_untouched()
+                    && self.is_running(Slot::ALL[0])
+                    && first_ready.get_or_insert_with(Instant::now).elapsed() < GRACE * scale;
+                let is_ready = is_ready && !lets_n1_go_first;
                 let catches_up = answer.is_some_and(|answer| answer.body.contains("Joined"));
                 let grace = scale * if catches_up { CATCHING_UP_GRACE } else { GRACE };
                 self.update(|routes| routes.end_check(check, is_ready, Instant::now(), grace));

@@ -16,6 +16,7 @@ pub(super) struct Routes {
     pub ended: [u64; 3],
     /// True if only one node can serve at a time, so that connections to any other node are useless.
     is_exclusive: bool,
+    had_main: bool,
     nodes: [Node; 3],
 }
 
@@ -45,6 +46,11 @@ impl Routes {
     /// The facts for which new connections and the checks wait.
     pub fn signals(&self) -> (Option<Slot>, [(u64, u64); 3]) {
         (self.main, self.nodes.map(|node| (node.checked, node.awaited)))
+    }
+
+    /// True if any node may become the main one, and none has been yet.
+    pub fn is_untouched(&self) -> bool {
+        !self.is_exclusive && !self.had_main
     }
 
     /// True if this node must be checked.
@@ -105,7 +111,7 @@ impl Routes {
                 // While no node serves, the others are not out by their own fault.
                 self.nodes.iter_mut().for_each(|node| node.out = node.out.map(|_| (now, 0)));
             }
-            self.main = Some(slot);
+            (self.main, self.had_main) = (Some(slot), true);
         } else if !is_ready && self.main == Some(slot) {
             self.main = None;
         }
