@@ -35,9 +35,9 @@ fn no_weight_changes() {
         [
             0xacf5_0fa9_5544_81ed,
             0x9f2a_4f8e_692f_30a6,
-            0xf938_bc70_a6bd_4fa1,
-            0xa6af_1c1c_1300_2d0f,
-            0x38b6_c2ff_fc70_6aef
+            0x46a2_8eaa_abd3_8011,
+            0x5ca9_6554_f9f8_96da,
+            0x4804_534d_a95b_4fb3
         ]
     );
 }
@@ -61,6 +61,7 @@ fn texts_compare_as_in_mysql() {
         ("й", "и", [Greater, Greater, Greater, Greater, Greater]),
         ("🍣", "🍺", [Less, Equal, Equal, Less, Less]),
         ("a_b", "ab", [Less, Greater, Less, Less, Less]),
+        ("it’s", "it's", [Greater; 5]),
         ("^", "_", [Less, Less, Less, Less, Greater]),
     ];
     for (a, b, orders) in cases {

@@ -186,6 +186,12 @@ static ROOT: LazyLock<CollatorBorrowed<'static>> = LazyLock::new(|| {
 
 /// The primary weight under the Unicode Collation Algorithm.
 fn uca(c: char, out: &mut Vec<u8>) {
+    // ICU's root collation takes typographic quotes for straight ones. The algorithm's own table does not.
+    for (straight, others) in [('\'', "‘’‚‛׳"), ('"', "“”„‟⹂〝〞〟״")] {
+        if let Some(rank) = others.chars().position(|other| other == c) {
+            return after(straight, rank as u8 + 1, out);
+        }
+    }
     let mut push = |c: char| {
         let mut key = Vec::new();
         let Ok(()) = ROOT.write_sort_key_to(c.encode_utf8(&mut [0; 4]), &mut key);
