@@ -1,4 +1,4 @@
-//! What a login decides: the user and its rights, the database, and the character set.
+//! What a login decides: the user and its rights, the database, the character set, and TLS.
 
 use plait_tests::cluster::{Cluster, Ran, run};
 use plait_tests::need;
@@ -102,6 +102,36 @@ fn a_client_loads_its_file(cluster: &Cluster) {
     assert_eq!(with("--local-infile=1").ok().out, "1\tA,B\n2\tNULL\n");
 }
 
+/// Runs a statement through the front door, over TLS, and checks the server's certificate.
+fn securely(cluster: &Cluster, user: &str, option: &str, text: &str) -> Ran {
+    let mut command = Command::new("mariadb");
+    command.args(["--no-defaults", "--protocol=tcp", "--host=127.0.0.1", "--batch", "--skip-column-names"]);
+    command.args([
+        format!("--port={}", cluster.sql_port(1) - 5),
+        format!("--ssl-ca={}", cluster.dir().join("keys/sql/ca.pem").display()),
+        format!("--user={user}"),
+    ]);
+    run(command.args(["--ssl-verify-server-cert", "--password=plait", option, "-e", text]), LIMIT)
+}
+
+fn a_client_can_use_tls(cluster: &Cluster) {
+    for version in ["TLSv1.2", "TLSv1.3"] {
+        let ran =
+            securely(cluster, "plait", &format!("--tls-version={version}"), "SHOW STATUS LIKE 'Ssl_version'");
+        assert_eq!(ran.ok().out, format!("Ssl_version\t{version}\n"));
+    }
+    Raw::open(cluster, 1).ok("CREATE USER wary IDENTIFIED BY 'plait' REQUIRE SSL");
+    refused(&run(client(cluster, 2, "wary", "plait").args(["-e", "DO 1"]), LIMIT), 1045);
+    let large = securely(cluster, "wary", "--quick", "SELECT REPEAT('x', 3000000)");
+    assert_eq!(large.ok().out.len(), 3_000_001);
+}
+
+/// Installers count on the first id of a table.
+fn the_front_door_leads_to_n1_first(cluster: &Cluster) {
+    let text = "CREATE TABLE first (id SERIAL); INSERT INTO first VALUES (); SELECT id FROM first";
+    assert_eq!(securely(cluster, "plait", "shop", text).ok().out, "1\n");
+}
+
 /// Returns the error of a row that differs from another only in case.
 fn second_spelling(cluster: &Cluster, table: &str) -> Option<u16> {
     let mut client = Raw::open(cluster, 1);
@@ -116,7 +146,9 @@ fn a_login_has_its_user_database_and_character_set() {
         return;
     }
     let cluster = Cluster::up("accounts");
+    the_front_door_leads_to_n1_first(&cluster);
     a_user_is_known_on_every_node(&cluster);
+    a_client_can_use_tls(&cluster);
     a_client_writes_and_reads_latin1(&cluster);
     a_client_loads_its_file(&cluster);
     assert_eq!(second_spelling(&cluster, "caseless"), Some(1062));
@@ -127,7 +159,13 @@ fn a_login_has_its_user_database_and_character_set() {
     let text = std::fs::read_to_string(&file).expect("the cluster has this file");
     let kept: String = text.split_inclusive('\n').filter(|line| !line.contains("sql.collation")).collect();
     std::fs::write(&file, kept).expect("the cluster's directory can be written");
+    // An editor may save a certificate with a byte order mark and CR LF.
+    let certificate = cluster.dir().join("keys/sql/server.pem");
+    let pem = std::fs::read_to_string(&certificate).expect("the cluster has this file");
+    std::fs::write(&certificate, format!("\u{feff}{}", pem.replace('\n', " \r\n")))
+        .expect("it can be written");
     cluster.start();
+    securely(&cluster, "wary", "--quick", "DO 1").ok();
     assert_eq!(second_spelling(&cluster, "bytewise"), None);
     refused(&run(client(&cluster, 2, "ann", "other").args(["-e", "DO 1"]), LIMIT), 3118);
     cluster.down();

@@ -109,11 +109,30 @@ fn readers_for_update_queue(cluster: &Cluster) {
     assert_eq!(errors, [None, Some(1213)], "a deadlock ends one of the two");
 }
 
+fn workers_skip_the_jobs_of_others(cluster: &Cluster) {
+    const NEXT: &str = "SELECT id FROM jobs ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED";
+    let mut workers = [1, 1, 2, 3].map(|node| Raw::open(cluster, node));
+    workers[0].ok("CREATE TABLE jobs (id INT PRIMARY KEY)");
+    workers[0].ok("INSERT INTO jobs VALUES (1), (2), (3)");
+    let term = || cluster.status()["nodes"][0]["account"]["term"].clone();
+    let before = term();
+    let taken = workers.each_mut().map(|worker| {
+        worker.ok("BEGIN");
+        numbers(worker, NEXT)
+    });
+    // A new leader does not know who holds a row.
+    assert!(taken == [vec![1], vec![2], vec![3], vec![]] || term() != before, "{taken:?}");
+    workers[0].ok("ROLLBACK");
+    workers[0].ok("BEGIN");
+    assert_eq!(numbers(&mut workers[0], "SELECT id FROM jobs WHERE id = 1 FOR UPDATE"), [1]);
+}
+
 #[test]
 fn clients_of_three_nodes_take_turns() {
     let cluster = Cluster::up("turns");
     ids_of_one_insert_are_evenly_spaced(&cluster);
     a_locked_table_keeps_all_others_out(&cluster);
     readers_for_update_queue(&cluster);
+    workers_skip_the_jobs_of_others(&cluster);
     cluster.whole();
 }

@@ -48,6 +48,7 @@ pub struct Replica {
     /// Set while this leader waits for the cache before it transfers leadership. Holds the reason and the
     /// deadline.
     resigning: Option<(&'static str, Mono)>,
+    pub(crate) started: Mono,
     pub(crate) checkpoints: Checkpoints,
     pub(crate) prepared: Option<Prepared>,
     pub(crate) incoming: Option<Incoming>,
@@ -143,6 +144,7 @@ impl Replica {
             replies: Replies::default(),
             leads: None,
             resigning: None,
+            started: boot.now.mono,
             config,
             consensus,
             rooms,

@@ -44,7 +44,7 @@ impl Message {
             }
             Message::FromLeader(Answer { txn, number, standing }) => {
                 match standing {
-                    Standing::Queued => w.u8(QUEUED),
+                    Standing::Queued(missing) => w.u8(QUEUED).varint(*missing),
                     Standing::Granted(position) => w.u8(GRANTED).varint(position.0),
                     Standing::Deadlock => w.u8(DEADLOCK),
                 };
@@ -73,7 +73,7 @@ impl Message {
                 }
                 Message::ToLeader(Letter::Alive { txns })
             }
-            QUEUED => answer(Standing::Queued, &mut r)?,
+            QUEUED => answer(Standing::Queued(r.varint()?), &mut r)?,
             GRANTED => answer(Standing::Granted(Seqno(r.varint()?)), &mut r)?,
             DEADLOCK => answer(Standing::Deadlock, &mut r)?,
             tag => return Err(codec::Error::Tag { what: "a message of the row queues", tag: tag.into() }),

@@ -251,7 +251,11 @@ impl Replica {
                 may_read = if client.caught_up { Ok(()) } else { Err(NO_INDEX.to_owned()) };
             }
             let status = || {
-                crate::status::wsrep_rows(
+                let general = [
+                    ("Threads_connected".to_owned(), open.0.to_string()),
+                    ("Uptime".to_owned(), now.mono.since(self.started).as_secs().to_string()),
+                ];
+                let wsrep = crate::status::wsrep_rows(
                     &self.config,
                     &self.consensus,
                     &self.counters,
@@ -259,7 +263,8 @@ impl Replica {
                     self.rooms.store.history.chain(),
                     self.state,
                     open,
-                )
+                );
+                general.into_iter().chain(wsrep).collect()
             };
             let verdict = |id| match self.rooms.store.verdicts.seen(id) {
                 Seen::Before(bytes) => {

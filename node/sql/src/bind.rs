@@ -24,7 +24,7 @@ mod subquery;
 pub(crate) mod tree;
 pub(crate) mod write;
 
-pub(crate) use literal::param_kind;
+pub(crate) use literal::{number, param_kind};
 pub(crate) use query::Query;
 
 use crate::expr::{ColumnId, Expr, Type};
@@ -76,6 +76,8 @@ pub struct Needs {
     pub snapshot: bool,
     /// True if the statement must fail rather than wait for a row.
     pub nowait: bool,
+    /// True if its locking reads leave out the rows that others have locked.
+    pub skips: bool,
 }
 
 /// The parts of a statement to which its expressions refer by number.

@@ -68,6 +68,8 @@ type Evaluate = for<'a> fn(&[Datum<'a>], &Cx<'_>) -> Evaluated<'a>;
 pub enum Takes {
     /// The arguments are not converted.
     Any,
+    /// The arguments are used as texts, so a number looks as its column shows it.
+    Texts,
     /// The arguments become numbers, as for arithmetic.
     Numbers,
     /// The arguments are converted to their common type.
@@ -148,6 +150,8 @@ struct Typed {
     form: Form,
     collation: Collation,
     constant: bool,
+    /// True for the literal NULL.
+    null: bool,
     /// See [`Arg::fraction`].
     fraction: Option<u8>,
 }
@@ -246,7 +250,14 @@ impl Call {
         };
         let typed = |arg: &Arg| {
             let Arg { kind, form, collation, constant } = *arg;
-            Typed { kind, form, collation, constant: constant.is_some(), fraction: arg.fraction() }
+            Typed {
+                kind,
+                form,
+                collation,
+                constant: constant.is_some(),
+                null: constant.is_some_and(Datum::is_null),
+                fraction: arg.fraction(),
+            }
         };
         Ok(Call { function, yielded, collation, args: args.iter().map(typed).collect() })
     }

@@ -41,5 +41,7 @@ pub use plait_store::{
     Cell, Charset, Check, Collation, Column, ColumnHead, ColumnType, Done, Error, ForeignKey, Form, IndexDef,
     IndexPart, Isolation, Members, Referential, RowList, Rows, Settings, Stamp, StepResult, TableDef, Value,
 };
-pub use request::{Change, Client, PART_BYTES, Param, Patience, Prepared, Reply, Request, Rest, Step, Texts};
+pub use request::{
+    Change, Client, OUT_PARAMETERS, PART_BYTES, Param, Patience, Prepared, Reply, Request, Rest, Step, Texts,
+};
 pub use session::{Context, Progress, RETRIES_MAX, Session};

@@ -12,6 +12,7 @@ mod escapes;
 pub(crate) mod expression;
 pub(crate) mod forms;
 mod items;
+mod joins;
 pub(crate) mod load;
 pub(crate) mod name;
 pub(crate) mod program;

@@ -89,6 +89,9 @@ pub struct Prepared {
     pub columns: Vec<ColumnHead>,
 }
 
+/// The table name of the result that holds the OUT parameters of a prepared CALL.
+pub const OUT_PARAMETERS: &str = "@parameters";
+
 /// The client to which a session belongs.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct Client {
@@ -121,6 +124,8 @@ pub struct Client {
     pub part_bytes: usize,
     /// Initial time-outs.
     pub patience: Patience,
+    /// The value of `max_connections`.
+    pub connections_max: usize,
     pub tls_offered: bool,
     /// The version and the cipher of TLS, if the connection uses it.
     pub tls: Option<(&'static str, String)>,

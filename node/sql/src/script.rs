@@ -186,9 +186,10 @@ impl Script {
         let (interpreter, running) = self.call.as_mut().expect("the caller looked");
         let next = interpreter.next(vars)?;
         if let Next::End = next {
+            let outs = interpreter.parameters().map(StepResult::Rows);
             self.call = None;
-            let affected = vars.row_count.max(0) as u64;
-            return Ok(vec![Action::Answer(StepResult::Done(Done { affected, ..Done::default() }))]);
+            let done = StepResult::Done(Done { affected: vars.row_count.max(0) as u64, ..Done::default() });
+            return Ok(outs.into_iter().chain([done]).map(Action::Answer).collect());
         }
         interpreter.exchange(vars);
         *running = true;
@@ -211,6 +212,7 @@ impl Script {
             return self.plan_called(vars, ctx).map(Some);
         }
         vars.params.clear();
+        vars.param_variables.clear();
         if let What::Execute(asked) = &mut self.what {
             let Some((number, params)) = asked.take() else { return Ok(None) };
             let prepared = vars.prepared_statements.get(number)?.clone();

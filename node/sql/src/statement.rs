@@ -4,7 +4,7 @@
 pub(crate) mod cache;
 pub(crate) mod compiled;
 pub(crate) mod prepared;
-mod results;
+pub(crate) mod results;
 pub(crate) mod run;
 
 use crate::bind::Reach;
@@ -121,6 +121,9 @@ impl Statement {
         }
         let compiled = parsed.compiled(env)?;
         self.nowait = compiled.needs.nowait;
+        if self.before.is_none() && env.vars.locals.program.is_none() || compiled.needs.skips {
+            env.local.queues.cluster.begin(env.ctx.connection, compiled.needs.skips, self.before.is_some());
+        }
         self.touches_session = compiled.needs.session || env.vars.locals.program.is_some();
         self.before.get_or_insert_with(|| {
             env.vars.save(compiled.needs.session || env.vars.locals.program.is_some())

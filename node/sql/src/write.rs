@@ -169,6 +169,14 @@ impl RowWrite {
         RowWrite::of(Event::Delete, rules, key, Some(found))
     }
 
+    /// Returns whether the row that was found has these values.
+    pub fn found_is(&self, values: &[Value]) -> bool {
+        self.found
+            .as_ref()
+            .and_then(|found| found.row.as_ref())
+            .is_some_and(|row| *row == row::encode(values))
+    }
+
     /// Gives a column of an updated row a value; `None` means its default.
     pub fn set(&mut self, column: usize, value: Option<Value>) {
         self.set.push(column);
@@ -351,7 +359,13 @@ impl RowWrite {
             self.new[at] = Value::Int(self.drew);
         }
         // A key is made only of values that fit.
-        row::check(&info.def, &self.new)?;
+        match self.rules.exact {
+            true => row::check(&info.def, &self.new)?,
+            false => {
+                let mut keyed = info.def.primary.iter().chain(&info.def.auto_increment);
+                keyed.try_for_each(|at| row::fits(&info.def.columns[*at], &self.new[*at]))?
+            }
+        }
         self.key = match info.hidden_key() {
             true => key::encode(&[Value::Int(cx.env.new_id(table, &mut IdRun::default(), 1)?)]),
             false => info.key_of(&self.new),

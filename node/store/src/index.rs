@@ -1,7 +1,7 @@
 //! Secondary indexes in memory: entries that map key values to rows.
 //!
-//! An index entry only points to a row, and the reader then checks the row's values. So an outdated entry
-//! costs time, but never gives a wrong answer.
+//! An index entry only points to a row. If the row has several versions, the reader checks the values of the one
+//! that it sees.
 //! Invariant: every retained row version has an entry for its values. An entry that matches no version is
 //! removed together with the row's last version. An index is derived entirely from the rows, so it is neither
 //! hashed nor exported. Certification compares only the newest row versions.

@@ -525,6 +525,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 self.conn.ok(&okay, more, &mut self.out);
             }
             store::StepResult::Rows(rows) => {
+                let outs = rows.columns.first().is_some_and(|head| head.table == store::OUT_PARAMETERS);
+                self.conn.set_out_parameters(outs && self.binary);
                 let shape = self.open.take().unwrap_or_else(|| {
                     let mut columns: Vec<Column> =
                         rows.columns.iter().map(|head| column(&self.shared.database, head)).collect();
@@ -543,6 +545,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 } else {
                     self.conn.end_rows(plain.warnings, more, &mut self.out);
                 }
+                self.conn.set_out_parameters(false);
             }
         }
     }

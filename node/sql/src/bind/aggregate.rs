@@ -13,6 +13,9 @@ use sqlparser::ast::{
     self, FunctionArg, FunctionArgExpr, FunctionArgumentClause as Clause, FunctionArguments,
 };
 
+/// Number of digits before the point that a sum of `DOUBLE(m,d)` values is said to have.
+const SUM_DIGITS: u8 = 22;
+
 /// The name that the function has in an error about windows.
 fn misplaced<T>(name: &str) -> Result<T, Error> {
     refuse(
@@ -52,17 +55,15 @@ impl Binder<'_, '_> {
     }
 
     pub(super) fn aggregate(&mut self, name: &str, fold: Fold, call: &ast::Function) -> Result<Expr, Error> {
+        let inputs: Vec<usize> = self.frames.iter().map(|frame| frame.inputs.len()).collect();
         let scope = self.scope();
-        if !scope.may_aggregate {
-            return refuse(1111, "HY000", "Invalid use of group function");
-        }
         // Inside an aggregate, a name is a column before it is an alias.
         let inside = if scope.visible == Aliases::Hidden { Aliases::Hidden } else { Aliases::Ordering };
         let before = (std::mem::replace(&mut scope.visible, inside), std::mem::take(&mut scope.may_window));
-        scope.may_aggregate = false;
-        let bound = self.folding(name, fold, call);
+        let allowed = std::mem::take(&mut scope.may_aggregate);
+        let bound = self.folding(name, fold.clone(), call);
         let scope = self.scope();
-        (scope.may_aggregate, (scope.visible, scope.may_window)) = (true, before);
+        (scope.may_aggregate, (scope.visible, scope.may_window)) = (allowed, before);
         let (aggregate, ty) = bound?;
         let first = self.scope().first;
         let frame = &*self.frame();
@@ -74,8 +75,13 @@ impl Binder<'_, '_> {
                 None => own = true,
             });
         }
-        if outer && !own {
-            return unsupported("aggregates of the query around a subquery");
+        let scopes = &self.scopes[..self.scopes.len() - 1];
+        if outer && !own && scopes.iter().any(|scope| scope.may_aggregate) {
+            self.frames.iter_mut().zip(inputs).for_each(|(frame, count)| frame.inputs.truncate(count));
+            return self.outer_aggregate(name, fold, call);
+        }
+        if !allowed {
+            return refuse(1111, "HY000", "Invalid use of group function");
         }
         let same = |other: &Aggregate| {
             (&other.fold, other.distinct, other.args.len())
@@ -89,7 +95,26 @@ impl Binder<'_, '_> {
             self.scope().aggregates.push((column, aggregate));
             column
         });
-        Ok(Expr::column(column, ty))
+        self.scaled(Expr::column(column, ty))
+    }
+
+    /// Binds an aggregate over columns of a query around this one. It belongs to that query, and is a constant here.
+    fn outer_aggregate(&mut self, name: &str, fold: Fold, call: &ast::Function) -> Result<Expr, Error> {
+        let scope = self.scopes.pop().expect("an expression is bound in a scope");
+        let outer = self.scope().frame;
+        let frames = self.frames.split_off(outer + 1);
+        let bound = self.aggregate(name, fold, call);
+        self.frames.extend(frames);
+        self.scopes.push(scope);
+        Ok(self.import(bound?, outer))
+    }
+
+    /// Rounds a sum of `DOUBLE(m,d)` values to the digits that it shows.
+    fn scaled(&mut self, sum: Expr) -> Result<Expr, Error> {
+        let (ColumnType::Double, Form::Scaled { scale, .. }) = (sum.ty.kind, sum.ty.form) else {
+            return Ok(sum);
+        };
+        Ok(Expr { ty: sum.ty.clone(), ..self.call("ROUND", vec![sum, Expr::int(scale.into())])? })
     }
 
     /// Binds the arguments and clauses of an aggregate, and infers its type.
@@ -145,7 +170,20 @@ impl Binder<'_, '_> {
         if matches!(fold, Fold::Sum | Fold::Avg | Fold::Bits(_) | Fold::Spread { .. }) {
             args[0] = self.number(args[0].take());
         }
-        let ty = self.folded_type(&fold, &args)?;
+        if let Fold::Concat { .. } = fold {
+            // As in MySQL, distinct values come in their order.
+            for arg in args.iter().filter(|_| distinct) {
+                order.push(SortKey { expr: self.copy(arg)?, descending: false });
+            }
+            args = args.into_iter().map(|arg| self.as_shown(arg)).collect();
+        }
+        let mut ty = self.folded_type(&fold, &args)?;
+        if let (Fold::Sum | Fold::Avg, Some(Form::Scaled { scale, .. })) =
+            (&fold, args.first().map(|arg| arg.ty.form))
+        {
+            let scale = if fold == Fold::Avg { avg_scale(scale) } else { scale };
+            ty.form = Form::Scaled { digits: scale + SUM_DIGITS, scale };
+        }
         Ok((Aggregate { fold, distinct, args, order }, ty))
     }
 
@@ -161,7 +199,7 @@ impl Binder<'_, '_> {
             Fold::Min | Fold::Max => {
                 let form =
                     Some(args[0].ty.form).filter(|form| !matches!(form, Form::Width(_))).unwrap_or_default();
-                Type { nullable: true, members: None, form, ..args[0].ty.clone() }
+                Type { nullable: true, members: None, zeros: 0, form, ..args[0].ty.clone() }
             }
             Fold::Bits(_) => sure(UBIGINT),
             Fold::Spread { .. } => Type::of(ColumnType::Double),

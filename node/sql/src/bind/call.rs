@@ -152,6 +152,7 @@ impl Binder<'_, '_> {
         }
         match function.takes {
             Takes::Any => {}
+            Takes::Texts => args = args.into_iter().map(|arg| self.as_shown(arg)).collect(),
             Takes::Numbers => args = args.into_iter().map(|arg| self.number(arg)).collect(),
             Takes::OneType => drop(self.unite(args.iter_mut().collect(), &name)?),
             Takes::Comparable => {

@@ -1,4 +1,4 @@
-//! Functions that the cluster evaluates: named locks, and waiting for a position.
+//! Functions that the cluster evaluates: named locks, and waiting for a position or for some time.
 //!
 //! The statement is bound twice. The first pass records the call. Once the result is known, the second pass uses it as
 //! a constant. Therefore these functions are allowed only in statements without tables.
@@ -18,6 +18,7 @@ const FUNCTIONS: &[&str] = &[
     "IS_USED_LOCK",
     "RELEASE_ALL_LOCKS",
     "RELEASE_LOCK",
+    "SLEEP",
     "WSREP_SYNC_WAIT_UPTO_GTID",
 ];
 
@@ -59,6 +60,10 @@ fn ask(name: &str, args: &[Datum], ctx: &Context<'_>) -> Result<Ask, Error> {
         ("IS_USED_LOCK", [name]) => Ask::IsUsed { name: lock(name)? },
         ("RELEASE_ALL_LOCKS", []) => Ask::ReleaseAll,
         ("RELEASE_LOCK", [name]) => Ask::Release { name: lock(name)? },
+        ("SLEEP", [wait]) if wait.to_number().is_some_and(|(n, _)| n.to_f64() >= 0.0) => {
+            Ask::Sleep(seconds(wait))
+        }
+        ("SLEEP", [_]) => return refuse(1210, "HY000", "Incorrect arguments to sleep."),
         ("WSREP_SYNC_WAIT_UPTO_GTID", [gtid, wait @ ..]) if wait.len() < 2 => {
             let Some(gtid) = gtid.to_text() else {
                 return refuse(1210, "HY000", format!("Incorrect arguments to {name}"));

@@ -87,6 +87,7 @@ impl Binder<'_, '_> {
                 target = Target::Bytes { bytes_max: chars_max };
             }
             (Target::Moment(kind), _) => self.dated(&mut expr, kind),
+            (Target::Text { .. } | Target::Bytes { .. }, _) => expr = self.as_shown(expr),
             // The fraction of the second is cut off.
             (
                 Target::Signed | Target::Unsigned,
@@ -142,6 +143,17 @@ impl Binder<'_, '_> {
         }
     }
 
+    /// Converts a number that its column shows in a form of its own, for use as a text. A table's definition keeps its
+    /// meaning, in which this is not done.
+    pub(super) fn as_shown(&self, expr: Expr) -> Expr {
+        let scale = if let Form::Scaled { scale, .. } = expr.ty.form { Some(scale) } else { None };
+        let width = if expr.ty.form == Form::Year { 4 } else { expr.ty.zeros };
+        if self.reach == Reach::Row || (width, scale) == (0, None) {
+            return expr;
+        }
+        self.converted(expr, Target::Shown { width, scale })
+    }
+
     /// Converts a value to sort by. An ENUM or SET is sorted by its number.
     pub(super) fn sortable(&self, expr: Expr) -> Expr {
         if expr.ty.members.is_some() || expr.ty.form == Form::Json { self.number(expr) } else { expr }
@@ -150,6 +162,9 @@ impl Binder<'_, '_> {
     /// Converts a value that is assigned to a column or variable of this kind.
     pub(super) fn assignable(&self, mut expr: Expr, kind: ColumnType) -> Expr {
         self.dated(&mut expr, kind);
+        if matches!(kind, ColumnType::Text { .. }) && expr.ty.members.is_none() {
+            expr = self.as_shown(expr);
+        }
         // Bytes of a connection with one byte for a character have arrived as a text.
         if matches!(kind, ColumnType::Bytes { .. })
             && expr.ty.is_text()
@@ -169,7 +184,7 @@ impl Binder<'_, '_> {
 
     /// Converts the operands of a comparison, and returns the collation for it. If one operand is a date or time, all
     /// become that. Otherwise, if one is a number, all become numbers.
-    pub(super) fn alike(&self, parts: &mut [Expr], operation: &str) -> Result<Collation, Error> {
+    pub(super) fn alike(&mut self, parts: &mut [Expr], operation: &str) -> Result<Collation, Error> {
         let text =
             parts.iter().any(|part| part.ty.is_text() && part.ty.form != Form::Json && !part.ty.is_null());
         for part in parts.iter_mut().filter(|part| part.ty.form == Form::Json) {
@@ -197,8 +212,8 @@ impl Binder<'_, '_> {
         if parts.iter().any(|part| part.ty.is_number()) {
             let year = parts[0].ty.form == Form::Year && parts[0].as_column().is_some();
             for part in parts.iter_mut() {
-                let short = |datum: &Datum| datum.to_text().is_some_and(|text| text.len() <= 2);
-                if year && part.as_constant().is_some_and(short) {
+                let short = |datum: Datum| datum.to_text().is_some_and(|text| text.len() <= 2);
+                if year && self.literal_value(part).is_some_and(short) {
                     self.convert(part, Target::Year);
                 }
                 *part = self.number(part.take());
@@ -209,7 +224,7 @@ impl Binder<'_, '_> {
         Type::comparing(parts.iter().map(|part| &part.ty), operation)
     }
 
-    pub(super) fn compare(&self, how: Comparison, left: Expr, right: Expr) -> Result<Expr, Error> {
+    pub(super) fn compare(&mut self, how: Comparison, left: Expr, right: Expr) -> Result<Expr, Error> {
         let mut sides = vec![left, right];
         let collation = self.alike(&mut sides, if how == Comparison::Eq { "=" } else { "comparison" })?;
         Ok(Expr::test(Op::Compare(how, collation), sides))
@@ -243,7 +258,10 @@ impl Binder<'_, '_> {
         self.dated(value, ty.kind);
         let target = match ty.kind {
             ColumnType::Decimal { scale, .. } if value.ty.is_number() => Target::Scale(scale),
-            ColumnType::Double if value.ty.is_number() => Target::Double,
+            ColumnType::Double if value.ty.is_number() => {
+                *value = self.number(value.take());
+                Target::Double
+            }
             ColumnType::Text { .. } if value.ty.is_number() => {
                 Target::Text { chars_max: None, charset: None }
             }

@@ -56,6 +56,12 @@ pub fn wrong_width<T>(width: usize) -> Result<T, Error> {
     refuse(1241, "21000", format!("Operand should contain {width} column(s)"))
 }
 
+/// Returns whether a value is compared with some of the others as another type than with the rest.
+fn mixes_times<'e>(value: &Expr, mut others: impl Iterator<Item = &'e Expr>) -> bool {
+    let class = |part: &Expr| is_moment(part.ty.kind).then(|| part.ty.kind.is_time());
+    others.any(|other| class(other).is_some() && class(other) != class(value))
+}
+
 fn joined(op: Op, mut parts: Vec<Expr>) -> Expr {
     if parts.len() == 1 { parts.remove(0) } else { Expr::test(op, parts) }
 }
@@ -333,8 +339,7 @@ impl Binder<'_, '_> {
         let width = row_parts(sought).map_or(1, |parts| parts.len());
         let sought = self.row(sought, width)?;
         let rows = list.iter().map(|item| self.row(item, width)).collect::<Result<Vec<_>, _>>()?;
-        let dated = |part: &Expr| is_moment(part.ty.kind);
-        if width > 1 || (!dated(&sought[0]) && rows.iter().flatten().any(dated)) {
+        if width > 1 || mixes_times(&sought[0], rows.iter().flatten()) {
             // Each item is compared by its own rules.
             let mut tests = Vec::with_capacity(rows.len());
             for row in rows {
@@ -364,9 +369,8 @@ impl Binder<'_, '_> {
         let mut parts = self.exprs(parts)?;
         let collation = self.alike(&mut parts, "between")?;
         // If one operand is a number, two texts are compared as numbers too.
-        if parts[0].ty.is_text()
-            && parts.iter().any(|part| part.ty.is_number())
-            && parts[1..].iter().any(|part| part.ty.is_text())
+        let string = |part: &Expr| (part.ty.is_text() || part.ty.is_bytes()) && !part.ty.is_null();
+        if string(&parts[0]) && parts.iter().any(|part| part.ty.is_number()) && parts[1..].iter().any(string)
         {
             parts[0] = self.cast(parts[0].take(), Target::Double)?;
         }
@@ -388,7 +392,7 @@ impl Binder<'_, '_> {
                 }
             }
         };
-        let sides = self.exprs(sides)?;
+        let sides: Vec<_> = self.exprs(sides)?.into_iter().map(|side| self.as_shown(side)).collect();
         let collation = Type::comparing(sides.iter().map(|side| &side.ty), "like")?;
         Ok(Expr::test(Op::Like(escape, collation), sides).negated(not))
     }
@@ -400,6 +404,16 @@ impl Binder<'_, '_> {
         other: Option<&Ast>,
     ) -> Result<Expr, Error> {
         let mut whens = self.exprs(operand.into_iter().chain(arms.iter().map(|arm| &arm.condition)))?;
+        let mut operand = operand;
+        if operand.is_some() && mixes_times(&whens[0], whens[1..].iter()) && !whens[0].is_volatile() {
+            // Each WHEN is compared by its own rules.
+            let value = whens.remove(0);
+            for when in &mut whens {
+                let value = self.copy(&value)?;
+                *when = self.compare(Comparison::Eq, value, when.take())?;
+            }
+            operand = None;
+        }
         let collation = operand.map(|_| self.alike(&mut whens, "case")).transpose()?;
         let operand = operand.map(|_| whens.remove(0));
         if operand.is_none() {

@@ -154,7 +154,8 @@ impl Binder<'_, '_> {
         let others = other.into_iter().filter(|place| pairs.iter().all(|pair| pair.1 != *place));
         names.star = common.into_iter().chain(rest).chain(others).collect();
         let value = |(offer, column): Place| self.offered(&names.offers[offer], column);
-        pairs.into_iter().map(|(a, b)| self.compare(Comparison::Eq, value(a), value(b))).collect()
+        let pairs: Vec<_> = pairs.into_iter().map(|(a, b)| (value(a), value(b))).collect();
+        pairs.into_iter().map(|(a, b)| self.compare(Comparison::Eq, a, b)).collect()
     }
 
     fn factor(&mut self, factor: &TableFactor, before: &[&Names], optional: bool) -> Result<From, Error> {

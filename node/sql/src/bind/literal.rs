@@ -6,7 +6,7 @@ use crate::execute::eval::held;
 use crate::expr::{Expr, Op, Strength, Type};
 use crate::function::cast::Target;
 use crate::function::from_hex;
-use plait_store::{Charset, Collation, ColumnType, Datum, Decimal, Error, Moment};
+use plait_store::{Charset, Collation, ColumnType, Datum, Decimal, Error, Fit, Moment, Time};
 use sqlparser::ast;
 
 /// The length that a text or binary parameter is said to have. Its real length is not part of its type, so that one plan
@@ -77,13 +77,25 @@ impl Binder<'_, '_> {
         else {
             return unsupported(typed.to_string());
         };
-        let digits = text.split_once('.').map_or(0, |(_, fraction)| fraction.trim_end().len().min(6)) as u8;
+        let digits = text
+            .rsplit_once('.')
+            .filter(|(before, _)| !before.contains('.') || before.contains(':'))
+            .map_or(0, |(_, fraction)| fraction.trim_end().len().min(6)) as u8;
         let kind = match kind {
             ColumnType::Date => kind,
             _ if kind.is_time() => ColumnType::time(digits),
             _ => ColumnType::DateTime { digits },
         };
-        match Moment::parse(&text, kind).and_then(|moment| moment.kept(kind)) {
+        let mode = self.env.vars.mode().conversion();
+        let kept = match kind.is_time() {
+            true => Time::read(&text)
+                .filter(|(time, fit)| *fit == Fit::Whole && *time == time.clamped())
+                .map(|(time, _)| time.rounded(digits).text(digits)),
+            false => Moment::read_any(&text)
+                .filter(|(moment, fit)| *fit == Fit::Whole && mode.allows(moment))
+                .and_then(|(moment, _)| moment.kept(kind)),
+        };
+        match kept {
             Some(kept) => Ok(Expr::new(
                 Op::Const(Datum::text(kept)),
                 vec![],
@@ -139,7 +151,7 @@ fn bits(digits: &str) -> Option<Vec<u8>> {
 
 /// Parses a number: as an integer if it fits 64 bits, as a decimal if it has a point or is larger, and as a double if it
 /// has an exponent.
-fn number(digits: &str) -> Result<Datum<'static>, Error> {
+pub fn number(digits: &str) -> Result<Datum<'static>, Error> {
     if let Ok(n) = digits.parse::<i64>() {
         return Ok(Datum::Int(n));
     }

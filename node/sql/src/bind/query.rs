@@ -96,15 +96,7 @@ fn tail_of(query: &ast::Query) -> Result<Tail<'_>, Error> {
         Some(ast::LimitClause::OffsetCommaLimit { offset, limit }) => (Some(limit), Some(offset)),
         Some(other) => return unsupported(clipped(other)),
     };
-    for clause in &query.locks {
-        if clause.nonblock == Some(ast::NonBlock::SkipLocked) {
-            return unsupported("SKIP LOCKED");
-        }
-        if clause.of.is_some() {
-            return unsupported("FOR UPDATE OF");
-        }
-    }
-    Ok(Tail { order, limit, offset, lock: !query.locks.is_empty() })
+    Ok(Tail { order, limit, offset, locks: &query.locks })
 }
 
 /// An operator of sets, and whether it has ALL.
@@ -156,6 +148,8 @@ impl Binder<'_, '_> {
     pub fn query(&mut self, query: &ast::Query) -> Result<Query, Error> {
         let tail = tail_of(query)?;
         self.needs.nowait |= query.locks.iter().any(|clause| clause.nonblock == Some(ast::NonBlock::Nowait));
+        self.needs.skips |=
+            query.locks.iter().any(|clause| clause.nonblock == Some(ast::NonBlock::SkipLocked));
         self.nested(QUERY_LEVELS, |binder| {
             binder.with(query.with.as_ref(), |binder| binder.body(&query.body, tail))
         })
@@ -195,15 +189,13 @@ impl Binder<'_, '_> {
             SetExpr::Select(select) => return self.select(select, tail),
             SetExpr::Query(inner) => {
                 let mut query = self.query(inner)?;
-                if tail.lock {
-                    query.block.joins.lock();
-                }
+                tail.lock(&mut query.block.joins)?;
                 if tail.order.is_empty() && tail.limit.is_none() && tail.offset.is_none() {
                     return Ok(query);
                 }
                 query.into()
             }
-            _ if tail.lock => return unsupported("FOR UPDATE of a UNION"),
+            _ if !tail.locks.is_empty() => return unsupported("FOR UPDATE of a UNION"),
             SetExpr::SetOperation { .. } => {
                 let (head, rest) = chain(body)?;
                 let (ops, bodies): (Vec<_>, Vec<_>) = rest.into_iter().unzip();

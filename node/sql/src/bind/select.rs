@@ -3,7 +3,7 @@
 use crate::bind::expr::bare;
 use crate::bind::query::Query;
 use crate::bind::scope::{Alias, Aliases, Names};
-use crate::bind::tree::Block;
+use crate::bind::tree::{Block, Joins};
 use crate::bind::{Binder, clipped, parts, refuse, unsupported};
 use crate::expr::{ColumnId, Expr, SortKey};
 use plait_store::{ColumnHead, Error};
@@ -34,7 +34,21 @@ pub struct Tail<'t> {
     pub order: &'t [ast::OrderByExpr],
     pub limit: Option<&'t Ast>,
     pub offset: Option<&'t Ast>,
-    pub lock: bool,
+    pub locks: &'t [ast::LockClause],
+}
+
+impl Tail<'_> {
+    /// Marks the tables that FOR UPDATE or FOR SHARE lock.
+    pub fn lock(&self, joins: &mut Joins) -> Result<(), Error> {
+        for clause in self.locks {
+            let only =
+                clause.of.as_ref().map(|name| parts(name).map(|parts| parts[parts.len() - 1])).transpose()?;
+            if let (false, Some(name)) = (joins.lock(only), only) {
+                return refuse(3568, "HY000", format!("Unresolved table name `{name}` in locking clause."));
+            }
+        }
+        Ok(())
+    }
 }
 
 fn refuse_other_clauses(select: &ast::Select) -> Result<(), Error> {
@@ -68,9 +82,7 @@ impl Binder<'_, '_> {
         [select.projection.len(), group.len()].into_iter().try_for_each(few_columns)?;
         let first = self.frame().width;
         let (mut joins, names) = self.from(&select.from)?;
-        if tail.lock {
-            joins.lock();
-        }
+        tail.lock(&mut joins)?;
         let modifiers = select.select_modifiers.clone().unwrap_or_default();
         let mut block = Block {
             joins,

@@ -344,14 +344,21 @@ impl Joins {
     }
 
     /// Makes the reads of the block's own tables locking reads.
-    pub fn lock(&mut self) {
+    /// With `only`, just the table with that alias. Returns whether there was one.
+    pub fn lock(&mut self, only: Option<&str>) -> bool {
+        let mut found = false;
         for part in &mut self.parts {
             match part {
-                Part::Relation(Relation { source: Source::Table { lock, .. }, .. }) => *lock = true,
-                Part::Optional(joins) => joins.lock(),
+                Part::Relation(Relation { source: Source::Table { lock, .. }, alias, .. })
+                    if only.is_none_or(|only| only == alias) =>
+                {
+                    (*lock, found) = (true, true)
+                }
+                Part::Optional(joins) => found |= joins.lock(only),
                 _ => {}
             }
         }
+        found
     }
 
     pub fn absorb(&mut self, other: Joins) {

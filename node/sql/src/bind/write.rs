@@ -10,8 +10,8 @@ use crate::parse::name::TableRef;
 use crate::parse::syntax::{self, Choice, Layout, Receiver, Variable, What, is_default};
 use crate::program::{Direction, Program};
 use crate::users::rights::Privilege;
-use plait_store::{ColumnHead, Error, TableInfo};
-use sqlparser::ast::Expr as Ast;
+use plait_store::{ColumnHead, Error, Form, TableInfo, is_moment};
+use sqlparser::ast::{Expr as Ast, Value as AstValue, ValueWithSpan};
 use std::sync::Arc;
 
 /// What a statement does with the rows of its query.
@@ -136,7 +136,7 @@ impl Binder<'_, '_> {
             for (item, variable) in block.items.iter_mut().zip(variables) {
                 match variable {
                     Variable::Local(at) => *item = self.assignable(item.take(), self.locals.column(*at).kind),
-                    Variable::User(_) => self.needs.session = true,
+                    Variable::User(_) | Variable::Parameter => self.needs.session = true,
                 }
             }
         }
@@ -156,6 +156,10 @@ impl Binder<'_, '_> {
             let item = if *direction == Direction::Out { Expr::null() } else { block.items[at].take() };
             block.items[at] = self.assignable(item, program.locals[at].kind);
             if *direction == Direction::In {
+                continue;
+            }
+            if let Some(variable) = self.placeholder(arg) {
+                outs.push((at, variable));
                 continue;
             }
             let name: Vec<&str> = match arg {
@@ -180,6 +184,16 @@ impl Binder<'_, '_> {
             ));
         }
         Ok((Effect::Call { program, outs }, block))
+    }
+
+    /// The receiver of an OUT argument that is a `?`.
+    fn placeholder(&mut self, arg: &Ast) -> Option<Variable> {
+        let Ast::Value(ValueWithSpan { value: AstValue::Placeholder(name), .. }) = arg else { return None };
+        self.needs.once = true;
+        match self.env.vars.param_variables.get(name[1..].parse::<usize>().ok()?) {
+            Some(variable) => variable.clone().map(Variable::User),
+            None => Some(Variable::Parameter),
+        }
     }
 
     fn insert(&mut self, insert: &syntax::Insert) -> Result<(Effect, Block), Error> {
@@ -298,7 +312,10 @@ impl Binder<'_, '_> {
         if info.def.columns[column].generated.is_some() {
             return generated(info, column);
         }
-        let value = self.expr(tree)?;
+        let mut value = self.expr(tree)?;
+        if info.def.columns[column].form == Form::Year && is_moment(value.ty.kind) {
+            value = self.call("YEAR", vec![value])?;
+        }
         Ok(Some(self.assignable(value, info.def.columns[column].kind)))
     }
 

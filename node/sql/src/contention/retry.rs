@@ -19,7 +19,7 @@ use plait_store::{Error, StepResult, Store, Txn};
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-/// How long `NOWAIT` waits for the leader, which answers only when the row is free.
+/// How long `NOWAIT` waits for the leader's grant.
 const GRANT_WAIT: Duration = Duration::from_secs(1);
 
 type Waited = ControlFlow<Flow, Box<Working>>;

@@ -90,6 +90,12 @@ impl RowLockTable {
         RowLock::Waits
     }
 
+    /// True if another transaction is known to hold this row: one of this node, or one that the leader has named.
+    pub(crate) fn is_taken(&self, me: u64, table: TableId, key: &[u8]) -> bool {
+        self.lines.get(&(table, Key::from(key))).is_some_and(|line| line.holder != me)
+            || self.cluster.is_taken(me, table, key)
+    }
+
     pub(crate) fn waits(&self, session: u64) -> bool {
         self.waiting.contains_key(&session)
     }

@@ -38,7 +38,8 @@ pub struct Answer {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Standing {
-    Queued,
+    /// The transaction still lacks this many of its rows, the last ones. Another one holds the first of them.
+    Queued(u64),
     /// The transaction has the rows, and may read them once its node has applied this position.
     Granted(Seqno),
     /// The request is refused, because it completes a cycle of waiting transactions.

@@ -136,9 +136,9 @@ fn literal(value: &Value) -> String {
 fn now(kind: ColumnType) -> String {
     match kind {
         ColumnType::DateTime { digits } | ColumnType::Timestamp { digits } if digits > 0 => {
-            format!("current_timestamp({digits})")
+            format!("CURRENT_TIMESTAMP({digits})")
         }
-        _ => "current_timestamp()".to_owned(),
+        _ => "CURRENT_TIMESTAMP".to_owned(),
     }
 }
 

@@ -82,9 +82,11 @@ impl Scan {
         if let Access::Union(_) = plan.access {
             found.sort_by(|(a, x), (b, y)| (a, x.start()).cmp(&(b, y.start())));
         }
+        // SKIP LOCKED locks only the rows that it takes, because their neighbours are about to change.
+        let lock = plan.lock && !cx.memory.skips;
         let range = |index, from, to| match index {
-            None => Range::new(Arc::clone(info), from, to, plan.lock),
-            Some(index) => Range::through(Arc::clone(info), index, from, to, plan.lock),
+            None => Range::new(Arc::clone(info), from, to, lock),
+            Some(index) => Range::through(Arc::clone(info), index, from, to, lock),
         };
         let read = |(index, span)| match span {
             Span::Point(key) => Read::Point(key),
@@ -96,7 +98,7 @@ impl Scan {
         {
             let sought = words.operands[0].pure(row, cx.checks)?;
             reads.extend(
-                super::search::ranges(&cx.annex.searches[search], &sought, plan.lock)?
+                super::search::ranges(&cx.annex.searches[search], &sought, lock)?
                     .into_iter()
                     .map(Read::Range),
             );
@@ -113,12 +115,12 @@ impl Scan {
     /// Reads the next batch of a range. Returns whether the range has ended.
     fn read(&mut self, range: &mut Range, cx: &mut Cx<'_, '_>, row: &mut [Value]) -> Result<bool, Stop> {
         let Scan { plan, seen, values, rows, batch, .. } = self;
-        let checks = cx.checks;
+        let (checks, skips, mut taken) = (cx.checks, plan.lock && cx.memory.skips, None);
         checks.begin(*cx.env.budget);
         let (txn, store, budget) = cx.env.reader(&plan.table);
         // What is read is certified, so a query that may stop must not read ahead.
         let careful = plan.wanted_rows.is_some() && (plan.lock || txn.isolation() == Isolation::Serializable);
-        let most = if careful { 1 } else { std::mem::replace(batch, (*batch * 2).min(BATCH_MAX)) };
+        let most = if careful || skips { 1 } else { std::mem::replace(batch, (*batch * 2).min(BATCH_MAX)) };
         let (mut failed, width) = (None, plan.columns.len());
         let walk = txn.walk(store, range, budget, &mut |key, bytes| {
             match passes(plan, key, bytes, row, checks).and_then(|passes| Ok(passes && is_new(seen, key)?)) {
@@ -128,6 +130,7 @@ impl Scan {
                     }
                     exchange(&plan.columns, row, &mut values[*rows * width..]);
                     *rows += 1;
+                    taken = skips.then(|| key.to_vec());
                 }
                 Ok(false) => {}
                 Err(stop) => failed = Some(stop),
@@ -139,8 +142,23 @@ impl Scan {
             }
         })?;
         checks.pay(budget);
+        match taken {
+            Some(key) if is_skipped(plan, &key, cx) => *rows = 0,
+            Some(key) => {
+                let (txn, store, _) = cx.env.reader(&plan.table);
+                txn.look(store, &plan.table.info, &key, true)?;
+            }
+            None => {}
+        }
         failed.map_or(Ok(walk == Walk::End), Err)
     }
+}
+
+/// Returns whether SKIP LOCKED leaves out this row.
+#[inline]
+fn is_skipped(plan: &tree::Scan, key: &[u8], cx: &Cx<'_, '_>) -> bool {
+    let skips = cx.memory.skips && plan.lock && !plan.table.temporary;
+    skips && cx.env.local.queues.is_taken(cx.env.ctx.connection, plan.table.info.id, key)
 }
 
 #[inline]
@@ -173,6 +191,7 @@ impl Operator for Scan {
             }
             match reads.pop() {
                 None => return Ok(false),
+                Some(Read::Point(key)) if is_skipped(&self.plan, &key, cx) => {}
                 Some(Read::Point(key)) => {
                     cx.spend()?;
                     let (txn, store, _) = cx.env.reader(&self.plan.table);

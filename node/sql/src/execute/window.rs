@@ -114,7 +114,12 @@ impl Window {
                 // NULL comes first in an ascending order, and last in a descending one.
                 let null =
                     if self.plan.window.order[0].descending { f64::INFINITY } else { f64::NEG_INFINITY };
-                let before = |other: f64| other < value + distance || (end && other == value + distance);
+                // Decimals are not exact as doubles, so 0.7 + 0.1 must still reach 0.8.
+                let (edge, slack) = (
+                    value + distance,
+                    value.abs().max(distance.abs()) * f64::EPSILON * distance.fract().abs().ceil() * 2.0,
+                );
+                let before = |other: f64| if end { other <= edge + slack } else { other < edge - slack };
                 self.start_of(self.starts.partition_point(|(_, other)| before(other.unwrap_or(null))))
             }
             (Bound::At(_), _) => self.start_of(own + usize::from(end)),

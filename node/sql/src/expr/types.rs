@@ -16,6 +16,8 @@ pub struct Type {
     pub nullable: bool,
     /// The members of an ENUM or SET.
     pub members: Option<Arc<Members>>,
+    /// The width to which ZEROFILL pads the value as a text; 0 if it does not.
+    pub zeros: u8,
 }
 
 /// How firmly a value holds to its collation, firmest first. MySQL calls this coercibility.
@@ -39,7 +41,7 @@ impl Type {
         let strength =
             if matches!(kind, ColumnType::Bytes { .. }) { Strength::Literal } else { Strength::Number };
         let collation = Collation::of(kind, Collation::default());
-        Type { kind, form: Form::Plain, collation, strength, nullable: true, members: None }
+        Type { kind, form: Form::Plain, collation, strength, nullable: true, members: None, zeros: 0 }
     }
 
     /// The type of a condition.
@@ -60,6 +62,7 @@ impl Type {
             form: head.form,
             nullable: !head.not_null,
             members: head.members.clone(),
+            zeros: if head.zerofill { filled_width(head) } else { 0 },
             ..Type::of(head.kind)
         };
         ty.collated(head.collation, Strength::Column)
@@ -141,6 +144,16 @@ impl Type {
             }
             found => Ok(found.map_or_else(Collation::default, |(collation, _)| collation)),
         }
+    }
+}
+
+fn filled_width(head: &ColumnHead) -> u8 {
+    match (head.form, head.kind) {
+        (Form::Width(width) | Form::Scaled { digits: width, .. }, _) => width,
+        (_, ColumnType::UInt { bits }) => (u64::MAX >> (64 - bits)).ilog10() as u8 + 1,
+        (_, ColumnType::Decimal { digits, scale }) => digits + u8::from(scale > 0),
+        (_, ColumnType::Float) => 12,
+        _ => 22,
     }
 }
 

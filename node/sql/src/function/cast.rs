@@ -36,6 +36,11 @@ pub enum Target {
     JsonScalar,
     /// A decimal, shown with the given number of digits after the point.
     Scale(u8),
+    /// A number as its column shows it: with `scale` digits after the point, and filled with zeros to `width`.
+    Shown {
+        width: u8,
+        scale: Option<u8>,
+    },
     Moment(ColumnType),
     /// A TIME as a date or date-time, counted from the start of the statement's day.
     Today(ColumnType),
@@ -86,10 +91,27 @@ pub fn cast<'a>(target: Target, datum: &'a Datum<'a>, checks: &Checks) -> Evalua
             }
         }
         Target::Compared(kind) => compared(kind, datum, checks)?,
+        Target::Shown { width, scale } => {
+            let text = match (datum, scale) {
+                (Datum::Double(n), Some(scale)) => with_scale(*n, scale).into(),
+                _ => or_null!(datum.to_text()),
+            };
+            Datum::text(format!("{text:0>0$}", width.into()))
+        }
         Target::Year => year(datum, checks)?,
         Target::Json => json::cast(datum, checks)?,
         Target::JsonScalar => json::scalar(datum, checks)?,
     })
+}
+
+/// A double with a fixed number of digits after the point. As in MySQL, digits that it does not have are zeros.
+pub fn with_scale(n: f64, scale: u8) -> String {
+    let (scale, short) = (usize::from(scale), n.to_string());
+    match short.split_once('.').unwrap_or((&short, "")) {
+        (whole, fraction) if fraction.len() <= scale && scale > 0 => format!("{whole}.{fraction:0<scale$}"),
+        (whole, "") => whole.to_owned(),
+        _ => format!("{n:.scale$}"),
+    }
 }
 
 fn text<'a>(
@@ -152,6 +174,7 @@ fn year<'a>(datum: &Datum, checks: &Checks) -> Evaluated<'a> {
         None => checks.number(datum)?.and_then(Number::to_i64),
     };
     Ok(match year {
+        Some(0) if matches!(datum, Datum::Text(text) if text.trim().len() <= 2) => Datum::Int(2000),
         Some(year @ (0 | 1901..=2155)) => Datum::Int(year),
         Some(year @ 1..70) => Datum::Int(2000 + year),
         Some(year @ 70..100) => Datum::Int(1900 + year),

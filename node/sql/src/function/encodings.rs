@@ -17,9 +17,9 @@ pub static FUNCTIONS: &[Function] = &[
     row("FROM_BASE64", 1, 1, DECODED, from_base64),
     row("CHAR", 1, ANY, Yields::By(|args| Ok(bytes(4 * args.len() as u32))), codes).takes(Takes::Numbers),
     row("CRC32", 1, 1, UNSIGNED, |a, c| Ok(Datum::Int(crc32fast::hash(&or_null!(c.bytes(a, 0))).into()))),
-    row("MD5", 1, 1, chars(32), digest::<md5::Md5>),
-    row("SHA", 1, 1, chars(40), digest::<sha1::Sha1>),
-    row("SHA1", 1, 1, chars(40), digest::<sha1::Sha1>),
+    row("MD5", 1, 1, chars(32), digest::<md5::Md5>).takes(Takes::Texts),
+    row("SHA", 1, 1, chars(40), digest::<sha1::Sha1>).takes(Takes::Texts),
+    row("SHA1", 1, 1, chars(40), digest::<sha1::Sha1>).takes(Takes::Texts),
     row("SHA2", 2, 2, chars(128), sha2),
     row("UUID", 0, 0, chars(36), uuid).impure(),
     row("IS_UUID", 1, 1, Yields::Truth, |a, _| {
@@ -41,6 +41,12 @@ pub static FUNCTIONS: &[Function] = &[
     row("INET6_NTOA", 1, 1, chars(39), inet6_ntoa),
     row("IS_IPV4", 1, 1, Yields::Truth, |a, _| {
         Ok(Datum::truth(address(&a[0]).is_some_and(|ip| ip.is_ipv4())))
+    }),
+    row("IS_IPV4_COMPAT", 1, 1, Yields::Truth, |a, _| {
+        Ok(Datum::truth(matches!(ipv6_bits(&a[0]), Some(2..=0xffff_ffff))))
+    }),
+    row("IS_IPV4_MAPPED", 1, 1, Yields::Truth, |a, _| {
+        Ok(Datum::truth(ipv6_bits(&a[0]).is_some_and(|n| n >> 32 == 0xffff)))
     }),
     row("IS_IPV6", 1, 1, Yields::Truth, |a, _| {
         Ok(Datum::truth(address(&a[0]).is_some_and(|ip| ip.is_ipv6())))
@@ -189,7 +195,31 @@ fn bin_to_uuid<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
 }
 
 fn address(arg: &Datum) -> Option<IpAddr> {
-    arg.to_text()?.parse().ok()
+    let text = arg.to_text()?;
+    // The numbers of an IPv4 address may have leading zeros.
+    let (head, tail) = text.split_at(text.rfind(':').map_or(0, |at| at + 1));
+    let byte = |part: &str| part.parse::<u8>().ok().filter(|_| part.len() <= 3 && !part.starts_with('+'));
+    match tail.split('.').map(byte).collect::<Option<Vec<u8>>>().as_deref() {
+        Some([a, b, c, d]) => format!("{head}{a}.{b}.{c}.{d}").parse().ok(),
+        _ => text.parse().ok(),
+    }
+}
+
+/// As MySQL writes it: the longest run of zeros is left out even if it is one group, and `::1.2.3.4` keeps its form.
+fn ipv6_text(address: Ipv6Addr) -> String {
+    match (address.segments(), address.to_string()) {
+        ([0, 0, 0, 0, 0, 0, 1..=u16::MAX, _], _) => format!("::{}", Ipv4Addr::from(address.to_bits() as u32)),
+        (_, text) if text.contains("::") => text,
+        ([0, ..], text) => text.replacen("0:", "::", 1),
+        (_, text) if text.contains(":0:") => text.replacen(":0:", "::", 1),
+        (_, text) => text.strip_suffix(":0").map_or_else(|| text.clone(), |head| format!("{head}::")),
+    }
+}
+
+/// The bytes of an IPv6 address as a number.
+fn ipv6_bits(arg: &Datum) -> Option<u128> {
+    let Datum::Bytes(bytes) = arg else { return None };
+    Some(u128::from_be_bytes((**bytes).try_into().ok()?))
 }
 
 /// Also reads short forms: in `127.1`, the last number is the last byte.
@@ -206,6 +236,6 @@ fn inet_aton<'a>(args: &[Datum<'a>], _: &Cx) -> Evaluated<'a> {
 fn inet6_ntoa<'a>(args: &[Datum<'a>], _: &Cx) -> Evaluated<'a> {
     let Datum::Bytes(bytes) = &args[0] else { return Ok(Datum::Null) };
     let short = <[u8; 4]>::try_from(&**bytes).map(|bytes| Ipv4Addr::from(bytes).to_string());
-    let long = || <[u8; 16]>::try_from(&**bytes).map(|bytes| Ipv6Addr::from(bytes).to_string());
+    let long = || <[u8; 16]>::try_from(&**bytes).map(|bytes| ipv6_text(bytes.into()));
     Ok(Datum::text(or_null!(short.or_else(|_| long()).ok())))
 }

@@ -25,6 +25,18 @@ pub(super) static FUNCTIONS: &[Function] = &[
     row("JSON_KEYS", 1, 2, Yields::Json, keys),
     row("JSON_EXTRACT", 2, ANY, Yields::Json, extract),
     row("JSON_VALUE", 2, 2, LONG, value_at),
+    row("JSON_QUERY", 2, 2, Yields::Json, |a, c| {
+        let root = or_null!(document(a, 0, c)?);
+        result(or_null!(target(&root, a.get(1), c)?.filter(|found| found.is_array() || found.is_object())))
+    }),
+    row("JSON_EXISTS", 2, 2, Yields::Truth, |a, c| {
+        let root = or_null!(document(a, 0, c)?);
+        Ok(Datum::truth(!or_null!(Path::of(&a[1])?).find(&root, &mut Steps(0, c))?.is_empty()))
+    }),
+    row("JSON_EQUALS", 2, 2, Yields::Truth, |a, c| {
+        equal(&or_null!(document(a, 0, c)?), &or_null!(document(a, 1, c)?), &mut Steps(0, c))
+            .map(Datum::truth)
+    }),
     row("JSON_QUOTE", 1, 1, LONG, |a, _| Ok(Datum::text(Json::from(or_null!(a[0].to_text())).to_string()))),
     row("JSON_UNQUOTE", 1, 1, Yields::Part, unquote),
     row("JSON_PRETTY", 1, 1, LONG, |a, c| Ok(Datum::text(format!("{:#}", or_null!(document(a, 0, c)?))))),

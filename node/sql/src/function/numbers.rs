@@ -1,5 +1,6 @@
 //! Functions of numbers.
 
+use super::cast::with_scale;
 use super::operators::{arith, word};
 use super::types::{self, BIGINT};
 use super::{
@@ -113,9 +114,14 @@ fn round<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
             Some(n) => Datum::Int(n),
             None => return Err(out_of_range("BIGINT", &format!("round({n},{places})"))),
         },
-        Number::Dec(n) => Datum::Dec(exact(n)),
+        Number::Dec(n) => in_scale(exact(n), cx),
         Number::Double(n) => Datum::Double(round_double(n, places)),
     })
+}
+
+/// A decimal with as many digits as the type of the call has, whatever the row's number of places is.
+fn in_scale<'a>(n: Decimal, cx: &Cx) -> Datum<'a> {
+    Datum::Dec(n.round(if let ColumnType::Decimal { scale, .. } = cx.call.yielded.kind { scale } else { 0 }))
 }
 
 fn round_double(n: f64, places: i64) -> f64 {
@@ -145,7 +151,7 @@ fn truncate<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
         let cut = exact.rem(step).and_then(|rest| exact.sub(rest)).map(|cut| cut.round(digits));
         return Ok(match (cut, n) {
             (Some(cut), Number::Int(_)) => cut.to_i64().map_or(Datum::Null, Datum::Int),
-            (cut, _) => Datum::Dec(or_null!(cut).round(places.clamp(0, SCALE_MAX.into()) as u8)),
+            (cut, _) => in_scale(or_null!(cut), cx),
         });
     }
     let (n, by) = (n.to_f64(), 10_f64.powi(places.clamp(-400, 400) as i32));
@@ -225,7 +231,7 @@ fn format<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     let exact = exact.map(|n| n.round(places as u8)).filter(|n| i64::from(n.scale()) == places);
     let plain = match exact {
         Some(n) => n.to_string(),
-        None => format!("{:.*}", places as usize, round_double(n.to_f64(), places) + 0.0),
+        None => with_scale(round_double(n.to_f64(), places) + 0.0, places as u8),
     };
     let (whole, fraction) = plain.split_once('.').unwrap_or((&plain, ""));
     let mut out = String::new();

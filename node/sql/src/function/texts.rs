@@ -2,8 +2,8 @@
 
 use super::operators::word;
 use super::{
-    ANY, Arg, Binary, Cx, Evaluate, Evaluated, Function, INT, LONG, TEXT_BYTES_MAX, Yields, chars, like,
-    or_null, row,
+    ANY, Arg, Binary, Cx, Evaluate, Evaluated, Function, INT, LONG, TEXT_BYTES_MAX, Takes, Yields, chars,
+    like, or_null, row,
 };
 use plait_store::{Collation, ColumnType, Datum, Error};
 
@@ -12,15 +12,15 @@ pub static FUNCTIONS: &[Function] = &[
         Ok(Datum::Int(or_null!(c.bytes(a, 0)).first().copied().unwrap_or(0).into()))
     }),
     row("ORD", 1, 1, INT, ord),
-    row("LENGTH", 1, 1, INT, |a, c| Ok(Datum::Int(or_null!(c.bytes(a, 0)).len() as i64))),
+    row("LENGTH", 1, 1, INT, |a, c| Ok(Datum::Int(or_null!(c.bytes(a, 0)).len() as i64))).takes(Takes::Texts),
     row("OCTET_LENGTH", 1, 1, INT, |a, c| Ok(Datum::Int(or_null!(c.bytes(a, 0)).len() as i64))),
     row("BIT_LENGTH", 1, 1, INT, |a, c| Ok(Datum::Int(or_null!(c.bytes(a, 0)).len() as i64 * 8))),
     lettered("CHAR_LENGTH", 1, 1, INT, |a, _| Ok(text(a, |t| Datum::Int(t.chars().count() as i64)))),
     lettered("CHARACTER_LENGTH", 1, 1, INT, |a, _| Ok(text(a, |t| Datum::Int(t.chars().count() as i64)))),
     row("CHARSET", 1, 1, chars(64), |_, c| Ok(Datum::text(declared(c).charset().name()))),
     row("COLLATION", 1, 1, chars(64), |_, c| Ok(Datum::text(declared(c).name()))),
-    row("CONCAT", 1, ANY, Yields::Joined, concat).binary(Binary::Own),
-    row("CONCAT_WS", 2, ANY, Yields::By(separated), concat_ws).binary(Binary::Own),
+    row("CONCAT", 1, ANY, Yields::Joined, concat).binary(Binary::Own).takes(Takes::Texts),
+    row("CONCAT_WS", 2, ANY, Yields::By(separated), concat_ws).binary(Binary::Own).takes(Takes::Texts),
     lettered("FIND_IN_SET", 2, 2, INT, find_in_set),
     lettered("MAKE_SET", 2, ANY, Yields::Joined, make_set),
     lettered("EXPORT_SET", 3, 5, LONG, export_set),
@@ -67,7 +67,7 @@ const fn lettered(
     yields: Yields,
     evaluate: Evaluate,
 ) -> Function {
-    row(name, min, max, yields, evaluate).binary(Binary::Letters)
+    row(name, min, max, yields, evaluate).binary(Binary::Letters).takes(Takes::Texts)
 }
 
 /// A text of `count` times `width` characters. `None` means an unknown count.
@@ -89,7 +89,7 @@ fn separated(args: &[Arg]) -> Result<ColumnType, Error> {
 /// The collation of the first argument. A value that is no text counts as binary.
 fn declared(cx: &Cx) -> Collation {
     let arg = cx.call.args[0];
-    if matches!(arg.kind, ColumnType::Text { .. }) { arg.collation } else { Collation::BINARY }
+    if matches!(arg.kind, ColumnType::Text { .. }) && !arg.null { arg.collation } else { Collation::BINARY }
 }
 
 /// Applies `of` to the first argument as text; NULL stays NULL.

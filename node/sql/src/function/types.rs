@@ -67,6 +67,7 @@ pub fn of_cast(target: Target, inner: ColumnType) -> Yielded {
         Target::Unsigned => UBIGINT,
         Target::Moment(kind) | Target::Today(kind) | Target::Compared(kind) => kind,
         Target::Text { chars_max, .. } => ColumnType::Text { chars_max: chars_max.unwrap_or(width(inner)) },
+        Target::Shown { width: zeros, .. } => ColumnType::Text { chars_max: width(inner).max(zeros.into()) },
         Target::Bytes { bytes_max } => {
             let each = if matches!(inner, ColumnType::Text { .. }) { 4 } else { 1 };
             ColumnType::Bytes { bytes_max: bytes_max.unwrap_or(width(inner).saturating_mul(each)) }

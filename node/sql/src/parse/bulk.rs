@@ -12,7 +12,7 @@ use crate::parse::load::Mapping;
 use crate::parse::{rows, text};
 use plait_base::lexer::{Kind, Lexer, Token};
 use plait_store::Error;
-use sqlparser::ast::Expr as Ast;
+use sqlparser::ast::{Expr as Ast, UnaryOperator, Value};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -115,6 +115,49 @@ fn before_rows(sql: &str, tokens: &mut Lexer<'_>) -> Option<usize> {
     }
 }
 
+/// Reads rows of numbers, NULL and texts without backslashes, much faster than the parser. `None` for any others.
+fn plain_rows(sql: &str) -> Option<Vec<Vec<Ast>>> {
+    let mut tokens = Lexer::new(sql).map(|token| (token.kind, &sql[token.start..token.end]));
+    let number = |(kind, digits): (Kind, &str)| {
+        let plain =
+            digits.splitn(2, '.').all(|part| !part.is_empty() && part.bytes().all(|it| it.is_ascii_digit()));
+        (kind == Kind::Number && plain).then(|| Ast::value(Value::Number(digits.to_owned(), false)))
+    };
+    let mut rows: Vec<Vec<Ast>> = Vec::new();
+    while tokens.next()?.0 == Kind::Sign(b'(') {
+        let mut row = Vec::with_capacity(rows.last().map_or(0, Vec::len));
+        loop {
+            row.push(match tokens.next()? {
+                (Kind::Text { escaped: false, doubled }, text) => {
+                    let inner = &text[1..text.len() - 1];
+                    Ast::value(Value::SingleQuotedString(if doubled {
+                        inner.replace("''", "'")
+                    } else {
+                        inner.into()
+                    }))
+                }
+                (Kind::Word, word) if word.eq_ignore_ascii_case("NULL") => Ast::value(Value::Null),
+                (Kind::Sign(b'-'), _) => {
+                    Ast::UnaryOp { op: UnaryOperator::Minus, expr: Box::new(number(tokens.next()?)?) }
+                }
+                other => number(other)?,
+            });
+            match tokens.next()?.0 {
+                Kind::Sign(b',') => {}
+                Kind::Sign(b')') => break,
+                _ => return None,
+            }
+        }
+        rows.push(row);
+        match tokens.next() {
+            None => return Some(rows),
+            Some((Kind::Sign(b','), _)) => {}
+            Some(_) => break,
+        }
+    }
+    None
+}
+
 /// Refuses a text that would take too long to parse as a whole.
 pub fn readable(sql: &str) -> Result<(), Error> {
     if sql.len() <= COMMAS_MAX {
@@ -154,11 +197,13 @@ impl Bulk {
             Bulk::Text { sql, pieces, .. } => {
                 let Some(piece) = pieces.get(at) else { return Ok(Vec::new()) };
                 let text = sql[piece.clone()].trim_end().trim_end_matches(',');
-                parse(text, text::Modes::default()).map_err(|error| match error {
-                    Error::Syntax { why } => {
-                        Error::Syntax { why: format!("{why}, in the rows from byte {} on", piece.start) }
+                plain_rows(text).map_or_else(|| parse(text, text::Modes::default()), Ok).map_err(|error| {
+                    match error {
+                        Error::Syntax { why } => {
+                            Error::Syntax { why: format!("{why}, in the rows from byte {} on", piece.start) }
+                        }
+                        other => other,
                     }
-                    other => other,
                 })
             }
             Bulk::File(file, mapping) => {
@@ -206,6 +251,18 @@ mod tests {
             let read = (0..pieces.len()).map(|at| bulk.piece(at, 5, &mut |_, _| {}).unwrap());
             let read: Vec<_> = read.flatten().collect();
             assert!(read.len() == count && read.iter().all(|row| row.len() == 5 && *row == read[0]));
+        }
+    }
+
+    #[test]
+    fn plain_rows_are_read_as_the_parser_reads_them() {
+        let sql = "(1, -2.50, 'it''s é', NULL) ,(007,'',- 3,null)";
+        let parsed = text::whole(sql, text::Modes::default()).unwrap().parser().unwrap().list(rows::row);
+        assert_eq!(plain_rows(sql), Some(parsed.unwrap()));
+        for other in
+            ["(1e3)", "(0x10)", "(1.)", "('a' 'b')", "('a\\n')", "(x'00')", "(1+1)", "()", "(1),", "(1)(2)"]
+        {
+            assert_eq!(plain_rows(other), None, "{other}");
         }
     }
 

@@ -5,6 +5,7 @@
 //! Source: MariaDB's `sql_yacc.yy`, "Operator precedence".
 
 use crate::parse::forms;
+use crate::parse::rows::is;
 use sqlparser::ast::Expr;
 use sqlparser::dialect::{BindPlaceholderStyle, Dialect, MySqlDialect, Precedence};
 use sqlparser::keywords::Keyword;
@@ -89,6 +90,7 @@ impl Dialect for MySql {
             Token::Word(word) if matches!(word.keyword, Keyword::DIV | Keyword::MOD) => TIMES,
             Token::Arrow | Token::LongArrow | Token::Assignment => NAME,
             Token::StringConcat => CONCAT,
+            word if is(word, "SOUNDS") && is(&parser.peek_nth_token_ref(1).token, "LIKE") => LIKE,
             _ => return None,
         }))
     }

@@ -61,6 +61,16 @@ pub fn infix(p: &mut Parser<'_>, left: &Expr, precedence: u8) -> Option<Parsed> 
             regexp: true,
         }));
     }
+    if is(token, "SOUNDS") && !negated {
+        (0..2).for_each(|_| p.advance_token());
+        let sound = |side: Expr| Box::new(call("SOUNDEX", vec![side]));
+        let right = p.parse_subexpr(precedence).map(sound);
+        return Some(right.map(|right| Expr::BinaryOp {
+            left: sound(left.clone()),
+            op: BinaryOperator::Eq,
+            right,
+        }));
+    }
     let (op, precedence) = match token {
         Token::Assignment => (BinaryOperator::Assignment, 0),
         _ if is(token, "MOD") => (BinaryOperator::Modulo, precedence),
@@ -194,7 +204,19 @@ fn cast(p: &mut Parser<'_>) -> Parsed {
             None => p.parse_data_type()?,
         };
         let named = eat(p, "CHARSET") || p.parse_keywords(&[Keyword::CHARACTER, Keyword::SET]);
-        convert(inner, Some(data_type), if named { charset(p)? } else { None })
+        let short = [("ASCII", "latin1"), ("BYTE", "binary")].into_iter().find(|(word, _)| eat(p, word));
+        let charset =
+            if named { charset(p)? } else { short.map(|(_, it)| ObjectName::from(vec![Ident::new(it)])) };
+        let bytewise =
+            format!("{}_bin", charset.as_ref().map_or_else(|| "utf8mb4".into(), ToString::to_string));
+        let made = convert(inner, Some(data_type), charset);
+        match eat(p, "BINARY") {
+            true => Expr::Collate {
+                expr: Box::new(made),
+                collation: ObjectName::from(vec![Ident::new(bytewise)]),
+            },
+            false => made,
+        }
     };
     p.expect_token(&Token::RParen)?;
     Ok(made)

@@ -50,13 +50,31 @@ pub fn parse(mut tokens: Vec<TokenWithSpan>, source: &Source, locals: Locals<'_>
     let assigns = tokens.iter().any(|token| token.token == Token::Assignment) || is(&tokens[0].token, "SET");
     let asks = |token: &Token| matches!(token, Token::Word(word) if cluster::is_function(&word.value));
     let (asks, texts) = (tokens.iter().any(|token| asks(&token.token)), texts(&tokens, source));
-    let mut parser = parser_of(tokens);
+    refuse_by_name(&tokens)?;
+    let mut parser = parser_of(crate::parse::joins::rewritten(tokens));
     let what = match (what(&mut parser)?, into) {
         (What::Select(query, _), Some(variables)) => What::Select(query, Receiver::Variables(variables)),
         (what, _) => what,
     };
     parser.end()?;
     Ok(Syntax { what, texts, assigns, asks })
+}
+
+/// Refuses clauses and functions of MariaDB that would otherwise be taken for errors of syntax.
+fn refuse_by_name(tokens: &[TokenWithSpan]) -> Result<(), Error> {
+    const CALLS: &[&str] = &["COLUMN_ADD", "COLUMN_CREATE", "COLUMN_GET", "WEIGHT_STRING"];
+    for pair in tokens.windows(2) {
+        let what = match (&pair[0].token, &pair[1].token) {
+            (name, Token::LParen) if CALLS.iter().any(|call| is(name, call)) => {
+                format!("function {}", name.to_string().to_lowercase())
+            }
+            (rows, examined) if is(rows, "ROWS") && is(examined, "EXAMINED") => "ROWS EXAMINED".into(),
+            (Token::LBrace, join) if is(join, "OJ") => "{ OJ … }".into(),
+            _ => continue,
+        };
+        return Err(Error::Unsupported { what });
+    }
+    Ok(())
 }
 
 /// Replaces `LOCK IN SHARE MODE` by `FOR SHARE`, which means the same and which the parser knows.

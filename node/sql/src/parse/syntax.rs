@@ -48,6 +48,8 @@ pub enum Variable {
     User(String),
     /// A variable of a stored program, by its number.
     Local(usize),
+    /// A parameter of a prepared CALL, whose value goes back to the client.
+    Parameter,
 }
 
 /// The form of EXPLAIN's answer.

@@ -198,6 +198,14 @@ impl Tokens {
         }
     }
 
+    pub fn is_number(&self, at: usize) -> bool {
+        self.tokens.get(at).is_some_and(|token| matches!(token.token, Token::Number(..)))
+    }
+
+    pub fn is_comma(&self, at: usize) -> bool {
+        self.tokens.get(at).is_some_and(|token| token.token == Token::Comma)
+    }
+
     /// The name at this position.
     pub fn name(&self, at: usize) -> Option<&str> {
         match &self.tokens.get(at)?.token {

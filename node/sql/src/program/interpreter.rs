@@ -6,13 +6,15 @@ use crate::execute::held::Packed;
 use crate::function::{Checks, Warning};
 use crate::parse::syntax::Variable;
 use crate::program::{Condition, Instruction, Program};
+use crate::request::OUT_PARAMETERS;
 use crate::session::mode::SqlMode;
 use crate::session::settings;
 use crate::session::vars::Vars;
 use crate::statement::compiled::Parsed;
+use crate::statement::results::push_cell;
 use crate::users::access::Access;
 use crate::write::convert;
-use plait_store::{Collation, Datum, Error, TableId, Value};
+use plait_store::{Collation, ColumnHead, Datum, Error, RowList, Rows, TableId, Value};
 use std::sync::Arc;
 
 /// Maximum nesting of triggers, functions and procedures.
@@ -53,6 +55,8 @@ pub struct Activation {
 /// The programs that have called each other, the latest last.
 pub struct Interpreter {
     pub(super) stack: Vec<Activation>,
+    /// The OUT parameters that go back to the client.
+    pub(super) parameters: Vec<(ColumnHead, Value)>,
 }
 
 /// What the caller of the interpreter must do next.
@@ -66,6 +70,7 @@ pub enum Next {
 pub fn assign(variable: &Variable, datum: Datum, checks: &Checks, vars: &mut Vars) -> Result<(), Error> {
     match (variable, &vars.locals.program) {
         (Variable::User(name), _) => vars.set_user_var(name, datum),
+        (Variable::Parameter, _) => Ok(()),
         (Variable::Local(at), program) => {
             let column = &program.as_ref().expect("only a program has local variables").locals[*at];
             vars.locals.values[*at] = convert(column, datum, checks, 1)?;
@@ -273,7 +278,17 @@ impl Interpreter {
                 vars.database.clone(),
                 vars.access.clone(),
             )],
+            parameters: Vec::new(),
         }
+    }
+
+    /// The row of OUT parameters, once a prepared CALL with some has ended.
+    pub fn parameters(&mut self) -> Option<Rows> {
+        let (columns, values): (Vec<_>, Vec<_>) = std::mem::take(&mut self.parameters).into_iter().unzip();
+        let (mut cells, mut rows) = (Vec::new(), RowList::new(columns.len()));
+        columns.iter().zip(&values).for_each(|(head, value)| push_cell(&mut cells, value, head));
+        rows.push_cells([&cells[..]]);
+        (!columns.is_empty()).then_some(Rows { columns, rows })
     }
 
     pub(super) fn top(&mut self) -> &mut Activation {
@@ -304,7 +319,16 @@ impl Interpreter {
                 Some(instruction) => top.step(instruction, vars),
                 None if self.stack.len() == 1 => return Ok(Next::End),
                 None => {
-                    let Activation { locals, outs, .. } = self.stack.pop().expect("there are several");
+                    let Activation { locals, outs, program, .. } =
+                        self.stack.pop().expect("there are several");
+                    for (at, _) in outs.iter().filter(|(_, variable)| *variable == Variable::Parameter) {
+                        let head = ColumnHead {
+                            table: OUT_PARAMETERS.into(),
+                            ..ColumnHead::of(&program.locals[*at])
+                        };
+                        self.parameters
+                            .push((ColumnHead { not_null: false, ..head }, locals.values[*at].clone()));
+                    }
                     let values = outs.into_iter().map(|(at, variable)| (variable, locals.values[at].clone()));
                     self.top().deliver(values, vars).map(|()| self.top().at += 1)
                 }

@@ -26,7 +26,7 @@ pub struct Nested {
 impl Nested {
     fn new(program: &Arc<Program>, activation: Activation, cx: &Cx<'_, '_>) -> Nested {
         let (interpreter, last_insert_id) =
-            (Interpreter { stack: vec![activation] }, cx.env.vars.last_insert_id);
+            (Interpreter { stack: vec![activation], parameters: Vec::new() }, cx.env.vars.last_insert_id);
         Nested {
             interpreter,
             program: Arc::clone(program),

@@ -51,6 +51,7 @@ pub(crate) enum Ask {
     UnlockTables {
         answers: bool,
     },
+    Sleep(Duration),
     /// Waits until this position is applied on this node.
     Upto {
         seqno: Seqno,
@@ -169,6 +170,16 @@ impl Named {
         if let Ask::Upto { seqno, wait } = &self.ask {
             return self.wait_upto(*seqno, *wait, env);
         }
+        if let Ask::Sleep(wait) = self.ask {
+            let deadline = *self.deadline.get_or_insert(env.ctx.now.mono + wait);
+            self.found = Found::Answer(Some(0));
+            let never = Awaited::Position(Seqno(u64::MAX));
+            return Ok(if env.ctx.now.mono < deadline {
+                Turn::Wait(deadline, never)
+            } else {
+                Turn::Done(Ok(()))
+            });
+        }
         env.statement()?;
         let me = Lock {
             name: String::new(),
@@ -232,7 +243,7 @@ impl Named {
                 }
                 take(env, &info, names, &me)?
             }
-            Ask::Upto { .. } => unreachable!("it touches no lock"),
+            Ask::Upto { .. } | Ask::Sleep(_) => unreachable!("it touches no lock"),
         };
         Ok(Turn::Done(Ok(())))
     }
@@ -310,6 +321,10 @@ fn take(
     names: BTreeSet<String>,
     me: &Lock,
 ) -> Result<Found, Error> {
+    // Temporary tables need no locks.
+    if names.is_empty() {
+        return Ok(Found::Answer(Some(1)));
+    }
     env.vars.locks.check_room(names.len())?;
     let locks: Vec<Lock> = names.into_iter().map(|name| Lock { name, ..me.clone() }).collect();
     for lock in &locks {

@@ -218,6 +218,7 @@ impl Vars {
             "have_ssl" | "have_openssl" => {
                 if self.client.tls_offered { "YES" } else { "DISABLED" }.to_owned()
             }
+            "max_connections" => self.client.connections_max.to_string(),
             "hostname" => format!("n{}", self.slot.get()),
             "autocommit" => digit(self.autocommit),
             "transaction_read_only" | "tx_read_only" => digit(system.read_only),

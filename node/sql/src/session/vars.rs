@@ -58,6 +58,8 @@ pub struct Vars {
     pub last_insert_id: i64,
     /// True if the open transaction was begun by LOCK TABLES.
     pub locked: bool,
+    /// For each value of `EXECUTE … USING`, the user variable that has given it.
+    pub param_variables: Vec<Option<String>>,
     /// True if the current transaction may not write (error 1792).
     pub read_only: bool,
     /// Whether the next transaction may not write; `None` if the session's setting applies.
@@ -109,6 +111,7 @@ impl Vars {
             warnings: Vec::new(),
             last_insert_id: 0,
             locked: false,
+            param_variables: Vec::new(),
             read_only: false,
             next_read_only: None,
             found_rows: 0,

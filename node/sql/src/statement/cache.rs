@@ -74,10 +74,11 @@ const BEFORE_A_VALUE: &[&str] =
 /// Statements whose texts are cached.
 const CACHED: &[&str] = &["SELECT", "INSERT", "REPLACE", "UPDATE", "DELETE"];
 /// Keywords after which it may be unsafe to replace literals by `?`.
-const UNSURE: &[&str] = &["SELECT", "UNION", "INTERVAL", "RETURNING", "PARTITION"];
+const UNSURE: &[&str] = &["INTERVAL", "RETURNING", "PARTITION"];
 /// After these keywords, numbers are not replaced by `?`, because they may be select-list positions or row
 /// counts.
-const NO_VALUES_AFTER: &[&str] = &["GROUP", "ORDER", "LIMIT", "HAVING", "FOR"];
+const NO_VALUES_AFTER: &[&str] =
+    &["GROUP", "ORDER", "LIMIT", "HAVING", "FOR", "UNION", "EXCEPT", "INTERSECT"];
 
 fn is_one_of(word: &str, list: &[&str]) -> bool {
     list.iter().any(|known| word.eq_ignore_ascii_case(known))
@@ -90,14 +91,15 @@ fn blanked(sql: &str) -> Option<Blanked> {
     }
     let of = |token: Token| &sql[token.start..token.end];
     let before = |token: Token| sql.as_bytes()[token.start - 1];
-    let mut tokens = Lexer::new(sql);
-    let first = tokens.next().filter(|first| first.start == 0 && is_one_of(of(*first), CACHED))?;
-    let selects = of(first).eq_ignore_ascii_case("SELECT");
+    let begins = |first: &Token| first.kind == Kind::Sign(b'(') || is_one_of(of(*first), CACHED);
+    let first = Lexer::new(sql).next().filter(|first| first.start == 0 && begins(first))?;
     let (mut text, mut values, mut copied) = (String::with_capacity(sql.len()), Vec::new(), 0);
     // True in those parts of the statement where a literal can safely be replaced by `?`.
-    let mut open = !selects;
-    let mut last = first;
-    for token in tokens {
+    let mut open = first.kind == Kind::Word;
+    // True in a select list, and in one around these parentheses. Their texts name columns.
+    let (mut listing, mut listed) = (false, false);
+    let (mut around, mut last) = (Vec::new(), first);
+    for token in Lexer::new(sql) {
         let is_value = match token.kind {
             Kind::Text { .. } => true,
             Kind::Number => before(token) != b'.',
@@ -124,10 +126,21 @@ fn blanked(sql: &str) -> Option<Blanked> {
             Kind::Number | Kind::Name => continue,
             Kind::Word if is_one_of(of(token), UNSURE) => return None,
             Kind::Word => {
+                let is = |word: &str| of(token).eq_ignore_ascii_case(word);
+                listing = is("SELECT") || (listing && !is("FROM") && !is("WHERE"));
                 open = match open {
-                    true => !is_one_of(of(token), NO_VALUES_AFTER),
-                    false => selects && of(token).eq_ignore_ascii_case("WHERE"),
+                    true => !listing && !is_one_of(of(token), NO_VALUES_AFTER),
+                    false => !listed && is("WHERE"),
                 };
+                continue;
+            }
+            Kind::Sign(b'(') => {
+                around.push((open, listing, listed));
+                listed |= std::mem::take(&mut listing);
+                continue;
+            }
+            Kind::Sign(b')') => {
+                (open, listing, listed) = around.pop()?;
                 continue;
             }
             Kind::Sign(b'?' | b'@' | b'\\' | b';') => return None,
@@ -163,6 +176,13 @@ mod tests {
             ("SELECT 1, 'x' FROM t WHERE a = 5 ORDER BY 2", "SELECT 1, 'x' FROM t WHERE a = ? ORDER BY 2"),
             ("SELECT a FROM t WHERE a IN (1,2) LIMIT 3", "SELECT a FROM t WHERE a IN (?,?) LIMIT 3"),
             ("update t set a = a + 1 where b = 'it''s'", "update t set a = a + ? where b = ?"),
+            ("INSERT INTO t SELECT 1 FROM u WHERE a = 2", "INSERT INTO t SELECT 1 FROM u WHERE a = ?"),
+            ("SELECT (SELECT 1 WHERE 2) WHERE 3", "SELECT (SELECT 1 WHERE 2) WHERE ?"),
+            (
+                "DELETE FROM t WHERE a = (SELECT 1 LIMIT 2) OR 3",
+                "DELETE FROM t WHERE a = (SELECT 1 LIMIT 2) OR ?",
+            ),
+            ("(SELECT 1 WHERE 2) UNION SELECT 3 ORDER BY 1", "(SELECT 1 WHERE ?) UNION SELECT 3 ORDER BY 1"),
             ("DELETE FROM t WHERE a = 3 LIMIT 1", "DELETE FROM t WHERE a = ? LIMIT 1"),
             ("DELETE FROM t WHERE a = 9223372036854775808", "DELETE FROM t WHERE a = 9223372036854775808"),
         ];
@@ -183,11 +203,9 @@ mod tests {
             "SELECT a FROM t WHERE b = 1 -- 2",
             "SELECT a FROM t WHERE b = 1 /* 2 */",
             "SELECT a FROM t WHERE b = 1; SELECT 2",
-            "SELECT a FROM t WHERE b = (SELECT 1)",
             "SELECT a FROM t WHERE b = @x",
             "SELECT a FROM t WHERE b = 1 || c = 2",
             "UPDATE t SET d = d + INTERVAL 1 DAY",
-            "INSERT INTO t SELECT 1",
             "INSERT INTO t VALUES (?)",
             "SELECT a FROM t WHERE b = DATE '2020-01-01'",
             "SELECT a FROM t WHERE b = _utf8 'x'",

@@ -27,6 +27,8 @@ pub struct Parsed {
     pub syntax: Syntax,
     /// The variables that it can name, if it is part of a stored program.
     locals: Visible,
+    /// The database that was selected when it was prepared.
+    home: Option<String>,
     last: Mutex<Option<Arc<Compiled>>>,
 }
 
@@ -101,14 +103,29 @@ impl Parsed {
     }
 
     pub fn within(syntax: Syntax, locals: Visible) -> Arc<Parsed> {
-        Arc::new(Parsed { syntax, locals, last: Mutex::new(None) })
+        Arc::new(Parsed { syntax, locals, home: None, last: Mutex::new(None) })
+    }
+
+    /// A prepared statement, whose names belong to `home` whichever database is selected later.
+    pub fn prepared(syntax: Syntax, home: Option<String>) -> Arc<Parsed> {
+        Arc::new(Parsed { syntax, locals: Visible::default(), home, last: Mutex::new(None) })
+    }
+
+    fn at_home<T>(&self, env: &mut Env<'_>, work: impl FnOnce(&mut Env<'_>) -> T) -> T {
+        if self.home.is_none() || self.home == env.vars.database {
+            return work(env);
+        }
+        let selected = std::mem::replace(&mut env.vars.database, self.home.clone());
+        let result = work(env);
+        env.vars.database = selected;
+        result
     }
 
     /// The statement's plan for this session and its snapshot.
     pub fn compiled(&self, env: &mut Env<'_>) -> Result<Arc<Compiled>, Error> {
         let last = || self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let known = last().clone();
-        if let Some(known) = known.filter(|known| known.serves(env)) {
+        if let Some(known) = known.filter(|known| self.at_home(env, |env| known.serves(env))) {
             return Ok(known);
         }
         let compiled = Arc::new(self.compile(env, Reach::Tables, Asks::Refused).0?);
@@ -129,6 +146,15 @@ impl Parsed {
     /// Binds and plans the statement. Also returns what has become of `asks`, unless the statement has failed for want of
     /// tables.
     pub fn compile(
+        &self,
+        env: &mut Env<'_>,
+        reach: Reach,
+        asks: Asks,
+    ) -> (Result<Compiled, Error>, Option<Asks>) {
+        self.at_home(env, |env| self.bind_and_plan(env, reach, asks))
+    }
+
+    fn bind_and_plan(
         &self,
         env: &mut Env<'_>,
         reach: Reach,

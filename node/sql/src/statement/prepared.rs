@@ -8,6 +8,7 @@ use crate::bind::Reach;
 use crate::bind::cluster::Asks;
 use crate::bind::write::Effect;
 use crate::dispatch::{self, Planning};
+use crate::parse::cursor::unsupported;
 use crate::parse::syntax::Receiver;
 use crate::parse::text::Tokens;
 use crate::parse::{rows, text};
@@ -37,6 +38,8 @@ pub struct PreparedStatement {
     /// Number of `?` placeholders.
     pub params: usize,
     bytes: usize,
+    /// The database that must be selected, if the statement changes a definition.
+    defines_in: Option<String>,
 }
 
 #[derive(Debug, Clone)]
@@ -45,12 +48,6 @@ pub enum What {
     Query(Arc<Parsed>),
     /// The SQL text of a statement whose syntax tree is not worth keeping. It is parsed again for each execution.
     Text(Arc<str>),
-}
-
-impl PreparedStatement {
-    pub fn new(what: What, params: usize, bytes: usize) -> PreparedStatement {
-        PreparedStatement { what, params, bytes }
-    }
 }
 
 /// The prepared statements of one session.
@@ -174,6 +171,9 @@ pub(crate) fn execute(
         let message = format!("Incorrect arguments to {whose}");
         return Err(Error::Sql { code: 1210, state: "HY000", message });
     }
+    if prepared.defines_in.is_some() && prepared.defines_in != vars.database {
+        return unsupported("a prepared change of a definition after USE of another database");
+    }
     vars.params = params;
     match &prepared.what {
         What::Query(parsed) => Ok(vec![start(Arc::clone(parsed), vars, ctx)?]),
@@ -191,11 +191,17 @@ pub(crate) fn execute(
 
 /// Prepares a statement.
 pub(crate) fn prepare(
-    mut tokens: Tokens,
+    tokens: Tokens,
     sql: &str,
     name: Option<String>,
     vars: &mut Vars,
 ) -> Result<Vec<Action>, Error> {
+    let prepared = read(tokens, sql, vars)?;
+    vars.warnings.clear();
+    Ok(vec![Statement::prepare(Prepare::new(prepared, name))])
+}
+
+fn read(mut tokens: Tokens, sql: &str, vars: &Vars) -> Result<PreparedStatement, Error> {
     let params = tokens.params();
     for words in [&["PREPARE"][..], &["EXECUTE"], &["DEALLOCATE"]] {
         if tokens.begins(words) {
@@ -203,18 +209,48 @@ pub(crate) fn prepare(
             return Err(Error::Sql { code: 1295, state: "HY000", message });
         }
     }
+    let defines = ["CREATE", "ALTER", "DROP", "RENAME", "TRUNCATE"].iter().any(|word| tokens.is(0, word));
     let what = match dispatch::is_on_rows(&tokens) {
-        true => What::Query(Parsed::new(rows::statement(&mut tokens)?)),
+        true => What::Query(Parsed::prepared(rows::statement(&mut tokens)?, vars.database.clone())),
         false => dispatch::check(tokens).map(|()| What::Text(sql.into()))?,
     };
-    vars.warnings.clear();
-    Ok(vec![Statement::prepare(Prepare::new(PreparedStatement::new(what, params, sql.len() + 256), name))])
+    Ok(PreparedStatement {
+        what,
+        params,
+        bytes: sql.len() + 256,
+        defines_in: vars.database.clone().filter(|_| defines),
+    })
 }
+
+const EXPRESSIONS: &str = "other values than literals and user variables in PREPARE and EXECUTE";
 
 /// The error for a malformed PREPARE, EXECUTE or DEALLOCATE.
 fn wrong() -> Error {
     Error::Syntax {
         why: "PREPARE name FROM 'text'; EXECUTE name USING @a, @b; DEALLOCATE PREPARE name".into(),
+    }
+}
+
+/// The statement in the text or the variable at this position, and its text.
+fn one_statement(it: &Planning<'_>, at: usize) -> Result<(Tokens, String), Error> {
+    let text = value_at(it, at)?.to_text().unwrap_or_default().into_owned();
+    let mut statements = text::statements(&text, it.vars.text_modes())?;
+    Ok((statements.pop().filter(|_| statements.is_empty()).ok_or_else(wrong)?, text))
+}
+
+fn variable_at<'t>(it: &'t Planning<'_>, at: usize) -> Option<&'t str> {
+    it.tokens.name(at)?.strip_prefix('@')
+}
+
+/// The value of a user variable or of a literal.
+fn value_at(it: &Planning<'_>, at: usize) -> Result<Datum<'static>, Error> {
+    match (variable_at(it, at), it.tokens.literal(at)) {
+        (Some(name), _) => Ok(it.vars.user_var(name)),
+        (_, Some(digits)) if it.tokens.is_number(at) => crate::bind::number(digits),
+        (_, Some(text)) => Ok(Datum::text(text.to_owned())),
+        _ if it.tokens.is(at, "NULL") => Ok(Datum::Null),
+        _ if at < it.tokens.len() => unsupported(EXPRESSIONS),
+        _ => Err(wrong()),
     }
 }
 
@@ -224,28 +260,30 @@ pub(crate) fn prepare_named(it: &mut Planning<'_>) -> Result<Vec<Action>, Error>
     if it.tokens.len() != 4 || !it.tokens.is(2, "FROM") {
         return Err(wrong());
     }
-    let text = match (it.tokens.literal(3), it.tokens.name(3).and_then(|name| name.strip_prefix('@'))) {
-        (Some(text), _) => text.to_owned(),
-        (None, Some(var)) => it.vars.user_var(var).to_text().unwrap_or_default().into_owned(),
-        _ => return Err(wrong()),
-    };
-    let mut statements = text::statements(&text, it.vars.text_modes())?;
-    let Some(tokens) = statements.pop().filter(|_| statements.is_empty()) else { return Err(wrong()) };
+    let (tokens, text) = one_statement(it, 3)?;
     prepare(tokens, &text, Some(name), it.vars)
 }
 
-/// `EXECUTE name USING @a, @b`.
+/// `EXECUTE name USING @a, @b`, and MariaDB's `EXECUTE IMMEDIATE 'text' USING @a, @b`.
 pub(crate) fn execute_named(it: &mut Planning<'_>) -> Result<Vec<Action>, Error> {
-    let number = it.vars.prepared_statements.named(it.tokens.name(1).ok_or_else(wrong)?)?;
-    if it.tokens.len() > 2 && !it.tokens.is(2, "USING") {
-        return Err(wrong());
+    let immediate = it.tokens.is(1, "IMMEDIATE") && it.tokens.len() > 2 && !it.tokens.is(2, "USING");
+    let using = 2 + usize::from(immediate);
+    if it.tokens.len() > using && !it.tokens.is(using, "USING") {
+        return if immediate { unsupported(EXPRESSIONS) } else { Err(wrong()) };
     }
-    let mut params = Vec::new();
-    for at in (3..it.tokens.len()).step_by(2) {
-        let var = it.tokens.name(at).and_then(|name| name.strip_prefix('@')).ok_or_else(wrong)?;
-        params.push(it.vars.user_var(var));
+    let prepared = match immediate {
+        true => one_statement(it, 2).and_then(|(tokens, text)| read(tokens, &text, it.vars))?,
+        false => {
+            let number = it.vars.prepared_statements.named(it.tokens.name(1).ok_or_else(wrong)?)?;
+            it.vars.prepared_statements.get(number)?.clone()
+        }
+    };
+    let places = (using + 1..it.tokens.len()).step_by(2);
+    if places.clone().any(|at| at + 1 < it.tokens.len() && !it.tokens.is_comma(at + 1)) {
+        return unsupported(EXPRESSIONS);
     }
-    let prepared = it.vars.prepared_statements.get(number)?.clone();
+    let params = places.clone().map(|at| value_at(it, at)).collect::<Result<_, _>>()?;
+    it.vars.param_variables = places.map(|at| variable_at(it, at).map(str::to_owned)).collect();
     execute(&prepared, params, "EXECUTE", it.vars, it.ctx)
 }
 

@@ -5,6 +5,7 @@ use crate::execute::eval::{held, values};
 use crate::execute::held::{Kept, Packed, pack};
 use crate::execute::{Cursor, Cx, Stop, open};
 use crate::expr::Expr;
+use crate::function::cast::with_scale;
 use crate::parse::syntax::Receiver;
 use crate::plan::Query;
 use crate::program::{Activation, assign};
@@ -30,9 +31,9 @@ pub struct Reading {
 
 /// Appends a value as the client gets it. Fractions are sent as the texts that MySQL shows for them.
 #[inline]
-fn push_cell(out: &mut Vec<u8>, value: &Value, head: &ColumnHead) {
+pub fn push_cell(out: &mut Vec<u8>, value: &Value, head: &ColumnHead) {
     let text = match (value, head.form) {
-        (Value::Double(n), Form::Scaled { scale, .. }) => format!("{:.*}", usize::from(scale), n.get()),
+        (Value::Double(n), Form::Scaled { scale, .. }) => with_scale(n.get(), scale),
         (Value::Dec(_) | Value::Double(_), _) => value.to_string(),
         _ => return pack(out, [value]),
     };

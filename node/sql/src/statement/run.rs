@@ -59,6 +59,7 @@ impl Run {
             _ => (Vec::new(), false),
         };
         let mut memory = Memory::new(&compiled.annex);
+        memory.skips = compiled.needs.skips;
         for table in &targets {
             if env.vars.read_only && !table.temporary {
                 return refuse(1792, "25006", "Cannot execute statement in a READ ONLY transaction");

@@ -299,6 +299,7 @@ scripts!(
     columns,
     comments,
     conversions,
+    corners,
     databases,
     deletes,
     definitions,

@@ -8,6 +8,7 @@ use crate::execute::{Cursor, Cx, Stop};
 use crate::expr::Expr;
 use crate::parse::bulk::Bulk;
 use crate::write::{RowWrite, Rules, Written, convert, evaluate};
+use plait_store::convert::implicit_default;
 use plait_store::{Datum, Done, IdRun, Value};
 
 /// Cost of parsing a value, in steps of evaluation.
@@ -30,6 +31,7 @@ pub struct Inserting {
     ids: IdRun,
     affected: u64,
     duplicates: u64,
+    unchanged: u64,
     /// The first id that was generated, and the last that was given.
     generated: i64,
     explicit: i64,
@@ -106,7 +108,11 @@ impl Inserting {
         } else {
             String::new()
         };
-        Ok(Done { affected: self.affected, insert_id: insert_id.unwrap_or(self.explicit), info })
+        Ok(Done {
+            affected: self.affected.saturating_sub(self.unchanged),
+            insert_id: insert_id.unwrap_or(self.explicit),
+            info,
+        })
     }
 
     /// Evaluates the values of the current row.
@@ -124,10 +130,12 @@ impl Inserting {
         let columns = &insert.target.table.info.def.columns;
         let new = insert.new..insert.new + columns.len();
         if insert.reads_row && self.value == 0 {
-            row[new.clone()]
-                .iter_mut()
-                .zip(columns)
-                .for_each(|(cell, it)| *cell = it.default.clone().unwrap_or(Value::Null));
+            let auto = insert.target.table.info.def.auto_increment;
+            for (at, (cell, it)) in row[new.clone()].iter_mut().zip(columns).enumerate() {
+                let implicit =
+                    || if it.nullable || auto == Some(at) { Value::Null } else { implicit_default(it) };
+                *cell = it.default.clone().unwrap_or_else(implicit);
+            }
         }
         if let Some(bulk) = bulk.filter(|_| self.at == self.piece.1 + self.piece.0.len()) {
             let mut misfit = |at: usize, few: bool| {
@@ -196,6 +204,9 @@ impl Inserting {
                 } else {
                     RowWrite::update(key, found, rules)
                 };
+                // As in MySQL, a row that is replaced by an equal one counts once.
+                self.unchanged +=
+                    u64::from(insert.replace && target.triggers.is_empty() && write.found_is(&new.new));
                 if !insert.replace {
                     row[insert.old..][..new.new.len()].clone_from_slice(&write.old);
                     row[insert.new..][..new.new.len()].clone_from_slice(&new.new);

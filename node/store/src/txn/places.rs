@@ -6,10 +6,11 @@
 //! A read under lock, or at `SERIALIZABLE`, is certified twice. Each row is certified by its key, because the
 //! row may change or leave the range. The range is certified because new rows may enter it.
 
+use crate::definition::{IndexDef, IndexPart};
 use crate::error::Error;
 use crate::index::stands;
 use crate::store::Store;
-use crate::table::{Entry, TableInfo};
+use crate::table::{Entry, TableInfo, Version};
 use crate::txn::scan::{Ahead, earlier};
 use crate::txn::{Isolation, Part, Scan, Txn, Visitor, Walk};
 use crate::value::Value;
@@ -17,6 +18,10 @@ use crate::{index, key};
 use std::borrow::Cow;
 use std::ops::Bound;
 use std::sync::Arc;
+
+/// Upper bounds for a key: the bytes of one value without its text, and the bytes for each byte of a text.
+const CELL_BYTES_MAX: usize = 32;
+const WEIGHT_BYTES_MAX: usize = 40;
 
 impl Part {
     /// Updates the transaction's own index entries after a row was written.
@@ -98,7 +103,9 @@ impl Txn {
                     None => Seen::Nobody,
                     Some(row) => {
                         let version = row.at(at);
-                        let here = stands(&info, def, version, place);
+                        // A row without older versions has only the entries of its newest one.
+                        let sure = row.older.is_empty() && version.is_some_and(Version::is_row);
+                        let here = sure || stands(&info, def, version, place);
                         let newer = row.newest.seqno > at;
                         if let Some(version) = version {
                             newest = newest.max(version.seqno);
@@ -220,7 +227,13 @@ impl Txn {
         except: &[&[u8]],
         values: &[Value],
     ) -> Result<(), Error> {
-        for def in info.def.indexes.iter().filter(|def| !def.fulltext) {
+        let most = |part: &IndexPart| match &values[part.column] {
+            Value::Text(text) => CELL_BYTES_MAX + WEIGHT_BYTES_MAX * text.len(),
+            Value::Bytes(bytes) => CELL_BYTES_MAX + 2 * bytes.len(),
+            _ => CELL_BYTES_MAX,
+        };
+        let may_be_long = |def: &IndexDef| def.parts.iter().map(most).sum::<usize>() > key::KEY_BYTES_MAX;
+        for def in info.def.indexes.iter().filter(|def| !def.fulltext && may_be_long(def)) {
             let (place, _) = index::place(info, def, |column| values[column].clone());
             let (got, max) = (place.len() as u64, key::KEY_BYTES_MAX as u64);
             if got > max {

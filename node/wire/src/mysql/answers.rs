@@ -31,6 +31,11 @@ impl Connection {
         self.err(1045, "28000", &message, out);
     }
 
+    /// Says whether the results from now on hold the OUT parameters of a prepared CALL.
+    pub fn set_out_parameters(&mut self, on: bool) {
+        self.status = self.status & !status::PS_OUT_PARAMS | if on { status::PS_OUT_PARAMS } else { 0 };
+    }
+
     /// Begins a result with these columns. There must be at least one.
     pub fn begin_rows(&mut self, columns: &[Column], out: &mut Vec<u8>) {
         self.due();

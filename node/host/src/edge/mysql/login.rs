@@ -117,6 +117,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             found_rows: login.found_rows,
             part_bytes: store::PART_BYTES,
             patience: self.shared.patience,
+            connections_max: self.shared.places.clients_max(),
             tls_offered: self.shared.tls.is_some(),
             tls: self.stream.cipher(),
         };

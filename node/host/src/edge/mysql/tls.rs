@@ -11,7 +11,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::{ProtocolVersion, ServerConfig, ServerConnection, crypto};
+use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::{ProtocolVersion, ServerConfig, ServerConnection};
 use tokio_rustls::server::TlsStream;
 
 /// Reads the files that `sql.tls_cert` and `sql.tls_key` name. `None` if TLS is off, or no file is named.
@@ -30,9 +31,13 @@ pub fn acceptor(sql: &Sql) -> Result<Option<TlsAcceptor>, String> {
             .ok_or_else(|| unfit(format!("{cert} (`sql.tls_cert`) holds no certificate")))?;
     let secret = PrivateKeyDer::from_pem_slice(&pem("sql.tls_key", key).map_err(unfit)?)
         .map_err(|_| unfit(format!("{key} (`sql.tls_key`) holds no private key without a passphrase")))?;
-    let config = ServerConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
+    #[allow(deprecated, reason = "the other provider needs CMake to build")]
+    let provider = Arc::new(ring::default_provider());
+    let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
-        .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, secret))
+        .expect("ring has ciphers for both versions")
+        .with_no_client_auth()
+        .with_single_cert(chain, secret)
         .map_err(|error| unfit(format!("{key} can't be used as the key of {cert} ({error})")))?;
     Ok(Some(Arc::new(config).into()))
 }

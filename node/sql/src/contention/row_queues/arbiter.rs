@@ -93,7 +93,7 @@ impl Arbiter {
         let standing = match () {
             _ if claim.is_refused => Standing::Deadlock,
             _ if claim.missing.is_empty() => Standing::Granted(self.released_at),
-            _ => Standing::Queued,
+            _ => Standing::Queued(claim.missing.len() as u64),
         };
         self.answers.push((id.0, Answer { txn: id.1, number: claim.number, standing }));
     }

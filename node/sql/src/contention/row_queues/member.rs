@@ -22,6 +22,8 @@ pub struct Member {
     patience: Option<Duration>,
     /// The transactions, by their sessions.
     txns: BTreeMap<u64, Claim>,
+    /// The sessions whose statement has SKIP LOCKED, each with the rows that it has found taken.
+    skipping: BTreeMap<u64, BTreeSet<Row>>,
     last_txn: u64,
     letters: Vec<Letter>,
     ended: Vec<u64>,
@@ -60,6 +62,16 @@ impl Member {
         Member { patience: Some(patience), ..Member::default() }
     }
 
+    /// Notes whether the statement that begins has SKIP LOCKED. If it runs `again`, it remembers the rows that were taken.
+    pub(crate) fn begin(&mut self, session: u64, skips: bool, again: bool) {
+        let taken = self.skipping.remove(&session).filter(|_| again);
+        self.skipping.extend(skips.then(|| (session, taken.unwrap_or_default())));
+    }
+
+    pub(in crate::contention) fn is_taken(&self, session: u64, table: TableId, key: &[u8]) -> bool {
+        self.skipping.get(&session).is_some_and(|taken| taken.contains(&(table, key.to_vec())))
+    }
+
     /// Requests those of the rows that the session's transaction does not have yet.
     pub(crate) fn ask(&mut self, now: Mono, session: u64, rows: &[Row]) -> RowLock {
         if self.patience.is_none() {
@@ -88,7 +100,16 @@ impl Member {
         let Some((session, claim)) = self.txns.iter_mut().find(|(_, claim)| asked(claim)) else { return };
         let State::Asking { rows, heard, .. } = &mut claim.state else { return };
         match answer.standing {
-            Standing::Queued => *heard = now,
+            Standing::Queued(missing) => {
+                *heard = now;
+                let (session, held) =
+                    (*session, rows.len().checked_sub(missing as usize).and_then(|at| rows.get(at)));
+                if let Some((taken, row)) = self.skipping.get_mut(&session).zip(held) {
+                    taken.insert(row.clone());
+                    self.leave(session);
+                    self.called.push(session);
+                }
+            }
             Standing::Granted(position) => {
                 claim.held.extend(std::mem::take(rows));
                 claim.state = State::Granted(if zoo::on(Bug::RowGrantedEarly) { applied } else { position });
@@ -170,6 +191,7 @@ impl Member {
 
     /// Gives up the rows of a session whose transaction has ended.
     pub(in crate::contention) fn release(&mut self, session: u64) {
+        self.skipping.remove(&session);
         if let Some(claim) = self.txns.remove(&session) {
             self.letters.retain(|letter| !matches!(letter, Letter::Ask { txn, .. } if *txn == claim.txn));
             self.ended.push(claim.txn);
