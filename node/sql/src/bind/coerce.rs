@@ -212,7 +212,9 @@ impl Binder<'_, '_> {
         if parts.iter().any(|part| part.ty.is_number()) {
             let year = parts[0].ty.form == Form::Year && parts[0].as_column().is_some();
             for part in parts.iter_mut() {
-                let short = |datum: Datum| datum.to_text().is_some_and(|text| text.len() <= 2);
+                let short = |datum: Datum| {
+                    datum.to_text().is_some_and(|text| text.len() <= 2 && !text.starts_with('-'))
+                };
                 if year && self.literal_value(part).is_some_and(short) {
                     self.convert(part, Target::Year);
                 }

@@ -215,7 +215,12 @@ fn substring_index<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     };
     let found = match count > 0 {
         true => text.match_indices(&*delimiter).nth(skip).map(|(at, _)| &text[..at]),
-        false => text.rmatch_indices(&*delimiter).nth(skip).map(|(at, _)| &text[at + delimiter.len()..]),
+        // Delimiters that overlap are found from the left here too.
+        false => {
+            let before = text.matches(&*delimiter).count().checked_sub(skip + 1);
+            let found = before.and_then(|before| text.match_indices(&*delimiter).nth(before));
+            found.map(|(at, _)| &text[at + delimiter.len()..])
+        }
     };
     Ok(Datum::text(found.unwrap_or(&text).to_owned()))
 }
