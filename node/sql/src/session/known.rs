@@ -181,7 +181,11 @@ pub static KNOWN: &[Known] = &[
     Known("unique_checks", Free, Flag(true)),
     Known("version", Fixed, Is(VERSION)),
     Known("version_comment", Fixed, Is("Plait, a multi-writer SQL store")),
-    Known("version_compile_machine", Fixed, Is(std::env::consts::ARCH)),
+    Known(
+        "version_compile_machine",
+        Fixed,
+        Is(if cfg!(target_arch = "aarch64") { "aarch64" } else { "x86_64" }),
+    ),
     Known("version_compile_os", Fixed, Is("Linux")),
     Known("wait_timeout", SECONDS, Computed),
     Known("wsrep_on", Same, Flag(true)),

@@ -54,7 +54,7 @@ impl Connection {
         self.packet(out, |out| cells.into_iter().for_each(|cell| reply::cell(out, cell)));
     }
 
-    /// Writes a row of the answer to [`Command::Execute`]. `kinds` are the types of its columns.
+    /// Writes a row of the answer to [`Execute`](super::Command::Execute). `kinds` are the types of its columns.
     pub fn row_binary<'a>(
         &mut self,
         kinds: &[ColumnKind],
@@ -64,7 +64,7 @@ impl Connection {
         self.packet(out, |out| prepared::row(out, kinds, cells));
     }
 
-    /// Answers [`Command::Prepare`] with the statement's id, its parameter count, and the columns of its result.
+    /// Answers [`Prepare`](super::Command::Prepare) with the statement's id, its parameter count, and the columns of its result.
     pub fn prepared(&mut self, number: u32, params: u16, columns: &[Column], out: &mut Vec<u8>) {
         self.due();
         self.statements.add(number, params);
@@ -96,7 +96,7 @@ impl Connection {
         self.end(warnings, more, out);
     }
 
-    /// Answers [`Command::FieldList`] with columns and their default values.
+    /// Answers [`FieldList`](super::Command::FieldList) with columns and their default values.
     pub fn fields<'a>(
         &mut self,
         columns: impl IntoIterator<Item = (Column<'a>, Cell<'a>)>,
@@ -109,7 +109,7 @@ impl Connection {
         self.end(0, false, out);
     }
 
-    /// Answers [`Command::Statistics`].
+    /// Answers [`Statistics`](super::Command::Statistics).
     pub fn text(&mut self, text: &str, out: &mut Vec<u8>) {
         self.due();
         self.packet(out, |out| out.extend_from_slice(text.as_bytes()));
