@@ -256,9 +256,10 @@ def duplicate_primary_value(a, b, c):
 def insert_ignore_replace_and_on_duplicate(a, b, c):
     """14, galera_insert_ignore, ON DUPLICATE KEY UPDATE, REPLACE: the outcomes are the same on all nodes."""
     sql(a, "CREATE TABLE t (id INT PRIMARY KEY, u INT UNIQUE, n INT)", "INSERT INTO t VALUES (1, 10, 0)")
-    for text in ("INSERT IGNORE INTO t VALUES (2, 20, 1)", "REPLACE INTO t VALUES (3, 30, 1)"):
-        sql(a, "BEGIN", text)
-        sql(b, "BEGIN", text)
+    # The rows differ, because a REPLACE by an equal row gives the same answer when it is replayed, and then commits.
+    for text in ("INSERT IGNORE INTO t VALUES (2, 20, {})", "REPLACE INTO t VALUES (3, 30, {})"):
+        sql(a, "BEGIN", text.format(2))
+        sql(b, "BEGIN", text.format(1))
         sql(b, "COMMIT")
         fails(LOST, a, "COMMIT")
     equal(sql(a, "INSERT IGNORE INTO t VALUES (1, 99, 5), (4, 10, 5), (5, 50, 5)"), 1)
