@@ -113,7 +113,9 @@ fn note(
         }
     }
     let done = matches!(verdict, Verdict::Done { .. });
-    if own {
+    if plait_store::Op::is_purge(&proposal.op) {
+        // The nodes purge by themselves, at any time. The counters describe the work of clients.
+    } else if own {
         counters.local_commits += u64::from(done);
         counters.local_cert_failures += u64::from(!done);
     } else {

@@ -244,6 +244,11 @@ impl Op {
         }
     }
 
+    /// True if `bytes` encodes a purge of tombstones.
+    pub fn is_purge(bytes: &[u8]) -> bool {
+        bytes.starts_with(&[VERSION, 22])
+    }
+
     /// Returns the `RULES` version stored in the operation, but only if this build does not support that version.
     pub(crate) fn unknown_rules(bytes: &[u8]) -> Option<u16> {
         match bytes {
