@@ -68,6 +68,13 @@ impl Admin {
             .map_err(|e| format!("{}: its trail is not JSON: {e}", self.socket.display()))
     }
 
+    /// The node's slowest SQL statements of the last minutes, as a JSON list.
+    pub async fn slow_statements(&self) -> Result<serde_json::Value, String> {
+        let reply = self.call(self.client.clone().slow_statements(wire::StatusRequest {})).await?;
+        serde_json::from_str(&reply.json)
+            .map_err(|e| format!("{}: its statements are not JSON: {e}", self.socket.display()))
+    }
+
     pub async fn set_link(&self, to_slot: u8, rule: LinkRule) -> Result<(), String> {
         let LinkRule { cut, delay_ms, jitter_ms, loss_per_mille, rate } = rule;
         let rule = wire::LinkRule { to_slot: to_slot.into(), cut, delay_ms, jitter_ms, loss_per_mille, rate };

@@ -13,12 +13,16 @@ use crate::inbox::{Control, Doors};
 use crate::lines::{Lines, Rotation};
 use crate::net::Real;
 use crate::node::{self, World};
+use crate::spans::{self, SpanFile};
 use crate::{aside, dir, ended, sys};
 use clap::{Parser, Subcommand};
 use plait_base::{Incarnation, Mono};
 use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use tracing::Level;
+use tracing_subscriber::filter::{EnvFilter, Targets};
+use tracing_subscriber::prelude::*;
 
 /// Stack of the thread that reads standard input, in bytes.
 const LIFELINE_STACK_BYTES: usize = 64 << 10;
@@ -424,14 +428,14 @@ fn log_to(lines: &Lines, directives: &str) {
             Ok(())
         }
     }
+    let spans = SpanFile(lines.clone()).with_filter(Targets::new().with_target(spans::TARGET, Level::INFO));
     let lines = lines.clone();
-    let filter = tracing_subscriber::EnvFilter::new(directives);
-    tracing_subscriber::fmt()
-        .with_env_filter(filter)
+    let log = tracing_subscriber::fmt::layer()
         .with_ansi(std::io::stderr().is_terminal())
         .with_target(false)
         .with_writer(move || Out(lines.clone()))
-        .init();
+        .with_filter(EnvFilter::new(directives));
+    tracing_subscriber::registry().with(log).with(spans).init();
 }
 
 /// Installs a panic hook that also writes the panic's details and backtrace to the event log.

@@ -162,6 +162,7 @@ impl Account {
 pub struct Doors {
     pub asked: mpsc::Sender<Asked>,
     pub control: mpsc::Sender<Control>,
+    pub slow: Arc<crate::slow::SlowStatements>,
     draining: watch::Sender<bool>,
     leader: watch::Sender<Option<Slot>>,
     is_primary: watch::Sender<bool>,
@@ -254,6 +255,7 @@ pub fn doors(inbox_max: usize) -> (Doors, mpsc::Receiver<Control>, mpsc::Receive
     let doors = Doors {
         asked,
         control,
+        slow: Arc::default(),
         draining: watch::Sender::new(false),
         leader: watch::Sender::new(None),
         is_primary: watch::Sender::new(false),

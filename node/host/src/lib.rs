@@ -30,6 +30,8 @@ mod routes;
 #[cfg(test)]
 mod scratch;
 pub mod shim;
+pub mod slow;
+mod spans;
 pub mod sys;
 mod trail;
 mod turned_away;

@@ -12,6 +12,7 @@ use std::thread::JoinHandle;
 
 /// Maximum number of queued lines. Further lines are dropped and counted.
 const WAITING_MAX: usize = 8192;
+const SPANS: Rotation = Rotation { bytes_max: 4 << 20, files_max: 2 };
 const STACK_BYTES: usize = 128 << 10;
 
 enum Message {
@@ -19,6 +20,8 @@ enum Message {
     Event(String),
     /// Rolled-back cache writes, to be listed in the file `undecided-TERM` or `discarded-TERM`.
     Loss(Loss),
+    /// A line for the file `spans.ndjson`.
+    Span(String),
     /// A log line for standard error.
     Log(Vec<u8>),
     /// A flush request. It is answered once all earlier lines are written.
@@ -62,6 +65,10 @@ impl Lines {
         self.send(Message::Event(line));
     }
 
+    pub fn span(&self, line: String) {
+        self.send(Message::Span(line));
+    }
+
     pub fn loss(&self, loss: Loss) {
         self.send(Message::Loss(loss));
     }
@@ -84,8 +91,16 @@ impl Lines {
 }
 
 fn write(mut file: Option<Rotated>, messages: Receiver<Message>) {
+    let mut spans = None;
     while let Ok(message) = messages.recv() {
         match message {
+            Message::Span(line) => {
+                let open =
+                    |events: &Rotated| Rotated::open(&events.path.with_file_name("spans.ndjson"), SPANS).ok();
+                // A span that can't be written is dropped, and the next one opens the file again.
+                spans = spans.or_else(|| file.as_ref().and_then(open));
+                spans.take_if(|spans| spans.line(&line).is_err());
+            }
             Message::Event(line) => {
                 let failed = file.as_mut().and_then(|file| file.line(&line).err());
                 if let Some(error) = failed {

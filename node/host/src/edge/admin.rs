@@ -72,6 +72,10 @@ impl Admin for AdminDoor {
         Ok(Response::new(wire::StatusReply { json: json.map_err(Status::deadline_exceeded)? }))
     }
 
+    async fn slow_statements(&self, _: Request<wire::StatusRequest>) -> Answered<wire::StatusReply> {
+        Ok(Response::new(wire::StatusReply { json: self.doors.slow.json().to_string() }))
+    }
+
     type EventsStream = Pin<Box<dyn Stream<Item = Result<wire::EventLine, Status>> + Send>>;
 
     async fn events(&self, request: Request<wire::EventsRequest>) -> Answered<Self::EventsStream> {

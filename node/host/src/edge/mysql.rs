@@ -12,6 +12,7 @@ mod columns;
 mod files;
 mod kill;
 mod login;
+mod timing;
 pub mod tls;
 
 use super::Shared;
@@ -183,6 +184,7 @@ struct Talk<S> {
     patience: store::Patience,
     in_transaction: bool,
     silence: Silence,
+    timing: timing::Timing,
 }
 
 /// Detects that a client has been idle for too long. The clock is read eight times per time-out period, not
@@ -254,6 +256,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             patience,
             in_transaction: false,
             silence: Silence::new(Duration::from_secs(patience.wait_s.into())),
+            timing: timing::Timing::default(),
         }
     }
 
@@ -370,11 +373,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                     return Ok(());
                 }
                 let multi = self.conn.multi_statements();
+                self.timing.begin(&text);
                 self.answer(store::Request::Sql { text, multi }, None).await
             }
             Event::Command(Command::Prepare(text)) => {
+                let beginning = timing::beginning(&text).to_owned();
                 match self.ask(store::Request::Prepare(text)).await? {
                     Ok(store::Reply { prepared: Some(made), .. }) => {
+                        self.timing.prepare(made.number, beginning);
                         let schema = &self.shared.database;
                         let columns: Vec<Column> =
                             made.columns.iter().map(|head| column(schema, head)).collect();
@@ -387,11 +393,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             Event::Command(Command::Execute { number, params }) => {
                 let params = params.into_iter().map(|value| param(value, self.texts.client)).collect();
                 self.binary = true;
+                self.timing.begin_prepared(number);
                 let answered = self.answer(store::Request::Execute { number, params }, None).await;
                 self.binary = false;
                 answered
             }
             Event::Command(Command::CloseStatement(number)) => {
+                self.timing.close(Some(number));
                 self.ask(store::Request::Close(number)).await?.map(drop).or(Ok(()))
             }
             Event::Command(Command::InitDb(name)) => {
@@ -404,6 +412,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 Ok(())
             }
             Event::Command(Command::ResetConnection) => {
+                self.timing.close(None);
                 let client = store::Client { keeps_database: true, ..self.client.clone() };
                 let answer = self.ask(store::Request::Attach(Box::new(client))).await?;
                 self.tell(answer, None);
@@ -417,6 +426,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
     /// previous part.
     async fn answer(&mut self, request: store::Request, schema: Option<&str>) -> io::Result<()> {
         let mut answer = self.ask(request).await?;
+        self.timing.end(&answer, &self.shared.doors.slow);
         loop {
             if let Ok(reply) = &mut answer
                 && let Some(wanted) = reply.wants_file.take()
