@@ -45,8 +45,9 @@ const MAY_SEE: &[(&str, &[&str])] = &[
         "plait-control",
         &["plait-library", "plait-load", "plait-mount", "plait-proto", "plait-story", "plait-wire"],
     ),
+    ("plait-site", &["plait-control", "plait-library", "plait-proto"]),
     ("plait-labs", &["plait-control", "plait-library", "plait-story"]),
-    ("plait-console", &["plait-control", "plait-labs", "plait-library", "plait-story"]),
+    ("plait-console", &["plait-control", "plait-labs", "plait-library", "plait-site", "plait-story"]),
     (
         "plait-cli",
         &[
@@ -55,6 +56,7 @@ const MAY_SEE: &[(&str, &[&str])] = &[
             "plait-labs",
             "plait-library",
             "plait-proto",
+            "plait-site",
             "plait-story",
             "plait-wire",
         ],

@@ -159,7 +159,7 @@ enum Verb {
     Bank { dir: PathBuf },
     /// Draw a run as one HTML file: a plan, a seed, a history, or the directory of a `live` run.
     Report {
-        /// A plan file, a history as `check` reads it, or a directory that `live` wrote.
+        /// A plan file, a history as `check` reads it, a directory that `live` wrote, or the data of a report.
         #[arg(required_unless_present = "seed", conflicts_with = "seed")]
         path: Option<PathBuf>,
         #[arg(long)]
@@ -455,6 +455,12 @@ fn report_verb(
     let beside = path.as_ref().map_or("report.html".into(), |file| file.with_extension("html"));
     if let Some(file) = path.as_deref().filter(|file| file.is_file()) {
         let bytes = crate::check::read(file)?;
+        if let Ok(data) = serde_json::from_slice::<serde_json::Value>(&bytes)
+            && data["schema"] == "plait.report/1"
+        {
+            write_report(&data, &out.unwrap_or(beside))?;
+            return Ok(ExitCode::SUCCESS);
+        }
         if explain::is_history(&bytes) {
             let data = explain::of_history(file, &bytes, what.workload.as_deref(), model.as_deref())?;
             write_report(&data, &out.unwrap_or(beside))?;

@@ -87,6 +87,10 @@ impl Event {
             },
             "cluster_up" => "the cluster is up: plait up".into(),
             "cluster_down" => "the cluster is brought down: plait down".into(),
+            "site_up" => format!("the site is up, with {}: plait site up", fact("application")),
+            "unit_started" => "is started: plait start".into(),
+            "unit_crashed" => format!("has crashed: {}", fact("how")),
+            "site_down" => "the site is brought down: plait site down".into(),
             "left_down" => format!("is not started again: {}", fact("why")),
             // Events from the nodes.
             "process_started" => {

@@ -9,6 +9,7 @@ pub use bench::{BenchVerb, Over, PeerKind, SqlBenchArgs};
 use crate::say::{Color, Progress, Say};
 use crate::verb;
 use crate::verb::node_events::Since;
+use crate::verb::unit::Target::{self, Node, Unit};
 use clap::error::ErrorKind;
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use plait_control::context::Context;
@@ -17,6 +18,7 @@ use plait_control::faults;
 use plait_control::home::{self, Place};
 use plait_control::slot::Slot;
 use plait_control::supervise::Birth;
+use plait_control::supervise::talk::Deed;
 use rustix::fs::Mode;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -90,6 +92,9 @@ pub enum Verb {
         #[arg(long, value_name = "SPAN", value_parser = faults::span, default_value = "1s")]
         every: Duration,
     },
+    /// Run a web application on the cluster, behind real web servers, balancers and a CDN
+    #[command(subcommand)]
+    Site(verb::site::SiteVerb),
     /// Print the address of the live console, open it, or record it
     Console(verb::console::ConsoleArgs),
     /// Learn by doing: labs that run on a cluster of their own, and check themselves
@@ -112,11 +117,11 @@ pub enum Verb {
         #[command(subcommand)]
         verb: verb::files::FilesVerb,
     },
-    /// End a node's process at once (SIGKILL)
-    Kill { node: Slot },
-    /// Start a node's process
+    /// End a node at once (SIGKILL), or one unit of the site: n2, n2/php, lb1
+    Kill { node: Target },
+    /// Start a node or a unit
     Start {
-        node: Slot,
+        node: Target,
         /// Don't wait until it serves
         #[arg(long)]
         no_wait: bool,
@@ -124,12 +129,12 @@ pub enum Verb {
         #[arg(long)]
         refill: bool,
     },
-    /// Stop a node's process in order (SIGTERM)
-    Stop { node: Slot },
-    /// Freeze a node's process (SIGSTOP)
-    Pause { node: Slot },
-    /// Continue a frozen process (SIGCONT)
-    Resume { node: Slot },
+    /// Stop a node or a unit in order (SIGTERM)
+    Stop { node: Target },
+    /// Freeze a node or a unit (SIGSTOP)
+    Pause { node: Target },
+    /// Continue a frozen node or unit (SIGCONT)
+    Resume { node: Target },
     /// Cut links: 'n1|n2,n3' both ways, 'n1>n3' one way
     Cut { links: String },
     /// Delay everything on a link: n1-n2 --delay 80ms --jitter 20ms
@@ -470,7 +475,9 @@ fn run(cli: Cli) -> Res<ExitCode> {
         }
         _ => {}
     }
-    let is_recorded = ctx.place.lab().exists() && !matches!(cli.verb, Verb::Lab(_) | Verb::Console(_));
+    let is_unit = matches!(cli.verb, Verb::Site(verb::site::SiteVerb::Cron { .. }));
+    let is_recorded =
+        ctx.place.lab().exists() && !is_unit && !matches!(cli.verb, Verb::Lab(_) | Verb::Console(_));
     let began_us = plait_control::events::now_us();
     let outcome = block_on(verb(&ctx, cli.verb));
     if is_recorded {
@@ -503,11 +510,25 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
             return verb::files::heal::scrub(ctx).await;
         }
         Verb::Files { node, verb } => verb::files::run(ctx, node, &verb).await?,
-        Verb::Kill { node } => verb::node::kill(ctx, node).await?,
-        Verb::Start { node, no_wait, refill } => verb::node::start(ctx, node, no_wait, refill).await?,
-        Verb::Stop { node } => verb::node::stop(ctx, node).await?,
-        Verb::Pause { node } => verb::node::pause(ctx, node).await?,
-        Verb::Resume { node } => verb::node::resume(ctx, node).await?,
+        Verb::Site(verb) => return verb::site::run(ctx, verb).await,
+        Verb::Kill { node: Node(node) } => verb::node::kill(ctx, node).await?,
+        Verb::Start { node: Node(node), no_wait, refill } => {
+            verb::node::start(ctx, node, no_wait, refill).await?
+        }
+        Verb::Stop { node: Node(node) } => verb::node::stop(ctx, node).await?,
+        Verb::Pause { node: Node(node) } => verb::node::pause(ctx, node).await?,
+        Verb::Resume { node: Node(node) } => verb::node::resume(ctx, node).await?,
+        Verb::Kill { node: Unit(name) } => verb::unit::act(ctx, &name, Deed::Kill, false).await?,
+        Verb::Start { node: Unit(name), refill: true, .. } => {
+            return Err(Fail::usage(format!("{name} can't be refilled"), "only a node can")
+                .next("leave --refill out"));
+        }
+        Verb::Start { node: Unit(name), no_wait, .. } => {
+            verb::unit::act(ctx, &name, Deed::Start, !no_wait).await?
+        }
+        Verb::Stop { node: Unit(name) } => verb::unit::act(ctx, &name, Deed::Stop, false).await?,
+        Verb::Pause { node: Unit(name) } => verb::unit::act(ctx, &name, Deed::Pause, false).await?,
+        Verb::Resume { node: Unit(name) } => verb::unit::act(ctx, &name, Deed::Resume, false).await?,
         Verb::Cut { links } => verb::fault::cut(ctx, &links).await?,
         Verb::Clock { nodes, by } => verb::fault::clock(ctx, &nodes.0, by).await?,
         Verb::Slow { links, delay, jitter } => verb::fault::slow(ctx, &links, delay, jitter).await?,

@@ -330,5 +330,15 @@ pub fn node_toml(place: &Place, cluster: &Cluster, settings: &[Setting], slot: S
     text
 }
 
+/// The timing scale in the configuration that `plait up` has written for a node.
+pub fn timing_scale(place: &Place, slot: Slot) -> u32 {
+    let read = || {
+        let text = std::fs::read_to_string(place.node_config(slot)).ok()?;
+        let scale = text.parse::<toml::Table>().ok()?.remove("timing_scale")?;
+        scale.as_str().map_or_else(|| scale.to_string(), str::to_owned).parse().ok()
+    };
+    read().unwrap_or(1).max(1)
+}
+
 #[cfg(test)]
 mod tests;

@@ -6,7 +6,7 @@
 use crate::fail::{Fail, Res};
 use crate::slot::Slot;
 use std::fs::{DirBuilder, File, Permissions, TryLockError};
-use std::io::Write;
+use std::io::{Read, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -87,7 +87,7 @@ impl Place {
     }
 
     pub fn log(&self, who: &str) -> PathBuf {
-        self.dir().join("logs").join(format!("{who}.log"))
+        self.dir().join("logs").join(format!("{}.log", who.replace('/', "-")))
     }
 
     /// Directory for sockets, locks and records of running processes. Nothing in it is needed after `plait down`.
@@ -138,6 +138,21 @@ impl Place {
     /// File with the processes of the units that are not nodes. They are ended if their supervisor dies.
     pub fn unit_pids(&self) -> PathBuf {
         self.run().join("units.json")
+    }
+
+    /// File with the programs that the supervisor runs around the nodes.
+    pub fn plan(&self) -> PathBuf {
+        self.run().join("plan.json")
+    }
+
+    /// File with the processes of those programs.
+    pub fn program_pids(&self) -> PathBuf {
+        self.run().join("programs.json")
+    }
+
+    /// Directory of the site: its description, its code, and the files of its programs.
+    pub fn site(&self) -> PathBuf {
+        self.dir().join("site")
     }
 
     /// File with the secret that the console asks for.
@@ -210,7 +225,11 @@ pub fn make_dir(path: &Path) -> Res<()> {
 /// Recursively removes other users' permissions from a directory, skipping `except`. Symbolic links are not
 /// followed. Files that disappear in the meantime are ignored.
 pub fn close(path: &Path, except: &Path) -> Res<()> {
-    if path == except {
+    close_except(path, &[except])
+}
+
+pub(crate) fn close_except(path: &Path, except: &[&Path]) -> Res<()> {
+    if except.contains(&path) {
         return Ok(());
     }
     let close_one = || -> std::io::Result<bool> {
@@ -229,9 +248,39 @@ pub fn close(path: &Path, except: &Path) -> Res<()> {
         Err(e) => return Err(fail(e)),
     }
     for entry in std::fs::read_dir(path).map_err(fail)? {
-        close(&entry.map_err(fail)?.path(), except)?;
+        close_except(&entry.map_err(fail)?.path(), except)?;
     }
     Ok(())
+}
+
+/// Removes a directory, if it exists, with the read-only directories in it. Symbolic links are not followed.
+pub fn remove_tree(path: &Path) -> Res<()> {
+    fn open_up(dir: &Path) -> std::io::Result<()> {
+        std::fs::set_permissions(dir, Permissions::from_mode(0o700))?;
+        for entry in std::fs::read_dir(dir)? {
+            let entry = entry?;
+            if entry.file_type()?.is_dir() {
+                open_up(&entry.path())?;
+            }
+        }
+        Ok(())
+    }
+    let removed = match std::fs::remove_dir_all(path) {
+        Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(()),
+        Err(e) if e.kind() == std::io::ErrorKind::PermissionDenied => {
+            open_up(path).and_then(|()| std::fs::remove_dir_all(path))
+        }
+        removed => removed,
+    };
+    removed.map_err(|e| Fail::file("remove", path, &e))
+}
+
+/// Draws a secret of 16 bytes, as hexadecimal digits.
+pub fn secret() -> Res<String> {
+    let mut bytes = [0; 16];
+    let read = File::open("/dev/urandom").and_then(|mut random| random.read_exact(&mut bytes));
+    read.map_err(|e| Fail::unfit("can't draw a secret", format!("/dev/urandom: {e}")))?;
+    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
 /// Writes a file that only its owner can read, and waits until it is on disk.

@@ -19,6 +19,7 @@ pub mod refusal;
 pub mod sessions;
 pub mod shop;
 pub mod status;
+pub mod unit;
 pub mod up;
 mod upgrade;
 pub mod wait;

@@ -9,7 +9,7 @@ use crate::fail::{Fail, Res};
 use crate::process;
 use crate::slot::Slot;
 use plait_proto::doors::{self, DOORS, Door, Kind};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 
 pub const DEFAULT_BASE: u16 = 13300;
 pub const BLOCK: u16 = 100;
@@ -149,12 +149,42 @@ pub fn local(port: u16) -> SocketAddr {
     SocketAddr::from((Ipv4Addr::LOCALHOST, port))
 }
 
+/// Fails if a program listens on this address. `name` is the unit that wants it.
+pub fn check_free(address: SocketAddr, name: &str) -> Res<()> {
+    let Err(error) = TcpListener::bind(address) else { return Ok(()) };
+    let fail = match holder_of(address.port(), Some(address.ip())) {
+        Some(pid) => {
+            let why = format!(
+                "pid {pid} ({}) listens on {address}; it was wanted for {name}",
+                process::name_of(pid)
+            );
+            Fail::unfit(format!("port {} is taken", address.port()), why)
+                .next(format!("stop that program: kill {pid}"))
+        }
+        None => Fail::unfit(format!("{name} can't listen on {address}"), error.to_string()),
+    };
+    Err(fail.next("move the cluster to a free block: plait down, then plait up --port-base N"))
+}
+
 /// Finds the local process that listens on `port`. Looks up the socket's inode in the kernel's table, then
 /// searches the processes' file descriptors for that inode. `None` if the process is not visible.
 pub fn holder(port: u16) -> Option<u32> {
+    holder_of(port, None)
+}
+
+/// With `at`, a process that listens only on another address of IPv4 does not count.
+fn holder_of(port: u16, at: Option<IpAddr>) -> Option<u32> {
+    let counts = |line: &&str| {
+        let bound = line
+            .split_whitespace()
+            .nth(1)
+            .and_then(|both| u32::from_str_radix(both.split(':').next()?, 16).ok());
+        let bound = bound.map(|bits| IpAddr::from(bits.to_ne_bytes()));
+        bound.zip(at).is_none_or(|(bound, at)| bound == at || bound.is_unspecified())
+    };
     let inode = ["/proc/net/tcp", "/proc/net/tcp6"].iter().find_map(|table| {
         let text = std::fs::read_to_string(table).ok()?;
-        text.lines().skip(1).find_map(|line| listening_inode(line, port))
+        text.lines().skip(1).filter(counts).find_map(|line| listening_inode(line, port))
     })?;
     let wanted = format!("socket:[{inode}]");
     let processes = std::fs::read_dir("/proc").ok()?;

@@ -3,6 +3,8 @@
 //! A pid alone is not enough, because the kernel may give it to another process later. Together with the start time
 //! (field 22 of /proc/PID/stat, in clock ticks since boot) and the id of the boot, it identifies one process for ever.
 
+pub mod tree;
+
 use rustix::process::{Pid, PidfdFlags, Signal};
 use serde::{Deserialize, Serialize};
 use std::ffi::OsStr;
@@ -30,6 +32,8 @@ fn boot_id() -> String {
 struct Stat {
     /// True if the process's main thread has exited.
     zombie: bool,
+    parent: u32,
+    session: u32,
     threads: u32,
     /// Start time, in clock ticks since boot.
     started: u64,
@@ -45,8 +49,9 @@ impl Stat {
         // The name is in parentheses and may have any characters, so fields are counted after the last parenthesis.
         let mut fields = text[text.rfind(')')? + 1..].split_whitespace();
         let zombie = fields.next()? == "Z";
-        let threads = fields.nth(16)?.parse().ok()?;
-        Some(Stat { zombie, threads, started: fields.nth(1)?.parse().ok()? })
+        let (parent, session) = (fields.next()?.parse().ok()?, fields.nth(1)?.parse().unwrap_or(0));
+        let threads = fields.nth(13)?.parse().ok()?;
+        Some(Stat { zombie, parent, session, threads, started: fields.nth(1)?.parse().ok()? })
     }
 
     /// True if any thread still runs. A killed process keeps its ports and locks until its last thread has ended.

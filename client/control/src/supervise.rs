@@ -1,5 +1,5 @@
 //! The supervisor: the background process that starts, stops and watches the units of one cluster
-//! (`plait supervise`): its nodes, its console and its jobs.
+//! (`plait supervise`): its nodes, its console, its jobs, and the programs of its plan.
 //!
 //! The supervisor knows whether a node's exit was requested. After an unexpected exit, it restarts the node
 //! if that may help. It tries a few times, with growing pauses (`end.rs`). Each crash is counted and shown.
@@ -16,6 +16,8 @@ mod end;
 mod jobs;
 mod links;
 mod node;
+pub mod plan;
+mod programs;
 mod server;
 pub mod start;
 pub mod talk;
@@ -102,7 +104,8 @@ impl Supervisor {
     }
 
     fn overview(&self) -> Overview {
-        let units = self.read().units.iter().map(|(_, unit)| unit.view()).collect();
+        let units =
+            self.read().units.iter().filter(|(_, unit)| !unit.retired).map(|(_, unit)| unit.view()).collect();
         Overview { view: self.view(), units, jobs: self.read().jobs.clone() }
     }
 
@@ -162,12 +165,14 @@ impl Supervisor {
         let nodes =
             Slot::ALL.iter().filter_map(|slot| Some((slot.to_string(), state.units[*slot].process.clone()?)));
         let pids = talk::Pids { supervisor: Some(state.me.clone()), nodes: nodes.collect(), view };
-        let others = state.units.iter().filter(|(_, unit)| unit.spec.owner.is_none());
+        let others = state.units.iter().filter(|(_, unit)| unit.spec.is_helper());
         let others: Vec<_> =
             others.filter_map(|(_, unit)| Some((&unit.spec.name, unit.process.as_ref()?))).collect();
         let others = serde_json::to_string(&others).expect("a record is JSON");
-        if let Err(e) =
-            pids.write(&state.place).and_then(|()| std::fs::write(state.place.unit_pids(), others))
+        if let Err(e) = pids
+            .write(&state.place)
+            .and_then(|()| std::fs::write(state.place.unit_pids(), others))
+            .and_then(|()| self.record_programs())
         {
             log(&format!("the record of pids was not written: {e}"));
         }
@@ -175,9 +180,12 @@ impl Supervisor {
 
     /// Appends an event about a node, or about the whole cluster (`None`), to the cluster's event file.
     fn event(&self, name: &str, node: Option<Slot>, facts: Vec<(&'static str, String)>) {
-        let who = node.map_or_else(|| "cluster".to_owned(), |slot| slot.to_string());
+        self.event_of(&node.map_or_else(|| "cluster".to_owned(), |slot| slot.to_string()), name, facts);
+    }
+
+    fn event_of(&self, who: &str, name: &str, facts: Vec<(&'static str, String)>) {
         let place = &self.read().place;
-        if let Err(e) = crate::events::write(place, name, &who, facts) {
+        if let Err(e) = crate::events::write(place, name, who, facts) {
             log(&format!("{name} was not written to {}: {e}", place.events().display()));
         }
     }
@@ -192,6 +200,7 @@ impl Supervisor {
                 let _ = end.send("the cluster's directory was deleted").await;
                 return;
             }
+            self.shorten_logs();
             if !place.socket().exists() {
                 match server::bind(&place).await {
                     Ok(socket) => {
@@ -208,6 +217,9 @@ impl Supervisor {
     async fn end_all(&self) {
         self.write().ending = true;
         self.change();
+        if let Err(fail) = self.stop_programs(&self.programs(|_| true)).await {
+            log(&fail.what);
+        }
         let all: Vec<UnitId> = self.read().units.iter().rev().map(|(id, _)| id).collect();
         for id in all {
             let Some(name) = self.read().units.get(id).map(|unit| unit.spec.name.clone()) else { continue };
@@ -307,6 +319,7 @@ async fn serve(place: Place, program: PathBuf, plait: Option<PathBuf>, birth: Bi
     };
     if birth == Birth::Successor {
         supervisor.adopt(talk::Pids::read(&place));
+        supervisor.adopt_programs();
     }
     supervisor.record();
     if let Some(Err(fail)) = console.map(|id| supervisor.spawn(id)) {
@@ -335,7 +348,7 @@ async fn serve(place: Place, program: PathBuf, plait: Option<PathBuf>, birth: Bi
     };
     log(&format!("ends: {why}"));
     supervisor.end_all().await;
-    for file in [place.socket(), place.pids(), place.unit_pids()] {
+    for file in [place.socket(), place.pids(), place.unit_pids(), place.plan()] {
         let _ = std::fs::remove_file(file);
     }
     // Yields first, so that the answer to the last command can be sent.

@@ -18,6 +18,15 @@ pub(crate) fn open_log(path: &Path) -> std::io::Result<File> {
     File::options().create(true).append(true).open(path)
 }
 
+/// Moves the content of a log that is too long to `.1`, while a program appends to it. Lines of that moment may be lost.
+pub(crate) fn shorten(path: &Path) -> std::io::Result<()> {
+    if std::fs::metadata(path).is_ok_and(|meta| meta.len() > LOG_BYTES_MAX) {
+        std::fs::copy(path, path.with_extension("log.1"))?;
+        File::options().write(true).open(path)?.set_len(0)?;
+    }
+    Ok(())
+}
+
 /// The last `bytes_max` bytes of a file. The first line may be cut.
 pub fn end_of(path: &Path, bytes_max: u64) -> std::io::Result<String> {
     let mut file = std::fs::File::open(path)?;

@@ -33,7 +33,18 @@ fn shown(ctx: &Ctx, verb: &str, done: &Done, hint: String) {
 }
 
 pub async fn cut(ctx: &Ctx, links: &str) -> Res<()> {
-    stands(ctx, "cut", fault::cut(&ctx.control(), links).await?)
+    let done = fault::cut(&ctx.control(), links).await?;
+    let plan = plait_control::supervise::plan::read(&ctx.place);
+    let is_there = |service: &&str| plan.iter().any(|program| program.name.ends_with(&format!("/{service}")));
+    let not_cut: Vec<&str> = ["search", "queue"].into_iter().filter(is_there).collect();
+    if !not_cut.is_empty() {
+        ctx.say.note(&format!(
+            "the site's {} servers are not cut off from each other; to lose one, freeze it: {}",
+            not_cut.join(" and "),
+            ctx.command(&format!("pause n1/{}", not_cut[0]))
+        ));
+    }
+    stands(ctx, "cut", done)
 }
 
 pub async fn slow(ctx: &Ctx, links: &str, delay: Duration, jitter: Duration) -> Res<()> {

@@ -19,7 +19,9 @@ pub async fn run(ctx: &Ctx, who: Option<&str>, lines: usize, follow: bool) -> Re
     }
     let chosen: Vec<&str> = match who {
         None => WHO.to_vec(),
-        Some("console") => vec!["console"],
+        Some(unit) if unit == "console" || plait_site::is_unit_name(unit) && ctx.place.log(unit).exists() => {
+            vec![unit]
+        }
         Some(who) => vec![WHO.into_iter().find(|known| *known == who).ok_or_else(|| {
             let fail = Fail::usage(
                 format!("there is no log of '{who}'"),
@@ -31,6 +33,11 @@ pub async fn run(ctx: &Ctx, who: Option<&str>, lines: usize, follow: bool) -> Re
             }
         })?],
     };
+    show(ctx, &chosen, lines, follow).await
+}
+
+/// Shows the logs of these units.
+pub(crate) async fn show(ctx: &Ctx, chosen: &[&str], lines: usize, follow: bool) -> Res<()> {
     let paths: Vec<(&str, PathBuf)> = chosen.iter().map(|who| (*who, ctx.place.log(who))).collect();
     let texts: Vec<(&str, String)> = paths.iter().map(|(who, path)| (*who, tail(path, lines))).collect();
     let document =

@@ -7,7 +7,6 @@ use crate::ports::Block;
 use crate::supervise::CONSOLE;
 use crate::supervise::talk::{self, Ask};
 use crate::tail;
-use std::io::Read;
 use std::time::{Duration, Instant};
 
 const READY_MAX: Duration = Duration::from_secs(20);
@@ -27,10 +26,7 @@ pub fn make_token(place: &Place) -> Res<String> {
     if let Some(token) = token(place) {
         return Ok(token);
     }
-    let mut bytes = [0; TOKEN_BYTES];
-    let read = std::fs::File::open("/dev/urandom").and_then(|mut random| random.read_exact(&mut bytes));
-    read.map_err(|e| Fail::unfit("can't draw the console's token", format!("/dev/urandom: {e}")))?;
-    let token: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+    let token = home::secret()?;
     home::replace(&place.console_token(), &token).map(|()| token)
 }
 

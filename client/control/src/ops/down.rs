@@ -7,10 +7,11 @@
 use crate::context::Context;
 use crate::fail::{Fail, Res};
 use crate::home::{Lock, Place};
+use crate::process::tree::{self, Table};
 use crate::process::{self, Process};
 use crate::slot::Slot;
-use crate::supervise;
 use crate::supervise::talk::{self, Ask, Pids};
+use crate::supervise::{self, plan};
 use std::time::Duration;
 
 /// Timeout for the supervisor to shut down all three nodes cleanly. After that, they are ended one by one.
@@ -69,7 +70,7 @@ pub async fn down(ctx: &Context, wipe: bool) -> Res<Down> {
     if wipe {
         let step = ctx.step("wipe", format!("removing {}", dir.display()));
         crate::mounts::remove(place);
-        std::fs::remove_dir_all(&dir).map_err(|e| Fail::file("remove", &dir, &e))?;
+        crate::home::remove_tree(&dir)?;
         step.done("");
     }
     Ok(Down { ended, was_deleted: false })
@@ -107,6 +108,7 @@ pub async fn end(place: &Place) -> Res<Vec<String>> {
 /// Stops nodes that have no supervisor. This covers the `recorded` processes and any other `plait-node` that
 /// uses this cluster's configuration.
 fn sweep(place: &Place, recorded: Vec<(String, Process)>, ended: &mut Vec<String>) -> Res<()> {
+    end_programs(place)?;
     let mut all = recorded;
     all.extend(talk::unit_processes(place));
     for slot in Slot::ALL {
@@ -125,10 +127,22 @@ fn sweep(place: &Place, recorded: Vec<(String, Process)>, ended: &mut Vec<String
     // Killed processes leave their mounts and sockets behind.
     clear_mounts(place)?;
     let sockets = Slot::ALL.into_iter().flat_map(|slot| [place.admin_socket(slot), place.peer_socket(slot)]);
-    for file in sockets.chain([place.socket(), place.pids(), place.unit_pids()]) {
+    for file in
+        sockets.chain([place.socket(), place.pids(), place.unit_pids(), place.plan(), place.program_pids()])
+    {
         let _ = std::fs::remove_file(file);
     }
     Ok(())
+}
+
+/// Ends the programs that have no supervisor. Those that are not recorded are found by their logs.
+fn end_programs(place: &Place) -> Res<bool> {
+    let mut leaders = Table::read().leaders_writing_to(&place.dir().join("logs"));
+    leaders.extend(plan::records(place).into_iter().filter_map(|record| record.process));
+    match tree::end(&leaders, &place.dir(), Duration::from_secs(3)) {
+        Some(process) => Err(immortal("a program of the site", &process)),
+        None => Ok(!leaders.is_empty()),
+    }
 }
 
 fn clear_mounts(place: &Place) -> Res<()> {
@@ -156,11 +170,12 @@ fn end_lost(place: &Place) -> Res<Vec<String>> {
             return Err(immortal(name, process));
         }
     }
+    let site = end_programs(place)?.then(|| "the site".to_owned());
     clear_mounts(place)?;
     // The mount points could not be removed when the cluster's directory was deleted, so remove them now.
     crate::mounts::remove(place);
     [place.mounts(), place.dir()].into_iter().for_each(|dir| drop(std::fs::remove_dir(dir)));
-    Ok(all.into_iter().map(|(name, _)| name).collect())
+    Ok(all.into_iter().map(|(name, _)| name).chain(site).collect())
 }
 
 fn immortal(name: &str, process: &Process) -> Fail {

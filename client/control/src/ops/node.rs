@@ -8,7 +8,7 @@ use crate::events;
 use crate::fail::Code;
 use crate::fail::{Fail, Res};
 use crate::ops::findings;
-use crate::ops::ready;
+use crate::ops::{ready, unit};
 use crate::slot::Slot;
 use crate::supervise::talk::{self, Ask, Done};
 use plait_library::Admin;
@@ -31,7 +31,7 @@ pub async fn kill(ctx: &Context, slot: Slot) -> Res<Done> {
 pub async fn stop(ctx: &Context, slot: Slot) -> Res<Done> {
     let patience = ctx.patience(STOP_MAX);
     let ask = Ask::Stop { slot, patience_ms: patience.as_millis() as u64 };
-    talk::deed(&ctx.place, &ask, patience + talk::ANSWER_MAX).await
+    talk::deed(&ctx.place, &ask, patience + unit::DRAIN_MAX).await
 }
 
 pub async fn pause(ctx: &Context, slot: Slot) -> Res<Done> {
@@ -108,6 +108,7 @@ pub async fn start(ctx: &Context, slot: Slot, wait: bool, refill: bool) -> Res<D
         let cluster = Cluster::load(&ctx.place)?;
         let step = ctx.step_since("node", format!("{slot} serves"), began);
         ready::node(ctx, cluster.block(), slot, began + ctx.patience(START_MAX), |why| step.now(why)).await?;
+        unit::ready(ctx, |unit| unit.owner == Some(slot), |late| step.now(late)).await?;
         step.done("");
     }
     Ok(done)

@@ -8,7 +8,7 @@
 //! started exit too. This holds because the supervisor's standard input is a pipe from this command.
 
 use super::upgrade::Formats;
-use super::{config, console, down, ready};
+use super::{config, console, down, ready, unit};
 use crate::account;
 use crate::cluster::{self, Cluster, Login, Setting};
 use crate::context::Context;
@@ -187,7 +187,7 @@ impl Up {
         let (files, console) = tokio::join!(mounted(place, serving), console::address(ctx));
         let (view, units) = (talk::view(place).await?, talk::units(place).await.unwrap_or_default());
         let pids = view.nodes.iter().map(|node| node.pid).chain([Some(view.process.pid)]);
-        let others = units.iter().filter(|unit| unit.owner.is_none()).map(|unit| unit.pid);
+        let others = units.iter().filter(|unit| unit.owner.is_none() && !unit.planned).map(|unit| unit.pid);
         let pss_bytes = pids.chain(others).filter_map(|pid| Process::now(pid?)?.pss_bytes()).sum();
         Ok(Up { cluster, login, view, took: Duration::ZERO, pss_bytes, already: false, files, console, out })
     }
@@ -200,7 +200,8 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     home::make_dir(&place.run())?;
     home::make_dir(&place.dir().join("logs"))?;
     // Skips the mounts: their files have their own permissions, and the node behind a mount may be gone.
-    home::close(&place.dir(), &place.mounts())?;
+    // The site was never open, and may have a great many files.
+    home::close_except(&place.dir(), &[&place.mounts(), &place.site()])?;
     let warning = check_directory(place)?;
     step.done(&format!("{}", place.dir().display()));
     if let Some(warning) = warning {
@@ -368,7 +369,7 @@ async fn resume(
 async fn stop_all(ctx: &Context, view: &View) -> Res<()> {
     for node in view.nodes.iter().rev().filter(|node| node.state.up()) {
         let stop = Ask::Stop { slot: node.slot, patience_ms: STOP_MAX.as_millis() as u64 };
-        if let Err(fail) = talk::deed(&ctx.place, &stop, STOP_MAX + talk::ANSWER_MAX).await {
+        if let Err(fail) = talk::deed(&ctx.place, &stop, STOP_MAX + unit::DRAIN_MAX).await {
             ctx.note(&format!("{}; it is killed", fail.what));
             talk::deed(&ctx.place, &Ask::Kill { slot: node.slot }, STOP_MAX).await?;
         }

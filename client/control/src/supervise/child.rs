@@ -46,13 +46,13 @@ impl Supervisor {
         // The process stays in the supervisor's process group. If a paused node were in another group, the kernel would
         // resume it and send it SIGHUP when the supervisor dies. If each node had its own Unix session, it would get
         // its own CPU share (autogroup), and a point read would cost more CPU (docs/BENCHMARKS.md).
-        let spawned = Command::new(&spec.program)
-            .args(&spec.arguments)
-            .envs(spec.environment)
-            .stdin(Stdio::piped())
-            .stdout(output()?)
-            .stderr(output()?)
-            .spawn();
+        let mut command = Command::new(&spec.program);
+        command.args(&spec.arguments).envs(spec.environment.clone()).stdin(Stdio::piped());
+        if let Some(program) = &spec.planned {
+            program.check_addresses()?;
+            super::programs::isolate(&mut command, program);
+        }
+        let spawned = command.stdout(output()?).stderr(output()?).spawn();
         let mut child = spawned
             .map_err(|e| Fail::unfit(format!("can't start {}", spec.program.display()), e.to_string()))?;
         let pid = child.id().expect("it was not waited for yet");
@@ -64,7 +64,7 @@ impl Supervisor {
             unit.starts
         };
         log(&format!("{} started as pid {pid}", spec.name));
-        if spec.owner.is_some() {
+        if spec.slot().is_some() {
             self.event("process_started", spec.owner, vec![("pid", pid.to_string())]);
         }
         self.record();
@@ -82,6 +82,10 @@ impl Supervisor {
                 tokio::task::spawn_local(self.clone().reap(id, pid, child));
                 tokio::task::spawn_local(me.probe(id, starts, port, path))
             }
+            Probe::Planned => {
+                tokio::task::spawn_local(self.clone().reap(id, pid, child));
+                tokio::task::spawn_local(me.await_ready(id, starts))
+            }
             Probe::Steps => tokio::task::spawn_local(me.follow_job(id, child)),
         };
         Ok(())
@@ -89,7 +93,7 @@ impl Supervisor {
 
     /// Starts a unit that is not a node, unless it runs.
     pub(super) fn start_unit(&self, name: &str) -> Res<String> {
-        let found = self.read().units.named(name).filter(|id| self.read().units[*id].spec.owner.is_none());
+        let found = self.read().units.named(name).filter(|id| self.read().units[*id].spec.is_helper());
         let id = found.ok_or_else(|| {
             Fail::state(format!("there is no unit '{name}'"), "the supervisor has none with this name")
         })?;
@@ -116,29 +120,44 @@ impl Supervisor {
     /// Waits for the end of a process that this supervisor has started.
     async fn reap(self, id: UnitId, pid: u32, mut child: Child) {
         let status = child.wait().await.ok();
-        let end = End::of(&self.read().place, self.read().units[id].spec.owner, pid, status);
+        if self.read().units[id].spec.planned.is_some() {
+            self.end_tree(id).await;
+        }
+        let end = End::of(&self.read().place, self.read().units[id].spec.slot(), pid, status);
         self.ended(id, end);
     }
 
     /// Records the exit of a unit's process, and restarts the unit if its rule says so.
     pub(super) fn ended(&self, id: UnitId, end: End) {
-        let (spec, state, starts) = {
+        let (spec, state, starts, was_ready) = {
             let unit = &mut self.write().units[id];
+            let was_ready = unit.ready || unit.restarts > 0;
             unit.restarts = end::restarts_in_a_row(unit.restarts, unit.since);
             unit.state = unit.intent.take().unwrap_or(NodeState::Crashed);
             if unit.state == NodeState::Crashed && end.code != Some(RESEED) {
                 (unit.crashes, unit.crashed_at) = (unit.crashes + 1, Some(now()));
             }
-            (unit.exit, unit.exit_code, unit.why) = (Some(end.to_string()), end.code, end.why.clone());
+            let exit =
+                end.code.filter(|_| unit.spec.planned.is_some()).map(|code| format!("exit code {code}"));
+            (unit.exit, unit.exit_code, unit.why) =
+                (exit.or(Some(end.to_string())), end.code, end.why.clone());
             (unit.since, unit.process, unit.lifeline, unit.ready) = (now(), None, None, false);
-            (unit.spec.clone(), unit.state, unit.starts)
+            (unit.spec.clone(), unit.state, unit.starts, was_ready)
         };
         log(&format!("{} {}: {end}", spec.name, state.word()));
         if let Probe::Node(slot) = spec.probe {
             self.node_ended(slot, state, &end);
         }
-        if state == NodeState::Crashed && spec.restart == Restart::IfItMayHelp && !self.read().ending {
+        let may_restart =
+            spec.restart == Restart::IfItMayHelp || spec.restart == Restart::IfItWasReady && was_ready;
+        if state == NodeState::Crashed && may_restart && !self.read().ending {
             match spec.probe {
+                // The exit codes of other programs say nothing about a restart.
+                Probe::Planned => {
+                    let how = self.read().units[id].exit.clone().unwrap_or_default();
+                    self.event_of(&spec.name, "unit_crashed", vec![("how", how)]);
+                    self.start_again(id, starts, &End::default())
+                }
                 Probe::Node(slot) if end.code == Some(RESEED) => self.reseed(slot),
                 _ => self.start_again(id, starts, &end),
             }
@@ -166,9 +185,8 @@ impl Supervisor {
 
     fn leave_down(&self, id: UnitId, why: String) {
         log(&format!("{} is left down: {why}", self.name(id)));
-        let owner = self.read().units[id].spec.owner;
-        if owner.is_some() {
-            self.event("left_down", owner, vec![("why", why)]);
+        if !self.read().units[id].spec.is_helper() {
+            self.event_of(&self.name(id), "left_down", vec![("why", why)]);
         }
     }
 
@@ -219,7 +237,7 @@ impl Supervisor {
     }
 
     /// Cancels the automatic restart of a crashed unit. Returns false if none was planned.
-    fn forgo_restart(&self, id: UnitId, as_what: NodeState) -> bool {
+    pub(super) fn forgo_restart(&self, id: UnitId, as_what: NodeState) -> bool {
         let waits = {
             let unit = &mut self.write().units[id];
             let waits = std::mem::take(&mut unit.again);

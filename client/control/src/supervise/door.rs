@@ -147,13 +147,6 @@ impl Open {
         self.supervisor.read().units[slot].state == NodeState::Running
     }
 
-    /// The timing scale in the configuration that `plait up` has written for a node.
-    fn read_scale(&self, slot: Slot) -> Option<u32> {
-        let text = std::fs::read_to_string(self.supervisor.read().place.node_config(slot)).ok()?;
-        let scale = text.parse::<toml::Table>().ok()?.remove("timing_scale")?;
-        scale.as_str().map_or_else(|| scale.to_string(), str::to_owned).parse().ok()
-    }
-
     /// Checks one node, whenever its readiness matters.
     async fn follow(self: Rc<Self>, slot: Slot) {
         let (mut changes, mut routes) = (self.supervisor.changed.subscribe(), self.routes.subscribe());
@@ -161,7 +154,7 @@ impl Open {
         loop {
             let started = self.supervisor.read().units[slot].starts;
             if std::mem::replace(&mut starts, started) != started {
-                self.scale.set(self.read_scale(slot).unwrap_or(1).max(1));
+                self.scale.set(crate::cluster::timing_scale(&self.supervisor.read().place, slot));
             }
             if self.routes.borrow().matters(slot) {
                 let (check, scale) =

@@ -100,26 +100,43 @@ impl Supervisor {
                 }
                 "the cluster stays".into()
             }
-            Ask::Start { slot, alone, refill } => self.start(slot, alone, refill)?,
+            Ask::FollowPlan => self.follow_plan().await?,
+            Ask::Act { unit, deed } => self.act(&unit, deed).await?,
+            Ask::Start { slot, alone, refill } => {
+                let done = self.start(slot, alone, refill)?;
+                // A program that can't start says so in its state. The node serves without it.
+                let _ = self.start_programs(&self.owned_by(slot));
+                done
+            }
             Ask::Kill { slot } => {
                 self.note_deed("killed", slot);
-                self.kill(slot.into()).await?
+                self.kill_programs(&self.owned_by(slot), NodeState::Killed);
+                let done = self.kill(slot.into()).await;
+                self.all_gone(&self.owned_by(slot)).await.and(done)?
             }
             Ask::Stop { slot, patience_ms } => {
                 self.note_deed("stopped", slot);
+                self.drain(slot).await?;
                 self.stop(slot.into(), Duration::from_millis(patience_ms)).await?
             }
             Ask::Pause { slot } => {
                 self.note_deed("paused", slot);
+                self.process(slot.into())?;
+                self.set_frozen(&self.owned_by(slot), true);
                 self.pause(slot.into())?
             }
             Ask::Resume { slot } => {
                 self.note_deed("resumed", slot);
-                self.resume(slot.into())?
+                let done = self.resume(slot.into());
+                self.set_frozen(&self.owned_by(slot), false);
+                done?
             }
             Ask::PowerOff { slots } => {
                 slots.iter().for_each(|slot| self.note_deed("powered_off", *slot));
-                self.power_off(&slots).await?
+                let programs: Vec<_> = slots.iter().flat_map(|slot| self.owned_by(*slot)).collect();
+                self.kill_programs(&programs, NodeState::PoweredOff);
+                let done = self.power_off(&slots).await;
+                self.all_gone(&programs).await.and(done)?
             }
             Ask::Fault { text, ways, rule, clocks } => {
                 let id = {

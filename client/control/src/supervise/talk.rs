@@ -84,6 +84,23 @@ pub enum Ask {
     Cancel {
         job: String,
     },
+    /// Makes the programs agree with the plan's file.
+    FollowPlan,
+    /// Acts on one program of the plan.
+    Act {
+        unit: String,
+        deed: Deed,
+    },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Deed {
+    Kill,
+    Stop,
+    Pause,
+    Resume,
+    Start,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

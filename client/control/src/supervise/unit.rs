@@ -1,9 +1,10 @@
-//! The table of units. A unit is a supervised process: a node, the console, or a job.
+//! The table of units. A unit is a supervised process: a node, the console, a job, or a program of the plan.
 //!
-//! Each has a command, a readiness probe and a restart rule. `child.rs` runs all of them in the same way; `node.rs`
-//! and `jobs.rs` add what only their kind needs.
+//! Each has a command, a readiness probe and a restart rule. `child.rs` runs all of them in the same way; `node.rs`,
+//! `jobs.rs` and `programs.rs` add what only their kind needs.
 
 use super::now;
+use super::plan::Program;
 use super::talk::{NodeState, UnitView};
 use crate::home::Place;
 use crate::process::Process;
@@ -12,6 +13,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::ops::{Index, IndexMut};
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 pub const CONSOLE: &str = "console";
 
@@ -34,6 +36,8 @@ pub(super) enum Probe {
     Http { port: u16, path: &'static str },
     /// The unit is a job. It reports its steps and its result through pipes.
     Steps,
+    /// The unit is a program, and its plan has a check.
+    Planned,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,21 +45,47 @@ pub(super) enum Restart {
     Never,
     /// After a crash, if that may help (`end.rs`).
     IfItMayHelp,
+    /// After any exit, unless its first start has failed.
+    IfItWasReady,
 }
 
 #[derive(Debug, Clone)]
 pub(super) struct Spec {
     pub name: String,
-    /// The node to which the unit belongs. `None`: it belongs to the cluster, and ends with its supervisor.
+    /// The node to which the unit belongs. `None`: it belongs to the cluster.
     pub owner: Option<Slot>,
     pub program: PathBuf,
     pub arguments: Vec<OsString>,
     pub environment: Vec<(&'static str, String)>,
     pub probe: Probe,
     pub restart: Restart,
+    pub planned: Option<Rc<Program>>,
 }
 
 impl Spec {
+    /// The node whose own process this unit is.
+    pub fn slot(&self) -> Option<Slot> {
+        if let Probe::Node(slot) = self.probe { Some(slot) } else { None }
+    }
+
+    /// True for the console and the jobs, which end with their supervisor.
+    pub fn is_helper(&self) -> bool {
+        matches!(self.probe, Probe::Http { .. } | Probe::Steps)
+    }
+
+    pub fn program(program: Program) -> Spec {
+        Spec {
+            name: program.name.clone(),
+            owner: program.owner,
+            program: program.program.clone(),
+            arguments: program.arguments.iter().map(OsString::from).collect(),
+            environment: Vec::new(),
+            probe: Probe::Planned,
+            restart: Restart::IfItWasReady,
+            planned: Some(Rc::new(program)),
+        }
+    }
+
     pub fn node(place: &Place, program: &Path, slot: Slot) -> Spec {
         // Without this setting of the C library, each of sled's idle threads keeps hundreds of freed blocks, and each
         // block keeps a page of memory.
@@ -77,6 +107,7 @@ impl Spec {
             environment: vec![("GLIBC_TUNABLES", tunables)],
             probe: Probe::Node(slot),
             restart: Restart::IfItMayHelp,
+            planned: None,
         }
     }
 
@@ -93,7 +124,7 @@ impl Spec {
             ["--name".into(), place.name.clone().into(), "--data-dir".into(), place.home.clone().into()];
         let arguments = words.iter().map(OsString::from).chain(cluster).collect();
         let (name, program) = (name.to_owned(), program.to_owned());
-        Spec { name, owner: None, program, arguments, environment: Vec::new(), probe, restart }
+        Spec { name, owner: None, program, arguments, environment: Vec::new(), probe, restart, planned: None }
     }
 }
 
@@ -123,6 +154,8 @@ pub(super) struct Unit {
     pub intent: Option<NodeState>,
     /// Number of starts. A task left over from an earlier start stops when it sees that this number has changed.
     pub starts: u64,
+    /// True for a program that the plan no longer has.
+    pub retired: bool,
 }
 
 impl Unit {
@@ -136,6 +169,7 @@ impl Unit {
             exit: self.exit.clone(),
             restarts: self.again,
             starts: self.starts,
+            planned: self.spec.planned.is_some(),
         }
     }
 }
@@ -166,6 +200,7 @@ impl Units {
             again: false,
             intent: None,
             starts: 0,
+            retired: false,
         };
         self.table.insert(UnitId(self.added), unit);
         UnitId(self.added)

@@ -32,6 +32,9 @@ pub struct UnitView {
     /// True if the unit crashed and will be started again automatically.
     pub restarts: bool,
     pub starts: u64,
+    /// True for a program of the plan.
+    #[serde(default)]
+    pub planned: bool,
 }
 
 /// The work of a job.

@@ -1,0 +1,114 @@
+//! `plait site drill` shows what visitors and buyers notice when each part of the site fails.
+
+use crate::cli::Ctx;
+use crate::say::{self, count};
+use clap::Args;
+use plait_control::fail::{Code, Fail, Res};
+use plait_site::drill::{self, Drill, Fault, Options};
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+const LIST_BYTES_MAX: u64 = 1 << 20;
+
+#[derive(Debug, Args)]
+pub struct DrillArgs {
+    /// Only these units and nodes, as in lb1 n2/php n3 [default: all]
+    targets: Vec<String>,
+    /// How each one fails [default: kill,freeze]
+    #[arg(long, value_delimiter = ',')]
+    fault: Vec<Fault>,
+    /// An address that the visitors ask for, as in /category/tea
+    #[arg(long, value_name = "PATH")]
+    url: Vec<String>,
+    /// A file with one such address on each line
+    #[arg(long, value_name = "FILE")]
+    urls: Option<PathBuf>,
+    /// A shell command that places one order, named $PLAIT_ORDER, at $SITE_URL; exit code 0 means confirmed
+    #[arg(long)]
+    command: Option<String>,
+    /// A query with one row for each order, which has the order's name in it
+    #[arg(long, value_name = "SQL", requires = "command")]
+    orders: Option<String>,
+    /// The file for the HTML report [default: in the cluster's directory]
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+}
+
+/// Decodes UTF-8, or UTF-16 with a byte order mark.
+fn decoded(bytes: &[u8]) -> Option<String> {
+    let wide = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        String::from_utf16(&rest.as_chunks().0.iter().map(|pair| unit(*pair)).collect::<Vec<_>>()).ok()
+    };
+    match bytes {
+        [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => {
+            String::from_utf8(rest.to_vec()).ok().filter(|text| !text.contains('\0'))
+        }
+    }
+}
+
+/// The addresses in a file. Empty lines and those that begin with `#` are skipped.
+fn listed(path: &Path) -> Res<Vec<String>> {
+    let unusable = |why: String| {
+        Fail::usage(format!("can't take addresses from {}", path.display()), why)
+            .next("save it as UTF-8, with one address on each line")
+    };
+    let mut bytes = Vec::new();
+    let read =
+        std::fs::File::open(path).and_then(|file| file.take(LIST_BYTES_MAX + 1).read_to_end(&mut bytes));
+    if read.map_err(|e| unusable(e.to_string()))? as u64 > LIST_BYTES_MAX {
+        return Err(unusable(format!("it has more than {}", say::bytes(LIST_BYTES_MAX))));
+    }
+    let text = decoded(&bytes).ok_or_else(|| unusable("it is neither UTF-8 nor UTF-16".into()))?;
+    let lines =
+        text.split(['\n', '\r']).map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let addresses: Vec<String> = lines.map(str::to_owned).collect();
+    if addresses.is_empty() { Err(unusable("it has none".into())) } else { Ok(addresses) }
+}
+
+fn text(ctx: &Ctx, drill: &Drill) -> String {
+    let head = [
+        "fault",
+        "failed pages",
+        "failed POSTs",
+        "longest wait",
+        "lost sessions",
+        "lost orders",
+        "doubled orders",
+    ];
+    let mut table = vec![head.map(str::to_owned).to_vec()];
+    table.extend(drill.faults.iter().map(|row| {
+        let orders = |n: usize| if drill.orders_checked { n.to_string() } else { "-".to_owned() };
+        vec![
+            format!("{} {}", row.target, row.fault.words()),
+            row.failed_pages.to_string(),
+            row.failed_posts.to_string(),
+            format!("{:.2} s{}", row.longest_wait_s, if row.slow { " (slow)" } else { "" }),
+            row.lost_sessions.to_string(),
+            orders(row.lost_orders),
+            orders(row.doubled_orders),
+        ]
+    }));
+    let verdict = match drill.valid {
+        true => ctx.say.good(&format!("{} Valid: {}.", ctx.say.tick(), drill.sentence)),
+        false => ctx.say.bad(&format!("{} Invalid: {}.", ctx.say.cross(), drill.findings.join(";\n  "))),
+    };
+    let (pages, cached) = (count(drill.pages as u64), count(drill.cached_pages as u64));
+    let report = drill.report.display();
+    format!(
+        "{}\n{verdict}\n  pages   {pages}, and the CDN had {cached} of them\n  report  {report}",
+        say::table(&table)
+    )
+}
+
+pub async fn run(ctx: &Ctx, args: DrillArgs) -> Res<ExitCode> {
+    let DrillArgs { targets, fault, url, urls, command, orders, out } = args;
+    let addresses = [url, urls.as_deref().map(listed).transpose()?.unwrap_or_default()].concat();
+    let drill =
+        drill::drill(&ctx.control(), &Options { targets, faults: fault, addresses, command, orders, out })
+            .await?;
+    ctx.say.result("site-drill", serde_json::json!(drill), || text(ctx, &drill));
+    Ok(if drill.valid { ExitCode::SUCCESS } else { ExitCode::from(Code::Invalid as u8) })
+}

@@ -1,0 +1,263 @@
+//! The clients of a drill, and the record of all their requests.
+
+use super::{Options, shoppers};
+use crate::description::Service;
+use crate::layout::{DOMAIN, Host, Layout, PAIR, port};
+use crate::web::{self, Page, Request};
+use plait_control::fail::Res;
+use simple_dns::rdata::RData;
+use simple_dns::{CLASS, Name, Packet, Question, TYPE};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::process::Stdio;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+/// A request or a command that takes longer has failed.
+pub const REQUEST_MAX: Duration = Duration::from_secs(120);
+/// A client's pause before each request.
+const PAUSE: Duration = Duration::from_millis(50);
+/// A resolver's patience with one DNS server, and a browser's with one address, at a timing scale of 1.
+const NEXT_ADDRESS_AFTER: Duration = Duration::from_secs(1);
+const READERS: usize = 3;
+const COMMANDS: usize = 2;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Method {
+    Get,
+    Post,
+    Command,
+}
+
+/// One request. Its times count from the start of the drill.
+#[derive(Debug, Clone)]
+pub struct Visit {
+    pub client: String,
+    pub method: Method,
+    pub what: String,
+    pub from: Duration,
+    pub to: Duration,
+    pub failure: Option<String>,
+    /// The node that has answered; empty if none has, or if the CDN had the page.
+    pub node: String,
+    pub is_cached: bool,
+    pub lost_session: bool,
+    /// The name of the order that it places, and the name of this one attempt.
+    pub order: Option<(String, String)>,
+}
+
+#[derive(Debug, Default, Clone)]
+pub struct Record {
+    /// A text that is part of the name of each order of this drill, and of no other.
+    pub mark: String,
+    pub visits: Vec<Visit>,
+    /// For each client, the start of its newest finished request.
+    newest: Vec<Option<Duration>>,
+    is_over: bool,
+}
+
+/// One client's view of the drill.
+#[derive(Clone)]
+pub struct Client {
+    pub name: String,
+    number: usize,
+    pub layout: Arc<Layout>,
+    began: Instant,
+    record: watch::Sender<Record>,
+    names: u64,
+}
+
+impl Client {
+    /// Pauses. Returns false if the drill is over.
+    pub async fn goes_on(&self) -> bool {
+        tokio::time::sleep(PAUSE).await;
+        !self.record.borrow().is_over
+    }
+
+    /// A name that no other call returns, and that is no part of another one.
+    pub fn new_name(&mut self) -> String {
+        self.names += 1;
+        format!("{}c{}n{}x", self.record.borrow().mark, self.number, self.names)
+    }
+
+    pub fn begin(&self, method: Method, what: String) -> Visit {
+        let (client, from) = (self.name.clone(), self.began.elapsed());
+        let node = String::new();
+        Visit {
+            client,
+            method,
+            what,
+            from,
+            to: from,
+            failure: None,
+            node,
+            is_cached: false,
+            lost_session: false,
+            order: None,
+        }
+    }
+
+    pub fn end(&self, visit: Visit) {
+        self.record.send_modify(|record| {
+            record.newest[self.number] = Some(visit.from);
+            record.visits.push(Visit { to: self.began.elapsed(), ..visit });
+        });
+    }
+
+    /// Sends a request through the CDN. The caller ends the visit. There is a page only if its status is below 400.
+    pub async fn send(&self, request: Request) -> (Visit, Option<Page>) {
+        let (method, word) =
+            if request.body.is_some() { (Method::Post, "POST") } else { (Method::Get, "GET") };
+        let visit = self.begin(method, format!("{word} {}", request.path));
+        noted(visit, request.send(self.layout.front(), REQUEST_MAX).await)
+    }
+}
+
+fn noted(mut visit: Visit, answer: Result<Page, String>) -> (Visit, Option<Page>) {
+    let page = answer
+        .and_then(|page| if page.status < 400 { Ok(page) } else { Err(format!("status {}", page.status)) });
+    match &page {
+        Ok(page) if matches!(page.header("x-cache"), "HIT" | "STALE") => visit.is_cached = true,
+        Ok(page) => visit.node = page.header("x-served-by").to_owned(),
+        Err(why) => visit.failure = Some(why.clone()),
+    }
+    (visit, page.ok())
+}
+
+async fn read(client: Client, paths: Vec<String>) {
+    for path in paths.iter().cycle().skip(client.number) {
+        if !client.goes_on().await {
+            return;
+        }
+        client.end(client.send(Request::get(path)).await.0);
+    }
+}
+
+async fn resolve(server: SocketAddr) -> Option<Vec<Ipv4Addr>> {
+    let mut query = Packet::new_query(1);
+    query.questions.push(Question::new(Name::new(DOMAIN).ok()?, TYPE::A.into(), CLASS::IN.into(), false));
+    let (socket, mut answer) = (tokio::net::UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.ok()?, [0; 512]);
+    socket.connect(server).await.ok()?;
+    socket.send(&query.build_bytes_vec().ok()?).await.ok()?;
+    let bytes = socket.recv(&mut answer).await.ok()?;
+    let answers = Packet::parse(&answer[..bytes]).ok()?.answers;
+    Some(
+        answers
+            .iter()
+            .filter_map(|one| if let RData::A(a) = &one.rdata { Some(a.address.into()) } else { None })
+            .collect(),
+    )
+}
+
+/// Asks for a file by the site's name: one DNS server after the other, and then one point of the CDN after the other.
+async fn by_name(layout: &Layout) -> Result<Page, String> {
+    let (patience, mut outcome) =
+        (layout.scaled(NEXT_ADDRESS_AFTER), Err("no DNS server answers".to_owned()));
+    for server in PAIR.map(|copy| layout.at(Host::Dns(copy), port::DNS)) {
+        for ip in tokio::time::timeout(patience, resolve(server)).await.ok().flatten().unwrap_or_default() {
+            outcome = Request::get("/.plait/health").send((ip, layout.front().port()).into(), patience).await;
+            if outcome.is_ok() {
+                return outcome;
+            }
+        }
+    }
+    outcome
+}
+
+async fn look_up(client: Client) {
+    while client.goes_on().await {
+        let visit = client.begin(Method::Get, format!("reaching the CDN as {DOMAIN}"));
+        client.end(noted(visit, by_name(&client.layout).await).0);
+    }
+}
+
+async fn run_command(mut client: Client, command: String) {
+    while client.goes_on().await {
+        let order = client.new_name();
+        let mut visit = client.begin(Method::Command, "the command".to_owned());
+        let mut shell = tokio::process::Command::new("/bin/sh");
+        shell.args(["-c", &command]).env("SITE_URL", client.layout.url()).env("PLAIT_ORDER", &order);
+        let ran =
+            tokio::time::timeout(REQUEST_MAX, shell.stdin(Stdio::null()).kill_on_drop(true).output()).await;
+        visit.failure = match ran {
+            Ok(Ok(ran)) if ran.status.success() => None,
+            Ok(Ok(ran)) => {
+                let said = String::from_utf8_lossy(&[ran.stdout, ran.stderr].concat()).into_owned();
+                Some(format!("{} {}", ran.status, said.lines().next_back().unwrap_or_default()))
+            }
+            Ok(Err(e)) => Some(e.to_string()),
+            Err(_) => Some(format!("it did not end within {} s", REQUEST_MAX.as_secs())),
+        };
+        visit.order = Some((order.clone(), order));
+        client.end(visit);
+    }
+}
+
+/// All clients. They end when this is dropped.
+pub struct Crowd {
+    began: Instant,
+    record: watch::Sender<Record>,
+    tasks: JoinSet<()>,
+}
+
+impl Crowd {
+    pub fn gather(layout: &Layout, options: &Options, has_shoppers: bool) -> Res<Crowd> {
+        let mut paths: Vec<String> =
+            options.addresses.iter().map(|typed| web::path_of(layout, typed)).collect::<Res<_>>()?;
+        if paths.is_empty() && !has_shoppers {
+            paths = vec!["/".to_owned()];
+        }
+        let mark = format!("drill{}", &plait_control::home::secret()?[..10]);
+        let record = watch::Sender::new(Record { mark, ..Record::default() });
+        let (began, mut tasks, layout) = (Instant::now(), JoinSet::new(), Arc::new(layout.clone()));
+        let client = |role: &str| {
+            let number = record.borrow().newest.len();
+            record.send_modify(|record| record.newest.push(None));
+            let name = format!("{role} {}", number + 1);
+            Client { name, number, layout: layout.clone(), began, record: record.clone(), names: 0 }
+        };
+        for _ in 0..READERS {
+            match has_shoppers {
+                true => tasks.spawn(shoppers::browse(client("visitor"))),
+                false => tasks.spawn(read(client("visitor"), paths.clone())),
+            };
+        }
+        for _ in (0..shoppers::BUYERS).filter(|_| has_shoppers) {
+            tasks.spawn(shoppers::buy(client("buyer")));
+        }
+        for command in std::iter::repeat_n(&options.command, COMMANDS).flatten() {
+            tasks.spawn(run_command(client("buyer"), command.clone()));
+        }
+        if layout.site.has(Service::Dns) {
+            tasks.spawn(look_up(client("resolver")));
+        }
+        Ok(Crowd { began, record, tasks })
+    }
+
+    pub fn now(&self) -> Duration {
+        self.began.elapsed()
+    }
+
+    pub fn size(&self) -> usize {
+        self.tasks.len()
+    }
+
+    pub fn first_failure(&self) -> Option<Visit> {
+        self.record.borrow().visits.iter().find(|visit| visit.failure.is_some()).cloned()
+    }
+
+    /// Waits until each client has finished a request that it has not begun yet, but at most for `patience`.
+    pub async fn each_finishes_one(&self, patience: Duration) {
+        let (now, mut record) = (Some(self.now()), self.record.subscribe());
+        let finished = record.wait_for(|record| record.newest.iter().all(|from| *from >= now));
+        drop(tokio::time::timeout(patience, finished).await);
+    }
+
+    /// Lets each client finish its request, and returns the record.
+    pub async fn leave(self) -> Record {
+        self.record.send_modify(|record| record.is_over = true);
+        self.tasks.join_all().await;
+        self.record.send_replace(Record::default())
+    }
+}

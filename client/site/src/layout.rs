@@ -1,0 +1,132 @@
+//! The addresses and directories of a site.
+//!
+//! Each copy of a level has the address 127.0.LEVEL.COPY, as if it were a machine. Each protocol has one port, from the
+//! end of the cluster's block.
+
+use crate::description::Site;
+use plait_control::cluster::{self, Cluster, Login};
+use plait_control::context::Context;
+use plait_control::fail::{Fail, Res};
+use plait_control::home::Place;
+use plait_control::ports::Block;
+use plait_control::slot::Slot;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// The name that the site's DNS servers know.
+pub const DOMAIN: &str = "shop.test";
+/// The user of the proxies, the queue and monitoring.
+pub const USER: &str = "plait";
+/// The numbers of the copies of the CDN, the balancer and the DNS.
+pub const PAIR: [u8; 2] = [1, 2];
+
+/// A machine of the site.
+#[derive(Debug, Clone, Copy)]
+pub enum Host {
+    /// The visitors' way in.
+    Front,
+    Node(Slot),
+    Gateway(Slot),
+    Balancer(u8),
+    /// The address that leads to a balancer which answers.
+    AnyBalancer,
+    Cdn(u8),
+    Dns(u8),
+    /// A payment provider that allows only the three gateways.
+    Partner,
+    Monitoring,
+}
+
+impl Host {
+    pub fn ip(self) -> Ipv4Addr {
+        let (level, copy) = match self {
+            Host::Front => (0, 1),
+            Host::Node(slot) => (1, slot.get()),
+            Host::Gateway(slot) => (2, slot.get()),
+            Host::Balancer(copy) => (3, copy),
+            Host::AnyBalancer => (3, 10),
+            Host::Cdn(copy) => (4, copy),
+            Host::Dns(copy) => (5, copy),
+            Host::Partner => (6, 1),
+            Host::Monitoring => (7, 1),
+        };
+        Ipv4Addr::new(127, 0, level, copy)
+    }
+}
+
+/// Offsets from the cluster's first port.
+pub mod port {
+    pub const HTTP: u16 = 80;
+    pub const PROXY: u16 = 81;
+    pub const DNS: u16 = 82;
+    pub const SEARCH: u16 = 83;
+    pub const SEARCH_PEERS: u16 = 84;
+    pub const QUEUE: u16 = 85;
+    /// Erlang's name server. The next three ports are those of the queue's nodes.
+    pub const EPMD: u16 = 86;
+    pub const PROMETHEUS: u16 = 90;
+    pub const JAEGER: u16 = 91;
+    /// Jaeger's intake. The ports up to 99 are its others.
+    pub const ZIPKIN: u16 = 92;
+}
+
+/// A site on its cluster.
+#[derive(Debug, Clone)]
+pub struct Layout {
+    pub site: Site,
+    pub place: Place,
+    pub block: Block,
+    pub login: Login,
+    pub cache_password: Option<String>,
+    /// The nodes' timing scale. The time-outs of health checks grow with it.
+    pub scale: u32,
+}
+
+impl Layout {
+    pub fn new(place: &Place, site: Site) -> Res<Layout> {
+        Ok(Layout {
+            site,
+            place: place.clone(),
+            block: Cluster::load(place)?.block(),
+            login: Login::told(place)?,
+            cache_password: Login::of_cache(place)?,
+            scale: cluster::timing_scale(place, Slot::ALL[0]),
+        })
+    }
+
+    /// The site that `plait site up` has described last.
+    pub fn load(ctx: &Context) -> Res<Layout> {
+        let none = || {
+            Fail::state(format!("the cluster '{}' has no site", ctx.place.name), "none was started")
+                .next(ctx.command("site up"))
+        };
+        Layout::new(&ctx.place, Site::load(&ctx.place)?.ok_or_else(none)?)
+    }
+
+    pub fn at(&self, host: Host, port: u16) -> SocketAddr {
+        (host.ip(), self.block.base() + port).into()
+    }
+
+    pub fn front(&self) -> SocketAddr {
+        self.at(Host::Front, port::HTTP)
+    }
+
+    pub fn url(&self) -> String {
+        format!("http://{}/", self.front())
+    }
+
+    pub fn scaled(&self, span: Duration) -> Duration {
+        span * self.scale
+    }
+
+    /// The working directory of a unit, with its configuration, sockets and data.
+    pub fn unit_dir(&self, name: &str) -> PathBuf {
+        self.place.site().join("units").join(name.replace('/', "-"))
+    }
+
+    /// A node's read-only copy of the application.
+    pub fn code(&self, slot: Slot) -> PathBuf {
+        self.place.site().join("code").join(slot.to_string())
+    }
+}

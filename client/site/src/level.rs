@@ -1,0 +1,212 @@
+//! Turns a site into the supervisor's plan. Each program has one module here, and its templates in `templates/`.
+//!
+//! Invariant: no text of the user's goes into a configuration file. The files name paths relative to their unit's
+//! directory, and everything else reaches a program as an argument, a variable or a symbolic link.
+
+mod cdn;
+mod dns;
+mod haproxy;
+mod monitoring;
+mod queue;
+mod search;
+mod web;
+
+use crate::code;
+use crate::description::{Mistake, Service};
+use crate::layout::{DOMAIN, Host, Layout, PAIR, USER, port};
+use crate::tools::Tools;
+use minijinja::{Environment, UndefinedBehavior};
+use plait_control::fail::{Fail, Res};
+use plait_control::home;
+use plait_control::slot::Slot;
+use plait_control::supervise::plan::{Check, Program, Stop};
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// The file in a unit's directory that lists its generated files.
+const GENERATED: &str = "generated.txt";
+/// Longest time for a start. Three servers in Java or Erlang can need minutes on a small machine.
+const START_MAX: Duration = Duration::from_secs(30);
+const SLOW_START_MAX: Duration = Duration::from_secs(400);
+const INHERITED: [&str; 3] = ["PATH", "TZ", "LD_LIBRARY_PATH"];
+
+/// True if a unit of a site could have this name.
+pub fn is_unit_name(name: &str) -> bool {
+    let level = name.trim_end_matches(|c: char| c.is_ascii_digit());
+    name.contains('/')
+        || ["cdn", "lb", "dns", "network", "epmd", "prometheus", "jaeger", "traces"].contains(&level)
+}
+
+/// The configuration files of a unit.
+pub fn files_of(layout: &Layout, name: &str) -> Vec<PathBuf> {
+    let dir = layout.unit_dir(name);
+    std::fs::read_to_string(dir.join(GENERATED))
+        .unwrap_or_default()
+        .lines()
+        .map(|file| dir.join(file))
+        .collect()
+}
+
+/// A program with the files and links in its directory.
+pub struct Unit {
+    pub program: Program,
+    files: Vec<(&'static str, String)>,
+    links: Vec<(&'static str, PathBuf)>,
+    directories: Vec<&'static str>,
+}
+
+impl Unit {
+    fn file(mut self, name: &'static str, text: String) -> Unit {
+        self.files.push((name, text));
+        self
+    }
+
+    fn link(mut self, name: &'static str, target: impl Into<PathBuf>) -> Unit {
+        self.links.push((name, target.into()));
+        self
+    }
+
+    fn variable(mut self, name: &str, value: impl ToString) -> Unit {
+        self.program.environment.insert(name.to_owned(), value.to_string());
+        self
+    }
+
+    /// Names the addresses on which the program listens. It is ready when the first one accepts a connection.
+    fn listening(mut self, addresses: Vec<std::net::SocketAddr>) -> Unit {
+        (self.program.check, self.program.listens) = (Check::Tcp(addresses[0]), addresses);
+        self
+    }
+
+    fn slow(mut self) -> Unit {
+        self.program.start_max = SLOW_START_MAX;
+        self
+    }
+
+    /// Writes the unit's directory, and returns its program.
+    pub fn write(mut self) -> Res<Program> {
+        let dir = &self.program.directory;
+        let mut digest = Sha256::new_with_prefix(&self.program.digest);
+        digest.update(format!("{:?} {:?}", self.files, self.links));
+        self.program.digest = code::hex(digest);
+        self.directories.iter().chain([&""]).try_for_each(|below| home::make_dir(&dir.join(below)))?;
+        let shown = self.files.iter().map(|(name, _)| *name).filter(|name| !name.starts_with('.'));
+        let list = shown.filter(|name| !name.ends_with(".pem")).collect::<Vec<_>>().join("\n");
+        for (name, text) in self.files.iter().chain([&(GENERATED, list)]) {
+            let path = dir.join(name);
+            if !std::fs::read_to_string(&path).is_ok_and(|old| old == *text) {
+                std::fs::write(&path, text).map_err(|e| Fail::file("write", &path, &e))?;
+            }
+        }
+        for (name, target) in &self.links {
+            let link = dir.join(name);
+            if !link.read_link().is_ok_and(|old| old == *target) {
+                let _ = std::fs::remove_file(&link);
+                std::os::unix::fs::symlink(target, &link).map_err(|e| Fail::file("make", &link, &e))?;
+            }
+        }
+        Ok(self.program)
+    }
+}
+
+/// The facts from which all units are made.
+pub struct Planner<'a> {
+    pub layout: &'a Layout,
+    pub tools: &'a Tools,
+    /// A digest of the application's code. The programs that keep some of it in memory start again when it changes.
+    pub code: &'a str,
+}
+
+impl Planner<'_> {
+    pub fn units(&self) -> Res<Vec<Unit>> {
+        let has = |service| self.layout.site.has(service);
+        // Varnish and the servers in Java and Erlang take longest, so they start first.
+        let mut units = Vec::from(PAIR.map(|copy| cdn::varnish(self, copy)));
+        units.extend(has(Service::Queue).then(|| queue::epmd(self)));
+        for slot in Slot::ALL {
+            units.extend(has(Service::Search).then(|| search::opensearch(self, slot)).transpose()?);
+            units.extend(has(Service::Queue).then(|| queue::rabbitmq(self, slot)));
+            units.extend([web::php(self, slot), web::nginx(self, slot)?, web::tinyproxy(self, slot)]);
+            units.push(haproxy::gateway(self, slot));
+            units.extend(web::cron(self, slot)?);
+        }
+        units.extend(PAIR.map(|copy| haproxy::balancer(self, copy)));
+        units.push(haproxy::network(self));
+        units.extend(PAIR.iter().filter(|_| has(Service::Dns)).map(|copy| dns::gdnsd(self, *copy)));
+        if has(Service::Monitoring) {
+            units.extend(monitoring::units(self)?);
+        }
+        Ok(units)
+    }
+
+    fn unit(&self, name: &str, owner: Option<Slot>, program: &Path, arguments: &[&str]) -> Unit {
+        let directory = self.layout.unit_dir(name);
+        let inherited =
+            INHERITED.iter().filter_map(|name| Some(((*name).to_owned(), std::env::var(name).ok()?)));
+        let own =
+            [("HOME".to_owned(), directory.display().to_string()), ("LANG".to_owned(), "C.UTF-8".to_owned())];
+        let program = Program {
+            name: name.to_owned(),
+            owner,
+            program: program.to_owned(),
+            arguments: arguments.iter().map(|word| (*word).to_owned()).collect(),
+            environment: inherited.chain(own).collect(),
+            directory,
+            listens: Vec::new(),
+            check: Check::Runs,
+            start_max: self.layout.scaled(START_MAX),
+            stop: Stop::Term,
+            drains: false,
+            spared: None,
+            digest: String::new(),
+        };
+        Unit { program, files: Vec::new(), links: Vec::new(), directories: Vec::new() }
+    }
+
+    /// A unit that runs a command of `plait site` on this cluster.
+    fn own_unit(&self, name: &str, owner: Option<Slot>, words: &[&str]) -> Res<Unit> {
+        let place = &self.layout.place;
+        let home = place.home.display().to_string();
+        let words = [&["site"], words, &["--name", &place.name, "--data-dir", &home]].concat();
+        Ok(self.unit(name, owner, &plait_control::programs::sibling("plait")?, &words))
+    }
+
+    /// Fills a template with the facts of the site, and with `own`.
+    fn fill(&self, template: &'static str, own: Value) -> String {
+        let (layout, site) = (self.layout, &self.layout.site);
+        let number = |offset: u16| layout.block.base() + offset;
+        let node = |slot: Slot| json!({ "name": slot, "ip": Host::Node(slot).ip(), "gateway": Host::Gateway(slot).ip(), "status": layout.block.http(slot) });
+        let pair = |level: &str, host: fn(u8) -> Host| {
+            PAIR.map(|copy| json!({ "name": format!("{level}{copy}"), "ip": host(copy).ip() }))
+        };
+        let mut facts = json!({
+            "kind": site.application.kind(), "with": site.with, "user": USER, "password": site.password,
+            "retry_posts": site.mistakes.contains(&Mistake::RetryPosts), "is_root": rustix::process::geteuid().is_root(),
+            "scale": layout.scale, "domain": DOMAIN,
+            "nodes": Slot::ALL.map(node), "balancers": pair("lb", Host::Balancer), "cdns": pair("cdn", Host::Cdn),
+            "name_servers": pair("dns", Host::Dns),
+            "front": Host::Front.ip(), "any_balancer": Host::AnyBalancer.ip(), "partner": Host::Partner.ip(),
+            "monitoring": Host::Monitoring.ip(),
+            "port": {
+                "http": number(port::HTTP), "proxy": number(port::PROXY), "dns": number(port::DNS),
+                "search": number(port::SEARCH), "search_peers": number(port::SEARCH_PEERS), "queue": number(port::QUEUE),
+                "prometheus": number(port::PROMETHEUS), "jaeger": number(port::JAEGER),
+            },
+        });
+        for (name, value) in own.as_object().into_iter().flatten() {
+            facts[name] = value.clone();
+        }
+        if let Some(slot) = own["slot"].as_str().and_then(|name| name.parse().ok()) {
+            facts["me"] = node(slot);
+        }
+        let mut templates = Environment::new();
+        templates.set_undefined_behavior(UndefinedBehavior::Strict);
+        templates.set_trim_blocks(true);
+        templates.set_keep_trailing_newline(true);
+        let common = templates.add_template("haproxy", include_str!("../templates/haproxy.cfg"));
+        common
+            .and_then(|()| templates.render_str(template, facts))
+            .expect("the templates are part of the program")
+    }
+}

@@ -1,0 +1,53 @@
+//! HAProxy in its three roles: the gateway of each node, the two balancers, and the network between the levels.
+
+use super::{Planner, Unit};
+use crate::description::Service;
+use crate::layout::{Host, port};
+use plait_control::slot::Slot;
+use plait_control::supervise::plan::Stop;
+use serde_json::json;
+
+/// The answer of a gateway that could not pass a request on. A balancer may send such a request to another node.
+const NOT_DELIVERED: &str = "HTTP/1.1 425 Too Early\r\nContent-Length: 0\r\nCache-Control: no-store\r\n\r\n";
+
+fn haproxy(planner: &Planner<'_>, name: &str, owner: Option<Slot>, text: String) -> Unit {
+    let mut unit = planner.unit(name, owner, &planner.tools["haproxy"], &["-db", "-f", "haproxy.cfg"]);
+    unit.program.stop = Stop::Usr1;
+    unit.file("haproxy.cfg", text)
+}
+
+pub fn gateway(planner: &Planner<'_>, slot: Slot) -> Unit {
+    let text = planner.fill(include_str!("../../templates/gateway.cfg"), json!({ "slot": slot }));
+    let has = |service| planner.layout.site.has(service);
+    let ports = [
+        (true, port::HTTP),
+        (true, port::PROXY),
+        (has(Service::Search), port::SEARCH),
+        (has(Service::Queue), port::QUEUE),
+    ];
+    let addresses =
+        ports.iter().filter(|one| one.0).map(|(_, port)| planner.layout.at(Host::Gateway(slot), *port));
+    let mut unit =
+        haproxy(planner, &format!("{slot}/gateway"), Some(slot), text).listening(addresses.collect());
+    unit.program.drains = true;
+    unit.file("not-delivered.http", NOT_DELIVERED.to_owned())
+}
+
+pub fn balancer(planner: &Planner<'_>, copy: u8) -> Unit {
+    let host = Host::Balancer(copy);
+    let text = planner.fill(include_str!("../../templates/balancer.cfg"), json!({ "ip": host.ip() }));
+    haproxy(planner, &format!("lb{copy}"), None, text).listening(vec![planner.layout.at(host, port::HTTP)])
+}
+
+pub fn network(planner: &Planner<'_>) -> Unit {
+    let (layout, text) =
+        (planner.layout, planner.fill(include_str!("../../templates/network.cfg"), json!({})));
+    let mut addresses =
+        Vec::from([Host::Front, Host::AnyBalancer, Host::Partner].map(|host| layout.at(host, port::HTTP)));
+    if layout.site.has(Service::Monitoring) {
+        addresses.extend([port::PROMETHEUS, port::JAEGER].map(|port| layout.at(Host::Front, port)));
+    }
+    let mut unit = haproxy(planner, "network", None, text).listening(addresses);
+    unit.program.spared = Some("it stands for the Internet, and is no part of the site".to_owned());
+    unit
+}

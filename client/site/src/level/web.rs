@@ -1,0 +1,67 @@
+//! The programs of each node that serve the application: NGINX, PHP-FPM, the outgoing proxy, and cron.
+
+use super::{Planner, Unit};
+use crate::description::Kind;
+use crate::layout::{Host, port};
+use crate::variables;
+use plait_control::fail::Res;
+use plait_control::slot::Slot;
+use plait_control::supervise::plan::{Check, Stop};
+use serde_json::json;
+
+pub fn nginx(planner: &Planner<'_>, slot: Slot) -> Res<Unit> {
+    let (layout, name) = (planner.layout, format!("{slot}/nginx"));
+    let served = layout.site.application.served()?;
+    let facts = json!({ "slot": slot, "serves_all": served.as_os_str().is_empty(), "serves_app": served.as_os_str() == "app" });
+    let text = planner.fill(include_str!("../../templates/nginx.conf"), facts);
+    let words = ["-e", "stderr", "-p", ".", "-c", "nginx.conf"];
+    let mut unit = planner.unit(&name, Some(slot), &planner.tools["nginx"], &words);
+    (unit.program.stop, unit.directories) = (Stop::Quit, vec!["temp"]);
+    let unit = unit.listening(vec![layout.at(Host::Node(slot), port::HTTP)]).file("nginx.conf", text);
+    Ok(unit.link("served", layout.code(slot).join(served)).link("mount", layout.place.mount(slot)))
+}
+
+/// Gives a unit the application's variables. It starts again when the code changes.
+fn with_application(planner: &Planner<'_>, slot: Slot, mut unit: Unit) -> Unit {
+    unit.program.environment.extend(variables::of(planner.layout, slot));
+    unit.program.digest = planner.code.to_owned();
+    unit
+}
+
+pub fn php(planner: &Planner<'_>, slot: Slot) -> Unit {
+    let site = &planner.layout.site;
+    let words = ["--nodaemonize", "--allow-to-run-as-root", "--prefix", ".", "--fpm-config", "php-fpm.conf"];
+    let mut unit = planner.unit(&format!("{slot}/php"), Some(slot), &planner.tools["php-fpm"], &words);
+    (unit.program.stop, unit.program.check) =
+        (Stop::Quit, Check::Socket(unit.program.directory.join("ping.sock")));
+    let unit = with_application(planner, slot, unit)
+        .file(
+            "php-fpm.conf",
+            planner.fill(include_str!("../../templates/php-fpm.conf"), json!({ "workers": site.workers })),
+        )
+        .file("site.ini", planner.fill(include_str!("../../templates/site.ini"), json!({})));
+    match site.application.kind() {
+        Kind::Magento => {
+            unit.file("magento.php", include_str!("../../presets/magento/prepend.php").to_owned())
+        }
+        _ => unit,
+    }
+}
+
+pub fn tinyproxy(planner: &Planner<'_>, slot: Slot) -> Unit {
+    let text = planner.fill(include_str!("../../templates/tinyproxy.conf"), json!({ "slot": slot }));
+    let words = ["-d", "-c", "tinyproxy.conf"];
+    let unit = planner.unit(&format!("{slot}/proxy"), Some(slot), &planner.tools["tinyproxy"], &words);
+    unit.listening(vec![planner.layout.at(Host::Node(slot), port::PROXY)]).file("tinyproxy.conf", text)
+}
+
+/// `None` if the application has no cron job.
+pub fn cron(planner: &Planner<'_>, slot: Slot) -> Res<Option<Unit>> {
+    let jobs = planner.layout.site.application.jobs()?;
+    if jobs.is_empty() {
+        return Ok(None);
+    }
+    let unit = planner.own_unit(&format!("{slot}/cron"), Some(slot), &["cron", &slot.to_string()])?;
+    let table = jobs.iter().map(|job| format!("{}\n", job.line)).collect();
+    Ok(Some(with_application(planner, slot, unit).file(crate::cron::TABLE, table)))
+}

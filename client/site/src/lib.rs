@@ -1,0 +1,22 @@
+//! The site: real web servers, balancers and a CDN around a cluster, with an application on them.
+//!
+//! A [`description`] says what the user wants. `level` turns it into the supervisor's plan, with one module and one
+//! template for each program, and `code` gives each node its copy of the application. The operations ([`up`],
+//! [`status`], [`drill`]) return typed values and never print.
+
+mod code;
+pub mod cron;
+pub mod description;
+pub mod drill;
+pub mod layout;
+mod level;
+mod preset;
+mod seed;
+pub mod status;
+mod tools;
+pub mod traces;
+pub mod up;
+pub mod variables;
+pub mod web;
+
+pub use level::{files_of, is_unit_name};

@@ -1,0 +1,210 @@
+//! The state of a site: its units with their health and traffic, its routes, and what its nodes use.
+
+mod balance;
+mod routes;
+mod usage;
+
+pub use routes::{Line, Route};
+pub use usage::{Statement, Usage};
+
+use crate::description::{Mistake, Service};
+use crate::layout::{DOMAIN, Host, Layout, PAIR, USER, port};
+use crate::{cron, preset};
+use plait_control::context::Context;
+use plait_control::events;
+use plait_control::fail::{Fail, Res};
+use plait_control::slot::Slot;
+use plait_control::supervise::talk::{self, NodeState, UnitView};
+use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+/// Longest wait for a program that may be frozen.
+const ASK_MAX: Duration = Duration::from_millis(300);
+const WHOLE_MAX: Duration = Duration::from_secs(120);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// The levels in the order in which a request passes them.
+const LEVELS: [&str; 11] =
+    ["dns", "cdn", "lb", "gateway", "nginx", "php", "cron", "proxy", "search", "queue", "monitoring"];
+
+#[derive(Debug, Clone, Serialize)]
+pub struct Unit {
+    pub name: String,
+    /// `outside` for a unit that is no part of the site.
+    pub level: String,
+    pub node: Option<Slot>,
+    pub state: NodeState,
+    /// True if it runs, and the level in front of it sends it requests.
+    pub healthy: bool,
+    /// Its state in a word or two.
+    pub word: &'static str,
+    pub pid: Option<u32>,
+    pub exit: Option<String>,
+    pub address: Option<String>,
+    /// The requests or connections that it was given since the level in front of it has started.
+    pub requests: Option<u64>,
+}
+
+#[derive(Debug, Clone, Serialize)]
+pub struct Status {
+    pub url: String,
+    pub application: String,
+    /// True if the site's programs are meant to run.
+    pub up: bool,
+    /// True if a visitor can reach the application.
+    pub serves: bool,
+    /// True if every unit is healthy.
+    pub whole: bool,
+    pub sentence: String,
+    pub with: BTreeSet<Service>,
+    pub mistakes: BTreeSet<Mistake>,
+    /// The password of the back office (user `admin`), and of the other addresses (user `plait`).
+    pub password: String,
+    pub addresses: BTreeMap<&'static str, String>,
+    /// The addresses from which outgoing calls come.
+    pub gateways: Vec<String>,
+    pub units: Vec<Unit>,
+}
+
+/// The figures of a site at one moment.
+#[derive(Debug, Clone, Serialize)]
+pub struct Figures {
+    /// Milliseconds since 1970.
+    pub at: u64,
+    pub cron_node: Option<Slot>,
+    pub routes: Vec<Route>,
+    pub slowest_statements: Vec<Statement>,
+    pub usage: Vec<Usage>,
+}
+
+fn level_of(name: &str) -> &str {
+    match name.rsplit('/').next().unwrap_or(name).trim_end_matches(|c: char| c.is_ascii_digit()) {
+        "network" | "epmd" => "outside",
+        "prometheus" | "jaeger" | "traces" => "monitoring",
+        level => level,
+    }
+}
+
+fn addresses(layout: &Layout) -> BTreeMap<&'static str, String> {
+    let mut all = BTreeMap::new();
+    all.extend(
+        preset::back_office(layout.site.application.kind()).map(|path| ("back_office", layout.url() + path)),
+    );
+    if layout.site.has(Service::Monitoring) {
+        let page = |port| format!("http://{USER}:{}@{}/", layout.site.password, layout.at(Host::Front, port));
+        all.extend([("prometheus", page(port::PROMETHEUS)), ("jaeger", page(port::JAEGER))]);
+    }
+    if layout.site.has(Service::Dns) {
+        let server = layout.at(Host::Dns(PAIR[0]), port::DNS);
+        all.insert("dns", format!("dig @{} -p {} {DOMAIN}", server.ip(), server.port()));
+    }
+    all
+}
+
+fn unit(view: &UnitView, seen: Option<&balance::Seen>, address: Option<String>) -> Unit {
+    let word = match (view.state, seen) {
+        (NodeState::Running, _) if !view.ready => "starting",
+        (NodeState::Running, Some(seen)) if !seen.is_up => "taken out",
+        (NodeState::Running, _) => "healthy",
+        (_, _) if view.restarts => "restarting",
+        (state, _) => state.word(),
+    };
+    Unit {
+        name: view.name.clone(),
+        level: level_of(&view.name).to_owned(),
+        node: view.owner,
+        state: view.state,
+        healthy: word == "healthy",
+        word,
+        pid: view.pid,
+        exit: view.exit.clone().filter(|_| !view.state.up()),
+        address,
+        requests: seen.map(|seen| seen.requests),
+    }
+}
+
+fn sentence(units: &[Unit]) -> (bool, String) {
+    let has = |level: &str, node: Option<Slot>| {
+        units.iter().any(|u| u.level == level && u.node == node && u.healthy)
+    };
+    let serving = Slot::ALL
+        .into_iter()
+        .filter(|slot| ["gateway", "nginx", "php"].iter().all(|level| has(level, Some(*slot))));
+    let serves = has("cdn", None) && has("lb", None) && serving.count() > 0;
+    let ill: Vec<&str> = units.iter().filter(|unit| !unit.healthy).map(|unit| unit.name.as_str()).collect();
+    let text = match (serves, has("cdn", None)) {
+        _ if units.is_empty() => "The site is down.".to_owned(),
+        (true, _) if ill.is_empty() => "The site serves, and every level has a spare.".to_owned(),
+        (true, _) => format!("The site serves, without {}.", ill.join(", ")),
+        (false, true) => "The CDN shows the pages that it has. Everything else fails.".to_owned(),
+        (false, false) => "Nobody can reach the site: no point of the CDN answers.".to_owned(),
+    };
+    (serves, text)
+}
+
+async fn views(ctx: &Context) -> Res<Vec<UnitView>> {
+    match talk::units(&ctx.place).await {
+        Err(fail) if fail == talk::down(&ctx.place) => Ok(Vec::new()),
+        views => views,
+    }
+}
+
+pub async fn status(ctx: &Context, layout: &Layout) -> Res<Status> {
+    let views: Vec<UnitView> = views(ctx).await?.into_iter().filter(|view| view.planned).collect();
+    let (seen, plan) =
+        (balance::seen(layout, &views).await, plait_control::supervise::plan::read(&ctx.place));
+    let address =
+        |name: &str| Some(plan.iter().find(|program| program.name == name)?.listens.first()?.to_string());
+    let mut units: Vec<Unit> =
+        views.iter().map(|view| unit(view, seen.get(&view.name), address(&view.name))).collect();
+    let place = |unit: &Unit| LEVELS.iter().position(|level| *level == unit.level).unwrap_or(LEVELS.len());
+    units.sort_by_key(|unit| (place(unit), unit.name.clone()));
+    let (serves, sentence) = sentence(&units);
+    Ok(Status {
+        url: layout.url(),
+        application: layout.site.application.title(),
+        up: !units.is_empty(),
+        serves,
+        whole: serves && units.iter().all(|unit| unit.healthy),
+        sentence,
+        with: layout.site.with.clone(),
+        mistakes: layout.site.mistakes.clone(),
+        password: layout.site.password.clone(),
+        addresses: addresses(layout),
+        gateways: Slot::ALL.map(|slot| Host::Gateway(slot).ip().to_string()).into(),
+        units,
+    })
+}
+
+/// Waits until every unit that runs is healthy.
+pub async fn whole(ctx: &Context, layout: &Layout) -> Res<Status> {
+    let deadline = Instant::now() + ctx.patience(WHOLE_MAX);
+    loop {
+        let status = status(ctx, layout).await?;
+        let late = status
+            .units
+            .iter()
+            .find(|unit| unit.state == NodeState::Running && !unit.healthy || unit.word == "restarting");
+        match late {
+            None => return Ok(status),
+            Some(_) if Instant::now() < deadline => tokio::time::sleep(LOOK_EVERY).await,
+            Some(unit) => {
+                return Err(Fail::timeout(
+                    format!("{} gets no requests", unit.name),
+                    format!("it is still {}", unit.word),
+                )
+                .next(format!("see whether a fault stands: {}", ctx.command("status")))
+                .next(ctx.command(&format!("site logs {}", unit.name))));
+            }
+        }
+    }
+}
+
+pub async fn figures(ctx: &Context, layout: &Layout) -> Res<Figures> {
+    let views = views(ctx).await?;
+    let holder = tokio::time::timeout(layout.scaled(ASK_MAX), cron::holder(layout));
+    let (cron_node, slowest_statements) = tokio::join!(holder, usage::statements(layout, &views));
+    let at = events::now_us() / 1000;
+    let (routes, usage) = (routes::of(layout, at), usage::of(layout, &views));
+    Ok(Figures { at, cron_node: cron_node.ok().flatten(), routes, slowest_statements, usage })
+}

@@ -1,0 +1,61 @@
+//! Asks each HAProxy how it sees the units behind it.
+
+use super::ASK_MAX;
+use crate::layout::Layout;
+use plait_control::supervise::talk::{NodeState, UnitView};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+/// A unit, as the level in front of it sees it.
+#[derive(Debug, Clone, Copy)]
+pub struct Seen {
+    /// True if every copy of that level sends it requests.
+    pub is_up: bool,
+    pub requests: u64,
+}
+
+async fn statistics(socket: PathBuf) -> std::io::Result<String> {
+    let (mut stream, mut text) = (plait_proto::local::connect(&socket).await?, String::new());
+    stream.write_all(b"show stat\n").await?;
+    stream.read_to_string(&mut text).await.map(|_| text)
+}
+
+/// The units for which a server of an HAProxy stands.
+fn units_of(haproxy: &str, backend: &str, server: &str) -> Vec<String> {
+    let node = haproxy.split('/').next().unwrap_or_default();
+    match backend {
+        _ if server == "BACKEND" || server == "FRONTEND" => Vec::new(),
+        "cdns" | "balancers" => vec![server.to_owned()],
+        _ if backend.starts_with("reads") || backend.starts_with("writes") => {
+            vec![format!("{server}/gateway")]
+        }
+        "web" => vec![format!("{node}/nginx"), format!("{node}/php")],
+        "proxy" | "search" | "queue" => vec![format!("{server}/{backend}")],
+        _ => Vec::new(),
+    }
+}
+
+pub async fn seen(layout: &Layout, units: &[UnitView]) -> BTreeMap<String, Seen> {
+    let is_haproxy = |name: &str| name == "network" || name.starts_with("lb") || name.ends_with("/gateway");
+    let mut asked = tokio::task::JoinSet::new();
+    for unit in units.iter().filter(|unit| unit.state == NodeState::Running && is_haproxy(&unit.name)) {
+        let (name, socket) = (unit.name.clone(), layout.unit_dir(&unit.name).join("admin.sock"));
+        let answer = tokio::time::timeout(layout.scaled(ASK_MAX), statistics(socket));
+        asked.spawn(async move { (name, answer.await.ok().and_then(Result::ok).unwrap_or_default()) });
+    }
+    let mut all: BTreeMap<String, Seen> = BTreeMap::new();
+    for (haproxy, text) in asked.join_all().await {
+        for line in text.lines().filter(|line| !line.starts_with('#')) {
+            // The manual of HAProxy, section 9.1, fixes the order of these columns.
+            let fields: Vec<&str> = line.split(',').collect();
+            let (Some(requests), Some(status)) = (fields.get(7), fields.get(17)) else { continue };
+            for unit in units_of(&haproxy, fields[0], fields[1]) {
+                let seen = all.entry(unit).or_insert(Seen { is_up: true, requests: 0 });
+                seen.is_up &= status.starts_with("UP");
+                seen.requests += requests.parse::<u64>().unwrap_or_default();
+            }
+        }
+    }
+    all
+}

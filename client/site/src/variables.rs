@@ -1,0 +1,115 @@
+//! The variables with which an application finds its services. Each node's PHP uses that node's own ports.
+
+use crate::description::{Kind, Mistake, Service};
+use crate::layout::{Host, Layout, PAIR, USER, port};
+use base64::Engine;
+use plait_control::ops::env::in_url;
+use plait_control::slot::Slot;
+use plait_proto::doors;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+/// The services in the form of Magento Commerce Cloud.
+fn relationships(layout: &Layout, slot: Slot) -> Value {
+    let (login, gateway) = (&layout.login, Host::Gateway(slot));
+    let mut all = json!({
+        "database": [{
+            "host": "127.0.0.1", "port": layout.block.sql(slot), "scheme": "mysql", "rel": "mysql", "service": "mysql",
+            "username": login.user, "password": login.password, "path": login.database, "query": { "is_master": true },
+        }],
+        "redis": [{
+            "host": "127.0.0.1", "port": layout.block.port(&doors::CACHE, slot), "scheme": "redis", "rel": "redis",
+            "service": "redis", "password": layout.cache_password,
+        }],
+    });
+    if layout.site.has(Service::Search) {
+        all["opensearch"] = json!([{
+            "host": gateway.ip(), "port": layout.at(gateway, port::SEARCH).port(), "scheme": "http", "rel": "opensearch",
+            "service": "opensearch",
+        }]);
+    }
+    if layout.site.has(Service::Queue) {
+        all["rabbitmq"] = json!([{
+            "host": gateway.ip(), "port": layout.at(gateway, port::QUEUE).port(), "scheme": "amqp", "rel": "rabbitmq",
+            "service": "rabbitmq", "username": USER, "password": layout.site.password,
+        }]);
+    }
+    all
+}
+
+/// The variables of the application on one node.
+pub fn of(layout: &Layout, slot: Slot) -> BTreeMap<String, String> {
+    let (site, login, gateway) = (&layout.site, &layout.login, Host::Gateway(slot));
+    let (sql, cache) = (layout.block.sql(slot), layout.block.port(&doors::CACHE, slot));
+    let cache_password = layout.cache_password.as_deref().map(in_url);
+    let cache_login = cache_password.as_ref().map_or_else(String::new, |password| format!(":{password}@"));
+    let auth = cache_password.map_or_else(String::new, |password| format!("&auth={password}"));
+    let proxy = format!("http://{USER}:{}@{}", site.password, layout.at(gateway, port::PROXY));
+    let direct = [gateway, Host::Cdn(1), Host::Cdn(2)].map(|host| host.ip().to_string()).join(",");
+    let encoded = base64::engine::general_purpose::STANDARD.encode(relationships(layout, slot).to_string());
+    let (user, password, database) = (in_url(&login.user), in_url(&login.password), in_url(&login.database));
+    let mut all = vec![
+        ("PLAIT_NODE", slot.to_string()),
+        ("SITE_URL", layout.url()),
+        ("SITE_PASSWORD", site.password.clone()),
+        ("DATABASE_URL", format!("mysql://{user}:{password}@127.0.0.1:{sql}/{database}")),
+        ("DB_HOST", "127.0.0.1".into()),
+        ("DB_PORT", sql.to_string()),
+        ("DB_NAME", login.database.clone()),
+        ("DB_USER", login.user.clone()),
+        ("DB_PASS", login.password.clone()),
+        ("REDIS_URL", format!("redis://{cache_login}127.0.0.1:{cache}/0")),
+        ("REDIS_HOST", "127.0.0.1".into()),
+        ("REDIS_PORT", cache.to_string()),
+        ("REDIS_PASSWORD", layout.cache_password.clone().unwrap_or_default()),
+        ("SESSION_SAVE_PATH", format!("tcp://127.0.0.1:{cache}?database=0{auth}")),
+        (
+            "CDN_URLS",
+            PAIR.map(|copy| format!("http://{}/", layout.at(Host::Cdn(copy), port::HTTP))).join(","),
+        ),
+        ("PARTNER_URL", format!("http://{}/", layout.at(Host::Partner, port::HTTP))),
+        ("http_proxy", proxy.clone()),
+        ("https_proxy", proxy),
+        ("no_proxy", direct),
+        ("MAGENTO_CLOUD_RELATIONSHIPS", encoded),
+        ("MAGENTO_CLOUD_APP_DIR", layout.code(slot).display().to_string()),
+        // The colon keeps the machine's own directory of settings, which loads the extensions.
+        ("PHP_INI_SCAN_DIR", format!(":{}", layout.unit_dir(&format!("{slot}/php")).display())),
+    ];
+    let (search, queue) = (layout.at(gateway, port::SEARCH), layout.at(gateway, port::QUEUE));
+    all.extend(site.has(Service::Search).then(|| ("SEARCH_URL", format!("http://{search}/"))));
+    all.extend(
+        site.has(Service::Queue).then(|| ("AMQP_URL", format!("amqp://{USER}:{}@{queue}/", site.password))),
+    );
+    all.extend(site.mistakes.contains(&Mistake::NoOrderKeys).then(|| ("SHOP_ORDER_KEYS", "off".to_owned())));
+    let mut all: BTreeMap<String, String> =
+        all.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+    if site.application.kind() == Kind::Magento {
+        all.extend(magento(layout, slot));
+    }
+    all.extend(site.application.environment.clone());
+    all
+}
+
+/// Magento prefers these variables to the settings in its database.
+fn magento(layout: &Layout, slot: Slot) -> Vec<(String, String)> {
+    let mut all = vec![
+        ("web/secure/use_in_frontend", "0".to_owned()),
+        ("web/secure/use_in_adminhtml", "0".to_owned()),
+        ("web/cookie/cookie_domain", String::new()),
+        ("system/full_page_cache/caching_application", "2".to_owned()),
+    ];
+    all.extend(["web/unsecure/base_url", "web/secure/base_url"].map(|path| (path, layout.url())));
+    if layout.site.has(Service::Search) {
+        let search = layout.at(Host::Gateway(slot), port::SEARCH);
+        all.extend([
+            ("catalog/search/engine", "opensearch".to_owned()),
+            ("catalog/search/opensearch_server_hostname", search.ip().to_string()),
+            ("catalog/search/opensearch_server_port", search.port().to_string()),
+            ("catalog/search/opensearch_enable_auth", "0".to_owned()),
+        ]);
+    }
+    let name = |path: &str| format!("CONFIG__DEFAULT__{}", path.replace('/', "__").to_uppercase());
+    let hook = layout.unit_dir(&format!("{slot}/php")).join("magento.php").display().to_string();
+    all.into_iter().map(|(path, value)| (name(path), value)).chain([("PLAIT_PREPEND".into(), hook)]).collect()
+}
