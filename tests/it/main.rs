@@ -27,6 +27,7 @@ mod roundtrip;
 mod scenarios;
 mod scripts;
 mod simulator;
+mod site;
 mod sql;
 mod stories;
 mod surface;

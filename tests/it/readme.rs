@@ -186,6 +186,13 @@ fn the_path_of_a_learner() {
 }
 
 #[test]
+fn the_path_of_a_site() {
+    if plait_tests::need::site() {
+        follow("readme-5", "Run a whole site");
+    }
+}
+
+#[test]
 fn the_path_of_an_application() {
     follow("readme-2", "Ask what happens to your application");
 }

@@ -136,3 +136,26 @@ fn clients_of_three_nodes_take_turns() {
     workers_skip_the_jobs_of_others(&cluster);
     cluster.whole();
 }
+
+#[test]
+fn a_purge_of_deleted_rows_counts_as_no_clients_commit() {
+    let mut cluster = Cluster::new("turns-purge");
+    cluster.set("limits.tombstones_kept", "0");
+    cluster.start();
+    let mut client = Raw::open(&cluster, 1);
+    client.ok("CREATE TABLE t (id INT PRIMARY KEY)");
+    client.ok("INSERT INTO t VALUES (1)");
+    let status =
+        |client: &mut Raw, name: &str| match client.query(&format!("SHOW STATUS LIKE 'wsrep_{name}'")) {
+            Told::Rows(rows) => rows[0][1].as_ref().and_then(|n| n.parse::<u64>().ok()).expect("a number"),
+            other => panic!("{name}: {other:?}"),
+        };
+    let [seqno, own, others] =
+        ["last_committed", "local_commits", "received"].map(|name| status(&mut client, name));
+    client.ok("DELETE FROM t");
+    plait_tests::wait::until("each node has proposed a purge", std::time::Duration::from_secs(60), || {
+        let now = status(&mut client, "last_committed");
+        if now >= seqno + 4 { Ok(()) } else { Err(format!("{now} after {seqno}")) }
+    });
+    assert_eq!(["local_commits", "received"].map(|name| status(&mut client, name)), [own + 1, others]);
+}

@@ -11,6 +11,12 @@ pub fn program(name: &str) -> bool {
     met(name, probe.is_ok_and(|status| status.success()), "is not installed")
 }
 
+/// Like [`program`], for the servers of the site. They are not in an ordinary user's PATH.
+pub fn site() -> bool {
+    let has = |name| std::path::Path::new("/usr/sbin").join(name).exists();
+    met("site", ["nginx", "haproxy", "varnishd"].into_iter().all(has), "lacks its programs")
+}
+
 /// Checks a requirement; `here` says whether it is met. `name` identifies it in `PLAIT_REQUIRE`, and
 /// `why_not` is the message for an unmet requirement.
 pub fn met(name: &str, here: bool, why_not: &str) -> bool {

@@ -36,6 +36,9 @@ const VERBS: [&str; 26] = [
     "probe",
 ];
 const CHAOS_VERBS: [&str; 7] = ["run", "replay", "hunt", "shrink", "report", "check", "live"];
+/// A lab runs only the presets, because an application, a cron job or a command would be its author's own code.
+const SITE_VERBS: [&str; 5] = ["up", "status", "get", "drill", "down"];
+const SITE_OPTIONS: [&str; 6] = ["--preset", "--with", "--workers", "--unsafe", "--fault", "--url"];
 const OTHER_CLUSTER: [&str; 3] = ["--name", "--data-dir", "--port-base"];
 /// The names that commands may have in braces.
 const PLACES: [&str; 4] = ["dir", "url", "leader", "others"];
@@ -64,13 +67,23 @@ pub(crate) fn words(command: &str) -> Result<Vec<String>, String> {
     let words = shlex::split(command).ok_or("a quote in the command is not closed")?;
     let allowed = match &words[..] {
         [chaos, verb, ..] if chaos == "chaos" => CHAOS_VERBS.contains(&verb.as_str()),
+        [site, verb, rest @ ..] if site == "site" => {
+            let is_allowed = |word: &String| !word.starts_with('-') || SITE_OPTIONS.contains(&word.as_str());
+            if !SITE_VERBS.contains(&verb.as_str()) || !rest.iter().all(is_allowed) {
+                let (verbs, options) = (SITE_VERBS.join(", "), SITE_OPTIONS.join(", "));
+                return Err(format!(
+                    "a lab can't run `{command}`; after site comes one of {verbs}, with only {options}"
+                ));
+            }
+            true
+        }
         [verb, ..] => VERBS.contains(&verb.as_str()),
         [] => false,
     };
     if !allowed {
         let (verbs, chaos) = (VERBS.join(", "), CHAOS_VERBS.join(", "));
         return Err(format!(
-            "a lab can't run `{command}`; a command begins with one of {verbs}, or chaos and one of {chaos}"
+            "a lab can't run `{command}`; a command begins with one of {verbs}, site, or chaos and one of {chaos}"
         ));
     }
     for (at, word) in words.iter().enumerate() {
@@ -82,7 +95,7 @@ pub(crate) fn words(command: &str) -> Result<Vec<String>, String> {
             || word.contains("files.directory")
         {
             return Err(format!("`{word}` would leave the lab's own cluster, whose address is {{url}}"));
-        } else if word.split('=').any(is_outside) && !["sql", "cache"].contains(&words[0].as_str()) {
+        } else if word.split('=').any(is_outside) && !["sql", "cache", "site"].contains(&words[0].as_str()) {
             return Err(format!("`{word}` is outside the lab's directory; begin a path with {{dir}}/"));
         } else if let Some(name) = names(word).find(|name| !PLACES.contains(name) && words[0] != "cache") {
             return Err(format!("{{{name}}} has no meaning; a command may have {{{}}}", PLACES.join("}, {")));

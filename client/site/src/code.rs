@@ -46,6 +46,8 @@ pub struct Listing {
     pub entries: BTreeMap<PathBuf, Entry>,
     /// The directories that all nodes share, each with its path on the mount.
     pub shared: Vec<(PathBuf, PathBuf)>,
+    /// The links that are left out, because a visitor could reach `app/etc` through them.
+    pub dropped: Vec<PathBuf>,
     /// A directory that each node may write for itself.
     local: Option<PathBuf>,
 }
@@ -134,6 +136,31 @@ impl Walk<'_> {
     }
 }
 
+/// Follows the links in the served directory, and removes those that lead into `app/etc` or above it.
+fn drop_links_to_secrets(entries: &mut BTreeMap<PathBuf, Entry>, served: PathBuf) -> Vec<PathBuf> {
+    let (secrets, mut reachable, mut dropped) = (Path::new("app/etc"), vec![served], Vec::new());
+    let mut at = 0;
+    while let Some(dir) = reachable.get(at).cloned() {
+        for (path, entry) in entries.range(dir.clone()..).take_while(|(path, _)| path.starts_with(&dir)) {
+            match entry {
+                Entry::Link(target)
+                    if !path.starts_with(secrets)
+                        && (target.starts_with(secrets) || secrets.starts_with(target)) =>
+                {
+                    dropped.push(path.clone());
+                }
+                Entry::Link(target) if !reachable.iter().any(|known| target.starts_with(known)) => {
+                    reachable.push(target.clone())
+                }
+                _ => {}
+            }
+        }
+        at += 1;
+    }
+    dropped.retain(|path| entries.remove(path).is_some());
+    dropped
+}
+
 impl Listing {
     pub fn of(application: &Application, place: &Place) -> Res<Listing> {
         let kind = application.kind();
@@ -172,7 +199,9 @@ impl Listing {
                 Fail::usage(format!("{} can't be served", dir.display()), why).next("name another --root")
             );
         }
-        let listing = Listing { entries, shared, local: (kind == Kind::Magento).then(|| "generated".into()) };
+        let dropped = drop_links_to_secrets(&mut entries, served);
+        let listing =
+            Listing { entries, shared, dropped, local: (kind == Kind::Magento).then(|| "generated".into()) };
         listing.check().map(|()| listing)
     }
 

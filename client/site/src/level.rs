@@ -19,7 +19,7 @@ use minijinja::{Environment, UndefinedBehavior};
 use plait_control::fail::{Fail, Res};
 use plait_control::home;
 use plait_control::slot::Slot;
-use plait_control::supervise::plan::{Check, Program, Stop};
+use plait_control::supervise::plan::{Check, Program};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::path::{Path, PathBuf};
@@ -156,8 +156,7 @@ impl Planner<'_> {
             listens: Vec::new(),
             check: Check::Runs,
             start_max: self.layout.scaled(START_MAX),
-            stop: Stop::Term,
-            drains: false,
+            drain: None,
             spared: None,
             digest: String::new(),
         };

@@ -59,6 +59,9 @@ fn programs(site: &Site) -> Vec<(&'static str, Package)> {
         ("varnishd", Debian("varnish")),
         ("tinyproxy", Debian("tinyproxy-bin")),
     ];
+    if !rustix::process::geteuid().is_root() {
+        all.push(("fusermount3", Debian("fuse3")));
+    }
     for service in &site.with {
         all.extend_from_slice(match service {
             Service::Dns => &[("gdnsd", Debian("gdnsd"))],

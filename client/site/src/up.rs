@@ -144,6 +144,12 @@ pub async fn up(ctx: &Context, options: &Options) -> Res<Up> {
     let code = listing.install(&layout, &step)?;
     let kept = seed::seed(&listing, place, mount.as_ref(), &step)?;
     step.done("");
+    for link in &listing.dropped {
+        ctx.note(&format!(
+            "the link {} is left out, because it would serve the files in app/etc",
+            link.display()
+        ));
+    }
     if let Some(first) = kept.first() {
         let files = text::counted(kept.len() as u64, "file");
         ctx.note(&format!(

@@ -45,7 +45,8 @@ pub fn of(layout: &Layout, slot: Slot) -> BTreeMap<String, String> {
     let cache_login = cache_password.as_ref().map_or_else(String::new, |password| format!(":{password}@"));
     let auth = cache_password.map_or_else(String::new, |password| format!("&auth={password}"));
     let proxy = format!("http://{USER}:{}@{}", site.password, layout.at(gateway, port::PROXY));
-    let direct = [gateway, Host::Cdn(1), Host::Cdn(2)].map(|host| host.ip().to_string()).join(",");
+    let direct =
+        [gateway, Host::AnyBalancer, Host::Cdn(1), Host::Cdn(2)].map(|host| host.ip().to_string()).join(",");
     let encoded = base64::engine::general_purpose::STANDARD.encode(relationships(layout, slot).to_string());
     let (user, password, database) = (in_url(&login.user), in_url(&login.password), in_url(&login.database));
     let mut all = vec![
@@ -91,7 +92,8 @@ pub fn of(layout: &Layout, slot: Slot) -> BTreeMap<String, String> {
     all
 }
 
-/// Magento prefers these variables to the settings in its database.
+/// Magento prefers these variables to the settings in its database. It keeps the values in the cache that all nodes
+/// share, so they must be the same on each node.
 fn magento(layout: &Layout, slot: Slot) -> Vec<(String, String)> {
     let mut all = vec![
         ("web/secure/use_in_frontend", "0".to_owned()),
@@ -101,7 +103,7 @@ fn magento(layout: &Layout, slot: Slot) -> Vec<(String, String)> {
     ];
     all.extend(["web/unsecure/base_url", "web/secure/base_url"].map(|path| (path, layout.url())));
     if layout.site.has(Service::Search) {
-        let search = layout.at(Host::Gateway(slot), port::SEARCH);
+        let search = layout.at(Host::AnyBalancer, port::SEARCH);
         all.extend([
             ("catalog/search/engine", "opensearch".to_owned()),
             ("catalog/search/opensearch_server_hostname", search.ip().to_string()),
@@ -111,5 +113,10 @@ fn magento(layout: &Layout, slot: Slot) -> Vec<(String, String)> {
     }
     let name = |path: &str| format!("CONFIG__DEFAULT__{}", path.replace('/', "__").to_uppercase());
     let hook = layout.unit_dir(&format!("{slot}/php")).join("magento.php").display().to_string();
-    all.into_iter().map(|(path, value)| (name(path), value)).chain([("PLAIT_PREPEND".into(), hook)]).collect()
+    // The cache outlives the site. With other settings or other code, Magento must not find its old entries.
+    let code = std::fs::read_to_string(layout.code(slot).with_file_name("digest")).unwrap_or_default();
+    let facts = format!("{all:?} {:?} {code}", layout.site.application.environment);
+    let prefix = format!("{}_", &crate::code::hex(sha2::Digest::new_with_prefix(facts))[..8]);
+    let own = [("PLAIT_PREPEND".into(), hook), ("PLAIT_CACHE_PREFIX".into(), prefix)];
+    all.into_iter().map(|(path, value)| (name(path), value)).chain(own).collect()
 }

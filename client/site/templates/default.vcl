@@ -62,6 +62,7 @@ sub vcl_recv {
     if (req.restarts > 0) {
         # The origin has failed. An old page will do; without one, the visitor gets the origin's own error.
         set req.http.X-Last-Try = "yes";
+        set req.grace = 24h;
     } else if (std.healthy(origin_health)) {
         set req.grace = 0s;
     }

@@ -7,7 +7,7 @@ use crate::supervise::talk::{self, Ask, Changes, Deed, Done, UnitView};
 use crate::tail;
 use std::time::Duration;
 
-/// Longest time in which the supervisor ends programs in order: first those that take requests, then the others.
+/// Longest time in which the supervisor lets programs finish their requests, and ends them.
 pub const DRAIN_MAX: Duration = Duration::from_secs(30);
 const LOG_LINES: usize = 8;
 

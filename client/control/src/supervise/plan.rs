@@ -8,7 +8,6 @@ use crate::home::{self, Place};
 use crate::process::Process;
 use crate::slot::Slot;
 use crate::{http, ports};
-use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -34,9 +33,7 @@ pub struct Program {
     pub check: Check,
     /// Longest time until it is ready.
     pub start_max: Duration,
-    pub stop: Stop,
-    /// True if it takes the node's requests. When the node is stopped, it ends before the others.
-    pub drains: bool,
+    pub drain: Option<Drain>,
     /// The reason why no fault may be aimed at it. `None`: any may.
     pub spared: Option<String>,
     /// A digest of the files that it reads. If that changes, it is started again.
@@ -67,23 +64,13 @@ impl Check {
     }
 }
 
-/// The signal with which a program ends in order.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Stop {
-    Term,
-    Quit,
-    Usr1,
-}
-
-impl Stop {
-    pub(super) fn signal(self) -> Signal {
-        match self {
-            Stop::Term => Signal::TERM,
-            Stop::Quit => Signal::QUIT,
-            Stop::Usr1 => Signal::USR1,
-        }
-    }
+/// The way in which a program finishes its requests before it is stopped. SIGUSR1 makes it ask for no new ones.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Drain {
+    /// The time until those in front of it have heard that.
+    pub notice: Duration,
+    /// Holds when it has no request.
+    pub idle: Check,
 }
 
 impl Program {

@@ -21,6 +21,8 @@ use tokio::process::Command;
 /// Pause between two checks of a program that starts. It grows with the time that the start has taken.
 const CHECK_EVERY_MIN: Duration = Duration::from_millis(10);
 const CHECK_EVERY_MAX: Duration = Duration::from_millis(500);
+/// Longest wait for the requests of a program that is to stop.
+const FINISH_MAX: Duration = Duration::from_secs(10);
 const KILL_MAX: Duration = Duration::from_secs(5);
 
 /// Gives a command the program's environment and directory, and a new session.
@@ -206,7 +208,7 @@ impl Supervisor {
         self.signal_trees(ids, Signal::CONT);
         for id in ids {
             let leader = self.read().units[*id].process.clone();
-            leader.map(|leader| leader.signal(self.planned(*id).stop.signal()));
+            leader.map(|leader| leader.signal(Signal::TERM));
         }
         if !self.gone_within(ids, STOP_MAX).await {
             self.kill_programs(ids, NodeState::Stopped);
@@ -214,11 +216,22 @@ impl Supervisor {
         self.all_gone(ids).await
     }
 
-    /// Lets a node's requests finish, and then ends its other programs.
-    pub(super) async fn drain(&self, slot: Slot) -> Res<()> {
-        self.set_frozen(&self.owned_by(slot), false);
-        self.stop_programs(&self.programs(|program| program.owner == Some(slot) && program.drains)).await?;
-        self.stop_programs(&self.owned_by(slot)).await
+    /// Lets these programs finish their requests, and then ends them.
+    pub(super) async fn drain(&self, ids: &[UnitId]) -> Res<()> {
+        self.set_frozen(ids, false);
+        for id in ids {
+            let (leader, program) = (self.read().units[*id].process.clone(), self.planned(*id));
+            let Some((leader, drain)) = leader.zip(program.drain.as_ref()) else { continue };
+            leader.signal(Signal::USR1);
+            let finish = async {
+                tokio::time::sleep(drain.notice).await;
+                while leader.alive() && !drain.idle.holds().await {
+                    tokio::time::sleep(CHECK_EVERY_MIN).await;
+                }
+            };
+            let _ = tokio::time::timeout(FINISH_MAX, finish).await;
+        }
+        self.stop_programs(ids).await
     }
 
     /// Carries out a user's command on one program.
@@ -252,7 +265,7 @@ impl Supervisor {
             }
             Deed::Stop => {
                 note("stopped");
-                self.stop_programs(&ids).await.map(|()| format!("{name} stopped"))
+                self.drain(&ids).await.map(|()| format!("{name} stopped"))
             }
             Deed::Pause | Deed::Resume => {
                 let frozen = deed == Deed::Pause;

@@ -116,7 +116,7 @@ impl Supervisor {
             }
             Ask::Stop { slot, patience_ms } => {
                 self.note_deed("stopped", slot);
-                self.drain(slot).await?;
+                self.drain(&self.owned_by(slot)).await?;
                 self.stop(slot.into(), Duration::from_millis(patience_ms)).await?
             }
             Ask::Pause { slot } => {

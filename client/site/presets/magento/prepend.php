@@ -34,7 +34,7 @@ declare(strict_types=1);
     ];
     $redis = ['port' => getenv('REDIS_PORT'), 'password' => getenv('REDIS_PASSWORD')];
     $cache = static fn (int $number): array => [
-        'id_prefix' => 'plait_',
+        'id_prefix' => getenv('PLAIT_CACHE_PREFIX'),
         'backend' => 'Magento\Framework\Cache\Backend\Redis',
         'backend_options' => ['server' => getenv('REDIS_HOST'), 'database' => $number] + $redis,
     ];

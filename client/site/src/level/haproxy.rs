@@ -4,16 +4,26 @@ use super::{Planner, Unit};
 use crate::description::Service;
 use crate::layout::{Host, port};
 use plait_control::slot::Slot;
-use plait_control::supervise::plan::Stop;
+use plait_control::supervise::plan::{Check, Drain};
 use serde_json::json;
+use std::time::Duration;
+
+/// Two intervals of the health checks.
+const NOTICE: Duration = Duration::from_millis(500);
 
 /// The answer of a gateway that could not pass a request on. A balancer may send such a request to another node.
 const NOT_DELIVERED: &str = "HTTP/1.1 425 Too Early\r\nContent-Length: 0\r\nCache-Control: no-store\r\n\r\n";
 
 fn haproxy(planner: &Planner<'_>, name: &str, owner: Option<Slot>, text: String) -> Unit {
-    let mut unit = planner.unit(name, owner, &planner.tools["haproxy"], &["-db", "-f", "haproxy.cfg"]);
-    unit.program.stop = Stop::Usr1;
-    unit.file("haproxy.cfg", text)
+    planner
+        .unit(name, owner, &planner.tools["haproxy"], &["-db", "-f", "haproxy.cfg"])
+        .file("haproxy.cfg", text)
+}
+
+fn draining(planner: &Planner<'_>, mut unit: Unit) -> Unit {
+    let idle = Check::Http(unit.program.listens[0], "/.plait/idle".to_owned());
+    unit.program.drain = Some(Drain { notice: planner.layout.scaled(NOTICE), idle });
+    unit
 }
 
 pub fn gateway(planner: &Planner<'_>, slot: Slot) -> Unit {
@@ -27,16 +37,18 @@ pub fn gateway(planner: &Planner<'_>, slot: Slot) -> Unit {
     ];
     let addresses =
         ports.iter().filter(|one| one.0).map(|(_, port)| planner.layout.at(Host::Gateway(slot), *port));
-    let mut unit =
-        haproxy(planner, &format!("{slot}/gateway"), Some(slot), text).listening(addresses.collect());
-    unit.program.drains = true;
-    unit.file("not-delivered.http", NOT_DELIVERED.to_owned())
+    let unit = haproxy(planner, &format!("{slot}/gateway"), Some(slot), text).listening(addresses.collect());
+    draining(planner, unit).file("not-delivered.http", NOT_DELIVERED.to_owned())
 }
 
 pub fn balancer(planner: &Planner<'_>, copy: u8) -> Unit {
     let host = Host::Balancer(copy);
     let text = planner.fill(include_str!("../../templates/balancer.cfg"), json!({ "ip": host.ip() }));
-    haproxy(planner, &format!("lb{copy}"), None, text).listening(vec![planner.layout.at(host, port::HTTP)])
+    draining(
+        planner,
+        haproxy(planner, &format!("lb{copy}"), None, text)
+            .listening(vec![planner.layout.at(host, port::HTTP)]),
+    )
 }
 
 pub fn network(planner: &Planner<'_>) -> Unit {

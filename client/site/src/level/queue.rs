@@ -39,7 +39,8 @@ pub fn rabbitmq(planner: &Planner<'_>, slot: Slot) -> Unit {
         .variable("RABBITMQ_CONF_ENV_FILE", "none.conf")
         .variable("RABBITMQ_ADVANCED_CONFIG_FILE", "none.config")
         .variable("RABBITMQ_ENABLED_PLUGINS_FILE", "enabled_plugins")
-        .variable("RABBITMQ_MNESIA_BASE", "data")
+        // RabbitMQ hands the absolute form of this path to a shell, without quotes.
+        .variable("RABBITMQ_MNESIA_BASE", "/proc/self/cwd/data")
         .variable("RABBITMQ_LOG_BASE", "logs")
         .variable("RABBITMQ_LOGS", "-")
         .variable("RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS", erlang)

@@ -9,7 +9,7 @@ use plait_control::fail::{Fail, Res};
 use plait_control::slot::Slot;
 use plait_control::supervise::plan::Check;
 use serde_json::json;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 const OPTIONS: [&str; 13] = [
     "-Xms128m",
@@ -27,28 +27,59 @@ const OPTIONS: [&str; 13] = [
     "lib/*",
 ];
 
-/// The installation's directory, and the Java that belongs to it.
-fn installation(planner: &Planner<'_>) -> Res<(PathBuf, PathBuf)> {
+/// OpenSearch refuses to run as root, so root starts it as `nobody`. That user can't enter the directory of the clusters.
+/// The server therefore gets mounts of its own: its unit's directory, and the installation, which is the first argument.
+const AS_NOBODY: &str = r#"set -e
+mount -t tmpfs -o mode=755 plait /dev/shm
+mkdir /dev/shm/unit /dev/shm/tools
+mount --no-canonicalize --bind . /dev/shm/unit
+mount --bind -o ro "$1" /dev/shm/tools
+shift
+cd /dev/shm/unit
+chmod 755 . plugins
+chmod 1777 config
+chmod 644 config/opensearch.yml config/log4j2.properties
+chown 65534:65534 data logs temp
+exec setpriv --reuid 65534 --regid 65534 --clear-groups --no-new-privs "$@"
+"#;
+const UNIT_OF_NOBODY: &str = "/dev/shm/unit";
+const TOOLS_OF_NOBODY: &str = "/dev/shm/tools";
+
+struct Installation {
+    /// The top of the package, or of conda's environment.
+    top: PathBuf,
+    /// The directory with `lib` and `modules`.
+    home: PathBuf,
+    java: PathBuf,
+}
+
+fn installation(planner: &Planner<'_>) -> Res<Installation> {
     let script = &planner.tools["opensearch"];
     let real = script.canonicalize().unwrap_or_else(|_| script.clone());
-    let top = real.ancestors().nth(2).map(PathBuf::from).unwrap_or_default();
-    let home = [top.join("libexec/opensearch"), top].into_iter().find(|dir| dir.join("modules").is_dir());
-    let home = home.ok_or_else(|| {
-        Fail::unfit(
+    let home = real.ancestors().nth(2).map(PathBuf::from).unwrap_or_default();
+    let top = home.ancestors().nth(if home.ends_with("libexec/opensearch") { 2 } else { 0 });
+    let top = top.map(PathBuf::from).unwrap_or_default();
+    if !home.join("modules").is_dir() {
+        return Err(Fail::unfit(
             "OpenSearch is not complete",
             format!("no directory `modules` belongs to {}", script.display()),
         )
-        .next("take it out of PATH; `plait site up` then says how to install one")
-    })?;
-    let java =
-        [home.join("jdk/bin/java"), script.with_file_name("java")].into_iter().find(|java| java.is_file());
-    Ok((home, java.unwrap_or_else(|| "java".into())))
+        .next("take it out of PATH; `plait site up` then says how to install one"));
+    }
+    let java = [home.join("jdk/bin/java"), top.join("bin/java")].into_iter().find(|java| java.is_file());
+    Ok(Installation { top, home, java: java.unwrap_or_else(|| "java".into()) })
 }
 
 pub fn opensearch(planner: &Planner<'_>, slot: Slot) -> Res<Unit> {
     let (layout, name) = (planner.layout, format!("{slot}/search"));
-    let (home, java) = installation(planner)?;
-    let dir = layout.unit_dir(&name).display().to_string();
+    let Installation { top, home, java } = installation(planner)?;
+    let is_root = rustix::process::geteuid().is_root();
+    // A path of the installation, as the server sees it.
+    let seen = |path: &Path| match path.strip_prefix(&top) {
+        Ok(inside) if is_root => Path::new(TOOLS_OF_NOBODY).join(inside),
+        _ => path.to_owned(),
+    };
+    let dir = if is_root { UNIT_OF_NOBODY.into() } else { layout.unit_dir(&name).display().to_string() };
     let places = [format!("-Dopensearch.path.home={dir}"), format!("-Dopensearch.path.conf={dir}/config")];
     // Version 3 has an agent in place of Java's security manager.
     let guard = match home.join("agent").is_dir() {
@@ -57,14 +88,21 @@ pub fn opensearch(planner: &Planner<'_>, slot: Slot) -> Res<Unit> {
     };
     let words =
         [&OPTIONS[..], &[guard, &places[0], &places[1], "org.opensearch.bootstrap.OpenSearch"]].concat();
+    let unit = if is_root {
+        let [top, java] = [&top, &seen(&java)].map(|path| path.display().to_string());
+        let before = ["--mount", "sh", "-c", AS_NOBODY, "sh", &top, &java];
+        planner.unit(&name, Some(slot), Path::new("unshare"), &[&before[..], &words].concat())
+    } else {
+        planner.unit(&name, Some(slot), &java, &words)
+    };
     let addresses = [port::SEARCH, port::SEARCH_PEERS].map(|port| layout.at(Host::Node(slot), port));
-    let mut unit = planner.unit(&name, Some(slot), &java, &words).slow().listening(addresses.into());
+    let mut unit = unit.slow().listening(addresses.into());
     let health = "/_cluster/health?wait_for_status=yellow&timeout=1s&cluster_manager_timeout=1s";
     unit.program.check = Check::Http(addresses[0], health.to_owned());
-    unit.directories = vec!["config", "plugins", "temp", "logs"];
+    unit.directories = vec!["config", "data", "plugins", "temp", "logs"];
     Ok(["bin", "lib", "modules", "agent"]
         .into_iter()
-        .fold(unit, |unit, part| unit.link(part, home.join(part)))
+        .fold(unit, |unit, part| unit.link(part, seen(&home.join(part))))
         .file(
             "config/opensearch.yml",
             planner.fill(include_str!("../../templates/opensearch.yml"), json!({ "slot": slot })),

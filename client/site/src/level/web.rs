@@ -6,7 +6,7 @@ use crate::layout::{Host, port};
 use crate::variables;
 use plait_control::fail::Res;
 use plait_control::slot::Slot;
-use plait_control::supervise::plan::{Check, Stop};
+use plait_control::supervise::plan::Check;
 use serde_json::json;
 
 pub fn nginx(planner: &Planner<'_>, slot: Slot) -> Res<Unit> {
@@ -16,7 +16,7 @@ pub fn nginx(planner: &Planner<'_>, slot: Slot) -> Res<Unit> {
     let text = planner.fill(include_str!("../../templates/nginx.conf"), facts);
     let words = ["-e", "stderr", "-p", ".", "-c", "nginx.conf"];
     let mut unit = planner.unit(&name, Some(slot), &planner.tools["nginx"], &words);
-    (unit.program.stop, unit.directories) = (Stop::Quit, vec!["temp"]);
+    unit.directories = vec!["temp"];
     let unit = unit.listening(vec![layout.at(Host::Node(slot), port::HTTP)]).file("nginx.conf", text);
     Ok(unit.link("served", layout.code(slot).join(served)).link("mount", layout.place.mount(slot)))
 }
@@ -32,8 +32,7 @@ pub fn php(planner: &Planner<'_>, slot: Slot) -> Unit {
     let site = &planner.layout.site;
     let words = ["--nodaemonize", "--allow-to-run-as-root", "--prefix", ".", "--fpm-config", "php-fpm.conf"];
     let mut unit = planner.unit(&format!("{slot}/php"), Some(slot), &planner.tools["php-fpm"], &words);
-    (unit.program.stop, unit.program.check) =
-        (Stop::Quit, Check::Socket(unit.program.directory.join("ping.sock")));
+    unit.program.check = Check::Socket(unit.program.directory.join("ping.sock"));
     let unit = with_application(planner, slot, unit)
         .file(
             "php-fpm.conf",

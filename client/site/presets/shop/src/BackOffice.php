@@ -33,7 +33,8 @@ final class BackOffice
                 . '<b>' . Html::text($product['name']) . '</b>'
                 . '<input type="hidden" name="token" value="' . Session::get('owner') . '">'
                 . "<input name=\"price\" aria-label=\"Price\" inputmode=\"decimal\" size=\"7\" value=\"$price\">"
-                . '<input name="picture" aria-label="Picture" type="file" accept="image/*"><button>Save</button></form>';
+                . '<input name="picture" aria-label="Picture" type="file" accept="image/*">'
+                . '<button>Save</button></form>';
         }
         return Response::page('Back office', $main);
     }

@@ -79,8 +79,9 @@ final class Checkout
         }
         $paid = $order['paid_via'] === '' ? 'Its payment is under way.'
             : 'The payment provider was called from ' . Html::text($order['paid_via']) . '.';
-        return self::page("Thank you, {$order['name']}", "<p>Your order has the number <b id=\"order\">{$order['id']}</b>, "
-            . "and was placed on {$order['node']}. $paid</p>" . Html::bill($this->orders->lines($order['id'])));
+        $text = "<p>Your order has the number <b id=\"order\">{$order['id']}</b>, "
+            . "and was placed on {$order['node']}. $paid</p>";
+        return self::page("Thank you, {$order['name']}", $text . Html::bill($this->orders->lines($order['id'])));
     }
 
     /** @return list<array<string, string>> the products in the cart, each with its quantity */

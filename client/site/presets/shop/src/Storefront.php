@@ -44,7 +44,8 @@ final class Storefront
         $main = '<article class="product">' . Html::picture($product)
             . '<div><h1>' . Html::text($product['name']) . '</h1><p>' . Html::text($product['story']) . '</p>'
             . '<p class="price">' . Html::price((int) $product['cents']) . '</p>'
-            . "<form method=\"post\" action=\"/cart\"><input type=\"hidden\" name=\"product\" value=\"{$product['id']}\">"
+            . '<form method="post" action="/cart">'
+            . "<input type=\"hidden\" name=\"product\" value=\"{$product['id']}\">"
             . '<button>Add to cart</button></form></div></article>';
         return Response::page($product['name'], $main)->tagged("product-{$product['id']}");
     }

@@ -1,0 +1,232 @@
+//! A user's own application: its copy, its secrets, the CDN's rules, cron, and what goes wrong at a start.
+
+use super::{LIMIT, Site, WAIT_MAX, fetch};
+use plait_tests::cluster::run;
+use plait_tests::wait;
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+
+const INDEX: &str = r#"<?php
+$path = explode('?', $_SERVER['REQUEST_URI'])[0];
+if (isset($_GET['cache'])) { header("Cache-Control: $_GET[cache]"); header('Surrogate-Key: all page-1'); }
+if (isset($_GET['cookie'])) { setcookie('who', 'ann'); }
+if (file_exists(__DIR__ . '/var/broken')) { http_response_code(500); exit('broken'); }
+if ($path == '/upload') { move_uploaded_file($_FILES['f']['tmp_name'], __DIR__ . '/pub/media/a.php'); }
+if ($path == '/session') { session_start(); exit((string) ($_SESSION['n'] = ($_SESSION['n'] ?? 0) + 1)); }
+if ($path == '/variable') { exit(getenv($_GET['name'])); }
+if ($path == '/order') {
+    $sql = new PDO('mysql:host=' . getenv('DB_HOST') . ';port=' . getenv('DB_PORT') . ';dbname=' . getenv('DB_NAME'),
+        getenv('DB_USER'), getenv('DB_PASS'));
+    $sql->prepare('INSERT INTO orders (who) VALUES (?)')->execute([$_POST['who']]);
+}
+echo 'first ', bin2hex(random_bytes(8));
+"#;
+
+fn write(dir: &Path, path: &str, text: &str) {
+    fs::create_dir_all(dir.join(path).parent().expect("a directory")).expect("a directory");
+    fs::write(dir.join(path), text).expect("a file");
+}
+
+fn tree(dir: &Path) -> String {
+    run(std::process::Command::new("find").arg(dir).args(["-printf", "%p %s %m %T@ %C@\n"]), LIMIT).ok().out
+}
+
+fn application(site: &Site) -> PathBuf {
+    let app = site.home.join("my 'app' $1");
+    write(&app, "index.php", INDEX);
+    ["app/etc/env.txt", "app/etc/env.php", ".env", "var/log.txt"]
+        .iter()
+        .for_each(|path| write(&app, path, "secret"));
+    write(&app, "pub/media/logo.txt", "logo");
+    write(&app, "storage/seed.txt", "seed");
+    symlink(&app, app.join("loop")).and_then(|()| symlink("nowhere", app.join("dangling"))).expect("links");
+    app
+}
+
+fn secrets_stay_and_uploads_never_run(site: &Site) {
+    let paths =
+        ["/app/etc/env.txt", "/app/etc/env.php", "/pub/../app//etc/env.txt", "/app/%65tc/env.txt", "/.env"];
+    assert!(!site.get("/loop/app/etc/env.txt", &[]).body.contains("secret"));
+    for path in paths.iter().chain(&["/var/log.txt", "/.plait/php"]) {
+        let page = site.get(path, &[]);
+        assert!(page.status == 404 && !page.body.contains("secret"), "{path}: {}", page.head);
+    }
+    write(&site.home, "upload", "<?php echo 'it has ', 'run';");
+    assert_eq!(
+        site.get(
+            "/upload",
+            &["-F", &format!("f=@\"{}\"", site.home.join("upload").to_string_lossy().replace('"', "\\\""))]
+        )
+        .status,
+        200
+    );
+    assert!(site.home.join("default/files/n3/pub/media/a.php").exists());
+    for path in ["/pub/media/a.php", "/pub/media/a.php/x", "/pub/media/logo.txt/x.php", "/pub/media/a.PHP"] {
+        assert_eq!(site.get(path, &[]).status, 404, "{path}");
+    }
+    assert_eq!(site.get("/pub/media/logo.txt", &[]).body, "logo");
+    assert_eq!(
+        fetch(&format!("http://127.0.2.1:{}/", site.base + 81), &[]).status,
+        407,
+        "the proxy has a password"
+    );
+}
+
+fn the_cdn_keeps_only_public_pages(site: &Site, password: &str) {
+    let cdn =
+        |path: &str, options: &[&str]| fetch(&format!("http://127.0.4.1:{}{path}", site.base + 80), options);
+    let is_kept = |path: &str, options: &[&str]| cdn(path, options).body == cdn(path, options).body;
+    let public = "/?cache=public,max-age=600";
+    assert!(is_kept(public, &[]));
+    for path in ["/", "/?cache=max-age=600", "/?cache=private,s-maxage=600", &format!("{public}&cookie")] {
+        assert!(!is_kept(path, &[]), "{path}");
+    }
+    assert!(!is_kept(public, &["-u", "ann:x"]) && !is_kept(public, &["-d", "a=b"]));
+    let (before, key) = (cdn(public, &[]).body, format!("Fastly-Key: {password}"));
+    let purge = |tags: &str, key: &str| {
+        cdn("/", &["-X", "PURGE", "-H", &format!("Surrogate-Key: {tags}"), "-H", key]).status
+    };
+    assert_eq!([purge("all", "Fastly-Key: guess"), purge(".*", &key), purge("page", &key)], [403, 400, 200]);
+    assert_eq!(cdn(public, &[]).body, before);
+    assert_eq!(purge("other page-1", &key), 200);
+    assert_ne!(cdn(public, &[]).body, before);
+
+    let (brief, broken) = ("/?cache=public,max-age=1", site.home.join("default/files/n1/var/broken"));
+    let old = cdn(brief, &[]).body;
+    fs::write(&broken, "").expect("the mount");
+    wait::until("the page is old", WAIT_MAX, || {
+        let page = cdn(brief, &[]);
+        assert_eq!((page.status, &page.body), (200, &old));
+        if page.header("x-cache") == "STALE" { Ok(()) } else { Err(page.head) }
+    });
+    assert_eq!(
+        cdn("/new", &[]).body,
+        "broken",
+        "without an old page, the visitor sees the application's error"
+    );
+    let refused = site.plait(&["site", "up"]).refused(1);
+    assert!(refused.err.contains("with the status 500"), "{refused}");
+    fs::remove_file(broken).expect("the mount");
+}
+
+fn cron_runs_on_one_node_and_moves(site: &Site) {
+    let runs_on_one_of = |nodes: &[&str], reader: &str| {
+        wait::until("a job has run", WAIT_MAX, || {
+            let text = fs::read_to_string(site.home.join(format!("default/files/{reader}/var/cron.txt")))
+                .map_err(|e| e.to_string())?;
+            let last = text.lines().next_back().filter(|node| nodes.contains(node)).map(str::to_owned);
+            last.map(|node| (node, text.clone())).ok_or(text)
+        })
+    };
+    let (first, _) = runs_on_one_of(&["n1", "n2", "n3"], "n1");
+    let others: Vec<&str> = ["n1", "n2", "n3"].into_iter().filter(|node| *node != first).collect();
+    site.plait(&["pause", &format!("{first}/cron")]).ok();
+    let (second, text) = runs_on_one_of(&others, "n1");
+    let mut turns: Vec<&str> = text.lines().collect();
+    turns.dedup();
+    assert_eq!(turns, [&first, &second]);
+    site.plait(&["resume", &format!("{first}/cron")]).ok();
+}
+
+#[test]
+fn an_application_runs_from_a_copy_and_keeps_its_secrets() {
+    let site = Site::new(2);
+    let app = application(&site);
+    let (before, value) = (tree(&app), "a \"b\" $c; ${d}\n'e'");
+    let options =
+        ["--app", app.to_str().expect("UTF-8"), "--writable", "storage", "--env", &format!("ODD={value}")];
+    let Some(up) =
+        site.up("site", &[&options[..], &["--cron", "@every 1s echo $PLAIT_NODE >>var/cron.txt"]].concat())
+    else {
+        return;
+    };
+    assert_eq!(site.get("/variable?name=ODD", &[]).body, value);
+    let script = "echo json_decode(base64_decode(getenv('MAGENTO_CLOUD_RELATIONSHIPS')))->database[0]->port, ' ', \
+        file_get_contents('storage/seed.txt'); file_put_contents('storage/seed.txt', 'written');";
+    assert_eq!(
+        site.plait(&["site", "exec", "--node", "n2", "--", "php", "-r", script]).ok().out,
+        format!("{} seed", site.base + 12)
+    );
+    assert_eq!(site.plait(&["site", "exec", "--", "sh", "-c", "exit 42"]).code, Some(42));
+    for path in ["", "index.php", "pub"] {
+        let mode = site
+            .home
+            .join("default/site/code/n3")
+            .join(path)
+            .metadata()
+            .expect("a copy")
+            .permissions()
+            .mode();
+        assert_eq!(mode & 0o222, 0, "{path} is read-only");
+    }
+    let jar = site.home.join("cookies").display().to_string();
+    let pages: Vec<_> = (0..6).map(|_| site.get("/session", &["-b", &jar, "-c", &jar])).collect();
+    assert!(
+        pages[5].body == "6"
+            && pages.iter().any(|page| page.header("x-served-by") != pages[0].header("x-served-by"))
+    );
+    secrets_stay_and_uploads_never_run(&site);
+    cron_runs_on_one_node_and_moves(&site);
+    the_cdn_keeps_only_public_pages(&site, up["password"].as_str().expect("a password"));
+    assert_eq!(tree(&app), before, "the user's directory is as it was");
+
+    let balancer = site.unit("lb1")["pid"].clone();
+    write(&app, "index.php", &INDEX.replace("first", "second"));
+    site.plait(&["site", "up"]).ok();
+    assert!(site.get("/?cache=public,max-age=600", &[]).body.starts_with("second"));
+    assert_eq!(site.plait(&["site", "exec", "n3", "--", "cat", "storage/seed.txt"]).ok().out, "written");
+    assert_eq!(site.unit("lb1")["pid"], balancer, "a unit that has not changed goes on");
+
+    site.plait(&["sql", "-e", "CREATE TABLE orders (id INT AUTO_INCREMENT PRIMARY KEY, who TEXT)"]).ok();
+    write(&site.home, "pages.txt", "\u{feff}# pages\r\n /session \r\n\r\npub/media/logo.txt\r\n");
+    let buy = "curl -fsS --noproxy '*' -d who=$PLAIT_ORDER@example.com ${SITE_URL}order";
+    let drill =
+        ["site", "drill", "n3/nginx", "--fault", "stop", "--urls", "pages.txt", "--command", buy, "--orders"];
+    site.drill(&[&drill[2..], &["SELECT who FROM orders"]].concat());
+    let lost = site.plait(&[&drill[..], &["SELECT who FROM orders WHERE id = 0"]].concat());
+    assert!(lost.code == Some(1) && lost.out.contains("confirmed orders lost"), "{lost}");
+    site.plait(&["site", "drill", "--url", "http://example.com/"]).refused(2);
+    site.plait(&["kill", "n2/phq"]).refused(2);
+    site.plait(&["kill", "network"]).refused(6);
+    site.plait(&["site", "down"]).ok();
+    assert_eq!((site.processes(), &site.status()["up"]), (Vec::new(), &false.into()));
+    assert_ne!(site.value("SELECT COUNT(*) FROM orders"), "0", "the cluster goes on");
+}
+
+#[test]
+fn a_start_that_can_not_work_says_why_and_starts_nothing() {
+    let site = Site::new(3);
+    let missing = run(
+        site.command(&["site", "up", "--with", "search"]).env("PATH", "/none").env_remove("PLAIT_TOOLS"),
+        LIMIT,
+    )
+    .refused(5);
+    let command = missing.err.lines().find(|line| line.contains("next:")).expect("one command");
+    assert!(
+        ["apt-get install", "varnish", "php-redis", "&& micromamba", "opensearch"]
+            .iter()
+            .all(|word| command.contains(word)),
+        "{missing}"
+    );
+    write(&site.home, "empty/README", "");
+    for options in [
+        &["--app", "nowhere"][..],
+        &["--app", "empty"],
+        &["--cron", "often php x"],
+        &["--env", "A B"],
+        &["--writable", "../x"],
+    ] {
+        site.plait(&[&["site", "up"], options].concat()).refused(2);
+    }
+    assert!(!site.home.join("default").exists());
+    let _taken = std::net::TcpListener::bind(("127.0.3.2", site.base + 80)).expect("a free port");
+    let ran = site.plait(&["site", "up"]).refused(5);
+    if !ran.err.contains("not installed") && !ran.err.contains("not mounted") {
+        assert!(
+            ran.err.contains(&format!("pid {} ", std::process::id())) && ran.err.contains("lb2"),
+            "{ran}"
+        );
+    }
+    assert_eq!(site.processes(), []);
+}
