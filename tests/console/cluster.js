@@ -18,12 +18,19 @@ const isFree = (port) => new Promise((done) => {
 
 export class Cluster {
   // Starts a cluster in a new directory. Its ports are above those of the tests in tests/it.
-  static async up() {
+  // `base` is the first port to try, and `words` is the command that starts it.
+  static async up(base = 28000, words = ["up"]) {
     const cluster = new Cluster();
     cluster.home = mkdtempSync(join(tmpdir(), "plait-console-"));
-    cluster.base = 28000;
+    cluster.base = base;
     while (!(await isFree(cluster.base + 6))) cluster.base += 200;
-    cluster.address = (await cluster.json("up")).console;
+    try {
+      cluster.address = (await cluster.json(...words)).console;
+    } catch (error) {
+      // A site whose first page fails stays up.
+      await cluster.remove().catch(() => {});
+      throw error;
+    }
     return cluster;
   }
 

@@ -38,13 +38,16 @@ const send = (url, headers = {}, body = undefined) => new Promise((done, fail) =
 test("data and actions need the token, this host and this origin", async () => {
   const kill = JSON.stringify({ button: "kill n1" });
   const bare = (name) => cluster.route(name).split("?")[0];
-  for (const name of ["stream", "past", "recording", "lab", "lab-export"]) assert.equal((await send(bare(name)))[0], 401, name);
+  for (const name of ["stream", "past", "recording", "site", "lab", "lab-export"]) assert.equal((await send(bare(name)))[0], 401, name);
   for (const name of ["press", "sql", "write", "lab", "stay"]) assert.equal((await send(`${bare(name)}?token=0`, {}, kill))[0], 401, name);
   assert.equal((await send(cluster.route("press"), { origin: "http://example.org" }, kill))[0], 403);
   assert.equal((await send(cluster.route("press"), { host: `example.org:${cluster.base}` }, kill))[0], 403);
   assert.equal((await send(cluster.route("press"), {}, "{"))[0], 400);
   assert.equal((await send(cluster.route("lab"), {}, JSON.stringify({ do: "start", id: cluster.home })))[0], 400);
   assert.ok((await cluster.json("status")).nodes.every((node) => node.process === "running"));
+
+  assert.equal(String((await send(cluster.route("site")))[1]), "null");
+  assert.ok(await page.isHidden("#site-card"));
 
   const [status, code] = await send(cluster.address.split("?")[0]);
   assert.ok(status === 200 && !code.includes(cluster.address.split("=")[1]) && gzipSync(code).length < 40000);

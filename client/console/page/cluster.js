@@ -76,7 +76,7 @@ export function showCluster(cluster) {
   linkViews.forEach((show) => show(cluster.links));
   const isLoaded = known.job?.state === "running";
   offer(byId("site"), (name) => name !== (isLoaded ? "load" : "end-load"));
-  byId("site").lastElementChild?.classList.toggle("main", cluster.level !== "good");
+  byId("site").lastElementChild?.classList.toggle("main", cluster.level !== "good" || known.site?.whole === false);
   const ids = cluster.faults.map((fault) => fault.id + fault.text).join();
   if (standing.dataset.ids === ids) return;
   standing.dataset.ids = ids;

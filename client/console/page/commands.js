@@ -25,23 +25,30 @@ export function allowActions(allowed) {
   for (const one of document.querySelectorAll(".acts")) one.ariaDisabled = String(!allowed);
 }
 
+/** @param {string} name @returns {string} */
+function commandOf(name) {
+  const [verb, target = ""] = name.split(" ");
+  const commands = known.hello?.buttons ?? {};
+  if (verb === "mend" && known.site) return known.site.mend;
+  return (verb === "heal" ? commands.heal?.replace("ID", target) : commands[name] ?? commands[`${verb} UNIT`]?.replace("UNIT", target)) ?? "";
+}
+
 /** A button with the name `name` in the console's table. @param {string} text @param {string} name @param {string} label @returns {HTMLButtonElement} */
 export function commandButton(text, name, label = text) {
-  const [verb, id = ""] = name.split(" ");
-  const command = () => (verb === "heal" ? known.hello?.buttons.heal?.replace("ID", id) : known.hello?.buttons[name]) ?? "";
   const press = async () => {
-    showCommand(command());
+    const command = commandOf(name);
+    showCommand(command);
     try {
       /** @type {{ done: string }} */
       const { done } = await ask("press", { button: name });
-      showCommand(command(), `✓ ${done}`);
+      showCommand(command, `✓ ${done}`);
     } catch (error) {
-      showCommand(command(), `✕ ${reason(error)}`, true);
+      showCommand(command, `✕ ${reason(error)}`, true);
     }
   };
   const made = acting(button(text, press, { "data-button": name, "aria-label": label, hidden: Boolean(recording) }));
   // The outcome of a click stays, although another button may move under the pointer or get the focus.
-  const preview = () => byId("command-text").textContent !== command() && showCommand(command());
+  const preview = () => byId("command-text").textContent !== commandOf(name) && showCommand(commandOf(name));
   made.addEventListener("pointermove", preview);
   made.addEventListener("keyup", (event) => event.key === "Tab" && preview());
   return made;

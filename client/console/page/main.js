@@ -3,6 +3,7 @@ import { button, byId, clock, setText } from "./dom.js";
 import { address, follow, frameAt, known, recording } from "./source.js";
 import { allowActions } from "./commands.js";
 import { showCluster } from "./cluster.js";
+import { followSite } from "./site.js";
 import { showLog } from "./ribbons.js";
 import { showTimeline } from "./timeline.js";
 import { showStories } from "./stories.js";
@@ -99,6 +100,7 @@ byId("theme").addEventListener("click", () => {
 });
 follow((part) => {
   if (part === "hello" && known.hello) greet(known.hello);
+  if (part === "site") followSite();
   if (part === "job") showLoad(known.job);
   if (part === "link" || (part === "frame" && !past)) paint();
 });

@@ -21,6 +21,8 @@ export const known = {
   /** @type {Happening[]} */ events: [],
   /** @type {Story[]} */ stories: [],
   /** @type {Job | null} */ job: null,
+  hasSite: false,
+  /** @type {Site | null} */ site: null,
 };
 
 /** @param {string} route @returns {string} */
@@ -80,6 +82,7 @@ export function follow(changed) {
     events: (events, id) => [append(known.events, events, EVENTS_MAX), (cursor = id)],
     stories: (stories) => (known.stories = stories),
     job: (job) => (known.job = job),
+    site: (hasSite) => (known.hasSite = hasSite),
     frame: addFrame,
   };
   /** @param {string} link @returns {void} */

@@ -74,3 +74,21 @@ interface LabRecord {
   passed: boolean; predicted_right: boolean | null; explanation: string | null; ending: string | null;
   checks: { say: string; passed: boolean; seen: string }[];
 }
+
+interface SiteUnit {
+  name: string; level: string; node: string | null; state: string; healthy: boolean; word: string;
+  pid: number | null; exit: string | null; address: string | null; requests: number | null;
+}
+
+interface SiteFigures {
+  at: number; cron_node: string | null;
+  routes: { route: string; per_second: number; errors: number; median_ms: number; p95_ms: number; apdex: number }[];
+  slowest_statements: { statement: string; runs: number; longest_ms: number }[];
+  usage: { name: string; cpu_s: number; pss_bytes: number; disk_bytes: number }[];
+}
+
+// `mend` is the command of the button that heals everything.
+interface Site {
+  at: number; url: string; application: string; serves: boolean; whole: boolean; sentence: string;
+  units: SiteUnit[]; mend: string; figures: SiteFigures;
+}

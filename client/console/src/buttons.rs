@@ -2,9 +2,9 @@
 
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
-use plait_control::ops::{fault, node};
+use plait_control::ops::{fault, node, unit};
 use plait_control::slot::Slot;
-use plait_control::supervise::talk::{self, Ask, NodeState, Work};
+use plait_control::supervise::talk::{self, Ask, Deed, NodeState, Overview, UnitView, Work};
 use plait_control::text::quoted;
 use serde_json::Value;
 use std::time::Duration;
@@ -13,6 +13,7 @@ const DELAY: Duration = Duration::from_millis(30);
 const LOSS_PER_MILLE: u32 = 200;
 const HOUR_MS: i64 = 3_600_000;
 const LOAD: Work = Work::Shop { span_ms: 30_000, rate: 100 };
+const UNIT_DEEDS: [Deed; 4] = [Deed::Kill, Deed::Pause, Deed::Resume, Deed::Start];
 
 #[derive(Debug, Clone)]
 enum Action {
@@ -27,7 +28,9 @@ enum Action {
     Slow(String),
     Drop(String),
     Heal(Option<String>),
-    /// Heals all faults, and starts or resumes all nodes.
+    /// Acts on one unit of the site.
+    Unit(Deed, String),
+    /// Heals all faults, and starts or resumes all nodes and all units of the site.
     Mend,
     Load,
     EndLoad,
@@ -68,6 +71,38 @@ fn all() -> Vec<(String, Action)> {
     all
 }
 
+fn verb_of(deed: Deed) -> &'static str {
+    match deed {
+        Deed::Kill => "kill",
+        Deed::Stop => "stop",
+        Deed::Pause => "pause",
+        Deed::Resume => "resume",
+        Deed::Start => "start",
+    }
+}
+
+/// The deeds that bring back the site's units. A unit that has failed with its node comes back with it.
+fn unit_repairs(overview: &Overview) -> Vec<(Deed, String)> {
+    let failed_alone = |unit: &&UnitView| {
+        let with_node = unit.owner.is_some_and(|slot| overview.view.node(slot).state == unit.state);
+        unit.planned && unit.state != NodeState::Running && !with_node
+    };
+    let repair = |unit: &UnitView| {
+        let deed = if unit.state == NodeState::Paused { Deed::Resume } else { Deed::Start };
+        (deed, unit.name.clone())
+    };
+    overview.units.iter().filter(failed_alone).map(repair).collect()
+}
+
+/// Starts or resumes every unit of the site. One that fails does not keep the others down.
+async fn mend_units(ctx: &Context) -> Res<()> {
+    let mut result = Ok(());
+    for (deed, name) in unit_repairs(&talk::overview(&ctx.place).await?) {
+        result = result.and(unit::act(ctx, &name, deed).await.map(drop));
+    }
+    result
+}
+
 impl Action {
     fn command(&self, ctx: &Context) -> String {
         ctx.command(&match self {
@@ -84,6 +119,7 @@ impl Action {
             Action::Slow(link) => format!("slow {link} --delay {}ms", DELAY.as_millis()),
             Action::Drop(link) => format!("drop {link} --loss {}%", LOSS_PER_MILLE / 10),
             Action::Heal(id) => ["heal"].into_iter().chain(id.as_deref()).collect::<Vec<_>>().join(" "),
+            Action::Unit(deed, name) => format!("{} {name}", verb_of(*deed)),
             Action::Mend => return format!("{} && {}", ctx.command("heal"), ctx.command("up")),
             Action::Load => LOAD.words().join(" "),
             Action::EndLoad => "jobs cancel".to_owned(),
@@ -103,6 +139,7 @@ impl Action {
             Action::Slow(link) => fault::slow(ctx, &link, DELAY, Duration::ZERO).await?,
             Action::Drop(link) => fault::drop(ctx, &link, LOSS_PER_MILLE).await?,
             Action::Heal(id) => fault::heal(ctx, id).await?,
+            Action::Unit(deed, name) => unit::act(ctx, &name, deed).await?,
             Action::Mend => {
                 fault::heal(ctx, None).await?;
                 for seen in talk::view(&ctx.place).await?.nodes {
@@ -112,6 +149,7 @@ impl Action {
                         _ => drop(node::start(ctx, seen.slot, false, false).await?),
                     }
                 }
+                mend_units(ctx).await?;
                 return Ok("no fault stands, and all nodes run".to_owned());
             }
             Action::Load => {
@@ -127,16 +165,35 @@ impl Action {
     }
 }
 
-/// The command of each button, by name. In that of `heal`, `ID` stands for the fault.
+/// The command of each button, by name. In that of `heal`, `ID` stands for the fault. In those for the
+/// site, `UNIT` stands for the unit.
 pub fn commands(ctx: &Context) -> Value {
     let heal = ("heal".to_owned(), Action::Heal(Some("ID".to_owned())));
-    all().into_iter().chain([heal]).map(|(name, action)| (name, action.command(ctx))).collect()
+    let units =
+        UNIT_DEEDS.map(|deed| (format!("{} UNIT", verb_of(deed)), Action::Unit(deed, "UNIT".to_owned())));
+    all().into_iter().chain([heal]).chain(units).map(|(name, action)| (name, action.command(ctx))).collect()
+}
+
+/// The command of the button `mend`, with a part for each unit of the site that has failed.
+pub fn mend_command(ctx: &Context, overview: &Overview) -> String {
+    let units = unit_repairs(overview).into_iter().map(|(deed, name)| Action::Unit(deed, name));
+    [Action::Mend].into_iter().chain(units).map(|action| action.command(ctx)).collect::<Vec<_>>().join(" && ")
+}
+
+/// The action of a button whose name has a fault or a unit in it.
+fn aimed(name: &str) -> Option<Action> {
+    let (verb, target) = name.split_once(' ')?;
+    if verb == "heal" {
+        return Some(Action::Heal(Some(target.to_owned())));
+    }
+    let deed = UNIT_DEEDS.into_iter().find(|deed| verb_of(*deed) == verb)?;
+    plait_site::is_unit_name(target).then(|| Action::Unit(deed, target.to_owned()))
 }
 
 /// Carries out a button's action, and says what was done.
 pub async fn press(ctx: &Context, name: &str) -> Res<String> {
     let known = all().into_iter().find(|(known, _)| known == name).map(|(_, action)| action);
-    let action = known.or_else(|| Some(Action::Heal(Some(name.strip_prefix("heal ")?.to_owned()))));
+    let action = known.or_else(|| aimed(name));
     action
         .ok_or_else(|| {
             Fail::usage(format!("there is no button '{name}'"), "the page may be old").next("reload it")

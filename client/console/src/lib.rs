@@ -2,8 +2,9 @@
 //!
 //! It is a process of its own, a unit of the supervisor, so it can't delay the front doors. `watch` makes a frame four
 //! times a second while somebody looks: `sample` asks the nodes, `writes` joins their logs, `feed` follows the event
-//! files, and `history` keeps the frames. `routes`, `stream` and `labs` serve all that behind `guard`. The scripts are
-//! in `page/`; `page` joins them into one document, for a browser or for a recording.
+//! files, and `history` keeps the frames. `routes`, `stream` and `labs` serve all that behind `guard`. `site` samples
+//! the site on request. The scripts are in `page/`; `page` joins them into one document, for a browser or for a
+//! recording.
 
 mod buttons;
 mod feed;
@@ -13,6 +14,7 @@ mod labs;
 mod page;
 mod routes;
 mod sample;
+mod site;
 mod stream;
 mod watch;
 mod writes;
@@ -33,6 +35,7 @@ struct Console {
     guard: guard::Guard,
     /// Holds the SQL sessions, and carries out the steps of a lab.
     runner: plait_labs::Runner,
+    site: site::SiteSampler,
 }
 
 /// Serves the console of a cluster until standard input closes, which means that the supervisor has ended.
@@ -46,7 +49,12 @@ pub async fn serve(place: Place) -> Res<()> {
     // The commands on the page need `--data-dir` only if the user's shell would not find the cluster.
     let data_dir = (home::home(None).ok().as_ref() != Some(&place.home)).then(|| place.home.clone());
     let watch = Arc::new(Watch::new(Context::new(place, data_dir.as_deref())));
-    let console = Arc::new(Console { watch: watch.clone(), guard, runner: plait_labs::Runner::default() });
+    let console = Arc::new(Console {
+        watch: watch.clone(),
+        guard,
+        runner: plait_labs::Runner::default(),
+        site: site::SiteSampler::default(),
+    });
     let (ended, end) = tokio::sync::oneshot::channel();
     std::thread::spawn(move || {
         while std::io::stdin().read(&mut [0; 64]).is_ok_and(|bytes| bytes > 0) {}

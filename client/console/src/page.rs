@@ -11,11 +11,12 @@ use sha2::{Digest, Sha256};
 
 const MARKUP: &str = include_str!("../page/index.html");
 const STYLE: &str = include_str!("../page/style.css");
-const SCRIPTS: [&str; 12] = [
+const SCRIPTS: [&str; 13] = [
     include_str!("../page/dom.js"),
     include_str!("../page/source.js"),
     include_str!("../page/commands.js"),
     include_str!("../page/cluster.js"),
+    include_str!("../page/site.js"),
     include_str!("../page/path.js"),
     include_str!("../page/ribbons.js"),
     include_str!("../page/timeline.js"),

@@ -34,6 +34,7 @@ pub fn all(console: Arc<Console>) -> Router {
         .route("/api/stay", post(stay))
         .route("/api/past", get(past))
         .route("/api/recording", get(recording))
+        .route("/api/site", get(site))
         .route("/api/press", post(press))
         .route("/api/sql", post(sql))
         .route("/api/write", post(write))
@@ -129,6 +130,10 @@ async fn past(State(console): Shared, uri: Uri) -> Response {
 async fn recording(State(console): Shared) -> Response {
     let name = "attachment; filename=\"plait-recording.html\"";
     ([(header::CONTENT_DISPOSITION, name)], Html(page::recording(&console.watch))).into_response()
+}
+
+async fn site(State(console): Shared) -> Response {
+    answer(console.site.current(&console.watch.ctx).await)
 }
 
 async fn press(State(console): Shared, body: Bytes) -> Response {

@@ -17,6 +17,7 @@ struct Sent {
     frame: Option<Frame>,
     stories: Option<Arc<str>>,
     job: Option<Arc<str>>,
+    has_site: Option<bool>,
 }
 
 fn message(name: &str, data: &str) -> Event {
@@ -39,6 +40,9 @@ impl Sent {
             if let Some(text) = now.filter(|now| sent.as_ref() != Some(now)) {
                 news.push(message(name, sent.insert(text)));
             }
+        }
+        if self.has_site.replace(seen.has_site) != Some(seen.has_site) {
+            news.push(message("site", &seen.has_site.to_string()));
         }
         if let Some(frame) = seen.history.frames().back() {
             news.push(message("frame", &frame.json(self.frame.as_ref())));

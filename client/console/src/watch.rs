@@ -23,6 +23,8 @@ pub struct Seen {
     pub feed: Feed,
     /// The newest job as JSON.
     pub job: Option<Arc<str>>,
+    /// True if a site runs around the cluster.
+    pub has_site: bool,
     wanted_until: Option<Instant>,
     /// When the newest frame was made.
     made: Option<Instant>,
@@ -94,6 +96,7 @@ impl Watch {
                 seen.history.push(frame);
                 seen.made = Some(Instant::now());
                 seen.feed.look(&self.ctx.place);
+                seen.has_site = overview.units.iter().any(|unit| unit.planned);
                 seen.job = overview.jobs.last().map(|job| serde_json::json!(job).to_string().into());
             }
             self.frames.send_replace(());
