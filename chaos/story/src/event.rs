@@ -186,6 +186,8 @@ impl Event {
     pub fn harm(&self) -> Option<String> {
         let who = &self.who;
         Some(match self.name.as_str() {
+            // A unit of the site has no part in writes.
+            _ if who != "cluster" && !crate::incident::NODES.contains(&who.as_str()) => return None,
             "killed" => format!("{who} was killed"),
             "stopped" => format!("{who} was stopped"),
             "paused" => format!("{who} was frozen"),

@@ -197,7 +197,7 @@ impl Run<'_> {
     async fn all(&self, plan: &[(String, Fault)]) -> Res<Vec<Made>> {
         let listen = |kind| signal(kind).map_err(|e| Fail::unfit("can't listen for signals", e.to_string()));
         let (mut int, mut term) = (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
-        let mut all = Vec::new();
+        let (mut hup, mut all) = (listen(SignalKind::hangup())?, Vec::new());
         for (at, (target, fault)) in plan.iter().enumerate() {
             let step = self
                 .ctx
@@ -206,6 +206,7 @@ impl Run<'_> {
                 tokio::select! {
                     _ = int.recv() => {}
                     _ = term.recv() => {}
+                    _ = hup.recv() => {}
                 }
                 Fail::new(Code::Interrupted, "the drill was interrupted", "its last fault is undone")
                     .next(self.ctx.command("site status"))

@@ -121,6 +121,11 @@ pub struct Up {
 pub async fn up(ctx: &Context, options: &Options) -> Res<Up> {
     let (began, place) = (Instant::now(), &ctx.place);
     let site = describe(Site::load(place)?.map_or_else(Site::new, Ok)?, options)?;
+    if place.dir().to_str().is_none_or(|dir| dir.contains(':')) {
+        let why = "PHP takes a colon in a path for a separator, and the path must be UTF-8";
+        return Err(Fail::usage(format!("a site can't run in {}", place.dir().display()), why)
+            .next("choose another directory: --data-dir DIR"));
+    }
     let step = ctx.step("programs", "looking for the programs");
     let tools = tools::find(place, &site)?;
     let listing = Listing::of(&site.application, place)?;

@@ -20,6 +20,7 @@ use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
+use tokio::signal::unix::{SignalKind, signal};
 
 const PAGE_MAX: Duration = Duration::from_secs(120);
 
@@ -105,7 +106,29 @@ pub struct SiteArgs {
     cluster: UpArgs,
 }
 
+/// Ends the program at Ctrl-C, even in the middle of a long copy. No step of `plait site up` is harmed by that.
+fn exit_on_interrupt(ctx: &Ctx) {
+    let (say, again) = (ctx.say, ctx.command("site up"));
+    let wait = async move {
+        let kinds = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()];
+        let [Ok(mut int), Ok(mut term), Ok(mut hup)] = kinds.map(signal) else {
+            return Ok(ExitCode::SUCCESS);
+        };
+        tokio::select! {
+            _ = int.recv() => {}
+            _ = term.recv() => {}
+            _ = hup.recv() => {}
+        }
+        let fail =
+            Fail::new(Code::Interrupted, "`plait site up` was interrupted", "a part of the site may run");
+        say.failed(&fail.next(format!("go on: {again}")));
+        std::process::exit(Code::Interrupted as i32)
+    };
+    std::thread::spawn(|| crate::cli::block_on(wait));
+}
+
 async fn start(ctx: &Ctx, args: SiteArgs) -> Res<()> {
+    exit_on_interrupt(ctx);
     let SiteArgs { app, preset, with, root, writable, cron, env, workers, otlp, mistakes, cluster } = args;
     // The variable names the ports of the user's own cluster. A lab's cluster keeps its own.
     let port_base = cluster.port_base.filter(|_| !ctx.place.lab().exists());

@@ -42,9 +42,20 @@ pub async fn run(ctx: &Ctx, watch: bool, every: Duration) -> Res<()> {
 async fn once(ctx: &Ctx) -> Res<()> {
     let status = Status::of(&ctx.place).await?;
     let mut document = status.json(&ctx.control());
-    document["units"] = serde_json::json!(talk::units(&ctx.place).await.unwrap_or_default());
-    ctx.say.result("status", document, || Page(&status).text(ctx));
+    let units = talk::units(&ctx.place).await.unwrap_or_default();
+    document["units"] = serde_json::json!(units);
+    ctx.say.result("status", document, || Page(&status).text(ctx) + &site(ctx, &units));
     Ok(())
+}
+
+/// One line about the site, if there is one.
+fn site(ctx: &Ctx, units: &[talk::UnitView]) -> String {
+    let all = units.iter().filter(|unit| unit.planned);
+    let running = all.clone().filter(|unit| unit.state == NodeState::Running).count();
+    match all.count() {
+        0 => String::new(),
+        all => format!("\nOf the site's {all} units, {running} run: {}", ctx.command("site status")),
+    }
 }
 
 /// Describes a node's unexpected exit: how and why the node exited, and what the user can do.

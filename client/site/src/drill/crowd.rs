@@ -125,12 +125,12 @@ fn noted(mut visit: Visit, answer: Result<Page, String>) -> (Visit, Option<Page>
     (visit, page.ok())
 }
 
-async fn read(client: Client, paths: Vec<String>) {
-    for path in paths.iter().cycle().skip(client.number) {
-        if !client.goes_on().await {
-            return;
-        }
-        client.end(client.send(Request::get(path)).await.0);
+/// Without paths, it asks for the home page with a new query each time, so that the CDN never has it.
+async fn read(mut client: Client, paths: Vec<String>) {
+    let mut paths = paths.into_iter().cycle().skip(client.number);
+    while client.goes_on().await {
+        let path = paths.next().unwrap_or_else(|| format!("/?plait={}", client.new_name()));
+        client.end(client.send(Request::get(&path)).await.0);
     }
 }
 
@@ -203,11 +203,8 @@ pub struct Crowd {
 
 impl Crowd {
     pub fn gather(layout: &Layout, options: &Options, has_shoppers: bool) -> Res<Crowd> {
-        let mut paths: Vec<String> =
+        let paths: Vec<String> =
             options.addresses.iter().map(|typed| web::path_of(layout, typed)).collect::<Res<_>>()?;
-        if paths.is_empty() && !has_shoppers {
-            paths = vec!["/".to_owned()];
-        }
         let mark = format!("drill{}", &plait_control::home::secret()?[..10]);
         let record = watch::Sender::new(Record { mark, ..Record::default() });
         let (began, mut tasks, layout) = (Instant::now(), JoinSet::new(), Arc::new(layout.clone()));

@@ -38,7 +38,8 @@ pub fn gateway(planner: &Planner<'_>, slot: Slot) -> Unit {
     let addresses =
         ports.iter().filter(|one| one.0).map(|(_, port)| planner.layout.at(Host::Gateway(slot), *port));
     let unit = haproxy(planner, &format!("{slot}/gateway"), Some(slot), text).listening(addresses.collect());
-    draining(planner, unit).file("not-delivered.http", NOT_DELIVERED.to_owned())
+    let first = planner.fill(include_str!("../../templates/gateway.state"), json!({ "slot": slot }));
+    draining(planner, unit).file("first.state", first).file("not-delivered.http", NOT_DELIVERED.to_owned())
 }
 
 pub fn balancer(planner: &Planner<'_>, copy: u8) -> Unit {

@@ -7,7 +7,12 @@ namespace Shop;
 /** The pages of the shop's owner: orders, prices and pictures. */
 final class BackOffice
 {
-    private const PICTURES = ["\x89PNG" => 'png', "\xff\xd8\xff" => 'jpg', 'GIF8' => 'gif', 'RIFF' => 'webp'];
+    private const PICTURES = [
+        '/^\x89PNG/' => 'png',
+        '/^\xff\xd8\xff/' => 'jpg',
+        '/^GIF8/' => 'gif',
+        '/^RIFF....WEBP/s' => 'webp',
+    ];
 
     public function __construct(private readonly Catalogue $catalogue, private readonly Orders $orders)
     {
@@ -75,7 +80,7 @@ final class BackOffice
     {
         $bytes = $upload === '' ? '' : (string) file_get_contents($upload);
         foreach (self::PICTURES as $beginning => $ending) {
-            if (str_starts_with($bytes, $beginning)) {
+            if (preg_match($beginning, $bytes) === 1) {
                 $name = 'products/' . bin2hex(random_bytes(8)) . ".$ending";
                 $file = fopen(__DIR__ . "/../pub/media/$name", 'x');
                 // The row may name the file only when that is on two disks.

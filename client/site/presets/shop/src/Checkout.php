@@ -67,7 +67,11 @@ final class Checkout
             return Response::redirect('/cart');
         }
         $this->orders->finish($order);
-        Session::setCart([]);
+        // An old form that is sent again must not empty the next cart.
+        if (Session::get('ordered') !== $key) {
+            Session::set('ordered', $key);
+            Session::setCart([]);
+        }
         return Response::redirect("/order/$key");
     }
 

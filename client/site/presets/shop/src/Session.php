@@ -7,7 +7,7 @@ namespace Shop;
 /** The visitor's session. PHP keeps it in the cache, so any node can answer the next request. */
 final class Session
 {
-    /** A random name that lasts as long as the session. It also proves that a form came from this shop. */
+    /** A random name that lasts as long as the session. The drill finds a lost session by it. */
     public static function visitor(): string
     {
         return self::get('visitor');
