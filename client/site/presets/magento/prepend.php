@@ -51,12 +51,14 @@ declare(strict_types=1);
         // The lock of a session would outlive a node that is killed.
         'session' => ['save' => 'redis', 'redis' => ['host' => getenv('REDIS_HOST'), 'disable_locking' => 1] + $redis],
         'lock' => ['provider' => 'db'],
+        // Cron starts consumers in the background. One that waits for messages would outlive the site.
+        'queue' => ['consumers_wait_for_messages' => 0] + ($settings['queue'] ?? []),
         'http_cache_hosts' => array_map($cdn, explode(',', (string) getenv('CDN_URLS'))),
     ];
     $queue = (string) getenv('AMQP_URL');
     if ($queue !== '') {
         $login = ['user' => parse_url($queue, PHP_URL_USER), 'password' => parse_url($queue, PHP_URL_PASS)];
-        $own['queue'] = ['amqp' => $cdn($queue) + $login + ['virtualhost' => '/']] + ($settings['queue'] ?? []);
+        $own['queue'] = ['amqp' => $cdn($queue) + $login + ['virtualhost' => '/']] + $own['queue'];
     }
     putenv('MAGENTO_DC__OVERRIDE=' . json_encode($own, JSON_THROW_ON_ERROR));
 })();
