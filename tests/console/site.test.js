@@ -5,7 +5,7 @@ import { after, afterEach, before, test } from "node:test";
 import { Cluster, PATIENCE_MS, eventually, launch, open } from "./cluster.js";
 
 // The clusters of console.test.js begin at 28000 and go up in steps of 200, so the two files never take the same ports.
-const PORT_BASE = 28600;
+const PORT_BASE = 28700;
 const PICTURE = Buffer.from("iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==", "base64");
 let cluster, browser, site, page;
 

@@ -8,10 +8,12 @@ use crate::layout::{Host, Layout, port};
 use crate::web::Request;
 use plait_control::fail::{Fail, Res};
 use plait_control::ports::local;
+use plait_control::process::Process;
+use plait_control::process::tree::Table;
 use plait_control::slot::Slot;
 use plait_library::resp::{Answer, AsyncConnection};
 use plait_proto::doors;
-use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::process::Signal;
 use std::io;
 use std::str::FromStr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -98,23 +100,12 @@ impl Job {
     }
 }
 
-/// A running job with its process group. All of it is killed when this is dropped.
-struct Running(Child);
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        if let Some(group) = self.0.id().and_then(|pid| Pid::from_raw(pid as i32)) {
-            let _ = kill_process_group(group, Signal::KILL);
-        }
-    }
-}
-
 struct Timer {
     job: Job,
     next: Option<i64>,
     /// The newest due time, until this node has tried to claim it.
     due: Option<i64>,
-    running: Option<Running>,
+    running: Option<Child>,
 }
 
 fn wall() -> i64 {
@@ -191,21 +182,32 @@ impl Cron<'_> {
             timer.due = None;
             if is_mine && self.holds_until > Some(Instant::now()) {
                 let mut shell = Command::new("/bin/sh");
-                shell
-                    .args(["-c", &timer.job.command])
-                    .current_dir(self.layout.code(self.slot))
-                    .process_group(0);
+                shell.args(["-c", &timer.job.command]).current_dir(self.layout.code(self.slot));
                 let started =
                     shell.spawn().inspect_err(|e| log(&format!("can't start {}: {e}", timer.job.command)));
-                timer.running = started.ok().map(Running);
+                timer.running = started.ok();
             }
         }
         Ok(())
     }
 
+    /// Kills the jobs, and the processes that ended jobs have left in the background.
     fn give_up(&mut self) {
-        if self.holds_until.take().is_some() {
-            log("this node no longer runs the jobs");
+        if self.holds_until.take().is_none() {
+            return;
+        }
+        log("this node no longer runs the jobs");
+        let me = Process::myself();
+        loop {
+            let mut jobs = Table::read().tree(&me, &self.layout.place.dir());
+            jobs.retain(|process| *process != me);
+            if jobs.is_empty() {
+                break;
+            }
+            for job in jobs {
+                job.signal(Signal::KILL);
+                job.wait(ROUND);
+            }
         }
         self.timers.iter_mut().for_each(|timer| timer.running = None);
     }
@@ -216,7 +218,7 @@ impl Cron<'_> {
             if timer.next.is_some_and(|next| next <= now) {
                 (timer.due, timer.next) = (timer.next, timer.job.next(now));
             }
-            if let Some(status) = timer.running.as_mut().and_then(|running| running.0.try_wait().ok()?) {
+            if let Some(status) = timer.running.as_mut().and_then(|running| running.try_wait().ok()?) {
                 timer.running = None;
                 if !status.success() {
                     log(&format!("{} has failed, {status}", timer.job.command));

@@ -126,7 +126,19 @@ fn cron_runs_on_one_node_and_moves(site: &Site) {
     let mut turns: Vec<&str> = text.lines().collect();
     turns.dedup();
     assert_eq!(turns, [&first, &second]);
+    let left_behind = || {
+        let cwd = |pid: u32| fs::read_link(format!("/proc/{pid}/cwd")).unwrap_or_default();
+        let name = |pid: u32| fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
+        site.processes()
+            .iter()
+            .filter(|it| name(it.pid) == "sleep\n" && cwd(it.pid).ends_with(&first))
+            .count()
+    };
+    assert_ne!(left_behind(), 0);
     site.plait(&["resume", &format!("{first}/cron")]).ok();
+    wait::until("the old holder kills what its jobs have left", WAIT_MAX, || {
+        if left_behind() == 0 { Ok(()) } else { Err("it runs".into()) }
+    });
 }
 
 #[test]
@@ -136,9 +148,10 @@ fn an_application_runs_from_a_copy_and_keeps_its_secrets() {
     let (before, value) = (tree(&app), "a \"b\" $c; ${d}\n'e'");
     let options =
         ["--app", app.to_str().expect("UTF-8"), "--writable", "storage", "--env", &format!("ODD={value}")];
-    let Some(up) =
-        site.up("site", &[&options[..], &["--cron", "@every 1s echo $PLAIT_NODE >>var/cron.txt"]].concat())
-    else {
+    let Some(up) = site.up(
+        "site",
+        &[&options[..], &["--cron", "@every 1s sleep 900 & echo $PLAIT_NODE >>var/cron.txt"]].concat(),
+    ) else {
         return;
     };
     assert_eq!(site.get("/variable?name=ODD", &[]).body, value);
@@ -189,9 +202,44 @@ fn an_application_runs_from_a_copy_and_keeps_its_secrets() {
     site.plait(&["site", "drill", "--url", "http://example.com/"]).refused(2);
     site.plait(&["kill", "n2/phq"]).refused(2);
     site.plait(&["kill", "network"]).refused(6);
+    a_magento_store_finds_its_modules_and_its_services(&site);
     site.plait(&["site", "down"]).ok();
     assert_eq!((site.processes(), &site.status()["up"]), (Vec::new(), &false.into()));
     assert_ne!(site.value("SELECT COUNT(*) FROM orders"), "0", "the cluster goes on");
+}
+
+/// The parts of a Magento store that the site relies on.
+fn a_magento_store_finds_its_modules_and_its_services(site: &Site) {
+    let store = site.home.join("store");
+    let page = "<?php header('Cache-Control: public, s-maxage=600'); header('X-Magento-Tags: cat_p_1,store');
+        setcookie('PHPSESSID', 'mine'); file_put_contents(__DIR__ . '/../generated/Proxy.php', '');
+        echo MODULE, ' ', json_decode(getenv('MAGENTO_DC__OVERRIDE'))->db->table_prefix, ' ', random_int(0, PHP_INT_MAX);";
+    for (path, text) in [
+        ("bin/magento", ""),
+        ("vendor/autoload.php", "<?php"),
+        ("app/code/A/B/registration.php", "<?php const MODULE = 'registered';"),
+        ("app/etc/registration_globlist.php", "<?php return ['app/code/*/*/registration.php'];"),
+        (
+            "app/etc/env.php",
+            "<?php return ['install' => [], 'db' => ['table_prefix' => 'm_', 'connection' => ['default' => []]]];",
+        ),
+        ("pub/index.php", page),
+    ] {
+        write(&store, path, text);
+    }
+    site.plait(&["site", "up", "--app", "store"]).ok();
+    let cdn = |options: &[&str]| fetch(&format!("http://127.0.4.2:{}/", site.base + 80), options);
+    let first = cdn(&[]);
+    assert!(
+        first.body.starts_with("registered m_ ") && first.header("set-cookie").is_empty(),
+        "{}{}",
+        first.head,
+        first.body
+    );
+    assert_eq!(cdn(&[]).body, first.body);
+    assert_ne!(cdn(&["-b", "X-Magento-Vary=wholesale"]).body, first.body);
+    assert_eq!(cdn(&["-X", "PURGE", "-H", "X-Magento-Tags-Pattern: ((^|,)cat_p_1(,|$))"]).status, 200);
+    assert_ne!(cdn(&[]).body, first.body);
 }
 
 #[test]

@@ -22,6 +22,12 @@ pub async fn follow(ctx: &Context, programs: &[Program]) -> Res<()> {
     talk::deed(&ctx.place, &Ask::FollowPlan, DRAIN_MAX).await.map(drop)
 }
 
+/// The last lines of a log, without the frames of Java's stack traces.
+fn last_words(log: &str) -> String {
+    let lines: Vec<&str> = log.lines().filter(|line| !line.starts_with('\t')).collect();
+    lines[lines.len().saturating_sub(LOG_LINES)..].join("\n")
+}
+
 /// Waits until the chosen programs are ready. `late` hears the names of those that are not. Fails if one has ended.
 pub async fn ready(ctx: &Context, chosen: impl Fn(&UnitView) -> bool, late: impl Fn(&str)) -> Res<()> {
     let mut changes = Changes::of(&ctx.place).await?;
@@ -32,7 +38,7 @@ pub async fn ready(ctx: &Context, chosen: impl Fn(&UnitView) -> bool, late: impl
             let overview = changes.next().await.ok_or_else(|| talk::down(&ctx.place))?;
             let unready = overview.units.iter().filter(|unit| unit.planned && !unit.ready && chosen(unit));
             if let Some(unit) = unready.clone().find(|unit| !unit.state.up() && !unit.restarts) {
-                let log = tail::tail(&ctx.place.log(&unit.name), LOG_LINES);
+                let log = last_words(&tail::tail(&ctx.place.log(&unit.name), 50 * LOG_LINES));
                 let why = format!(
                     "{}; its log ends with:\n{log}",
                     unit.exit.as_deref().unwrap_or(unit.state.word())

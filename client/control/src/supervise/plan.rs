@@ -98,7 +98,15 @@ pub fn write(place: &Place, programs: &[Program]) -> Res<()> {
 
 /// The plan, which is empty if there is none.
 pub fn read(place: &Place) -> Vec<Program> {
-    serde_json::from_str(&std::fs::read_to_string(place.plan()).unwrap_or_default()).unwrap_or_default()
+    load(place).unwrap_or_default()
+}
+
+pub(super) fn load(place: &Place) -> Res<Vec<Program>> {
+    let text = std::fs::read_to_string(place.plan()).map_err(|e| Fail::file("read", &place.plan(), &e))?;
+    serde_json::from_str(&text).map_err(|e| {
+        Fail::state("the supervisor does not understand the plan of the programs", e.to_string())
+            .next("it may be of another version: plait down, and then this command again")
+    })
 }
 
 pub fn records(place: &Place) -> Vec<Record> {

@@ -104,7 +104,7 @@ impl Supervisor {
 
     /// Ends the programs that the plan has changed or dropped, and starts those that don't run.
     pub(super) async fn follow_plan(&self) -> Res<String> {
-        let plan = plan::read(&self.read().place);
+        let plan = plan::load(&self.read().place)?;
         let outdated = self.programs(|program| !plan.contains(program));
         self.stop_programs(&outdated).await?;
         // A unit stays in the table, because a task may still refer to it.

@@ -15,6 +15,7 @@ fn ms(span: Duration) -> f64 {
 
 /// The file for the report. Fails now, and not after the drill, if it can't be written.
 pub fn place(ctx: &Context, wanted: Option<&Path>, began_us: u64) -> Res<PathBuf> {
+    programs::sibling("plait-chaos")?;
     home::make_dir(&ctx.place.runs())?;
     let path = wanted
         .map_or_else(|| ctx.place.runs().join(format!("drill-{}.html", began_us / 1000)), Path::to_owned);

@@ -1,7 +1,7 @@
 //! HAProxy in its three roles: the gateway of each node, the two balancers, and the network between the levels.
 
 use super::{Planner, Unit};
-use crate::description::Service;
+use crate::description::{Kind, Service};
 use crate::layout::{Host, port};
 use plait_control::slot::Slot;
 use plait_control::supervise::plan::{Check, Drain};
@@ -57,6 +57,8 @@ pub fn network(planner: &Planner<'_>) -> Unit {
         (planner.layout, planner.fill(include_str!("../../templates/network.cfg"), json!({})));
     let mut addresses =
         Vec::from([Host::Front, Host::AnyBalancer, Host::Partner].map(|host| layout.at(host, port::HTTP)));
+    let leads_to_search = layout.site.has(Service::Search) && layout.site.application.kind() == Kind::Magento;
+    addresses.extend(leads_to_search.then(|| layout.at(Host::AnyBalancer, port::SEARCH)));
     if layout.site.has(Service::Monitoring) {
         addresses.extend([port::PROMETHEUS, port::JAEGER].map(|port| layout.at(Host::Front, port)));
     }
