@@ -87,10 +87,6 @@ impl Event {
             },
             "cluster_up" => "the cluster is up: plait up".into(),
             "cluster_down" => "the cluster is brought down: plait down".into(),
-            "site_up" => format!("the site is up, with {}: plait site up", fact("application")),
-            "unit_started" => "is started: plait start".into(),
-            "unit_crashed" => format!("has crashed: {}", fact("how")),
-            "site_down" => "the site is brought down: plait site down".into(),
             "left_down" => format!("is not started again: {}", fact("why")),
             // Events from the nodes.
             "process_started" => {
@@ -175,6 +171,17 @@ impl Event {
                 "cut" => format!("can no longer send to {}", fact("to")),
                 rule => format!("has a bad link to {}: {rule}", fact("to")),
             },
+            _ => self.other_words(),
+        }
+    }
+
+    /// Describes an event of the site, or one that has no sentence.
+    fn other_words(&self) -> String {
+        match self.name.as_str() {
+            "site_up" => format!("the site is up, with {}: plait site up", self.fact("application")),
+            "site_down" => "the site is brought down: plait site down".into(),
+            "unit_started" => "is started: plait start".into(),
+            "unit_crashed" => format!("has crashed: {}", self.fact("how")),
             name => self.facts.iter().fold(name.to_owned(), |text, (name, value)| {
                 let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
                 format!("{text} {name}={value}")
