@@ -40,8 +40,9 @@ fn operation((id, visit): (usize, &Visit)) -> Value {
         .order
         .as_ref()
         .map_or_else(|| visit.what.clone(), |(order, _)| format!("{} for {order}", visit.what));
+    let (role, number) = visit.client.split_once(' ').unwrap_or_default();
     json!({
-        "id": id, "client": visit.client, "node": visit.node, "asked": asked, "outcome": outcome, "error": visit.failure,
+        "id": id, "client": number, "workload": role, "node": visit.node, "asked": asked, "outcome": outcome, "error": visit.failure,
         "got": if visit.is_cached { "from the CDN" } else { "" }, "from_ms": ms(visit.from), "to_ms": ms(visit.to),
     })
 }
