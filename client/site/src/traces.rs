@@ -1,4 +1,5 @@
-//! The collector of traces. It follows the logs of the gateways and of NGINX, and the nodes' files of spans.
+//! The collector of traces. It gets a datagram from a gateway for each request, and follows the logs of NGINX and the
+//! nodes' files of spans.
 //!
 //! It sends the spans to Jaeger as Zipkin's JSON, because the packaged Jaeger reads no OTLP. With `--otlp` it also sends
 //! them to that address, as OTLP's JSON over HTTP. Spans that a server does not take are dropped.
@@ -15,9 +16,15 @@ use sha2::{Digest, Sha256};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
+use tokio::net::UnixDatagram;
+use tokio::sync::mpsc;
 
 const SEND_EVERY: Duration = Duration::from_millis(500);
 const SEND_MAX: Duration = Duration::from_secs(5);
+/// Further spans of the gateways are dropped until the next sending.
+const WAITING_MAX: usize = 4096;
+/// HAProxy cuts its lines at this length.
+const LINE_BYTES_MAX: usize = 1024;
 const TRACE_DIGITS: usize = 32;
 
 #[derive(Debug, Clone)]
@@ -141,6 +148,23 @@ async fn send(address: SocketAddr, path: &str, document: Value) {
     }
 }
 
+/// Opens a gateway's socket in the working directory. HAProxy can't log to its standard output, because it would turn
+/// off appending there, and overwrite the unit's log.
+fn listen_to_gateway(slot: Slot, to: mpsc::Sender<Span>) -> Res<()> {
+    let path = PathBuf::from(format!("{slot}.sock"));
+    let _ = std::fs::remove_file(&path);
+    let socket = UnixDatagram::bind(&path).map_err(|e| Fail::file("listen at", &path, &e))?;
+    tokio::spawn(async move {
+        let (service, mut line) = (format!("{slot}-gateway"), [0; LINE_BYTES_MAX]);
+        while let Ok(bytes) = socket.recv(&mut line).await {
+            if let Some(span) = of_request(&service, String::from_utf8_lossy(&line[..bytes]).trim_end()) {
+                let _ = to.try_send(span);
+            }
+        }
+    });
+    Ok(())
+}
+
 /// Runs the unit `traces`, until it is killed.
 pub async fn serve(layout: &Layout) -> Res<()> {
     let other = layout.site.otlp.as_deref().map(collector).transpose()?;
@@ -148,18 +172,15 @@ pub async fn serve(layout: &Layout) -> Res<()> {
     let mut follow = |service: String, path: PathBuf, read| {
         files.push(Followed { service, at: path.metadata().map_or(0, |meta| meta.len()), path, read });
     };
+    let (to, mut of_gateways) = mpsc::channel(WAITING_MAX);
     for slot in Slot::ALL {
-        for unit in ["gateway", "nginx"].map(|program| format!("{slot}/{program}")) {
-            follow(
-                unit.replace('/', "-"),
-                layout.place.log(&unit),
-                of_request as fn(&str, &str) -> Option<Span>,
-            );
-        }
+        listen_to_gateway(slot, to.clone())?;
+        let log = layout.place.log(&format!("{slot}/nginx"));
+        follow(format!("{slot}-nginx"), log, of_request as fn(&str, &str) -> Option<Span>);
         follow(format!("{slot}-sql"), layout.place.node(slot).join("spans.ndjson"), of_statement);
     }
     loop {
-        let mut spans: Vec<Span> = Vec::new();
+        let mut spans: Vec<Span> = std::iter::from_fn(|| of_gateways.try_recv().ok()).collect();
         for file in &mut files {
             spans.extend(
                 tail::grown(&file.path, &mut file.at)
