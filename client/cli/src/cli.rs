@@ -9,7 +9,6 @@ pub use bench::{BenchVerb, Over, PeerKind, SqlBenchArgs};
 use crate::say::{Color, Progress, Say};
 use crate::verb;
 use crate::verb::node_events::Since;
-use crate::verb::unit::Target::{self, Node, Unit};
 use clap::error::ErrorKind;
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use plait_control::context::Context;
@@ -18,7 +17,6 @@ use plait_control::faults;
 use plait_control::home::{self, Place};
 use plait_control::slot::Slot;
 use plait_control::supervise::Birth;
-use plait_control::supervise::talk::Deed;
 use rustix::fs::Mode;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -118,10 +116,10 @@ pub enum Verb {
         verb: verb::files::FilesVerb,
     },
     /// End a node at once (SIGKILL), or one unit of the site: n2, n2/php, lb1
-    Kill { node: Target },
+    Kill { node: Slot },
     /// Start a node or a unit
     Start {
-        node: Target,
+        node: Slot,
         /// Don't wait until it serves
         #[arg(long)]
         no_wait: bool,
@@ -130,11 +128,11 @@ pub enum Verb {
         refill: bool,
     },
     /// Stop a node or a unit in order (SIGTERM)
-    Stop { node: Target },
+    Stop { node: Slot },
     /// Freeze a node or a unit (SIGSTOP)
-    Pause { node: Target },
+    Pause { node: Slot },
     /// Continue a frozen node or unit (SIGCONT)
-    Resume { node: Target },
+    Resume { node: Slot },
     /// Cut links: 'n1|n2,n3' both ways, 'n1>n3' one way
     Cut { links: String },
     /// Delay everything on a link: n1-n2 --delay 80ms --jitter 20ms
@@ -269,6 +267,9 @@ pub enum Verb {
     Completion { shell: clap_complete::Shell },
     /// Print the version
     Version,
+    /// Kill, stop, pause, resume or start one unit of the site
+    #[command(hide = true)]
+    Unit(verb::unit::UnitArgs),
     /// The background process of a cluster
     #[command(hide = true)]
     Supervise {
@@ -388,14 +389,27 @@ fn words<C: Parser, W: Into<std::ffi::OsString> + Clone>(
     C::from_arg_matches(&without_help(C::command()).try_get_matches_from(words)?)
 }
 
-/// Parses the command line. `Err` holds the exit code if help was shown or the command line is wrong.
-pub fn parse<C: Parser>() -> Result<C, ExitCode> {
+fn exit_on_panic() {
     // A panic is a defect of Plait. Without this hook, a panic in a task would end only that task.
     std::panic::set_hook(Box::new(|panic| {
         let trace = std::backtrace::Backtrace::capture();
         eprintln!("{}\n{trace}", Fail::bug("plait has met a defect of its own", panic));
         std::process::exit(Code::Bug as i32);
     }));
+}
+
+/// Reads `plait kill lb1` and its siblings as `plait unit kill lb1`. Their own variants of [`Verb`] take only a node.
+fn for_a_unit() -> Option<Cli> {
+    let mut all: Vec<_> = std::env::args_os().collect();
+    let at = all.iter().rposition(|word| word.to_str().is_some_and(|word| verb::unit::deed(word).is_ok()))?;
+    words::<Cli, _>(&all).err()?;
+    all.insert(at, "unit".into());
+    words(all).ok()
+}
+
+/// Parses the command line. `Err` holds the exit code if help was shown or the command line is wrong.
+pub fn parse<C: Parser>() -> Result<C, ExitCode> {
+    exit_on_panic();
     words(std::env::args_os()).map_err(|error| match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
             let _ = error.print();
@@ -442,7 +456,8 @@ pub fn block_on(verb: impl Future<Output = Res<ExitCode>>) -> Res<ExitCode> {
 
 /// Runs `plait`. The exit codes are listed in README.
 pub fn main() -> ExitCode {
-    match parse::<Cli>() {
+    exit_on_panic();
+    match for_a_unit().map_or_else(parse::<Cli>, Ok) {
         Ok(cli) => finish(cli.global.say(), run(cli)),
         Err(code) => code,
     }
@@ -511,24 +526,12 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         }
         Verb::Files { node, verb } => verb::files::run(ctx, node, &verb).await?,
         Verb::Site(verb) => return verb::site::run(ctx, verb).await,
-        Verb::Kill { node: Node(node) } => verb::node::kill(ctx, node).await?,
-        Verb::Start { node: Node(node), no_wait, refill } => {
-            verb::node::start(ctx, node, no_wait, refill).await?
-        }
-        Verb::Stop { node: Node(node) } => verb::node::stop(ctx, node).await?,
-        Verb::Pause { node: Node(node) } => verb::node::pause(ctx, node).await?,
-        Verb::Resume { node: Node(node) } => verb::node::resume(ctx, node).await?,
-        Verb::Kill { node: Unit(name) } => verb::unit::act(ctx, &name, Deed::Kill, false).await?,
-        Verb::Start { node: Unit(name), refill: true, .. } => {
-            return Err(Fail::usage(format!("{name} can't be refilled"), "only a node can")
-                .next("leave --refill out"));
-        }
-        Verb::Start { node: Unit(name), no_wait, .. } => {
-            verb::unit::act(ctx, &name, Deed::Start, !no_wait).await?
-        }
-        Verb::Stop { node: Unit(name) } => verb::unit::act(ctx, &name, Deed::Stop, false).await?,
-        Verb::Pause { node: Unit(name) } => verb::unit::act(ctx, &name, Deed::Pause, false).await?,
-        Verb::Resume { node: Unit(name) } => verb::unit::act(ctx, &name, Deed::Resume, false).await?,
+        Verb::Unit(args) => verb::unit::run(ctx, &args).await?,
+        Verb::Kill { node } => verb::node::kill(ctx, node).await?,
+        Verb::Start { node, no_wait, refill } => verb::node::start(ctx, node, no_wait, refill).await?,
+        Verb::Stop { node } => verb::node::stop(ctx, node).await?,
+        Verb::Pause { node } => verb::node::pause(ctx, node).await?,
+        Verb::Resume { node } => verb::node::resume(ctx, node).await?,
         Verb::Cut { links } => verb::fault::cut(ctx, &links).await?,
         Verb::Clock { nodes, by } => verb::fault::clock(ctx, &nodes.0, by).await?,
         Verb::Slow { links, delay, jitter } => verb::fault::slow(ctx, &links, delay, jitter).await?,

@@ -1,40 +1,34 @@
 //! `plait kill`, `start`, `stop`, `pause` and `resume` for one unit of the site.
 
 use crate::cli::Ctx;
-use plait_control::fail::{Fail, Res};
+use plait_control::fail::Res;
 use plait_control::ops::unit;
-use plait_control::slot::Slot;
 use plait_control::supervise::talk::Deed;
 use serde_json::json;
 
-/// A node with all its units, or one unit.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Target {
-    Node(Slot),
-    Unit(String),
+#[derive(Debug, clap::Args)]
+pub struct UnitArgs {
+    #[arg(value_parser = deed)]
+    deed: Deed,
+    #[arg(value_parser = name)]
+    unit: String,
+    /// Don't wait until a started unit is ready
+    #[arg(long)]
+    no_wait: bool,
 }
 
-impl From<Slot> for Target {
-    fn from(slot: Slot) -> Target {
-        Target::Node(slot)
-    }
+pub(crate) fn deed(word: &str) -> Result<Deed, serde_json::Error> {
+    serde_json::from_value(word.into())
 }
 
-impl std::str::FromStr for Target {
-    type Err = Fail;
-
-    fn from_str(text: &str) -> Res<Target> {
-        if plait_site::is_unit_name(text) {
-            Ok(Target::Unit(text.to_owned()))
-        } else {
-            text.parse().map(Target::Node)
-        }
-    }
+fn name(word: &str) -> Result<String, &'static str> {
+    plait_site::is_unit_name(word).then(|| word.to_owned()).ok_or("no unit of a site has this name")
 }
 
-pub async fn act(ctx: &Ctx, name: &str, deed: Deed, wait: bool) -> Res<()> {
+pub async fn run(ctx: &Ctx, args: &UnitArgs) -> Res<()> {
+    let (name, deed) = (args.unit.as_str(), args.deed);
     let done = unit::act(&ctx.control(), name, deed).await?;
-    if wait {
+    if deed == Deed::Start && !args.no_wait {
         unit::ready(&ctx.control(), |unit| unit.name == name, |_| {}).await?;
     }
     let until =
