@@ -175,9 +175,15 @@ impl Run<'_> {
                 tokio::time::timeout(self.layout.scaled(AIM_MAX), shoppers::worst_moment(self.layout, node))
                     .await;
         }
+        // A stop waits for the requests that are under way.
+        if fault == Fault::Stop {
+            shoppers::let_pay(self.layout).await;
+        }
         let from = crowd.now();
-        let cut = make(&quiet, target, fault).await?;
+        let made = make(&quiet, target, fault).await;
         let standing = crowd.now();
+        shoppers::let_pay(self.layout).await;
+        let cut = made?;
         let hold = async {
             tokio::time::sleep(HOLD_MIN).await;
             crowd.each_finishes_one(self.layout.scaled(4 * fault.goal())).await;

@@ -1,6 +1,6 @@
 //! The state of a site: its units with their health and traffic, its routes, and what its nodes use.
 
-mod balance;
+pub(crate) mod balance;
 mod routes;
 mod usage;
 

@@ -56,6 +56,7 @@ fn wordpress_runs_through_a_killed_node_and_leaves_nothing_behind() {
     assert_eq!(site.get("/wp-login.php", &[&owner[..], &["-d", &login]].concat()).status, 302);
     let post =
         site.get("/?p=1", &[]).header("location").replace(up["url"].as_str().expect("an address"), "/");
+    assert_eq!(post, "/hello-world/");
     (0..2).for_each(|_| assert!(site.get(&post, &[]).body.contains("Hello world!")));
     site.plait(&["kill", "n1"]).ok();
     assert!(site.get("/wp-admin/edit.php", &owner).body.contains("Hello world!"), "the login has survived");

@@ -3,10 +3,10 @@
 use super::crowd::Client;
 use super::judge::Stored;
 use super::rows;
-use crate::layout::Layout;
+use crate::layout::{Host, Layout};
+use crate::status::balance;
 use crate::web::{Page, Request};
 use plait_control::fail::Res;
-use plait_control::ops::sessions;
 use plait_control::slot::Slot;
 use std::time::Duration;
 
@@ -95,21 +95,26 @@ pub async fn buy(client: Client) {
     }
 }
 
-/// Returns just after an order was committed on this node, or on any (`None`). Its buyer has no answer yet, because the
-/// shop now waits for its payment provider.
-pub async fn worst_moment(layout: &Layout, node: Option<Slot>) -> Option<()> {
-    let mut session = sessions::open(&layout.place, Slot::ALL[0]).await.ok()?;
-    let on_node = node.map_or_else(String::new, |slot| format!(" AND node = '{slot}'"));
-    let query = format!("SELECT id FROM shop_orders WHERE paid_via IS NULL{on_node}");
-    let mut known: Option<Vec<_>> = None;
-    loop {
-        let unpaid = session.sql(&query).await.ok()?.results.pop()?.rows;
-        if known.as_ref().is_some_and(|known| unpaid.iter().any(|order| !known.contains(order))) {
-            return Some(());
-        }
-        known = Some(unpaid);
+/// Returns when an order on this node, or on any (`None`), is committed and its buyer has no answer. The payment provider
+/// puts that order off until [`let_pay`], or until the entry in its table expires.
+pub async fn worst_moment(layout: &Layout, node: Option<Slot>) {
+    let put_off = async || {
+        let statistics = balance::ask(layout, "network", "show stat").await;
+        // The eighth column counts the requests.
+        let line = statistics.lines().find(|line| line.starts_with("put-off,BACKEND,"))?;
+        line.split(',').nth(7)?.parse::<u64>().ok()
+    };
+    let before = put_off().await;
+    for slot in Slot::ALL.into_iter().filter(|slot| node.is_none_or(|node| node == *slot)) {
+        balance::ask(layout, "network", &format!("set table put-off key {}", Host::Gateway(slot).ip())).await;
+    }
+    while put_off().await <= before {
         tokio::time::sleep(LOOK_EVERY).await;
     }
+}
+
+pub async fn let_pay(layout: &Layout) {
+    balance::ask(layout, "network", "clear table put-off").await;
 }
 
 /// The rows that a drill with this mark has left.

@@ -4,7 +4,6 @@ use super::ASK_MAX;
 use crate::layout::Layout;
 use plait_control::supervise::talk::{NodeState, UnitView};
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// A unit, as the level in front of it sees it.
@@ -15,10 +14,15 @@ pub struct Seen {
     pub requests: u64,
 }
 
-async fn statistics(socket: PathBuf) -> std::io::Result<String> {
-    let (mut stream, mut text) = (plait_proto::local::connect(&socket).await?, String::new());
-    stream.write_all(b"show stat\n").await?;
-    stream.read_to_string(&mut text).await.map(|_| text)
+/// Sends commands to the HAProxy of a unit, and returns its answer. Without an answer in time, that is empty.
+pub fn ask(layout: &Layout, unit: &str, commands: &str) -> impl Future<Output = String> + use<> {
+    let (socket, line) = (layout.unit_dir(unit).join("admin.sock"), format!("{commands}\n"));
+    let answer = tokio::time::timeout(layout.scaled(ASK_MAX), async move {
+        let (mut stream, mut text) = (plait_proto::local::connect(&socket).await?, String::new());
+        stream.write_all(line.as_bytes()).await?;
+        stream.read_to_string(&mut text).await.map(|_| text)
+    });
+    async { answer.await.ok().and_then(Result::ok).unwrap_or_default() }
 }
 
 /// The units for which a server of an HAProxy stands.
@@ -40,9 +44,8 @@ pub async fn seen(layout: &Layout, units: &[UnitView]) -> BTreeMap<String, Seen>
     let is_haproxy = |name: &str| name == "network" || name.starts_with("lb") || name.ends_with("/gateway");
     let mut asked = tokio::task::JoinSet::new();
     for unit in units.iter().filter(|unit| unit.state == NodeState::Running && is_haproxy(&unit.name)) {
-        let (name, socket) = (unit.name.clone(), layout.unit_dir(&unit.name).join("admin.sock"));
-        let answer = tokio::time::timeout(layout.scaled(ASK_MAX), statistics(socket));
-        asked.spawn(async move { (name, answer.await.ok().and_then(Result::ok).unwrap_or_default()) });
+        let (name, answer) = (unit.name.clone(), ask(layout, &unit.name, "show stat"));
+        asked.spawn(async move { (name, answer.await) });
     }
     let mut all: BTreeMap<String, Seen> = BTreeMap::new();
     for (haproxy, text) in asked.join_all().await {

@@ -14,7 +14,8 @@ final class Orders
 {
     private const DUPLICATE_KEY = 1062;
     private const CONFLICT = 1213;
-    private const PAYMENT_ATTEMPTS = 8;
+    private const PAYMENT_ATTEMPTS = 60;
+    private const PAYMENT_SECONDS = 16;
 
     public function __construct(private readonly Database $database)
     {
@@ -82,7 +83,8 @@ final class Orders
     public function finish(array $order): void
     {
         $key = ["Idempotency-Key: {$order['order_key']}"];
-        for ($attempt = 0; $order['paid_via'] === '' && $attempt < self::PAYMENT_ATTEMPTS; $attempt++) {
+        [$attempts, $end] = [0, time() + self::PAYMENT_SECONDS];
+        while ($order['paid_via'] === '' && $attempts++ < self::PAYMENT_ATTEMPTS && time() < $end) {
             $order['paid_via'] = (string) Http::send('POST', (string) getenv('PARTNER_URL'), $key, '', 2);
         }
         if ($order['paid_via'] !== '') {
