@@ -10,13 +10,17 @@
 //! cache.
 
 use plait_base::Bytes;
+use std::cell::RefCell;
 use std::fs;
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 
 /// Unit of direct I/O, in bytes: at least one sector of any disk.
 const BLOCK: u64 = 4096;
+/// A larger write goes to the device in slices of this size.
+const SLICE_BYTES: usize = 1 << 20;
 
 /// A log file that is written with direct I/O where possible. See the module's documentation.
 pub struct LogFile {
@@ -31,8 +35,13 @@ struct Direct {
     kept_at: u64,
     /// The file contains only zeros at and after this offset.
     zeros_from: u64,
-    /// Buffer for the blocks of the current write, with extra space for alignment.
-    buffer: Vec<u8>,
+    /// The part whose zeros are only reserved, and not written.
+    reserved: Range<u64>,
+}
+
+thread_local! {
+    /// All files of a thread share it, because new memory costs more than the copying into it.
+    static BUFFER: RefCell<Vec<u8>> = RefCell::new(vec![0; SLICE_BYTES + BLOCK as usize]);
 }
 
 impl LogFile {
@@ -50,9 +59,39 @@ impl LogFile {
             kept: Vec::new(),
             kept_at: u64::MAX,
             zeros_from: 0,
-            buffer: Vec::new(),
+            reserved: 0..0,
         });
         LogFile { file, direct }
+    }
+
+    /// Notes that the zeros in this range are only reserved. A small write there has a slow sync.
+    pub fn with_reserved(mut self, range: Range<u64>) -> LogFile {
+        if let Some(direct) = &mut self.direct {
+            direct.reserved = range;
+        }
+        self
+    }
+
+    /// The reserved zeros that no write has reached.
+    fn reserved(&self) -> Range<u64> {
+        self.direct.as_ref().map_or(0..0, |it| it.reserved.start.max(it.zeros_from)..it.reserved.end)
+    }
+
+    pub fn has_reserved(&self) -> bool {
+        !self.reserved().is_empty()
+    }
+
+    /// Writes up to `bytes_max` of the reserved zeros. After an error, the rest stays as it is.
+    pub fn fill_reserved(&mut self, bytes_max: u64) {
+        let Range { start, end } = self.reserved();
+        let Some(direct) = self.direct.as_mut().filter(|_| start < end) else { return };
+        let stop = end.min(start + bytes_max.min(SLICE_BYTES as u64));
+        let written = with_slice(|slice| {
+            let zeros = &mut slice[..(stop - start) as usize];
+            zeros.fill(0);
+            direct.file.write_all_at(zeros, start)
+        });
+        direct.reserved = if written.is_ok() { stop..end } else { 0..0 };
     }
 
     /// The open file itself.
@@ -84,6 +123,14 @@ impl LogFile {
     }
 }
 
+/// Lends this thread's buffer, aligned as direct I/O demands.
+fn with_slice<T>(work: impl FnOnce(&mut [u8]) -> T) -> T {
+    BUFFER.with_borrow_mut(|buffer| {
+        let pad = buffer.as_ptr().align_offset(BLOCK as usize);
+        work(&mut buffer[pad..pad + SLICE_BYTES])
+    })
+}
+
 impl Direct {
     /// Returns false if direct I/O is not possible for this write. Then nothing was written.
     fn write(&mut self, at: u64, parts: &[Bytes]) -> io::Result<bool> {
@@ -98,23 +145,34 @@ impl Direct {
         if (at > start && !known(start)) || (end < stop && !known(last)) {
             return Ok(false);
         }
-        let len = (stop - start) as usize;
-        self.buffer.clear();
-        self.buffer.resize(len + BLOCK as usize, 0);
-        let pad = self.buffer.as_ptr().align_offset(BLOCK as usize);
-        let blocks = &mut self.buffer[pad..pad + len];
-        if self.kept_at >= start && self.kept_at < stop {
-            let place = (self.kept_at - start) as usize;
-            blocks[place..place + BLOCK as usize].copy_from_slice(&self.kept);
-        }
-        let mut place = (at - start) as usize;
-        for part in parts {
-            blocks[place..place + part.len()].copy_from_slice(part);
-            place += part.len();
-        }
-        self.file.write_all_at(blocks, start)?;
-        self.kept.clear();
-        self.kept.extend_from_slice(&blocks[len - BLOCK as usize..]);
+        // Only the first and the last block have bytes that the parts don't replace.
+        let old = |block: u64, out: &mut [u8]| match block == self.kept_at {
+            true => out.copy_from_slice(&self.kept),
+            false => out.fill(0),
+        };
+        let (mut parts, mut part) = (parts.iter(), &[][..]);
+        self.kept = with_slice(|slice| {
+            let mut len = 0;
+            for from in (start..stop).step_by(SLICE_BYTES) {
+                len = SLICE_BYTES.min((stop - from) as usize);
+                if from == start {
+                    old(start, &mut slice[..BLOCK as usize]);
+                }
+                if from + len as u64 == stop {
+                    old(last, &mut slice[len - BLOCK as usize..len]);
+                }
+                let mut room = &mut slice[at.saturating_sub(from) as usize..len.min((end - from) as usize)];
+                while !room.is_empty() {
+                    if part.is_empty() {
+                        part = parts.next().expect("the parts have as many bytes as the write");
+                    }
+                    let taken = io::Write::write(&mut room, part)?;
+                    part = &part[taken..];
+                }
+                self.file.write_all_at(&slice[..len], from)?;
+            }
+            io::Result::Ok(slice[len - BLOCK as usize..len].to_vec())
+        })?;
         self.kept_at = last;
         self.zeros_from = self.zeros_from.max(stop);
         Ok(true)
@@ -155,5 +213,27 @@ mod tests {
             assert_eq!(fs::read(&path).unwrap(), model, "round {round}");
             assert!(turned_back || log.direct.is_some() || end == size, "it is still past the cache");
         }
+    }
+
+    #[test]
+    fn reserved_zeros_are_filled_only_behind_the_writes() {
+        let dir = Scratch::new("reserved");
+        let (path, size) = (dir.path().join("wal"), 4 * SLICE_BYTES);
+        let file = fs::File::create(&path).unwrap();
+        file.set_len(size as u64).unwrap();
+        let mut log = LogFile::made(file, &path, size as u64).with_reserved(0..size as u64);
+        let mut model = Vec::new();
+        for len in [5, 2 * SLICE_BYTES + 77, 4096, 1, SLICE_BYTES - 83] {
+            let bytes: Vec<u8> = (0..len).map(|n| (n % 251) as u8 + 1).collect();
+            let parts = [&bytes[..len / 3], &[], &bytes[len / 3..]].map(Bytes::copy_from_slice);
+            log.write(model.len() as u64, &parts).unwrap();
+            model.extend(bytes);
+            log.fill_reserved(8 * BLOCK);
+        }
+        while log.has_reserved() {
+            log.fill_reserved(8 * BLOCK);
+        }
+        model.resize(size, 0);
+        assert!(fs::read(&path).unwrap() == model);
     }
 }

@@ -5,7 +5,8 @@
 //! changed file with fdatasync, and the directory if a name was created, moved or removed.
 //! New files are filled with real zeros before they are used. A sync that must change a file's size or extents waits
 //! for the file system's journal, and was twenty times slower when measured. To keep this work out of commits, an idle
-//! disk prepares the next file, slice by slice.
+//! disk prepares the next file, slice by slice. During a flood the zeros are only reserved: writing them would take half
+//! of the disk's time, and a large group hardly notices the journal.
 //! The thread ends if the directory was deleted or replaced (see `PathWatch`).
 
 use super::direct::LogFile;
@@ -14,6 +15,7 @@ use super::{Done, Figures, Report, power};
 use crate::sys;
 use plait_base::Bytes;
 use plait_base::disk::{self, File, Op, Persist};
+use rustix::fs::FallocateFlags;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
@@ -22,12 +24,14 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Condvar, Mutex};
 use std::thread::JoinHandle;
-use std::time::{Instant, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 /// Name of the spare file, which is preallocated to become the next segment.
 const SPARE: &str = "spare";
 /// Bytes of the spare file that are filled between two checks of the queue.
 const SPARE_SLICE_BYTES: u64 = 256 << 10;
+/// The log is flooded if a segment is full within this time.
+const FLOOD: Duration = Duration::from_millis(750);
 /// Stack size of the disk thread. It can be small, because the thread uses no recursion.
 const STACK_BYTES: usize = 256 << 10;
 
@@ -222,6 +226,14 @@ struct Spare {
     wanted_bytes: u64,
     filled_bytes: u64,
     file: Option<fs::File>,
+    /// When the latest segment was created, and whether its zeros were only reserved.
+    created: Option<(Instant, bool)>,
+}
+
+impl Spare {
+    fn is_flooded(&self) -> bool {
+        self.created.is_some_and(|(at, is_reserved)| is_reserved && at.elapsed() < FLOOD)
+    }
 }
 
 /// Adjacent writes to one file, which become one write.
@@ -309,7 +321,9 @@ impl Worker {
                     self.settle();
                     return None;
                 }
-                if self.spare.filled_bytes < self.spare.wanted_bytes {
+                if !self.spare.is_flooded()
+                    && (self.spare.filled_bytes < self.spare.wanted_bytes || self.reserved().is_some())
+                {
                     break;
                 }
                 let waited = shared.more.wait_timeout(queue, LOOK_WHEN_IDLE);
@@ -325,12 +339,19 @@ impl Worker {
                 }
             }
             drop(queue);
-            if self.fill_spare().is_err() {
+            if let Some(newest) = self.reserved() {
+                newest.fill_reserved(SPARE_SLICE_BYTES);
+            } else if self.fill_spare().is_err() {
                 // Nothing depends on the spare file. Removing it gives space back to a full disk.
                 self.spare = Spare::default();
                 let _ = fs::remove_file(self.dir.join(SPARE));
             }
         }
+    }
+
+    /// The newest segment, if some of its zeros are only reserved.
+    fn reserved(&mut self) -> Option<&mut LogFile> {
+        self.open.values_mut().next_back().filter(|file| file.has_reserved())
     }
 
     /// Checks that the directory and its open files are still at their paths.
@@ -453,23 +474,36 @@ impl Worker {
     fn create(&mut self, file: File, bytes: u64) -> io::Result<()> {
         self.open.remove(&file);
         let path = self.path(file);
-        let handle = match self.spare.file.take() {
-            Some(spare) if self.spare.filled_bytes <= bytes => {
-                fill(&spare, self.spare.filled_bytes, bytes - self.spare.filled_bytes)?;
-                fs::rename(self.dir.join(SPARE), &path)?;
-                spare
+        let (handle, filled) = match self.spare.file.take() {
+            Some(spare) if self.spare.filled_bytes <= bytes => (Some(spare), self.spare.filled_bytes),
+            _ => (None, 0),
+        };
+        let is_segment = matches!(file, File::Segment(_));
+        let is_flood = is_segment && self.spare.created.is_some_and(|(at, _)| at.elapsed() < FLOOD);
+        let complete = |handle: &fs::File| {
+            let reserve = || rustix::fs::fallocate(handle, FallocateFlags::empty(), filled, bytes - filled);
+            if is_flood && reserve().is_ok() {
+                Ok(filled..bytes)
+            } else {
+                fill(handle, filled, bytes - filled).map(|()| 0..0)
             }
-            _ => {
+        };
+        let (reserved, handle) = match handle {
+            Some(spare) => {
+                let reserved = complete(&spare)?;
+                fs::rename(self.dir.join(SPARE), &path)?;
+                (reserved, spare)
+            }
+            None => {
                 let handle = fs::OpenOptions::new().write(true).create(true).truncate(true).open(&path)?;
-                fill(&handle, 0, bytes)?;
-                handle
+                (complete(&handle)?, handle)
             }
         };
         self.spare.filled_bytes = 0;
-        if matches!(file, File::Segment(_)) {
-            self.spare.wanted_bytes = bytes;
+        if is_segment {
+            (self.spare.wanted_bytes, self.spare.created) = (bytes, Some((Instant::now(), is_flood)));
         }
-        self.open.insert(file, LogFile::made(handle, &path, bytes));
+        self.open.insert(file, LogFile::made(handle, &path, bytes).with_reserved(reserved));
         Ok(())
     }
 
