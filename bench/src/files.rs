@@ -32,6 +32,9 @@ pub struct Args {
     /// Size of the large file, in MiB
     #[arg(long, default_value_t = 128, value_parser = clap::value_parser!(u32).range(1..=4096))]
     mib: u32,
+    /// Number of clients that share the small files; each has a directory of its own
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=256))]
+    clients: u32,
     /// Number of rounds; the median is shown
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
@@ -98,12 +101,24 @@ fn read_back(path: &Path, content: &[u8]) -> io::Result<()> {
 /// The steps of a round. The last two count mebibytes, and the others count files.
 const STEPS: [&str; 7] = ["create", "stat", "read", "rename", "delete", "write and sync, MiB", "read, MiB"];
 
-fn round(dir: &Path, files: usize, mib: usize) -> io::Result<[Duration; STEPS.len()]> {
+/// Work on one small file, given its path and its content.
+type Work = dyn Fn(&Path, &[u8]) -> io::Result<()> + Sync;
+
+fn round(dir: &Path, files: usize, mib: usize, clients: usize) -> io::Result<[Duration; STEPS.len()]> {
     let (small, large) = (random(files * SMALL_BYTES)?, random(mib * BLOCK_BYTES)?);
-    let paths: Vec<PathBuf> = (0..files).map(|n| dir.join(n.to_string())).collect();
-    let each = |work: &dyn Fn(&Path, &[u8]) -> io::Result<()>| {
+    (0..clients).try_for_each(|client| fs::create_dir(dir.join(client.to_string())))?;
+    let paths: Vec<PathBuf> = (0..files).map(|n| dir.join(format!("{}/{n}", n % clients))).collect();
+    let share = |client: usize, work: &Work| {
+        let mut own = paths.iter().zip(small.chunks(SMALL_BYTES)).skip(client).step_by(clients);
+        own.try_for_each(|(path, content)| work(path, content))
+    };
+    let each = |work: &Work| {
         timed(|| {
-            paths.iter().zip(small.chunks(SMALL_BYTES)).try_for_each(|(path, content)| work(path, content))
+            std::thread::scope(|scope| {
+                let all: Vec<_> =
+                    (0..clients).map(|client| scope.spawn(move || share(client, work))).collect();
+                all.into_iter().try_for_each(|client| client.join().expect("a client does not panic"))
+            })
         })
     };
     let path = dir.join("large");
@@ -130,7 +145,8 @@ fn speeds(ctx: &Ctx, args: &Args, own: &Path) -> Res<()> {
     for _ in 0..args.rounds {
         for (place, times) in places.iter().zip(&mut times) {
             let scratch = Scratch::inside(place)?;
-            times.push(round(&scratch.0, files as usize, mib as usize).map_err(scratch.failed())?);
+            let timed = round(&scratch.0, files as usize, mib as usize, args.clients as usize);
+            times.push(timed.map_err(scratch.failed())?);
         }
     }
     let machine = calibrate::verdict(calibrator.p99());

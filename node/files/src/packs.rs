@@ -37,6 +37,10 @@ pub trait PackFile: Send + Sync {
     fn length(&self) -> io::Result<u64>;
     /// Fills all of `out`, or fails.
     fn read(&self, at: u64, out: &mut [u8]) -> io::Result<()>;
+    /// Fills all of `out` if that needs no wait for the disk. Returns false otherwise.
+    fn read_from_memory(&self, _at: u64, _out: &mut [u8]) -> bool {
+        false
+    }
     /// After an error, any part of the bytes may have been written.
     fn write(&self, at: u64, bytes: &[u8]) -> io::Result<()>;
     fn truncate(&self, length: u64) -> io::Result<()>;

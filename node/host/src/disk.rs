@@ -116,6 +116,10 @@ pub trait ReadContents: Send + Sync {
     /// Fills `out` with the chunk's bytes, starting at offset `from`. Returns false if the chunk is missing or
     /// damaged.
     fn read(&self, name: &Digest, from: u32, out: &mut [u8]) -> bool;
+    /// Returns a small chunk whole, if that needs no wait for the disk.
+    fn small_in_memory(&self, _name: &Digest) -> Option<plait_base::Bytes> {
+        None
+    }
     /// Reads every chunk and verifies its hash. Damaged chunks are reported to the node, which fetches them
     /// again.
     /// Returns the number of chunks read and the number of damaged chunks.

@@ -12,10 +12,12 @@
 
 mod control;
 mod facts;
+mod shortcut;
 mod threads;
 mod withhold;
 
 pub use facts::{Probe, of_this_process};
+pub use shortcut::{Seat, Shortcut};
 pub use threads::{StepRunner, run_node};
 
 use crate::clock::{Clock, Shifted};
@@ -38,7 +40,7 @@ use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::Poll;
+use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::time::{Instant, Sleep, sleep_until};
 
@@ -100,6 +102,8 @@ pub struct Drive {
     /// Set while the node is stopping: the deadline for outstanding answers.
     stopping: Option<Instant>,
     timer: Pin<Box<Sleep>>,
+    /// Set once the machine must not be used any more.
+    exit: Option<Exit>,
 }
 
 impl Drive {
@@ -124,6 +128,7 @@ impl Drive {
             requests: 0,
             stopping: None,
             timer: Box::pin(sleep_until(Instant::now())),
+            exit: None,
         }
     }
 
@@ -136,56 +141,68 @@ impl Drive {
     }
 
     /// Runs the node until it stops. Then closes its files, unless the machine has panicked.
-    pub async fn run(mut self) -> Exit {
+    pub async fn run(self) -> Exit {
+        self.run_in(Seat::default()).await
+    }
+
+    /// Like [`run`](Self::run). Between two rounds, other threads can use the seat's [`Shortcut`].
+    pub async fn run_in(self, seat: Seat) -> Exit {
+        seat.put(self);
         let exit = loop {
-            // The machine is not used after a panic, because its state may be inconsistent.
-            match catch_unwind(AssertUnwindSafe(|| self.round())) {
-                Ok(None) => self.wait().await,
-                Ok(Some(exit)) => break exit,
-                Err(panic) => {
-                    let why = panic_text(&*panic);
-                    break match self.parts.replica.at_work() {
-                        Some(index) => Exit::BadEntry { index: index.0, why },
-                        None => Exit::Bug(why),
-                    };
-                }
+            let eager = match seat.with(Drive::turn) {
+                Ok(eager) => eager,
+                Err(exit) => break exit,
+            };
+            if eager {
+                // The machine has more work, but yield first so that new inputs can arrive.
+                tokio::task::yield_now().await;
             }
+            std::future::poll_fn(|cx| seat.with(|drive| drive.poll(cx, eager))).await;
         };
+        let mut drive = seat.take();
         if !matches!(exit, Exit::Bug(_) | Exit::BadEntry { .. }) {
-            self.parts.files.close();
-            self.parts.checkpoints.close();
-            self.parts.contents.close();
+            drive.parts.files.close();
+            drive.parts.checkpoints.close();
+            drive.parts.contents.close();
         }
         exit
     }
 
-    /// Waits until an input is ready or the deadline has come.
-    async fn wait(&mut self) {
+    /// Runs one round and sets the timer. Returns true if the machine has more work, or the reason why it must stop.
+    fn turn(&mut self) -> Result<bool, Exit> {
+        // The machine is not used after a panic, because its state may be inconsistent.
+        let exit = self.exit.clone().or_else(|| {
+            catch_unwind(AssertUnwindSafe(|| self.round())).unwrap_or_else(|panic| {
+                let why = panic_text(&*panic);
+                Some(match self.parts.replica.at_work() {
+                    Some(index) => Exit::BadEntry { index: index.0, why },
+                    None => Exit::Bug(why),
+                })
+            })
+        });
+        if let Some(exit) = exit {
+            return Err(self.exit.insert(exit).clone());
+        }
         let deadline = self.parts.replica.deadline();
-        let eager = deadline == Mono(0);
-        if eager {
-            // The machine has more work, but yield first so that new inputs can arrive.
-            tokio::task::yield_now().await;
-        } else {
+        if deadline != Mono(0) {
             let left = deadline.since(self.parts.clock.now().mono).min(Duration::from_secs(3600));
             let due = Instant::now() + left;
             let due = self.stopping.map_or(due, |end| end.min(due));
             self.timer.as_mut().reset(due);
         }
+        Ok(deadline == Mono(0))
+    }
+
+    /// Ready when an input is ready or the deadline has come.
+    fn poll(&mut self, cx: &mut Context<'_>, eager: bool) -> Poll<()> {
         let open = self.parts.files.figures().queued_bytes < self.parts.disk_queue_bytes_max;
-        let (inbox, ready, timer) = (&mut self.parts.inbox, &mut self.ready, &mut self.timer);
-        let each_max = self.parts.wake_inputs_max;
-        let (runner, stepped) = (&mut self.runner, &mut self.stepped);
-        std::future::poll_fn(|cx| {
-            *stepped = runner.as_mut().and_then(|runner| runner.poll(cx));
-            let has_input = inbox.poll(cx, ready, open, each_max) || stepped.is_some();
-            if has_input || eager || timer.as_mut().poll(cx).is_ready() {
-                Poll::Ready(())
-            } else {
-                Poll::Pending
-            }
-        })
-        .await;
+        self.stepped = self.runner.as_mut().and_then(|runner| runner.poll(cx));
+        let has_input = self.parts.inbox.poll(cx, &mut self.ready, open, self.parts.wake_inputs_max);
+        if has_input || self.stepped.is_some() || eager || self.timer.as_mut().poll(cx).is_ready() {
+            Poll::Ready(())
+        } else {
+            Poll::Pending
+        }
     }
 
     /// Runs one round of the main loop. Returns the exit reason if the node must stop.

@@ -3,7 +3,7 @@
 use crate::clock::{Clock, Shifted};
 use crate::config::{Config, HTTPS};
 use crate::disk::{Checkpoints, Contents, Done, Files};
-use crate::drive::{Drive, Parts, Probe, StepRunner};
+use crate::drive::{Drive, Parts, Probe, Seat, StepRunner};
 use crate::edge::accept::Door;
 use crate::edge::admin::AdminDoor;
 use crate::edge::files::Files as SharedFiles;
@@ -185,6 +185,7 @@ pub async fn run_with<N: Net>(
         tasks.spawn(shared_files.clone().own_directories());
     }
 
+    let seat = Seat::default();
     let drive = Drive::new(Parts {
         slot: config.slot,
         replica,
@@ -192,7 +193,7 @@ pub async fn run_with<N: Net>(
         files: world.files,
         checkpoints: world.checkpoints,
         contents: world.contents,
-        mounted: Mounted::new(&shared_files, &config.files),
+        mounted: Mounted::with(&shared_files, seat.shortcut(), &config.files),
         events,
         queues,
         presence,
@@ -215,7 +216,7 @@ pub async fn run_with<N: Net>(
         lines_dropped: Box::new(move || lines.as_ref().map_or(0, Lines::dropped)),
     });
     // The main loop runs as a task, because waking the runtime's main future would cost a system call.
-    let exit = match tokio::spawn(drive.with_runner(runner).run()).await {
+    let exit = match tokio::spawn(drive.with_runner(runner).run_in(seat)).await {
         Ok(exit) => exit,
         Err(error) => Exit::Bug(error.to_string()),
     };

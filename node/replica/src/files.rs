@@ -5,6 +5,7 @@
 //! Invariant: a removed file keeps its content while a process on any node has it open. Each node reports
 //! when it no longer has the file open.
 
+mod at_once;
 pub(crate) mod contents;
 mod locks;
 mod missing;
@@ -111,6 +112,9 @@ impl Replica {
     }
 
     pub(crate) fn start_files(&mut self, now: Now, ticket: Ticket, request: Request) {
+        if let Some(answer) = self.answer_at_once(now, &request) {
+            return self.tell(ticket, Reply::Files(answer));
+        }
         let needs_life = matches!(
             request,
             Request::Open { .. }
@@ -118,16 +122,12 @@ impl Replica {
                 | Request::Change { change: Change::CreateUnnamed { .. }, .. }
         );
         // The leader may have ended this node's session (`life`) after a long silence.
-        if needs_life && self.files.life != Some(self.life_of(self.config.slot)) {
+        if needs_life && !self.has_life() {
             self.files.starting.push((ticket, request));
             return self.tidy_files(now);
         }
         match request {
-            Request::Ask(query) => self.ask_files(now, ticket, query),
-            Request::AskToCache(query) => match self.cacheable_answer(now, &query) {
-                Some(answer) => self.tell(ticket, Reply::Files(Ok(answer))),
-                None => self.ask_files(now, ticket, query),
-            },
+            Request::Ask(query) | Request::AskToCache(query) => self.ask_files(now, ticket, query),
             Request::Invalidated { ino } => {
                 self.files.kernel.invalidated(ino);
                 self.tell(ticket, Reply::Files(Ok(Answer::Done)));
@@ -152,19 +152,7 @@ impl Replica {
                 self.files.kernel.refreshed(ino);
                 self.tell(ticket, Reply::Files(Ok(Answer::Done)));
             }
-            Request::Open { ino } => {
-                let answer = self.open_file(ino);
-                self.tell(ticket, Reply::Files(answer));
-            }
-            Request::Close { ino } => {
-                if let Some(count) = self.files.open.get_mut(&ino) {
-                    *count -= 1;
-                    if *count == 0 {
-                        self.files.open.remove(&ino);
-                    }
-                }
-                self.tell(ticket, Reply::Files(Ok(Answer::Done)));
-            }
+            Request::Open { .. } | Request::Close { .. } => unreachable!("with a life, these never wait"),
             Request::Lock { ino, lock, ticket: waits } => {
                 self.lock(now, Locking::new(ticket, ino, lock, waits));
             }
@@ -182,22 +170,6 @@ impl Replica {
             },
             Request::Fetch { chunks } => self.fetch_for(now, ticket, chunks),
         }
-    }
-
-    /// Answers a query, if the answer can be sent at once and the kernel may cache it.
-    fn cacheable_answer(&mut self, now: Now, query: &Query) -> Option<Answer> {
-        let lease_until = self.consensus.lease_until(now, Room::Files)?;
-        let (Ok(Answer::Attr(attr)), depends_on) = self.tree().ask(query) else { return None };
-        // A snapshot replaces the tree without telling which inodes have changed.
-        let expects_snapshot = self.offer.is_some() || self.incoming.is_some();
-        if expects_snapshot
-            || self.files.open.contains_key(&attr.ino)
-            || depends_on > self.stable_seqno(Room::Files)
-        {
-            return None;
-        }
-        let is_lookup = matches!(query, Query::Lookup { .. });
-        Some(Answer::Cacheable(attr, self.files.kernel.allow(now.mono, lease_until, &attr, is_lookup)?))
     }
 
     /// Tells the kernel what the applied operations have made stale. `own` has this node's operations, each with
@@ -286,22 +258,6 @@ impl Replica {
                 self.files.asking.push(asking);
             }
         }
-    }
-
-    fn open_file(&mut self, ino: Ino) -> Result<Answer, Errno> {
-        let (attr, _) = self.tree().ask(&Query::Attr { ino });
-        let Answer::Attr(attr) = attr? else {
-            unreachable!("a question for attributes is answered with them")
-        };
-        let kept = self.files.open.contains_key(&ino) || self.files.removed.contains_key(&ino);
-        if attr.links == 0 && !kept {
-            return Err(Errno::NotFound);
-        }
-        if self.files.kernel.take_file(ino) {
-            self.out.push(Output::Invalidate(Stale::Attributes(ino)));
-        }
-        *self.files.open.entry(ino).or_default() += 1;
-        Ok(Answer::Attr(attr))
     }
 
     /// Proposes a change. If the change is made under a lock, `life` is the node's session that owns the lock.

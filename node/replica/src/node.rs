@@ -64,7 +64,7 @@ pub struct Replica {
     collecting: bool,
     /// True if a room has unfinished work that can continue at once.
     pub(crate) working: bool,
-    stopped: bool,
+    pub(crate) stopped: bool,
 }
 
 impl Replica {

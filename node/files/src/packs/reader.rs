@@ -12,6 +12,8 @@ use std::sync::{Arc, Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 /// A part of a large chunk is read and verified in blocks of this size.
 pub(super) const BLOCK_BYTES: usize = 16 << 10;
+/// Verifying a chunk of this size takes about as long as waking another thread for it.
+const SMALL_BYTES_MAX: u32 = 64 << 10;
 const HELD: &str = "no thread panics with the lock held";
 
 /// Why a chunk could not be read.
@@ -71,6 +73,21 @@ impl Reader {
     pub fn whole(&self, name: &Digest) -> Result<Bytes, Unread> {
         let coming = self.0.coming.lock().expect(HELD).get(name).cloned();
         coming.map_or_else(|| self.stored(name), Ok)
+    }
+
+    /// Reads a small chunk whole, without waiting for a disk or for the index. `None` says nothing about the chunk:
+    /// [`read`](Self::read) finds out why, and deals with damage.
+    pub fn small_in_memory(&self, name: &Digest) -> Option<Bytes> {
+        if let Some(bytes) = self.0.coming.lock().expect(HELD).get(name) {
+            return Some(bytes.clone());
+        }
+        let located = self.0.index.try_read().ok()?.locate(name);
+        let (file, place) = located.filter(|(_, place)| place.bytes <= SMALL_BYTES_MAX)?;
+        let mut record = vec![0; HEADER_BYTES + place.bytes as usize];
+        let is_whole = file.read_from_memory(place.at.into(), &mut record)
+            && record[..HEADER_BYTES] == Header::Chunk { name: *name, bytes: place.bytes }.encode()
+            && name_of(&record[HEADER_BYTES..]) == *name;
+        is_whole.then(|| Bytes::from(record).slice(HEADER_BYTES..))
     }
 
     /// Reads a whole chunk from its pack.

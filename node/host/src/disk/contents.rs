@@ -125,6 +125,10 @@ impl ReadContents for Reader {
         !self.is_damaged(name, &read) && read.is_ok()
     }
 
+    fn small_in_memory(&self, name: &Digest) -> Option<plait_base::Bytes> {
+        self.packs.small_in_memory(name)
+    }
+
     fn scrub(&self) -> (u64, u64) {
         let names = self.packs.names();
         let damaged = names.iter().filter(|name| self.is_damaged(name, &self.packs.stored(name))).count();

@@ -2,6 +2,7 @@
 
 use plait_replica::tree::packs::{PackDirectory, PackFile};
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
+use rustix::io::{ReadWriteFlags, preadv2};
 use std::fs;
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -59,6 +60,11 @@ impl PackFile for File {
 
     fn read(&self, at: u64, out: &mut [u8]) -> io::Result<()> {
         self.0.read_exact_at(out, at)
+    }
+
+    fn read_from_memory(&self, at: u64, out: &mut [u8]) -> bool {
+        let wanted = out.len();
+        preadv2(&self.0, &mut [io::IoSliceMut::new(out)], at, ReadWriteFlags::NOWAIT) == Ok(wanted)
     }
 
     fn write(&self, at: u64, bytes: &[u8]) -> io::Result<()> {

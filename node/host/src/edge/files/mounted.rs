@@ -2,8 +2,10 @@
 
 use super::Files;
 use crate::config;
-use plait_mount::{Mount, Options};
-use plait_replica::tree::Stale;
+use crate::drive::Shortcut;
+use plait_base::{Bytes, Mono};
+use plait_mount::{Backend, Mount, Options, Then};
+use plait_replica::tree::{Answer, Part, Query, Request, Stale};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,6 +16,11 @@ pub struct Mounted(Result<Mount, String>);
 impl Mounted {
     /// Mounts nothing if the configuration names no directory.
     pub fn new(files: &Files, config: &config::Files) -> Mounted {
+        Mounted::with(files, Shortcut::default(), config)
+    }
+
+    /// Like [`new`](Self::new), with a faster way to the node.
+    pub fn with(files: &Files, shortcut: Shortcut, config: &config::Files) -> Mounted {
         let has_point = !config.directory.as_os_str().is_empty();
         if has_point && (!config.mount || plait_mount::available().is_err()) {
             // Programs that expect the mount must get an error, and not a local directory.
@@ -28,7 +35,8 @@ impl Mounted {
         }
         let cache = if config.classic { Duration::from_secs(1) } else { Duration::ZERO };
         let options = Options { cache, ..Options::new(&config.directory) };
-        let mounted = plait_mount::mount(Arc::new(files.clone()), options).map_err(|error| error.to_string());
+        let backend = Arc::new(ForMount { files: files.clone(), shortcut });
+        let mounted = plait_mount::mount(backend, options).map_err(|error| error.to_string());
         if let Err(why) = &mounted {
             tracing::warn!(why, "the files are not mounted; `plait files` and gRPC work without a mount");
         }
@@ -44,5 +52,38 @@ impl Mounted {
         if let Ok(mount) = &self.0 {
             mount.invalidate(stale);
         }
+    }
+}
+
+/// The files for the mount. What needs no wait is done on the caller's thread.
+struct ForMount {
+    files: Files,
+    shortcut: Shortcut,
+}
+
+impl Backend for ForMount {
+    fn ask(&self, request: Request, then: Then<Answer>) {
+        let left = match request {
+            // `Files` completes this answer.
+            Request::Ask(Query::Space) => Some(then),
+            _ => self.shortcut.ask(&request, then),
+        };
+        if let Some(then) = left {
+            self.files.ask(request, then);
+        }
+    }
+
+    fn read(&self, parts: Vec<Part>, then: Then<Bytes>) {
+        if let [Part { from: Some((chunk, from)), bytes, .. }] = parts[..]
+            && let Some(whole) = self.files.0.contents.small_in_memory(&chunk.name)
+            && from as usize + bytes as usize <= whole.len()
+        {
+            return then(Ok(whole.slice(from as usize..from as usize + bytes as usize)));
+        }
+        Backend::read(&self.files, parts, then);
+    }
+
+    fn now(&self) -> Mono {
+        self.files.now()
     }
 }
