@@ -2,6 +2,7 @@
 
 mod own;
 mod presets;
+mod scale;
 mod with;
 
 use plait_tests::cluster::{Process, Ran, binary, run};

@@ -93,8 +93,12 @@ function drawLevels(units) {
     const own = units.filter((unit) => unit.level === level && !unit.node);
     return own.length > 0 && el("div", { class: `level ${kind}` }, el("h3", {}, title), el("div", { class: "units" }, ...own.map(makeUnit)));
   };
-  const rows = NODES.map((node) => el("div", { class: `machine ${node}` }, el("b", {}, node),
-    el("div", { class: "units" }, ...units.filter((unit) => unit.node === node).map(makeUnit))));
+  // A web node has the colour of the node from which it borrows.
+  const machines = new Map(NODES.map((node) => [node, node]));
+  for (const unit of units) if (unit.web_node && unit.node) machines.set(unit.web_node, unit.node);
+  const rows = [...machines].map(([name, node]) => el("div", { class: `machine ${node}` },
+    el("b", name === node ? {} : { title: `A web node. It uses the files and ports of ${node}.` }, name),
+    el("div", { class: "units" }, ...units.filter((unit) => (unit.web_node ?? unit.node) === name).map(makeUnit))));
   fill(byId("levels"), ...FRONT_LEVELS.map(([level, title]) => column(level, title, "front")),
     el("div", { class: "level machines" }, el("h3", {}, "On each node"), ...rows),
     column("monitoring", "Monitoring", "beside"), column("outside", "Outside", "beside"));

@@ -12,7 +12,7 @@ interface NodeState {
 interface Link { from: string; to: string; rate: number; fault: string; cut: boolean; up: boolean }
 
 interface Cluster {
-  level: string; sentence: string; mode: string; nodes: NodeState[]; links: Link[];
+  level: string; sentence: string; mode: string; backups?: string; nodes: NodeState[]; links: Link[];
   faults: { id: string; text: string }[];
 }
 
@@ -76,7 +76,7 @@ interface LabRecord {
 }
 
 interface SiteUnit {
-  name: string; level: string; node: string | null; state: string; healthy: boolean; word: string;
+  name: string; level: string; node: string | null; web_node: string | null; state: string; healthy: boolean; word: string;
   pid: number | null; exit: string | null; address: string | null; requests: number | null;
 }
 

@@ -1,6 +1,7 @@
 //! The description of a site: its application and its optional services. It is kept in the file `site/site.toml`.
 
 use crate::cron::Job;
+use crate::machine::WEB_MAX;
 use plait_control::fail::{Fail, Res};
 use plait_control::home::{self, Place};
 use serde::{Deserialize, Serialize};
@@ -76,6 +77,9 @@ pub struct Site {
     format: u32,
     /// PHP workers on each node.
     pub workers: u32,
+    /// The number of web nodes beside the three nodes.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub web: u8,
     pub with: BTreeSet<Service>,
     pub mistakes: BTreeSet<Mistake>,
     /// The address of a collector that also gets the traces, as OTLP.
@@ -83,6 +87,10 @@ pub struct Site {
     /// The password of the back office, the proxies, the queue, purges and monitoring.
     pub password: String,
     pub application: Application,
+}
+
+fn is_zero(count: &u8) -> bool {
+    *count == 0
 }
 
 impl Application {
@@ -159,6 +167,7 @@ impl Site {
         Ok(Site {
             format: FORMAT,
             workers: WORKERS,
+            web: 0,
             with: BTreeSet::new(),
             mistakes: BTreeSet::new(),
             otlp: None,
@@ -189,6 +198,9 @@ impl Site {
         let site: Site = toml::from_str(&text).map_err(|e| unusable(e.to_string()))?;
         if site.format > FORMAT {
             return Err(unusable(format!("it has format {}, from a newer release", site.format)));
+        }
+        if site.web > WEB_MAX {
+            return Err(unusable(format!("it has more than {WEB_MAX} web nodes")));
         }
         // The password goes into the configuration of several programs.
         if site.password.is_empty() || !site.password.bytes().all(|byte| byte.is_ascii_alphanumeric()) {

@@ -13,11 +13,13 @@ pub use judge::Row;
 
 use crate::description::Kind;
 use crate::layout::Layout;
+use crate::machine::WebNode;
+use crate::scale;
 use crate::status::{self, Status};
 use crowd::Crowd;
 use plait_control::context::Context;
 use plait_control::fail::{Code, Fail, Res, nearest};
-use plait_control::ops::{fault, node, sessions, unit};
+use plait_control::ops::{fault, node, sessions};
 use plait_control::slot::Slot;
 use plait_control::supervise::talk::Deed;
 use plait_control::{events, text};
@@ -66,7 +68,7 @@ impl Fault {
 
 #[derive(Debug, Default, Clone)]
 pub struct Options {
-    /// Units and nodes. Empty: all.
+    /// Units, web nodes and nodes. Empty: all.
     pub targets: Vec<String>,
     /// Empty: a kill and a freeze.
     pub faults: Vec<Fault>,
@@ -109,7 +111,8 @@ pub struct Drill {
 
 fn planned(status: &Status, options: &Options) -> Res<Vec<(String, Fault)>> {
     let units = status.units.iter().filter(|unit| unit.level != "outside").map(|unit| unit.name.clone());
-    let all: Vec<String> = units.chain(Slot::ALL.map(|slot| slot.to_string())).collect();
+    let webs = status.web_nodes.iter().map(|web| web.name.to_string());
+    let all: Vec<String> = units.chain(webs).chain(Slot::ALL.map(|slot| slot.to_string())).collect();
     if let Some(name) = options.targets.iter().find(|name| !all.contains(name)) {
         let near = nearest(name, all.iter().map(String::as_str));
         return Err(Fail::usage(
@@ -141,9 +144,9 @@ async fn make(ctx: &Context, target: &str, fault: Fault) -> Res<Option<String>> 
             let others: Vec<String> = slot.others().map(|other| other.to_string()).collect();
             fault::cut(ctx, &format!("{slot}|{}", others.join(","))).await
         }
-        (Err(_), Fault::Freeze) => unit::act(ctx, target, Deed::Pause).await,
-        (Err(_), Fault::Stop) => unit::act(ctx, target, Deed::Stop).await,
-        (Err(_), _) => unit::act(ctx, target, Deed::Kill).await,
+        (Err(_), Fault::Freeze) => scale::act(ctx, target, Deed::Pause).await,
+        (Err(_), Fault::Stop) => scale::act(ctx, target, Deed::Stop).await,
+        (Err(_), _) => scale::act(ctx, target, Deed::Kill).await,
     };
     done.map(|mut done| done.faults.pop())
 }
@@ -153,7 +156,7 @@ async fn undo(ctx: &Context, target: &str, fault: Fault, cut: Option<String>) ->
         (_, Fault::Cut) => fault::heal(ctx, cut).await,
         (Ok(slot), Fault::Freeze) => node::resume(ctx, slot).await,
         (Ok(slot), _) => node::start(ctx, slot, true, false).await,
-        (Err(_), _) => unit::act(ctx, target, Deed::Start).await,
+        (Err(_), _) => scale::act(ctx, target, Deed::Start).await,
     }
     .map(drop)
 }
@@ -171,6 +174,7 @@ impl Run<'_> {
         let (quiet, crowd) = (self.ctx.silent(), self.crowd);
         if self.has_shoppers {
             let node = target.split('/').next().and_then(|name| name.parse().ok());
+            let node = node.or(WebNode::of(target).map(WebNode::node));
             let _ =
                 tokio::time::timeout(self.layout.scaled(AIM_MAX), shoppers::worst_moment(self.layout, node))
                     .await;

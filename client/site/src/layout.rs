@@ -4,6 +4,7 @@
 //! end of the cluster's block.
 
 use crate::description::Site;
+use crate::machine::WebNode;
 use plait_control::cluster::{self, Cluster, Login};
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
@@ -36,6 +37,8 @@ pub enum Host {
     /// A payment provider that allows only the three gateways.
     Partner,
     Monitoring,
+    Web(WebNode),
+    WebGateway(WebNode),
 }
 
 impl Host {
@@ -50,6 +53,8 @@ impl Host {
             Host::Dns(copy) => (5, copy),
             Host::Partner => (6, 1),
             Host::Monitoring => (7, 1),
+            Host::Web(web) => (8, web.get()),
+            Host::WebGateway(web) => (9, web.get()),
         };
         Ipv4Addr::new(127, 0, level, copy)
     }
@@ -128,5 +133,10 @@ impl Layout {
     /// A node's read-only copy of the application.
     pub fn code(&self, slot: Slot) -> PathBuf {
         self.place.site().join("code").join(slot.to_string())
+    }
+
+    /// The digest of the code in those copies. It is empty if there are none.
+    pub(crate) fn code_digest(&self) -> String {
+        std::fs::read_to_string(self.place.site().join("code/digest")).unwrap_or_default()
     }
 }

@@ -14,6 +14,7 @@ mod web;
 use crate::code;
 use crate::description::{Mistake, Service};
 use crate::layout::{DOMAIN, Host, Layout, PAIR, USER, port};
+use crate::machine::{Machine, WebNode};
 use crate::tools::Tools;
 use minijinja::{Environment, UndefinedBehavior};
 use plait_control::fail::{Fail, Res};
@@ -32,10 +33,11 @@ const START_MAX: Duration = Duration::from_secs(30);
 const SLOW_START_MAX: Duration = Duration::from_secs(400);
 const INHERITED: [&str; 3] = ["PATH", "TZ", "LD_LIBRARY_PATH"];
 
-/// True if a unit of a site could have this name.
+/// True if a unit of a site could have this name, or a web node.
 pub fn is_unit_name(name: &str) -> bool {
     let level = name.trim_end_matches(|c: char| c.is_ascii_digit());
     name.contains('/')
+        || WebNode::named(name).is_some()
         || ["cdn", "lb", "dns", "network", "epmd", "prometheus", "jaeger", "traces"].contains(&level)
 }
 
@@ -53,6 +55,8 @@ pub fn files_of(layout: &Layout, name: &str) -> Vec<PathBuf> {
 pub struct Unit {
     pub program: Program,
     files: Vec<(&'static str, String)>,
+    /// Texts that are written in place of those in `files`. They are no part of the digest.
+    live: Vec<(&'static str, String)>,
     links: Vec<(&'static str, PathBuf)>,
     directories: Vec<&'static str>,
 }
@@ -60,6 +64,12 @@ pub struct Unit {
 impl Unit {
     fn file(mut self, name: &'static str, text: String) -> Unit {
         self.files.push((name, text));
+        self
+    }
+
+    /// Gives a file another text, of which the running program learns without a new start.
+    fn live_file(mut self, name: &'static str, text: String) -> Unit {
+        self.live.push((name, text));
         self
     }
 
@@ -84,17 +94,27 @@ impl Unit {
         self
     }
 
-    /// Writes the unit's directory, and returns its program.
-    pub fn write(mut self) -> Res<Program> {
-        let dir = &self.program.directory;
+    fn digest(&self) -> String {
         let mut digest = Sha256::new_with_prefix(&self.program.digest);
         digest.update(format!("{:?} {:?}", self.files, self.links));
-        self.program.digest = code::hex(digest);
+        code::hex(digest)
+    }
+
+    /// True if this program of the plan was made from the same files.
+    pub fn is(&self, program: &Program) -> bool {
+        program.name == self.program.name && program.digest == self.digest()
+    }
+
+    /// Writes the unit's directory, and returns its program.
+    pub fn write(mut self) -> Res<Program> {
+        self.program.digest = self.digest();
+        let dir = &self.program.directory;
         self.directories.iter().chain([&""]).try_for_each(|below| home::make_dir(&dir.join(below)))?;
         let shown = self.files.iter().map(|(name, _)| *name).filter(|name| !name.starts_with('.'));
         let list = shown.filter(|name| !name.ends_with(".pem")).collect::<Vec<_>>().join("\n");
         for (name, text) in self.files.iter().chain([&(GENERATED, list)]) {
-            let path = dir.join(name);
+            let (path, live) = (dir.join(name), self.live.iter().find(|(file, _)| file == name));
+            let text = live.map_or(text, |(_, text)| text);
             if !std::fs::read_to_string(&path).is_ok_and(|old| old == *text) {
                 std::fs::write(&path, text).map_err(|e| Fail::file("write", &path, &e))?;
             }
@@ -127,10 +147,12 @@ impl Planner<'_> {
         for slot in Slot::ALL {
             units.extend(has(Service::Search).then(|| search::opensearch(self, slot)).transpose()?);
             units.extend(has(Service::Queue).then(|| queue::rabbitmq(self, slot)));
-            units.extend([web::php(self, slot), web::nginx(self, slot)?, web::tinyproxy(self, slot)]);
-            units.push(haproxy::gateway(self, slot));
+            let node = Machine::Node(slot);
+            units.extend([web::php(self, node), web::nginx(self, node)?, web::tinyproxy(self, slot)]);
+            units.push(haproxy::gateway(self, node));
             units.extend(web::cron(self, slot)?);
         }
+        units.extend(self.web_nodes(WebNode::first(self.layout.site.web))?);
         units.extend(PAIR.map(|copy| haproxy::balancer(self, copy)));
         units.push(haproxy::network(self));
         units.extend(PAIR.iter().filter(|_| has(Service::Dns)).map(|copy| dns::gdnsd(self, *copy)));
@@ -138,6 +160,25 @@ impl Planner<'_> {
             units.extend(monitoring::units(self)?);
         }
         Ok(units)
+    }
+
+    /// The units of these web nodes.
+    pub fn web_nodes(&self, webs: impl Iterator<Item = WebNode>) -> Res<Vec<Unit>> {
+        let mut units = Vec::new();
+        for machine in webs.map(Machine::Web) {
+            units.extend([
+                web::php(self, machine),
+                web::nginx(self, machine)?,
+                haproxy::gateway(self, machine),
+            ]);
+        }
+        Ok(units)
+    }
+
+    /// The units with a live file that names the web nodes.
+    pub fn told_of_web_nodes(&self) -> Vec<Unit> {
+        let prometheus = self.layout.site.has(Service::Monitoring).then(|| monitoring::prometheus(self));
+        PAIR.into_iter().map(|copy| haproxy::balancer(self, copy)).chain(prometheus).collect()
     }
 
     fn unit(&self, name: &str, owner: Option<Slot>, program: &Path, arguments: &[&str]) -> Unit {
@@ -160,7 +201,7 @@ impl Planner<'_> {
             spared: None,
             digest: String::new(),
         };
-        Unit { program, files: Vec::new(), links: Vec::new(), directories: Vec::new() }
+        Unit { program, files: Vec::new(), live: Vec::new(), links: Vec::new(), directories: Vec::new() }
     }
 
     /// A unit that runs a command of `plait site` on this cluster.
@@ -171,11 +212,19 @@ impl Planner<'_> {
         Ok(self.unit(name, owner, &plait_control::programs::sibling("plait")?, &words))
     }
 
+    /// The facts of a node or a web node, for a template.
+    fn facts_of(&self, machine: Machine) -> Value {
+        json!({
+            "name": machine.to_string(), "node": machine.node(), "ip": machine.host().ip(),
+            "gateway": machine.gateway().ip(), "status": self.layout.block.http(machine.node()),
+        })
+    }
+
     /// Fills a template with the facts of the site, and with `own`.
     fn fill(&self, template: &'static str, own: Value) -> String {
         let (layout, site) = (self.layout, &self.layout.site);
         let number = |offset: u16| layout.block.base() + offset;
-        let node = |slot: Slot| json!({ "name": slot, "ip": Host::Node(slot).ip(), "gateway": Host::Gateway(slot).ip(), "status": layout.block.http(slot) });
+        let node = |slot: Slot| self.facts_of(Machine::Node(slot));
         let pair = |level: &str, host: fn(u8) -> Host| {
             PAIR.map(|copy| json!({ "name": format!("{level}{copy}"), "ip": host(copy).ip() }))
         };

@@ -2,7 +2,7 @@
 //!
 //! A [`description`] says what the user wants. `level` turns it into the supervisor's plan, with one module and one
 //! template for each program, and `code` gives each node its copy of the application. The operations ([`up`],
-//! [`status`], [`drill`]) return typed values and never print.
+//! [`scale`], [`status`], [`drill`]) return typed values and never print.
 
 mod code;
 pub mod cron;
@@ -10,7 +10,9 @@ pub mod description;
 pub mod drill;
 pub mod layout;
 mod level;
+pub mod machine;
 mod preset;
+pub mod scale;
 mod seed;
 pub mod status;
 mod tools;

@@ -9,6 +9,7 @@ pub use usage::{Statement, Usage};
 
 use crate::description::{Mistake, Service};
 use crate::layout::{DOMAIN, Host, Layout, PAIR, USER, port};
+use crate::machine::{Machine, WEB_MAX, WebNode};
 use crate::{cron, preset};
 use plait_control::context::Context;
 use plait_control::events;
@@ -32,7 +33,9 @@ pub struct Unit {
     pub name: String,
     /// `outside` for a unit that is no part of the site.
     pub level: String,
+    /// The node with which it fails. For a unit of a web node, that is the node from which it borrows.
     pub node: Option<Slot>,
+    pub web_node: Option<WebNode>,
     pub state: NodeState,
     /// True if it runs, and the level in front of it sends it requests.
     pub healthy: bool,
@@ -43,6 +46,13 @@ pub struct Unit {
     pub address: Option<String>,
     /// The requests or connections that it was given since the level in front of it has started.
     pub requests: Option<u64>,
+}
+
+#[derive(Debug, Clone, Serialize)]
+pub struct Web {
+    pub name: WebNode,
+    /// The node whose mount and ports it uses.
+    pub node: Slot,
 }
 
 #[derive(Debug, Clone, Serialize)]
@@ -63,6 +73,7 @@ pub struct Status {
     pub addresses: BTreeMap<&'static str, String>,
     /// The addresses from which outgoing calls come.
     pub gateways: Vec<String>,
+    pub web_nodes: Vec<Web>,
     pub units: Vec<Unit>,
 }
 
@@ -113,6 +124,7 @@ fn unit(view: &UnitView, seen: Option<&balance::Seen>, address: Option<String>) 
         name: view.name.clone(),
         level: level_of(&view.name).to_owned(),
         node: view.owner,
+        web_node: WebNode::of(&view.name),
         state: view.state,
         healthy: word == "healthy",
         word,
@@ -124,15 +136,14 @@ fn unit(view: &UnitView, seen: Option<&balance::Seen>, address: Option<String>) 
 }
 
 fn sentence(units: &[Unit]) -> (bool, String) {
-    let has = |level: &str, node: Option<Slot>| {
-        units.iter().any(|u| u.level == level && u.node == node && u.healthy)
+    let has = |level: &str| units.iter().any(|u| u.level == level && u.healthy);
+    let is_healthy = |name: String| units.iter().any(|u| u.name == name && u.healthy);
+    let is_serving = |machine: Machine| {
+        ["gateway", "nginx", "php"].iter().all(|level| is_healthy(format!("{machine}/{level}")))
     };
-    let serving = Slot::ALL
-        .into_iter()
-        .filter(|slot| ["gateway", "nginx", "php"].iter().all(|level| has(level, Some(*slot))));
-    let serves = has("cdn", None) && has("lb", None) && serving.count() > 0;
+    let serves = has("cdn") && has("lb") && Machine::all(WEB_MAX).any(is_serving);
     let ill: Vec<&str> = units.iter().filter(|unit| !unit.healthy).map(|unit| unit.name.as_str()).collect();
-    let text = match (serves, has("cdn", None)) {
+    let text = match (serves, has("cdn")) {
         _ if units.is_empty() => "The site is down.".to_owned(),
         (true, _) if ill.is_empty() => "The site serves, and every level has a spare.".to_owned(),
         (true, _) => format!("The site serves, without {}.", ill.join(", ")),
@@ -172,6 +183,7 @@ pub async fn status(ctx: &Context, layout: &Layout) -> Res<Status> {
         password: layout.site.password.clone(),
         addresses: addresses(layout),
         gateways: Slot::ALL.map(|slot| Host::Gateway(slot).ip().to_string()).into(),
+        web_nodes: WebNode::first(layout.site.web).map(|name| Web { name, node: name.node() }).collect(),
         units,
     })
 }

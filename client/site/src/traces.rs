@@ -6,10 +6,10 @@
 
 use crate::code::hex;
 use crate::layout::{Host, Layout, port};
+use crate::machine::{Machine, WEB_MAX};
 use crate::status::Line;
 use crate::web::Request;
 use plait_control::fail::{Fail, Res};
-use plait_control::slot::Slot;
 use plait_control::tail;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -150,12 +150,12 @@ async fn send(address: SocketAddr, path: &str, document: Value) {
 
 /// Opens a gateway's socket in the working directory. HAProxy can't log to its standard output, because it would turn
 /// off appending there, and overwrite the unit's log.
-fn listen_to_gateway(slot: Slot, to: mpsc::Sender<Span>) -> Res<()> {
-    let path = PathBuf::from(format!("{slot}.sock"));
+fn listen_to_gateway(machine: Machine, to: mpsc::Sender<Span>) -> Res<()> {
+    let path = PathBuf::from(format!("{machine}.sock"));
     let _ = std::fs::remove_file(&path);
     let socket = UnixDatagram::bind(&path).map_err(|e| Fail::file("listen at", &path, &e))?;
     tokio::spawn(async move {
-        let (service, mut line) = (format!("{slot}-gateway"), [0; LINE_BYTES_MAX]);
+        let (service, mut line) = (format!("{machine}-gateway"), [0; LINE_BYTES_MAX]);
         while let Ok(bytes) = socket.recv(&mut line).await {
             if let Some(span) = of_request(&service, String::from_utf8_lossy(&line[..bytes]).trim_end()) {
                 let _ = to.try_send(span);
@@ -173,11 +173,14 @@ pub async fn serve(layout: &Layout) -> Res<()> {
         files.push(Followed { service, at: path.metadata().map_or(0, |meta| meta.len()), path, read });
     };
     let (to, mut of_gateways) = mpsc::channel(WAITING_MAX);
-    for slot in Slot::ALL {
-        listen_to_gateway(slot, to.clone())?;
-        let log = layout.place.log(&format!("{slot}/nginx"));
-        follow(format!("{slot}-nginx"), log, of_request as fn(&str, &str) -> Option<Span>);
-        follow(format!("{slot}-sql"), layout.place.node(slot).join("spans.ndjson"), of_statement);
+    // Web nodes come without a new start of this unit, so it listens for all that are possible.
+    for machine in Machine::all(WEB_MAX) {
+        listen_to_gateway(machine, to.clone())?;
+        let log = layout.place.log(&format!("{machine}/nginx"));
+        follow(format!("{machine}-nginx"), log, of_request as fn(&str, &str) -> Option<Span>);
+        if let Machine::Node(slot) = machine {
+            follow(format!("{slot}-sql"), layout.place.node(slot).join("spans.ndjson"), of_statement);
+        }
     }
     loop {
         let mut spans: Vec<Span> = std::iter::from_fn(|| of_gateways.try_recv().ok()).collect();

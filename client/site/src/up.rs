@@ -10,7 +10,7 @@ use crate::level::{Planner, Unit};
 use crate::status::{self, Status};
 use crate::tools::{self, Tools};
 use crate::web::Request;
-use crate::{preset, seed, variables};
+use crate::{preset, scale, seed, variables};
 use plait_control::context::Context;
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::home::{self, Lock};
@@ -102,7 +102,7 @@ fn describe(mut site: Site, options: &Options) -> Res<Site> {
 }
 
 /// Takes the lock which ensures that only one command changes the site at a time.
-fn only_me(ctx: &Context) -> Res<Lock> {
+pub(crate) fn only_me(ctx: &Context) -> Res<Lock> {
     home::make_dir(&ctx.place.site())?;
     Lock::take(&ctx.place.site().join("lock"), ctx.patience(down::BUSY_MAX))?.ok_or_else(|| {
         Fail::timeout("another command changes the site", "it has not finished")
@@ -169,6 +169,7 @@ pub async fn up(ctx: &Context, options: &Options) -> Res<Up> {
         unit::follow(ctx, &[]).await?;
         return Err(fail);
     }
+    scale::admit(ctx, &layout).await?;
     step.done(&text::counted(programs.len() as u64, "unit"));
     let application = vec![("application", layout.site.application.title())];
     events::write(place, "site_up", "cluster", application)
@@ -184,7 +185,7 @@ pub async fn up(ctx: &Context, options: &Options) -> Res<Up> {
 }
 
 /// Fails if an address is taken that no program of the site has now.
-fn check_addresses(units: &[Unit], running: &[Program]) -> Res<()> {
+pub(crate) fn check_addresses(units: &[Unit], running: &[Program]) -> Res<()> {
     for Unit { program, .. } in units {
         let is_new = |address: &&_| !running.iter().any(|program| program.listens.contains(address));
         program

@@ -2,6 +2,7 @@
 
 use crate::description::{Kind, Mistake, Service};
 use crate::layout::{Host, Layout, PAIR, USER, port};
+use crate::machine::Machine;
 use base64::Engine;
 use plait_control::ops::env::in_url;
 use plait_control::slot::Slot;
@@ -10,8 +11,8 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// The services in the form of Magento Commerce Cloud.
-fn relationships(layout: &Layout, slot: Slot) -> Value {
-    let (login, gateway) = (&layout.login, Host::Gateway(slot));
+fn relationships(layout: &Layout, machine: Machine) -> Value {
+    let (login, slot, gateway) = (&layout.login, machine.node(), machine.gateway());
     let mut all = json!({
         "database": [{
             "host": "127.0.0.1", "port": layout.block.sql(slot), "scheme": "mysql", "rel": "mysql", "service": "mysql",
@@ -39,7 +40,12 @@ fn relationships(layout: &Layout, slot: Slot) -> Value {
 
 /// The variables of the application on one node.
 pub fn of(layout: &Layout, slot: Slot) -> BTreeMap<String, String> {
-    let (site, login, gateway) = (&layout.site, &layout.login, Host::Gateway(slot));
+    on(layout, Machine::Node(slot))
+}
+
+/// The variables of the application on a node or a web node.
+pub fn on(layout: &Layout, machine: Machine) -> BTreeMap<String, String> {
+    let (site, login, slot, gateway) = (&layout.site, &layout.login, machine.node(), machine.gateway());
     let (sql, cache) = (layout.block.sql(slot), layout.block.port(&doors::CACHE, slot));
     let cache_password = layout.cache_password.as_deref().map(in_url);
     let cache_login = cache_password.as_ref().map_or_else(String::new, |password| format!(":{password}@"));
@@ -47,10 +53,11 @@ pub fn of(layout: &Layout, slot: Slot) -> BTreeMap<String, String> {
     let proxy = format!("http://{USER}:{}@{}", site.password, layout.at(gateway, port::PROXY));
     let direct =
         [gateway, Host::AnyBalancer, Host::Cdn(1), Host::Cdn(2)].map(|host| host.ip().to_string()).join(",");
-    let encoded = base64::engine::general_purpose::STANDARD.encode(relationships(layout, slot).to_string());
+    let encoded =
+        base64::engine::general_purpose::STANDARD.encode(relationships(layout, machine).to_string());
     let (user, password, database) = (in_url(&login.user), in_url(&login.password), in_url(&login.database));
     let mut all = vec![
-        ("PLAIT_NODE", slot.to_string()),
+        ("PLAIT_NODE", machine.to_string()),
         ("SITE_URL", layout.url()),
         ("SITE_PASSWORD", site.password.clone()),
         ("DATABASE_URL", format!("mysql://{user}:{password}@127.0.0.1:{sql}/{database}")),
@@ -75,7 +82,7 @@ pub fn of(layout: &Layout, slot: Slot) -> BTreeMap<String, String> {
         ("MAGENTO_CLOUD_RELATIONSHIPS", encoded),
         ("MAGENTO_CLOUD_APP_DIR", layout.code(slot).display().to_string()),
         // The colon keeps the machine's own directory of settings, which loads the extensions.
-        ("PHP_INI_SCAN_DIR", format!(":{}", layout.unit_dir(&format!("{slot}/php")).display())),
+        ("PHP_INI_SCAN_DIR", format!(":{}", layout.unit_dir(&format!("{machine}/php")).display())),
     ];
     let (search, queue) = (layout.at(gateway, port::SEARCH), layout.at(gateway, port::QUEUE));
     all.extend(site.has(Service::Search).then(|| ("SEARCH_URL", format!("http://{search}/"))));
@@ -86,7 +93,7 @@ pub fn of(layout: &Layout, slot: Slot) -> BTreeMap<String, String> {
     let mut all: BTreeMap<String, String> =
         all.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
     if site.application.kind() == Kind::Magento {
-        all.extend(magento(layout, slot));
+        all.extend(magento(layout, machine));
     }
     all.extend(site.application.environment.clone());
     all
@@ -94,7 +101,7 @@ pub fn of(layout: &Layout, slot: Slot) -> BTreeMap<String, String> {
 
 /// Magento prefers these variables to the settings in its database. It keeps the values in the cache that all nodes
 /// share, so they must be the same on each node.
-fn magento(layout: &Layout, slot: Slot) -> Vec<(String, String)> {
+fn magento(layout: &Layout, machine: Machine) -> Vec<(String, String)> {
     let mut all = vec![
         ("web/secure/use_in_frontend", "0".to_owned()),
         ("web/secure/use_in_adminhtml", "0".to_owned()),
@@ -112,9 +119,9 @@ fn magento(layout: &Layout, slot: Slot) -> Vec<(String, String)> {
         ]);
     }
     let name = |path: &str| format!("CONFIG__DEFAULT__{}", path.replace('/', "__").to_uppercase());
-    let hook = layout.unit_dir(&format!("{slot}/php")).join("magento.php").display().to_string();
+    let hook = layout.unit_dir(&format!("{machine}/php")).join("magento.php").display().to_string();
     // The cache outlives the site. With other settings or other code, Magento must not find its old entries.
-    let code = std::fs::read_to_string(layout.code(slot).with_file_name("digest")).unwrap_or_default();
+    let code = layout.code_digest();
     let facts = format!("{all:?} {:?} {code}", layout.site.application.environment);
     let prefix = format!("{}_", &crate::code::hex(sha2::Digest::new_with_prefix(facts))[..8]);
     let own = [("PLAIT_PREPEND".into(), hook), ("PLAIT_CACHE_PREFIX".into(), prefix)];

@@ -11,6 +11,9 @@ scrape_configs:
   - job_name: haproxy
     metrics_path: /.plait/metrics
     basic_auth: { username: {{ user }}, password: "{{ password }}" }
+    # Prometheus reads this file again when `plait site scale` has changed it.
+    file_sd_configs:
+      - files: [web-nodes.json]
     static_configs:
 {% for node in nodes %}
       - { targets: ["{{ node.gateway }}:{{ port.http }}"], labels: { unit: {{ node.name }}/gateway } }

@@ -1,6 +1,7 @@
 //! `plait site`: web servers, balancers and a CDN around the cluster, with an application on them.
 
 mod drill;
+mod scale;
 mod status;
 
 use crate::cli::{Ctx, UpArgs};
@@ -30,6 +31,12 @@ pub enum SiteVerb {
     Up(Box<SiteArgs>),
     /// Show the health of each unit, the routes, and the slowest SQL statements
     Status,
+    /// Add or remove web nodes, which serve pages and hold no data, while the site serves
+    Scale {
+        /// Number of web nodes beside the three nodes, from 0 to 9
+        #[arg(long, value_name = "N")]
+        web: u8,
+    },
     /// Ask for one page through the CDN, and say who has answered
     Get {
         #[arg(default_value = "/")]
@@ -256,6 +263,7 @@ pub async fn run(ctx: &Ctx, verb: SiteVerb) -> Res<ExitCode> {
     match verb {
         SiteVerb::Up(args) => start(ctx, *args).await?,
         SiteVerb::Status => status::run(ctx).await?,
+        SiteVerb::Scale { web } => scale::run(ctx, web).await?,
         SiteVerb::Get { path } => return get(ctx, &path).await,
         SiteVerb::Logs { unit, lines, follow } => {
             let units = units(ctx, unit.as_deref())?;

@@ -1,4 +1,4 @@
-//! `plait kill`, `start`, `stop`, `pause` and `resume` for one unit of the site.
+//! `plait kill`, `start`, `stop`, `pause` and `resume` for one unit or one web node of the site.
 
 use crate::cli::Ctx;
 use plait_control::fail::Res;
@@ -27,9 +27,10 @@ fn name(word: &str) -> Result<String, &'static str> {
 
 pub async fn run(ctx: &Ctx, args: &UnitArgs) -> Res<()> {
     let (name, deed) = (args.unit.as_str(), args.deed);
-    let done = unit::act(&ctx.control(), name, deed).await?;
+    let done = plait_site::scale::act(&ctx.control(), name, deed).await?;
     if deed == Deed::Start && !args.no_wait {
-        unit::ready(&ctx.control(), |unit| unit.name == name, |_| {}).await?;
+        let is_meant = |unit: &str| unit == name || unit.split('/').next() == Some(name);
+        unit::ready(&ctx.control(), |unit| is_meant(&unit.name), |_| {}).await?;
     }
     let until =
         |state: &str, verb: &str| format!(" It {state} until {}.", ctx.command(&format!("{verb} {name}")));

@@ -3,6 +3,7 @@
 use super::{Planner, Unit};
 use crate::description::{Kind, Service};
 use crate::layout::{Host, port};
+use crate::machine::{Machine, WEB_MAX, WebNode};
 use plait_control::slot::Slot;
 use plait_control::supervise::plan::{Check, Drain};
 use serde_json::json;
@@ -26,8 +27,9 @@ fn draining(planner: &Planner<'_>, mut unit: Unit) -> Unit {
     unit
 }
 
-pub fn gateway(planner: &Planner<'_>, slot: Slot) -> Unit {
-    let text = planner.fill(include_str!("../../templates/gateway.cfg"), json!({ "slot": slot }));
+pub fn gateway(planner: &Planner<'_>, machine: Machine) -> Unit {
+    let facts = json!({ "me": planner.facts_of(machine) });
+    let text = planner.fill(include_str!("../../templates/gateway.cfg"), facts.clone());
     let has = |service| planner.layout.site.has(service);
     let ports = [
         (true, port::HTTP),
@@ -36,20 +38,23 @@ pub fn gateway(planner: &Planner<'_>, slot: Slot) -> Unit {
         (has(Service::Queue), port::QUEUE),
     ];
     let addresses =
-        ports.iter().filter(|one| one.0).map(|(_, port)| planner.layout.at(Host::Gateway(slot), *port));
-    let unit = haproxy(planner, &format!("{slot}/gateway"), Some(slot), text).listening(addresses.collect());
-    let first = planner.fill(include_str!("../../templates/gateway.state"), json!({ "slot": slot }));
+        ports.iter().filter(|one| one.0).map(|(_, port)| planner.layout.at(machine.gateway(), *port));
+    let unit = haproxy(planner, &format!("{machine}/gateway"), Some(machine.node()), text)
+        .listening(addresses.collect());
+    let first = planner.fill(include_str!("../../templates/gateway.state"), facts);
     draining(planner, unit).file("first.state", first).file("not-delivered.http", NOT_DELIVERED.to_owned())
 }
 
 pub fn balancer(planner: &Planner<'_>, copy: u8) -> Unit {
     let host = Host::Balancer(copy);
-    let text = planner.fill(include_str!("../../templates/balancer.cfg"), json!({ "ip": host.ip() }));
-    draining(
-        planner,
-        haproxy(planner, &format!("lb{copy}"), None, text)
-            .listening(vec![planner.layout.at(host, port::HTTP)]),
-    )
+    let possible: Vec<_> = WebNode::first(WEB_MAX).map(|web| planner.facts_of(Machine::Web(web))).collect();
+    let text = |web: u8| {
+        let facts = json!({ "ip": host.ip(), "web_nodes": possible, "web": web });
+        planner.fill(include_str!("../../templates/balancer.cfg"), facts)
+    };
+    let unit = haproxy(planner, &format!("lb{copy}"), None, text(0));
+    let unit = unit.live_file("haproxy.cfg", text(planner.layout.site.web));
+    draining(planner, unit.listening(vec![planner.layout.at(host, port::HTTP)]))
 }
 
 pub fn network(planner: &Planner<'_>) -> Unit {

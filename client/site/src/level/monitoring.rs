@@ -5,6 +5,7 @@
 
 use super::{Planner, Unit};
 use crate::layout::{Host, Layout, port};
+use crate::machine::{WEB_MAX, WebNode};
 use plait_control::fail::{Fail, Res};
 use plait_control::home;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
@@ -42,7 +43,7 @@ fn make_keys(layout: &Layout) -> Res<()> {
     home::replace(&dir.join("ca.pem"), &authority).and_then(|()| home::replace(&dir.join("own.pem"), &own))
 }
 
-fn prometheus(planner: &Planner<'_>) -> Unit {
+pub fn prometheus(planner: &Planner<'_>) -> Unit {
     let address = planner.layout.at(Host::Monitoring, port::PROMETHEUS);
     let words = [
         "--config.file=prometheus.yml",
@@ -51,11 +52,18 @@ fn prometheus(planner: &Planner<'_>) -> Unit {
         "--storage.tsdb.path=data",
         "--storage.tsdb.retention.size=256MB",
     ];
+    let target = |web: WebNode| {
+        let address = planner.layout.at(Host::WebGateway(web), port::HTTP);
+        json!({ "targets": [address], "labels": { "unit": format!("{web}/gateway") } })
+    };
+    let web_nodes: serde_json::Value = WebNode::first(planner.layout.site.web).map(target).collect();
     planner
         .unit("prometheus", None, &planner.tools["prometheus"], &words)
         .listening(vec![address])
         .file("prometheus.yml", planner.fill(include_str!("../../templates/prometheus.yml"), json!({})))
         .file("web.yml", include_str!("../../templates/prometheus-web.yml").to_owned())
+        .file("web-nodes.json", String::new())
+        .live_file("web-nodes.json", format!("{web_nodes:#}\n"))
 }
 
 fn jaeger(planner: &Planner<'_>) -> Unit {
@@ -79,6 +87,7 @@ fn jaeger(planner: &Planner<'_>) -> Unit {
 pub fn units(planner: &Planner<'_>) -> Res<[Unit; 3]> {
     make_keys(planner.layout)?;
     let mut traces = planner.own_unit("traces", None, &["traces"])?;
-    traces.program.digest = format!("{:?} {}", planner.layout.site.otlp, planner.layout.block.base());
+    traces.program.digest =
+        format!("{:?} {} {WEB_MAX}", planner.layout.site.otlp, planner.layout.block.base());
     Ok([prometheus(planner), jaeger(planner), traces])
 }

@@ -3,37 +3,39 @@
 use super::{Planner, Unit};
 use crate::description::Kind;
 use crate::layout::{Host, port};
+use crate::machine::Machine;
 use crate::variables;
 use plait_control::fail::Res;
 use plait_control::slot::Slot;
 use plait_control::supervise::plan::Check;
 use serde_json::json;
 
-pub fn nginx(planner: &Planner<'_>, slot: Slot) -> Res<Unit> {
-    let (layout, name) = (planner.layout, format!("{slot}/nginx"));
+pub fn nginx(planner: &Planner<'_>, machine: Machine) -> Res<Unit> {
+    let (layout, slot, name) = (planner.layout, machine.node(), format!("{machine}/nginx"));
     let served = layout.site.application.served()?;
-    let facts = json!({ "slot": slot, "serves_all": served.as_os_str().is_empty(), "serves_app": served.as_os_str() == "app" });
+    let facts = json!({ "me": planner.facts_of(machine), "serves_all": served.as_os_str().is_empty(), "serves_app": served.as_os_str() == "app" });
     let text = planner.fill(include_str!("../../templates/nginx.conf"), facts);
     let words = ["-e", "stderr", "-p", ".", "-c", "nginx.conf"];
     let mut unit = planner.unit(&name, Some(slot), &planner.tools["nginx"], &words);
     unit.directories = vec!["temp"];
-    let unit = unit.listening(vec![layout.at(Host::Node(slot), port::HTTP)]).file("nginx.conf", text);
+    let unit = unit.listening(vec![layout.at(machine.host(), port::HTTP)]).file("nginx.conf", text);
     Ok(unit.link("served", layout.code(slot).join(served)).link("mount", layout.place.mount(slot)))
 }
 
 /// Gives a unit the application's variables. It starts again when the code changes.
-fn with_application(planner: &Planner<'_>, slot: Slot, mut unit: Unit) -> Unit {
-    unit.program.environment.extend(variables::of(planner.layout, slot));
+fn with_application(planner: &Planner<'_>, machine: Machine, mut unit: Unit) -> Unit {
+    unit.program.environment.extend(variables::on(planner.layout, machine));
     unit.program.digest = planner.code.to_owned();
     unit
 }
 
-pub fn php(planner: &Planner<'_>, slot: Slot) -> Unit {
+pub fn php(planner: &Planner<'_>, machine: Machine) -> Unit {
     let site = &planner.layout.site;
     let words = ["--nodaemonize", "--allow-to-run-as-root", "--prefix", ".", "--fpm-config", "php-fpm.conf"];
-    let mut unit = planner.unit(&format!("{slot}/php"), Some(slot), &planner.tools["php-fpm"], &words);
+    let mut unit =
+        planner.unit(&format!("{machine}/php"), Some(machine.node()), &planner.tools["php-fpm"], &words);
     unit.program.check = Check::Socket(unit.program.directory.join("ping.sock"));
-    let unit = with_application(planner, slot, unit)
+    let unit = with_application(planner, machine, unit)
         .file(
             "php-fpm.conf",
             planner.fill(include_str!("../../templates/php-fpm.conf"), json!({ "workers": site.workers })),
@@ -62,5 +64,5 @@ pub fn cron(planner: &Planner<'_>, slot: Slot) -> Res<Option<Unit>> {
     }
     let unit = planner.own_unit(&format!("{slot}/cron"), Some(slot), &["cron", &slot.to_string()])?;
     let table = jobs.iter().map(|job| format!("{}\n", job.line)).collect();
-    Ok(Some(with_application(planner, slot, unit).file(crate::cron::TABLE, table)))
+    Ok(Some(with_application(planner, Machine::Node(slot), unit).file(crate::cron::TABLE, table)))
 }

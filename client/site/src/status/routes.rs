@@ -1,7 +1,7 @@
 //! Rate, errors, latency and Apdex of each route in the last minute, from the logs of NGINX.
 
 use crate::layout::Layout;
-use plait_control::slot::Slot;
+use crate::machine::Machine;
 use plait_control::tail;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -95,10 +95,10 @@ fn summarise(logs: &[String], now_ms: u64) -> Vec<Route> {
 
 /// The routes with the most requests first.
 pub fn of(layout: &Layout, now_ms: u64) -> Vec<Route> {
-    let log = |slot: Slot| {
-        tail::end_of(&layout.place.log(&format!("{slot}/nginx")), LOG_BYTES_MAX).unwrap_or_default()
+    let log = |machine: Machine| {
+        tail::end_of(&layout.place.log(&format!("{machine}/nginx")), LOG_BYTES_MAX).unwrap_or_default()
     };
-    summarise(&Slot::ALL.map(log), now_ms)
+    summarise(&Machine::all(layout.site.web).map(log).collect::<Vec<_>>(), now_ms)
 }
 
 #[cfg(test)]

@@ -2,9 +2,9 @@
 
 use super::ASK_MAX;
 use crate::layout::Layout;
+use crate::machine::{Machine, WebNode};
 use plait_control::process::Process;
 use plait_control::process::tree::Table;
-use plait_control::slot::Slot;
 use plait_control::supervise::talk::{NodeState, UnitView};
 use plait_library::Admin;
 use serde::{Deserialize, Serialize};
@@ -15,7 +15,7 @@ const STATEMENTS_MAX: usize = 8;
 
 #[derive(Debug, Clone, Serialize)]
 pub struct Usage {
-    /// A node, or `edge` for the units that belong to none.
+    /// A node, a web node, or `edge` for the units that belong to none.
     pub name: String,
     /// Processor time of the present processes and of their children that have ended.
     pub cpu_s: f64,
@@ -41,25 +41,27 @@ fn disk_bytes(path: &Path) -> u64 {
 
 pub fn of(layout: &Layout, units: &[UnitView]) -> Vec<Usage> {
     let table = Table::read();
-    let usage = |owner: Option<Slot>| {
+    let usage = |owner: Option<Machine>| {
+        let machine =
+            |unit: &UnitView| WebNode::of(&unit.name).map(Machine::Web).or(unit.owner.map(Machine::Node));
         let own =
-            || units.iter().filter(move |unit| unit.owner == owner && (unit.planned || owner.is_some()));
+            || units.iter().filter(move |unit| machine(unit) == owner && (unit.planned || owner.is_some()));
+        let data = if let Some(Machine::Node(slot)) = owner { Some(layout.place.node(slot)) } else { None };
         let tree = |unit: &UnitView| match unit.pid.and_then(Process::now) {
             Some(leader) if unit.planned => table.tree(&leader, &layout.place.dir()),
             process => Vec::from_iter(process),
         };
         let processes: Vec<Process> = own().flat_map(tree).collect();
-        let dirs =
-            own().map(|unit| layout.unit_dir(&unit.name)).chain(owner.map(|slot| layout.place.node(slot)));
+        let dirs = own().map(|unit| layout.unit_dir(&unit.name)).chain(data);
         let times = processes.iter().flat_map(|process| [process.cpu(), process.cpu_of_children()]).flatten();
         Usage {
-            name: owner.map_or_else(|| "edge".to_owned(), |slot| slot.to_string()),
+            name: owner.map_or_else(|| "edge".to_owned(), |machine| machine.to_string()),
             cpu_s: times.sum::<std::time::Duration>().as_secs_f64(),
             pss_bytes: processes.iter().filter_map(Process::pss_bytes).sum(),
             disk_bytes: dirs.map(|dir| disk_bytes(&dir)).sum(),
         }
     };
-    Slot::ALL.into_iter().map(Some).chain([None]).map(usage).collect()
+    Machine::all(layout.site.web).map(Some).chain([None]).map(usage).collect()
 }
 
 /// The statements with the longest single run first.

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 const STATEMENT_CHARS_MAX: usize = 80;
 const STATEMENTS_SHOWN: usize = 3;
+const UNITS_IN_LINE: usize = 3;
 
 fn row(cells: &[&str]) -> Vec<String> {
     cells.iter().map(|cell| (*cell).to_owned()).collect()
@@ -34,14 +35,17 @@ async fn gather(ctx: &Ctx, status: &Status) -> Res<(Figures, u64, Value)> {
     Ok((figures, pss_bytes, document))
 }
 
-/// One line for each level.
+/// One line for each level, and further ones for the web nodes.
 fn levels(status: &Status) -> String {
-    let mut rows: Vec<Vec<String>> = Vec::new();
+    let (mut rows, mut level): (Vec<Vec<String>>, &str) = (Vec::new(), "");
     for unit in status.units.iter().filter(|unit| unit.level != "outside" || !unit.healthy) {
         let requests = unit.requests.map_or_else(String::new, |n| format!(" ({})", count(n)));
         let cell = format!("{} {}{requests}", unit.name, unit.word);
-        match rows.last_mut().filter(|row| row[0].trim() == unit.level) {
-            Some(row) => row.push(cell),
+        let is_same = level == unit.level;
+        level = &unit.level;
+        match rows.last_mut().filter(|_| is_same) {
+            Some(row) if row.len() <= UNITS_IN_LINE => row.push(cell),
+            Some(_) => rows.push(vec![String::new(), cell]),
             None => rows.push(vec![format!("  {}", unit.level), cell]),
         }
     }
@@ -60,6 +64,11 @@ fn addresses(ctx: &Ctx, status: &Status, console: Option<&str>) -> String {
     }
     rows.extend(console.map(|address| row(&["  console", address])));
     rows.push(row(&["  outgoing", &format!("calls come from {}", status.gateways.join(", "))]));
+    if !status.web_nodes.is_empty() {
+        let pairs: Vec<String> =
+            status.web_nodes.iter().map(|web| format!("{} uses {}", web.name, web.node)).collect();
+        rows.push(row(&["  web nodes", &pairs.join(", ")]));
+    }
     if !status.mistakes.is_empty() {
         let names = json!(status.mistakes).to_string().replace(['[', ']', '"'], "");
         rows.push(row(&["  UNSAFE", &format!("{names}; to end that: {}", ctx.command("site up"))]));
