@@ -136,11 +136,12 @@ async fn refuse_faults(ctx: &Context, status: &Status, leaving: &[WebNode]) -> R
             && unit.web_node.is_none_or(|web| !leaving.contains(&web))
     };
     status.units.iter().find(has_failed).map_or(Ok(()), |unit| {
+        let name = unit.web_node.map_or_else(|| unit.name.clone(), |web| web.to_string());
         Err(Fail::state(
             "the site is not scaled while a unit is down",
             format!("{} is {}", unit.name, unit.word),
         )
-        .next(ctx.command(&format!("start {}", unit.name))))
+        .next(ctx.command(&format!("start {name}"))))
     })
 }
 
@@ -261,10 +262,15 @@ pub async fn act(ctx: &Context, name: &str, deed: Deed) -> Res<Done> {
     }
     let mut chosen = names.iter().filter(|name| own().filter(changes).any(|view| view.name == **name));
     let first = chosen.next().unwrap_or(&gateway);
-    let mut done = unit::act(ctx, first, deed).await?;
+    let rename = |text: &String| text.replace(first, name);
+    let mut done = unit::act(ctx, first, deed).await.map_err(|fail| Fail {
+        what: rename(&fail.what),
+        next: fail.next.iter().map(rename).collect(),
+        ..fail
+    })?;
     for name in chosen {
         unit::act(ctx, name, deed).await?;
     }
-    done.text = done.text.replace(first, name);
+    done.text = rename(&done.text);
     Ok(done)
 }

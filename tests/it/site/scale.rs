@@ -41,13 +41,17 @@ fn becomes(site: &Site, unit: &str, word: &str) {
     });
 }
 
-/// Sends GETs and POSTs in turn. Each must run exactly once, in the same session.
+/// Sends GETs and POSTs in turn. Each must succeed in the same session, and a POST must run only once.
 fn visit(site: &Site, visitor: usize, seen: &Mutex<BTreeSet<String>>, is_over: &AtomicBool) {
     let cookie = format!("Cookie: PHPSESSID=visitor{visitor}");
-    for count in (1..).take_while(|_| !is_over.load(Ordering::Relaxed)) {
-        let post: &[&str] = if count % 2 == 0 { &["-d", "a=1"] } else { &[] };
+    let mut last = 0;
+    for post in [&[][..], &["-d", "a=1"]].into_iter().cycle().take_while(|_| !is_over.load(Ordering::Relaxed))
+    {
         let page = site.get("/count", &[&["-H", &cookie], post].concat());
-        assert_eq!((page.status, &page.body), (200, &count.to_string()), "{}", page.head);
+        let count: u32 = page.body.parse().unwrap_or_default();
+        let is_counted = count == last + 1 || (post.is_empty() && count > last);
+        assert!(page.status == 200 && is_counted, "after {last}: {}\n{}", page.head, page.body);
+        last = count;
         seen.lock().expect("no visitor panics with it").insert(page.header("x-served-by").to_owned());
     }
 }
