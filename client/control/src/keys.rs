@@ -16,8 +16,8 @@ use rcgen::{
 use std::path::{Path, PathBuf};
 
 const SQL: &str = "sql";
-const SQL_CERT: &str = "server.pem";
-const SQL_KEY: &str = "server.key";
+pub const SQL_CERT: &str = "server.pem";
+pub const SQL_KEY: &str = "server.key";
 
 /// The files of the certificate for SQL and of its private key.
 pub fn for_sql(place: &Place) -> [PathBuf; 2] {
@@ -27,7 +27,7 @@ pub fn for_sql(place: &Place) -> [PathBuf; 2] {
 /// Makes the keys if there are none.
 pub fn make(place: &Place) -> Res<()> {
     make_once(&place.keys(), || generate(&place.name))?;
-    make_once(&place.keys().join(SQL), || generate_for_sql(&place.name))
+    make_once(&place.keys().join(SQL), || generate_for_sql(&place.name, &[]))
 }
 
 fn make_once(dir: &Path, generate: impl Fn() -> Result<Vec<(String, String)>, Error>) -> Res<()> {
@@ -52,10 +52,12 @@ fn authority(name: String) -> Result<CertifiedIssuer<'static, KeyPair>, Error> {
     CertifiedIssuer::self_signed(authority, KeyPair::generate()?)
 }
 
-/// One certificate serves all nodes, because the front door passes a client to any of them.
-fn generate_for_sql(cluster: &str) -> Result<Vec<(String, String)>, Error> {
+/// One certificate serves all nodes, because the front door passes a client to any of them. It names this machine,
+/// and `hosts`.
+pub fn generate_for_sql(cluster: &str, hosts: &[String]) -> Result<Vec<(String, String)>, Error> {
     let (authority, key) = (authority(format!("plait {cluster} sql"))?, KeyPair::generate()?);
-    let mut server = CertificateParams::new(["localhost", "127.0.0.1", "::1"].map(str::to_owned))?;
+    let local = ["localhost", "127.0.0.1", "::1"].map(str::to_owned);
+    let mut server = CertificateParams::new([&local, hosts].concat())?;
     server.distinguished_name.push(DnType::CommonName, "127.0.0.1");
     server.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     server.use_authority_key_identifier_extension = true;
@@ -65,7 +67,7 @@ fn generate_for_sql(cluster: &str) -> Result<Vec<(String, String)>, Error> {
 }
 
 /// Generates the certificates and keys between nodes. Returns pairs of file name and PEM text.
-fn generate(cluster: &str) -> Result<Vec<(String, String)>, Error> {
+pub fn generate(cluster: &str) -> Result<Vec<(String, String)>, Error> {
     let authority = authority(format!("plait {cluster}"))?;
     let mut files = vec![("ca.pem".to_owned(), authority.pem())];
     for slot in Slot::ALL {

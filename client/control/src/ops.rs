@@ -11,6 +11,7 @@ pub mod failover;
 pub mod fault;
 pub mod files;
 pub mod findings;
+pub mod hosts;
 pub mod load;
 pub mod node;
 pub mod probe;
