@@ -2,6 +2,7 @@
 
 mod access;
 mod accounts;
+mod backup;
 mod busy;
 mod cache;
 mod contents;
@@ -37,3 +38,4 @@ mod turns;
 mod units;
 mod upgrade;
 mod wire;
+mod zones;

@@ -46,11 +46,13 @@ const MAY_SEE: &[(&str, &[&str])] = &[
         &["plait-library", "plait-load", "plait-mount", "plait-proto", "plait-story", "plait-wire"],
     ),
     ("plait-site", &["plait-control", "plait-library", "plait-proto"]),
+    ("plait-backup", &["plait-control", "plait-site"]),
     ("plait-labs", &["plait-control", "plait-library", "plait-story"]),
     ("plait-console", &["plait-control", "plait-labs", "plait-library", "plait-site", "plait-story"]),
     (
         "plait-cli",
         &[
+            "plait-backup",
             "plait-console",
             "plait-control",
             "plait-labs",
@@ -63,7 +65,19 @@ const MAY_SEE: &[(&str, &[&str])] = &[
     ),
     ("plait-client", &["plait-cli", "plait-control", "plait-library"]),
     ("plait-story", &[]),
-    ("plait", &["plait-bench", "plait-chaos", "plait-client", "plait-host", "plait-upgrade"]),
+    ("plait", &["plait-bench", "plait-chaos", "plait-client", "plait-dump", "plait-host", "plait-upgrade"]),
+    (
+        "plait-dump",
+        &[
+            "plait-base",
+            "plait-store",
+            "plait-sql",
+            "plait-replica",
+            "plait-host",
+            "plait-proto",
+            "plait-upgrade",
+        ],
+    ),
     (
         "plait-upgrade",
         &["plait-base", "plait-consensus", "plait-store", "plait-sql", "plait-replica", "plait-host"],

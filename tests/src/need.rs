@@ -11,6 +11,12 @@ pub fn program(name: &str) -> bool {
     met(name, probe.is_ok_and(|status| status.success()), "is not installed")
 }
 
+/// Like [`program`], for one that has no `--version`. It is only looked for.
+pub fn on_path(name: &str) -> bool {
+    let paths = std::env::var_os("PATH").unwrap_or_default();
+    met(name, std::env::split_paths(&paths).any(|dir| dir.join(name).is_file()), "is not installed")
+}
+
 /// Like [`program`], for the servers of the site. They are not in an ordinary user's PATH.
 pub fn site() -> bool {
     let has = |name| std::path::Path::new("/usr/sbin").join(name).exists();

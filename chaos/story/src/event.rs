@@ -132,6 +132,9 @@ impl Event {
                 )
             }
             "checkpoint_begun" => format!("writes a checkpoint (seqno {})", fact("seqno")),
+            "ids_retired" => {
+                format!("has dropped or emptied {}; its next id was {}", fact("table"), fact("next"))
+            }
             "checkpoint_done" => format!("has written its checkpoint (seqno {})", fact("seqno")),
             "checkpoint_failed" => format!("can't write its checkpoint: {}", fact("why")),
             "log_cut" => format!("drops the entries of its log below {}", fact("below")),
@@ -179,6 +182,9 @@ impl Event {
     fn other_words(&self) -> String {
         match self.name.as_str() {
             "site_up" => format!("the site is up, with {}: plait site up", self.fact("application")),
+            "backup_stored" => format!("the backup {} is stored: plait backup create", self.fact("id")),
+            "restored" => format!("is restored from the backup {}: plait backup restore", self.fact("id")),
+            "site_scaled" => format!("the number of web nodes is {}: plait site scale", self.fact("web")),
             "site_down" => "the site is brought down: plait site down".into(),
             "unit_started" => "is started: plait start".into(),
             "unit_crashed" => format!("has crashed: {}", self.fact("how")),

@@ -150,6 +150,7 @@ impl Bug {
             ) => &["packs"],
             Bug::Files(files::Bug::SentAgainBlindly) => &["window"],
             Bug::Files(files::Bug::SleepCountsAsSilence) => &["silence"],
+            Bug::Files(files::Bug::BackupUnpinsContents) => &["backup"],
             Bug::Files(_) => &["files"],
             Bug::Store(bug) => match bug {
                 S::LastSeenAtCommit | S::SameOriginSkipped | S::CertWindowOffByOne => {
@@ -197,6 +198,7 @@ impl Bug {
                 | store::Bug::RowGrantedEarly
                 | store::Bug::DeadlockUnseen,
             ) => "queues",
+            Bug::Files(files::Bug::BackupUnpinsContents) => "backups",
             Bug::Store(store::Bug::CollationNotCertified) => "names",
             Bug::Store(store::Bug::TriggerSkipped) => "triggers",
             Bug::Store(store::Bug::PurgedUnderOthers | store::Bug::RemovalNotExported) => "purges",

@@ -93,6 +93,8 @@ pub enum Verb {
     /// Run a web application on the cluster, behind real web servers, balancers and a CDN
     #[command(subcommand)]
     Site(verb::site::SiteVerb),
+    /// Back up the database, the cache and the files at one instant, and restore them
+    Backup(verb::backup::BackupArgs),
     /// Print the address of the live console, open it, or record it
     Console(verb::console::ConsoleArgs),
     /// Learn by doing: labs that run on a cluster of their own, and check themselves
@@ -225,6 +227,8 @@ pub enum Verb {
         /// One node only
         node: Option<Slot>,
     },
+    /// Write the configuration, keys and systemd units for a new cluster on three machines
+    Hosts(verb::hosts::HostsArgs),
     /// Check the machine and the cluster
     Doctor,
     /// Print addresses and credentials as variables for a shell
@@ -507,6 +511,7 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Down { wipe } => verb::down::run(ctx, wipe).await?,
         Verb::Ls => verb::ls::run(ctx).await?,
         Verb::Status { watch, every } => verb::status::run(ctx, watch, every).await?,
+        Verb::Backup(args) => return verb::backup::run(ctx, args).await,
         Verb::Console(args) => verb::console::run(ctx, &args).await?,
         Verb::Lab(args) => return verb::lab::run(ctx, args).await,
         Verb::Wipe { nodes, i_accept_data_loss } => {
@@ -553,6 +558,7 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Wait { what, node } => verb::wait::run(ctx, what, node).await?,
         Verb::Doctor => return verb::doctor::run(ctx).await,
         Verb::Env => verb::env::run(ctx)?,
+        Verb::Hosts(args) => verb::hosts::run(ctx, args)?,
         Verb::Config(verb) => verb::config::run(ctx, &verb).await?,
         Verb::Debug(verb) => verb::debug::run(ctx, &verb)?,
         Verb::Drill { what } => return verb::drill::run(ctx, &what).await,

@@ -1,5 +1,6 @@
 //! The subcommands (*verbs*) of `plait`, one file for each subcommand or group of subcommands.
 
+pub mod backup;
 pub mod bootstrap;
 pub mod cache;
 pub mod chaos;
@@ -15,6 +16,7 @@ pub mod explain;
 pub mod failover;
 pub mod fault;
 pub mod files;
+pub mod hosts;
 pub mod jobs;
 pub mod lab;
 pub mod load;

@@ -71,6 +71,8 @@ export function showCluster(cluster) {
   byId("banner").dataset.level = cluster.level;
   setText(byId("sentence"), cluster.sentence);
   setText(byId("mode"), `weaker promises: ${cluster.mode}`);
+  setText(byId("backups"), cluster.backups ?? "");
+  byId("backups").hidden = !cluster.backups;
   byId("mode").hidden = cluster.mode === "default";
   cluster.nodes.forEach((node, at) => nodeViews[at](node));
   linkViews.forEach((show) => show(cluster.links));

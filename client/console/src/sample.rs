@@ -90,6 +90,7 @@ impl Sampler {
             "level": level,
             "sentence": sentence,
             "mode": findings::mode(&now.accounts),
+            "backups": plait_control::backups::Record::of(place, &view.cluster).sentences(now_us()),
             "nodes": now.accounts.each_ref().map(|account| node(view, account)),
             "links": self.links(view, last.as_ref(), &now),
             "faults": view.faults.iter().map(|fault| json!({ "id": fault.id, "text": fault.text })).collect::<Value>(),

@@ -147,6 +147,22 @@ impl Cluster {
         Ok(Cluster { id, born, base, rest: flat, text: text.to_owned() })
     }
 
+    /// A new cluster with the settings of another one's file, whose nodes will get their data from a backup. The place of
+    /// the mounts is not taken over, because the other cluster may still use it.
+    pub fn like(text: &str) -> Res<Cluster> {
+        let id = Cluster::new(Cluster::parse(text)?.base)?.id;
+        let mut document: toml_edit::DocumentMut = text.parse().expect("it was parsed a moment ago");
+        document.remove(mounts::KEY);
+        document.get_mut("files").and_then(|files| files.as_table_like_mut()?.remove("directory"));
+        document["id"] = toml_edit::value(id);
+        Cluster::parse(&document.to_string())
+    }
+
+    /// A new cluster that takes the place of this one, with all its settings.
+    pub fn successor(&self) -> Res<Cluster> {
+        Cluster::parse(&self.text.replacen(&self.id, &Cluster::new(self.base)?.id, 1))
+    }
+
     pub fn block(&self) -> Block {
         Block::new(self.base).expect("a loaded cluster has a port base in range")
     }

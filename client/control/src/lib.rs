@@ -4,6 +4,7 @@
 //! them. Long operations report their steps to a [`context::Reporter`].
 
 pub mod account;
+pub mod backups;
 pub mod cluster;
 pub mod context;
 pub mod events;

@@ -18,6 +18,7 @@ mod links;
 mod node;
 pub mod plan;
 mod programs;
+mod schedule;
 mod server;
 pub mod start;
 pub mod talk;
@@ -193,9 +194,12 @@ impl Supervisor {
     /// Checks once a second that the cluster's directory still exists. If it is gone, no command can reach the
     /// supervisor, so the supervisor and its nodes exit. If only the socket is gone, it is created again.
     async fn watch_directory(self, end: tokio::sync::mpsc::Sender<&'static str>) {
-        let place = self.read().place.clone();
+        let (place, mut next_backup) = (self.read().place.clone(), tokio::time::Instant::now());
         loop {
             tokio::time::sleep(LOOK_EVERY).await;
+            if next_backup <= tokio::time::Instant::now() && self.back_up_if_due() {
+                next_backup = tokio::time::Instant::now() + schedule::PAUSE;
+            }
             if !place.run().exists() {
                 let _ = end.send("the cluster's directory was deleted").await;
                 return;

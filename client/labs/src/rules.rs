@@ -77,13 +77,17 @@ pub(crate) fn words(command: &str) -> Result<Vec<String>, String> {
             }
             true
         }
+        // The other options name another cluster, or a place outside the lab.
+        [backup, rest @ ..] if backup == "backup" => rest
+            .iter()
+            .all(|word| !word.starts_with('-') || ["--replace", "--dry-run"].contains(&word.as_str())),
         [verb, ..] => VERBS.contains(&verb.as_str()),
         [] => false,
     };
     if !allowed {
         let (verbs, chaos) = (VERBS.join(", "), CHAOS_VERBS.join(", "));
         return Err(format!(
-            "a lab can't run `{command}`; a command begins with one of {verbs}, site, or chaos and one of {chaos}"
+            "a lab can't run `{command}`; a command begins with one of {verbs}, site, backup, or chaos and one of {chaos}"
         ));
     }
     for (at, word) in words.iter().enumerate() {

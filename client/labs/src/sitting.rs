@@ -354,5 +354,7 @@ async fn remove(ctx: &Context) -> Res<bool> {
         return Ok(false);
     }
     home::make_dir(&ctx.place.run())?;
-    down::down(ctx, true).await.map(|_| true)
+    let backups = plait_control::backups::dir(&ctx.place);
+    down::down(ctx, true).await?;
+    home::remove_tree(&backups).map(|()| true)
 }

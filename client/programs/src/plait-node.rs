@@ -6,5 +6,8 @@
 static ALLOCATOR: plait_host::alloc::Allocator = plait_host::alloc::Allocator;
 
 fn main() {
+    if std::env::args_os().nth(1).is_some_and(|word| word == "backup") {
+        std::process::exit(plait_dump::main());
+    }
     std::process::exit(plait_host::cli::main(plait_upgrade::run));
 }

@@ -6,6 +6,7 @@
 //! A dump consists of the type, the value, the format version and a checksum. It is untrusted input, so
 //! reading it may return an error but never fails in any other way.
 
+mod file;
 mod packed;
 mod read;
 mod write;
@@ -101,7 +102,11 @@ const SUMS: [u64; 256] = {
 };
 
 fn checksum(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(0, |sum, byte| SUMS[usize::from(sum as u8 ^ byte)] ^ sum >> 8)
+    checksum_after(0, bytes)
+}
+
+fn checksum_after(sum: u64, bytes: &[u8]) -> u64 {
+    bytes.iter().fold(sum, |sum, byte| SUMS[usize::from(sum as u8 ^ byte)] ^ sum >> 8)
 }
 
 #[cfg(test)]

@@ -39,4 +39,6 @@ plait_base::planted_bugs! {
     WriteOvertakes,
     /// An uploaded file still counts as removed after it has got its name.
     NamedFileFreed,
+    /// The contents of removed files are dropped although a backup still needs them.
+    BackupUnpinsContents,
 }

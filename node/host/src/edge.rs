@@ -5,6 +5,7 @@
 
 pub mod accept;
 pub mod admin;
+mod backup;
 mod brake;
 pub mod cache;
 pub mod client;

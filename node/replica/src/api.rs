@@ -153,6 +153,8 @@ pub enum Request {
     Tally(TallyRequest),
     /// Begins a checkpoint now, without waiting for the log to grow. Answered at once with [`Reply::Done`].
     Checkpoint,
+    /// A step of a backup. Answered with [`Reply::Backup`].
+    Backup(crate::BackupRequest),
 }
 
 /// A client's request to the replicated counters.
@@ -176,6 +178,7 @@ pub enum Reply {
     Cache(Bytes),
     Files(Result<plait_files::Answer, plait_files::Errno>),
     Tally(i64),
+    Backup(crate::BackupPart),
     /// The request was refused by the node itself, not by the target room.
     Refused(Refusal),
     Done,
@@ -188,7 +191,7 @@ impl Reply {
             Reply::Store(reply) => reply,
             Reply::Refused(refusal) => Err(refusal.into()),
             Reply::Done => Ok(plait_sql::Reply::default()),
-            Reply::Cache(_) | Reply::Files(_) | Reply::Tally(_) => {
+            Reply::Cache(_) | Reply::Files(_) | Reply::Tally(_) | Reply::Backup(_) => {
                 unreachable!("only a request to another room is answered like this")
             }
         }

@@ -112,6 +112,8 @@ fn note(
             out.push(Output::Event(Event::AddedOverNewer { seqno: place.seqno, over }));
         }
     }
+    let retired = store.dropped_counters(place.seqno).filter(|counter| counter.next > 1);
+    out.extend(retired.map(|counter| Output::Event(Event::IdsRetired(counter))));
     let done = matches!(verdict, Verdict::Done { .. });
     if plait_store::Op::is_purge(&proposal.op) {
         // The nodes purge by themselves, at any time. The counters describe the work of clients.

@@ -43,6 +43,8 @@ pub enum Event {
         first: i64,
         last: i64,
     },
+    /// A table that has given out ids was dropped or emptied. A restore must not give them out again.
+    IdsRetired(plait_store::Counter),
     /// An addition (`n = n + 1`) from this node was applied to a row that changed after the addition was
     /// proposed.
     AddedOverNewer {
@@ -193,6 +195,7 @@ impl Event {
             Event::Ordered { .. } => "ordered",
             Event::CacheOrdered { .. } => "cache_ordered",
             Event::IdsReserved { .. } => "ids_reserved",
+            Event::IdsRetired(_) => "ids_retired",
             Event::AddedOverNewer { .. } => "added_over_newer",
             Event::DuplicateAnswered { .. } => "duplicate_answered",
             Event::Held { .. } => "held",
@@ -243,6 +246,10 @@ impl Event {
             ],
             Event::IdsReserved { table, first, last } => {
                 vec![("table", table.to_string()), ("first", first.to_string()), ("last", last.to_string())]
+            }
+            Event::IdsRetired(plait_store::Counter { table, number, next }) => {
+                let table = plait_store::names::dotted(table.clone());
+                vec![("table", table), ("number", number.to_string()), ("next", next.to_string())]
             }
             Event::AddedOverNewer { seqno, over } => {
                 vec![("seqno", seqno.to_string()), ("over", over.to_string())]

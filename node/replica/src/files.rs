@@ -70,6 +70,8 @@ enum Changing {
     Own,
     /// The node begins its session.
     Begin,
+    /// The change marks the beginning of the backup with this ticket.
+    Backup(Ticket),
 }
 
 struct Asking {
@@ -265,6 +267,12 @@ impl Replica {
         self.change_files_on(Terms::default(), now, whose, change, life);
     }
 
+    /// Proposes a change without any effect. The root directory has no locks.
+    pub(crate) fn order_backup(&mut self, now: Now, ticket: Ticket) {
+        let nothing = Change::Hint(plait_files::op::Hint::Closing(Ino::ROOT));
+        self.change_files(now, Changing::Backup(ticket), nothing, None);
+    }
+
     fn change_files_on(
         &mut self,
         terms: Terms,
@@ -308,6 +316,7 @@ impl Replica {
             Changing::Probe => self.files.locks.missed = true,
             Changing::Own => self.files.tidying = false,
             Changing::Begin => self.files.beginning = false,
+            Changing::Backup(ticket) => self.backup_ordered(ticket, Err(refusal)),
         }
     }
 
@@ -386,6 +395,7 @@ impl Replica {
             }
             Changing::Lock(locking) => self.locked(now, (id, seqno), locking, answer),
             Changing::Probe => {}
+            Changing::Backup(ticket) => self.backup_ordered(ticket, Ok(())),
             Changing::Own => self.files.tidying = false,
             Changing::Begin => {
                 self.files.beginning = false;

@@ -1,5 +1,6 @@
-//! The first checkpoint of a cluster that starts from an existing SQL store, with an empty cache and no files.
+//! The first checkpoint of a cluster that starts from existing data: a converted SQL store, or a backup.
 
+use crate::backup::Services;
 use crate::checkpoint::store_rows;
 use crate::head::{Head, Part};
 use plait_base::room::Checkpointed;
@@ -22,11 +23,17 @@ impl FirstCheckpoint {
     /// `store` is the state after the entry at `index`. The members are the first three.
     pub fn new(store: Store, index: Index, term: Term) -> FirstCheckpoint {
         let seqno = store.applied();
-        let states: [(Room, Box<dyn Checkpointed>); 3] = [
-            (Room::Store, Box::new(store)),
-            (Room::Cache, Box::new(Cache::new(0))),
-            (Room::Files, Box::new(Tree::new())),
-        ];
+        FirstCheckpoint::of(Services { index, store, cache: Cache::new(0), files: Tree::new() }, term, seqno)
+    }
+
+    /// `seqno` is that of the last operation in any of the services.
+    pub fn of(
+        Services { index, store, cache, files }: Services,
+        term: Term,
+        seqno: Seqno,
+    ) -> FirstCheckpoint {
+        let states: [(Room, Box<dyn Checkpointed>); 3] =
+            [(Room::Store, Box::new(store)), (Room::Cache, Box::new(cache)), (Room::Files, Box::new(files))];
         let parts = states
             .iter()
             .map(|(room, state)| (*room, Part { verdicts: Verdicts::default(), head: state.head() }));

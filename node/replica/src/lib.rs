@@ -13,6 +13,7 @@
 pub mod api;
 mod apply;
 mod apply_queue;
+mod backup;
 mod cache_clients;
 mod cache_room;
 mod cache_share;
@@ -38,6 +39,7 @@ mod tests;
 mod transfer;
 
 pub use api::*;
+pub use backup::{BACKUP_CONTENTS_MAX, BackupPart, BackupRequest, Services, ServicesImporter};
 pub use cache_step::CacheStep;
 pub use event::Event;
 pub use first_checkpoint::FirstCheckpoint;

@@ -52,6 +52,7 @@ pub struct Replica {
     pub(crate) checkpoints: Checkpoints,
     pub(crate) prepared: Option<Prepared>,
     pub(crate) incoming: Option<Incoming>,
+    pub(crate) backup: Option<crate::backup::Backup>,
     /// Sender, index and term of a snapshot that was offered while no checkpoint location was free.
     pub(crate) offer: Option<(Slot, Index, Term)>,
     pub(crate) counters: Counters,
@@ -152,6 +153,7 @@ impl Replica {
             checkpoints,
             prepared: None,
             incoming: None,
+            backup: None,
             offer: None,
             counters: Counters::default(),
             heard: Heard::default(),
@@ -198,6 +200,7 @@ impl Replica {
             Input::Interrupt { session } => self.interrupt(session),
             Input::Closed { session } => {
                 self.close_session(session);
+                self.backup_closed(session);
                 self.cache_input(now, session, CacheInput::Closed);
             }
             Input::Cache { client, input } => self.cache_input(now, client, input),
@@ -210,6 +213,7 @@ impl Replica {
             Request::Cache { door, commands } => self.start_cache(now, ticket, session, door, commands),
             Request::Files(request) => self.start_files(now, ticket, request),
             Request::Tally(request) => self.start_tally(now, ticket, request),
+            Request::Backup(request) => self.start_backup(now, ticket, session, request),
             Request::Checkpoint => {
                 self.checkpoints.wanted = true;
                 self.out.push(Output::Reply { ticket, reply: Reply::Done });
@@ -256,6 +260,7 @@ impl Replica {
             self.go_on_resigning(now);
             self.tend_checkpoint();
             self.prepare_snapshot(now);
+            self.tend_backup(now);
             if self.collecting {
                 self.collect();
             }
@@ -391,7 +396,8 @@ impl Replica {
     fn collect(&mut self) {
         let last = self.rooms.last.seqno;
         let shared = [self.checkpoints.snapshot(), self.prepared.as_ref().map(|prepared| prepared.at.seqno)];
-        let shared = shared.into_iter().flatten().fold(last, Seqno::min);
+        let backup = self.backup.as_ref().and_then(|backup| backup.position());
+        let shared = shared.into_iter().flatten().chain(backup).fold(last, Seqno::min);
         let mut budget = self.config.limits.step_work_max;
         let oldest = self.sessions.oldest_snapshot().map_or(shared, |oldest| oldest.min(shared));
         self.collecting = self.rooms.store.state.collect(oldest, &mut budget);

@@ -333,6 +333,9 @@ impl Replica {
             });
         };
         self.reset_sessions();
+        self.end_backup(crate::Refusal::NotPrimary {
+            why: "it has got a new state from another node".to_owned(),
+        });
         self.local = local(&self.config);
         let old = std::mem::replace(&mut self.rooms, rooms);
         self.reset_cache(now, old.cache.state);

@@ -45,3 +45,4 @@ pub use request::{
     Change, Client, OUT_PARAMETERS, PART_BYTES, Param, Patience, Prepared, Reply, Request, Rest, Step, Texts,
 };
 pub use session::{Context, Progress, RETRIES_MAX, Session};
+pub use users::logins::Login;

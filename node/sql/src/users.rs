@@ -7,6 +7,7 @@
 //! Not here: checking a password (the protocol).
 
 pub(crate) mod access;
+pub(crate) mod logins;
 pub(crate) mod rights;
 pub(crate) mod statements;
 

@@ -19,6 +19,7 @@ mod certify;
 pub mod check;
 mod collation;
 mod collect;
+mod counters;
 mod definition;
 pub mod error;
 mod estimate;
@@ -49,6 +50,7 @@ pub use add::may_add;
 pub use alter::AlterRules;
 pub use apply::PRIMARY;
 pub use collation::{Charset, Collation};
+pub use counters::Counter;
 pub use definition::{
     Check, Column, ColumnHead, ColumnType, Event, ForeignKey, Form, Generated, IndexDef, IndexPart, Members,
     Origin, Referential, Stamp, TableDef, Trigger,

@@ -13,7 +13,7 @@ use plait_host::config::Config;
 use plait_host::disk::checkpoints::{Bounds, SledCheckpoints};
 use plait_host::disk::file::{FileDisk, Mode};
 use plait_host::disk::{Checkpoints, Done, Files, Report};
-use plait_replica::FirstCheckpoint;
+use plait_replica::{FirstCheckpoint, Services};
 
 pub struct Fresh {
     checkpoint: FirstCheckpoint,
@@ -23,24 +23,40 @@ pub struct Fresh {
 }
 
 impl Fresh {
-    pub fn new(state: State) -> Fresh {
+    pub(crate) fn new(state: State) -> Fresh {
         // Position 0 means that there is no checkpoint. Only a cluster that never had a leader is there.
         let (index, term) = (state.index.max(Index(1)), state.term.max(Term(1)));
         let seqno = state.store.applied();
         Fresh { checkpoint: FirstCheckpoint::new(state.store, index, term), index, term, seqno }
     }
 
+    /// A state whose last operation has `seqno`.
+    pub fn of(services: Services, seqno: Seqno) -> Fresh {
+        let (index, term) = (services.index.max(Index(1)), Term(1));
+        Fresh {
+            checkpoint: FirstCheckpoint::of(Services { index, ..services }, term, seqno),
+            index,
+            term,
+            seqno,
+        }
+    }
+
     /// Writes all files of the node into `config.data_dir`.
     pub fn write(&mut self, config: &Config, progress: Progress) -> Result<(), Error> {
-        let (dir, member) = (&config.data_dir, MemberId::first(config.slot));
-        self.write_checkpoint(config, progress).map_err(Error::at(dir))?;
+        self.write_checkpoint(config, progress).map_err(Error::at(&config.data_dir))?;
         progress(None);
+        self.write_own(config, progress)
+    }
+
+    /// Writes the files in which the nodes differ: the log and the identity.
+    pub fn write_own(&self, config: &Config, progress: Progress) -> Result<(), Error> {
+        let (dir, member) = (&config.data_dir, MemberId::first(config.slot));
         self.write_log(config, member).map_err(Error::at(dir))?;
         let identity = plait_consensus::identity(config.cluster, member, true);
         stage::write(&dir.join(File::Identity.to_string()), &identity, progress)
     }
 
-    fn write_checkpoint(&mut self, config: &Config, progress: Progress) -> Result<(), String> {
+    pub fn write_checkpoint(&mut self, config: &Config, progress: Progress) -> Result<(), String> {
         let (report, mut done) = Report::new();
         let bounds = Bounds { cache_bytes: config.host.checkpoint_cache_bytes, bytes_per_s: 0 };
         let mut storage =

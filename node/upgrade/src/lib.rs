@@ -16,6 +16,7 @@ mod survey;
 mod tests;
 
 pub use command::run;
+pub use fresh::Fresh;
 
 use plait_base::Slot;
 use plait_host::config::Config;
@@ -25,7 +26,7 @@ use survey::Need;
 
 /// Why a cluster was not converted. Its old files are whole in each case.
 #[derive(Debug, thiserror::Error)]
-enum Error {
+pub enum Error {
     #[error("{}: {why}", path.display())]
     Disk { path: PathBuf, why: String },
     /// Fewer than two nodes have a readable log, so confirmed writes may be missing.

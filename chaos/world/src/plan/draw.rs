@@ -17,8 +17,9 @@ use plait_base::Draws;
 /// clients compete for rows, tables and ids; two thirds of its seeds have faults. `names` is alike, with
 /// texts that differ only in case.
 /// In `triggers`, each write fires a trigger. In `purges`, rows are deleted and tombstones purged; in `objects`, tables
-/// swap their names and databases are created. Both have faults as `queues` has.
-pub const PROFILES: [&str; 11] = [
+/// swap their names and databases are created. Both have faults as `queues` has. In `backups`, backups are taken while
+/// nodes die, freeze and are cut off.
+pub const PROFILES: [&str; 12] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -30,6 +31,7 @@ pub const PROFILES: [&str; 11] = [
     "triggers",
     "purges",
     "objects",
+    "backups",
 ];
 
 /// Start and end of each storm (a period with faults), in ms.
@@ -59,6 +61,8 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "failover" => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW_CPU]),
         "distant" if seed.is_multiple_of(2) => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW]),
         "triggers" => faults(seed, &kinds),
+        "backups" if seed % 3 != 1 => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, PAUSE, SLOW, WIPE]),
+        "backups" => Vec::new(),
         "queues" | "names" | "purges" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
         "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "objects" => Vec::new(),
         _ => return None,
@@ -147,6 +151,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "queues" => competing(plan),
         "purges" => purging(plan),
         "objects" => with_objects(plan),
+        "backups" => with_backups(plan),
         "triggers" => with_triggers(plan),
         "names" => namesakes(plan),
         _ => plan,
@@ -189,6 +194,15 @@ fn purging(mut plan: Plan) -> Plan {
     };
     plan.loads = vec![like("churn", 2, 300_000), like("seats", 4, 4000), like("orders", 3, 4000)];
     plan.loads.push(audit);
+    plan
+}
+
+fn with_backups(mut plan: Plan) -> Plan {
+    let audit = plan.loads.pop().expect("each plan has an audit");
+    let (kind, clients, pause_us, think_us) = ("backups".to_owned(), 6, 80_000, 2000);
+    plan.loads =
+        vec![LoadPlan { kind, clients, pause_us, think_us, roam_per_mille: 300, ..audit.clone() }, audit];
+    (plan.limits.chunk_bytes, plan.limits.step_work_max, plan.step_us) = (8 << 10, 1024, 15);
     plan
 }
 

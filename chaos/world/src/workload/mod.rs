@@ -7,6 +7,7 @@
 //! leads to the same run.
 
 pub mod audit;
+pub mod backups;
 pub mod batches;
 pub mod bulk;
 pub mod cache;
@@ -69,6 +70,7 @@ pub fn names() -> Vec<&'static str> {
         "triggers",
         "churn",
         "objects",
+        "backups",
     ];
     [&OF_THE_STORE[..], &others, &plait_load::NAMES, &plait_load::CACHE_NAMES].concat()
 }
@@ -318,6 +320,7 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         "names" => drive(plan, names::Names::new(plan.clone())),
         "churn" => drive(plan, churn::Churn::default()),
         "objects" => drive(plan, objects::Objects::default()),
+        "backups" => drive(plan, backups::Backups::default()),
         "audit" => drive(plan, audit::Audit),
         _ => Box::new(recorded::Recording::new(plan)),
     }

@@ -558,7 +558,8 @@ impl World {
             }
         }
         // Only one node serves cache writes, and the simulation does not forward clients to that node.
-        let is_elsewhere = self.plan.loads[self.clients[c].load].kind.starts_with("cache");
+        let is_elsewhere =
+            self.plan.loads[self.clients[c].load].kind.starts_with("cache") || self.runs(c, "backups");
         if self.plan.faults.is_empty()
             && !is_elsewhere
             && let Some(Err(why)) = error.map(busy::ended)

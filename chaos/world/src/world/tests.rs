@@ -44,6 +44,11 @@ fn renamings_are_whole_and_a_database_is_created_once() {
     are_valid("objects", 3);
 }
 
+#[test]
+fn a_backup_is_one_instant_of_all_three_services() {
+    are_valid("backups", 3);
+}
+
 fn are_valid(profile: &str, seeds: u64) {
     for seed in 1..=seeds {
         let plan = plan::draw(seed, profile).expect("the profile exists");

@@ -7,17 +7,21 @@ use plait_control::ops::down::{self, Down};
 pub use down::{BUSY_MAX, end, only_me};
 
 pub async fn run(ctx: &Ctx, wipe: bool) -> Res<()> {
+    let backups = plait_backup::repository::whereabouts(&ctx.place);
     let Down { ended, was_deleted } = down::down(&ctx.control(), wipe).await?;
     let name = &ctx.place.name;
     ctx.say.result(
         "down",
-        serde_json::json!({ "name": name, "ended": ended, "wiped": wipe || was_deleted }),
+        serde_json::json!({ "name": name, "ended": ended, "wiped": wipe || was_deleted, "repository": backups.as_ref().map(|it| &it.0), "key_file": backups.as_ref().map(|it| &it.1) }),
         || {
             if was_deleted {
                 format!(
                     "The directory of '{name}' was gone, but these processes still ran, and were ended: {}.",
                     ended.join(", ")
                 )
+            } else if let Some((address, key)) = backups.as_ref().filter(|_| wipe) {
+                let (key, restore) = (key.display(), ctx.command("backup restore latest"));
+                format!("Cluster '{name}' is down and its data is gone. Its backups stay.\n  repository  {address}\n  key         {key}\n  next: {restore}")
             } else if wipe {
                 format!("Cluster '{name}' is down and its data is gone.")
             } else {

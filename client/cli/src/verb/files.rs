@@ -138,7 +138,7 @@ fn rights(entry: &wire::Entry) -> String {
 }
 
 /// A time as text, in UTC.
-fn time(nanoseconds: i64) -> String {
+pub(super) fn time(nanoseconds: i64) -> String {
     match time::OffsetDateTime::from_unix_timestamp(nanoseconds.div_euclid(1_000_000_000)) {
         Ok(at) => format!("{} {:02}:{:02}:{:02}", at.date(), at.hour(), at.minute(), at.second()),
         // A program may set any timestamp, even one that cannot be shown as a date.

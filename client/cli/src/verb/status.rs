@@ -44,7 +44,12 @@ async fn once(ctx: &Ctx) -> Res<()> {
     let mut document = status.json(&ctx.control());
     let units = talk::units(&ctx.place).await.unwrap_or_default();
     document["units"] = serde_json::json!(units);
-    ctx.say.result("status", document, || Page(&status).text(ctx) + &site(ctx, &units));
+    ctx.say.result("status", document, || {
+        let record = plait_control::backups::Record::of(&ctx.place, &status.view.cluster);
+        let backups = Some(record.sentences(plait_control::events::now_us())).filter(|text| !text.is_empty());
+        let backups = backups.map(|text| format!("\n{}\n", say::wrap(&text, WIDTH))).unwrap_or_default();
+        Page(&status).text(ctx) + &backups + &site(ctx, &units)
+    });
     Ok(())
 }
 

@@ -20,7 +20,7 @@ const ASK_EVERY: Duration = Duration::from_millis(10);
 /// Deadline of one request.
 const ASK_MAX: Duration = Duration::from_secs(1);
 /// Table for the readiness check. It has one row per node, with a new token for each check.
-const TABLE: &str = "plait_ready";
+pub const TABLE: &str = "plait_ready";
 
 /// Asks a node whether it is serving. If not, returns the reason as the error.
 pub async fn serves(block: Block, slot: Slot) -> Result<(), String> {

@@ -196,6 +196,7 @@ impl Status {
             "nodes": nodes,
             "findings": findings::all(ctx, &self.accounts),
             "lost_files": findings::lost(&self.accounts),
+            "backups": crate::backups::Record::of(&ctx.place, &self.view.cluster).json(crate::events::now_us()),
             "faults": self.view.faults,
             "front_door": self.view.front(),
             "port_base": self.view.port_base,

@@ -25,8 +25,19 @@ enum Length {
 }
 
 pub fn value(bytes: &[u8]) -> Option<Value> {
+    let (kind, rest) = bytes.split_first()?;
+    first_value(*kind, rest).map(|(value, _)| value)
+}
+
+/// Reads the name of a key in a database file. Also returns the bytes after it.
+pub fn name(bytes: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     let mut source = Source { input: Input(bytes), room: EXPANDED_BYTES_MAX };
-    let kind = source.input.byte()?;
+    Some((source.string()?, source.input.0))
+}
+
+/// Reads a value of this kind. Also returns the bytes after it.
+pub fn first_value(kind: u8, bytes: &[u8]) -> Option<(Value, &[u8])> {
+    let mut source = Source { input: Input(bytes), room: EXPANDED_BYTES_MAX };
     let value = match kind {
         kind::STRING => Value::Bytes(source.string()?.into()),
         kind::LIST => Value::List(source.many(|source| source.blob())?),
@@ -51,7 +62,7 @@ pub fn value(bytes: &[u8]) -> Option<Value> {
         _ => return None,
     };
     // Redis never stores an empty collection, so such a value is invalid.
-    (!value.is_empty()).then_some(value)
+    (!value.is_empty()).then_some((value, source.input.0))
 }
 
 pub fn libraries(bytes: &[u8]) -> Option<Vec<Vec<u8>>> {

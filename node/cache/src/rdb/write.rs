@@ -44,6 +44,13 @@ pub fn value(value: &Value) -> Vec<u8> {
     out.0
 }
 
+/// The name of a key in a database file.
+pub fn name(name: &[u8]) -> Vec<u8> {
+    let mut out = Output(Vec::new());
+    out.string(name);
+    out.0
+}
+
 pub fn libraries<'a>(codes: impl Iterator<Item = &'a [u8]>) -> Vec<u8> {
     let mut out = Output(Vec::new());
     codes.for_each(|code| out.kind(kind::FUNCTIONS).string(code));

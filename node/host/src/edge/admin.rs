@@ -163,6 +163,15 @@ impl Admin for AdminDoor {
         }
     }
 
+    type BackupStream = super::backup::Parts;
+
+    async fn backup(
+        &self,
+        steps: Request<tonic::Streaming<wire::BackupStep>>,
+    ) -> Answered<Self::BackupStream> {
+        Ok(Response::new(super::backup::serve(self.doors.clone(), steps.into_inner())))
+    }
+
     async fn power_off(&self, _: Request<wire::PowerOffRequest>) -> Answered<wire::Done> {
         // If power cuts can be simulated, the process ends before it answers.
         let refused = ask(&self.doors, self.answer_timeout, Control::PowerOff).await;

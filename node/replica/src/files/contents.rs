@@ -4,7 +4,7 @@
 //! name of its chunk is proposed. So a large file does not delay the log, and confirmed writes survive the loss of any
 //! one node.
 //! Invariant: a chunk is removed only when the tree does not refer to it, and no proposal that names it can be under
-//! way (`unused`). A node that is behind the log removes nothing.
+//! way (`unused`). A node that is behind the log, or serves a backup, removes nothing.
 //!
 //! Not here: how chunks are stored (`plait_files::packs`).
 
@@ -30,7 +30,7 @@ use message::Piece;
 use outbox::Outbox;
 use plait_base::contents::{Answer, Op};
 use plait_base::{Bytes, Digest, Index, Mono, Now, Room, Slot};
-use plait_files::Chunk;
+use plait_files::{Chunk, zoo};
 use std::collections::{BTreeMap, BTreeSet};
 use unused::{FOR_A_WRITE, FOR_READERS, Unused};
 
@@ -206,7 +206,10 @@ impl Replica {
                 self.lost_chunk(now, name);
                 self.fetch_missing(now);
             }
-            Answer::Found { token, name, bytes } => self.found_for_peer(now, token, name, bytes),
+            Answer::Found { token, name, bytes } => {
+                self.backup_found(token, &bytes);
+                self.found_for_peer(now, token, name, bytes);
+            }
             Answer::Joined { token, chunk } => self.extents_joined(now, token, chunk),
         }
     }
@@ -300,6 +303,18 @@ impl Replica {
         }
     }
 
+    /// True if the tree is at the last committed entry, and this node has all its chunks.
+    pub(crate) fn has_all_contents(&self) -> bool {
+        !crate::apply_queue::Queue::has_work(&self.rooms.files) && self.files.contents.missing.len() == 0
+    }
+
+    /// Reads a chunk. Returns the token of the answer.
+    pub(crate) fn find_content(&mut self, name: Digest) -> u64 {
+        let token = self.files.contents.next_token();
+        self.out.push(Output::Contents(Op::Find { token, name }));
+        token
+    }
+
     /// True if the tree has every change that a client may know of.
     fn has_current_files(&self, now: Now) -> bool {
         self.consensus.may_read(now, Room::Files).is_ok()
@@ -327,6 +342,10 @@ impl Replica {
     }
 
     fn drop_unused(&mut self, now: Now) {
+        let is_pinned = self.backup.as_ref().is_some_and(|backup| backup.holds_contents());
+        if is_pinned && !zoo::on(zoo::Bug::BackupUnpinsContents) {
+            return;
+        }
         // Entries that are not applied yet may refer to a chunk, and this node may have its only copy.
         let known = self.consensus.commit().max(self.consensus.stable(Room::Files));
         if !self.has_current_files(now) || self.consensus.applied_in(Room::Files) < known {

@@ -1,0 +1,13 @@
+//! Backups of a cluster: making, listing, thinning out, verifying and restoring them. See docs/backups.md.
+//!
+//! `plait-node backup` turns a node's state into a directory and back. restic stores that directory, encrypted and
+//! without repeating what earlier backups have. This crate runs both, and prints nothing.
+//! Invariant: a backup exists only once restic has stored all of it, and a cluster is replaced only by a complete one.
+
+mod code;
+pub mod create;
+mod program;
+pub mod prune;
+pub mod repository;
+pub mod restore;
+pub mod retention;

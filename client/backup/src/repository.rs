@@ -1,0 +1,331 @@
+//! A cluster's repository of restic: its address, its key, and the backups in it.
+//!
+//! A backup is a snapshot with the tags `plait`, `name=CLUSTER`, `taken=MICROSECONDS` and `position=INDEX`. Other snapshots in
+//! the same repository are never touched.
+
+use crate::program::{self, Ended, RUN_MAX};
+use plait_control::backups;
+use plait_control::context::Context;
+use plait_control::fail::{Code, Fail, Res};
+use plait_control::home::{self, Place};
+use plait_control::ops::down;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::fs::{File, TryLockError};
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+use tokio::process::Command;
+
+/// The variables for S3 that are kept with its address, so that scheduled backups have them too.
+const CREDENTIALS: [&str; 3] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_DEFAULT_REGION"];
+/// restic repeats a failed request for many minutes. It is ended at a failure that comes this long after the first one of a
+/// series. A pause of this length begins a new series.
+const FAILING_MAX: Duration = Duration::from_secs(30);
+/// A disk with less than this has no room for the packs that restic writes at one time.
+const FREE_BYTES_MIN: u64 = 128 << 20;
+const BUSY_MAX: Duration = Duration::from_secs(60);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+const INSTALL: &str = "install it: sudo apt-get install restic";
+
+/// The options that name another repository than the one used last.
+#[derive(Debug, Default, Clone)]
+pub struct Choice {
+    /// A directory, or `s3:` and an address.
+    pub address: Option<String>,
+    pub key_file: Option<PathBuf>,
+}
+
+/// The file `repository.json`.
+#[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
+struct Stored {
+    /// `None`: the directory `repository` beside this file.
+    address: Option<String>,
+    /// `None`: the file `key` beside this file.
+    key_file: Option<PathBuf>,
+    credentials: BTreeMap<String, String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Backup {
+    pub id: String,
+    pub taken_us: u64,
+    pub position: u64,
+}
+
+/// While this exists, no other command works on the cluster's backups.
+pub struct Repository {
+    pub ctx: Context,
+    pub dir: PathBuf,
+    stored: Stored,
+    /// Each program inherits it as its input. So the lock stands until an orphan has ended too.
+    lock: File,
+}
+
+impl Choice {
+    fn apply(&self, stored: &mut Stored) -> Res<()> {
+        let absolute = |path: &Path| std::path::absolute(path).map_err(|e| Fail::file("use", path, &e));
+        if let Some(address) = &self.address {
+            let is_remote = address.starts_with("s3:");
+            if !is_remote && address.split('/').next().is_some_and(|first| first.contains(':')) {
+                return Err(Fail::usage(
+                    format!("'{address}' is no repository"),
+                    "it must be a directory, or S3",
+                )
+                .next("for example: --repo /mnt/backups, or --repo s3:https://HOST/BUCKET"));
+            }
+            let local = || absolute(Path::new(address)).map(|path| path.display().to_string());
+            stored.address = Some(if is_remote { address.clone() } else { local()? });
+        }
+        if stored.address.as_ref().is_some_and(|address| address.starts_with("s3:")) {
+            stored
+                .credentials
+                .extend(CREDENTIALS.iter().filter_map(|it| Some((it.to_string(), std::env::var(it).ok()?))));
+        }
+        if let Some(file) = &self.key_file {
+            File::open(file).map_err(|e| {
+                Fail::usage(format!("can't read the key in {}", file.display()), e.to_string())
+                    .next("check --key-file")
+            })?;
+            stored.key_file = Some(absolute(file)?);
+        }
+        Ok(())
+    }
+}
+
+fn stored(dir: &Path) -> Res<Stored> {
+    let path = dir.join("repository.json");
+    match std::fs::read_to_string(&path) {
+        Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(Stored::default()),
+        text => serde_json::from_str(&text.map_err(|e| Fail::file("read", &path, &e))?).map_err(|e| {
+            Fail::usage(format!("{} can't be used", path.display()), e.to_string())
+                .next("remove it, and name the repository again with --repo; no backup is lost")
+        }),
+    }
+}
+
+impl Stored {
+    fn whereabouts(&self, dir: &Path) -> (String, PathBuf) {
+        let address = self.address.clone().unwrap_or_else(|| dir.join("repository").display().to_string());
+        (address, self.key_file.clone().unwrap_or_else(|| dir.join("key")))
+    }
+}
+
+/// The address and the key file of a cluster's repository, if it has one.
+pub fn whereabouts(place: &Place) -> Option<(String, PathBuf)> {
+    let dir = backups::dir(place);
+    stored(&dir).ok().map(|stored| stored.whereabouts(&dir)).filter(|(_, key)| key.exists())
+}
+
+impl Repository {
+    pub async fn open(ctx: &Context, choice: &Choice) -> Res<Repository> {
+        let dir = backups::dir(&ctx.place);
+        home::make_dir(&dir)?;
+        let path = dir.join("lock");
+        let lock = File::options().create(true).read(true).append(true).open(&path);
+        let (lock, began) = (lock.map_err(|e| Fail::file("open", &path, &e))?, Instant::now());
+        while let Err(error) = lock.try_lock() {
+            if let TryLockError::Error(e) = error {
+                return Err(Fail::file("lock", &path, &e));
+            } else if began.elapsed() > ctx.patience(BUSY_MAX) {
+                return Err(Fail::timeout("another command works on these backups", "it has not finished")
+                    .next("wait for it; a scheduled backup may be running"));
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+        let mut stored = stored(&dir)?;
+        choice.apply(&mut stored)?;
+        Ok(Repository { ctx: ctx.clone(), dir, stored, lock })
+    }
+
+    /// The address, and the file with the key.
+    pub fn whereabouts(&self) -> (String, PathBuf) {
+        self.stored.whereabouts(&self.dir)
+    }
+
+    fn inherited_lock(&self) -> Res<Stdio> {
+        self.lock.try_clone().map(Stdio::from).map_err(|e| Fail::file("share", &self.dir.join("lock"), &e))
+    }
+
+    pub(crate) async fn node(&self, what: &str, words: &[&OsStr]) -> Res<Value> {
+        program::node(self.inherited_lock()?, self.ctx.patience(RUN_MAX), what, words).await
+    }
+
+    /// The cluster that is being made from a backup.
+    pub(crate) fn scratch(&self) -> Place {
+        Place { home: self.dir.join("work"), name: "scratch".to_owned() }
+    }
+
+    /// Removes the files of the last command, and returns their directory.
+    pub(crate) async fn clear(&self) -> Res<PathBuf> {
+        let scratch = self.scratch();
+        if scratch.exists() {
+            down::down(&self.ctx.at(scratch.clone()).silent(), true).await?;
+        }
+        home::remove_tree(&scratch.home).map(|()| scratch.home)
+    }
+
+    async fn once(&self, words: &[&str], dir: &Path, each: &mut dyn FnMut(String)) -> Res<Ended> {
+        let ((address, key), mut command) = (self.whereabouts(), Command::new("restic"));
+        // The user's own variables describe another repository.
+        for name in std::env::vars_os()
+            .map(|(name, _)| name)
+            .filter(|name| name.as_encoded_bytes().starts_with(b"RESTIC_"))
+        {
+            command.env_remove(name);
+        }
+        command
+            .env("RESTIC_REPOSITORY", address)
+            .env("RESTIC_PASSWORD_FILE", key)
+            .envs(&self.stored.credentials);
+        command
+            .env("RESTIC_CACHE_DIR", self.dir.join("cache"))
+            .args(words)
+            .current_dir(dir)
+            .stdin(self.inherited_lock()?);
+        let mut series: Option<(Instant, Instant)> = None;
+        let mut is_hopeless = |line: &str| {
+            let first = series
+                .filter(|(_, last)| last.elapsed() < FAILING_MAX)
+                .map_or(Instant::now(), |(first, _)| first);
+            line.contains("retrying after") && {
+                series = Some((first, Instant::now()));
+                first.elapsed() > FAILING_MAX || line.contains("no space left")
+            }
+        };
+        program::run(&mut command, self.ctx.patience(RUN_MAX), each, &mut is_hopeless).await.map_err(|e| {
+            Fail::unfit("can't run restic, which stores the backups", e.to_string()).next(INSTALL)
+        })
+    }
+
+    /// Runs restic in `dir`. `what` says what its failure means.
+    pub(crate) async fn restic(
+        &self,
+        what: &str,
+        words: &[&str],
+        dir: &Path,
+        each: &mut dyn FnMut(String),
+    ) -> Res<()> {
+        let mut ended = self.once(words, dir, each).await?;
+        if ended.code != Some(0) && ended.said.contains("unlock") {
+            // This removes only the locks of processes that have ended.
+            self.once(&["unlock"], dir, &mut drop).await?;
+            ended = self.once(words, dir, each).await?;
+        }
+        if ended.code == Some(0) { Ok(()) } else { Err(self.explain(what, ended.said)) }
+    }
+
+    fn explain(&self, what: &str, said: String) -> Fail {
+        let ((address, key), has) =
+            (self.whereabouts(), |words: &[&str]| words.iter().any(|it| said.contains(it)));
+        // restic 0.14 may crash at a full disk, and then does not name the cause.
+        let disk = home::file_system(&Path::new(&address).join("data"));
+        let is_full = disk.is_ok_and(|(_, free_bytes)| free_bytes < FREE_BYTES_MIN);
+        let (code, next) = match () {
+            _ if has(&["wrong password"]) => (
+                Code::Usage,
+                format!("{} is not the key of {address}; name the right one: --key-file FILE", key.display()),
+            ),
+            _ if has(&["no space left"]) || is_full && has(&["panic"]) => {
+                (Code::Unfit, "free some space, and try again; no backup is harmed".into())
+            }
+            _ if has(&["dial tcp", "connection", "EOF", "was ended after"]) => {
+                (Code::Unfit, format!("try again when {address} answers; no backup is harmed"))
+            }
+            _ if has(&["Is there a repository"]) => {
+                (Code::WrongState, format!("check the address {address}, and its credentials"))
+            }
+            _ => (
+                Code::Invalid,
+                "the repository may be damaged: try another backup, and see docs/backups.md".into(),
+            ),
+        };
+        Fail::new(code, what, format!("restic: {said}")).next(next)
+    }
+
+    /// Makes the repository and its key if there are none, and uses them from now on. Returns true if it has made a key.
+    pub(crate) async fn prepare(&self) -> Res<bool> {
+        let ((address, key), file) = (self.whereabouts(), self.dir.join("repository.json"));
+        let is_local = !address.starts_with("s3:");
+        let is_known = file.exists() && stored(&self.dir)? == self.stored;
+        if is_known && key.exists() && (self.stored.address.is_some() || Path::new(&address).exists()) {
+            return Ok(false);
+        }
+        let (has_no_key, has_repository) =
+            (!key.exists(), is_local && Path::new(&address).join("config").exists());
+        if has_no_key && (has_repository || is_known) {
+            return Err(Fail::state(
+                format!("the key of {address} is missing"),
+                format!("{} does not exist", key.display()),
+            )
+            .next("put it back, or name it: --key-file FILE"));
+        } else if has_no_key {
+            home::replace(&key, &format!("{}{}\n", home::secret()?, home::secret()?))?;
+        }
+        if has_repository
+            || self.restic("", &["init"], &self.dir, &mut drop).await.map(|()| false).or_else(|fail| {
+                let exists = fail.why.contains("already");
+                if exists {
+                    Ok(true)
+                } else {
+                    Err(Fail { what: "the repository was not made".into(), ..fail })
+                }
+            })?
+        {
+            self.list().await?;
+        }
+        home::replace(&file, &serde_json::to_string(&self.stored).expect("it is JSON")).map(|()| has_no_key)
+    }
+
+    pub(crate) fn tags(&self) -> String {
+        format!("plait,name={}", self.ctx.place.name)
+    }
+
+    /// The backups of the cluster, oldest first.
+    pub async fn list(&self) -> Res<Vec<Backup>> {
+        let (address, key) = self.whereabouts();
+        if self.stored == Stored::default() && !Path::new(&address).exists() {
+            return Ok(Vec::new());
+        } else if !key.exists() {
+            return Err(Fail::usage(
+                format!("{address} needs its key"),
+                format!("{} does not exist", key.display()),
+            )
+            .next("name it: --key-file FILE"));
+        }
+        let (mut text, words) = (String::new(), ["snapshots", "--json", "--no-lock", "--tag", &self.tags()]);
+        self.restic("the backups can't be listed", &words, &self.dir, &mut |line| text += &line).await?;
+        let snapshots: Option<Vec<Value>> =
+            serde_json::from_str(&text).map_err(|e| Fail::bug("restic did not list the backups", e))?;
+        let backup = |snapshot: &Value| {
+            let tags = snapshot["tags"].as_array()?;
+            let tag = |name: &str| tags.iter().find_map(|tag| tag.as_str()?.strip_prefix(name)?.parse().ok());
+            Some(Backup {
+                id: snapshot["short_id"].as_str()?.to_owned(),
+                taken_us: tag("taken=")?,
+                position: tag("position=")?,
+            })
+        };
+        let mut all: Vec<Backup> = snapshots.iter().flatten().filter_map(backup).collect();
+        all.sort_by_key(|backup| backup.taken_us);
+        Ok(all)
+    }
+
+    /// `which` is `latest`, or the beginning of an id.
+    pub(crate) async fn find(&self, which: &str) -> Res<Backup> {
+        let mut all = self.list().await?;
+        let (name, is_empty) = (&self.ctx.place.name, all.is_empty());
+        all.retain(|backup| which == "latest" || !which.is_empty() && backup.id.starts_with(which));
+        let (why, next) = match all.pop() {
+            Some(found) if all.is_empty() || which == "latest" => return Ok(found),
+            Some(_) => ("several ids begin like that".to_owned(), "backup ls"),
+            None if is_empty => {
+                (format!("{} has none of the cluster '{name}'", self.whereabouts().0), "backup create")
+            }
+            None => ("no id begins like that".to_owned(), "backup ls"),
+        };
+        Err(Fail::state(format!("there is no backup '{which}'"), why).next(self.ctx.command(next)))
+    }
+}

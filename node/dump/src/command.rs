@@ -1,0 +1,144 @@
+//! `plait-node backup`: prints the result of one step as JSON. `plait backup` runs it.
+
+use crate::manifest::{FORMAT, Ids, Manifest};
+use crate::source::Source;
+use crate::{cache, compare, files, sql};
+use anyhow::{Context, Result};
+use clap::Parser;
+use plait_base::{Index, Slot};
+use plait_host::config::Config;
+use plait_host::exit::Exit;
+use plait_replica::Services;
+use plait_upgrade::Fresh;
+use serde_json::{Value, json};
+use std::path::{Path, PathBuf};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+/// Writes and reads the contents of a backup. `plait backup` runs this.
+#[derive(Parser)]
+#[command(name = "plait-node backup")]
+enum Verb {
+    /// Writes the state of the running node with this configuration into an empty directory.
+    Dump { config: PathBuf, dir: PathBuf },
+    /// Prints the id counters of the running node.
+    Ids { config: PathBuf },
+    /// Makes the data directories of three new nodes. They are named n1 to n3, beside that of the configuration.
+    Load {
+        config: PathBuf,
+        dir: PathBuf,
+        /// A list as `ids` prints it. No table will give out an id below its counter there.
+        #[arg(long)]
+        ids: Option<PathBuf>,
+    },
+    /// Lists the parts in which two directories differ.
+    Compare { one: PathBuf, other: PathBuf },
+}
+
+/// Runs the command with the words after the program's name, and returns its exit code.
+pub fn main() -> i32 {
+    plait_host::alloc::configure();
+    plait_host::alloc::mark_working_thread();
+    plait_host::sys::keep_files_private();
+    match run(Verb::parse_from(std::env::args_os().skip(1))) {
+        Ok(result) => {
+            println!("{result}");
+            0
+        }
+        Err(error) => {
+            eprintln!("{error:#}");
+            let is_disk = error.chain().any(|cause| cause.is::<std::io::Error>());
+            if is_disk { Exit::Environment(String::new()) } else { Exit::WrongState(String::new()) }.code()
+        }
+    }
+}
+
+fn now_us() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |span| span.as_micros() as u64)
+}
+
+fn read_config(path: &Path) -> Result<Config> {
+    let text = std::fs::read_to_string(path).with_context(|| path.display().to_string())?;
+    Config::read(&text, &[]).map_err(|why| anyhow::anyhow!("{}: {why}", path.display()))
+}
+
+fn pin(config: &Config) -> Result<Source> {
+    let socket = config.listen.admin.strip_prefix(plait_proto::local::SCHEME);
+    Source::pin(Path::new(socket.context("the node has no Unix socket for administration (`listen.admin`)")?))
+}
+
+fn run(verb: Verb) -> Result<Value> {
+    Ok(match verb {
+        Verb::Dump { config, dir } => {
+            let Manifest { position, taken_us, counts, .. } = dump(&read_config(&config)?, &dir)?;
+            json!({ "position": position, "taken_us": taken_us, "counts": counts })
+        }
+        Verb::Ids { config } => json!(sql::ids(&pin(&read_config(&config)?)?.services()?.store)),
+        Verb::Load { config, dir, ids } => {
+            let floors: Vec<Ids> = match ids {
+                Some(path) => serde_json::from_slice(&std::fs::read(path)?)?,
+                None => Vec::new(),
+            };
+            load(&read_config(&config)?, &dir, &floors)?
+        }
+        Verb::Compare { one, other } => json!(compare::differences(&one, &other, now_us() / 1000)?),
+    })
+}
+
+fn dump(config: &Config, dir: &Path) -> Result<Manifest> {
+    let mut source = pin(config)?;
+    let taken_us = now_us();
+    let Services { index, store, cache, files } = source.services()?;
+    let mut manifest = Manifest {
+        format: FORMAT,
+        cluster: config.cluster.to_string(),
+        position: index.0,
+        taken_us,
+        database: config.sql.database.clone(),
+        counts: Default::default(),
+        ids: Vec::new(),
+        passwords: Vec::new(),
+        cache_settings: Vec::new(),
+    };
+    manifest.counts.files = files::dump(&files, &mut source, dir)?;
+    drop(source);
+    cache::dump(&cache, dir, &mut manifest)?;
+    sql::dump(store, &config.sql, dir, &mut manifest)?;
+    manifest.write(dir).map(|()| manifest)
+}
+
+fn load(config: &Config, dir: &Path, floors: &[Ids]) -> Result<Value> {
+    let manifest = Manifest::read(dir)?;
+    let nodes = Slot::ALL.map(|slot| Config {
+        slot,
+        data_dir: config.data_dir.with_file_name(slot.to_string()),
+        ..config.clone()
+    });
+    nodes.iter().try_for_each(|node| std::fs::create_dir(&node.data_dir)).context("a node's directory")?;
+    let cache = cache::load(dir, &manifest)?;
+    let (store, left_out) = sql::load(config, dir, &manifest, floors)?;
+    let (files, seqno) = files::load(dir, &nodes[0].data_dir, store.applied())?;
+    let mut fresh = Fresh::of(Services { index: Index(1), store, cache, files }, seqno);
+    fresh.write_checkpoint(&nodes[0], &mut |_| {}).map_err(std::io::Error::other)?;
+    nodes[1..]
+        .iter()
+        .try_for_each(|node| copy(&nodes[0].data_dir, &node.data_dir))
+        .context("copying a node")?;
+    nodes.iter().try_for_each(|node| fresh.write_own(node, &mut |_| {})).map_err(std::io::Error::other)?;
+    // Freeing each row would only delay the end of the process.
+    std::mem::forget(fresh);
+    Ok(json!({ "counts": manifest.counts, "left_out": left_out }))
+}
+
+/// Copies the contents of a directory, and syncs them.
+fn copy(from: &Path, to: &Path) -> std::io::Result<()> {
+    for entry in std::fs::read_dir(from)? {
+        let entry = entry?;
+        let target = to.join(entry.file_name());
+        if entry.file_type()?.is_dir() {
+            std::fs::create_dir(&target).and_then(|()| copy(&entry.path(), &target))?;
+        } else {
+            std::fs::copy(entry.path(), &target).and_then(|_| std::fs::File::open(&target)?.sync_all())?;
+        }
+    }
+    std::fs::File::open(to)?.sync_all()
+}

@@ -1,0 +1,56 @@
+//! Compares a backup with a second one, which was taken from a cluster that was restored from the first.
+
+use crate::files::{self, Line};
+use crate::manifest::Manifest;
+use anyhow::Result;
+use plait_base::Digest;
+use std::collections::BTreeMap;
+use std::io::Read;
+use std::path::Path;
+
+const BLOCK_BYTES: u64 = 1 << 20;
+
+/// A fingerprint for each part of a backup, by the part's name.
+type Parts = BTreeMap<String, Digest>;
+
+fn fingerprint(path: &Path) -> Result<Digest> {
+    let (file, mut sum, mut block) = (std::fs::File::open(path)?, Digest::default(), Vec::new());
+    while (&file).take(BLOCK_BYTES).read_to_end(&mut block)? > 0 {
+        sum = Digest::of(&[&sum.0, &block]);
+        block.clear();
+    }
+    Ok(sum)
+}
+
+/// Keys that have expired at `now_ms` do not count, because the restored cluster may have removed them.
+fn parts(dir: &Path, now_ms: u64) -> Result<Parts> {
+    let (manifest, mut parts) = (Manifest::read(dir)?, Parts::new());
+    for entry in std::fs::read_dir(dir.join("sql"))? {
+        let entry = entry?;
+        parts.insert(format!("sql/{}", entry.file_name().display()), fingerprint(&entry.path())?);
+    }
+    parts.insert("the passwords".into(), Digest::of(&[&serde_json::to_vec(&manifest.passwords)?]));
+    let mut sum = Digest::of(&[&serde_json::to_vec(&manifest.cache_settings)?]);
+    crate::cache::load(dir, &manifest)?.write_rdb(now_ms, &mut |bytes| {
+        sum = Digest::of(&[&sum.0, bytes]);
+        anyhow::Ok(())
+    })?;
+    parts.insert("the cache".into(), sum);
+    for line in files::listing(dir)? {
+        let content = if line.has_content() { fingerprint(&line.place(dir))? } else { Digest::default() };
+        let name = format!("files/{}", line.path.bytes().escape_ascii());
+        // A cluster gives the four writable directories to the user who runs it.
+        let is_given =
+            ["var", "pub/media", "pub/static", "app/etc"].iter().any(|it| it.as_bytes() == line.path.bytes());
+        let line = if is_given { Line { uid: 0, gid: 0, times: [line.times[1]; 3], ..line } } else { line };
+        parts.insert(name, Digest::of(&[&serde_json::to_vec(&line)?, &content.0]));
+    }
+    Ok(parts)
+}
+
+/// The names of the parts that differ.
+pub fn differences(one: &Path, other: &Path, now_ms: u64) -> Result<Vec<String>> {
+    let (one, other) = (parts(one, now_ms)?, parts(other, now_ms)?);
+    let extra = other.keys().filter(|name| !one.contains_key(*name));
+    Ok(one.keys().filter(|name| one.get(*name) != other.get(*name)).chain(extra).cloned().collect())
+}

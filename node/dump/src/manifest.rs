@@ -1,0 +1,87 @@
+//! `backup.json`: what a backup is, and the facts for which SQL and the files of Redis have no place.
+
+use anyhow::{Context, Result, ensure};
+use serde::{Deserialize, Serialize};
+use std::path::Path;
+
+pub const FORMAT: u32 = 1;
+const FILE: &str = "backup.json";
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Manifest {
+    pub format: u32,
+    pub cluster: String,
+    /// The entry of the log after which the state was pinned.
+    pub position: u64,
+    pub taken_us: u64,
+    /// The name of the home database.
+    pub database: String,
+    pub counts: Counts,
+    pub ids: Vec<Ids>,
+    pub passwords: Vec<Password>,
+    /// The cache's configuration, users, scripts and functions.
+    pub cache_settings: Vec<(Text, Text)>,
+}
+
+#[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Counts {
+    pub tables: u64,
+    pub rows: u64,
+    pub keys: u64,
+    pub files: u64,
+}
+
+/// The id counter of a table.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Ids {
+    /// `table` in the home database, otherwise `database.table`.
+    pub table: String,
+    /// Identifies the table in its cluster, whatever its name is.
+    pub number: u32,
+    pub next: i64,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Password {
+    pub user: String,
+    pub host: String,
+    pub hashes: Vec<u8>,
+}
+
+/// Bytes in JSON: a string if they are UTF-8, otherwise a list of numbers.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum Text {
+    Utf8(String),
+    Bytes(Vec<u8>),
+}
+
+impl Text {
+    pub fn of(bytes: &[u8]) -> Text {
+        String::from_utf8(bytes.to_vec()).map_or_else(|error| Text::Bytes(error.into_bytes()), Text::Utf8)
+    }
+
+    pub fn bytes(&self) -> &[u8] {
+        match self {
+            Text::Utf8(text) => text.as_bytes(),
+            Text::Bytes(bytes) => bytes,
+        }
+    }
+}
+
+impl Manifest {
+    pub fn write(&self, dir: &Path) -> Result<()> {
+        std::fs::write(dir.join(FILE), serde_json::to_string(self)? + "\n").context(FILE)
+    }
+
+    pub fn read(dir: &Path) -> Result<Manifest> {
+        let text = std::fs::read(dir.join(FILE)).context(FILE)?;
+        let document: serde_json::Value = serde_json::from_slice(&text).context(FILE)?;
+        let format = &document["format"];
+        ensure!(
+            *format == FORMAT,
+            "the backup has format {format}, and this release reads {FORMAT}; use a newer one"
+        );
+        serde_json::from_value(document).context(FILE)
+    }
+}

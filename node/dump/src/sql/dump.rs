@@ -1,0 +1,263 @@
+//! Writes a store as SQL. The definitions are those that `SHOW CREATE` gives to any client.
+//!
+//! Each table's rows have a file of their own, in the order of the primary key. So a backup after new rows shares all but
+//! the ends of those files with the one before it.
+
+use super::engine::Engine;
+use super::literal::{self, name, text};
+use super::{DIR, USERS, VIEWS};
+use crate::manifest::{Ids, Manifest, Password};
+use anyhow::{Context, Result};
+use plait_base::Digest;
+use plait_host::config::Sql;
+use plait_sql::Login;
+use plait_store::objects::Kind;
+use plait_store::{Store, TableInfo, names};
+use std::fs::File;
+use std::io::Write;
+use std::path::Path;
+use std::sync::Arc;
+
+/// An INSERT ends with the row that makes it longer than this.
+const STATEMENT_BYTES: usize = 256 << 10;
+/// The settings under which each stored value is written as it is.
+const MODE: &str = "SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES'";
+const SETTINGS: [&str; 3] = ["SET NAMES utf8mb4", "SET time_zone = '+00:00', foreign_key_checks = 0", MODE];
+/// Length of a SHA-1 hash.
+const NATIVE_HASH_BYTES: usize = 20;
+
+fn tables(store: &Store) -> Vec<Arc<TableInfo>> {
+    store.tables(store.applied()).into_iter().filter(|info| !names::is_hidden(info.name())).collect()
+}
+
+pub fn ids(store: &Store) -> Vec<Ids> {
+    let counters = tables(store).into_iter().filter_map(|info| store.counter(info.id));
+    counters.map(|it| Ids { table: names::dotted(it.table), number: it.number, next: it.next }).collect()
+}
+
+struct Dump<'a> {
+    engine: Engine,
+    dir: &'a Path,
+    home: &'a str,
+}
+
+pub fn dump(store: Store, config: &Sql, dir: &Path, manifest: &mut Manifest) -> Result<()> {
+    let (dir, logins) = (&dir.join(DIR), Login::all(&store));
+    std::fs::create_dir(dir).context(DIR)?;
+    let (views, tables): (Vec<_>, Vec<_>) = tables(&store).into_iter().partition(|info| info.is_view());
+    (manifest.ids, manifest.counts.tables) = (ids(&store), tables.len() as u64);
+    let mut dump =
+        Dump { engine: Engine::new(store, config, &config.database, 0)?, dir, home: &config.database };
+    SETTINGS.iter().try_for_each(|setting| dump.engine.texts(*setting).map(drop))?;
+    let statements = dump.tables(&tables)?;
+    dump.write("1-tables.sql", &statements)?;
+    for info in &tables {
+        manifest.counts.rows += dump.rows(info).with_context(|| names::dotted(info.name().to_owned()))?;
+    }
+    let statements = dump.programs(&tables)?;
+    dump.write("3-programs.sql", &statements)?;
+    let statements = dump.views(views)?;
+    dump.write(VIEWS, &statements)?;
+    let statements = dump.users(&logins)?;
+    dump.write(USERS, &statements)?;
+    let password = |Login { user, host, hashes, .. }| Password { user, host, hashes };
+    manifest.passwords = logins.into_iter().map(password).collect();
+    Ok(())
+}
+
+/// A name for the file with a table's rows. It has a hash if the table's name can't be a part of it.
+fn file_of(database: &str, table: &str) -> String {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
+    let plain = |name: &str| name.chars().filter(|letter| is_plain(*letter)).collect::<String>();
+    if database.chars().chain(table.chars()).all(is_plain) {
+        return format!("2-{database}.{table}.sql");
+    }
+    let hash = Digest::of(&[database.as_bytes(), b"\0", table.as_bytes()]).short();
+    format!("2-{}.{}-{hash:016x}.sql", plain(database), plain(table))
+}
+
+fn script(statements: &[String]) -> String {
+    let mut delimiter = ";;".to_owned();
+    while statements.iter().any(|statement| statement.contains(&delimiter)) {
+        delimiter.push(';');
+    }
+    let all = SETTINGS.into_iter().chain(statements.iter().map(String::as_str));
+    all.fold(format!("DELIMITER {delimiter}\n"), |script, statement| {
+        script + statement + "\n" + &delimiter + "\n"
+    })
+}
+
+impl<'a> Dump<'a> {
+    fn write(&self, file: &str, statements: &[String]) -> Result<()> {
+        std::fs::write(self.dir.join(file), script(statements)).context(file.to_owned())
+    }
+
+    /// The database and the name of a table.
+    fn split<'t>(&self, info: &'t TableInfo) -> (&'t str, &'t str)
+    where
+        'a: 't,
+    {
+        let (database, table) = names::split(info.name());
+        (database.unwrap_or(self.home), table)
+    }
+
+    /// The only row of `SHOW CREATE`. Also adds the statement that selects the database.
+    fn show(
+        &mut self,
+        kind: &str,
+        database: &str,
+        object: &str,
+        out: &mut Vec<String>,
+    ) -> Result<Vec<String>> {
+        let select = format!("USE {}", name(database));
+        if out.iter().rfind(|statement| statement.starts_with("USE ")) != Some(&select) {
+            self.engine.texts(&select)?;
+            out.push(select);
+        }
+        let show = format!("SHOW CREATE {kind} {}", name(object));
+        self.engine.texts(&show).and_then(|mut rows| rows.pop().context("it has no answer")).context(show)
+    }
+
+    fn tables(&mut self, tables: &[Arc<TableInfo>]) -> Result<Vec<String>> {
+        let mut out = Vec::new();
+        let stored = self.engine.store.objects(Kind::Database, self.engine.store.applied());
+        let others =
+            stored.iter().map(|(object, _)| object.database.as_str()).filter(|name| !name.is_empty());
+        let has_home = stored.iter().all(|(object, value)| !object.database.is_empty() || !value.is_empty());
+        for database in has_home.then_some(self.home).into_iter().chain(others) {
+            let schemas =
+                "SELECT default_collation_name FROM information_schema.schemata WHERE schema_name = BINARY";
+            let collation = self.engine.texts(format!("{schemas} {}", text(database)))?.concat().concat();
+            let database = name(database);
+            out.push(format!("CREATE DATABASE IF NOT EXISTS {database}"));
+            out.push(format!("ALTER DATABASE {database} COLLATE {collation}"));
+        }
+        for info in tables {
+            let (database, table) = self.split(info);
+            let mut create = self.show("TABLE", database, table, &mut out)?.remove(1);
+            // SHOW gives an estimate. This counter is also above the ids that the nodes have reserved.
+            if let Some(counter) = self.engine.store.counter(info.id).filter(|counter| counter.next > 1) {
+                let (columns, options) =
+                    create.rsplit_once("\n) ENGINE=InnoDB").context("a table has no engine")?;
+                let rest =
+                    &options[options.find(" DEFAULT CHARSET=").context("a table has no character set")?..];
+                create = format!("{columns}\n) ENGINE=InnoDB AUTO_INCREMENT={}{rest}", counter.next);
+            }
+            out.push(create);
+        }
+        Ok(out)
+    }
+
+    /// Returns the number of rows.
+    fn rows(&mut self, info: &TableInfo) -> Result<u64> {
+        if self.engine.store.rows_about(info.id) == 0 {
+            return Ok(0);
+        }
+        let (database, table) = self.split(info);
+        let stored = info.def.columns.iter().filter(|column| column.generated.is_none());
+        let columns: Vec<String> = stored.map(|column| name(&column.name)).collect();
+        let (list, width) = (columns.join(","), columns.len());
+        let mut file = File::create(self.dir.join(file_of(database, table)))?;
+        file.write_all(script(&[]).as_bytes())?;
+        let table = format!("{}.{}", name(database), name(table));
+        let insert = format!("INSERT INTO {table} ({list}) VALUES\n");
+        let (mut statement, mut count) = (Vec::new(), 0);
+        let mut end = |statement: &mut Vec<u8>| {
+            statement.extend(b"\n;;\n");
+            file.write_all(statement).map(|()| statement.clear())
+        };
+        let select = format!("SELECT {} FROM {table}", if width == 0 { "0" } else { &list });
+        self.engine.run(select, &mut |rows| {
+            let mut cells = rows.cells();
+            for _ in 0..rows.len() {
+                statement.extend(if statement.is_empty() { insert.as_bytes() } else { b",\n" });
+                statement.push(b'(');
+                for (at, cell) in cells.by_ref().take(width).enumerate() {
+                    statement.extend((at > 0).then_some(b','));
+                    literal::push(&mut statement, cell);
+                }
+                statement.push(b')');
+                count += 1;
+                if statement.len() >= STATEMENT_BYTES {
+                    end(&mut statement)?;
+                }
+            }
+            Ok(())
+        })?;
+        if !statement.is_empty() {
+            end(&mut statement)?;
+        }
+        Ok(count)
+    }
+
+    /// Routines and triggers. The triggers come after the rows, so that loading does not fire them.
+    fn programs(&mut self, tables: &[Arc<TableInfo>]) -> Result<Vec<String>> {
+        let (mut all, mut out) = (Vec::new(), Vec::new());
+        for (kind, word) in [(Kind::Function, "FUNCTION"), (Kind::Procedure, "PROCEDURE")] {
+            for (object, _) in self.engine.store.objects(kind, self.engine.store.applied()) {
+                let database =
+                    if object.database.is_empty() { self.home.to_owned() } else { object.database };
+                all.push((word, database, object.name));
+            }
+        }
+        for info in tables {
+            let database = self.split(info).0;
+            all.extend(info.def.triggers.iter().map(|it| ("TRIGGER", database.to_owned(), it.name.clone())));
+        }
+        for (word, database, object) in all {
+            let row = self.show(word, &database, &object, &mut out)?;
+            let (mode, collation) = (text(&row[1]), text(&row[4]));
+            out.extend([
+                format!("SET sql_mode = {mode}, collation_connection = {collation}"),
+                row[2].clone(),
+            ]);
+            out.push(MODE.to_owned());
+        }
+        Ok(out)
+    }
+
+    /// A view comes after those whose names are in its text.
+    fn views(&mut self, mut views: Vec<Arc<TableInfo>>) -> Result<Vec<String>> {
+        let mut out = Vec::new();
+        while !views.is_empty() {
+            let is_free = |view: &Arc<TableInfo>| {
+                let query = view.def.query.as_deref().unwrap_or_default();
+                let is_word = |letter: char| letter.is_alphanumeric() || letter == '_';
+                let names = |other: &str| {
+                    let alone = |(at, _): (usize, &str)| {
+                        !query[..at].ends_with(is_word) && !query[at + other.len()..].starts_with(is_word)
+                    };
+                    query.match_indices(other).any(alone)
+                };
+                !views.iter().any(|other| other.id != view.id && names(names::bare(other.name())))
+            };
+            let view = views.remove(views.iter().position(is_free).unwrap_or_default());
+            let (database, name) = self.split(&view);
+            let row = self.show("VIEW", database, name, &mut out)?;
+            out.extend([format!("SET collation_connection = {}", text(&row[3])), row[1].clone()]);
+        }
+        Ok(out)
+    }
+
+    /// MariaDB takes a password's hash from a comment that only it reads. Plait takes both hashes from the manifest.
+    fn users(&mut self, logins: &[Login]) -> Result<Vec<String>> {
+        let mut out = Vec::new();
+        for login in logins {
+            let account = format!("{}@{}", name(&login.user), name(&login.host));
+            let mut create = format!("CREATE USER IF NOT EXISTS {account}").into_bytes();
+            if let Some(hash) = login.hashes.get(..NATIVE_HASH_BYTES) {
+                create.extend(b" /*M! IDENTIFIED BY PASSWORD '*");
+                literal::hex(&mut create, hash);
+                create.extend(b"' */");
+            }
+            let options = [(login.needs_tls, " REQUIRE SSL"), (login.locked, " ACCOUNT LOCK")];
+            options
+                .iter()
+                .filter(|(is_set, _)| *is_set)
+                .for_each(|(_, words)| create.extend(words.as_bytes()));
+            out.push(String::from_utf8(create)?);
+            out.extend(self.engine.texts(format!("SHOW GRANTS FOR {account}"))?.concat());
+        }
+        Ok(out)
+    }
+}

@@ -1,0 +1,91 @@
+//! One SQL session on a store that has no log: each operation is applied at once.
+
+use anyhow::{Result, anyhow, bail};
+use plait_base::{BootEpoch, Bytes, Now, ProposalId, Room, Seqno, Slot, Wall};
+use plait_host::config::Sql;
+use plait_sql::{
+    Client, Context, Local, PART_BYTES, Progress, Reply, Request, Rest, RowList, Session, StepResult,
+};
+use plait_store::{Store, Verdict};
+
+pub struct Engine {
+    pub store: Store,
+    local: Local,
+    session: Session,
+    now: Now,
+}
+
+impl Engine {
+    /// The session may do everything. `home` names the home database.
+    pub fn new(store: Store, config: &Sql, home: &str, now_us: u64) -> Result<Engine> {
+        let (slot, now) = (Slot::ALL[0], Now { wall: Wall(now_us as i64), ..Now::default() });
+        let mut engine = Engine { store, local: Local::new(slot), session: Session::new(slot), now };
+        engine.ask(Request::Attach(Box::new(Client {
+            user: config.users.keys().next().cloned().unwrap_or_default(),
+            host: "localhost".to_owned(),
+            home: home.to_owned(),
+            collation: config.collation,
+            packet_bytes_max: Some(1 << 30),
+            part_bytes: PART_BYTES,
+            ..Client::default()
+        })))?;
+        Ok(engine)
+    }
+
+    pub fn apply(&mut self, op: &Bytes) -> Verdict {
+        let seqno = self.store.applied().next();
+        let id =
+            ProposalId { slot: Slot::ALL[0], epoch: BootEpoch::ZERO, room: Room::Store, counter: seqno.0 };
+        let verdict = loop {
+            if let Some(verdict) = self.store.apply(seqno, id, op, &mut { u32::MAX }) {
+                break verdict;
+            }
+        };
+        self.store.publish();
+        verdict
+    }
+
+    fn ask(&mut self, request: Request) -> Result<Reply> {
+        self.session.start(request)?;
+        loop {
+            let context = Context { applied: self.store.applied(), ..Context::alone(self.now) };
+            match self.session.run(&self.store, &mut self.local, &context, &mut { u32::MAX }) {
+                Progress::Yield => {}
+                Progress::Wait(_) => bail!("the only session waits for another one"),
+                Progress::Order(op) => {
+                    let verdict = self.apply(&op);
+                    self.session.resume(Ok(verdict));
+                }
+                Progress::Reply { reply, .. } => return reply.map_err(|error| anyhow!("{error}")),
+            }
+        }
+    }
+
+    /// Runs a statement, and gives its rows to `each`, a part at a time.
+    pub fn run(&mut self, text: String, each: &mut dyn FnMut(&RowList) -> Result<()>) -> Result<()> {
+        let mut request = Request::Sql { text, multi: false };
+        loop {
+            let reply = self.ask(request)?;
+            for result in &reply.results {
+                if let StepResult::Rows(rows) = result {
+                    each(&rows.rows)?;
+                }
+            }
+            if reply.rest == Rest::Nothing {
+                self.store.collect(Seqno(u64::MAX), &mut { u32::MAX });
+                return Ok(());
+            }
+            request = Request::More;
+        }
+    }
+
+    /// The rows of a short answer, as texts.
+    pub fn texts(&mut self, text: impl Into<String>) -> Result<Vec<Vec<String>>> {
+        let mut all = Vec::new();
+        self.run(text.into(), &mut |rows| {
+            all.extend(rows.values().iter().map(|row| row.iter().map(ToString::to_string).collect()));
+            Ok(())
+        })?;
+        Ok(all)
+    }
+}
