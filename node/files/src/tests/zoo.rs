@@ -33,6 +33,7 @@ fn every_planted_bug_is_seen() {
             | Bug::ContentOnOneDisk
             | Bug::SentAgainBlindly
             | Bug::ContentNotAwaited
+            | Bug::BackupUnpinsContents
             | Bug::SleepCountsAsSilence => continue,
             Bug::DamageCutsPack => "packs::tests::any_flipped_bit_costs_one_chunk_at_most",
             Bug::FailedSyncRepeated | Bug::PackRemovedBeforeSync => {
