@@ -21,7 +21,7 @@ p99() { work oltp_read_write --table-size=1000 --threads=2 --rate=40 --time="$1"
 memory() { awk '/^RssAnon/ { printf "%d ", $2 / 1024 } END { print "" }' "${statuses[@]}"; }
 
 plait up -q --port-base "$BASE" >/dev/null
-mapfile -t statuses < <(plait status --json | grep -o '"pid":[0-9]*,"pss' | sed 's|[^0-9]*\([0-9]*\).*|/proc/\1/status|')
+mapfile -t statuses < <(plait status --json | grep -o '"running","pid":[0-9]*,"since' | sed 's|[^0-9]*\([0-9]*\).*|/proc/\1/status|')
 work oltp_read_write --table-size=1000 prepare >/dev/null
 sql -e "CREATE TABLE big LIKE sbtest1"
 rows() {
@@ -32,6 +32,9 @@ rows() {
 }
 rows 1 "$ROWS"
 files old "$FILES"
+# An idle node writes two checkpoints. It has finished when it uses next to no processor time.
+ticks() { awk '{ sum += $14 + $15 } END { print sum }' "${statuses[@]/%status/stat}"; }
+while used=$(ticks) && sleep 4 && [ $(($(ticks) - used)) -gt 40 ]; do :; done
 
 echo "SQL's p99 without a backup: $(p99 10)"
 echo "MiB of the nodes before: $(memory)"
