@@ -224,7 +224,7 @@ impl Repository {
         let disk = home::file_system(&Path::new(&address).join("data"));
         let is_full = disk.is_ok_and(|(_, free_bytes)| free_bytes < FREE_BYTES_MIN);
         let (code, next) = match () {
-            _ if has(&["wrong password"]) => (
+            _ if has(&["wrong password", "empty password"]) => (
                 Code::Usage,
                 format!("{} is not the key of {address}; name the right one: --key-file FILE", key.display()),
             ),
