@@ -24,6 +24,7 @@ mod posix;
 mod promises;
 mod readme;
 mod report;
+mod rotate;
 mod roundtrip;
 mod scenarios;
 mod scripts;

@@ -227,6 +227,8 @@ pub enum Verb {
         /// One node only
         node: Option<Slot>,
     },
+    /// Restart one node after the other, with a new size or new settings, while the cluster serves
+    Rotate(verb::rotate::RotateArgs),
     /// Write the configuration, keys and systemd units for a new cluster on three machines
     Hosts(verb::hosts::HostsArgs),
     /// Check the machine and the cluster
@@ -558,6 +560,7 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Wait { what, node } => verb::wait::run(ctx, what, node).await?,
         Verb::Doctor => return verb::doctor::run(ctx).await,
         Verb::Env => verb::env::run(ctx)?,
+        Verb::Rotate(args) => verb::rotate::run(ctx, args).await?,
         Verb::Hosts(args) => verb::hosts::run(ctx, args)?,
         Verb::Config(verb) => verb::config::run(ctx, &verb).await?,
         Verb::Debug(verb) => verb::debug::run(ctx, &verb)?,

@@ -26,6 +26,7 @@ pub mod node;
 pub mod node_events;
 pub mod power;
 pub mod probe;
+pub mod rotate;
 pub mod shop;
 pub mod site;
 pub mod sql;

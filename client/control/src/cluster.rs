@@ -185,6 +185,23 @@ impl Cluster {
         self.text = document.to_string();
     }
 
+    /// Puts these settings into the file's text. Call `save` to write the file.
+    pub fn keep(&mut self, settings: &[Setting]) {
+        let mut document: toml_edit::DocumentMut = self.text.parse().expect("a loaded cluster is TOML");
+        for Setting { key, value, .. } in settings {
+            let mut new: toml_edit::Value = value.to_string().parse().expect("a value prints as TOML");
+            match written(document.as_table_mut(), key) {
+                Some(old) => {
+                    *new.decor_mut() = old.decor().clone();
+                    *old = new;
+                }
+                None => document[key.as_str()] = toml_edit::value(new),
+            }
+            self.rest.insert(key.clone(), value.clone());
+        }
+        self.text = document.to_string();
+    }
+
     /// Writes the file with the present values of `born` and `port_base`. All other lines stay the same.
     pub fn save(&mut self, place: &Place) -> Res<()> {
         let lines: Vec<String> = self
@@ -200,6 +217,14 @@ impl Cluster {
         home::make_dir(&place.dir())?;
         home::replace(&place.config(), &self.text)
     }
+}
+
+/// Finds the value of a dotted key, whether it is written in quotes or in tables.
+fn written<'a>(table: &'a mut dyn toml_edit::TableLike, key: &str) -> Option<&'a mut toml_edit::Value> {
+    table.iter_mut().find_map(|(name, item)| match key.strip_prefix(name.get())? {
+        "" => item.as_value_mut(),
+        rest => written(item.as_table_like_mut()?, rest.strip_prefix('.')?),
+    })
 }
 
 fn flatten(prefix: &str, table: toml::Table, out: &mut BTreeMap<String, toml::Value>) {

@@ -20,6 +20,7 @@ pub mod ports;
 pub mod process;
 pub mod programs;
 mod setting;
+pub mod size;
 pub mod slot;
 pub mod supervise;
 pub mod tail;

@@ -17,6 +17,7 @@ pub mod node;
 pub mod probe;
 pub mod ready;
 pub mod refusal;
+pub mod rotate;
 pub mod sessions;
 pub mod shop;
 pub mod status;

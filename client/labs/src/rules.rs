@@ -7,12 +7,13 @@ use crate::lab::{Check, Plan, Step, letter};
 use serde_json::Value;
 use toml::Spanned;
 
-const VERBS: [&str; 26] = [
+const VERBS: [&str; 27] = [
     "up",
     "status",
     "sql",
     "cache",
     "failover",
+    "rotate",
     "files",
     "kill",
     "start",

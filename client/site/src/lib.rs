@@ -12,6 +12,7 @@ pub mod layout;
 mod level;
 pub mod machine;
 mod preset;
+pub mod rotate;
 pub mod scale;
 mod seed;
 pub mod status;

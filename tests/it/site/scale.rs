@@ -94,6 +94,20 @@ fn no_request_fails_while_web_nodes_come_and_go(site: &Site) {
     });
 }
 
+fn a_rotation_resizes_php_and_keeps_sessions(site: &Site) {
+    let count = || site.get("/count", &["-H", "Cookie: PHPSESSID=stays", "-d", "a=1"]).body;
+    assert_eq!(count(), "1");
+    site.plait(&["kill", "n2/php"]).ok();
+    assert!(site.plait(&["rotate", "--plan", "pro12"]).refused(6).err.contains("n2/php is killed"));
+    site.plait(&["start", "n2/php"]).ok();
+    let balancer = site.unit("lb1")["pid"].clone();
+    site.plait(&["rotate", "--plan", "pro12"]).ok();
+    for unit in ["n1/php", "n2/php", "n3/php", "w1/php"] {
+        assert!(site.plait(&["site", "config", unit]).ok().out.contains("pm.max_children = 4"), "{unit}");
+    }
+    assert_eq!((count().as_str(), &site.unit("lb1")["pid"]), ("2", &balancer));
+}
+
 #[test]
 fn web_nodes_come_and_go_under_load() {
     let site = Site::new(8);
@@ -136,5 +150,6 @@ fn web_nodes_come_and_go_under_load() {
     let drill = site.plait(&["site", "drill", "w1", "--fault", "kill", "--json"]).ok().json();
     assert_eq!((&drill["valid"], &drill["faults"][0]["target"]), (&json!(true), &json!("w1")), "{drill}");
     assert_eq!(on_w1("/"), "w1");
+    a_rotation_resizes_php_and_keeps_sessions(&site);
     site.down();
 }

@@ -113,3 +113,21 @@ fn two_empty_nodes_are_refused_and_one_is_not() {
     refuse_two_empty(&place).expect("one alone may join again");
     std::fs::remove_dir_all(dir).expect("it is ours");
 }
+
+#[test]
+fn a_kept_setting_replaces_its_line_in_any_spelling() {
+    let head = Cluster::new(13300).expect("a cluster").text;
+    let key = "host.inbox_max";
+    for (line, kept) in [
+        ("", "\"host.inbox_max\" = 9\n"),
+        ("[limits]\nlease = \"1s\"\n", "\"host.inbox_max\" = 9\n[limits]\nlease = \"1s\"\n"),
+        ("# mine\n\"host.inbox_max\" = 1 # small\n", "# mine\n\"host.inbox_max\" = 9 # small\n"),
+        ("host.inbox_max = 1\n", "host.inbox_max = 9\n"),
+        ("[host]\ninbox_max = 1\n", "[host]\ninbox_max = 9\n"),
+        ("host = { inbox_max = 1 }\n", "host = { inbox_max = 9 }\n"),
+    ] {
+        let mut cluster = Cluster::parse(&format!("{head}{line}")).expect("it is valid");
+        cluster.keep(&[Setting { key: key.into(), value: 9.into(), origin: Origin::Flag }]);
+        assert_eq!(cluster.text, format!("{head}{kept}"));
+    }
+}

@@ -164,6 +164,11 @@ struct Value {
     effective: String,
 }
 
+/// Fails if a node would refuse this configuration.
+pub(super) fn accepts(ctx: &Context, text: &str) -> Res<()> {
+    effective(ctx, text).map(drop)
+}
+
 /// The values that a node would use with this configuration, by key. Fails if a node would refuse the
 /// configuration.
 fn effective(ctx: &Context, text: &str) -> Res<BTreeMap<String, Value>> {

@@ -18,7 +18,7 @@ const NAMED_MAX: usize = 5;
 /// Something that an operator should know.
 #[derive(Debug, Clone, Serialize)]
 pub struct Finding {
-    /// `cache`, `files` or `disk`.
+    /// `cache`, `files`, `disk` or `rotation`.
     pub about: &'static str,
     /// True if data is lost or requests fail; false if the cluster mends it by itself.
     pub serious: bool,
@@ -120,6 +120,7 @@ pub fn all(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
     let mut findings = of_files(ctx, accounts);
     findings.extend(accounts.iter().filter_map(|account| of_disk(ctx, account)));
     findings.extend(of_cache(ctx, accounts));
+    findings.extend(super::rotate::finding(ctx));
     findings
 }
 

@@ -479,7 +479,7 @@ fn write_configs(ctx: &Context, cluster: &Cluster, settings: &[Setting]) -> Res<
         let text = cluster::node_toml(place, cluster, settings, slot);
         std::fs::write(&path, text).map_err(|e| Fail::file("write", &path, &e))?;
     }
-    Ok(())
+    super::rotate::forget(place)
 }
 
 /// Creates the identity of each node, before any node has run. An identity left by an interrupted attempt is

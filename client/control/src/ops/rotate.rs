@@ -1,0 +1,215 @@
+//! A rotation restarts one node after the other with new settings, while the two others serve.
+//!
+//! Invariant: a node is taken out only if both others serve and have the contents of all files.
+//! The progress is on disk before each step, and each step looks at the present state. So the next command continues an
+//! interrupted rotation.
+
+use super::findings::{self, Finding};
+use super::{config, down, node};
+use crate::account::{self, Account};
+use crate::cluster::{self, Cluster, Origin, Setting};
+use crate::context::Context;
+use crate::fail::{Fail, Res};
+use crate::home::{self, Lock, Place};
+use crate::size::{self, Size};
+use crate::slot::Slot;
+use crate::supervise::talk::{self, NodeState};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+/// The keys in which running nodes may differ, besides those that begin with `host.`.
+const OWN_KEYS: [&str; 5] = ["cache.memory_bytes_max", "files.classic", "galera_compat", "log", "read"];
+/// Longest wait for the nodes that are to stay, at a timing scale of 1.
+const CHECK_MAX: Duration = Duration::from_secs(5);
+/// Longest wait for a node that has come back to fetch the contents that it has missed.
+const CATCH_UP_MAX: Duration = Duration::from_secs(300);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+
+#[derive(Debug, Default, Clone)]
+pub struct Options {
+    pub size: Option<Size>,
+    /// Settings as `KEY=VALUE`. They override those of the size.
+    pub set: Vec<String>,
+}
+
+/// The file `rotation.json`.
+#[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Progress {
+    pub settings: BTreeMap<String, String>,
+    /// PHP's workers on each node. `None`: their number stays.
+    pub workers: Option<u32>,
+    /// The nodes that serve with the new settings, in the order of their turns.
+    pub done: Vec<Slot>,
+    /// The node whose turn it is.
+    pub out: Option<Slot>,
+}
+
+impl Progress {
+    fn file(place: &Place) -> PathBuf {
+        place.run().join("rotation.json")
+    }
+
+    fn of(place: &Place) -> Option<Progress> {
+        serde_json::from_slice(&std::fs::read(Progress::file(place)).ok()?).ok()
+    }
+}
+
+/// Ends an unfinished rotation. This is right once all nodes start with the same settings.
+pub(super) fn forget(place: &Place) -> Res<()> {
+    let file = Progress::file(place);
+    match std::fs::remove_file(&file) {
+        Err(e) if e.kind() != std::io::ErrorKind::NotFound => Err(Fail::file("remove", &file, &e)),
+        _ => Ok(()),
+    }
+}
+
+pub(super) fn finding(ctx: &Context) -> Option<Finding> {
+    let done = Progress::of(&ctx.place)?.done.len();
+    Some(Finding {
+        about: "rotation",
+        serious: false,
+        found: format!("A rotation is not finished: {done} of 3 nodes have had their turn."),
+        next: Some(format!("unless it is running, continue it: {}", ctx.command("rotate"))),
+    })
+}
+
+/// Reads settings, and refuses those in which running nodes must not differ.
+fn read(ctx: &Context, cluster: &Cluster, flags: &[String]) -> Res<Vec<Setting>> {
+    let mut settings = cluster::settings(cluster, &cluster::keys()?, flags, &|_| None)?;
+    settings.retain(|setting| setting.origin == Origin::Flag);
+    let is_shared = |it: &&Setting| !it.key.starts_with("host.") && !OWN_KEYS.contains(&it.key.as_str());
+    match settings.iter().find(is_shared) {
+        None => Ok(settings),
+        Some(Setting { key, .. }) => Err(Fail::usage(
+            format!("a rotation can't change `{key}`"),
+            format!("running nodes may differ only in host.*, {}", OWN_KEYS.join(", ")),
+        )
+        .next(format!("restart all nodes at once: {}", ctx.command(&format!("up --set {key}=VALUE"))))),
+    }
+}
+
+/// The reason why a node can't stand in for another one.
+fn weakness(account: &Account) -> Option<String> {
+    match (account.serves(), findings::to_fetch(account)) {
+        (true, Some(0)) => None,
+        (true, _) => Some(format!("{} lacks contents of files", account.slot)),
+        (false, _) => Some(format!("{} does not serve: {}", account.slot, account.why_not())),
+    }
+}
+
+/// While this exists, no other command rotates, starts or ends the cluster.
+pub struct Rotation<'a> {
+    ctx: &'a Context,
+    cluster: Cluster,
+    settings: Vec<Setting>,
+    pub progress: Progress,
+    _only: Lock,
+}
+
+impl<'a> Rotation<'a> {
+    /// Checks the options, and adds them to those of an unfinished rotation. It changes nothing yet.
+    pub async fn begin(ctx: &'a Context, options: &Options) -> Res<Rotation<'a>> {
+        Cluster::load(&ctx.place)?;
+        talk::view(&ctx.place).await?;
+        let _only = down::only_me(&ctx.place)?;
+        let (cluster, before) = (Cluster::load(&ctx.place)?, Progress::of(&ctx.place).unwrap_or_default());
+        let mut flags: Vec<String> =
+            before.settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        if let Some(size) = options.size {
+            flags.extend(size.settings(size::memory_bytes()?));
+        }
+        flags.extend_from_slice(&options.set);
+        let settings = read(ctx, &cluster, &flags)?;
+        let text = |value: &toml::Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let mut progress = Progress {
+            settings: settings.iter().map(|it| (it.key.clone(), text(&it.value))).collect(),
+            workers: options.size.map(Size::workers).or(before.workers),
+            ..before.clone()
+        };
+        if progress != before {
+            progress.done.clear();
+        }
+        let rotation = Rotation { ctx, cluster, settings, progress, _only };
+        config::accepts(ctx, &rotation.configuration(Slot::ALL[0])?)?;
+        Ok(rotation)
+    }
+
+    /// A node's present configuration with the new settings. So the flags of `plait up` still hold.
+    fn configuration(&self, slot: Slot) -> Res<String> {
+        let path = self.ctx.place.node_config(slot);
+        let old = std::fs::read_to_string(&path).map_err(|e| Fail::file("read", &path, &e))?;
+        let is_replaced = |line: &str| {
+            line.split_once(" = ").is_some_and(|(key, _)| self.progress.settings.contains_key(key))
+        };
+        let kept = old.lines().filter(|line| !is_replaced(line)).map(|line| format!("{line}\n"));
+        Ok(kept.chain(self.settings.iter().map(|it| format!("{} = {}\n", it.key, it.value))).collect())
+    }
+
+    fn save(&mut self) -> Res<()> {
+        let place = &self.ctx.place;
+        home::replace(&Progress::file(place), &serde_json::to_string(&self.progress).expect("it is JSON"))?;
+        self.cluster = Cluster::load(place)?;
+        self.cluster.keep(&self.settings);
+        self.cluster.save(place)
+    }
+
+    /// Waits until these nodes are healthy, and returns the accounts of all.
+    async fn healthy(&self, slots: &[Slot], patience: Duration) -> Res<[Account; 3]> {
+        let (ctx, deadline) = (self.ctx, Instant::now() + self.ctx.patience(patience));
+        let stops = |why: String, mend: String| {
+            Fail::state("no further node is taken out", why)
+                .next(mend)
+                .next(format!("then run this command again; it continues: {}", ctx.command("rotate")))
+        };
+        loop {
+            let view = talk::view(&ctx.place).await?;
+            if let Some(slot) = slots.iter().find(|slot| view.node(**slot).state != NodeState::Running) {
+                let why = format!("{slot} is {}", view.node(*slot).state.word());
+                return Err(stops(why, format!("bring it back: {}", ctx.command("up"))));
+            }
+            let accounts = account::all(&ctx.place, talk::ANSWER_MAX).await;
+            match slots.iter().find_map(|slot| weakness(&accounts[slot.at()])) {
+                None => return Ok(accounts),
+                Some(why) if Instant::now() >= deadline => return Err(stops(why, ctx.command("status"))),
+                Some(_) => tokio::time::sleep(LOOK_EVERY).await,
+            }
+        }
+    }
+
+    /// The node that is out now, and has not been put back.
+    pub async fn waiting(&self) -> Res<Option<Slot>> {
+        let view = talk::view(&self.ctx.place).await?;
+        Ok(self.progress.out.filter(|slot| !view.node(*slot).state.up()))
+    }
+
+    /// Drains and stops the next node. The leader is the last, so that the log and the cache are handed over only once.
+    pub async fn take_out(&mut self) -> Res<Slot> {
+        let ctx = self.ctx;
+        let needed: Vec<Slot> =
+            Slot::ALL.into_iter().filter(|slot| Some(*slot) != self.progress.out).collect();
+        let accounts =
+            self.healthy(&needed, CHECK_MAX * cluster::timing_scale(&ctx.place, needed[0])).await?;
+        let left = accounts.iter().filter(|account| !self.progress.done.contains(&account.slot));
+        let next = left.min_by_key(|account| account.leads()).map(|account| account.slot);
+        let slot = self.progress.out.or(next).expect("a finished rotation is forgotten");
+        self.progress.out = Some(slot);
+        self.save()?;
+        let step = ctx.step("out", format!("{slot} finishes its requests and stops"));
+        node::stop(ctx, slot).await?;
+        step.done("");
+        Ok(slot)
+    }
+
+    /// Starts the node that is out, with the new settings. Returns true if it was the last one.
+    pub async fn put_back(&mut self, slot: Slot) -> Res<bool> {
+        self.save()?;
+        home::replace(&self.ctx.place.node_config(slot), &self.configuration(slot)?)?;
+        node::start(self.ctx, slot, true, false).await?;
+        self.healthy(&[slot], CATCH_UP_MAX).await?;
+        self.progress.done.extend(self.progress.out.take());
+        let is_last = self.progress.done.len() == Slot::ALL.len();
+        if is_last { forget(&self.ctx.place) } else { self.save() }.map(|()| is_last)
+    }
+}
