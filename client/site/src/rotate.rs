@@ -23,8 +23,7 @@ async fn check(ctx: &Context) -> Res<()> {
     let status = status::whole(ctx, &Layout::load(ctx)?).await?;
     status.units.iter().find(|unit| unit.state != NodeState::Running).map_or(Ok(()), |unit| {
         Err(Fail::state("no further node is taken out", format!("{} is {}", unit.name, unit.word))
-            .next(format!("bring it back: {}", ctx.command("site up")))
-            .next("then run this command again; it continues"))
+            .next(format!("bring it back: {}; then run this command again", ctx.command("site up"))))
     })
 }
 

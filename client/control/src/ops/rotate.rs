@@ -160,8 +160,7 @@ impl<'a> Rotation<'a> {
         let (ctx, deadline) = (self.ctx, Instant::now() + self.ctx.patience(patience));
         let stops = |why: String, mend: String| {
             Fail::state("no further node is taken out", why)
-                .next(mend)
-                .next(format!("then run this command again; it continues: {}", ctx.command("rotate")))
+                .next(format!("{mend}; then run this command again"))
         };
         loop {
             let view = talk::view(&ctx.place).await?;
@@ -172,7 +171,9 @@ impl<'a> Rotation<'a> {
             let accounts = account::all(&ctx.place, talk::ANSWER_MAX).await;
             match slots.iter().find_map(|slot| weakness(&accounts[slot.at()])) {
                 None => return Ok(accounts),
-                Some(why) if Instant::now() >= deadline => return Err(stops(why, ctx.command("status"))),
+                Some(why) if Instant::now() >= deadline => {
+                    return Err(stops(why, format!("look for a fault: {}", ctx.command("status"))));
+                }
                 Some(_) => tokio::time::sleep(LOOK_EVERY).await,
             }
         }
