@@ -283,6 +283,14 @@ pub fn secret() -> Res<String> {
     Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
+/// The space that a file takes on its disk, or a directory with all its contents.
+pub fn disk_bytes(path: &Path) -> u64 {
+    let Ok(meta) = path.symlink_metadata() else { return 0 };
+    let entries =
+        meta.is_dir().then(|| std::fs::read_dir(path).ok()).flatten().into_iter().flatten().flatten();
+    meta.blocks() * 512 + entries.map(|entry| disk_bytes(&entry.path())).sum::<u64>()
+}
+
 /// Writes a file that only its owner can read, and waits until it is on disk.
 pub fn write(path: &Path, text: &str) -> Res<()> {
     let made = File::options().write(true).create(true).truncate(true).mode(0o600).open(path);

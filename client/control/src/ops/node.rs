@@ -107,7 +107,8 @@ pub async fn start(ctx: &Context, slot: Slot, wait: bool, refill: bool) -> Res<D
     if wait {
         let cluster = Cluster::load(&ctx.place)?;
         let step = ctx.step_since("node", format!("{slot} serves"), began);
-        ready::node(ctx, cluster.block(), slot, began + ctx.patience(START_MAX), |why| step.now(why)).await?;
+        let deadline = began + ctx.patience(START_MAX + ready::loading(&ctx.place));
+        ready::node(ctx, cluster.block(), slot, deadline, |why| step.now(why)).await?;
         unit::ready(ctx, |unit| unit.owner == Some(slot), |late| step.now(late)).await?;
         step.done("");
     }

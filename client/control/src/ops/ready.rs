@@ -3,6 +3,7 @@
 use crate::cluster::{Cluster, Login};
 use crate::context::Context;
 use crate::fail::{Fail, Res};
+use crate::home::{self, Place};
 use crate::http;
 use crate::mysql;
 use crate::ports::{Block, local};
@@ -19,8 +20,17 @@ pub const LOG_LINES: usize = 20;
 const ASK_EVERY: Duration = Duration::from_millis(10);
 /// Deadline of one request.
 const ASK_MAX: Duration = Duration::from_secs(1);
+/// The slowest rate at which a sound node reads its directory.
+const LOADED_BYTES_PER_S_MIN: u64 = 4 << 20;
 /// Table for the readiness check. It has one row per node, with a new token for each check.
 pub const TABLE: &str = "plait_ready";
+
+/// The time that the nodes may need to read their data when they start.
+pub fn loading(place: &Place) -> Duration {
+    let most =
+        Slot::ALL.map(|slot| home::disk_bytes(&place.node(slot))).into_iter().max().unwrap_or_default();
+    Duration::from_secs(most / LOADED_BYTES_PER_S_MIN)
+}
 
 /// Asks a node whether it is serving. If not, returns the reason as the error.
 pub async fn serves(block: Block, slot: Slot) -> Result<(), String> {
@@ -237,5 +247,23 @@ async fn make_table(client: &Client, deadline: Instant) -> Result<(), plait_libr
             }
             Err(error) => return Err(error),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_start_may_take_longer_the_more_data_a_node_has() {
+        let home = std::env::temp_dir().join(format!("plait-loading-{}", std::process::id()));
+        let place = Place::new(home.clone(), "default").expect("a name");
+        assert_eq!(loading(&place), Duration::ZERO);
+        let dir = place.node(Slot::ALL[1]).join("checkpoint");
+        let data: Vec<u8> =
+            (0..1_u64 << 20).flat_map(|n| n.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_le_bytes()).collect();
+        std::fs::create_dir_all(&dir).and_then(|()| std::fs::write(dir.join("db"), data)).expect("a file");
+        assert_eq!(loading(&place), Duration::from_secs(2));
+        std::fs::remove_dir_all(home).expect("it is removed");
     }
 }

@@ -224,8 +224,14 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     {
         if let Some(slot) = from {
             talk::deed(place, &Ask::Start { slot, alone: true, refill: false }, talk::ANSWER_MAX).await?;
-            ready::node(ctx, cluster.block(), slot, Instant::now() + ctx.patience(READY_MAX * scale), |_| {})
-                .await?;
+            ready::node(
+                ctx,
+                cluster.block(),
+                slot,
+                Instant::now() + ctx.patience(READY_MAX * scale + ready::loading(place)),
+                |_| {},
+            )
+            .await?;
         }
         return resume(ctx, args, cluster, &settings, view).await;
     }
@@ -274,7 +280,7 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
         }
     }
     let since = Instant::now();
-    let deadline = Instant::now() + ctx.patience(READY_MAX * scale);
+    let deadline = Instant::now() + ctx.patience(READY_MAX * scale + ready::loading(place));
     if let Some(slot) = from {
         talk::deed(place, &Ask::Start { slot, alone: true, refill: false }, talk::ANSWER_MAX).await?;
         ready::node(ctx, cluster.block(), slot, deadline, |_| {}).await?;
@@ -358,7 +364,7 @@ async fn resume(
         changed = true;
     }
     let login = Login::of(settings);
-    let deadline = Instant::now() + ctx.patience(READY_MAX * scale(settings));
+    let deadline = Instant::now() + ctx.patience(READY_MAX * scale(settings) + ready::loading(place));
     let (serving, out) = ready::majority(ctx, &cluster, since, deadline).await?;
     ready::proof(ctx, &cluster, &login, &serving, deadline).await?;
     Ok(Up { already: !changed, ..Up::of(ctx, cluster, login, &serving, out).await? })

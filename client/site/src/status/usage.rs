@@ -3,13 +3,12 @@
 use super::ASK_MAX;
 use crate::layout::Layout;
 use crate::machine::{Machine, WebNode};
+use plait_control::home::disk_bytes;
 use plait_control::process::Process;
 use plait_control::process::tree::Table;
 use plait_control::supervise::talk::{NodeState, UnitView};
 use plait_library::Admin;
 use serde::{Deserialize, Serialize};
-use std::os::unix::fs::MetadataExt;
-use std::path::Path;
 
 const STATEMENTS_MAX: usize = 8;
 
@@ -30,13 +29,6 @@ pub struct Statement {
     pub runs: u64,
     pub total_ms: f64,
     pub longest_ms: f64,
-}
-
-fn disk_bytes(path: &Path) -> u64 {
-    let Ok(meta) = path.symlink_metadata() else { return 0 };
-    let entries =
-        meta.is_dir().then(|| std::fs::read_dir(path).ok()).flatten().into_iter().flatten().flatten();
-    meta.blocks() * 512 + entries.map(|entry| disk_bytes(&entry.path())).sum::<u64>()
 }
 
 pub fn of(layout: &Layout, units: &[UnitView]) -> Vec<Usage> {
