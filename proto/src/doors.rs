@@ -26,7 +26,7 @@ pub enum Kind {
     /// Each node serves this door itself, on its own port.
     Served,
     /// The supervisor listens on one port and forwards each connection to a ready node. The connection is closed
-    /// when another node takes over.
+    /// when another node takes over, unless the cache hands it over ([`relay`](crate::relay)).
     PassedOn {
         /// The door on the node that receives the forwarded connections.
         to: &'static Door,

@@ -4,10 +4,11 @@
 //! build needs no generator; `proto/gen` writes and checks it. Byte fields are `Bytes` and share the buffer in which
 //! they arrived.
 
+pub mod cores;
 pub mod doors;
 pub mod local;
 pub mod login;
-pub mod opening;
+pub mod relay;
 
 // Our lints do not apply to generated code.
 #[allow(clippy::all)]

@@ -1,6 +1,7 @@
 //! Tests of the cache on real processes: real clients, a primary that is killed, and a power cut.
 
 mod crowd;
+mod handover;
 mod undisturbed;
 
 use plait_client::resp::{Answer, Connection};
@@ -249,6 +250,7 @@ fn an_isolated_primary_confirms_nothing() {
 fn a_planned_failover_loses_no_async_write() {
     let cluster = Cluster::up("cache-failover");
     writable(&cluster);
+    handover::no_connection_is_closed(&cluster);
     let confirmed = write_while(&cluster, "1", |done| {
         progress(done, 500);
         let moved = cluster.plait(&["failover", "cache", "--json"]).ok().json();

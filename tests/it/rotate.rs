@@ -1,9 +1,10 @@
 //! Rotations of a cluster under load: they lose nothing, stop at a second failure, and continue after a kill.
 
-use plait_tests::cluster::Cluster;
+use plait_tests::cluster::{Cluster, binary};
 use plait_tests::sql::Session;
-use plait_tests::wait;
+use plait_tests::{need, wait};
 use serde_json::json;
+use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 const WAIT_MAX: Duration = Duration::from_secs(180);
@@ -35,6 +36,14 @@ fn a_rotation_stops_at_a_second_failure_continues_after_a_kill_and_loses_nothing
     let stopped = cluster.plait(&["rotate"]).refused(6);
     assert!(stopped.err.contains(&format!("n{second} is killed")), "{stopped}");
     assert_eq!(Session::open(&cluster, first).rows("SELECT @@max_connections"), ["800"]);
+    let node = cluster.process(first).expect("it runs");
+    let cores = std::thread::available_parallelism().expect("a number").get().div_ceil(5);
+    let status = std::fs::read_to_string(format!("/proc/{}/status", node.pid)).expect("its status");
+    let mask = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed:")).expect("its processors");
+    assert_eq!(
+        mask.chars().filter_map(|digit| digit.to_digit(16)).map(u32::count_ones).sum::<u32>(),
+        cores as u32
+    );
     assert!(cluster.plait(&["status"]).out.contains("1 of 3 nodes have had their turn"));
     cluster.plait(&["start", &format!("n{second}")]).ok();
 
@@ -57,5 +66,50 @@ fn a_rotation_stops_at_a_second_failure_continues_after_a_kill_and_loses_nothing
     cluster.plait(&["down"]).ok();
     cluster.start();
     assert_eq!(connections_max(&cluster), ["777"; 3]);
+    an_upgrade_rolls_and_the_old_release_is_then_refused(&cluster);
     cluster.down();
+}
+
+/// The agreed protocol and rules, as each node has them.
+fn versions(cluster: &Cluster) -> Vec<(Option<u64>, Option<u64>)> {
+    let status = cluster.plait(&["status", "--json"]).json();
+    let nodes = status["nodes"].as_array().expect("a list").iter().map(|node| &node["account"]);
+    nodes.map(|node| (node["protocol"].as_u64(), node["rules"].as_u64())).collect()
+}
+
+fn an_upgrade_rolls_and_the_old_release_is_then_refused(cluster: &Cluster) {
+    let (old, directory) = (binary("plait-node"), cluster.dir().join("next release"));
+    let (new, old) = (directory.join("plait-node"), old.to_str().expect("a text"));
+    let rotate = |program: &str| cluster.plait(&["rotate", "--program", program]);
+    let next = directory.to_str().expect("a text");
+    std::fs::create_dir(&directory).expect("a directory");
+    rotate(next).refused(2);
+    rotate("/bin/true").refused(2);
+    std::fs::write(&new, format!("#!/bin/sh\nPLAIT_NEXT_RELEASE=1 exec '{old}' \"$@\"\n")).expect("a script");
+    std::fs::set_permissions(&new, PermissionsExt::from_mode(0o700)).expect("it is ours");
+    let known = plait_tests::cluster::run(std::process::Command::new(&new).arg("versions"), WAIT_MAX).json();
+    if !need::met("zoo", known["rules"][1] == 2, "is not built into plait-node (feature zoo)") {
+        return;
+    }
+    let create = |table: &str| {
+        cluster.plait(&["sql", "-e", &format!("CREATE TABLE {table} (id INT PRIMARY KEY)")]).ok()
+    };
+    for step in 0..3 {
+        cluster.plait(&["rotate", "--program", next, "--step"]).ok();
+        create(&format!("mixed{step}"));
+        assert_eq!(versions(cluster).iter().flat_map(|versions| versions.0).max(), Some(8));
+    }
+    cluster.plait(&["rotate"]).ok();
+    wait::until("all have agreed", WAIT_MAX, || {
+        let found = versions(cluster);
+        if found == [(Some(9), Some(2)); 3] { Ok(()) } else { Err(format!("{found:?}")) }
+    });
+    create("upgraded");
+    cluster.plait(&["kill", "n2"]).ok();
+    cluster.plait(&["start", "n2"]).ok();
+    assert_eq!(Session::open(cluster, 2).rows("SELECT COUNT(*) FROM mixed0, mixed2, upgraded"), ["0"]);
+    assert!(rotate(old).refused(6).err.contains("the cluster uses protocol 9"));
+    cluster.plait(&["down"]).ok();
+    let refused = cluster.plait(&["up"]);
+    assert!(refused.code != Some(0) && refused.err.contains("start the newer release"), "{refused}");
 }

@@ -39,6 +39,9 @@ pub struct Plan {
     /// Slots whose nodes serve reads through the read index. The other nodes use leases.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub index_reads: Vec<u8>,
+    /// For each node, the time in ms after which it starts with a build that knows newer versions. Empty: never.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub upgrades_ms: Vec<u64>,
     /// Minimum time that a node needs for one step, in microseconds. The maximum is twice that.
     #[serde(default = "step_us")]
     pub step_us: u64,

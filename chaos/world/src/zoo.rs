@@ -170,6 +170,7 @@ impl Bug {
                 S::PurgedUnderOthers => &["horizon"],
                 S::RemovalNotExported => &["checkpoint"],
                 S::EditNotCertified | S::RenameHalfDone => &["objects"],
+                S::AgreedByTwo => &["refused"],
                 S::ReplayBlind => &["total"],
             },
         }
@@ -199,6 +200,8 @@ impl Bug {
                 | store::Bug::DeadlockUnseen,
             ) => "queues",
             Bug::Files(files::Bug::BackupUnpinsContents) => "backups",
+            Bug::Cache(cache::Bug::MovedCommandRepeated) => "handovers",
+            Bug::Store(store::Bug::AgreedByTwo) => "upgrades",
             Bug::Store(store::Bug::CollationNotCertified) => "names",
             Bug::Store(store::Bug::TriggerSkipped) => "triggers",
             Bug::Store(store::Bug::PurgedUnderOthers | store::Bug::RemovalNotExported) => "purges",

@@ -241,8 +241,12 @@ fn flatten(prefix: &str, table: toml::Table, out: &mut BTreeMap<String, toml::Va
 
 /// Asks `plait-node` for its configuration keys. Omits the keys that `cluster.toml` can't set.
 pub fn keys() -> Res<Vec<Key>> {
-    let node = sibling("plait-node")?;
-    let output = Command::new(&node).args(["config", "--keys", "--json"]).output();
+    keys_of(&sibling("plait-node")?)
+}
+
+/// The same, for a program that may be of another release.
+pub fn keys_of(node: &std::path::Path) -> Res<Vec<Key>> {
+    let output = Command::new(node).args(["config", "--keys", "--json"]).output();
     let output = output.map_err(|e| Fail::unfit(format!("can't run {}", node.display()), e.to_string()))?;
     let bug = |why: String| Fail::bug("plait-node did not list its configuration keys", why);
     if !output.status.success() {
@@ -373,12 +377,19 @@ pub fn node_toml(place: &Place, cluster: &Cluster, settings: &[Setting], slot: S
 
 /// The timing scale in the configuration that `plait up` has written for a node.
 pub fn timing_scale(place: &Place, slot: Slot) -> u32 {
-    let read = || {
-        let text = std::fs::read_to_string(place.node_config(slot)).ok()?;
-        let scale = text.parse::<toml::Table>().ok()?.remove("timing_scale")?;
-        scale.as_str().map_or_else(|| scale.to_string(), str::to_owned).parse().ok()
-    };
-    read().unwrap_or(1).max(1)
+    number(place, slot, &["timing_scale"]).unwrap_or(1).max(1)
+}
+
+/// The number of processors that a node was started with; 0: all.
+pub fn cores(place: &Place, slot: Slot) -> usize {
+    number(place, slot, &["host", "cores"]).unwrap_or(0) as usize
+}
+
+fn number(place: &Place, slot: Slot, key: &[&str]) -> Option<u32> {
+    let text = std::fs::read_to_string(place.node_config(slot)).ok()?;
+    let table = toml::Value::Table(text.parse().ok()?);
+    let value = key.iter().try_fold(&table, |value, part| value.get(part))?;
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned).parse().ok()
 }
 
 #[cfg(test)]

@@ -298,6 +298,14 @@ pub fn write(path: &Path, text: &str) -> Res<()> {
         .map_err(|e| Fail::file("write", path, &e))
 }
 
+/// Removes a file, if it exists.
+pub fn remove(file: &Path) -> Res<()> {
+    match std::fs::remove_file(file) {
+        Err(e) if e.kind() != std::io::ErrorKind::NotFound => Err(Fail::file("remove", file, &e)),
+        _ => Ok(()),
+    }
+}
+
 /// Replaces a file atomically: it always has either the old or the new text, even after a power cut.
 pub fn replace(path: &Path, text: &str) -> Res<()> {
     let fail = |e: std::io::Error| Fail::file("write", path, &e);

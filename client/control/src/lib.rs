@@ -19,6 +19,7 @@ pub mod ops;
 pub mod ports;
 pub mod process;
 pub mod programs;
+pub mod release;
 mod setting;
 pub mod size;
 pub mod slot;

@@ -30,16 +30,22 @@ impl Size {
         self.0 / 3
     }
 
-    /// The settings of the nodes, on a machine with this much memory.
-    pub fn settings(self, memory_bytes: u64) -> Vec<String> {
+    /// The settings of the nodes, on a machine with this much memory and so many processors. The largest size uses them all.
+    pub fn settings(self, memory_bytes: u64, cores: u32) -> Vec<String> {
         let cache_mib = (memory_bytes >> 20) * u64::from(self.0) / u64::from(LARGEST) / MEMORY_PARTS;
         vec![
             format!("cache.memory_bytes_max={}MiB", cache_mib.max(1)),
             format!("host.sql_connections_max={}", self.workers() * SQL_CONNECTIONS),
             format!("host.cache_connections_max={}", self.workers() * CACHE_CONNECTIONS),
             format!("host.replica_connections_max={}", self.workers() * CACHE_CONNECTIONS),
+            format!("host.cores={}", (cores * self.0).div_ceil(LARGEST)),
         ]
     }
+}
+
+/// The processors that this command may use.
+pub fn cores() -> u32 {
+    std::thread::available_parallelism().map_or(1, |cores| cores.get() as u32)
 }
 
 /// The memory of this machine.
@@ -62,12 +68,16 @@ mod tests {
         let [small, large] = ["pro12", "Pro120"].map(|name| name.parse::<Size>().expect("a plan"));
         assert_eq!((small.workers(), large.workers()), (4, 40));
         assert_eq!(
-            small.settings(15 << 30)[..2],
+            small.settings(15 << 30, 8)[..2],
             ["cache.memory_bytes_max=128MiB", "host.sql_connections_max=400"]
         );
         assert_eq!(
-            large.settings(15 << 30)[..2],
+            large.settings(15 << 30, 8)[..2],
             ["cache.memory_bytes_max=1280MiB", "host.sql_connections_max=4000"]
+        );
+        assert_eq!(
+            [small, large].map(|size| size.settings(1, 8).remove(4)),
+            ["host.cores=1", "host.cores=8"]
         );
         for name in ["", "12", "pro", "pro0", "pro13", "pro132", "pro-12"] {
             assert!(name.parse::<Size>().is_err(), "{name}");

@@ -39,6 +39,6 @@ pub const FORMAT: u16 = 8;
 /// before it. The crate `plait-upgrade` converts older formats.
 pub const FORMATS: std::ops::RangeInclusive<u16> = 7..=FORMAT;
 
-/// Version of the protocol between nodes. Every greeting and every frame contains it, and all nodes of a
-/// cluster must speak the same one. It is independent of [`FORMAT`].
+/// The newest version of the protocol between nodes that this build knows. Every greeting and every frame contains the
+/// version that the cluster has agreed on (`plait_store::versions`). It is independent of [`FORMAT`].
 pub const PROTOCOL: u16 = 8;

@@ -1,13 +1,14 @@
 //! What the cache knows about one connected client.
 
 use crate::args::{Args, Pipeline, is};
+use crate::cache::Cache;
 use crate::command::flag;
-use crate::server::Role;
+use crate::server::{Resuming, Role};
 use crate::table;
 use crate::tracking::{Mode, Tracks};
 use crate::users::{Context, DEFAULT, User};
 use crate::value::Blob;
-use plait_base::Mono;
+use plait_base::{Index, Mono};
 use plait_wire::resp::Reply;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -38,6 +39,16 @@ pub struct Client {
     pub name: Blob,
     /// The logged-in user; `None` if the client has not logged in.
     pub(crate) user: Option<Arc<User>>,
+    /// The name and password of the last login. The next primary needs them.
+    pub(crate) login: Option<[Blob; 2]>,
+    /// True if the client goes to the next primary at a planned handover.
+    pub(crate) moves: bool,
+    /// Set while a client that has moved here rebuilds its state.
+    pub(crate) resuming: Option<Resuming>,
+    /// The deadline of the next command, if it was blocked on the previous primary.
+    pub(crate) waits_until: Option<Mono>,
+    /// The entry with the client's last write on an earlier primary.
+    pub(crate) earlier_entry: Index,
     /// Complete answers that have not been passed on for sending yet.
     pub out: Reply,
     /// Number of the newest wave (group of changes) that the answers in `out` depend on; 0: none.
@@ -159,6 +170,11 @@ impl Client {
             db: 0,
             name: Blob::default(),
             user: None,
+            login: None,
+            moves: false,
+            resuming: None,
+            waits_until: None,
+            earlier_entry: Index::ZERO,
             out: Reply::default(),
             depends_on: 0,
             input: Pipeline::default(),
@@ -225,7 +241,7 @@ impl Client {
         let (address, local) = (std::mem::take(&mut self.address), std::mem::take(&mut self.local));
         let new = Client::new(self.id, self.door, address, local, self.since);
         // Keeps the fields that track earlier answers, because those answers have not been sent yet.
-        let Client { depends_on, unread, busy, last, last_command, received, no_evict, .. } = *self;
+        let Client { depends_on, unread, busy, last, last_command, received, no_evict, moves, .. } = *self;
         let async_writes = std::mem::take(&mut self.async_writes);
         *self = Client {
             user,
@@ -237,8 +253,14 @@ impl Client {
             last_command,
             received,
             no_evict,
+            moves,
             ..new
         };
+    }
+
+    /// The entry that holds the client's last write, or a later one. `None` if the write is not committed.
+    pub(crate) fn written_in(&self, cache: &Cache) -> Option<Index> {
+        if self.last_write == 0 { Some(self.earlier_entry) } else { cache.entry_of(self.last_write) }
     }
 
     /// Counts a command, transaction or script that has written to an `async` database in this wave.

@@ -46,5 +46,5 @@ pub use change::Change;
 pub use client::Door;
 pub use facts::{Facts, Peer};
 pub use keyspace::{DATABASES, Keyspace};
-pub use server::{End, Role, Sent, Server, Stats, Then};
+pub use server::{End, RESUME, Role, Sent, Server, Stats, Then};
 pub use value::Value;

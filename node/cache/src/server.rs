@@ -4,6 +4,7 @@
 
 mod access;
 mod clock;
+mod moving;
 mod pause;
 pub(crate) mod push;
 mod replies;
@@ -13,6 +14,8 @@ mod wait;
 pub(crate) mod functions;
 pub(crate) mod scripts;
 
+pub use moving::RESUME;
+pub(crate) use moving::Resuming;
 pub use replies::{End, Sent, Then};
 
 use crate::args::{Args, Pipeline, is};
@@ -81,6 +84,9 @@ pub struct Server {
     readers: VecDeque<u64>,
     /// Clients whose answers are held back, ordered by the wave of changes that must be committed first.
     held: BTreeSet<(u64, u64)>,
+    /// Clients that have left for the next primary: the commands that they take along, and whether they had logged in.
+    moved: BTreeMap<u64, (Reply, bool)>,
+    missed: Option<moving::Missed>,
     pub(crate) waiting: wait::Waiting,
     pub(crate) scripts: scripts::Scripts,
     pause: pause::Pause,
@@ -129,6 +135,8 @@ impl Server {
             arrived: Vec::new(),
             readers: VecDeque::new(),
             held: BTreeSet::new(),
+            moved: BTreeMap::new(),
+            missed: None,
             waiting: wait::Waiting::default(),
             scripts: scripts::Scripts::default(),
             pause: pause::Pause::default(),
@@ -164,14 +172,16 @@ impl Server {
         self.stats.connections += 1;
         let mut client = Client::new(id, door, address, local, now);
         client.user = self.users.newcomer().cloned();
+        client.moves = door == Door::Primary;
         self.clients.insert(id, Box::new(client));
     }
 
-    /// Logs a client in as the user `default`. The caller has checked its credentials.
+    /// Logs a client in as the user `default`. The caller has checked its credentials. They are unknown here, so the
+    /// client can't move to another primary.
     pub fn trust(&mut self, cache: &mut Cache, id: u64) {
         self.refresh(cache);
         if let Some(client) = self.clients.get_mut(&id) {
-            client.user = self.users.get(DEFAULT).cloned();
+            (client.user, client.moves) = (self.users.get(DEFAULT).cloned(), false);
         }
     }
 
@@ -182,13 +192,14 @@ impl Server {
 
     /// The port that a client connected to; `None` if the client is unknown.
     pub fn door(&self, id: u64) -> Option<Door> {
-        self.clients.get(&id).map(|client| client.door)
+        let moved = || self.moved.contains_key(&id).then_some(Door::Primary);
+        self.clients.get(&id).map(|client| client.door).or_else(moved)
     }
 
     /// Accepts commands from a client. Further commands may be passed in once the client is idle
     /// ([`Then::Idle`]).
     pub fn receive(&mut self, now: Mono, id: u64, commands: Pipeline) {
-        let Some(client) = self.clients.get_mut(&id) else { return };
+        let Some(client) = self.clients.get_mut(&id) else { return self.add_to_moved(id, &commands) };
         self.stats.bytes_in += commands.bytes.len() as u64;
         client.received = commands.bytes.len();
         (client.input, client.busy, client.last, client.unread) = (commands, true, now, 0);
@@ -200,6 +211,7 @@ impl Server {
 
     /// Removes a client that has disconnected.
     pub fn close(&mut self, cache: &mut Cache, id: u64) {
+        self.moved.remove(&id);
         if let Some(mut client) = self.clients.remove(&id) {
             self.forget(cache, &mut client);
             self.scripts.keep(client);
@@ -265,7 +277,11 @@ impl Server {
 
     /// Runs commands of the ready clients until the budget is used up. A command costs about one unit.
     pub fn run(&mut self, cache: &mut Cache, now: Now, role: Role, budget: &mut u32) {
+        if role == Role::Primary && self.role != role {
+            self.begin_to_keep_messages(cache, now.mono);
+        }
         (self.at, self.role) = (now, role);
+        self.forget_old_messages();
         self.started.get_or_insert(now.mono);
         self.measures.begin_step();
         self.measures.rate.note(now.mono, self.stats.commands);
@@ -328,14 +344,19 @@ impl Server {
             }
             *budget -= 1;
             self.scripts.budget = *budget;
-            self.run_command(cache, client, role, time, args);
+            let waits_until = client.waits_until.take();
+            match client.resuming.is_some() || is(&args[0], RESUME) {
+                true => self.resume(cache, client, time, args),
+                false => self.run_command(cache, client, role, time, args),
+            }
             *budget = self.scripts.budget;
             if self.scripts.of(client.id).is_some() {
                 client.is_paused = true;
                 input.taken -= 1;
                 break;
             }
-            if client.blocked.is_some() {
+            if let Some(blocked) = &mut client.blocked {
+                blocked.until = waits_until.or(blocked.until);
                 self.block(cache, client, None);
             }
             if self.asleep.is_none() {

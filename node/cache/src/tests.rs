@@ -6,6 +6,7 @@
 mod evict;
 mod fuzz;
 mod long_scripts;
+mod moving;
 mod pair;
 mod reference;
 mod replica;

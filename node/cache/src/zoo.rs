@@ -29,4 +29,6 @@ plait_base::planted_bugs! {
     LossNotCounted,
     /// A primary that loses its role during a long command does not undo the changes that were not committed.
     DeposedUnnoticed,
+    /// A client that moves to the next primary takes along a command that has already run.
+    MovedCommandRepeated,
 }

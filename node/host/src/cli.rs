@@ -69,6 +69,8 @@ enum Verb {
     },
     /// Says whether the data directory can be used, and how far its log reaches. Changes nothing.
     Check,
+    /// Prints the disk formats and the versions of the protocol and the rules that this program knows, as JSON.
+    Versions,
     /// Starts the cluster again from this node's state, after the majority was lost for good.
     Bootstrap {
         #[arg(long)]
@@ -129,6 +131,7 @@ fn dispatch(args: Args, upgrader: Upgrader) -> Exit {
         None => read().map_or_else(|exit| exit, |config| run(config, args.lifeline)),
         Some(Verb::Init) => read().map_or_else(|exit| exit, |config| init(&config)),
         Some(Verb::Check) => read().map_or_else(|exit| exit, |config| check(&config)),
+        Some(Verb::Versions) => show_versions(),
         Some(Verb::Config { keys: true, json }) => show_keys(json),
         Some(Verb::Config { keys: false, json }) => {
             read().map_or_else(|exit| exit, |config| show_config(&config, json))
@@ -170,6 +173,17 @@ fn show(text: &str) -> Exit {
         Err(error) => Exit::Environment(format!("standard output: {error}")),
         Ok(()) => Exit::Done,
     }
+}
+
+fn show_versions() -> Exit {
+    let (first, newest) = (plait_replica::Versions::FIRST, node::versions());
+    let document = serde_json::json!({
+        "schema": "plait.node-versions/1",
+        "format": [plait_base::FORMATS.start(), plait_base::FORMATS.end()],
+        "protocol": [first.protocol, newest.protocol],
+        "rules": [first.rules, newest.rules],
+    });
+    show(&format!("{document}\n"))
 }
 
 fn show_keys(json: bool) -> Exit {
@@ -289,6 +303,10 @@ fn release_bug() -> bool {
 }
 
 fn run(mut config: Config, lifeline: bool) -> Exit {
+    // Threads inherit this, so it comes before the first one.
+    if let Err(error) = plait_proto::cores::keep_to(config.slot.at(), config.host.cores) {
+        return Exit::Environment(format!("host.cores can't be applied: {error}; set it to 0"));
+    }
     // Held until the process ends: two processes that use one directory would destroy it.
     let _lock = match dir::open(&config.data_dir) {
         Ok(lock) => lock,

@@ -152,6 +152,7 @@ pub struct Sql {
 /// Limits and time-outs of the host process that runs the state machine.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Host {
+    pub cores: usize,
     pub inbox_max: usize,
     pub wake_inputs_max: usize,
     pub disk_queue_bytes_max: u64,
@@ -186,6 +187,7 @@ pub struct Host {
 impl Default for Host {
     fn default() -> Host {
         Host {
+            cores: 0,
             inbox_max: 4096,
             wake_inputs_max: 4096,
             disk_queue_bytes_max: 64 << 20,

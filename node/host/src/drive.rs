@@ -34,8 +34,9 @@ use crate::shim::{Fate, Shim};
 use crate::trail::Trail;
 use crate::turned_away::{self, TurnedAway};
 use plait_base::{Bytes, Mono, Slot};
+use plait_replica::cache::{End, Then};
 use plait_replica::{Input, Lane, Output, Refusal, Replica, Reply, Request, SessionId, Stop, Ticket};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
@@ -85,6 +86,8 @@ pub struct Drive {
     facts_for: Option<Slot>,
     /// Where the answers for each client of the cache go.
     cache_clients: HashMap<u64, Outbox>,
+    /// The cache's clients that are being told to go to the next primary.
+    moving: HashSet<u64>,
     /// A subscriber is disconnected when more than this number of bytes wait for it.
     unread_bytes_max: usize,
     /// Runs the cache's steps; `None` if they run inside the machine. `stepped` is the step that has just run.
@@ -115,6 +118,7 @@ impl Drive {
             facts_due: Mono(0),
             facts_for: None,
             cache_clients: HashMap::new(),
+            moving: HashSet::new(),
             unread_bytes_max: 0,
             runner: None,
             stepped: None,
@@ -306,6 +310,7 @@ impl Drive {
             Asked::Closed { session } => {
                 self.routes.closed(session);
                 self.cache_clients.remove(&session.0);
+                self.moving.remove(&session.0);
                 self.take(Input::Closed { session })
             }
             Asked::Interrupt { session } => self.take(Input::Interrupt { session }),
@@ -339,6 +344,9 @@ impl Drive {
             Output::Hangup { session } => self.routes.hang_up(session),
             Output::Cache(sent) => {
                 let (client, bytes_max) = (sent.client, self.unread_bytes_max);
+                if sent.then == Then::Close(End::Moved) && self.cache_clients.contains_key(&client) {
+                    self.moving.insert(client);
+                }
                 if self.cache_clients.get(&client).is_some_and(|to| !to.send(sent, bytes_max)) {
                     self.cache_clients.remove(&client);
                     let fields = vec![("client", client.to_string()), ("bytes", bytes_max.to_string())];
@@ -351,11 +359,13 @@ impl Drive {
                 if event.class() == plait_replica::event::Class::State {
                     // An empty node gets its boot epoch when it joins. Joining emits a state event, so refresh the epoch here.
                     self.parts.me.set_epoch(self.parts.replica.epoch());
+                    self.parts.me.set_protocol(self.parts.replica.versions().protocol);
                 }
                 self.trail.note(now.mono, &event);
                 self.parts.events.add(now, event);
             }
             Output::Stop(Stop::Reseed { why }) => return Some(Exit::Reseed(why)),
+            Output::Stop(Stop::Outdated { why }) => return Some(Exit::WrongState(why)),
             Output::Stop(Stop::Disk { why }) => {
                 return Some(Exit::Environment(format!(
                     "the disk failed: {why}; nothing more can be acknowledged here. Make room or repair it, then start \
@@ -410,7 +420,8 @@ impl Drive {
 
     fn stopped(&self) -> Option<Exit> {
         let end = self.stopping?;
-        let busy = self.routes.waiting() > 0 || self.parts.replica.hands_over();
+        let is_moving = self.parts.replica.is_moving_cache_clients() || !self.moving.is_empty();
+        let busy = self.routes.waiting() > 0 || self.parts.replica.hands_over() || is_moving;
         (!busy || Instant::now() >= end).then_some(Exit::Done)
     }
 }

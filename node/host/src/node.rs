@@ -130,6 +130,7 @@ pub async fn run_with<N: Net>(
     configure_cache(&config, &mut replica);
     let me = Arc::new(NodeIdentity::new(config.cluster, config.slot));
     me.set_epoch(replica.epoch());
+    me.set_protocol(replica.versions().protocol);
 
     let shim = Shim::new(config.seed(), config.slot);
     let (presence, presence_news) = Presence::new(shim.cuts());
@@ -267,6 +268,12 @@ pub fn examine(config: &Config, disks: Disks, now: Now) -> Result<plait_replica:
     open(config, disks, (now, 0)).map(|replica| replica.status(now))
 }
 
+/// The newest versions that this program knows. A build with planted bugs can pretend to be the next release.
+pub fn versions() -> plait_replica::Versions {
+    let pretends = cfg!(feature = "zoo") && std::env::var_os("PLAIT_NEXT_RELEASE").is_some();
+    if pretends { plait_replica::Versions::NEXT } else { plait_replica::Versions::BUILD }
+}
+
 /// Loads the node's state from disk. Unusable files are left unchanged. `at` is a pair: the current time, and
 /// a random number that differs at each start.
 fn open(config: &Config, disks: Disks, at: (Now, u64)) -> Result<Replica, Exit> {
@@ -281,6 +288,7 @@ fn open(config: &Config, disks: Disks, at: (Now, u64)) -> Result<Replica, Exit> 
         galera_compat: config.galera_compat,
         cache: if config.cache.classic { CacheMode::Classic } else { CacheMode::Safe },
         tally: false,
+        versions: versions(),
         limits: config.scaled_limits(),
     };
     let (files, checkpoints, contents) = disks;

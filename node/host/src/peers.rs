@@ -22,11 +22,11 @@ pub use presence::{Presence, Way};
 pub use queue::{Figures, Outgoing, Queue};
 pub use serve::{Arrival, PeerDoor};
 
-use plait_base::{BootEpoch, Bytes, ClusterId, PROTOCOL, Slot};
+use plait_base::{BootEpoch, Bytes, ClusterId, Slot};
 use plait_proto::peer::v1::Hello;
-use plait_replica::Lane;
+use plait_replica::{Lane, Versions};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU16, AtomicU64, Ordering::Relaxed};
 
 /// The identity that this node presents to its peers.
 #[derive(Debug)]
@@ -35,11 +35,18 @@ pub struct NodeIdentity {
     pub slot: Slot,
     /// Boot epoch of this start; 0 while an empty node has not joined.
     epoch: AtomicU64,
+    /// The version that the cluster has agreed on.
+    protocol: AtomicU16,
 }
 
 impl NodeIdentity {
     pub fn new(cluster: ClusterId, slot: Slot) -> NodeIdentity {
-        NodeIdentity { cluster, slot, epoch: AtomicU64::new(0) }
+        NodeIdentity {
+            cluster,
+            slot,
+            epoch: AtomicU64::new(0),
+            protocol: AtomicU16::new(Versions::FIRST.protocol),
+        }
     }
 
     pub fn cluster(&self) -> ClusterId {
@@ -54,9 +61,13 @@ impl NodeIdentity {
         self.epoch.store(epoch.0, Relaxed);
     }
 
+    pub fn set_protocol(&self, protocol: u16) {
+        self.protocol.store(protocol, Relaxed);
+    }
+
     fn hello(&self, to: Slot, lane: Lane) -> Hello {
         Hello {
-            format: PROTOCOL.into(),
+            format: self.protocol.load(Relaxed).into(),
             cluster: Bytes::copy_from_slice(&self.cluster.0),
             from_slot: self.slot.get().into(),
             to_slot: to.get().into(),
@@ -67,10 +78,13 @@ impl NodeIdentity {
 
     /// Validates a greeting, and returns its sender and lane. The error says what is wrong and how to fix it.
     fn check(&self, hello: &Hello) -> Result<(Slot, Lane), String> {
-        if hello.format != u32::from(PROTOCOL) {
+        let known = crate::node::versions();
+        if !u16::try_from(hello.format).is_ok_and(|protocol| known.knows_protocol(protocol)) {
             return Err(format!(
-                "protocol {} was offered and this node speaks {PROTOCOL}: run the same version on all nodes",
-                hello.format
+                "protocol {} was offered and this node speaks {} to {}: give the older node the newer release",
+                hello.format,
+                Versions::FIRST.protocol,
+                known.protocol
             ));
         }
         if hello.cluster[..] != self.cluster.0 {

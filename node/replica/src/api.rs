@@ -134,6 +134,8 @@ pub enum Stop {
     Reseed { why: String },
     /// The disk failed, so nothing more can be acknowledged. After a restart the node continues with what is on disk.
     Disk { why: String },
+    /// The cluster has agreed on versions that this build does not know.
+    Outdated { why: String },
 }
 
 /// A client's request. A session may have only one request in flight; a second request is refused with
@@ -261,6 +263,8 @@ pub struct Config {
     pub cache: CacheMode,
     /// True if nodes also have the room [`Tally`](crate::tally::Tally). Only tests set this.
     pub tally: bool,
+    /// The newest versions that this node knows: [`Versions::BUILD`](crate::Versions::BUILD), except in tests.
+    pub versions: crate::Versions,
     pub limits: Limits,
 }
 
@@ -455,6 +459,8 @@ pub struct Status {
     /// The entry of [`Config::avoid`], once the node has reached it.
     pub refused_entry: Option<Index>,
     pub reads: Reads,
+    /// The versions that the cluster has agreed on, and the newest that this node knows.
+    pub versions: [crate::Versions; 2],
     /// See [`Config::galera_compat`] and [`CacheMode::Classic`].
     pub galera_compat: bool,
     pub cache_classic: bool,

@@ -56,6 +56,8 @@ pub(crate) struct CacheClients {
     working: bool,
     /// True if memory of removed keys remains to be freed.
     frees: bool,
+    /// True if a client has been sent to the next primary, and has not collected its commands.
+    is_moving: bool,
     /// True if a tick has passed since the last step.
     ticked: bool,
     next_idle_tick: Mono,
@@ -113,6 +115,7 @@ impl CacheClients {
             asked: BTreeMap::new(),
             working: false,
             frees: false,
+            is_moving: false,
             ticked: false,
             next_idle_tick: Mono(0),
             progressed: Mono(0),
@@ -206,12 +209,13 @@ impl Replica {
                 pass_on(CacheInput::Closed);
                 End::Lost
             }
-            Then::Drain => return pass_on(CacheInput::Drained),
-            Then::Busy | Then::Blocked => return,
+            Then::Drain if ticket.is_some() => return pass_on(CacheInput::Drained),
+            Then::Drain | Then::Busy | Then::Blocked => return,
         };
         let Some(ticket) = ticket.take() else { return };
         let reply = match end {
-            End::Done => Reply::Cache(std::mem::take(bytes).into()),
+            // Only a client that has begun with `RESUME` moves. It finds that command again after its answers.
+            End::Done | End::Moved => Reply::Cache(std::mem::take(bytes).into()),
             End::Refused => {
                 Reply::Refused(Refusal::NotPrimary { why: "the cache's primary is elsewhere".to_owned() })
             }
@@ -300,9 +304,16 @@ impl Replica {
     /// True if a planned transfer of the leadership need not wait for the cache any longer.
     pub(crate) fn may_leave_cache(&self, now: Now, deadline: Mono) -> bool {
         match self.cache_at_home() {
-            Some((_, cache)) => cache.is_settled() || deadline <= now.mono,
+            Some((server, cache)) => {
+                cache.is_settled() && !server.has_clients_to_move() || deadline <= now.mono
+            }
             None => deadline + COMMAND_WAIT_MAX <= now.mono,
         }
+    }
+
+    /// True while clients of the cache are leaving for the next primary. The process should not end before they have.
+    pub fn is_moving_cache_clients(&self) -> bool {
+        self.cache_clients.is_moving
     }
 
     /// True if a step is due at once.
@@ -312,6 +323,7 @@ impl Replica {
             clients.working
                 || clients.ticked
                 || !clients.arrivals.is_empty()
+                || self.hands_over() && server.may_move_clients(cache) && server.has_clients_to_move()
                 || self.rooms.cache.state.has_orders(may_apply(server, cache, leads))
         })
     }
@@ -382,6 +394,7 @@ impl Replica {
     }
 
     fn begin_step(&mut self, now: Now, may_serve: bool) -> CacheStep {
+        let hands_over = self.hands_over();
         let (limits, clients) = (&self.config.limits, &mut self.cache_clients);
         // If another node is the leader, there is no point in letting commands wait on this node. On the leader, they
         // wait as long as a large wave makes progress.
@@ -404,6 +417,7 @@ impl Replica {
             mode: self.config.cache,
             leads: self.consensus.leads(),
             may_serve,
+            hands_over,
             ticked: std::mem::take(&mut clients.ticked),
             refuses_until,
             refused: std::mem::take(&mut clients.refused),
@@ -433,7 +447,7 @@ impl Replica {
             clients.arrivals = arrivals;
         }
         clients.share.charge(now.mono, results.spent, 0);
-        clients.frees = results.frees;
+        (clients.frees, clients.is_moving) = (results.frees, server.is_moving_clients());
         clients.status = CacheStatus {
             clients: server.clients() as u64,
             lost: server.stats.lost,

@@ -31,6 +31,8 @@ pub(crate) struct Terms {
     pub leads: bool,
     /// True if the node may be the primary. It was checked after all the step's commands had arrived.
     pub may_serve: bool,
+    /// True if the node is about to give its leadership to another one.
+    pub hands_over: bool,
     /// True if a tick has passed since the last step.
     pub ticked: bool,
     /// If this node is not the primary, it refuses the commands that arrived up to this time.
@@ -107,6 +109,9 @@ impl CacheStep {
             self.results.ends = server.take_sleep();
         }
         self.results.sent = server.release(cache);
+        if self.terms.hands_over && server.may_move_clients(cache) {
+            self.results.sent.extend(server.move_clients(cache, now.mono));
+        }
         self.lent.export(budget);
     }
 

@@ -131,6 +131,11 @@ pub enum Event {
         name: String,
         slot: Slot,
     },
+    /// This node uses other versions of the protocol or of the rules from now on, because all nodes know them.
+    VersionsAgreed {
+        protocol: u16,
+        rules: u16,
+    },
     /// A transaction failed certification and was replayed. Its statements gave the same answers, so it is
     /// proposed again.
     Replayed {
@@ -214,6 +219,7 @@ impl Event {
             Event::EntryRefused { .. } => "entry_refused",
             Event::LockFreed { .. } => "lock_freed",
             Event::LockGivenAway { .. } => "lock_given_away",
+            Event::VersionsAgreed { .. } => "versions_agreed",
             Event::Replayed { .. } => "replayed",
             Event::StatementPanicked { .. } => "statement_panicked",
             Event::StateChanged { .. } => "state_changed",
@@ -284,6 +290,9 @@ impl Event {
                 vec![("name", name.clone()), ("earlier", earlier.to_string())]
             }
             Event::LockGivenAway { name, slot } => vec![("name", name.clone()), ("slot", slot.to_string())],
+            Event::VersionsAgreed { protocol, rules } => {
+                vec![("protocol", protocol.to_string()), ("rules", rules.to_string())]
+            }
             Event::Replayed { session } => vec![("session", session.to_string())],
             Event::StatementPanicked { why } | Event::ContentsRefused { why } => vec![("why", why.clone())],
             Event::ContentDamaged { name } => vec![("name", name.to_string())],

@@ -37,6 +37,7 @@ mod tally_requests;
 #[cfg(test)]
 mod tests;
 mod transfer;
+mod versions;
 
 pub use api::*;
 pub use backup::{BACKUP_CONTENTS_MAX, BackupPart, BackupRequest, Services, ServicesImporter};
@@ -50,6 +51,7 @@ pub use plait_cache as cache;
 pub use plait_consensus::wal::describe as describe_log;
 pub use plait_consensus::zoo as consensus_zoo;
 pub use plait_files as tree;
+pub use plait_store::Versions;
 pub use plait_store::zoo as store_zoo;
 pub use status::Positions;
 pub use transfer::Message as TransferMessage;

@@ -13,6 +13,7 @@ use crate::transfer::Message as Transfer;
 use plait_base::{Bytes, Now, PROTOCOL, Reader, Slot, Writer, codec};
 use plait_consensus::Envelope;
 use plait_consensus::zoo::{self, Bug};
+use plait_store::Versions;
 
 /// The content of a frame. There is one variant for each component that sends frames.
 #[derive(Debug, Clone, PartialEq)]
@@ -31,6 +32,11 @@ const SUM_BYTES: usize = 4;
 
 impl Frame {
     pub fn encode(&self) -> Bytes {
+        self.encode_in(PROTOCOL)
+    }
+
+    /// Encodes the frame in this version of the protocol.
+    pub fn encode_in(&self, protocol: u16) -> Bytes {
         let size = match self {
             Frame::Consensus(envelope) => envelope.size(),
             Frame::Snapshot(message) => message.size(),
@@ -38,7 +44,7 @@ impl Frame {
             Frame::RowQueues(_) => 0,
         };
         let mut w = Writer::with_capacity(size);
-        w.u16(PROTOCOL);
+        w.u16(protocol);
         match self {
             Frame::Consensus(envelope) => envelope.encode(w.u8(CONSENSUS)),
             Frame::Snapshot(message) => message.encode(w.u8(SNAPSHOT)),
@@ -69,9 +75,13 @@ impl Frame {
 
     /// Decodes a frame that arrived on the connection from node `from`.
     pub fn decode(from: Slot, bytes: &Bytes) -> Result<Frame, codec::Error> {
+        Frame::decode_as(Versions::BUILD, from, bytes)
+    }
+
+    fn decode_as(build: Versions, from: Slot, bytes: &Bytes) -> Result<Frame, codec::Error> {
         let mut r = Reader::new(Frame::sound(bytes)?);
         let protocol = r.u16()?;
-        if protocol != PROTOCOL {
+        if !build.knows_protocol(protocol) {
             return Err(codec::Error::Protocol(protocol));
         }
         Ok(match r.u8()? {
@@ -95,7 +105,7 @@ impl Frame {
 impl Replica {
     /// Handles a frame from a peer. A frame that cannot be read is ignored and reported as an event.
     pub(crate) fn received(&mut self, now: Now, from: Slot, bytes: &Bytes) {
-        match Frame::decode(from, bytes) {
+        match Frame::decode_as(self.config.versions, from, bytes) {
             Ok(Frame::Consensus(envelope)) => self.consensus.receive(now, from, envelope),
             Ok(Frame::Snapshot(message)) => self.transfer_received(now, from, message),
             Ok(Frame::Contents(message)) => self.contents_received(now, from, message),

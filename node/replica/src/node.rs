@@ -58,6 +58,7 @@ pub struct Replica {
     pub(crate) counters: Counters,
     pub(crate) heard: Heard,
     pub(crate) purging: crate::purge::Purging,
+    pub(crate) agreement: crate::versions::Agreement,
     pub(crate) state: State,
     pub(crate) out: Vec<Output>,
     effects: Vec<Effect>,
@@ -158,6 +159,7 @@ impl Replica {
             counters: Counters::default(),
             heard: Heard::default(),
             purging: Default::default(),
+            agreement: Default::default(),
             state: State::Initialized,
             out: events.into_iter().map(Output::Event).collect(),
             effects: Vec::new(),
@@ -165,6 +167,7 @@ impl Replica {
             working: false,
             stopped: false,
         };
+        replica.read_versions().map_err(OpenError::Refused)?;
         replica.compare_contents(boot.now.mono);
         Ok(replica)
     }
@@ -240,6 +243,7 @@ impl Replica {
         self.expire_replies(now);
         self.tend_locks(now);
         self.tend_tombstones(now);
+        self.tend_versions(now);
         self.tick_row_queues(now);
         self.tick_transfers(now);
         self.tick_checkpoints();
@@ -254,6 +258,7 @@ impl Replica {
             self.consult(now);
             self.lead();
             self.apply(now);
+            self.follow_versions();
             self.run_sessions(now);
             self.run_cache(now);
             self.propose_for_rooms(now);
@@ -297,7 +302,7 @@ impl Replica {
         match effect {
             Effect::Send { .. } | Effect::Committed { .. } if self.refused_entry.is_some() => {}
             Effect::Send { to, lane, envelope } => {
-                let bytes = Frame::Consensus(envelope).encode();
+                let bytes = self.encode(&Frame::Consensus(envelope));
                 self.out.push(Output::Send { to, lane, bytes });
             }
             Effect::Persist(persist) => self.out.push(Output::Persist(persist)),

@@ -123,7 +123,8 @@ impl Replica {
         if to == self.config.slot {
             self.row_queues_received(now, to, message);
         } else {
-            self.out.push(Output::Send { to, lane: Lane::Fast, bytes: Frame::RowQueues(message).encode() });
+            let bytes = self.encode(&Frame::RowQueues(message));
+            self.out.push(Output::Send { to, lane: Lane::Fast, bytes });
         }
     }
 

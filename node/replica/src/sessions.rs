@@ -359,7 +359,7 @@ impl Replica {
     }
 
     fn order(&mut self, now: Now, id: SessionId, op: Bytes) {
-        let bytes = op.len() as u64;
+        let (bytes, op) = (op.len() as u64, plait_store::Op::with_rules(op, self.versions().rules));
         match self.consensus.propose(now, Room::Store, op) {
             Ok(proposal) => {
                 self.counters.replicated += 1;

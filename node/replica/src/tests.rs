@@ -202,6 +202,7 @@ impl Table {
             avoid,
             reads,
             galera_compat: false,
+            versions: crate::Versions::BUILD,
             cache: crate::CacheMode::Checked,
             tally: true,
             limits,

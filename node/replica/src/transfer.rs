@@ -129,7 +129,7 @@ fn decode_chunk(chunk: &Bytes) -> Result<(Rows, Then), codec::Error> {
 impl Replica {
     fn transfer(&mut self, to: Slot, message: Message) {
         if self.refused_entry.is_none() {
-            let bytes = Frame::Snapshot(message).encode();
+            let bytes = self.encode(&Frame::Snapshot(message));
             self.out.push(Output::Send { to, lane: Lane::Transfer, bytes });
         }
     }

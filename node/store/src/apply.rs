@@ -17,7 +17,7 @@ use crate::alter::{Altering, admitted};
 use crate::definition::TableDef;
 use crate::error::Error;
 use crate::key::Key;
-use crate::op::{Op, RULES, RowChange, RowOp, WriteSet};
+use crate::op::{Op, RowChange, RowOp, WriteSet};
 use crate::store::{Report, Store, TOMBSTONE_BYTES, row_key, row_value, table_key};
 use crate::table::{Body, Entry, Marks, Table, TableHead, TableId, TableInfo, Version};
 use crate::verdict::Verdict;
@@ -89,10 +89,11 @@ impl Store {
             altering: None,
             verdict: None,
         };
-        if let Some(version) = Op::unknown_rules(bytes) {
+        let rules = Op::rules(bytes).map(|version| (version, self.agreed_versions(seqno).rules));
+        if let Some((version, agreed)) = rules.filter(|(version, agreed)| !(1..=*agreed).contains(version)) {
             let why = format!(
                 "operation {id} at seqno {seqno} follows version {version} of the rules for casts, defaults and CHECK, \
-                 and this build knows version {RULES}; install the same build on all nodes"
+                 and the cluster has agreed on version {agreed}"
             );
             work.refuse(Error::Internal { why });
             return work;

@@ -173,7 +173,8 @@ impl Store {
     pub fn head(&self) -> Bytes {
         assert!(self.work.is_none() && self.newest == self.applied, "a head is of a published position");
         let mut w = Writer::with_capacity(160);
-        w.u16(FORMAT).u16(RULES).u64(self.applied.0).raw(&self.chain.0).raw(&self.state.digest().0);
+        let rules = self.agreed_versions(self.applied).rules.min(RULES);
+        w.u16(FORMAT).u16(rules).u64(self.applied.0).raw(&self.chain.0).raw(&self.state.digest().0);
         w.u64(self.horizon.0).u32(self.next_table).u64(self.catalogue_changed.0);
         self.settings.encode(&mut w);
         let check = Digest::of(&[&w.0]);

@@ -44,6 +44,7 @@ pub mod table;
 pub mod txn;
 pub mod value;
 mod verdict;
+pub mod versions;
 pub mod zoo;
 
 pub use add::may_add;
@@ -69,6 +70,7 @@ pub use txn::{Isolation, Scan, Txn, Walk};
 pub use value::convert;
 pub use value::{Datum, Decimal, Fit, Moment, Number, Real, SCALE_MAX, Time, Value, Zone, is_moment};
 pub use verdict::Verdict;
+pub use versions::Versions;
 
 /// Replicated limits of the store. They are the same on all nodes, because verdicts depend on them.
 #[derive(Debug, Clone, PartialEq, Eq)]

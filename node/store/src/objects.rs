@@ -30,9 +30,11 @@ pub enum Kind {
     Procedure = 2,
     Function = 3,
     User = 4,
+    /// See [`versions`](crate::versions).
+    Versions = 5,
 }
 
-const KINDS: [Kind; 4] = [Kind::Database, Kind::Procedure, Kind::Function, Kind::User];
+const KINDS: [Kind; 5] = [Kind::Database, Kind::Procedure, Kind::Function, Kind::User, Kind::Versions];
 
 /// Identifies an object.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

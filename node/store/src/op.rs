@@ -11,6 +11,7 @@ use crate::objects::Edit;
 use crate::row;
 use crate::table::TableId;
 use crate::value::Value;
+use crate::versions::Versions;
 use plait_base::codec::{Error, Reader, Writer};
 use plait_base::{Bytes, Seqno, Slot};
 
@@ -20,10 +21,9 @@ const VERSION: u8 = 2;
 /// Version of the rules that compute replicated state from values: casts (`value::convert`), defaults, and
 /// the evaluation of CHECK conditions.
 ///
-/// Raise the version whenever the result of one of these rules changes, even for a bug fix. Operations that
-/// depend on the rules carry the version, and so does the header of a checkpoint. A build refuses a version
-/// that it does not know, because it would compute a different state. See
-/// `docs/decisions/0013-rules-version.md`.
+/// Raise the version whenever the result of one of these rules changes, even for a bug fix, and keep the old rule for
+/// operations with the old version. An operation that depends on the rules carries the version that the cluster has agreed
+/// on, and so does the header of a checkpoint. See `docs/decisions/0013-rules-version.md`.
 pub const RULES: u16 = 1;
 /// Maximum number of columns of a table. InnoDB has the same limit.
 pub const COLUMNS_MAX: usize = 1017;
@@ -191,7 +191,7 @@ impl Op {
         w.u8(VERSION);
         match self {
             Op::WriteSet(set) => set.encode(w.u8(1)),
-            Op::Create(def) => table_def(w.u8(2).u16(RULES), def),
+            Op::Create(def) => table_def(w.u8(2).u16(Versions::FIRST.rules), def),
             Op::Drop(Drop { name, if_exists, along, unchecked, view }) => {
                 w.u8(3).str(name).bool(*if_exists).varint(along.len() as u64);
                 for name in along {
@@ -200,7 +200,10 @@ impl Op {
                 w.bool(*unchecked).bool(*view);
             }
             Op::Alter(alter) => {
-                w.u8(5).u16(RULES).varint(alter.table.0.into()).varint(alter.schema_version.into());
+                w.u8(5)
+                    .u16(Versions::FIRST.rules)
+                    .varint(alter.table.0.into())
+                    .varint(alter.schema_version.into());
                 table_def(&mut w, &alter.def);
                 w.bool(alter.cells.is_some());
                 let cells = alter.cells.as_deref().unwrap_or_default();
@@ -249,13 +252,20 @@ impl Op {
         bytes.starts_with(&[VERSION, 22])
     }
 
-    /// Returns the `RULES` version stored in the operation, but only if this build does not support that version.
-    pub(crate) fn unknown_rules(bytes: &[u8]) -> Option<u16> {
+    /// The version of the rules that an encoded operation follows; `None` if it depends on none.
+    pub(crate) fn rules(bytes: &[u8]) -> Option<u16> {
         match bytes {
             [VERSION, 2 | 5, low, high, ..] => Some(u16::from_le_bytes([*low, *high])),
             _ => None,
         }
-        .filter(|version| *version != RULES)
+    }
+
+    /// Makes an encoded operation follow this version of the rules.
+    pub fn with_rules(bytes: Bytes, rules: u16) -> Bytes {
+        match Op::rules(&bytes) {
+            Some(old) if old != rules => [&bytes[..2], &rules.to_le_bytes(), &bytes[4..]].concat().into(),
+            _ => bytes,
+        }
     }
 
     /// Decodes an operation. The parts of a write-set share the memory of `bytes`.
@@ -268,7 +278,7 @@ impl Op {
         let op = match r.u8()? {
             1 => Op::WriteSet(WriteSet::decode(&mut r, bytes)?),
             2 => {
-                read_rules(&mut r)?;
+                r.u16()?;
                 Op::Create(read_table_def(&mut r)?)
             }
             3 => {
@@ -286,7 +296,7 @@ impl Op {
                 count: r.varint()?,
             },
             5 => {
-                read_rules(&mut r)?;
+                r.u16()?;
                 let (table, schema_version) = (table_id(&mut r)?, small(&mut r, "a schema version")?);
                 let def = read_table_def(&mut r)?;
                 let some = r.bool()?;
@@ -323,13 +333,6 @@ impl Op {
         };
         r.end()?;
         Ok(op)
-    }
-}
-
-fn read_rules(r: &mut Reader<'_>) -> Result<(), Error> {
-    match r.u16()? {
-        RULES => Ok(()),
-        other => Err(Error::Tag { what: "the version of the rules for values", tag: other.into() }),
     }
 }
 

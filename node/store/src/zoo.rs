@@ -57,4 +57,6 @@ plait_base::planted_bugs! {
     EditNotCertified,
     /// Of the tables of one RENAME, only one gets its new name.
     RenameHalfDone,
+    /// The cluster agrees on new versions although only two nodes know them.
+    AgreedByTwo,
 }

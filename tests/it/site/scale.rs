@@ -94,6 +94,22 @@ fn no_request_fails_while_web_nodes_come_and_go(site: &Site) {
     });
 }
 
+/// Rotates down through the plans, and ends with the smallest.
+fn no_request_fails_in_rotations(site: &Site, rotations: usize) {
+    let (seen, is_over) = (Mutex::new(BTreeSet::new()), AtomicBool::new(false));
+    std::thread::scope(|scope| {
+        let _leave = Leave(site, &is_over);
+        for visitor in 10..14 {
+            let (seen, is_over) = (&seen, &is_over);
+            scope.spawn(move || visit(site, visitor, seen, is_over));
+        }
+        for plan in (1..=rotations).rev() {
+            site.plait(&["rotate", "--plan", &format!("pro{}", 12 * plan)]).ok();
+        }
+    });
+    assert!(seen.lock().expect("no visitor panics with it").len() >= 3);
+}
+
 fn a_rotation_resizes_php_and_keeps_sessions(site: &Site) {
     let count = || site.get("/count", &["-H", "Cookie: PHPSESSID=stays", "-d", "a=1"]).body;
     assert_eq!(count(), "1");
@@ -101,19 +117,32 @@ fn a_rotation_resizes_php_and_keeps_sessions(site: &Site) {
     assert!(site.plait(&["rotate", "--plan", "pro12"]).refused(6).err.contains("n2/php is killed"));
     site.plait(&["start", "n2/php"]).ok();
     let balancer = site.unit("lb1")["pid"].clone();
-    site.plait(&["rotate", "--plan", "pro12"]).ok();
+    no_request_fails_in_rotations(site, 1);
     for unit in ["n1/php", "n2/php", "n3/php", "w1/php"] {
         assert!(site.plait(&["site", "config", unit]).ok().out.contains("pm.max_children = 4"), "{unit}");
     }
     assert_eq!((count().as_str(), &site.unit("lb1")["pid"]), ("2", &balancer));
 }
 
+fn start(site: &Site) -> Option<Value> {
+    let app = site.home.join("app");
+    fs::create_dir(&app).and_then(|()| fs::write(app.join("index.php"), INDEX)).expect("an application");
+    site.up("site", &["--app", "app", "--workers", "3"])
+}
+
+#[test]
+fn no_request_fails_in_ten_rotations() {
+    let site = Site::new(9);
+    if start(&site).is_some() {
+        no_request_fails_in_rotations(&site, 10);
+        site.down();
+    }
+}
+
 #[test]
 fn web_nodes_come_and_go_under_load() {
     let site = Site::new(8);
-    let app = site.home.join("app");
-    fs::create_dir(&app).and_then(|()| fs::write(app.join("index.php"), INDEX)).expect("an application");
-    let Some(up) = site.up("site", &["--app", "app", "--workers", "3"]) else { return };
+    let Some(up) = start(&site) else { return };
     site.plait(&["site", "scale", "--web", "10"]).refused(2);
     no_request_fails_while_web_nodes_come_and_go(&site);
 

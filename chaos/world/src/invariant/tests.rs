@@ -24,6 +24,7 @@ fn look(slot: u8, change: impl Fn(&mut Look)) -> Look {
         refused_entry: None,
         reads: Reads::Lease,
         galera_compat: false,
+        versions: [plait_replica::Versions::BUILD; 2],
         cache_classic: false,
         lease_until: None,
         sessions: 0,

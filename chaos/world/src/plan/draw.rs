@@ -18,8 +18,9 @@ use plait_base::Draws;
 /// texts that differ only in case.
 /// In `triggers`, each write fires a trigger. In `purges`, rows are deleted and tombstones purged; in `objects`, tables
 /// swap their names and databases are created. Both have faults as `queues` has. In `backups`, backups are taken while
-/// nodes die, freeze and are cut off.
-pub const PROFILES: [&str; 12] = [
+/// nodes die, freeze and are cut off. In `handovers`, the cache's clients follow a primary that hands over.
+/// In `upgrades`, nodes die and come back with a newer build.
+pub const PROFILES: [&str; 14] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -32,6 +33,8 @@ pub const PROFILES: [&str; 12] = [
     "purges",
     "objects",
     "backups",
+    "handovers",
+    "upgrades",
 ];
 
 /// Start and end of each storm (a period with faults), in ms.
@@ -62,7 +65,9 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "distant" if seed.is_multiple_of(2) => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW]),
         "triggers" => faults(seed, &kinds),
         "backups" if seed % 3 != 1 => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, PAUSE, SLOW, WIPE]),
-        "backups" => Vec::new(),
+        "handovers" if seed % 3 == 0 => faults(seed, &[CRASH_LOOP, PARTITION, PAUSE, SLOW]),
+        "upgrades" => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, WIPE]),
+        "backups" | "handovers" => Vec::new(),
         "queues" | "names" | "purges" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
         "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "objects" => Vec::new(),
         _ => return None,
@@ -116,6 +121,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         },
         clocks: [clock(1), clock(2), clock(3)],
         index_reads,
+        upgrades_ms: Vec::new(),
         limits: LimitsPlan {
             lease_ms: 300,
             lease_lag_max: *d.pick(&[8192, 64]),
@@ -152,6 +158,8 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "purges" => purging(plan),
         "objects" => with_objects(plan),
         "backups" => with_backups(plan),
+        "handovers" => with_handovers(plan),
+        "upgrades" => with_upgrades(plan),
         "triggers" => with_triggers(plan),
         "names" => namesakes(plan),
         _ => plan,
@@ -203,6 +211,25 @@ fn with_backups(mut plan: Plan) -> Plan {
     plan.loads =
         vec![LoadPlan { kind, clients, pause_us, think_us, roam_per_mille: 300, ..audit.clone() }, audit];
     (plan.limits.chunk_bytes, plan.limits.step_work_max, plan.step_us) = (8 << 10, 1024, 15);
+    plan
+}
+
+fn with_handovers(mut plan: Plan) -> Plan {
+    let audit = plan.loads.pop().expect("each plan has an audit");
+    let (kind, clients, pause_us, think_us) = ("handovers".to_owned(), 5, 100_000, 4000);
+    plan.loads =
+        vec![LoadPlan { kind, clients, pause_us, think_us, roam_per_mille: 0, ..audit.clone() }, audit];
+    plan.limits.step_work_max = 64;
+    plan
+}
+
+/// Changes tables while the nodes get a newer build, each at its first start after a time of its own.
+fn with_upgrades(mut plan: Plan) -> Plan {
+    let audit = plan.loads.pop().expect("each plan has an audit");
+    plan.loads =
+        vec![LoadPlan { kind: "ddl".to_owned(), clients: 4, pause_us: 150_000, ..audit.clone() }, audit];
+    let mut draws = Draws::new(plan.seed, "plan.upgrades", 0);
+    plan.upgrades_ms = (0..3).map(|_| draws.below(15_000)).collect();
     plan
 }
 

@@ -37,6 +37,7 @@ pub(super) fn complete(text: &str) -> Result<Plan, BadPlan> {
         span_ms,
         limits: LimitsPlan::plain(),
         index_reads: Vec::new(),
+        upgrades_ms: Vec::new(),
         step_us: super::step_us(),
         proof_per_mille: 1000,
         ..drawn

@@ -15,6 +15,7 @@ pub mod churn;
 mod counts;
 pub mod ddl;
 pub mod files;
+pub mod handovers;
 pub mod increments;
 pub mod inserts;
 mod lists;
@@ -71,6 +72,7 @@ pub fn names() -> Vec<&'static str> {
         "churn",
         "objects",
         "backups",
+        "handovers",
     ];
     [&OF_THE_STORE[..], &others, &plait_load::NAMES, &plait_load::CACHE_NAMES].concat()
 }
@@ -320,6 +322,7 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         "names" => drive(plan, names::Names::new(plan.clone())),
         "churn" => drive(plan, churn::Churn::default()),
         "objects" => drive(plan, objects::Objects::default()),
+        "handovers" => drive(plan, handovers::Handovers::default()),
         "backups" => drive(plan, backups::Backups::default()),
         "audit" => drive(plan, audit::Audit),
         _ => Box::new(recorded::Recording::new(plan)),

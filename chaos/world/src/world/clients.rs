@@ -558,8 +558,9 @@ impl World {
             }
         }
         // Only one node serves cache writes, and the simulation does not forward clients to that node.
-        let is_elsewhere =
-            self.plan.loads[self.clients[c].load].kind.starts_with("cache") || self.runs(c, "backups");
+        let is_elsewhere = self.plan.loads[self.clients[c].load].kind.starts_with("cache")
+            || self.runs(c, "backups")
+            || self.runs(c, "handovers");
         if self.plan.faults.is_empty()
             && !is_elsewhere
             && let Some(Err(why)) = error.map(busy::ended)

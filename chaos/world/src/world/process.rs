@@ -62,6 +62,10 @@ impl World {
             avoid,
             reads: if self.plan.index_reads.contains(&slot.get()) { Reads::Index } else { Reads::Lease },
             galera_compat: false,
+            versions: match self.plan.upgrades_ms.get(slot.at()) {
+                Some(ms) if self.now_ns >= ms * MS => plait_replica::Versions::NEXT,
+                _ => plait_replica::Versions::BUILD,
+            },
             cache: plait_replica::CacheMode::Checked,
             tally: self.plan.loads.iter().any(|load| load.kind == "tally"),
             limits: self.limits.clone(),
@@ -504,6 +508,7 @@ impl World {
         }
         self.die(slot, Death::Kill);
         match stop {
+            Stop::Outdated { why } => self.judge.broken("refused", format!("{slot} has stopped: {why}")),
             Stop::Disk { .. } => {
                 self.marks.set(Mark::DiskFailed);
                 let wait_ns = self.draws(slot, "restart").between(50 * MS, 800 * MS);

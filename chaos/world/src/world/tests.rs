@@ -49,6 +49,16 @@ fn a_backup_is_one_instant_of_all_three_services() {
     are_valid("backups", 3);
 }
 
+#[test]
+fn a_connection_to_the_cache_follows_the_primary() {
+    are_valid("handovers", 3);
+}
+
+#[test]
+fn old_and_new_builds_work_together() {
+    are_valid("upgrades", 3);
+}
+
 fn are_valid(profile: &str, seeds: u64) {
     for seed in 1..=seeds {
         let plan = plan::draw(seed, profile).expect("the profile exists");

@@ -10,19 +10,23 @@ use std::time::Instant;
 
 #[derive(Debug, clap::Args)]
 pub struct RotateArgs {
-    /// The new size, from pro12 to pro120 in steps of 12: PHP's workers, connections and the cache's memory
+    /// The new size, from pro12 to pro120 in steps of 12: PHP's workers, connections, processors and the cache's memory
     #[arg(long, value_name = "PLAN")]
     plan: Option<Size>,
     /// Set a key of the nodes' configuration, as in host.sql_connections_max=500; it is kept in cluster.toml
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
+    /// Upgrade the nodes to this plait-node
+    #[arg(long, value_name = "PATH")]
+    program: Option<std::path::PathBuf>,
     /// Pause as soon as the next node is out
     #[arg(long)]
     step: bool,
 }
 
 pub async fn run(ctx: &Ctx, args: RotateArgs) -> Res<()> {
-    let (began, options) = (Instant::now(), Options { size: args.plan, set: args.set });
+    let (began, options) =
+        (Instant::now(), Options { size: args.plan, set: args.set, program: args.program });
     let progress = plait_site::rotate::rotate(&ctx.control(), &options, args.step).await?;
     let took = began.elapsed();
     let mut document = serde_json::json!(progress);
@@ -39,6 +43,11 @@ pub async fn run(ctx: &Ctx, args: RotateArgs) -> Res<()> {
         let order: Vec<String> = progress.done.iter().map(Slot::to_string).collect();
         let settings: String =
             progress.settings.iter().map(|(key, value)| format!("\n  {key} = {value}")).collect();
+        let program = progress
+            .program
+            .iter()
+            .map(|path| format!("\n  They run {} until `plait down`.", path.display()));
+        let settings = settings + &program.collect::<String>();
         format!("{tick} {} were restarted in turn, in {}.{settings}", order.join(", "), say::span(took))
     });
     Ok(())

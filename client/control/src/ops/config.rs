@@ -7,6 +7,7 @@ use crate::slot::Slot;
 use crate::supervise::talk;
 use std::collections::BTreeMap;
 use std::io::Write;
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 /// One key with the value that the nodes use.
@@ -164,15 +165,19 @@ struct Value {
     effective: String,
 }
 
-/// Fails if a node would refuse this configuration.
-pub(super) fn accepts(ctx: &Context, text: &str) -> Res<()> {
-    effective(ctx, text).map(drop)
-}
-
 /// The values that a node would use with this configuration, by key. Fails if a node would refuse the
 /// configuration.
 fn effective(ctx: &Context, text: &str) -> Res<BTreeMap<String, Value>> {
-    let output = asked(text)?.map_err(|why| {
+    effective_in(ctx, &cluster::sibling("plait-node")?, text)
+}
+
+/// Fails if this program would refuse the configuration.
+pub(super) fn accepted_by(ctx: &Context, program: &Path, text: &str) -> Res<()> {
+    effective_in(ctx, program, text).map(drop)
+}
+
+fn effective_in(ctx: &Context, program: &Path, text: &str) -> Res<BTreeMap<String, Value>> {
+    let output = asked(program, text)?.map_err(|why| {
         Fail::usage("a value of the configuration can't be used", why)
             .next(format!(
                 "correct it in {}, in the environment or in the command",
@@ -192,10 +197,9 @@ fn effective(ctx: &Context, text: &str) -> Res<BTreeMap<String, Value>> {
 
 /// Asks `plait-node` to parse a configuration. Returns the printed list of all keys, or the reason why the
 /// configuration was rejected.
-fn asked(text: &str) -> Res<Result<Vec<u8>, String>> {
-    let program = cluster::sibling("plait-node")?;
+fn asked(program: &Path, text: &str) -> Res<Result<Vec<u8>, String>> {
     // The text has passwords, so it goes through a pipe and not through a file that other users could read.
-    let ran = Command::new(&program)
+    let ran = Command::new(program)
         .args(["config", "--json", "--config", "/dev/stdin"])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

@@ -11,12 +11,13 @@ use crate::cluster::{self, Cluster, Origin, Setting};
 use crate::context::Context;
 use crate::fail::{Fail, Res};
 use crate::home::{self, Lock, Place};
+use crate::release;
 use crate::size::{self, Size};
 use crate::slot::Slot;
 use crate::supervise::talk::{self, NodeState};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// The keys in which running nodes may differ, besides those that begin with `host.`.
@@ -32,6 +33,8 @@ pub struct Options {
     pub size: Option<Size>,
     /// Settings as `KEY=VALUE`. They override those of the size.
     pub set: Vec<String>,
+    /// The nodes' new program, or its directory.
+    pub program: Option<PathBuf>,
 }
 
 /// The file `rotation.json`.
@@ -40,6 +43,8 @@ pub struct Progress {
     pub settings: BTreeMap<String, String>,
     /// PHP's workers on each node. `None`: their number stays.
     pub workers: Option<u32>,
+    /// `None`: each node keeps its program.
+    pub program: Option<PathBuf>,
     /// The nodes that serve with the new settings, in the order of their turns.
     pub done: Vec<Slot>,
     /// The node whose turn it is.
@@ -58,11 +63,7 @@ impl Progress {
 
 /// Ends an unfinished rotation. This is right once all nodes start with the same settings.
 pub(super) fn forget(place: &Place) -> Res<()> {
-    let file = Progress::file(place);
-    match std::fs::remove_file(&file) {
-        Err(e) if e.kind() != std::io::ErrorKind::NotFound => Err(Fail::file("remove", &file, &e)),
-        _ => Ok(()),
-    }
+    home::remove(&Progress::file(place))
 }
 
 pub(super) fn finding(ctx: &Context) -> Option<Finding> {
@@ -76,8 +77,8 @@ pub(super) fn finding(ctx: &Context) -> Option<Finding> {
 }
 
 /// Reads settings, and refuses those in which running nodes must not differ.
-fn read(ctx: &Context, cluster: &Cluster, flags: &[String]) -> Res<Vec<Setting>> {
-    let mut settings = cluster::settings(cluster, &cluster::keys()?, flags, &|_| None)?;
+fn read(ctx: &Context, cluster: &Cluster, program: &Path, flags: &[String]) -> Res<Vec<Setting>> {
+    let mut settings = cluster::settings(cluster, &cluster::keys_of(program)?, flags, &|_| None)?;
     settings.retain(|setting| setting.origin == Origin::Flag);
     let is_shared = |it: &&Setting| !it.key.starts_with("host.") && !OWN_KEYS.contains(&it.key.as_str());
     match settings.iter().find(is_shared) {
@@ -118,21 +119,30 @@ impl<'a> Rotation<'a> {
         let mut flags: Vec<String> =
             before.settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
         if let Some(size) = options.size {
-            flags.extend(size.settings(size::memory_bytes()?));
+            flags.extend(size.settings(size::memory_bytes()?, size::cores()));
         }
         flags.extend_from_slice(&options.set);
-        let settings = read(ctx, &cluster, &flags)?;
+        let program = match options.program.as_ref().or(before.program.as_ref()) {
+            Some(path) => {
+                Some(release::check(path, &account::all(&ctx.place, talk::ANSWER_MAX).await).await?)
+            }
+            None => None,
+        };
+        let reader = program.clone().or_else(|| release::of(&ctx.place, Slot::ALL[0]));
+        let reader = reader.map_or_else(|| cluster::sibling("plait-node"), Ok)?;
+        let settings = read(ctx, &cluster, &reader, &flags)?;
         let text = |value: &toml::Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let mut progress = Progress {
             settings: settings.iter().map(|it| (it.key.clone(), text(&it.value))).collect(),
             workers: options.size.map(Size::workers).or(before.workers),
+            program,
             ..before.clone()
         };
         if progress != before {
             progress.done.clear();
         }
         let rotation = Rotation { ctx, cluster, settings, progress, _only };
-        config::accepts(ctx, &rotation.configuration(Slot::ALL[0])?)?;
+        config::accepted_by(ctx, &reader, &rotation.configuration(Slot::ALL[0])?)?;
         Ok(rotation)
     }
 
@@ -207,6 +217,9 @@ impl<'a> Rotation<'a> {
     pub async fn put_back(&mut self, slot: Slot) -> Res<bool> {
         self.save()?;
         home::replace(&self.ctx.place.node_config(slot), &self.configuration(slot)?)?;
+        if let Some(program) = &self.progress.program {
+            release::set(&self.ctx.place, slot, Some(program))?;
+        }
         node::start(self.ctx, slot, true, false).await?;
         self.healthy(&[slot], CATCH_UP_MAX).await?;
         self.progress.done.extend(self.progress.out.take());

@@ -484,6 +484,7 @@ fn write_configs(ctx: &Context, cluster: &Cluster, settings: &[Setting]) -> Res<
         let path = place.node_config(slot);
         let text = cluster::node_toml(place, cluster, settings, slot);
         std::fs::write(&path, text).map_err(|e| Fail::file("write", &path, &e))?;
+        crate::release::set(place, slot, None)?;
     }
     super::rotate::forget(place)
 }

@@ -6,7 +6,8 @@ use super::unit::{Probe, Restart, UnitId};
 use super::{State, Supervisor, log, now};
 use crate::fail::{Fail, Res};
 use crate::process::Process;
-use crate::{http, ports, tail};
+use crate::{http, ports, release, tail};
+use plait_proto::cores;
 use rustix::process::Signal;
 use std::process::Stdio;
 use std::time::Duration;
@@ -46,15 +47,23 @@ impl Supervisor {
         // The process stays in the supervisor's process group. If a paused node were in another group, the kernel would
         // resume it and send it SIGHUP when the supervisor dies. If each node had its own Unix session, it would get
         // its own CPU share (autogroup), and a point read would cost more CPU (docs/BENCHMARKS.md).
-        let mut command = Command::new(&spec.program);
+        let program = spec.slot().and_then(|slot| release::of(&place, slot)).unwrap_or(spec.program.clone());
+        let mut command = Command::new(&program);
         command.args(&spec.arguments).envs(spec.environment.clone()).stdin(Stdio::piped());
         if let Some(program) = &spec.planned {
             program.check_addresses()?;
             super::programs::isolate(&mut command, program);
         }
-        let spawned = command.stdout(output()?).stderr(output()?).spawn();
-        let mut child = spawned
-            .map_err(|e| Fail::unfit(format!("can't start {}", spec.program.display()), e.to_string()))?;
+        command.stdout(output()?).stderr(output()?);
+        // A node's programs run on its processors. A web node stands for a machine of its own.
+        let node = spec.owner.filter(|slot| spec.name.starts_with(&format!("{slot}/")));
+        let (at, count) = node.map_or((0, 0), |slot| (slot.at(), crate::cluster::cores(&place, slot)));
+        let spawned = cores::keep_to(at, count).and_then(|before| {
+            let spawned = command.spawn();
+            before.restore().and(spawned)
+        });
+        let mut child =
+            spawned.map_err(|e| Fail::unfit(format!("can't start {}", program.display()), e.to_string()))?;
         let pid = child.id().expect("it was not waited for yet");
         let starts = {
             let unit = &mut self.write().units[id];

@@ -4,6 +4,7 @@
 //! as it is ready, so most clients write on the same node. At the start n1 is preferred, because installers expect
 //! the first generated id to be 1. A failed check only turns new connections away. A node's
 //! connections are closed when another node serves, and this one is no longer the primary or has been out for a while.
+//! At a planned handover, the cache's connections move to the next primary ([`plait_proto::relay`]).
 //! The table in `plait_proto::doors` has a row for each such door.
 
 mod routes;
@@ -15,7 +16,7 @@ use crate::http;
 use crate::ports::{Block, local};
 use crate::slot::Slot;
 use plait_proto::doors::{self, DOORS, Door, Kind};
-use plait_proto::opening::{Opened, Opening};
+use plait_proto::relay::{Carried, Relay, buffer_bytes};
 use routes::Routes;
 use std::cell::Cell;
 use std::net::Ipv4Addr;
@@ -42,9 +43,6 @@ const CATCHING_UP_GRACE: Duration = Duration::from_secs(10);
 /// timeouts of a check instead.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 const WAITED_CHECKS: u32 = 5;
-/// Size of the buffer for each direction of a connection, in bytes. It grows while large values pass.
-const BUFFER_BYTES_MIN: usize = 8 << 10;
-const BUFFER_BYTES_MAX: usize = 256 << 10;
 
 /// A door that forwards its connections to a node.
 #[derive(Clone, Copy)]
@@ -189,19 +187,18 @@ impl Open {
     /// Finds a node for a client and forwards its bytes. If no node takes the client in time, refuses it.
     async fn carry(&self, mut client: TcpStream) {
         let _ = client.set_nodelay(true);
-        let deadline = Instant::now() + WAIT_MAX.max(READY_MAX * WAITED_CHECKS * self.scale.get());
-        let mut opening = Opening::new(plait_wire::resp::only_sets_up);
+        let patience = WAIT_MAX.max(READY_MAX * WAITED_CHECKS * self.scale.get());
+        let mut deadline = Instant::now() + patience;
+        let mut relay = Relay::new(Vec::new(), plait_wire::resp::only_sets_up, self.scale.get());
         while let Some((slot, ended)) = self.choose(deadline).await {
             self.update(|routes| routes.connections[slot.at()] += 1);
-            let mut counts = self.ended.subscribe();
-            let opened = tokio::select! {
-                biased;
-                opened = self.forward(&mut client, &mut opening, slot, deadline) => opened,
-                _ = counts.wait_for(|counts| counts[slot.at()] != ended) => Opened::Stays,
-            };
+            let carried = self.forward(&mut client, &mut relay, (slot, ended), deadline).await;
             self.update(|routes| routes.connections[slot.at()] -= 1);
-            if opened == Opened::Stays {
-                return;
+            match carried {
+                Ok(Carried::Left) => return,
+                Ok(Carried::Closed) | Err(_) => return self.update(|routes| routes.suspect(slot)),
+                Ok(Carried::Moved) => deadline = Instant::now() + patience,
+                Ok(Carried::Refused) => {}
             }
             self.update(|routes| routes.doubt(slot));
             sleep(LOOK_SOON).await;
@@ -236,30 +233,29 @@ impl Open {
     async fn forward(
         &self,
         client: &mut TcpStream,
-        opening: &mut Opening,
-        slot: Slot,
+        relay: &mut Relay,
+        (slot, ended): (Slot, u64),
         deadline: Instant,
-    ) -> Opened {
+    ) -> std::io::Result<Carried> {
         let address = local(self.supervisor.block().port(self.passage.to, slot));
         let Ok(Ok(mut node)) = timeout(READY_MAX * self.scale.get(), TcpStream::connect(address)).await
         else {
-            return Opened::Moves;
+            return Ok(Carried::Refused);
         };
         let _ = node.set_nodelay(true);
-        let mut routes = self.routes.subscribe();
-        let replaced =
-            async { drop(routes.wait_for(|routes| routes.main.is_some_and(|main| main != slot)).await) };
-        // A client that is silent until the deadline stays where it is.
-        let offered = async {
-            tokio::select! {
-                biased;
-                opened = opening.offer(client, &mut node, replaced) => opened,
-                () = tokio::time::sleep_until(deadline) => Ok(Opened::Stays),
-            }
-        };
-        match offered.await {
-            Ok(Opened::Stays) => {}
-            ended => return ended.unwrap_or(Opened::Stays),
+        let mut counts = self.ended.subscribe();
+        let is_ended = async { drop(counts.wait_for(|counts| counts[slot.at()] != ended).await) };
+        if std::ptr::eq(self.passage.to, &doors::CACHE) {
+            return relay.carry(client, node, is_ended, deadline).await;
+        }
+        // In SQL the node speaks first. Until then the client can go to another one.
+        let (mut routes, mut first) = (self.routes.subscribe(), [0]);
+        tokio::select! {
+            biased;
+            greeted = timeout_at(deadline, node.peek(&mut first)) => if !matches!(greeted, Ok(Ok(1..))) {
+                return Ok(Carried::Refused);
+            },
+            _ = routes.wait_for(|routes| routes.main.is_some_and(|main| main != slot)) => return Ok(Carried::Refused),
         }
         let ((mut from_client, mut to_client), (mut from_node, mut to_node)) = (client.split(), node.split());
         let has_left = Cell::new(false);
@@ -275,19 +271,20 @@ impl Open {
             }
             to_client.shutdown().await
         };
-        if tokio::try_join!(up, down).is_err() {
-            self.update(|routes| routes.suspect(slot));
+        tokio::select! {
+            biased;
+            copied = async { tokio::try_join!(up, down) } => copied.map(|_| Carried::Left),
+            () = is_ended => Ok(Carried::Closed),
         }
-        Opened::Stays
     }
 }
 
 /// Copies bytes until the sender has closed its side.
 async fn copy(from: &mut ReadHalf<'_>, to: &mut WriteHalf<'_>) -> std::io::Result<()> {
-    let mut buffer = Vec::with_capacity(BUFFER_BYTES_MIN);
+    let mut buffer = Vec::with_capacity(buffer_bytes(0));
     while from.read_buf(&mut buffer).await? > 0 {
         to.write_all(&buffer).await?;
-        let wanted = (4 * buffer.len()).next_power_of_two().clamp(BUFFER_BYTES_MIN, BUFFER_BYTES_MAX);
+        let wanted = buffer_bytes(buffer.len());
         buffer.clear();
         if wanted != buffer.capacity() {
             buffer = Vec::with_capacity(wanted);

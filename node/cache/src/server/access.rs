@@ -121,7 +121,10 @@ impl Cx<'_> {
     /// Logs the client in. `args` is the command that requests the login.
     pub(crate) fn log_in(&mut self, name: &[u8], password: &[u8], args: Args) -> Result<(), Fail> {
         match self.server.users.login(name, password) {
-            Some(user) => self.client.user = Some(Arc::clone(user)),
+            Some(user) => {
+                self.client.user = Some(Arc::clone(user));
+                self.client.login = Some([name.into(), password.into()]);
+            }
             None => {
                 self.server.note_refused(self.client, "auth", &args[0], name);
                 return Err(WRONG_PASSWORD);

@@ -12,11 +12,12 @@ use crate::secrets;
 use crate::tracking::{Invalid, Mode};
 use crate::users::Context;
 use crate::value::Blob;
+use plait_wire::resp::Reply;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 /// The channel on which a RESP2 client receives invalidations redirected from another client.
-const INVALIDATE: &[u8] = b"__redis__:invalidate";
+pub(super) const INVALIDATE: &[u8] = b"__redis__:invalidate";
 
 impl Server {
     /// Removes a client from all channels.
@@ -40,7 +41,7 @@ impl Server {
 
     /// The clients of this node that receive messages of `channel`, each with its matching pattern, if any. A
     /// client may appear several times.
-    fn receivers(&self, channel: &[u8], sharded: bool) -> Vec<(u64, Option<Blob>)> {
+    pub(super) fn receivers(&self, channel: &[u8], sharded: bool) -> Vec<(u64, Option<Blob>)> {
         let listeners = if sharded { &self.shard_channels } else { &self.channels };
         let mut ids: Vec<(u64, Option<Blob>)> =
             listeners.get(channel).into_iter().flatten().map(|id| (*id, None)).collect();
@@ -62,22 +63,10 @@ impl Server {
 
     /// Sends a message to the subscribers of this node.
     pub(super) fn deliver(&mut self, cache: &mut Cache, message: &Message) {
-        let Message { channel, text, sharded } = message;
-        for (id, pattern) in self.receivers(channel, *sharded) {
-            let Some(client) = self.clients.get_mut(&id) else { continue };
-            match pattern {
-                None => {
-                    client.out.push(3);
-                    client.out.bulk(if *sharded { b"smessage" } else { b"message" });
-                }
-                Some(pattern) => {
-                    client.out.push(4);
-                    client.out.bulk(b"pmessage");
-                    client.out.bulk(&pattern);
-                }
-            }
-            client.out.bulk(channel);
-            client.out.bulk(text);
+        for (id, pattern) in self.receivers(&message.channel, message.sharded) {
+            // A client that is still arriving gets its messages when it has arrived.
+            let Some(client) = self.clients.get_mut(&id).filter(|it| it.resuming.is_none()) else { continue };
+            write_message(&mut client.out, message, pattern.as_deref());
             self.hand_out(cache, id);
         }
     }
@@ -155,8 +144,24 @@ pub(crate) fn remove_listener(listeners: &mut Listeners, name: &[u8], id: u64) {
     }
 }
 
+pub(super) fn write_message(out: &mut Reply, message: &Message, pattern: Option<&[u8]>) {
+    match pattern {
+        None => {
+            out.push(3);
+            out.bulk(if message.sharded { b"smessage" } else { b"message" });
+        }
+        Some(pattern) => {
+            out.push(4);
+            out.bulk(b"pmessage");
+            out.bulk(pattern);
+        }
+    }
+    out.bulk(&message.channel);
+    out.bulk(&message.text);
+}
+
 /// Tells a client which keys have changed. `None` means all keys.
-fn write_invalid(client: &mut Client, is_redirected: bool, keys: Option<&[&[u8]]>) {
+pub(super) fn write_invalid(client: &mut Client, is_redirected: bool, keys: Option<&[&[u8]]>) {
     if client.out.three {
         client.out.push(2);
         client.out.bulk(b"invalidate");

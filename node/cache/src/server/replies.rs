@@ -51,6 +51,9 @@ pub enum End {
     Refused,
     /// Commands without an answer may or may not have taken effect.
     Lost,
+    /// The primary hands over. The bytes are not for the client: they must be the first that the next primary gets
+    /// on this connection.
+    Moved,
 }
 
 impl Server {
@@ -71,7 +74,7 @@ impl Server {
 
     /// Resumes a client's commands after the client has read the answers up to a [`Then::Drain`].
     pub fn drained(&mut self, id: u64) {
-        let Some(client) = self.clients.get_mut(&id) else { return };
+        let Some(client) = self.clients.get_mut(&id) else { return self.hand_out_moved(id) };
         client.unread = 0;
         match client.door {
             Door::Primary => self.ready.push_back(id),
@@ -137,6 +140,7 @@ impl Server {
         }
         for message in std::mem::take(&mut self.local_messages) {
             self.deliver(cache, &message);
+            self.keep_message(message);
         }
         if self.asleep.is_some() {
             return Vec::new();

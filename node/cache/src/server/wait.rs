@@ -7,7 +7,7 @@ use crate::command::Cx;
 use crate::keyspace::Touched;
 use crate::table;
 use crate::value::Blob;
-use plait_base::{Index, Mono};
+use plait_base::Mono;
 use std::collections::{BTreeMap, BTreeSet};
 
 type Key = (usize, Blob);
@@ -184,9 +184,7 @@ impl Server {
 
     /// Number of followers that have all writes of this client on disk.
     pub(crate) fn followers_with(&self, cache: &Cache, client: &Client) -> i64 {
-        let entry =
-            if client.last_write == 0 { Some(Index::ZERO) } else { cache.entry_of(client.last_write) };
-        entry.map_or(0, |entry| {
+        client.written_in(cache).map_or(0, |entry| {
             self.followers.iter().flatten().filter(|stored| **stored >= entry).count() as i64
         })
     }

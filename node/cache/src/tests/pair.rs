@@ -13,6 +13,7 @@ pub struct Pair {
     pub replica: Cache,
     pub now_ms: u64,
     entries: u64,
+    term: Term,
 }
 
 impl Pair {
@@ -24,7 +25,19 @@ impl Pair {
         replica.enter(TERM);
         let mut server = Server::new(1);
         server.config.give("enable-debug-command", "yes").expect("there is this parameter");
-        Pair { primary, server, replica, now_ms: 1_700_000_000_000, entries: 0 }
+        Pair { primary, server, replica, now_ms: 1_700_000_000_000, entries: 0, term: TERM }
+    }
+
+    /// Makes the replica the primary, with a server that has no clients.
+    pub fn change_roles(&mut self) {
+        std::mem::swap(&mut self.primary, &mut self.replica);
+        (self.term, self.server) = (Term(self.term.0 + 1), Server::new(self.term.0 + 1));
+        self.replica.leads(None);
+        self.primary.leads(Some(self.term));
+        for cache in [&mut self.primary, &mut self.replica] {
+            cache.enter(self.term);
+            cache.take_news();
+        }
     }
 
     pub fn now(&self) -> Now {
@@ -51,7 +64,7 @@ impl Pair {
             let batches: Vec<Bytes> = std::iter::from_fn(|| self.primary.propose()).collect();
             for op in &batches {
                 self.entries += 1;
-                let place = Place { index: Index(self.entries), term: TERM, seqno: Seqno(self.entries) };
+                let place = Place { index: Index(self.entries), term: self.term, seqno: Seqno(self.entries) };
                 let id =
                     ProposalId { slot: Slot::ALL[0], epoch: BootEpoch(1), room: Room::Cache, counter: 0 };
                 for cache in [&mut self.primary, &mut self.replica] {

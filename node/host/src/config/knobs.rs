@@ -141,6 +141,7 @@ knobs! {
     "limits.store.writeset_bytes_max" limits.store.writeset_bytes_max: "bytes of one write-set (alike on all nodes)";
     "limits.store.id_block" limits.store.id_block: "most ids that a slot reserves at a time (alike on all nodes)";
 
+    "host.cores" host.cores: "processors on which the node and its programs of the site run; 0 = all";
     "host.inbox_max" host.inbox_max: "inputs of one kind that wait for the machine; beyond it the sender waits";
     "host.wake_inputs_max" host.wake_inputs_max: "inputs taken before what they cause is done";
     "host.disk_queue_bytes_max" host.disk_queue_bytes_max: "bytes that wait for the log's disk; beyond it no request is taken";

@@ -192,6 +192,7 @@ impl Admin for AdminDoor {
 pub fn json(account: &Account) -> Value {
     let mut fields = Map::new();
     fields.insert("schema".into(), "plait.node-status/1".into());
+    fields.insert("format".into(), plait_base::FORMAT.into());
     fields.insert("slot".into(), account.slot.get().into());
     for (name, text) in account.status.rows() {
         // Epoch and hash chain are hexadecimal, so they stay text even if they have only digits.

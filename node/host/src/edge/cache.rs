@@ -16,13 +16,14 @@ use super::places::{Place, Places};
 use crate::inbox::Doors;
 use crate::net::Net;
 use plait_base::Slot;
-use plait_proto::opening::{Opened, Opening};
+use plait_proto::relay::{Carried, Relay};
 use plait_replica::cache;
 use std::io;
+use std::mem::take;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncWrite, AsyncWriteExt, copy_bidirectional};
+use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -126,15 +127,19 @@ impl Port {
         place: &Place,
     ) -> io::Result<()> {
         if self.kind == cache::Door::Replica {
-            return talk::serve(self, stream, from, place).await;
+            return talk::serve(self, stream, from, place, &[]).await.map(drop);
         }
-        let deadline = Instant::now() + PRIMARY_WAIT_MAX * self.scale;
-        let mut opening = Opening::new(plait_wire::resp::only_sets_up);
-        let mut second = None;
+        let patience = PRIMARY_WAIT_MAX * self.scale;
+        let (mut first, mut deadline, mut second) = (Vec::new(), Instant::now() + patience, None);
         while let Ok(primary) = timeout_at(deadline, self.primary()).await {
-            // Bytes that another node has not answered can only be forwarded. This node then connects to itself.
-            if primary == self.me && second.is_none() {
-                return talk::serve(self, stream, from, place).await;
+            if primary == self.me {
+                second = None;
+                let Some(moved) = talk::serve(self, &mut stream, from, place, &take(&mut first)).await?
+                else {
+                    return Ok(());
+                };
+                (first, deadline) = (moved, Instant::now() + patience);
+                continue;
             }
             // The primary checks the login. The connection to the primary needs its own file descriptor, so it takes a
             // second permit (`Place`).
@@ -144,13 +149,15 @@ impl Port {
                 refuse(stream).await;
                 return Ok(());
             }
-            if self.pass_on(&net, &mut stream, &mut opening, primary, deadline).await? == Opened::Stays {
-                return Ok(());
+            let mut relay = Relay::new(first, plait_wire::resp::only_sets_up, self.scale);
+            match self.pass_on(&net, &mut stream, &mut relay, primary, deadline).await? {
+                Carried::Left | Carried::Closed => return Ok(()),
+                Carried::Moved => deadline = Instant::now() + patience,
+                Carried::Refused if Instant::now() >= deadline => break,
+                Carried::Refused => {}
             }
+            first = relay.into_first();
             sleep(RETRY_AFTER).await;
-            if Instant::now() >= deadline {
-                break;
-            }
         }
         stream.write_all(NO_PRIMARY).await
     }
@@ -171,28 +178,18 @@ impl Port {
         }
     }
 
-    /// Forwards bytes between the client and the primary, until either side closes or the leader changes. Until
-    /// `deadline`, a client that has had no answer can still move to the next primary.
+    /// Connects the client with the primary on another node.
     async fn pass_on<N: Net>(
         &self,
         net: &N,
         client: &mut N::Stream,
-        opening: &mut Opening,
+        relay: &mut Relay,
         primary: Slot,
         deadline: Instant,
-    ) -> io::Result<Opened> {
+    ) -> io::Result<Carried> {
         let connected = timeout(CONNECT_MAX * self.scale, net.connect(&self.primaries[primary.at()])).await;
-        let Ok(Ok(mut node)) = connected else { return Ok(Opened::Moves) };
-        let replaced =
-            || async { drop(self.doors.leader().wait_for(|leader| *leader != Some(primary)).await) };
-        let opened = timeout_at(deadline, opening.offer(client, &mut node, replaced())).await;
-        if opened.unwrap_or(Ok(Opened::Stays))? == Opened::Moves {
-            return Ok(Opened::Moves);
-        }
-        tokio::select! {
-            biased;
-            () = replaced() => Ok(Opened::Stays),
-            moved = copy_bidirectional(client, &mut node) => moved.map(|_| Opened::Stays),
-        }
+        let Ok(Ok(node)) = connected else { return Ok(Carried::Refused) };
+        let replaced = async { drop(self.doors.leader().wait_for(|leader| *leader != Some(primary)).await) };
+        relay.carry(client, node, replaced, deadline).await
     }
 }

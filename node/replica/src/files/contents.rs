@@ -130,7 +130,8 @@ impl Contents {
 impl Replica {
     fn tell_about_chunk(&mut self, to: Slot, message: Message) {
         let lane = message.lane();
-        self.out.push(Output::Send { to, lane, bytes: Frame::Contents(message).encode() });
+        let bytes = self.encode(&Frame::Contents(message));
+        self.out.push(Output::Send { to, lane, bytes });
     }
 
     /// Sends as many pieces to a peer as its window allows.

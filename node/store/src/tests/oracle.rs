@@ -365,7 +365,7 @@ fn tombstones_beyond_their_bytes_are_forgotten_oldest_first() {
     assert_eq!(apply(&mut store, n + 2, &fresh, 9), Verdict::done(Seqno(n + 2)));
 }
 
-/// An operation with an unknown rules version is refused, because this build would compute a different state.
+/// An operation with rules that the cluster has not agreed on is refused, because a node might compute a different state.
 #[test]
 fn an_operation_with_other_rules_is_refused_by_name() {
     let mut store = Store::new(settings(), 1, no_checks);
@@ -375,7 +375,7 @@ fn an_operation_with_other_rules_is_refused_by_name() {
     let Some(Verdict::Refused(Error::Internal { why })) = verdict else {
         panic!("it is refused, not {verdict:?}")
     };
-    assert!(why.contains("version 2 of the rules") && why.contains("knows version 1"), "{why}");
+    assert!(why.contains("version 2 of the rules") && why.contains("agreed on version 1"), "{why}");
     store.publish();
     assert!(store.table("t", Seqno(1)).is_none());
 }

@@ -4,7 +4,7 @@ use crate::edge::login::Users;
 use crate::inbox::Doors;
 use plait_proto::cache::v1::answer::Kind;
 use plait_proto::cache::v1::{self as wire, cache_server::Cache};
-use plait_replica::cache::{Door, Pipeline, args::is};
+use plait_replica::cache::{Door, Pipeline, RESUME, args::is};
 use plait_replica::{Refusal, Reply};
 use plait_wire::resp::Answer;
 use tokio::task::spawn_blocking;
@@ -25,9 +25,9 @@ impl Cache for CacheApi {
         let wire::Commands { commands, replica } = request.into_inner();
         let words: Vec<Vec<&[u8]>> =
             commands.iter().map(|command| command.words.iter().map(|word| &word[..]).collect()).collect();
-        if words.iter().any(|words| words.first().is_none_or(|name| is(name, "hello"))) {
+        if words.iter().any(|words| words.first().is_none_or(|name| is(name, "hello") || is(name, RESUME))) {
             return Err(Status::invalid_argument(
-                "each command needs a name, and HELLO has no meaning over gRPC",
+                "each command needs a name, and HELLO and PLAIT.RESUME have no meaning over gRPC",
             ));
         }
         let door = if replica { Door::Replica } else { Door::Primary };

@@ -3,13 +3,15 @@
 //! All complete commands received so far go to the machine as one batch. The next batch follows only after
 //! the answers are written, so a client that does not read gets no further answers. A subscriber receives
 //! messages without sending a command; if too many messages are queued, it is disconnected.
+//! If the client is a [`relay`](plait_proto::relay), the answers are sent in frames.
 
 use super::Port;
 use crate::edge::places::Place;
 use crate::inbox::Asked;
 use bytes::{Buf, BytesMut};
+use plait_proto::relay::{GREETING, Kind};
 use plait_replica::CacheInput;
-use plait_replica::cache::{Pipeline, Sent, Then};
+use plait_replica::cache::{End, Pipeline, Sent, Then};
 use plait_wire::resp::{Commands, Limits, Parser};
 use std::io;
 use std::net::SocketAddr;
@@ -18,7 +20,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::sync::{Notify, SemaphorePermit, mpsc};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 /// Minimum free space in the buffer before each read, in bytes.
 const READ_BYTES: usize = 16 << 10;
@@ -53,13 +55,15 @@ impl Outbox {
     }
 }
 
-/// Serves a client until its connection ends.
+/// Serves a client until its connection ends, as if it had begun with the bytes `first`. If the primary hands over, returns
+/// the bytes that the next one must get first.
 pub(super) async fn serve<S: AsyncRead + AsyncWrite>(
     port: &Port,
     stream: S,
     from: SocketAddr,
     place: &Place,
-) -> io::Result<()> {
+    first: &[u8],
+) -> io::Result<Option<Vec<u8>>> {
     let (to, answers) = mpsc::unbounded_channel();
     let waiting = Arc::new(AtomicUsize::new(0));
     let to = Outbox { to, waiting: Arc::clone(&waiting), end: place.end() };
@@ -72,7 +76,8 @@ pub(super) async fn serve<S: AsyncRead + AsyncWrite>(
         writer,
         answers,
         waiting,
-        buffer: BytesMut::new(),
+        buffer: BytesMut::from(first),
+        is_relay: None,
         room: Vec::new(),
         has_ended: false,
         login_by: (port.auth || !place.log_in()).then(|| Instant::now() + LOGIN_TIMEOUT),
@@ -97,6 +102,8 @@ struct Talk<'a, S> {
     waiting: Arc<AtomicUsize>,
     /// Bytes received from the client and not yet passed to the machine.
     buffer: BytesMut,
+    /// `None` until the first bytes have shown what the client is.
+    is_relay: Option<bool>,
     /// Each permit lets the buffer hold [`AHEAD_BYTES`] more.
     room: Vec<SemaphorePermit<'a>>,
     /// True if the client will send nothing more. Its commands still run.
@@ -112,14 +119,15 @@ impl<S> Drop for Talk<'_, S> {
 }
 
 impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
-    async fn run(&mut self) -> io::Result<()> {
+    async fn run(&mut self) -> io::Result<Option<Vec<u8>>> {
         let (mut parser, mut state) = (Parser::default(), Then::Idle);
         loop {
+            self.greet().await?;
             if state == Then::Idle && self.pass_commands(&mut parser).await? {
                 state = Then::Busy;
             }
             if self.has_ended && state != Then::Busy {
-                return Ok(());
+                return Ok(None);
             }
             let may_read = !self.has_ended && (state == Then::Idle || self.buffer.len() < AHEAD_BYTES);
             if state == Then::Idle {
@@ -133,11 +141,14 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
             tokio::select! {
                 biased;
                 sent = self.answers.recv() => {
-                    let Some(sent) = sent else { return Ok(()) };
+                    let Some(sent) = sent else { return Ok(None) };
+                    if sent.then == Then::Close(End::Moved) {
+                        return self.leave(sent.bytes).await;
+                    }
                     match self.answer(sent).await? {
                         // A subscriber can receive a message while no command is running. The connection then stays idle.
                         Then::Busy if state == Then::Idle => {}
-                        Then::Close(_) => return self.writer.shutdown().await,
+                        Then::Close(_) => return self.writer.shutdown().await.map(|()| None),
                         Then::Drain => {
                             state = Then::Busy;
                             self.ask(Asked::Cache { client: self.place.session(), input: CacheInput::Drained }).await?;
@@ -155,6 +166,40 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
                 }
             }
         }
+    }
+
+    /// Answers the greeting of a relay.
+    async fn greet(&mut self) -> io::Result<()> {
+        if self.is_relay.is_none() && self.buffer.starts_with(GREETING) {
+            self.buffer.advance(GREETING.len());
+            self.is_relay = Some(true);
+            return self.write_frame(Kind::Answers, &[]).await;
+        }
+        if self.is_relay.is_none() && !GREETING.starts_with(&self.buffer) {
+            self.is_relay = Some(false);
+        }
+        Ok(())
+    }
+
+    /// Gives back all that has not run: `moved` from the machine, and what the client has sent after it.
+    async fn leave(&mut self, mut moved: Vec<u8>) -> io::Result<Option<Vec<u8>>> {
+        match self.is_relay {
+            // A client that has sent nothing has no state, and may still turn out to be a relay.
+            None => return Ok(Some(self.buffer.to_vec())),
+            Some(false) => {
+                moved.extend_from_slice(&self.buffer);
+                return Ok(Some(moved));
+            }
+            Some(true) => self.write_frame(Kind::Returned, &moved).await?,
+        }
+        while !self.buffer.is_empty() || !self.has_ended {
+            if self.buffer.is_empty() {
+                self.has_ended = timeout(WRITE_TIMEOUT, self.reader.read_buf(&mut self.buffer)).await?? == 0;
+            }
+            let rest = self.buffer.split();
+            self.write_frame(Kind::Returned, &rest).await?;
+        }
+        self.write_frame(Kind::End, &[]).await.map(|()| None)
     }
 
     /// Gives the next complete commands to the machine. Returns false if there are none.
@@ -222,18 +267,25 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
         Ok(sent.then)
     }
 
+    async fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        match self.is_relay {
+            Some(true) if !bytes.is_empty() => self.write_frame(Kind::Answers, bytes).await,
+            _ => self.write_all(bytes).await,
+        }
+    }
+
+    async fn write_frame(&mut self, kind: Kind, bytes: &[u8]) -> io::Result<()> {
+        self.write_all(Buf::chain(&kind.head(bytes.len())[..], bytes)).await
+    }
+
     /// Writes `bytes`, and keeps reading while the write is blocked: many clients send a whole pipeline before
     /// they read the first answer.
-    async fn write(&mut self, mut bytes: &[u8]) -> io::Result<()> {
-        while !bytes.is_empty() {
+    async fn write_all(&mut self, mut bytes: impl Buf) -> io::Result<()> {
+        while bytes.has_remaining() {
             let may_read = !self.has_ended && self.login_by.is_none() && self.has_room();
             tokio::select! {
                 biased;
-                written = self.writer.write(bytes) => {
-                    let written = written?;
-                    bytes = &bytes[written..];
-                    give_way(written).await;
-                }
+                written = self.writer.write_buf(&mut bytes) => give_way(written?).await,
                 read = self.reader.read_buf(&mut self.buffer), if may_read => self.has_ended = read? == 0,
                 () = async { sleep(WRITE_TIMEOUT).await } => {
                     return Err(io::Error::new(io::ErrorKind::TimedOut, "it did not read its answer in time"));
