@@ -47,12 +47,17 @@ const MAY_SEE: &[(&str, &[&str])] = &[
     ),
     ("plait-site", &["plait-control", "plait-library", "plait-proto"]),
     ("plait-backup", &["plait-control", "plait-site"]),
+    ("plait-project", &["plait-backup", "plait-control", "plait-site"]),
     ("plait-labs", &["plait-control", "plait-library", "plait-story"]),
-    ("plait-console", &["plait-control", "plait-labs", "plait-library", "plait-site", "plait-story"]),
+    (
+        "plait-console",
+        &["plait-control", "plait-labs", "plait-library", "plait-project", "plait-site", "plait-story"],
+    ),
     (
         "plait-cli",
         &[
             "plait-backup",
+            "plait-project",
             "plait-console",
             "plait-control",
             "plait-labs",

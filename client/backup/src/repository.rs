@@ -180,6 +180,10 @@ impl Repository {
             .env("RESTIC_REPOSITORY", address)
             .env("RESTIC_PASSWORD_FILE", key)
             .envs(&self.stored.credentials);
+        if words[0] == "backup" {
+            // A low priority does not count against the processes of another session, so this leaves a processor to them.
+            command.env("GOMAXPROCS", (plait_control::size::cores() - 1).max(1).to_string());
+        }
         command
             .env("RESTIC_CACHE_DIR", self.dir.join("cache"))
             .args(words)

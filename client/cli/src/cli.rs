@@ -2,9 +2,11 @@
 
 mod bench;
 mod journal;
+mod up;
 mod usage;
 
 pub use bench::{BenchVerb, Over, PeerKind, SqlBenchArgs};
+pub use up::UpArgs;
 
 use crate::say::{Color, Progress, Say};
 use crate::verb;
@@ -283,19 +285,6 @@ pub enum Verb {
         #[arg(long)]
         successor: bool,
     },
-}
-
-#[derive(Debug, Default, Args)]
-pub struct UpArgs {
-    /// First of the cluster's 100 ports; the cluster keeps them
-    #[arg(long, value_name = "PORT", env = "PLAIT_PORT_BASE")]
-    pub port_base: Option<u16>,
-    /// Factor for all ticks and leases, for a busy machine
-    #[arg(long, value_name = "N")]
-    pub timing_scale: Option<u32>,
-    /// Set a key of the nodes' configuration for this start, as in limits.lease=500ms; nodes that run are restarted
-    #[arg(long, value_name = "KEY=VALUE")]
-    pub set: Vec<String>,
 }
 
 #[derive(Debug, Args)]

@@ -36,6 +36,8 @@ const CACHE_MEMORY: &str = "1GiB";
 /// their bytes, as they are in a cluster that an earlier release has made.
 const COLLATION: (&str, &str) = ("sql.collation", "utf8mb4_general_ci");
 const OWN_KEYS: [&str; 4] = ["format", "id", "born", "port_base"];
+/// The key with the number of nodes. Without it, a cluster has three.
+const NODES: &str = "nodes";
 /// Prefix of the keys that set the passwords of SQL users.
 pub const USERS: &str = "sql.users.";
 /// Keys that `cluster.toml` can't set, because they are specific to one node or derived from other values. A
@@ -167,6 +169,40 @@ impl Cluster {
         Block::new(self.base).expect("a loaded cluster has a port base in range")
     }
 
+    /// The cluster's nodes: all three, or only n1.
+    pub fn slots(&self) -> &'static [Slot] {
+        let is_single = self.rest.get(NODES).is_some_and(|nodes| nodes.to_string().trim_matches('"') == "1");
+        if is_single { &Slot::ALL[..1] } else { &Slot::ALL }
+    }
+
+    /// Gives a new cluster the number of nodes that the settings name. For an existing one, refuses another number.
+    pub fn keep_nodes(&mut self, place: &Place, settings: &[Setting]) -> Res<()> {
+        let had = if self.born && !place.is_empty(Slot::ALL[1]) || !place.is_empty(Slot::ALL[2]) {
+            3
+        } else {
+            self.slots().len()
+        };
+        let Some(wanted) = settings.iter().find(|setting| setting.key == NODES) else { return Ok(()) };
+        match wanted.value.as_integer() {
+            Some(1 | 3) if !self.born => self.keep(std::slice::from_ref(wanted)),
+            Some(nodes) if nodes as usize == had => {}
+            Some(nodes @ (1 | 3)) => {
+                let what = format!(
+                    "the cluster '{}' can't have {}",
+                    place.name,
+                    crate::text::counted(nodes as u64, "node")
+                );
+                return Err(Fail::state(what, format!("it was made with {had}"))
+                    .next(format!("make another one: plait up --nodes {nodes} --name NAME")));
+            }
+            _ => {
+                let what = format!("a cluster can't have {} nodes", wanted.value);
+                return Err(Fail::usage(what, "it has 3, or 1").next("for example: plait up --nodes 1"));
+            }
+        }
+        Ok(())
+    }
+
     /// Copies SQL users and the default collation from command-line flags into the file's text, so that they still
     /// hold at the next start. Call `save` to write the file.
     pub fn keep_users(&mut self, settings: &[Setting]) {
@@ -217,6 +253,20 @@ impl Cluster {
         home::make_dir(&place.dir())?;
         home::replace(&place.config(), &self.text)
     }
+}
+
+/// The nodes of the cluster in this place.
+pub fn slots(place: &Place) -> &'static [Slot] {
+    Cluster::load(place).map_or(&Slot::ALL, |cluster| cluster.slots())
+}
+
+/// Refuses a command that needs three nodes on a cluster of one. `needs` says what it needs them for.
+pub fn need_three(place: &Place, needs: &str) -> Res<()> {
+    if slots(place).len() > 1 {
+        return Ok(());
+    }
+    Err(Fail::state(format!("the cluster '{}' has only n1", place.name), needs)
+        .next("use a cluster of three: plait up --name NAME"))
 }
 
 /// Finds the value of a dotted key, whether it is written in quotes or in tables.

@@ -33,14 +33,14 @@ pub fn check(settings: &[Setting]) -> Res<()> {
 }
 
 /// Prepares the mount points while no node runs. Returns a note for each one in which files were found.
-pub fn prepare(place: &Place, settings: &[Setting]) -> Res<Vec<String>> {
+pub fn prepare(place: &Place, slots: &[Slot], settings: &[Setting]) -> Res<Vec<String>> {
     let (before, next) = (place.mounts(), next(place, settings));
     let unfit = |error: plait_mount::Error| {
         Fail::unfit(format!("the files can't be mounted in {}", next.display()), error.to_string())
             .next(format!("choose another directory: --set {KEY}=DIR"))
     };
     let mut notes = Vec::new();
-    for slot in Slot::ALL {
+    for slot in slots {
         let (before, point) = (before.join(slot.to_string()), next.join(slot.to_string()));
         plait_mount::clear(&before).map_err(unfit)?;
         plait_mount::clear(&point).map_err(unfit)?;

@@ -153,7 +153,7 @@ impl Supervisor {
             port_base: state.cluster.base,
             process: state.me.clone(),
             kept: state.kept,
-            nodes: nodes.into(),
+            nodes: nodes.into_iter().take(state.cluster.slots().len()).collect(),
             faults: state.faults.clone(),
             doors: state.doors.clone(),
         }

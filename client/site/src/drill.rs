@@ -241,6 +241,7 @@ async fn rows(layout: &Layout, query: &str) -> Res<Vec<String>> {
 }
 
 pub async fn drill(ctx: &Context, options: &Options) -> Res<Drill> {
+    plait_control::cluster::need_three(&ctx.place, "the drill shows how the spare of each level takes over")?;
     let layout = &Layout::load(ctx)?;
     let status = status::status(ctx, layout).await?;
     let plan = planned(&status, options);

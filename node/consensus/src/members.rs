@@ -33,6 +33,11 @@ impl Members {
         }
     }
 
+    /// The member of a cluster that has one node.
+    pub fn one() -> Members {
+        Members { voters: vec![MemberId::first(Slot::ALL[0])], ..Members::genesis() }
+    }
+
     /// The current member of the slot, voter or learner.
     pub fn in_slot(&self, slot: Slot) -> Option<MemberId> {
         self.voters.iter().chain(&self.learners).copied().find(|m| m.slot == slot)

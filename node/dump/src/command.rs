@@ -22,7 +22,7 @@ enum Verb {
     Dump { config: PathBuf, dir: PathBuf },
     /// Prints the id counters of the running node.
     Ids { config: PathBuf },
-    /// Makes the data directories of three new nodes. They are named n1 to n3, beside that of the configuration.
+    /// Makes the data directories of new nodes. They are named n1 to n3, beside that of the configuration.
     Load {
         config: PathBuf,
         dir: PathBuf,
@@ -108,33 +108,48 @@ fn dump(config: &Config, dir: &Path) -> Result<Manifest> {
 
 fn load(config: &Config, dir: &Path, floors: &[Ids]) -> Result<Value> {
     let manifest = Manifest::read(dir)?;
-    let nodes = Slot::ALL.map(|slot| Config {
-        slot,
+    let node = |slot: &Slot| Config {
+        slot: *slot,
         data_dir: config.data_dir.with_file_name(slot.to_string()),
         ..config.clone()
-    });
+    };
+    let nodes: Vec<Config> = Slot::ALL[..config.nodes].iter().map(node).collect();
     nodes.iter().try_for_each(|node| std::fs::create_dir(&node.data_dir)).context("a node's directory")?;
-    let cache = cache::load(dir, &manifest)?;
-    let (store, left_out) = sql::load(config, dir, &manifest, floors)?;
-    let (files, seqno) = files::load(dir, &nodes[0].data_dir, store.applied())?;
+    let copy_first = || {
+        nodes[1..]
+            .iter()
+            .try_for_each(|node| copy(&nodes[0].data_dir, &node.data_dir))
+            .context("copying a node")
+    };
+    // The files mostly wait for the disk, and the SQL for the processor.
+    let (files, sql) = std::thread::scope(|scope| {
+        let files = scope
+            .spawn(|| files::load(dir, &nodes[0].data_dir).and_then(|files| copy_first().map(|()| files)));
+        let sql = sql::load(config, dir, &manifest, floors);
+        (files.join().expect("a panic ends the process"), sql)
+    });
+    let (cache, (files, seqno), (store, left_out)) = (cache::load(dir, &manifest)?, files?, sql?);
+    let seqno = seqno.max(store.applied());
     let mut fresh = Fresh::of(Services { index: Index(1), store, cache, files }, seqno);
+    if config.nodes == 1 {
+        fresh.for_one_node();
+    }
     fresh.write_checkpoint(&nodes[0], &mut |_| {}).map_err(std::io::Error::other)?;
-    nodes[1..]
-        .iter()
-        .try_for_each(|node| copy(&nodes[0].data_dir, &node.data_dir))
-        .context("copying a node")?;
+    copy_first()?;
     nodes.iter().try_for_each(|node| fresh.write_own(node, &mut |_| {})).map_err(std::io::Error::other)?;
     // Freeing each row would only delay the end of the process.
     std::mem::forget(fresh);
     Ok(json!({ "counts": manifest.counts, "left_out": left_out }))
 }
 
-/// Copies the contents of a directory, and syncs them.
+/// Copies the entries of a directory that `to` lacks, and syncs them.
 fn copy(from: &Path, to: &Path) -> std::io::Result<()> {
     for entry in std::fs::read_dir(from)? {
         let entry = entry?;
         let target = to.join(entry.file_name());
-        if entry.file_type()?.is_dir() {
+        if target.exists() {
+            continue;
+        } else if entry.file_type()?.is_dir() {
             std::fs::create_dir(&target).and_then(|()| copy(&entry.path(), &target))?;
         } else {
             std::fs::copy(entry.path(), &target).and_then(|_| std::fs::File::open(&target)?.sync_all())?;

@@ -24,6 +24,12 @@ const ASK_AGAIN: Duration = Duration::from_millis(200);
 
 /// Moves the node's state aside, provided that both other nodes are serving and can supply a new copy.
 pub fn reseed(config: &Config, why: String) -> Exit {
+    if config.nodes == 1 {
+        let dir = config.data_dir.display();
+        return Exit::WrongState(format!(
+            "{dir} can't be used: {why}. It is the only copy; restore a backup"
+        ));
+    }
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return Exit::Environment(format!("no runtime: {error}")),

@@ -47,6 +47,8 @@ pub struct Config {
     pub reads: Reads,
     /// True if transactions on this node follow Galera's rules, and reads are local.
     pub galera_compat: bool,
+    /// 1 or 3.
+    pub nodes: usize,
     pub limits: Limits,
     pub host: Host,
     /// True for the forced recovery of a lost majority. Only `plait-node bootstrap` sets it.
@@ -293,6 +295,7 @@ impl Default for Config {
             },
             reads: Reads::default(),
             galera_compat: false,
+            nodes: 3,
             limits: Limits::default(),
             host: Host::default(),
             bootstrap: false,
@@ -370,6 +373,10 @@ impl Config {
         }
         if self.data_dir.as_os_str().is_empty() {
             return Err(Error::Missing { key: "data_dir" });
+        }
+        if self.nodes != 3 && (self.nodes, self.slot) != (1, Slot::ALL[0]) {
+            let why = "a cluster has 3 nodes, or only n1".into();
+            return Err(Error::Value { key: "nodes".into(), value: self.nodes.to_string(), why });
         }
         self.only_the_known_get_in()?;
         Ok(self)

@@ -149,7 +149,7 @@ impl Account {
             return None;
         }
         let reached = |slot: Slot| self.peers[slot.at()].up && !self.peers[slot.at()].rule.cut;
-        if !self.slot.others().any(reached) {
+        if status.voters.len() != 1 && !self.slot.others().any(reached) {
             return Some("it reaches no other node".into());
         }
         let leader = status.leader.map_or("no leader is known".to_owned(), |slot| format!("{slot} leads"));

@@ -147,7 +147,7 @@ pub async fn run_with<N: Net>(
     note_start(&mut events, &replica, world.clock.now());
 
     let mut tasks = JoinSet::new();
-    for to in config.slot.others() {
+    for to in config.slot.others().take(config.nodes - 1) {
         for lane in Lane::ALL {
             let link = Link {
                 net: world.net.clone(),
@@ -283,6 +283,7 @@ fn open(config: &Config, disks: Disks, at: (Now, u64)) -> Result<Replica, Exit> 
         cluster: config.cluster,
         nonce,
         bootstrap: config.bootstrap,
+        single: config.nodes == 1,
         avoid: config.avoid,
         reads: config.reads,
         galera_compat: config.galera_compat,

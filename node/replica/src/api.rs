@@ -252,6 +252,8 @@ pub struct Config {
     /// own data, and removes the lost nodes from the group; they can rejoin empty. Commits stored only on those
     /// nodes are lost.
     pub bootstrap: bool,
+    /// True if this node, n1, is the whole cluster. One disk then suffices for a write, and ids rise in steps of one.
+    pub single: bool,
     /// A log entry that has crashed this node twice, and must not be applied again. When the node reaches this
     /// entry, it keeps running but stops taking part in the cluster. Clients get an error that explains why.
     pub avoid: Option<Index>,
@@ -574,6 +576,11 @@ impl Config {
         Room::ALL.into_iter().filter(|room| *room != Room::Tally || self.tally).collect()
     }
 
+    /// The other nodes of the cluster.
+    pub(crate) fn peers(&self) -> impl Iterator<Item = Slot> + use<> {
+        self.slot.others().take(if self.single { 0 } else { 2 })
+    }
+
     pub(crate) fn consensus(&self) -> plait_consensus::Config {
         let limits = &self.limits;
         plait_consensus::Config {
@@ -582,6 +589,7 @@ impl Config {
             rooms: self.rooms(),
             nonce: self.nonce,
             bootstrap: self.bootstrap,
+            single: self.single,
             tick: limits.tick,
             election_ticks: limits.election_ticks,
             heartbeat_ticks: limits.heartbeat_ticks,

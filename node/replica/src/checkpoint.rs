@@ -162,6 +162,11 @@ pub(crate) fn store_rows(
     if !room.is_some_and(Room::is_sequential) {
         return kv::Op::Write { generation, rows };
     }
+    append_rows(generation, &rows, plain)
+}
+
+/// Returns the operation that stores the rows of a full export in the plain file.
+pub(crate) fn append_rows(generation: u64, rows: &[(Bytes, Option<Bytes>)], plain: &mut kv::Plain) -> kv::Op {
     let whole =
         |value: &Option<Bytes>| value.clone().expect("the rows of this room are always exported whole");
     let rows: Vec<(Bytes, Bytes)> = rows.iter().map(|(key, value)| (key.clone(), whole(value))).collect();

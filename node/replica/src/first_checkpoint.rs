@@ -1,7 +1,9 @@
 //! The first checkpoint of a cluster that starts from existing data: a converted SQL store, or a backup.
+//!
+//! All its rows are in the plain file, which is much faster to write and to read than the tree.
 
 use crate::backup::Services;
-use crate::checkpoint::store_rows;
+use crate::checkpoint::append_rows;
 use crate::head::{Head, Part};
 use plait_base::room::Checkpointed;
 use plait_base::{Index, Room, Seqno, SetHash, Term, kv};
@@ -41,23 +43,27 @@ impl FirstCheckpoint {
         FirstCheckpoint { states, head }
     }
 
+    /// Makes n1 the only member.
+    pub fn for_one_node(&mut self) {
+        self.head.members = Members::one();
+    }
+
     /// Gives each step of the checkpoint to `storage`, which must be empty. May be called once for each node.
     pub fn write<E>(&mut self, storage: &mut dyn FnMut(kv::Op) -> Result<(), E>) -> Result<(), E> {
-        let (at, mut rows, mut plain) = (self.head.seqno, SetHash::default(), kv::Plain::default());
+        let (at, mut plain) = (self.head.seqno, kv::Plain::default());
         storage(kv::Op::Begin { generation: GENERATION, over: None })?;
         for (_, state) in &mut self.states {
             state.pin(at);
-            rows.join(&state.hash());
             let mut next = Some(Vec::new());
             while let Some(cursor) = next {
                 let chunk = state.export(at, Seqno::ZERO, &cursor, BATCH_BYTES, &mut { u32::MAX });
                 next = chunk.next;
                 if !chunk.rows.is_empty() {
-                    storage(store_rows(GENERATION, chunk.rows, &mut plain))?;
+                    storage(append_rows(GENERATION, &chunk.rows, &mut plain))?;
                 }
             }
         }
-        let digest = kv::digest(&rows, &plain);
+        let digest = kv::digest(&SetHash::default(), &plain);
         storage(kv::Op::Finish { generation: GENERATION, head: self.head.encode(), digest })
     }
 }

@@ -480,6 +480,9 @@ impl Replica {
 /// Creates the node-local SQL state. Called at startup, and after the replicated state was replaced.
 pub(crate) fn local(config: &Config) -> Local {
     let mut local = Local::new(config.slot).with_held_max(config.limits.held_bytes_max);
+    if config.single {
+        local = local.with_dense_ids();
+    }
     if config.limits.row_queues {
         local.queues.cluster = Member::new(crate::row_queues::patience(config));
     }

@@ -171,9 +171,8 @@ impl Replica {
             self.tell(ticket, reply);
             return;
         }
-        let slot = self.config.slot;
         let client = sessions.clients.entry(id).or_insert_with(|| Client {
-            session: Session::new(slot),
+            session: Session::on(&self.local),
             ticket,
             doing: Doing::Nothing,
             again: None,

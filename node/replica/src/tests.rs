@@ -174,6 +174,7 @@ impl Table {
             stale: Vec::new(),
             tickets: 0,
             bootstrap: false,
+            single: false,
             avoid: None,
             reads,
             cut: None,

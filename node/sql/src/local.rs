@@ -28,6 +28,11 @@ impl Local {
         Local { held: Held::new(bytes), ..self }
     }
 
+    /// For the only node of a cluster: ids rise in steps of one.
+    pub fn with_dense_ids(self) -> Local {
+        Local { ids: self.ids.anew(true), ..self }
+    }
+
     pub fn slot(&self) -> Slot {
         self.ids.slot()
     }

@@ -128,6 +128,13 @@ impl Session {
         }
     }
 
+    /// A session on the node that has this local state.
+    pub fn on(local: &Local) -> Session {
+        let mut session = Session::new(local.slot());
+        session.vars.has_dense_ids = local.ids.is_dense();
+        session
+    }
+
     pub fn slot(&self) -> Slot {
         self.slot
     }
@@ -452,7 +459,7 @@ impl Session {
                     client.database = self.vars.database.take();
                 }
                 self.txn = None;
-                self.vars = Vars::new(self.slot);
+                self.vars = self.vars.blank();
                 match self.vars.attach(*client, store, ctx) {
                     Ok(()) => Flow::Continue,
                     Err(error) => Flow::Fail(error),

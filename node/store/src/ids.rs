@@ -8,6 +8,7 @@
 //! Invariant: each id lies in a block that was reserved since the node last started. Blocks of one class
 //! never overlap, and contain no id of the class that was used before the reservation.
 //! The ids of one multi-row INSERT are a *run*: they are taken together, so each is three above the one before.
+//! The only node of a cluster has *dense* ids: it also uses the two numbers below each id of its blocks.
 //! Not here: ids without gaps, or ascending ids over all nodes. As long as the column's type has enough ids
 //! left, a node's new ids start above the highest id it has seen in the table, as in a Galera cluster.
 
@@ -34,6 +35,7 @@ const ROOM: i64 = 1 << 16;
 #[derive(Debug)]
 pub struct IdBlocks {
     slot: Slot,
+    is_dense: bool,
     /// The id blocks of each table. The map key is [`TableInfo::ids_of`](crate::table::TableInfo::ids_of), so the
     /// blocks survive when an ALTER copies the table.
     tables: BTreeMap<TableId, Blocks>,
@@ -57,36 +59,73 @@ struct Blocks {
 #[derive(Debug, Default)]
 pub struct IdRun {
     next: i64,
+    step: i64,
     left: u64,
     /// True once a block was requested for this run.
     has_asked: bool,
 }
 
+/// Which numbers are ids of this node, in one table.
+#[derive(Clone, Copy)]
+struct Class {
+    slot: Slot,
+    step: i64,
+}
+
+impl Class {
+    fn first_above(self, above: i64) -> Option<i64> {
+        if self.step == 1 { above.max(0).checked_add(1) } else { id_above(self.slot, above) }
+    }
+}
+
+/// True if the column has enough ids left above its highest one.
+fn has_room(table: &Table) -> bool {
+    let last = table.info().last_id();
+    last.saturating_sub(table.known_max()) >= ROOM.min(last / 2)
+}
+
 impl Blocks {
     /// Returns the exclusive lower bound for the next id.
-    fn above(&self, slot: Slot, table: &Table) -> i64 {
-        let (last, all) = (table.info().last_id(), table.known_max());
-        let room = last.saturating_sub(all) >= ROOM.min(last / 2);
-        self.given.max(if room { all } else { table.known.of(slot) })
+    fn above(&self, Class { slot, step }: Class, table: &Table) -> i64 {
+        // The marks of the unused slots say where the table's counter was set to.
+        let set = slot.others().filter(|_| step == 1).map(|other| table.marks().of(other)).max();
+        let known = if step == 1 || has_room(table) { table.known_max() } else { table.known.of(slot) };
+        self.given.max(known).max(set.unwrap_or(known))
     }
 
     /// Takes the ids in `span` consecutive numbers above `above` from the first block that has them all, and drops the
     /// blocks before it. Returns the first id.
-    fn take(&mut self, slot: Slot, above: i64, span: i64) -> Option<i64> {
+    fn take(&mut self, class: Class, above: i64, span: i64) -> Option<i64> {
         let (at, first) = self.left.iter().enumerate().find_map(|(at, (next, last))| {
-            let first = id_above(slot, above.max(*next - 1))?;
-            (first.checked_add(span - 3)? <= *last).then_some((at, first))
+            let first = class.first_above(above.max(*next - 1))?;
+            (first.checked_add(span - class.step)? <= *last).then_some((at, first))
         })?;
         self.left.drain(..at);
-        self.given = first + (span - 3);
-        self.left[0].0 = self.given.saturating_add(3);
+        self.given = first + (span - class.step);
+        self.left[0].0 = self.given.saturating_add(class.step);
         Some(first)
     }
 }
 
 impl IdBlocks {
     pub fn new(slot: Slot) -> IdBlocks {
-        IdBlocks { slot, tables: BTreeMap::new() }
+        IdBlocks { slot, is_dense: false, tables: BTreeMap::new() }
+    }
+
+    /// Blocks for the same node, with no ids yet.
+    pub fn anew(&self, is_dense: bool) -> IdBlocks {
+        IdBlocks { is_dense, ..IdBlocks::new(self.slot) }
+    }
+
+    pub fn is_dense(&self) -> bool {
+        self.is_dense
+    }
+
+    /// If no id of its class is left above the highest one, a single node too uses the lower ones of that class.
+    fn class(&self, table: &Table) -> Class {
+        let has_more =
+            || id_above(self.slot, table.known_max()).is_some_and(|id| id <= table.info().last_id());
+        Class { slot: self.slot, step: if self.is_dense && has_more() { 1 } else { 3 } }
     }
 
     pub fn slot(&self) -> Slot {
@@ -97,15 +136,15 @@ impl IdBlocks {
     /// [`reserve`](IdBlocks::reserve).
     pub fn next_id(&mut self, store: &Store, table: TableId) -> Option<i64> {
         let table = store.tables.get(&table)?;
-        let blocks = self.tables.get_mut(&table.info().ids_of)?;
-        let above = blocks.above(self.slot, table);
+        let (class, blocks) = (self.class(table), self.tables.get_mut(&table.info().ids_of)?);
+        let above = blocks.above(class, table);
         while let Some((next, last)) = blocks.left.front_mut() {
-            let id = id_above(self.slot, above.max(*next - 1)).filter(|id| id <= last);
+            let id = class.first_above(above.max(*next - 1)).filter(|id| id <= last);
             let Some(id) = id else {
                 blocks.left.pop_front();
                 continue;
             };
-            *next = id.saturating_add(3);
+            *next = id.saturating_add(class.step);
             blocks.given = id;
             return Some(id);
         }
@@ -118,16 +157,16 @@ impl IdBlocks {
     pub fn next_of_run(&mut self, store: &Store, table: TableId, run: &mut IdRun, rows: u64) -> Option<i64> {
         if run.left == 0 {
             let (slot, of) = (self.slot, store.tables.get(&table)?);
-            let blocks = self.tables.entry(of.info().ids_of).or_default();
-            let span = i64::try_from(rows).unwrap_or(i64::MAX).saturating_mul(3);
+            let (class, blocks) = (self.class(of), self.tables.entry(of.info().ids_of).or_default());
+            let span = i64::try_from(rows).unwrap_or(i64::MAX).saturating_mul(class.step);
             // A block that was reserved for this run is used even if other nodes have passed it meanwhile. Otherwise a
             // long run might never get its ids.
-            let above = if run.has_asked { blocks.given } else { blocks.above(slot, of) };
+            let above = if run.has_asked { blocks.given } else { blocks.above(class, of) };
             if rows <= 1 || zoo::on(Bug::IdsInterleaved) {
                 return self.next_id(store, table);
             }
-            let Some(first) = blocks.take(slot, above, span) else {
-                if of.info().last_id().saturating_sub(blocks.above(slot, of).max(of.marks().of(slot))) < span
+            let Some(first) = blocks.take(class, above, span) else {
+                if of.info().last_id().saturating_sub(blocks.above(class, of).max(of.marks().of(slot))) < span
                 {
                     return self.next_id(store, table);
                 }
@@ -135,21 +174,22 @@ impl IdBlocks {
                 (blocks.wanted, run.has_asked) = (rows, true);
                 return None;
             };
-            (run.next, run.left) = (first, rows);
+            (run.next, run.step, run.left) = (first, class.step, rows);
         }
         let id = run.next;
-        (run.next, run.left) = (id.saturating_add(3), run.left - 1);
+        (run.next, run.left) = (id.saturating_add(run.step), run.left - 1);
         Some(id)
     }
 
     /// Makes the last assigned id available again. The caller guarantees that no client has seen it. Does nothing if
     /// `id` is 0.
     pub fn give_back(&mut self, store: &Store, table: TableId, id: i64) {
-        let blocks = store.tables.get(&table).and_then(|table| self.tables.get_mut(&table.info().ids_of));
+        let Some(table) = store.tables.get(&table) else { return };
+        let (step, blocks) = (self.class(table).step, self.tables.get_mut(&table.info().ids_of));
         if let Some(blocks) = blocks.filter(|blocks| id > 0 && blocks.given == id) {
-            blocks.given = id - 3;
+            blocks.given = id - step;
             match blocks.left.front_mut() {
-                Some((next, _)) if *next == id.saturating_add(3) => *next = id,
+                Some((next, _)) if *next == id.saturating_add(step) => *next = id,
                 _ => blocks.left.push_front((id, id)),
             }
         }
@@ -161,8 +201,8 @@ impl IdBlocks {
         let Some(table) = store.tables.get(&id) else {
             return Op::Reserve { table: id, slot, above: 0, count: 1 }.encode();
         };
-        let blocks = self.tables.entry(table.info().ids_of).or_default();
-        let above = blocks.above(slot, table);
+        let (class, blocks) = (self.class(table), self.tables.entry(table.info().ids_of).or_default());
+        let above = blocks.above(class, table);
         let left = table.info().last_id().saturating_sub(above) / 3 / PART_OF_LEFT;
         // If several sessions request a block at the same time, only the first requests a large one.
         let first = blocks.asked_at.replace(blocks.reserved) != Some(blocks.reserved);
@@ -175,11 +215,11 @@ impl IdBlocks {
     pub fn grant(&mut self, store: &Store, table: TableId, first: i64, last: i64) {
         // A dropped table needs no ids.
         let Some(table) = store.tables.get(&table) else { return };
-        let blocks = self.tables.entry(table.info().ids_of).or_default();
+        let (step, blocks) = (self.class(table).step, self.tables.entry(table.info().ids_of).or_default());
         blocks.reserved += (last - first).unsigned_abs() / 3 + 1;
         match blocks.left.back_mut() {
             Some((_, before)) if before.checked_add(3) == Some(first) => *before = last,
-            _ => blocks.left.push_back((first, last)),
+            _ => blocks.left.push_back((first - (3 - step), last)),
         }
         if blocks.left.len() > BLOCKS_MAX {
             blocks.left.pop_front();

@@ -41,6 +41,10 @@ impl Fresh {
         }
     }
 
+    pub fn for_one_node(&mut self) {
+        self.checkpoint.for_one_node();
+    }
+
     /// Writes all files of the node into `config.data_dir`.
     pub fn write(&mut self, config: &Config, progress: Progress) -> Result<(), Error> {
         self.write_checkpoint(config, progress).map_err(Error::at(&config.data_dir))?;

@@ -557,12 +557,13 @@ impl World {
                 self.marks.set(Mark::MinorityRefusedRead);
             }
         }
-        // Only one node serves cache writes, and the simulation does not forward clients to that node.
-        let is_elsewhere = self.plan.loads[self.clients[c].load].kind.starts_with("cache")
-            || self.runs(c, "backups")
-            || self.runs(c, "handovers");
+        // Only one node serves cache writes, and the simulation does not forward clients to that node. A handover
+        // includes an election.
+        let is_elsewhere =
+            self.plan.loads[self.clients[c].load].kind.starts_with("cache") || self.runs(c, "backups");
         if self.plan.faults.is_empty()
             && !is_elsewhere
+            && self.plan.loads.iter().all(|load| load.kind != "handovers")
             && let Some(Err(why)) = error.map(busy::ended)
         {
             self.judge.broken("busy", format!("transaction {} on {}: {why}", running.at.op, running.at.slot));

@@ -59,6 +59,7 @@ impl World {
             cluster: self.cluster,
             nonce: draw::draw(self.plan.seed, draw::stream("nonce"), slot.get().into(), life.into()) | 1,
             bootstrap: false,
+            single: false,
             avoid,
             reads: if self.plan.index_reads.contains(&slot.get()) { Reads::Index } else { Reads::Lease },
             galera_compat: false,

@@ -24,7 +24,7 @@ pub async fn run(ctx: &Ctx) -> Res<()> {
             name.clone(),
             state.into(),
             base.map_or_else(|| "-".into(), |base| base.to_string()),
-            format!("{running} of 3"),
+            format!("{running} of {}", plait_control::cluster::slots(&place).len()),
             place.dir().display().to_string(),
         ]);
         list.push(json!({ "name": name, "state": state, "port_base": base, "running": running, "directory": place.dir() }));

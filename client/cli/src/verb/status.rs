@@ -86,7 +86,7 @@ impl Page<'_> {
     fn table(&self) -> String {
         let head = ["node", "state", "role", "term", "reads", "behind", "seqno", "chain", "memory"];
         let mut rows = vec![head.map(str::to_owned).to_vec()];
-        for account in &self.0.accounts {
+        for account in self.0.view.own(&self.0.accounts) {
             let node = self.0.view.node(account.slot);
             let get = |name: &str| account.text(name).unwrap_or_else(|| "-".into());
             let role = match (account.answered(), account.leads()) {
@@ -132,7 +132,7 @@ impl Page<'_> {
         let sentence = say::wrap(&verdict.sentence, WIDTH);
         let sentence = if verdict.available { ctx.say.good(&sentence) } else { ctx.say.bad(&sentence) };
         let mut text = format!("{sentence}\n\n{}", self.table());
-        for account in &self.0.accounts {
+        for account in self.0.view.own(&self.0.accounts) {
             let node = view.node(account.slot);
             if node.state == NodeState::Crashed {
                 text.push_str(&crashed(ctx, node));

@@ -5,6 +5,7 @@ use crate::say;
 use plait_control::cluster::Login;
 use plait_control::fail::{Fail, Res};
 use plait_control::ops::up::{self, Up};
+use plait_control::ports::Block;
 use plait_control::slot::Slot;
 
 pub mod ready;
@@ -35,6 +36,8 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
     let block = up.cluster.block();
     let Login { user, password, database } = &up.login;
     let name = &ctx.place.name;
+    let slots = up.cluster.slots();
+    let each = |port: fn(Block, Slot) -> u16| slots.iter().map(|slot| port(block, *slot)).collect::<Vec<_>>();
     let document = serde_json::json!({
         "name": name,
         "id": up.cluster.id,
@@ -42,10 +45,10 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
         "already_up": up.already,
         "data_dir": ctx.place.dir(),
         "port_base": up.cluster.base,
-        "sql": { "host": "127.0.0.1", "front_door": block.door(), "nodes": Slot::ALL.map(|s| block.sql(s)),
+        "sql": { "host": "127.0.0.1", "front_door": block.door(), "nodes": each(Block::sql),
                  "user": user, "password": password, "database": database },
-        "admin_http": Slot::ALL.map(|s| block.http(s)),
-        "grpc": Slot::ALL.map(|s| block.grpc(s)),
+        "admin_http": each(Block::http),
+        "grpc": each(Block::grpc),
         "supervisor_pid": up.view.process.pid,
         "pids": up.view.nodes.iter().map(|node| node.pid).collect::<Vec<_>>(),
         "pss_bytes": up.pss_bytes,
@@ -58,6 +61,7 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
         let verb = match (&up.out, up.already) {
             (Some(_), _) => "is up on two nodes of three",
             (None, true) => "was up already, and all nodes answer",
+            (None, false) if slots.len() == 1 => "is up, with one node; nothing is redundant",
             (None, false) => "is up",
         };
         let mut text = format!(
@@ -66,11 +70,14 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
             say::span(took),
             say::bytes(up.pss_bytes)
         );
-        text.push_str(&say::table(&block.table()));
+        let mut ports = block.table();
+        ports.iter_mut().for_each(|row| row.truncate(2 + slots.len()));
+        text.push_str(&say::table(&ports));
         text.push_str(&format!(
             "\n  all on 127.0.0.1; user {user}, password {password}, database {database}\n"
         ));
         text.push_str(&match &up.files {
+            Ok(place) if slots.len() == 1 => format!("  files   {place}\n"),
             Ok(place) => format!("  files   {place}, and the same for the other nodes\n"),
             Err(why) => format!("  files   not mounted: {why}\n          {}\n", ctx.command("files ls")),
         });
@@ -95,7 +102,7 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
         text.push_str(&format!(
             "  next    {}    {}    plait lab ls    {}",
             ctx.command("status"),
-            ctx.command("drill"),
+            ctx.command(if slots.len() == 1 { "sql" } else { "drill" }),
             ctx.command("down")
         ));
         text

@@ -52,6 +52,16 @@ fn move_entries(dir: &Path, to: &Path) -> Res<()> {
 /// Returns an error if two nodes have no data, because it is then impossible to tell which writes were
 /// acknowledged.
 pub fn refuse_two_empty(place: &Place) -> Res<()> {
+    if let [only] = super::slots(place) {
+        let lost = || {
+            let why =
+                format!("{} has no `identity`, and no other node has a copy", place.node(*only).display());
+            Fail::new(Code::Unsafe, "the only node has lost its data", why)
+                .next("put its directory back, or restore a backup: plait backup restore latest --into NAME")
+                .next("begin with nothing: plait down --wipe, then plait up")
+        };
+        return if place.is_empty(*only) { Err(lost()) } else { Ok(()) };
+    }
     let empty: Vec<String> =
         Slot::ALL.into_iter().filter(|slot| place.is_empty(*slot)).map(|s| s.to_string()).collect();
     if empty.len() < 2 {

@@ -68,6 +68,7 @@ fn plan(copies: &[Copy; 3]) -> Plan {
 }
 
 pub async fn bootstrap(ctx: &Context, node: Option<Slot>, accepted: bool) -> Res<Up> {
+    crate::cluster::need_three(&ctx.place, "it has no other nodes that could be lost")?;
     let place = &ctx.place;
     Cluster::load(place)?;
     if let Some(up) = up::from_old_data(ctx, accepted).await? {

@@ -174,10 +174,10 @@ async fn cluster_checks(
     put: &mut impl FnMut(Mark, &'static str, String, Option<String>),
 ) {
     let empty: Vec<Slot> =
-        Slot::ALL.into_iter().filter(|slot| cluster.born && ctx.place.is_empty(*slot)).collect();
+        cluster.slots().iter().copied().filter(|slot| cluster.born && ctx.place.is_empty(*slot)).collect();
     match empty.as_slice() {
         [] => put(Mark::Good, "data", "every node has its identity".into(), None),
-        [one] => put(
+        [one] if cluster.slots().len() > 1 => put(
             Mark::Warn,
             "data",
             format!("{one} is empty and joins when it is started"),

@@ -93,6 +93,7 @@ pub struct Drill {
 
 /// Causes these failures one after the other, or all four if none is named.
 pub async fn drill(ctx: &Context, deeds: &[Deed]) -> Res<Drill> {
+    crate::cluster::need_three(&ctx.place, "the drill shows how the other nodes take over")?;
     let cluster = Cluster::load(&ctx.place)?;
     let login = Login::told(&ctx.place)?;
     let door = local(cluster.block().door());

@@ -19,8 +19,9 @@ pub fn variables(ctx: &Context) -> Res<Vec<(&'static str, String)>> {
     let Login { user, password, database } = Login::told(&ctx.place)?;
     let cache =
         Login::of_cache(&ctx.place)?.map_or_else(String::new, |password| format!(":{}@", in_url(&password)));
-    let list =
-        |port: &dyn Fn(Slot) -> u16| Slot::ALL.map(|slot| format!("127.0.0.1:{}", port(slot))).join(",");
+    let list = |port: &dyn Fn(Slot) -> u16| {
+        cluster.slots().iter().map(|slot| format!("127.0.0.1:{}", port(*slot))).collect::<Vec<_>>().join(",")
+    };
     let variables = [
         (
             "DATABASE_URL",

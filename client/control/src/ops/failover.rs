@@ -21,6 +21,7 @@ pub struct Moved {
 }
 
 pub async fn cache(ctx: &Context) -> Res<Moved> {
+    crate::cluster::need_three(&ctx.place, "no other node can become the primary")?;
     talk::view(&ctx.place).await?;
     let primary = async || {
         let is_primary = |account: &Account| account.is_cache_primary() && account.leads();

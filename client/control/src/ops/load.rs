@@ -54,6 +54,7 @@ pub enum Work {
 
 /// Runs a workload for its time, or until Ctrl-C, and judges it.
 pub async fn load(ctx: &Context, work: Work, args: &Options) -> Res<Run> {
+    crate::cluster::need_three(&ctx.place, "this load writes on three nodes, and compares them")?;
     let common = Settings { read_per_mille: 0, lock: Reads::ForUpdate, ..Settings::default() };
     let (name, settings) = match work {
         Work::Bank { accounts } => ("bank", Settings { keys: u64::from(accounts), ..common }),

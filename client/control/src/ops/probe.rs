@@ -94,6 +94,7 @@ fn median_ms(mut times: Vec<Duration>) -> f64 {
 
 /// Writes on one node, and reads on another as soon as the write is confirmed.
 pub async fn reads(ctx: &Context, writer: Slot, reader: Slot, rounds: u32) -> Res<Reads> {
+    crate::cluster::need_three(&ctx.place, "a probe compares what several nodes say")?;
     let [mut writing, mut reading] = two_sessions(ctx, [writer, reader]).await?;
     let (mut stale, mut writes, mut reads) = (0, Vec::new(), Vec::new());
     for round in 1..=rounds {
@@ -126,6 +127,7 @@ async fn sell(session: &mut Session, think: impl Future<Output = Res<()>>) -> Re
 
 /// Two clients on two nodes read a counter, add one, and write it back, each `tries` times.
 pub async fn cashiers(ctx: &Context, nodes: [Slot; 2], tries: u32) -> Res<Cashiers> {
+    crate::cluster::need_three(&ctx.place, "a probe compares what several nodes say")?;
     let [mut one, mut other] = two_sessions(ctx, nodes).await?;
     let (mut inner, mut outer) = (0, 0);
     if tries > 0 {
@@ -180,6 +182,7 @@ async fn open_database(ctx: &Context, database: u8) -> Res<AsyncConnection> {
 
 /// Increments a counter in the cache's database 0 and one in database 1, for `time` or until Ctrl-C.
 pub async fn cache(ctx: &Context, time: Duration) -> Res<[Counted; 2]> {
+    crate::cluster::need_three(&ctx.place, "a probe compares what several nodes say")?;
     let mut interrupt = signal(SignalKind::interrupt())
         .map_err(|e| Fail::unfit("can't listen for signals", e.to_string()))?;
     talk::view(&ctx.place).await?;

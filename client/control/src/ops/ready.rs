@@ -52,7 +52,7 @@ pub async fn majority(
     let (mut serving, mut out) = (Vec::new(), Vec::new());
     // A node can't serve while the other two are down, so in that case there is no point in waiting for it.
     let ended = ended_for_good(ctx, cluster.block(), deadline).await?;
-    for slot in Slot::ALL {
+    for slot in cluster.slots().iter().copied() {
         let step = ctx.step_since("node", format!("{slot} serves"), since);
         let waited = if ended.len() >= 2 && !ended.contains(&slot) {
             Err(Fail::state(format!("{slot} can't serve alone"), "the two others have ended"))
@@ -67,7 +67,7 @@ pub async fn majority(
             Err(fail) => out.push(fail),
         }
     }
-    if serving.len() >= 2 {
+    if 2 * serving.len() > cluster.slots().len() {
         return Ok((serving, out.pop()));
     }
     let mut fail = out.remove(0);
@@ -76,7 +76,11 @@ pub async fn majority(
         let new: Vec<String> = other.next.into_iter().filter(|step| !fail.next.contains(step)).collect();
         fail.next.extend(new);
     }
-    Err(fail.next("see which copies are sound: plait bootstrap"))
+    Err(if cluster.slots().len() > 1 {
+        fail.next("see which copies are sound: plait bootstrap")
+    } else {
+        fail
+    })
 }
 
 /// Waits until every node is either serving or permanently down. Stops early if two nodes are permanently
@@ -87,7 +91,7 @@ async fn ended_for_good(ctx: &Context, block: Block, deadline: Instant) -> Res<V
         let ended: Vec<Slot> =
             view.nodes.iter().filter(|node| node.is_down()).map(|node| node.slot).collect();
         let mut open = 0;
-        for slot in Slot::ALL.into_iter().filter(|slot| !ended.contains(slot)) {
+        for slot in view.nodes.iter().map(|node| node.slot).filter(|slot| !ended.contains(slot)) {
             open += usize::from(serves(block, slot).await.is_err());
         }
         if open == 0 || ended.len() >= 2 || Instant::now() >= deadline {

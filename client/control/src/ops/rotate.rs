@@ -112,6 +112,7 @@ pub struct Rotation<'a> {
 impl<'a> Rotation<'a> {
     /// Checks the options, and adds them to those of an unfinished rotation. It changes nothing yet.
     pub async fn begin(ctx: &'a Context, options: &Options) -> Res<Rotation<'a>> {
+        crate::cluster::need_three(&ctx.place, "in a rotation, two nodes serve while the third restarts")?;
         Cluster::load(&ctx.place)?;
         talk::view(&ctx.place).await?;
         let _only = down::only_me(&ctx.place)?;

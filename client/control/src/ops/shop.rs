@@ -90,6 +90,7 @@ pub fn check_size(span: Duration, rate: u32) -> Res<()> {
 
 /// Runs the load for `time`, or until Ctrl-C, with `rate` orders a second.
 pub async fn shop(ctx: &Context, time: Duration, rate: u32) -> Res<Shop> {
+    crate::cluster::need_three(&ctx.place, "this load writes on three nodes, and compares them")?;
     check_size(time, rate)?;
     let mut interrupt = signal(SignalKind::interrupt())
         .map_err(|e| Fail::unfit("can't listen for signals", e.to_string()))?;

@@ -18,6 +18,9 @@ use std::time::Duration;
 /// Timeout for the nodes' answers.
 const ASK_MAX: Duration = Duration::from_millis(700);
 
+const NOT_REDUNDANT: &str =
+    "Nothing is redundant: if n1 fails, all stops, and if its disk is lost, so is the data.";
+
 /// All data for one status report.
 pub struct Status {
     pub view: View,
@@ -47,7 +50,8 @@ pub fn judge(view: &View, accounts: &[Account; 3]) -> Verdict {
     let serves = |a: &&Account| a.serves() && !faults::is_cut_off(&view.faults, a.slot);
     let serving: Vec<Slot> = accounts.iter().filter(serves).map(|a| a.slot).collect();
     let names = |slots: &[Slot]| slots.iter().map(Slot::to_string).collect::<Vec<_>>().join(", ");
-    let others: Vec<String> = accounts
+    let others: Vec<String> = view
+        .own(accounts)
         .iter()
         .filter(|a| !serves(a))
         .map(|a| {
@@ -66,6 +70,7 @@ pub fn judge(view: &View, accounts: &[Account; 3]) -> Verdict {
     let leader = accounts.iter().find(|a| a.leads() && serves(a)).map(|a| a.slot);
     let led = leader.map_or_else(String::new, |leader| format!(" ({leader} leads)"));
     let sentence = match serving.len() {
+        1 if view.nodes.len() == 1 => format!("Available on n1, the only node. {NOT_REDUNDANT}"),
         3 => format!("Available: all three nodes serve{led}. {}", findings::outlook(accounts)),
         2 => format!("Available on {}{led}: {others}. One more failure stops it.", names(&serving)),
         1 => format!(
@@ -78,7 +83,7 @@ pub fn judge(view: &View, accounts: &[Account; 3]) -> Verdict {
         }
         _ => format!("Not available: {others}. What they have stored is on their disks."),
     };
-    Verdict { available: serving.len() >= 2, sentence }
+    Verdict { available: 2 * serving.len() > view.nodes.len(), sentence }
 }
 
 /// How well the cluster serves an application.
@@ -108,6 +113,13 @@ pub fn notice(view: &View, accounts: &[Account; 3]) -> (Level, String) {
     };
     let is_shifted = Slot::ALL.iter().any(|slot| faults::shift(&view.faults, *slot) != 0);
     match (&serving[..], &out[..]) {
+        ([_], _) if view.nodes.len() == 1 => {
+            (Level::Good, format!("Your application can read and write on n1. {NOT_REDUNDANT}"))
+        }
+        (_, [only, ..]) if view.nodes.len() == 1 => (
+            Level::Down,
+            format!("Your application can't read or write: {}, and there is no other node.", why(only)),
+        ),
         (_, []) if view.faults.is_empty() => {
             (Level::Good, "Your application can read and write on all three nodes.".into())
         }
@@ -146,7 +158,7 @@ impl Status {
             self.accounts.iter().filter(|a| a.slot != account.slot && a.number("seqno") == Some(seqno));
         let mut peers = peers.peekable();
         if peers.peek().is_none() {
-            return "moving";
+            return if self.view.nodes.len() == 1 { "-" } else { "moving" };
         }
         if peers.all(|a| a.text("chain").as_deref() == Some(&chain)) { "equal" } else { "DIFFERS" }
     }
@@ -159,7 +171,8 @@ impl Status {
     pub fn json(&self, ctx: &Context) -> Value {
         let verdict = judge(&self.view, &self.accounts);
         let nodes: Vec<Value> = self
-            .accounts
+            .view
+            .own(&self.accounts)
             .iter()
             .map(|account| {
                 let node = self.view.node(account.slot);

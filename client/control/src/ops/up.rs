@@ -214,6 +214,7 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     let fresh = !place.exists();
     let mut cluster = if fresh { Cluster::new(DEFAULT_BASE)? } else { Cluster::load(place)? };
     let settings = cluster::settings(&cluster, &known, &flags, &variable(place))?;
+    cluster.keep_nodes(place, &settings)?;
     let scale = scale(&settings);
     let login = Login::of(&settings);
     let formats = if fresh { None } else { Some(Formats::of_stopped(ctx).await?) };
@@ -285,7 +286,7 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
         talk::deed(place, &Ask::Start { slot, alone: true, refill: false }, talk::ANSWER_MAX).await?;
         ready::node(ctx, cluster.block(), slot, deadline, |_| {}).await?;
     }
-    for slot in Slot::ALL.into_iter().filter(|slot| Some(*slot) != from) {
+    for slot in cluster.slots().iter().copied().filter(|slot| Some(*slot) != from) {
         talk::deed(place, &Ask::Start { slot, alone: false, refill: false }, talk::ANSWER_MAX).await?;
     }
     let (serving, out) = ready::majority(ctx, &cluster, since, deadline).await?;
@@ -333,7 +334,7 @@ async fn resume(
     let list = |changes: &mut dyn Iterator<Item = &config::Change>| {
         changes.map(ToString::to_string).collect::<Vec<_>>().join(", ")
     };
-    let asked = !args.set.is_empty() || args.timing_scale.is_some();
+    let asked = args.set.iter().any(|flag| !flag.starts_with("nodes=")) || args.timing_scale.is_some();
     // Lists only keys in the current settings, so a value from an earlier `--set` is not reported as changed.
     let edited = list(&mut changes.iter().filter(|change| settings.iter().any(|s| s.key == change.key)));
     if !asked && !edited.is_empty() {
@@ -479,8 +480,8 @@ fn refusal(ctx: &Context, block: Block, name: &str, port: u16) -> Fail {
 
 fn write_configs(ctx: &Context, cluster: &Cluster, settings: &[Setting]) -> Res<()> {
     let place = &ctx.place;
-    crate::mounts::prepare(place, settings)?.iter().for_each(|note| ctx.note(note));
-    for slot in Slot::ALL {
+    crate::mounts::prepare(place, cluster.slots(), settings)?.iter().for_each(|note| ctx.note(note));
+    for slot in cluster.slots().iter().copied() {
         let path = place.node_config(slot);
         let text = cluster::node_toml(place, cluster, settings, slot);
         std::fs::write(&path, text).map_err(|e| Fail::file("write", &path, &e))?;
@@ -493,7 +494,7 @@ fn write_configs(ctx: &Context, cluster: &Cluster, settings: &[Setting]) -> Res<
 /// kept.
 fn genesis(place: &Place) -> Res<()> {
     let node = cluster::sibling("plait-node")?;
-    for slot in Slot::ALL {
+    for slot in cluster::slots(place).iter().copied() {
         home::make_dir(&place.node(slot))?;
         if !place.is_empty(slot) {
             continue;

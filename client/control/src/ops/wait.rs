@@ -81,15 +81,18 @@ async fn holds(ctx: &Context, what: What, node: Option<Slot>) -> Res<Result<(), 
     let block = cluster.block();
     match what {
         What::Ready | What::Available => {
-            let slots: Vec<Slot> = node.map_or_else(|| Slot::ALL.to_vec(), |slot| vec![slot]);
+            let slots: Vec<Slot> = node.map_or_else(|| cluster.slots().to_vec(), |slot| vec![slot]);
             let mut not = Vec::new();
             for slot in &slots {
                 if let Err(why) = ready::serves(block, *slot).await {
                     not.push(format!("{slot}: {why}"));
                 }
             }
-            let enough =
-                if what == What::Available && node.is_none() { not.len() <= 1 } else { not.is_empty() };
+            let enough = if what == What::Available && node.is_none() {
+                2 * not.len() < slots.len()
+            } else {
+                not.is_empty()
+            };
             Ok(if enough { Ok(()) } else { Err(not.join("; ")) })
         }
         What::Equal => {
@@ -99,7 +102,7 @@ async fn holds(ctx: &Context, what: What, node: Option<Slot>) -> Res<Result<(), 
                 .filter(|a| a.answered())
                 .map(|a| (a.number("seqno"), a.text("chain")))
                 .collect();
-            let equal = heads.len() >= 2 && heads.iter().all(|head| *head == heads[0]);
+            let equal = 2 * heads.len() > cluster.slots().len() && heads.iter().all(|head| *head == heads[0]);
             let shown: Vec<String> = accounts
                 .iter()
                 .map(|a| format!("{} at {}", a.slot, a.text("seqno").unwrap_or_else(|| "?".into())))

@@ -76,6 +76,7 @@ impl Supervisor {
     /// Moves a node's directory aside, if both other nodes have data. `None`: there was no directory.
     fn put_aside(&self, slot: Slot) -> Res<Option<String>> {
         let place = self.read().place.clone();
+        cluster::need_three(&place, "no other node could give it its data back")?;
         if let Some(empty) = slot.others().into_iter().find(|other| place.is_empty(*other)) {
             return Err(Fail::new(
                 Code::Unsafe,

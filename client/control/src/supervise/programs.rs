@@ -112,6 +112,10 @@ impl Supervisor {
         for program in plan {
             let units = &mut self.write().units;
             let id = units.named(&program.name).unwrap_or_else(|| units.add(Spec::program(program.clone())));
+            if outdated.contains(&id) || units[id].retired {
+                // If its node is frozen, it starts when that wakes.
+                units[id].state = NodeState::Never;
+            }
             (units[id].spec, units[id].retired) = (Spec::program(program), false);
         }
         self.change();

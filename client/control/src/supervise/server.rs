@@ -85,6 +85,20 @@ async fn watch(supervisor: &Supervisor, mut read: OwnedReadHalf, mut write: Owne
 
 impl Supervisor {
     async fn answer(&self, ask: Ask) -> Res<Answer> {
+        let is_of_others = match &ask {
+            Ask::Start { slot, .. }
+            | Ask::Kill { slot }
+            | Ask::Stop { slot, .. }
+            | Ask::Pause { slot }
+            | Ask::Resume { slot } => slot.at() > 0,
+            Ask::Fault { ways, clocks, .. } => {
+                !ways.is_empty() || clocks.iter().any(|(slot, _)| slot.at() > 0)
+            }
+            _ => false,
+        };
+        if is_of_others {
+            crate::cluster::need_three(&self.read().place, "it has no other node, and no links")?;
+        }
         let text = match ask {
             Ask::View => return Ok(Answer::View(self.view())),
             Ask::Overview | Ask::Watch => return Ok(Answer::Overview(Box::new(self.overview()))),
@@ -129,6 +143,10 @@ impl Supervisor {
                 self.note_deed("resumed", slot);
                 let done = self.resume(slot.into());
                 self.set_frozen(&self.owned_by(slot), false);
+                let mut replaced = self.owned_by(slot);
+                replaced.retain(|id| self.read().units[*id].state == NodeState::Never);
+                // A program that can't start says so in its state.
+                let _ = self.start_programs(&replaced);
                 done?
             }
             Ask::PowerOff { slots } => {

@@ -223,14 +223,39 @@ impl NodeView {
     }
 }
 
+const fn absent(slot: Slot) -> NodeView {
+    NodeView {
+        slot,
+        state: NodeState::Never,
+        pid: None,
+        since: 0,
+        exit: None,
+        exit_code: None,
+        why: None,
+        crashes: 0,
+        crashed_at: None,
+        restarts: false,
+        epoch: None,
+        starts: 0,
+        pending_rules: 0,
+    }
+}
+
 impl View {
     /// The SQL front door.
     pub fn front(&self) -> DoorView {
         self.doors.get(doors::SQL_FRONT.name).cloned().unwrap_or_default()
     }
 
+    /// A node that the cluster does not have has never run.
     pub fn node(&self, slot: Slot) -> &NodeView {
-        &self.nodes[slot.at()]
+        static ABSENT: [NodeView; 3] = [absent(Slot::ALL[0]), absent(Slot::ALL[1]), absent(Slot::ALL[2])];
+        self.nodes.get(slot.at()).unwrap_or(&ABSENT[slot.at()])
+    }
+
+    /// The accounts of the nodes that the cluster has.
+    pub fn own<'a, T>(&self, accounts: &'a [T; 3]) -> &'a [T] {
+        &accounts[..self.nodes.len()]
     }
 }
 

@@ -51,6 +51,8 @@ pub struct Config {
     pub nonce: u64,
     /// True for forced recovery: the other two nodes are permanently lost, and this node continues alone.
     pub bootstrap: bool,
+    /// True if the cluster was founded with this node alone.
+    pub single: bool,
     pub tick: Duration,
     /// The election time-out of each slot, in ticks. The values differ, so that no two nodes start an election at
     /// the same time.

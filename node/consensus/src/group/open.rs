@@ -276,7 +276,8 @@ impl Member {
         let Start { member, epoch, wal, mut hard, base, entries, locations, checkpoint } = start;
         let applied = checkpoint.as_ref().map_or(Index::ZERO, |c| c.index);
         let chains = checkpoint.as_ref().map(|c| c.chains.clone()).unwrap_or_default();
-        let mut members = checkpoint.map_or_else(Members::genesis, |c| c.members);
+        let founders = if config.single { Members::one } else { Members::genesis };
+        let mut members = checkpoint.map_or_else(founders, |c| c.members);
         let mut effects = Vec::new();
         let mut lost = Vec::new();
         if config.bootstrap {

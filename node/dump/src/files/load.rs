@@ -30,11 +30,11 @@ struct Load {
     bytes: usize,
 }
 
-/// The tree's operations follow `seqno`. Returns the tree and the seqno of its last operation.
-pub fn load(dir: &Path, data_dir: &Path, seqno: Seqno) -> Result<(Tree, Seqno)> {
+/// Returns the tree and the seqno of its last operation.
+pub fn load(dir: &Path, data_dir: &Path) -> Result<(Tree, Seqno)> {
     let (report, done) = Report::new();
     let packs = Packs::open(data_dir, false, report)?;
-    let mut load = Load { tree: Tree::new(), seqno, packs, done, chunks: Vec::new(), bytes: 0 };
+    let mut load = Load { tree: Tree::new(), seqno: Seqno::ZERO, packs, done, chunks: Vec::new(), bytes: 0 };
     let (lines, mut known) = (listing(dir)?, BTreeMap::from([(&b""[..], Ino::ROOT)]));
     let about = |line: &Line| String::from_utf8_lossy(line.path.bytes()).into_owned();
     for line in &lines {

@@ -20,6 +20,8 @@ use std::sync::Arc;
 
 /// An INSERT ends with the row that makes it longer than this.
 const STATEMENT_BYTES: usize = 256 << 10;
+/// A file is synced in steps of this size, so that the syncs of a log on the same disk never wait long.
+const UNSYNCED_BYTES_MAX: usize = 2 << 20;
 /// The settings under which each stored value is written as it is.
 const MODE: &str = "SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES'";
 const SETTINGS: [&str; 3] = ["SET NAMES utf8mb4", "SET time_zone = '+00:00', foreign_key_checks = 0", MODE];
@@ -161,10 +163,17 @@ impl<'a> Dump<'a> {
         file.write_all(script(&[]).as_bytes())?;
         let table = format!("{}.{}", name(database), name(table));
         let insert = format!("INSERT INTO {table} ({list}) VALUES\n");
-        let (mut statement, mut count) = (Vec::new(), 0);
+        let (mut statement, mut count, mut unsynced) = (Vec::new(), 0, 0);
         let mut end = |statement: &mut Vec<u8>| {
             statement.extend(b"\n;;\n");
-            file.write_all(statement).map(|()| statement.clear())
+            file.write_all(statement)?;
+            unsynced += statement.len();
+            statement.clear();
+            if unsynced >= UNSYNCED_BYTES_MAX {
+                unsynced = 0;
+                return file.sync_data();
+            }
+            Ok(())
         };
         let select = format!("SELECT {} FROM {table}", if width == 0 { "0" } else { &list });
         self.engine.run(select, &mut |rows| {

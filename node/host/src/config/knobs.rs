@@ -72,6 +72,7 @@ macro_rules! knobs {
 knobs! {
     "cluster" cluster: "names the cluster; made once by `plait up`";
     "slot" slot: "which node this is";
+    "nodes" nodes: "number of nodes of the cluster, 3 or 1; it is fixed when the cluster is made";
     "data_dir" data_dir: "directory of its files";
     "seed" seed: "seed of random numbers for faults and reconnects; 0 = from the cluster's id";
     "timing_scale" timing_scale: "factor for ticks and leases, for machines so busy that a tick may be late";

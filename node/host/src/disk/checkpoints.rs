@@ -18,7 +18,7 @@ mod tree;
 use super::Report;
 use head::Head;
 use plain::PlainFile;
-use plait_base::{Bytes, SetHash, disk, kv};
+use plait_base::{Bytes, Room, SetHash, disk, kv};
 use std::collections::VecDeque;
 use std::fs;
 use std::io;
@@ -288,8 +288,11 @@ impl Worker {
         // Only one tree is open at a time: an abandoned generation is closed before the next one opens.
         self.writing = None;
         let path = self.place.tree(generation);
+        let mut is_plain = false;
         if let Some(over) = over {
-            let stands = self.place.read_head(over % 2)?.map(|head| head.generation);
+            let head = self.place.read_head(over % 2)?;
+            is_plain = head.as_ref().is_some_and(|head| head.rows == 0);
+            let stands = head.map(|head| head.generation);
             if stands != Some(over) || over % 2 != generation % 2 {
                 return Err(format!(
                     "generation {generation} was to be written over {over}, and {} holds {stands:?}",
@@ -301,11 +304,32 @@ impl Worker {
         if over.is_none() {
             self.clear(&path).map_err(|error| format!("{}: {error}", path.display()))?;
         }
-        let tree = Tree::open(&path, self.place.bounds.cache_bytes)?;
+        let mut tree = Tree::open(&path, self.place.bounds.cache_bytes)?;
         let plain = self.place.plain(generation);
+        if is_plain {
+            self.fill_tree(&mut tree, &plain)?;
+        }
         let plain = PlainFile::create(&plain).map_err(|error| format!("{}: {error}", plain.display()))?;
         self.writing = Some((generation, Ok(Open { tree, plain })));
         Ok(())
+    }
+
+    /// The first checkpoint of a restored cluster has all rows in its plain file. Before that file is emptied, this copies
+    /// the rows that a later generation updates in the tree.
+    fn fill_tree(&self, tree: &mut Tree, plain: &Path) -> Result<(), String> {
+        let mut copy = |block: &[u8]| {
+            let (begin, mut rows) = (Instant::now(), Vec::new());
+            let mut keep = |key: &[u8], value: &[u8]| {
+                if !Room::of_key(key).is_some_and(Room::is_sequential) {
+                    rows.push((Bytes::copy_from_slice(key), Some(Bytes::copy_from_slice(value))));
+                }
+            };
+            kv::rows_of(block, &mut keep).map_err(|why| why.to_string())?;
+            self.pace(tree.write(rows)?, begin);
+            let is_closing = self.shared.queue.lock().is_ok_and(|queue| queue.closing);
+            if is_closing { Err("the node is stopping".to_owned()) } else { Ok(()) }
+        };
+        plain::read(plain, &mut copy).map(drop)
     }
 
     /// Removes the generation's head file, so that the directory's contents are invalid.

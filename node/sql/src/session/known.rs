@@ -44,7 +44,7 @@ pub fn known(name: &str) -> Option<&'static Known> {
 /// Sorted by name. Sizes of buffers, and switches of caches, logs and statistics can be set: Plait has none of these, and
 /// in MySQL they change no result.
 pub static KNOWN: &[Known] = &[
-    Known("auto_increment_increment", Fixed, Is("3")),
+    Known("auto_increment_increment", Fixed, Computed),
     Known("auto_increment_offset", Fixed, Computed),
     Known("autocommit", Free, Flag(true)),
     Known("big_tables", Free, Flag(false)),

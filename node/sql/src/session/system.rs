@@ -214,6 +214,7 @@ impl Vars {
     fn value(&self, Known(name, _, initial): &Known) -> String {
         let system = &self.system;
         match *name {
+            "auto_increment_increment" => if self.has_dense_ids { "1" } else { "3" }.to_owned(),
             "auto_increment_offset" | "server_id" => self.slot.get().to_string(),
             "have_ssl" | "have_openssl" => {
                 if self.client.tls_offered { "YES" } else { "DISABLED" }.to_owned()

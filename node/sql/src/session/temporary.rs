@@ -10,7 +10,7 @@ use crate::execute::Stop;
 use crate::parse::command::Definition;
 use crate::session::action::{Savepoint, Turn};
 use crate::session::env::Env;
-use plait_base::{BootEpoch, Bytes, ProposalId, Room, Slot};
+use plait_base::{BootEpoch, Bytes, ProposalId, Room};
 use plait_store::{
     Done, Error, IdBlocks, Isolation, Op, Settings, StepResult, Store, TableId, Txn, Verdict, op,
 };
@@ -38,10 +38,10 @@ impl std::fmt::Debug for Private {
 }
 
 impl Private {
-    fn new(slot: Slot) -> Box<Private> {
+    fn new(ids: IdBlocks) -> Box<Private> {
         let store = Store::new(Settings::default(), 0, crate::compile_check);
         let txn = Txn::new(Isolation::ReadCommitted);
-        Box::new(Private { store, txn, ids: IdBlocks::new(slot), committed: None, unfinished: false })
+        Box::new(Private { store, txn, ids, committed: None, unfinished: false })
     }
 
     /// Applies an operation. After a pause, the same one must be given again.
@@ -204,8 +204,12 @@ impl Defining {
                 self.op = self.next(env)?.map(|op| op.encode());
             }
             let Some(op) = &self.op else { break };
-            let slot = env.local.slot();
-            env.vars.temporary.0.get_or_insert_with(|| Private::new(slot)).apply(op, env.budget)?;
+            let ids = &env.local.ids;
+            env.vars
+                .temporary
+                .0
+                .get_or_insert_with(|| Private::new(ids.anew(ids.is_dense())))
+                .apply(op, env.budget)?;
             self.op = None;
             if matches!(self.what, Define::Alter(_)) {
                 break;

@@ -36,6 +36,8 @@ const USER_VAR_BYTES_MAX: usize = 64 << 10;
 pub struct Vars {
     /// Slot of the node. It determines which ids the node generates (their remainder modulo 3).
     pub(super) slot: Slot,
+    /// True if generated ids rise in steps of one.
+    pub(super) has_dense_ids: bool,
     /// True if a statement outside a transaction commits by itself; otherwise it opens a transaction.
     pub autocommit: bool,
     /// Isolation level of new transactions.
@@ -97,6 +99,7 @@ impl Vars {
     pub fn new(slot: Slot) -> Vars {
         Vars {
             slot,
+            has_dense_ids: false,
             autocommit: true,
             isolation: Isolation::default(),
             next_isolation: None,
@@ -163,7 +166,12 @@ impl Vars {
     pub(super) fn fresh(&self) -> Vars {
         let (client, system) = (self.client.clone(), System::new(&self.client));
         let home = if client.home.is_empty() { DATABASE.into() } else { client.home.clone() };
-        Vars { home, database: None, patience: client.patience, client, system, ..Vars::new(self.slot) }
+        Vars { home, database: None, patience: client.patience, client, system, ..self.blank() }
+    }
+
+    /// The variables of a new session on the same node.
+    pub(super) fn blank(&self) -> Vars {
+        Vars { has_dense_ids: self.has_dense_ids, ..Vars::new(self.slot) }
     }
 
     /// Gives each `?` a dummy value, so that a prepared statement can be planned before it is executed.

@@ -52,6 +52,7 @@ pub fn config(slot: Slot) -> Config {
         rooms: vec![Room::Store],
         nonce: 99,
         bootstrap: false,
+        single: false,
         reads: Reads::Lease,
         tick: Duration::from_millis(25),
         election_ticks: [10, 13, 16],

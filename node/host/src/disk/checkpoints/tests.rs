@@ -105,6 +105,27 @@ fn two_generations_stand_and_the_third_is_written_over_the_first() {
 }
 
 #[test]
+fn a_generation_whose_rows_are_all_in_the_plain_file_can_be_written_over() {
+    let (mut bench, first, mut plain) =
+        (Bench::new("kv-plain"), rows(&[(1, 10), (2, 20)]), kv::Plain::default());
+    let of_the_cache = ([Room::Cache.tag(1)], [7]);
+    let all = first.iter().map(|(key, value)| (&key[..], &value[..]));
+    let block = kv::block(all.chain([(&of_the_cache.0[..], &of_the_cache.1[..])]));
+    plain.add(&block);
+    bench.kv.submit(Op::Begin { generation: 1, over: None });
+    bench.ask(Op::Append { generation: 1, block });
+    bench.ask(Op::Finish {
+        generation: 1,
+        head: Bytes::new(),
+        digest: kv::digest(&SetHash::default(), &plain),
+    });
+    assert_eq!(bench.stored(1).len(), 3);
+    let third = rows(&[(2, 20), (3, 30)]);
+    assert_eq!(bench.write(3, Some(1), &[(1, None), (3, Some(30))], &third), Answer::Done { generation: 3 });
+    assert_eq!(bench.stored(3), third);
+}
+
+#[test]
 fn a_wrong_digest_fails_and_the_generation_before_stands() {
     let mut bench = Bench::new("kv-digest");
     let one = rows(&[(1, 10)]);

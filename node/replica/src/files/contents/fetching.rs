@@ -72,11 +72,19 @@ impl Replica {
     pub(super) fn fetch_missing(&mut self, now: Now) {
         let background_max = self.files.contents.health.fetches_max(now.mono);
         while let Some((from, name)) = self.files.contents.missing.next_request(now.mono, background_max) {
-            self.tell_about_chunk(from, Message::Fetch { name });
+            match self.config.single {
+                true => self.note_lack(now, from, name),
+                false => self.tell_about_chunk(from, Message::Fetch { name }),
+            }
         }
     }
 
     pub(super) fn peer_lacks(&mut self, now: Now, peer: Slot, name: Digest) {
+        self.note_lack(now, peer, name);
+        self.fetch_missing(now);
+    }
+
+    fn note_lack(&mut self, now: Now, peer: Slot, name: Digest) {
         // A node that is behind the log asks for chunks that the others have rightly dropped.
         let is_current = self.has_current_files(now);
         let missing = &mut self.files.contents.missing;
@@ -86,7 +94,6 @@ impl Replica {
         if missing.is_lost(&name) && !self.files.contents.is_on_its_way(&name) {
             self.fail_waiting(|waiting| waiting.chunks.contains(&name));
         }
-        self.fetch_missing(now);
     }
 
     pub(super) fn peer_fetches(&mut self, peer: Slot, name: Digest) {

@@ -1,7 +1,7 @@
 //! Stores a chunk on this node and on its peers, and then proposes the change that names the chunk.
 //!
 //! A write waits for as long as its pieces move, so a slow link makes it slow and nothing more.
-//! Invariant: a chunk's name is proposed only when two nodes have the chunk on disk.
+//! Invariant: a chunk's name is proposed only when two nodes have the chunk on disk, or the only node of a cluster.
 
 use super::Keeping;
 use super::unused::FOR_A_WRITE;
@@ -61,8 +61,8 @@ impl Storing {
         matches!(self.purpose, Purpose::Merge(_))
     }
 
-    fn is_stored(&self) -> bool {
-        self.here && (self.peers.contains(&Remote::Stored) || zoo::on(Bug::ContentOnOneDisk))
+    fn is_stored(&self, is_single: bool) -> bool {
+        self.here && (is_single || self.peers.contains(&Remote::Stored) || zoo::on(Bug::ContentOnOneDisk))
     }
 }
 
@@ -79,7 +79,7 @@ impl Replica {
     pub(super) fn store(&mut self, now: Now, purpose: Purpose, name: Digest, bytes: Bytes) {
         self.files.contents.unused.keep(name, FOR_A_WRITE);
         self.keep(vec![(name, bytes.clone())], Keeping::Own);
-        for peer in self.config.slot.others() {
+        for peer in self.config.peers() {
             self.files.contents.outboxes[peer.at()].push(name, bytes.clone(), true);
             self.send_pieces(now, peer);
         }
@@ -117,10 +117,12 @@ impl Replica {
     /// Proposes the changes whose content is on the disks of two nodes.
     fn propose_all_stored(&mut self, now: Now) {
         // The writes of one file keep their order, so that a reader sees a prefix of what was written.
-        let mut held_up = Vec::new();
+        let (mut held_up, is_single) = (Vec::new(), self.config.single);
         let may_go = |storing: &mut Storing| {
-            let Purpose::Write(Write { ino, .. }) = storing.purpose else { return storing.is_stored() };
-            held_up.extend((!storing.is_stored()).then_some(ino));
+            let Purpose::Write(Write { ino, .. }) = storing.purpose else {
+                return storing.is_stored(is_single);
+            };
+            held_up.extend((!storing.is_stored(is_single)).then_some(ino));
             !held_up.contains(&ino)
         };
         let stored: Vec<_> = self.files.contents.storing.extract_if(.., may_go).collect();
@@ -157,7 +159,7 @@ impl Replica {
         let contents = &mut self.files.contents;
         for storing in &mut contents.storing {
             contents.unused.keep(storing.name, FOR_A_WRITE);
-            for peer in self.config.slot.others() {
+            for peer in self.config.peers() {
                 let (outbox, copy) = (&mut contents.outboxes[peer.at()], &mut storing.peers[peer.at()]);
                 match *copy {
                     Remote::Stored | Remote::Refused { .. } => {}

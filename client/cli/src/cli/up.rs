@@ -1,0 +1,49 @@
+//! The options of `plait up`. `--nodes` is one of the settings.
+
+use clap::{ArgMatches, Args, Command, FromArgMatches};
+
+#[derive(Debug, Default)]
+pub struct UpArgs {
+    pub port_base: Option<u16>,
+    pub timing_scale: Option<u32>,
+    /// Settings as `KEY=VALUE`.
+    pub set: Vec<String>,
+}
+
+#[derive(Args)]
+struct Typed {
+    /// First of the cluster's 100 ports; the cluster keeps them
+    #[arg(long, value_name = "PORT", env = "PLAIT_PORT_BASE")]
+    port_base: Option<u16>,
+    /// Factor for all ticks and leases, for a busy machine
+    #[arg(long, value_name = "N")]
+    timing_scale: Option<u32>,
+    /// Set a key of the nodes' configuration for this start, as in limits.lease=500ms; nodes that run are restarted
+    #[arg(long, value_name = "KEY=VALUE")]
+    set: Vec<String>,
+    /// Number of nodes of a new cluster: 3, or 1 [default: 3]
+    #[arg(long, value_name = "N")]
+    nodes: Option<u8>,
+}
+
+impl FromArgMatches for UpArgs {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<UpArgs, clap::Error> {
+        let Typed { port_base, timing_scale, mut set, nodes } = Typed::from_arg_matches(matches)?;
+        set.extend(nodes.map(|nodes| format!("nodes={nodes}")));
+        Ok(UpArgs { port_base, timing_scale, set })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        UpArgs::from_arg_matches(matches).map(|args| *self = args)
+    }
+}
+
+impl Args for UpArgs {
+    fn augment_args(command: Command) -> Command {
+        Typed::augment_args(command)
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Typed::augment_args_for_update(command)
+    }
+}
