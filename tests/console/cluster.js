@@ -52,6 +52,10 @@ export class Cluster {
   async remove() {
     await this.json("lab", "reset");
     await this.json("down", "--wipe");
+    this.forget();
+  }
+
+  forget() {
     rmSync(this.home, { recursive: true });
   }
 }

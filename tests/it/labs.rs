@@ -89,7 +89,7 @@ fn every_lab_refuses_nothing_done_and_a_mistake_and_accepts_its_solution() {
     let listed = learners[0].plait(&["lab", "ls", "--json"]).ok().json();
     let mut ids: Vec<&str> =
         listed["labs"].as_array().expect("a list").iter().filter_map(|lab| lab["id"].as_str()).collect();
-    assert_eq!(ids.len(), 20);
+    assert_eq!(ids.len(), 21);
     // Lab 19 needs restic, and the two before it the programs of the site.
     if !plait_tests::need::on_path("restic") {
         ids.remove(18);
@@ -164,7 +164,7 @@ fn an_instructors_lab_runs_from_its_folder_and_leaves_the_users_clusters_alone()
     assert!(bad.err.contains("lab.toml, line 18: unknown field `nod`"), "{bad}");
     save(OWN_LAB);
     assert_eq!(
-        learner.plait(&["lab", "ls", "--labs", "my class", "--json"]).ok().json()["labs"][20]["id"],
+        learner.plait(&["lab", "ls", "--labs", "my class", "--json"]).ok().json()["labs"][21]["id"],
         "first"
     );
     let started = learner.plait(&["lab", "start", "first", "--labs", "my class", "--json"]).ok().json();

@@ -220,3 +220,36 @@ fn a_taken_port_is_refused_by_the_name_of_its_holder() {
     cluster.start();
     cluster.down();
 }
+
+#[test]
+fn a_single_node_has_all_three_services_and_says_that_nothing_is_redundant() {
+    let cluster = Cluster::new("single");
+    cluster.plait(&["up", "--nodes", "2"]).refused(2);
+    cluster.plait(&["up", "--nodes", "1", "--port-base", &cluster.base.to_string()]).ok();
+    cluster.note();
+    assert!(cluster.plait(&["status"]).ok().out.contains("Nothing is redundant"));
+    let sql = |text: &str| cluster.plait(&["sql", "-e", text, "--json"]).ok().json()["results"].take();
+    sql("CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, a INT); INSERT INTO t (a) VALUES (0), (0)");
+    let cache = |words: &[&str]| {
+        let mut command = std::process::Command::new(plait_tests::cluster::binary("plait"));
+        command.args(["--name", "t", "cache"]).args(words).env("PLAIT_HOME", &cluster.home);
+        plait_tests::cluster::run(&mut command, Duration::from_secs(60)).ok().out
+    };
+    cache(&["SET", "a", "kept"]);
+    let (large, copy) = (cluster.home.join("large"), cluster.home.join("copy"));
+    let bytes: Vec<u8> =
+        (0..3_000_000u64).flat_map(|n| n.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_le_bytes()).collect();
+    std::fs::write(&large, &bytes).unwrap();
+    cluster.plait(&["files", "put", large.to_str().unwrap(), "var/large"]).ok();
+
+    cluster.plait(&["power-off", "n1"]).ok();
+    cluster.start();
+    cluster.plait(&["files", "get", "var/large", copy.to_str().unwrap()]).ok();
+    assert!(std::fs::read(copy).unwrap() == bytes);
+    assert!(cache(&["GET", "a"]).contains("kept"));
+    assert_eq!(sql("SELECT id FROM t ORDER BY id")[0]["rows"], serde_json::json!([[1], [2]]));
+    for words in [&["kill", "n2"][..], &["rotate"], &["up", "--nodes", "3"]] {
+        assert!(cluster.plait(words).code != Some(0), "{words:?}");
+    }
+    cluster.down();
+}

@@ -2,6 +2,7 @@
 
 mod own;
 mod presets;
+mod project;
 mod scale;
 mod with;
 

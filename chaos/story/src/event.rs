@@ -185,6 +185,19 @@ impl Event {
             "backup_stored" => format!("the backup {} is stored: plait backup create", self.fact("id")),
             "restored" => format!("is restored from the backup {}: plait backup restore", self.fact("id")),
             "site_scaled" => format!("the number of web nodes is {}: plait site scale", self.fact("web")),
+            "deploy_begun" => format!("the deploy of {} begins: plait deploy", self.fact("commit")),
+            "deployed" => {
+                format!("{} is deployed; requests were held for {}", self.fact("commit"), self.fact("held"))
+            }
+            "deploy_failed" => {
+                format!("the deploy of {} has failed: {}", self.fact("commit"), self.fact("why"))
+            }
+            "rolled_back" => format!("{} serves again: plait deploy --rollback", self.fact("commit")),
+            "versions_agreed" => format!(
+                "all nodes now use protocol {} and rules {}",
+                self.fact("protocol"),
+                self.fact("rules")
+            ),
             "site_down" => "the site is brought down: plait site down".into(),
             "unit_started" => "is started: plait start".into(),
             "unit_crashed" => format!("has crashed: {}", self.fact("how")),

@@ -28,13 +28,18 @@ fn link(from: &Path, to: &Path) -> io::Result<()> {
 }
 
 pub fn save(place: &Place, contents: &Path) -> Res<()> {
-    let (site, code) = (place.site(), place.site().join("code/n1"));
-    if !code.exists() {
+    let site = place.site();
+    if !Site::path(place).exists() {
         return Ok(());
     }
     let _only = Lock::take(&site.join("lock"), BUSY_MAX)?.ok_or_else(|| {
         Fail::timeout("the code was not backed up", "another command changes the site").next("try again")
     })?;
+    let Some(code) =
+        Site::load(place)?.map(|site| site.copies(place).join("n1")).filter(|code| code.exists())
+    else {
+        return Ok(());
+    };
     link(&code, &contents.join("code")).map_err(|e| Fail::file("back up", &code, &e))?;
     for file in FILES.into_iter().filter(|file| site.join(file).exists()) {
         std::fs::copy(site.join(file), contents.join(file))

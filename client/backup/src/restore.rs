@@ -64,7 +64,7 @@ async fn fetch(repository: &Repository, backup: &Backup) -> Res<PathBuf> {
 }
 
 /// The first block from `first` on that is free, and belongs to no cluster.
-fn free_base(place: &Place, first: u16) -> Res<u16> {
+pub fn free_base(place: &Place, first: u16) -> Res<u16> {
     let base = |name: &String| Some(Cluster::load(&Place::new(place.home.clone(), name).ok()?).ok()?.base);
     let taken: Vec<u16> = home::names(&place.home).iter().filter_map(base).collect();
     let from = |base: u16| (base..=u16::MAX).step_by(BLOCK.into()).filter_map(|base| Block::new(base).ok());
@@ -97,7 +97,7 @@ async fn build(
     ids: Option<&Path>,
 ) -> Res<Value> {
     let (ctx, scratch) = (&repository.ctx, repository.scratch());
-    let step = ctx.step("load", "making three nodes from it");
+    let step = ctx.step("load", "making the nodes from it");
     cluster.save(&scratch)?;
     let settings = cluster::settings(&cluster, &cluster::keys()?, &[], &|_| None)?;
     let config = scratch.home.join("node.toml");

@@ -95,6 +95,13 @@ pub enum Verb {
     /// Run a web application on the cluster, behind real web servers, balancers and a CDN
     #[command(subcommand)]
     Site(verb::site::SiteVerb),
+    /// Check the files of a Magento Cloud project, or write one
+    #[command(subcommand)]
+    Project(verb::project::ProjectVerb),
+    /// Run a project's branches as Integration, Staging, Production and Master
+    Environment(verb::environment::EnvironmentArgs),
+    /// Build a project's branch and switch its environment to it, or go back
+    Deploy(verb::environment::DeployArgs),
     /// Back up the database, the cache and the files at one instant, and restore them
     Backup(verb::backup::BackupArgs),
     /// Print the address of the live console, open it, or record it
@@ -460,7 +467,7 @@ pub fn main() -> ExitCode {
 
 fn run(cli: Cli) -> Res<ExitCode> {
     let ctx = cli.global.ctx()?;
-    if !matches!(cli.verb, Verb::Chaos { .. }) {
+    if !matches!(cli.verb, Verb::Chaos { .. } | Verb::Project(_)) {
         // Only the owner may read the files, which contain passwords and data. Child processes inherit the umask.
         rustix::process::umask(Mode::RWXG | Mode::RWXO);
     }
@@ -503,6 +510,9 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Ls => verb::ls::run(ctx).await?,
         Verb::Status { watch, every } => verb::status::run(ctx, watch, every).await?,
         Verb::Backup(args) => return verb::backup::run(ctx, args).await,
+        Verb::Project(verb) => verb::project::run(ctx, &verb)?,
+        Verb::Environment(args) => verb::environment::run(ctx, args).await?,
+        Verb::Deploy(args) => verb::environment::deploy(ctx, args).await?,
         Verb::Console(args) => verb::console::run(ctx, &args).await?,
         Verb::Lab(args) => return verb::lab::run(ctx, args).await,
         Verb::Wipe { nodes, i_accept_data_loss } => {

@@ -48,6 +48,13 @@ export function button(text, act, attributes = {}) {
 export const nodeChoice = (label, chosen) =>
   el("select", { "aria-label": label }, ...NODES.map((name) => el("option", { selected: name === chosen }, name)));
 
+/** Makes the page that of a cluster with only n1. @returns {void} */
+export function keepOneNode() {
+  const others = NODES.splice(1);
+  document.body.classList.add("single");
+  for (const option of document.querySelectorAll("option")) if (others.includes(option.value)) option.remove();
+}
+
 /** @param {string[]} head @param {string[][]} rows @returns {HTMLTableElement} */
 export const table = (head, rows) =>
   el("table", {}, el("tr", {}, ...head.map((text) => el("th", { scope: "col" }, text))),

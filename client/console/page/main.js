@@ -1,9 +1,10 @@
 // Decides which moment the page shows, the present or one of the past, and passes it to all parts.
-import { button, byId, clock, setText } from "./dom.js";
+import { button, byId, clock, keepOneNode, setText } from "./dom.js";
 import { address, follow, frameAt, known, recording } from "./source.js";
 import { allowActions } from "./commands.js";
 import { showCluster } from "./cluster.js";
 import { followSite } from "./site.js";
+import { followProject } from "./environments.js";
 import { showLog } from "./ribbons.js";
 import { showTimeline } from "./timeline.js";
 import { showStories } from "./stories.js";
@@ -82,6 +83,9 @@ function greet(hello) {
   setText(byId("name"), `cluster ${hello.name}`);
   document.title = `Plait: ${hello.name}`;
   document.body.classList.toggle("lab", hello.is_lab);
+  document.body.classList.toggle("environment", Boolean(hello.is_environment));
+  if (hello.nodes === 1) keepOneNode();
+  if (isFirst && hello.is_environment && !recording) followProject();
   if (hello.is_lab && !recording) return isFirst ? chooseTab("labs") : void loadLabs();
 }
 

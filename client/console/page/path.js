@@ -12,7 +12,7 @@ export const describeWrite = (write) =>
 /** @param {Write} write @returns {Stage[]} */
 function stagesOf(write) {
   const last = write.refusal ? "refuses it" : "applies it";
-  const words = ["has it in its log", "has synced it to its disk", "knows that two disks have it", last];
+  const words = ["has it in its log", "has synced it to its disk", NODES.length === 1 ? "commits it" : "knows that two disks have it", last];
   const all = [
     { us: write.asked, lane: "client", text: `${write.origin} gets the request` },
     ...NODES.flatMap((lane, at) => (write.stages[at] ?? []).map((us, stage) => ({ us, lane, text: `${lane} ${words[stage]}` }))),

@@ -112,7 +112,8 @@ function showRows(id, head, rows, none = "") {
 }
 
 /** @param {SiteFigures} figures @returns {void} */
-function showSiteFigures({ routes, slowest_statements, usage }) {
+function showSiteFigures({ monitoring, routes, slowest_statements, usage }) {
+  byId("site-figures").parentElement?.toggleAttribute("hidden", monitoring === "no");
   showRows("site-routes", ["route, last minute", "a second", "errors", "median", "p95", "Apdex"], routes.map((one) =>
     [one.route, perSecond(one.per_second), count(one.errors), `${count(one.median_ms)} ms`, `${count(one.p95_ms)} ms`, one.apdex.toFixed(2)]),
   "No request has reached a node in the last minute.");
@@ -121,7 +122,7 @@ function showSiteFigures({ routes, slowest_statements, usage }) {
   showRows("site-usage", ["node", "CPU", "memory", "disk"], usage.map((one) => {
     const share = meterOf(one.name).rate;
     return [one.name, share === null ? "–" : `${count(share * 100)}%`, mebibytes(one.pss_bytes), mebibytes(one.disk_bytes)];
-  }));
+  }), "This environment monitors no hosts.");
 }
 
 /** @param {Site | null} site @returns {void} */

@@ -5,6 +5,8 @@ import { known } from "./source.js";
 /** Two points that are further apart were not joined by a watch, in milliseconds. */
 const JOINED_MS = 3000;
 const LEFT = 58;
+/** The events of deploys, with their labels. @type {Record<string, string>} */
+const DEPLOY_WORDS = { deploy_begun: "", deployed: "deployed", deploy_failed: "failed", rolled_back: "rolled back" };
 const [RATE_TOP, RATE_FOOT, LATENCY_TOP, LATENCY_FOOT] = [16, 58, 66, 98];
 
 /** The next of 1, 2, 5, 10, 20 and so on. @param {number} n @returns {number} */
@@ -56,11 +58,14 @@ export function showTimeline(from, to, now, isPast) {
   });
   const elections = known.events.filter((event) => event.name === "elected" && event.at >= from && event.at <= to).map((event) =>
     draw("line", { class: `elected ${event.who}`, x1: x(event.at), x2: x(event.at), y1: RATE_FOOT - 8, y2: LATENCY_TOP }, draw("title", {}, `${event.who} ${event.text}`)));
+  const deploys = known.events.filter((event) => event.name in DEPLOY_WORDS && event.at >= from && event.at <= to).flatMap((event) => [
+    draw("line", { class: `deploy ${event.name}`, x1: x(event.at), x2: x(event.at), y1: RATE_TOP, y2: LATENCY_FOOT }, draw("title", {}, event.text)),
+    draw("text", { x: x(event.at), y: RATE_TOP - 4, "text-anchor": "end" }, DEPLOY_WORDS[event.name])]);
   const label = (/** @type {number} */ y, /** @type {string} */ text) => draw("text", { x: LEFT - 6, y, "text-anchor": "end" }, text);
   fill(byId("charts"), draw("svg", { viewBox: `0 0 ${width} 112`, role: "img", "aria-label": `Writes a second and time of commits, with ${faults.length} faults` },
     ...bands, ...[RATE_FOOT, LATENCY_FOOT].map((y) => draw("line", { class: "grid", x1: LEFT, x2: width, y1: y, y2: y })),
     label(RATE_TOP + 8, count(rateMax)), label(RATE_FOOT - 8, "writes/s"), label(LATENCY_TOP + 10, `${count(slowMax)} ms`), label(LATENCY_FOOT - 2, "commit"),
-    ...areas, ...lines, ...elections, isPast && draw("line", { class: "cursor", x1: x(now.at), x2: x(now.at), y1: 0, y2: LATENCY_FOOT }),
+    ...areas, ...lines, ...elections, ...deploys, isPast && draw("line", { class: "cursor", x1: x(now.at), x2: x(now.at), y1: 0, y2: LATENCY_FOOT }),
     draw("text", { x: LEFT, y: 110 }, clock(from)), draw("text", { x: width, y: 110, "text-anchor": "end" }, clock(to))));
   const latency = now.latency ? `; commit: median ${took(now.latency[0])}, 99 % (dotted) ${took(now.latency[1])}` : "";
   setText(byId("figures"), `${count(sum(now, 3))} writes/s${latency}`);

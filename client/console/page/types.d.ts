@@ -33,7 +33,13 @@ interface Story {
   happened: string[]; concluded: string[]; noticed: string[]; safe: string[];
 }
 
-interface Hello { name: string; is_lab: boolean; buttons: Record<string, string>; points: Point[] }
+interface Hello {
+  name: string; is_lab: boolean; is_environment?: boolean; nodes?: number; buttons: Record<string, string>; points: Point[];
+}
+
+interface Environment { name: string; state: string; commit: string | null; unfinished: string | null; console: string | null }
+// `settings` has names and values for each environment.
+interface Project { name: string; own: string; environments: Environment[]; settings: string[][][] }
 
 interface LoadReport {
   service: string; yes: number; no: number; unknown: number; longest_pause_s: number;
@@ -81,7 +87,7 @@ interface SiteUnit {
 }
 
 interface SiteFigures {
-  at: number; cron_node: string | null;
+  at: number; monitoring: string; cron_node: string | null;
   routes: { route: string; per_second: number; errors: number; median_ms: number; p95_ms: number; apdex: number }[];
   slowest_statements: { statement: string; runs: number; longest_ms: number }[];
   usage: { name: string; cpu_s: number; pss_bytes: number; disk_bytes: number }[];

@@ -6,17 +6,19 @@
 use crate::feed::Cursor;
 use crate::watch::Watch;
 use base64::Engine;
+use plait_project::environment::Project;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 const MARKUP: &str = include_str!("../page/index.html");
 const STYLE: &str = include_str!("../page/style.css");
-const SCRIPTS: [&str; 13] = [
+const SCRIPTS: [&str; 14] = [
     include_str!("../page/dom.js"),
     include_str!("../page/source.js"),
     include_str!("../page/commands.js"),
     include_str!("../page/cluster.js"),
     include_str!("../page/site.js"),
+    include_str!("../page/environments.js"),
     include_str!("../page/path.js"),
     include_str!("../page/ribbons.js"),
     include_str!("../page/timeline.js"),
@@ -54,7 +56,9 @@ pub fn live() -> String {
 
 /// The facts that a page needs before its first frame.
 pub fn hello(watch: &Watch) -> Value {
-    json!({ "name": watch.ctx.place.name, "is_lab": watch.ctx.place.lab().exists(), "buttons": {}, "points": [] })
+    let (place, is_deployed) = (&watch.ctx.place, Project::of(&watch.ctx).is_some());
+    let nodes = plait_control::cluster::slots(place).len();
+    json!({ "name": place.name, "is_lab": place.lab().exists(), "is_environment": is_deployed, "nodes": nodes, "buttons": {}, "points": [] })
 }
 
 /// A page that plays all frames of the history. It has no token, and can send no request.

@@ -13,6 +13,7 @@ use axum::response::{Html, IntoResponse, Response, Sse};
 use axum::routing::{get, post};
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::slot::Slot;
+use plait_project::environment::Project;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -35,6 +36,7 @@ pub fn all(console: Arc<Console>) -> Router {
         .route("/api/past", get(past))
         .route("/api/recording", get(recording))
         .route("/api/site", get(site))
+        .route("/api/environments", get(environments))
         .route("/api/press", post(press))
         .route("/api/sql", post(sql))
         .route("/api/write", post(write))
@@ -134,6 +136,14 @@ async fn recording(State(console): Shared) -> Response {
 
 async fn site(State(console): Shared) -> Response {
     answer(console.site.current(&console.watch.ctx).await)
+}
+
+/// The answer is `null` if the cluster is no environment of a project.
+async fn environments(State(console): Shared) -> Response {
+    let Some((project, own)) = Project::of(&console.watch.ctx) else { return answer(Ok(Value::Null)) };
+    let views = project.views().await;
+    let settings: Vec<_> = views.iter().map(|view| view.tier.settings()).collect();
+    answer(Ok(json!({ "name": project.name, "own": own, "environments": views, "settings": settings })))
 }
 
 async fn press(State(console): Shared, body: Bytes) -> Response {

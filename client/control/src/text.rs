@@ -59,6 +59,24 @@ pub fn quoted(word: &str) -> String {
     }
 }
 
+/// Decodes text as editors save it: UTF-8 or UTF-16, with or without a byte order mark, with any line ends. The error
+/// is the number of the first line that is not valid.
+pub fn decode(bytes: &[u8]) -> Result<String, usize> {
+    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        let units: Vec<u16> = rest.as_chunks().0.iter().copied().map(unit).collect();
+        let lines = char::decode_utf16(units.iter().copied()).map_while(Result::ok).filter(|c| *c == '\n');
+        String::from_utf16(&units).map_err(|_| 1 + lines.count())
+    };
+    let text = match bytes {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes)?,
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes)?,
+        _ => str::from_utf8(bytes)
+            .map_err(|e| bytes[..e.valid_up_to()].split(|byte| *byte == b'\n').count())?
+            .to_owned(),
+    };
+    Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

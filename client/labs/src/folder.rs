@@ -111,24 +111,6 @@ pub(crate) fn read(dir: &Path, id: Option<&str>) -> Res<Lab> {
     parse(id.unwrap_or(&own), dir, files)
 }
 
-/// Decodes text as editors save it: UTF-8 or UTF-16, with or without a byte order mark, with any line ends. The error
-/// is the number of the first line that is not valid.
-fn decode(bytes: &[u8]) -> Result<String, usize> {
-    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = rest.as_chunks().0.iter().copied().map(unit).collect();
-        let lines = char::decode_utf16(units.iter().copied()).map_while(Result::ok).filter(|c| *c == '\n');
-        String::from_utf16(&units).map_err(|_| 1 + lines.count())
-    };
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes)?,
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes)?,
-        _ => str::from_utf8(bytes)
-            .map_err(|e| bytes[..e.valid_up_to()].split(|byte| *byte == b'\n').count())?
-            .to_owned(),
-    };
-    Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n"))
-}
-
 pub(crate) fn parse(id: &str, dir: &Path, files: BTreeMap<String, Vec<u8>>) -> Res<Lab> {
     let wrong = |file: &str, line: usize, why: &str| {
         Fail::usage(
@@ -142,9 +124,8 @@ pub(crate) fn parse(id: &str, dir: &Path, files: BTreeMap<String, Vec<u8>>) -> R
         Some(bytes) if bytes.len() > TEXT_BYTES_MAX => {
             Err(unreadable(&dir.join(file), format!("it has more than {} KiB", TEXT_BYTES_MAX >> 10)))
         }
-        Some(bytes) => {
-            decode(bytes).map_err(|line| wrong(file, line, "this is not UTF-8; save the file as UTF-8"))
-        }
+        Some(bytes) => plait_control::text::decode(bytes)
+            .map_err(|line| wrong(file, line, "this is not UTF-8; save the file as UTF-8")),
     };
     let (source, text) = (text("lab.toml")?, text("text.md")?);
     let at = |byte: usize, why: &str| {

@@ -53,6 +53,9 @@ pub(crate) struct Plan {
     /// Settings of the lab's cluster, as `KEY=VALUE`.
     #[serde(default)]
     pub settings: Vec<Spanned<String>>,
+    /// True if the lab has a second cluster, of one node, as Integration has.
+    #[serde(default)]
+    pub integration: bool,
     #[serde(default)]
     pub hints: Vec<String>,
     /// The last sentence, with the figures that the checks have kept.
@@ -92,6 +95,8 @@ pub(crate) struct Step {
     pub background: bool,
     pub sql: Option<String>,
     pub node: Option<Slot>,
+    /// True if it acts on the lab's second cluster.
+    pub integration: bool,
     /// The name of a session that stays open between steps.
     pub session: Option<String>,
     /// Ends the command that runs in the background, as Ctrl-C does.
@@ -122,6 +127,8 @@ pub(crate) struct Check {
     pub write: Option<String>,
     pub answer: Option<String>,
     pub node: Option<Slot>,
+    /// True if `sql` is asked of the lab's second cluster.
+    pub integration: bool,
     /// A kind of fault that must have stood at the document's time.
     pub during: Option<String>,
     pub is: Option<Value>,

@@ -131,6 +131,15 @@ pub(crate) fn check(plan: &Plan) -> Result<(), (usize, String)> {
             )
         })?;
     }
+    for one in plan.setup.iter().chain(&plan.steps).chain(&plan.mistakes) {
+        at(one, |one| {
+            let fits = plan.integration && one.sql.is_some() && one.session.is_none();
+            must(
+                !one.integration || fits,
+                "`integration` needs `integration = true` at the top, and `sql` without a `session`",
+            )
+        })?;
+    }
     let is_step = |number: usize| (1..=plan.steps.len()).contains(&number);
     let kept = |text: &str| match names(text)
         .find(|name| !plan.checks.iter().any(|c| c.get_ref().keep.contains_key(*name)))
@@ -156,6 +165,8 @@ pub(crate) fn check(plan: &Plan) -> Result<(), (usize, String)> {
     }
     for one in &plan.checks {
         at(one, |one| {
+            let fits = plan.integration && one.sql.is_some();
+            must(!one.integration || fits, "`integration` needs `integration = true` at the top, and `sql`")?;
             must(!one.say.is_empty(), "a check needs `say`, a sentence for the learner")?;
             must(one.step.is_none_or(is_step), "`step` must be the number of a step")?;
             fact(one).and_then(|()| kept(one.answer.as_deref().unwrap_or_default()))

@@ -82,8 +82,8 @@ async fn words(sitting: &Sitting, step: &Step) -> Res<Option<Vec<String>>> {
     }
 }
 
-fn command(sitting: &Sitting, words: &[String]) -> Res<Command> {
-    let place = &sitting.ctx.place;
+fn command(sitting: &Sitting, on_integration: bool, words: &[String]) -> Res<Command> {
+    let place = &sitting.cluster(on_integration).place;
     let mut command = Command::new(sibling("plait")?);
     command.args(words).env("PLAIT_HOME", &place.home).env("PLAIT_NAME", &place.name).env("NO_COLOR", "1");
     command.current_dir(sitting.work()).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -105,7 +105,8 @@ async fn end(child: Child) -> Res<Output> {
 
 /// Runs a command for a check. Returns its exit code and its JSON document.
 pub(crate) async fn ask(sitting: &Sitting, text: &str) -> Res<(i32, Value)> {
-    let mut command = command(sitting, &[vec!["--json".to_owned()], resolve(sitting, text).await?].concat())?;
+    let mut command =
+        command(sitting, false, &[vec!["--json".to_owned()], resolve(sitting, text).await?].concat())?;
     command.env(CHECKING, "1");
     let output = end(spawn(command)?).await?;
     let document = serde_json::from_slice(&output.stdout).ok().filter(Value::is_object);
@@ -115,7 +116,7 @@ pub(crate) async fn ask(sitting: &Sitting, text: &str) -> Res<(i32, Value)> {
 pub(crate) async fn show(sitting: &Sitting, number: usize, step: &Step) -> Res<Shown> {
     let typed = |words: &[String]| {
         let words: Vec<String> = words.iter().map(|word| quoted(word)).collect();
-        format!("{} {}", sitting.ctx.program(), words.join(" "))
+        format!("{} {}", sitting.cluster(step.integration).program(), words.join(" "))
     };
     let command = match (words(sitting, step).await?, step.node) {
         (Some(words), _) => Some(typed(&words)),
@@ -187,7 +188,7 @@ impl Runner {
         let mut ran = Ran { as_expected: true, ..Ran::default() };
         let mut ending = None;
         if let Some(words) = words(sitting, step).await? {
-            let mut command = command(sitting, &words)?;
+            let mut command = command(sitting, step.integration, &words)?;
             command.env("LC_ALL", "C.UTF-8");
             if step.background {
                 *background() = Some(spawn(command)?);

@@ -75,6 +75,11 @@ fn place(ctx: &Context) -> Place {
         .expect("some name is free")
 }
 
+/// The second cluster of the lab on the cluster of `ctx`.
+fn integration(ctx: &Context) -> Context {
+    ctx.at(Place { name: format!("integration-of-{}", ctx.place.name), ..ctx.place.clone() })
+}
+
 /// A free block of ports that no cluster has. The user's usual block is left out, even if no cluster is there yet.
 fn free_base(ctx: &Context) -> Res<u16> {
     let usual = std::env::var("PLAIT_PORT_BASE").ok().and_then(|text| text.parse().ok());
@@ -156,10 +161,35 @@ impl Sitting {
                 tokio::time::sleep(HANDOVER_PAUSE).await;
             }
         }
+        if self.lab.plan.integration {
+            self.start_integration().await?;
+        }
         Runner::default().set_up(self).await?;
-        let _ = std::fs::remove_file(journal::path(&place));
+        for place in [&place, &integration(&self.ctx).place] {
+            let _ = std::fs::remove_file(journal::path(place));
+        }
         (self.state.ready_us, self.state.ready_seqno) = (events::now_us(), self.seqno().await);
         self.save()
+    }
+
+    async fn start_integration(&self) -> Res<()> {
+        let ctx = integration(&self.ctx);
+        if ctx.place.dir().symlink_metadata().is_ok() {
+            let why = format!("it needs the name '{}', which a cluster of yours has", ctx.place.name);
+            return Err(Fail::state("the lab can't begin", why).next("use another --data-dir for the lab"));
+        }
+        let options = up::Options {
+            port_base: Some(free_base(&self.ctx)?),
+            timing_scale: None,
+            set: vec!["nodes=1".into()],
+        };
+        home::make_dir(&ctx.place.lab())?;
+        up::up(&ctx, &options, None).await?.out.map_or(Ok(()), Err)
+    }
+
+    /// The lab's cluster, or its second one.
+    pub(crate) fn cluster(&self, is_integration: bool) -> Context {
+        if is_integration { integration(&self.ctx) } else { self.ctx.clone() }
     }
 
     /// Ends the lab that is under way, and removes its cluster. Returns false if there was none.
@@ -336,6 +366,7 @@ impl Sitting {
         }
         let place = self.ctx.place.clone();
         let is_used = journal::path(&place).exists()
+            || journal::path(&integration(&self.ctx).place).exists()
             || !plait_story::incidents(&events::read(&place, self.state.ready_us)).is_empty()
             || self.seqno().await != self.state.ready_seqno;
         let State { prediction, hints, .. } = self.state;
@@ -350,6 +381,11 @@ impl Sitting {
 }
 
 async fn remove(ctx: &Context) -> Res<bool> {
+    remove_cluster(&integration(ctx)).await?;
+    remove_cluster(ctx).await
+}
+
+async fn remove_cluster(ctx: &Context) -> Res<bool> {
     if !ctx.place.lab().exists() {
         return Ok(false);
     }

@@ -48,6 +48,8 @@ pub struct Listing {
     pub shared: Vec<(PathBuf, PathBuf)>,
     /// The links that are left out, because a visitor could reach `app/etc` through them.
     pub dropped: Vec<PathBuf>,
+    /// True for a project's release. Its shared files have a digest of their contents in place of their time.
+    pub is_release: bool,
     /// A directory that each node may write for itself.
     local: Option<PathBuf>,
 }
@@ -178,12 +180,15 @@ impl Listing {
         }
         entries.extend(preset::files(kind).iter().map(|(path, text)| (path.into(), Entry::Text(text))));
         let mut shared: Vec<(PathBuf, PathBuf)> = match kind {
+            _ if application.cloud.is_some() => Vec::new(),
             Kind::Wordpress => vec![("wp-content/uploads".into(), "pub/media".into())],
             _ => SHARED.map(|dir| (dir.into(), dir.into())).into(),
         };
         let served = application.served()?;
         for dir in &application.writable {
-            if served.starts_with(dir)
+            if application.cloud.is_some() && SHARED.iter().any(|usual| dir.starts_with(usual)) {
+                shared.push((dir.clone(), dir.clone()));
+            } else if served.starts_with(dir)
                 || shared.iter().any(|(known, _)| known.starts_with(dir) && known != dir)
             {
                 let why = "it contains the directory that is served, or another writable one";
@@ -200,8 +205,27 @@ impl Listing {
             );
         }
         let dropped = drop_links_to_secrets(&mut entries, served);
-        let listing =
-            Listing { entries, shared, dropped, local: (kind == Kind::Magento).then(|| "generated".into()) };
+        let is_release = application.cloud.is_some();
+        for (_, entry) in entries
+            .iter_mut()
+            .filter(|(path, _)| is_release && shared.iter().any(|(dir, _)| path.starts_with(dir)))
+        {
+            if let Entry::File { from, changed_ns, .. } = entry {
+                let mut digest = Sha256::new();
+                fs::File::open(&*from)
+                    .and_then(|mut file| io::copy(&mut file, &mut digest))
+                    .map_err(|e| unreadable(from, &e))?;
+                *changed_ns =
+                    digest.finalize().iter().take(15).fold(0, |sum, byte| sum << 8 | i128::from(*byte));
+            }
+        }
+        let listing = Listing {
+            entries,
+            shared,
+            dropped,
+            is_release,
+            local: (kind == Kind::Magento).then(|| "generated".into()),
+        };
         listing.check().map(|()| listing)
     }
 
@@ -231,15 +255,18 @@ impl Listing {
     /// Makes the nodes' copies, unless they are up to date. Returns a digest of the code.
     pub fn install(&self, layout: &Layout, step: &Step<'_>) -> Res<String> {
         let mut digest = Sha256::new();
-        self.code().for_each(|entry| digest.update(format!("{entry:?}")));
+        match layout.site.cloud() {
+            Some(cloud) => digest.update(&cloud.tree),
+            None => self.code().for_each(|entry| digest.update(format!("{entry:?}"))),
+        }
         digest.update(format!("{:?} {:?}", self.shared, layout.place.mounts()));
-        let (digest, site) = (hex(digest), layout.place.site());
-        let [code, next, old] = ["code", "code.next", "code.old"].map(|name| site.join(name));
+        let (digest, code) = (hex(digest), layout.site.copies(&layout.place));
+        let [next, old] = ["next", "old"].map(|extension| code.with_extension(extension));
         if fs::read_to_string(code.join("digest")).is_ok_and(|known| known == digest) {
             return Ok(digest);
         }
         [&next, &old].into_iter().try_for_each(|dir| home::remove_tree(dir))?;
-        for slot in Slot::ALL {
+        for slot in layout.slots.iter().copied() {
             step.now(&format!("{} files for {slot}", count(self.code().count() as u64)));
             self.copy(&next, slot, &layout.place.mount(slot))?;
         }

@@ -1,5 +1,6 @@
 //! The description of a site: its application and its optional services. It is kept in the file `site/site.toml`.
 
+use crate::cloud::{Cloud, Monitoring};
 use crate::cron::Job;
 use crate::machine::WEB_MAX;
 use plait_control::fail::{Fail, Res};
@@ -70,6 +71,9 @@ pub struct Application {
     /// Cron jobs, each a schedule and a command.
     pub cron: Vec<String>,
     pub environment: BTreeMap<String, String>,
+    /// Set if the site is an environment of a project. Only the directories in `writable` are shared then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cloud: Option<Cloud>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -101,6 +105,7 @@ impl Application {
             writable: Vec::new(),
             cron: Vec::new(),
             environment: BTreeMap::new(),
+            cloud: None,
         }
     }
 
@@ -114,6 +119,9 @@ impl Application {
     }
 
     pub fn title(&self) -> String {
+        if let Some(Cloud { project, commit, .. }) = &self.cloud {
+            return format!("{project} at {commit:.7}");
+        }
         match &self.source {
             Source::Preset(Preset::Shop) => "the shop".to_owned(),
             Source::Preset(Preset::Wordpress) => "WordPress".to_owned(),
@@ -123,6 +131,9 @@ impl Application {
 
     /// The directory that is served, relative to the application. Fails if it has no index file.
     pub fn served(&self) -> Res<PathBuf> {
+        if let Some(cloud) = &self.cloud {
+            return Ok(cloud.root());
+        }
         let dir = match &self.source {
             Source::Preset(Preset::Shop) => return Ok("pub".into()),
             Source::Preset(Preset::Wordpress) => return Ok(PathBuf::new()),
@@ -178,6 +189,20 @@ impl Site {
 
     pub fn has(&self, service: Service) -> bool {
         self.with.contains(&service)
+    }
+
+    pub fn cloud(&self) -> Option<&Cloud> {
+        self.application.cloud.as_ref()
+    }
+
+    pub fn monitoring(&self) -> Monitoring {
+        self.cloud().map_or(Monitoring::RequestsAndHosts, |cloud| cloud.monitoring)
+    }
+
+    /// The directory with each node's copy of the application.
+    pub fn copies(&self, place: &Place) -> PathBuf {
+        self.cloud()
+            .map_or_else(|| place.site().join("code"), |cloud| crate::release::dir(place, &cloud.tree))
     }
 
     pub fn path(place: &Place) -> PathBuf {

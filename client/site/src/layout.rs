@@ -4,7 +4,7 @@
 //! end of the cluster's block.
 
 use crate::description::Site;
-use crate::machine::WebNode;
+use crate::machine::{Machine, WebNode};
 use plait_control::cluster::{self, Cluster, Login};
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
@@ -82,6 +82,7 @@ pub struct Layout {
     pub site: Site,
     pub place: Place,
     pub block: Block,
+    pub slots: &'static [Slot],
     pub login: Login,
     pub cache_password: Option<String>,
     /// The nodes' timing scale. The time-outs of health checks grow with it.
@@ -94,6 +95,7 @@ impl Layout {
             site,
             place: place.clone(),
             block: Cluster::load(place)?.block(),
+            slots: cluster::slots(place),
             login: Login::told(place)?,
             cache_password: Login::of_cache(place)?,
             scale: cluster::timing_scale(place, Slot::ALL[0]),
@@ -121,6 +123,30 @@ impl Layout {
         format!("http://{}/", self.front())
     }
 
+    /// The address of one of a project's hosts, without a slash at its end.
+    pub fn url_of(&self, host: &str) -> String {
+        if host.is_empty() {
+            format!("http://{}", self.front())
+        } else {
+            format!("http://{host}:{}", self.front().port())
+        }
+    }
+
+    /// The numbers of the balancers. A single node has one.
+    pub fn balancers(&self) -> &'static [u8] {
+        if self.slots.len() == 1 { &PAIR[..1] } else { &PAIR }
+    }
+
+    /// The numbers of the CDN's points.
+    pub fn cdns(&self) -> &'static [u8] {
+        if self.site.cloud().is_some_and(|cloud| !cloud.has_cdn) { &[] } else { self.balancers() }
+    }
+
+    /// The nodes, and then the web nodes.
+    pub fn machines(&self) -> impl Iterator<Item = Machine> {
+        Machine::all(self.site.web).filter(|machine| self.slots.contains(&machine.node()))
+    }
+
     pub fn scaled(&self, span: Duration) -> Duration {
         span * self.scale
     }
@@ -132,11 +158,11 @@ impl Layout {
 
     /// A node's read-only copy of the application.
     pub fn code(&self, slot: Slot) -> PathBuf {
-        self.place.site().join("code").join(slot.to_string())
+        self.site.copies(&self.place).join(slot.to_string())
     }
 
     /// The digest of the code in those copies. It is empty if there are none.
     pub(crate) fn code_digest(&self) -> String {
-        std::fs::read_to_string(self.place.site().join("code/digest")).unwrap_or_default()
+        std::fs::read_to_string(self.site.copies(&self.place).join("digest")).unwrap_or_default()
     }
 }

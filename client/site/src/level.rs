@@ -1,11 +1,13 @@
 //! Turns a site into the supervisor's plan. Each program has one module here, and its templates in `templates/`.
 //!
 //! Invariant: no text of the user's goes into a configuration file. The files name paths relative to their unit's
-//! directory, and everything else reaches a program as an argument, a variable or a symbolic link.
+//! directory, and everything else reaches a program as an argument, a variable or a symbolic link. The one
+//! exception are a project's locations and routes, which `locations` writes as quoted strings.
 
 mod cdn;
 mod dns;
 mod haproxy;
+mod locations;
 mod monitoring;
 mod queue;
 mod search;
@@ -57,7 +59,7 @@ pub struct Unit {
     files: Vec<(&'static str, String)>,
     /// Texts that are written in place of those in `files`. They are no part of the digest.
     live: Vec<(&'static str, String)>,
-    links: Vec<(&'static str, PathBuf)>,
+    links: Vec<(String, PathBuf)>,
     directories: Vec<&'static str>,
 }
 
@@ -73,8 +75,8 @@ impl Unit {
         self
     }
 
-    fn link(mut self, name: &'static str, target: impl Into<PathBuf>) -> Unit {
-        self.links.push((name, target.into()));
+    fn link(mut self, name: impl Into<String>, target: impl Into<PathBuf>) -> Unit {
+        self.links.push((name.into(), target.into()));
         self
     }
 
@@ -122,6 +124,7 @@ impl Unit {
         for (name, target) in &self.links {
             let link = dir.join(name);
             if !link.read_link().is_ok_and(|old| old == *target) {
+                home::make_dir(link.parent().unwrap_or(dir))?;
                 let _ = std::fs::remove_file(&link);
                 std::os::unix::fs::symlink(target, &link).map_err(|e| Fail::file("make", &link, &e))?;
             }
@@ -142,18 +145,19 @@ impl Planner<'_> {
     pub fn units(&self) -> Res<Vec<Unit>> {
         let has = |service| self.layout.site.has(service);
         // Varnish and the servers in Java and Erlang take longest, so they start first.
-        let mut units = Vec::from(PAIR.map(|copy| cdn::varnish(self, copy)));
+        let mut units = Vec::from_iter(self.layout.cdns().iter().map(|copy| cdn::varnish(self, *copy)));
         units.extend(has(Service::Queue).then(|| queue::epmd(self)));
-        for slot in Slot::ALL {
+        for slot in self.layout.slots.iter().copied() {
             units.extend(has(Service::Search).then(|| search::opensearch(self, slot)).transpose()?);
             units.extend(has(Service::Queue).then(|| queue::rabbitmq(self, slot)));
             let node = Machine::Node(slot);
             units.extend([web::php(self, node), web::nginx(self, node)?, web::tinyproxy(self, slot)]);
             units.push(haproxy::gateway(self, node));
             units.extend(web::cron(self, slot)?);
+            units.extend(web::workers(self, slot));
         }
         units.extend(self.web_nodes(WebNode::first(self.layout.site.web))?);
-        units.extend(PAIR.map(|copy| haproxy::balancer(self, copy)));
+        units.extend(self.layout.balancers().iter().map(|copy| haproxy::balancer(self, *copy)));
         units.push(haproxy::network(self));
         units.extend(PAIR.iter().filter(|_| has(Service::Dns)).map(|copy| dns::gdnsd(self, *copy)));
         if has(Service::Monitoring) {
@@ -175,10 +179,17 @@ impl Planner<'_> {
         Ok(units)
     }
 
+    /// The web server of the first node, in a directory in which none runs.
+    pub fn trial_of_nginx(&self) -> Res<Unit> {
+        let mut unit = web::nginx(self, Machine::Node(Slot::ALL[0]))?;
+        unit.program.directory = self.layout.unit_dir("trial");
+        home::remove_tree(&unit.program.directory).map(|()| unit)
+    }
+
     /// The units with a live file that names the web nodes.
     pub fn told_of_web_nodes(&self) -> Vec<Unit> {
         let prometheus = self.layout.site.has(Service::Monitoring).then(|| monitoring::prometheus(self));
-        PAIR.into_iter().map(|copy| haproxy::balancer(self, copy)).chain(prometheus).collect()
+        self.layout.balancers().iter().map(|copy| haproxy::balancer(self, *copy)).chain(prometheus).collect()
     }
 
     fn unit(&self, name: &str, owner: Option<Slot>, program: &Path, arguments: &[&str]) -> Unit {
@@ -225,15 +236,19 @@ impl Planner<'_> {
         let (layout, site) = (self.layout, &self.layout.site);
         let number = |offset: u16| layout.block.base() + offset;
         let node = |slot: Slot| self.facts_of(Machine::Node(slot));
-        let pair = |level: &str, host: fn(u8) -> Host| {
-            PAIR.map(|copy| json!({ "name": format!("{level}{copy}"), "ip": host(copy).ip() }))
+        let pair = |level: &str, copies: &[u8], host: fn(u8) -> Host| -> Value {
+            copies
+                .iter()
+                .map(|copy| json!({ "name": format!("{level}{copy}"), "ip": host(*copy).ip() }))
+                .collect()
         };
         let mut facts = json!({
             "kind": site.application.kind(), "with": site.with, "user": USER, "password": site.password,
             "retry_posts": site.mistakes.contains(&Mistake::RetryPosts), "is_root": rustix::process::geteuid().is_root(),
             "scale": layout.scale, "domain": DOMAIN,
-            "nodes": Slot::ALL.map(node), "balancers": pair("lb", Host::Balancer), "cdns": pair("cdn", Host::Cdn),
-            "name_servers": pair("dns", Host::Dns),
+            "nodes": layout.slots.iter().copied().map(node).collect::<Value>(), "is_deployed": site.cloud().is_some(),
+            "balancers": pair("lb", layout.balancers(), Host::Balancer), "cdns": pair("cdn", layout.cdns(), Host::Cdn),
+            "name_servers": pair("dns", &PAIR, Host::Dns),
             "front": Host::Front.ip(), "any_balancer": Host::AnyBalancer.ip(), "partner": Host::Partner.ip(),
             "monitoring": Host::Monitoring.ip(),
             "port": {
@@ -254,6 +269,8 @@ impl Planner<'_> {
         templates.set_keep_trailing_newline(true);
         let common = templates.add_template("haproxy", include_str!("../templates/haproxy.cfg"));
         common
+            .and_then(|()| templates.add_template("fastcgi", include_str!("../templates/fastcgi.conf")))
+            .and_then(|()| templates.add_template("locations", include_str!("../templates/locations.conf")))
             .and_then(|()| templates.render_str(template, facts))
             .expect("the templates are part of the program")
     }

@@ -4,6 +4,7 @@
 //! template for each program, and `code` gives each node its copy of the application. The operations ([`up`],
 //! [`scale`], [`status`], [`drill`]) return typed values and never print.
 
+pub mod cloud;
 mod code;
 pub mod cron;
 pub mod description;
@@ -11,12 +12,13 @@ pub mod drill;
 pub mod layout;
 mod level;
 pub mod machine;
-mod preset;
+pub mod preset;
+pub mod release;
 pub mod rotate;
 pub mod scale;
 mod seed;
 pub mod status;
-mod tools;
+pub mod tools;
 pub mod traces;
 pub mod up;
 pub mod variables;

@@ -194,6 +194,7 @@ pub async fn scale(ctx: &Context, web: u8) -> Res<Scaled> {
         )
         .next(format!("give each one more workers: {}", ctx.command("site up --workers 12"))));
     }
+    plait_control::cluster::need_three(&ctx.place, "web nodes borrow from three nodes")?;
     let began = Instant::now();
     let _only = Layout::load(ctx).and_then(|_| up::only_me(ctx))?;
     let (before, running) = (Layout::load(ctx)?, plan::read(&ctx.place));

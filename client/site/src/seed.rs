@@ -40,8 +40,15 @@ impl Copy<'_> {
     }
 }
 
-/// Returns the paths on the mount that were kept, although the application has another file there.
-pub fn seed(listing: &Listing, place: &Place, mount: &Path, step: &Step<'_>) -> Res<Vec<String>> {
+/// Returns the paths on the mount that were kept, although the application has another file there. Without `replaces`,
+/// only files with new names are copied.
+pub fn seed(
+    listing: &Listing,
+    place: &Place,
+    mount: &Path,
+    replaces: bool,
+    step: &Step<'_>,
+) -> Res<Vec<String>> {
     let record = place.site().join("seeded.json");
     let mut seeded: BTreeMap<String, String> =
         serde_json::from_str(&fs::read_to_string(&record).unwrap_or_default()).unwrap_or_default();
@@ -58,13 +65,17 @@ pub fn seed(listing: &Listing, place: &Place, mount: &Path, step: &Step<'_>) -> 
             let entry =
                 if let Entry::Link(target) = entry { listing.entries.get(target) } else { Some(entry) };
             let Some(entry) = entry else { continue };
-            let stamp = code::hex(Sha256::new_with_prefix(format!("{path} {entry:?}")));
+            let stamp = code::hex(Sha256::new_with_prefix(match entry {
+                Entry::File { changed_ns, .. } if listing.is_release => format!("{path} {changed_ns}"),
+                _ => format!("{path} {entry:?}"),
+            }));
             match (entry, seeded.get(&path)) {
                 (_, Some(known)) if *known == stamp => {}
                 (Entry::Directory | Entry::Link(_), _) => {
                     make(&to)?;
                     seeded.insert(path, stamp);
                 }
+                (_, Some(_)) if !replaces => {}
                 (_, None) if to.symlink_metadata().is_ok() => kept.push(path),
                 _ => copies.push(Copy { path, to, entry, stamp }),
             }

@@ -7,6 +7,7 @@ mod usage;
 pub use routes::{Line, Route};
 pub use usage::{Statement, Usage};
 
+use crate::cloud::Monitoring;
 use crate::description::{Mistake, Service};
 use crate::layout::{DOMAIN, Host, Layout, PAIR, USER, port};
 use crate::machine::{Machine, WEB_MAX, WebNode};
@@ -25,8 +26,20 @@ const ASK_MAX: Duration = Duration::from_millis(300);
 const WHOLE_MAX: Duration = Duration::from_secs(120);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// The levels in the order in which a request passes them.
-const LEVELS: [&str; 11] =
-    ["dns", "cdn", "lb", "gateway", "nginx", "php", "cron", "proxy", "search", "queue", "monitoring"];
+const LEVELS: [&str; 12] = [
+    "dns",
+    "cdn",
+    "lb",
+    "gateway",
+    "nginx",
+    "php",
+    "cron",
+    "worker",
+    "proxy",
+    "search",
+    "queue",
+    "monitoring",
+];
 
 #[derive(Debug, Clone, Serialize)]
 pub struct Unit {
@@ -82,6 +95,10 @@ pub struct Status {
 pub struct Figures {
     /// Milliseconds since 1970.
     pub at: u64,
+    /// The lists that this does not include are empty.
+    pub monitoring: Monitoring,
+    /// The memory of the nodes and of the site's programs.
+    pub pss_bytes: u64,
     pub cron_node: Option<Slot>,
     pub routes: Vec<Route>,
     pub slowest_statements: Vec<Statement>,
@@ -92,6 +109,7 @@ fn level_of(name: &str) -> &str {
     match name.rsplit('/').next().unwrap_or(name).trim_end_matches(|c: char| c.is_ascii_digit()) {
         "network" | "epmd" => "outside",
         "prometheus" | "jaeger" | "traces" => "monitoring",
+        level if level.starts_with("worker-") => "worker",
         level => level,
     }
 }
@@ -135,16 +153,29 @@ fn unit(view: &UnitView, seen: Option<&balance::Seen>, address: Option<String>) 
     }
 }
 
-fn sentence(units: &[Unit]) -> (bool, String) {
+fn sentence(layout: &Layout, units: &[Unit]) -> (bool, String) {
     let has = |level: &str| units.iter().any(|u| u.level == level && u.healthy);
     let is_healthy = |name: String| units.iter().any(|u| u.name == name && u.healthy);
     let is_serving = |machine: Machine| {
         ["gateway", "nginx", "php"].iter().all(|level| is_healthy(format!("{machine}/{level}")))
     };
-    let serves = has("cdn") && has("lb") && Machine::all(WEB_MAX).any(is_serving);
+    let is_held = layout.site.cloud().is_some() && !crate::release::is_open(&layout.place);
+    let serves = !is_held
+        && (has("cdn") || layout.cdns().is_empty())
+        && has("lb")
+        && Machine::all(WEB_MAX).any(is_serving);
     let ill: Vec<&str> = units.iter().filter(|unit| !unit.healthy).map(|unit| unit.name.as_str()).collect();
     let text = match (serves, has("cdn")) {
         _ if units.is_empty() => "The site is down.".to_owned(),
+        _ if is_held => {
+            "A deploy holds all requests. If none is running, `plait site up` lets them through.".to_owned()
+        }
+        (true, _) if ill.is_empty() && layout.slots.len() == 1 => {
+            "The site serves. No level has a spare.".to_owned()
+        }
+        (false, _) if layout.cdns().is_empty() => {
+            format!("The site does not serve, because it lacks {}.", ill.join(", "))
+        }
         (true, _) if ill.is_empty() => "The site serves, and every level has a spare.".to_owned(),
         (true, _) => format!("The site serves, without {}.", ill.join(", ")),
         (false, true) => "The CDN shows the pages that it has. Everything else fails.".to_owned(),
@@ -170,7 +201,7 @@ pub async fn status(ctx: &Context, layout: &Layout) -> Res<Status> {
         views.iter().map(|view| unit(view, seen.get(&view.name), address(&view.name))).collect();
     let place = |unit: &Unit| LEVELS.iter().position(|level| *level == unit.level).unwrap_or(LEVELS.len());
     units.sort_by_key(|unit| (place(unit), unit.name.clone()));
-    let (serves, sentence) = sentence(&units);
+    let (serves, sentence) = sentence(layout, &units);
     Ok(Status {
         url: layout.url(),
         application: layout.site.application.title(),
@@ -182,7 +213,7 @@ pub async fn status(ctx: &Context, layout: &Layout) -> Res<Status> {
         mistakes: layout.site.mistakes.clone(),
         password: layout.site.password.clone(),
         addresses: addresses(layout),
-        gateways: Slot::ALL.map(|slot| Host::Gateway(slot).ip().to_string()).into(),
+        gateways: layout.slots.iter().map(|slot| Host::Gateway(*slot).ip().to_string()).collect(),
         web_nodes: WebNode::first(layout.site.web).map(|name| Web { name, node: name.node() }).collect(),
         units,
     })
@@ -215,8 +246,23 @@ pub async fn whole(ctx: &Context, layout: &Layout) -> Res<Status> {
 pub async fn figures(ctx: &Context, layout: &Layout) -> Res<Figures> {
     let views = views(ctx).await?;
     let holder = tokio::time::timeout(layout.scaled(ASK_MAX), cron::holder(layout));
-    let (cron_node, slowest_statements) = tokio::join!(holder, usage::statements(layout, &views));
+    let (cron_node, mut slowest_statements) = tokio::join!(holder, usage::statements(layout, &views));
     let at = events::now_us() / 1000;
-    let (routes, usage) = (routes::of(layout, at), usage::of(layout, &views));
-    Ok(Figures { at, cron_node: cron_node.ok().flatten(), routes, slowest_statements, usage })
+    let (mut routes, mut usage) = (routes::of(layout, at), usage::of(layout, &views));
+    let (monitoring, pss_bytes) = (layout.site.monitoring(), usage.iter().map(|one| one.pss_bytes).sum());
+    if monitoring < Monitoring::RequestsAndHosts {
+        usage.clear();
+    }
+    if monitoring < Monitoring::Requests {
+        (routes, slowest_statements) = (Vec::new(), Vec::new());
+    }
+    Ok(Figures {
+        at,
+        monitoring,
+        pss_bytes,
+        cron_node: cron_node.ok().flatten(),
+        routes,
+        slowest_statements,
+        usage,
+    })
 }

@@ -1,5 +1,6 @@
 //! Finds the programs that a site needs. If any is missing, it names the one command that installs them all.
 
+use crate::cloud::Cloud;
 use crate::description::{Kind, Service, Site};
 use plait_control::fail::{Fail, Res};
 use plait_control::home::Place;
@@ -49,6 +50,79 @@ fn is_program(path: &Path) -> bool {
     path.metadata().is_ok_and(|meta| meta.is_file() && meta.permissions().mode() & 0o111 != 0)
 }
 
+fn look(dirs: &[PathBuf], name: &str) -> Option<PathBuf> {
+    dirs.iter().map(|dir| dir.join(name)).find(|path| is_program(path))
+}
+
+/// True if `version` is `wanted`, or a more exact form of it: 8.2.7 is 8.2, and 8.20 is not.
+pub fn is_version(version: &str, wanted: &str) -> bool {
+    version.strip_prefix(wanted).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+}
+
+/// The version of an installed program, from the names of its files. `package` is `php`, `opensearch` or `rabbitmq`.
+fn version_of(package: &str, program: &Path) -> Option<String> {
+    let number = |name: &str, before: &str| {
+        let rest = name.strip_prefix(before)?.split('-').next()?.trim_end_matches(".jar");
+        rest.starts_with(|c: char| c.is_ascii_digit()).then(|| rest.to_owned())
+    };
+    let real = program.canonicalize().ok()?;
+    let (top, home) = (program.ancestors().nth(2)?, real.ancestors().nth(2)?);
+    let places = [
+        (top.join("conda-meta"), "-"),
+        (top.join("conda-meta"), "-server-"),
+        (home.join("lib"), "-"),
+        (top.join("lib/rabbitmq/lib"), "_server-"),
+    ];
+    let in_place = |(dir, between): (PathBuf, &str)| {
+        let mut names = std::fs::read_dir(dir).ok()?.flatten();
+        names.find_map(|it| number(it.file_name().to_str()?, &format!("{package}{between}")))
+    };
+    number(real.file_name()?.to_str()?, "php-fpm").or_else(|| places.into_iter().find_map(in_place))
+}
+
+/// The installation of a package that a site uses: that of the wanted version, or else the first one. Returns its
+/// program and its version.
+pub fn installed(place: &Place, package: &str, wanted: Option<&str>) -> Option<(PathBuf, Option<String>)> {
+    let names: Vec<String> = match package {
+        "php" => PHP_VERSIONS.into_iter().chain(wanted).map(|version| format!("php-fpm{version}")).collect(),
+        "rabbitmq" => vec!["rabbitmq-server".to_owned()],
+        other => vec![other.to_owned()],
+    };
+    let dirs = directories(place);
+    let programs = names.iter().flat_map(|name| dirs.iter().map(move |dir| dir.join(name)));
+    let all = programs.filter(|path| is_program(path)).map(|path| (path.clone(), version_of(package, &path)));
+    all.min_by_key(|(_, version)| {
+        !version.as_deref().zip(wanted).is_some_and(|(it, wanted)| is_version(it, wanted))
+    })
+}
+
+/// The command line program that belongs to a PHP-FPM.
+fn php_beside(dirs: &[PathBuf], fpm: &Path) -> Option<PathBuf> {
+    let name = fpm.file_name()?.to_str()?.replace("-fpm", "");
+    look(&[fpm.parent()?.with_file_name("bin")], &name)
+        .or_else(|| look(dirs, &name))
+        .or_else(|| look(dirs, "php"))
+}
+
+/// A `PATH` in which `php` has the project's version. `None` if the present one does.
+pub fn path_for(place: &Place, cloud: &Cloud) -> Option<String> {
+    let (dirs, (fpm, _)) =
+        (directories(place), installed(place, "php", cloud.versions.get("php").map(String::as_str))?);
+    let (own, path) = (php_beside(&dirs, &fpm)?.canonicalize().ok()?, std::env::var("PATH").ok()?);
+    let usual = look(&std::env::split_paths(&path).collect::<Vec<_>>(), "php")
+        .and_then(|php| php.canonicalize().ok());
+    if usual.as_ref() == Some(&own) {
+        return None;
+    }
+    let dir = place
+        .home
+        .join(".php")
+        .join(crate::code::hex(sha2::Digest::new_with_prefix(own.as_os_str().as_encoded_bytes())));
+    // The link may be there already.
+    let _ = std::fs::create_dir_all(&dir).and_then(|()| std::os::unix::fs::symlink(&own, dir.join("php")));
+    Some(format!("{}:{path}", dir.to_str()?))
+}
+
 fn programs(site: &Site) -> Vec<(&'static str, Package)> {
     use Package::{Conda, Debian};
     let mut all = vec![
@@ -59,6 +133,7 @@ fn programs(site: &Site) -> Vec<(&'static str, Package)> {
         ("varnishd", Debian("varnish")),
         ("tinyproxy", Debian("tinyproxy-bin")),
     ];
+    all.retain(|(name, _)| *name != "varnishd" || site.cloud().is_none_or(|cloud| cloud.has_cdn));
     if !rustix::process::geteuid().is_root() {
         all.push(("fusermount3", Debian("fuse3")));
     }
@@ -103,12 +178,20 @@ fn extensions(site: &Site) -> Vec<(&'static str, &'static str)> {
 
 pub fn find(place: &Place, site: &Site) -> Res<Tools> {
     let dirs = directories(place);
-    let look = |name: &str| dirs.iter().map(|dir| dir.join(name)).find(|path| is_program(path));
-    let version = PHP_VERSIONS.into_iter().find(|version| look(&format!("php-fpm{version}")).is_some());
+    let chosen = |package: &str| {
+        let wanted = site.cloud().and_then(|cloud| cloud.versions.get(package));
+        installed(place, package, wanted.map(String::as_str)).map(|(program, _)| program)
+    };
     let (mut tools, mut missing) = (Tools::default(), Vec::new());
     for (name, package) in programs(site) {
-        let versioned = name.starts_with("php").then(|| look(&format!("{name}{}", version?))).flatten();
-        match versioned.or_else(|| look(name)) {
+        let found = match name {
+            "php-fpm" => chosen("php"),
+            "php" => chosen("php").map_or_else(|| look(&dirs, name), |fpm| php_beside(&dirs, &fpm)),
+            "opensearch" => chosen(name),
+            "rabbitmq-server" => chosen("rabbitmq"),
+            _ => look(&dirs, name),
+        };
+        match found {
             Some(path) => drop(tools.0.insert(name, path)),
             None => missing.push((name.to_owned(), package)),
         }

@@ -25,6 +25,8 @@ use std::time::{Duration, Instant};
 
 /// Longest wait for the first page. Magento compiles much of itself for it.
 const FIRST_PAGE_MAX: Duration = Duration::from_secs(300);
+/// Longest time between the end of a killed node's units and its own.
+const NODE_END_MAX: Duration = Duration::from_secs(1);
 const LOG_LINES: usize = 6;
 
 /// The options of `plait site up`. One that is `None` or empty keeps its value of the last time. A new `source` begins
@@ -59,6 +61,14 @@ fn variable(text: &str) -> Res<(String, String)> {
 }
 
 fn describe(mut site: Site, options: &Options) -> Res<Site> {
+    let Options { source, root, writable, cron, environment, with, .. } = options;
+    let has_lists = [writable.len(), cron.len(), environment.len(), with.len()] != [0; 4];
+    if let Some(cloud) = site.cloud().filter(|_| source.is_some() || root.is_some() || has_lists) {
+        let what =
+            format!("this site is the environment {} of the project {}", cloud.environment, cloud.project);
+        return Err(Fail::usage(what, "the project's files describe it")
+            .next("change them, commit, and run: plait deploy"));
+    }
     if let Some(source) = &options.source {
         site.application = Application::of(source.clone());
     }
@@ -147,7 +157,7 @@ pub async fn up(ctx: &Context, options: &Options) -> Res<Up> {
     layout.site.save(place)?;
     let step = ctx.step("code", format!("copying {}", layout.site.application.title()));
     let code = listing.install(&layout, &step)?;
-    let kept = seed::seed(&listing, place, mount.as_ref(), &step)?;
+    let kept = seed::seed(&listing, place, mount.as_ref(), true, &step)?;
     step.done("");
     for link in &listing.dropped {
         ctx.note(&format!(
@@ -165,6 +175,10 @@ pub async fn up(ctx: &Context, options: &Options) -> Res<Up> {
     let step = ctx.step("units", "starting the programs");
     let units = Planner { layout: &layout, tools: &tools, code: &code }.units()?;
     let programs: Vec<Program> = units.into_iter().map(Unit::write).collect::<Res<_>>()?;
+    if layout.site.cloud().is_some() {
+        // A deploy that was killed may have left it closed.
+        crate::release::open_gate(place)?;
+    }
     if let Err(fail) = start(ctx, &programs, |late| step.now(late)).await {
         unit::follow(ctx, &[]).await?;
         return Err(fail);
@@ -197,11 +211,32 @@ pub(crate) fn check_addresses(units: &[Unit], running: &[Program]) -> Res<()> {
     Ok(())
 }
 
-async fn start(ctx: &Context, programs: &[Program], late: impl Fn(&str)) -> Res<()> {
+pub(crate) async fn start(ctx: &Context, programs: &[Program], late: impl Fn(&str)) -> Res<()> {
     unit::follow(ctx, programs).await?;
-    let view = talk::view(&ctx.place).await?;
-    unit::ready(ctx, |unit| unit.owner.is_none_or(|slot| view.node(slot).state == NodeState::Running), late)
-        .await
+    let running = async || -> Res<Vec<Slot>> {
+        let nodes = talk::view(&ctx.place).await?.nodes.into_iter();
+        Ok(nodes.filter(|node| node.state == NodeState::Running).map(|node| node.slot).collect())
+    };
+    loop {
+        let before = running().await?;
+        let ready =
+            unit::ready(ctx, |unit| unit.owner.is_none_or(|slot| before.contains(&slot)), &late).await;
+        // A node that fails meanwhile takes its units along. They end first, and the node a moment later.
+        if ready.is_ok() || has_lost_none(&before, running).await? {
+            return ready;
+        }
+    }
+}
+
+async fn has_lost_none(before: &[Slot], running: impl AsyncFn() -> Res<Vec<Slot>>) -> Res<bool> {
+    let deadline = Instant::now() + NODE_END_MAX;
+    while Instant::now() < deadline {
+        if running().await? != before {
+            return Ok(false);
+        }
+        tokio::time::sleep(NODE_END_MAX / 50).await;
+    }
+    Ok(true)
 }
 
 /// The first node that runs. Installers expect the first generated id to be 1, which it is only on n1.
@@ -233,7 +268,7 @@ fn install(ctx: &Context, layout: &Layout, tools: &Tools, slot: Slot) -> Res<()>
 }
 
 /// Asks one node directly, so that the CDN neither hides an error nor repeats the request.
-async fn first_page(ctx: &Context, layout: &Layout, slot: Slot) -> Res<()> {
+pub(crate) async fn first_page(ctx: &Context, layout: &Layout, slot: Slot) -> Res<()> {
     let request = Request::get("/").with("host", layout.front());
     let what = match request.send(layout.at(Host::Node(slot), port::HTTP), ctx.patience(FIRST_PAGE_MAX)).await
     {

@@ -1,9 +1,9 @@
 //! The variables with which an application finds its services. Each node's PHP uses that node's own ports.
 
+use crate::cloud::{Cloud, Endpoint, encoded};
 use crate::description::{Kind, Mistake, Service};
-use crate::layout::{Host, Layout, PAIR, USER, port};
+use crate::layout::{Host, Layout, USER, port};
 use crate::machine::Machine;
-use base64::Engine;
 use plait_control::ops::env::in_url;
 use plait_control::slot::Slot;
 use plait_proto::doors;
@@ -53,8 +53,6 @@ pub fn on(layout: &Layout, machine: Machine) -> BTreeMap<String, String> {
     let proxy = format!("http://{USER}:{}@{}", site.password, layout.at(gateway, port::PROXY));
     let direct =
         [gateway, Host::AnyBalancer, Host::Cdn(1), Host::Cdn(2)].map(|host| host.ip().to_string()).join(",");
-    let encoded =
-        base64::engine::general_purpose::STANDARD.encode(relationships(layout, machine).to_string());
     let (user, password, database) = (in_url(&login.user), in_url(&login.password), in_url(&login.database));
     let mut all = vec![
         ("PLAIT_NODE", machine.to_string()),
@@ -73,13 +71,18 @@ pub fn on(layout: &Layout, machine: Machine) -> BTreeMap<String, String> {
         ("SESSION_SAVE_PATH", format!("tcp://127.0.0.1:{cache}?database=0{auth}")),
         (
             "CDN_URLS",
-            PAIR.map(|copy| format!("http://{}/", layout.at(Host::Cdn(copy), port::HTTP))).join(","),
+            layout
+                .cdns()
+                .iter()
+                .map(|copy| format!("http://{}/", layout.at(Host::Cdn(*copy), port::HTTP)))
+                .collect::<Vec<_>>()
+                .join(","),
         ),
         ("PARTNER_URL", format!("http://{}/", layout.at(Host::Partner, port::HTTP))),
         ("http_proxy", proxy.clone()),
         ("https_proxy", proxy),
         ("no_proxy", direct),
-        ("MAGENTO_CLOUD_RELATIONSHIPS", encoded),
+        ("MAGENTO_CLOUD_RELATIONSHIPS", encoded(&relationships(layout, machine).to_string())),
         ("MAGENTO_CLOUD_APP_DIR", layout.code(slot).display().to_string()),
         // The colon keeps the machine's own directory of settings, which loads the extensions.
         ("PHP_INI_SCAN_DIR", format!(":{}", layout.unit_dir(&format!("{machine}/php")).display())),
@@ -95,7 +98,52 @@ pub fn on(layout: &Layout, machine: Machine) -> BTreeMap<String, String> {
     if site.application.kind() == Kind::Magento {
         all.extend(magento(layout, machine));
     }
+    all.extend(site.cloud().map(|cloud| of_project(layout, cloud, machine)).unwrap_or_default());
     all.extend(site.application.environment.clone());
+    all
+}
+
+/// The variables that only an environment of a project has.
+fn of_project(layout: &Layout, cloud: &Cloud, machine: Machine) -> Vec<(String, String)> {
+    let (usual, mut named, mut routes) = (relationships(layout, machine), json!({}), json!({}));
+    for (name, relationship) in &cloud.relationships {
+        let like = match relationship.endpoint {
+            Endpoint::Sql => "database",
+            Endpoint::Cache | Endpoint::CacheReplica => "redis",
+            Endpoint::Search => "opensearch",
+            Endpoint::Queue => "rabbitmq",
+        };
+        let mut one = usual[like][0].clone();
+        (one["service"], one["type"]) = (json!(relationship.service), json!(relationship.kind));
+        if relationship.endpoint == Endpoint::CacheReplica {
+            one["port"] = layout.block.port(&doors::REPLICA, machine.node()).into();
+        }
+        named[name] = json!([one]);
+    }
+    for route in &cloud.routes {
+        let mut one = match &route.to {
+            None => json!({ "type": "upstream", "upstream": cloud.name }),
+            Some(to) => {
+                let host = to.host.as_deref().map(|host| layout.url_of(host)).unwrap_or_default();
+                json!({ "type": "redirect", "to": host + &to.rest })
+            }
+        };
+        let is_first = cloud.routes.iter().find(|route| route.to.is_none()) == Some(route);
+        (one["original_url"], one["primary"]) = (json!(route.key), json!(is_first));
+        routes[layout.url_of(&route.host) + &route.path] = one;
+    }
+    let code = layout.code(machine.node());
+    let mut all = cloud.name_variables(&[
+        ("APP_DIR", code.display().to_string()),
+        ("DOCUMENT_ROOT", code.join(cloud.root()).display().to_string()),
+        ("BRANCH", cloud.environment.clone()),
+        ("ENVIRONMENT", cloud.environment.clone()),
+        ("PROJECT_ENTROPY", layout.site.password.clone()),
+        ("RELATIONSHIPS", encoded(&named.to_string())),
+        ("ROUTES", encoded(&routes.to_string())),
+    ]);
+    all.extend(cloud.ini.values().enumerate().map(|(at, value)| (format!("PLAIT_INI_{at}"), value.clone())));
+    all.extend(crate::tools::path_for(&layout.place, cloud).map(|path| ("PATH".to_owned(), path)));
     all
 }
 

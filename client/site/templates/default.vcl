@@ -49,6 +49,12 @@ sub vcl_recv {
     if (req.url == "/.plait/health") {
         return (synth(200));
     }
+{% if is_deployed %}
+    if (req.url == "/.plait/purge" && req.http.Fastly-Key == "{{ password }}") {
+        ban("obj.status != 0");
+        return (synth(200, "Purged"));
+    }
+{% endif %}
     if (req.method == "PURGE") {
         call purge_by_tag;
     }
@@ -110,6 +116,16 @@ sub vcl_backend_response {
             unset beresp.http.Set-Cookie;
         }
     }
+{% endif %}
+{% if is_deployed %}
+    # The web server says what the project's routes have: `off`, or the seconds for a page that names none.
+    if (beresp.http.X-Route-Cache == "off") {
+        set beresp.ttl = 0s;
+    } else if (beresp.http.X-Route-Cache ~ "^[1-9]" && beresp.status == 200 && !beresp.http.Cache-Control && !beresp.http.Set-Cookie) {
+        set beresp.http.Cache-Control = "s-maxage=" + beresp.http.X-Route-Cache;
+        set beresp.ttl = std.duration(beresp.http.X-Route-Cache + "s", 0s);
+    }
+    unset beresp.http.X-Route-Cache;
 {% endif %}
     if (beresp.ttl <= 0s || beresp.status >= 500 || beresp.http.Set-Cookie || beresp.http.Vary == "*"
         || beresp.http.Cache-Control !~ "(?i)public|s-maxage"

@@ -80,6 +80,9 @@ pub async fn run(ctx: &Ctx, args: BackupArgs) -> Res<ExitCode> {
     if matches!(args.verb, BackupVerb::Create { .. } | BackupVerb::Schedule { .. }) && !ctx.place.exists() {
         return Err(ctx.place.missing());
     }
+    if let BackupVerb::Restore { into, .. } = &args.verb {
+        plait_project::moves::may_restore(&ctx.control(), into.as_deref())?;
+    }
     let repository =
         &Repository::open(&ctx.control(), &Choice { address: args.repo, key_file: args.key_file }).await?;
     match args.verb {

@@ -45,9 +45,9 @@ impl std::str::FromStr for Since {
 }
 
 pub async fn run(ctx: &Ctx, node: Option<Slot>, since: u64, follow: bool) -> Res<()> {
-    Cluster::load(&ctx.place)?;
+    let slots = Cluster::load(&ctx.place)?.slots().iter().copied();
     let (mut streams, mut silent) = (StreamMap::new(), Vec::new());
-    for slot in Slot::ALL.into_iter().filter(|slot| node.is_none_or(|node| node == *slot)) {
+    for slot in slots.filter(|slot| node.is_none_or(|node| node == *slot)) {
         let socket = ctx.place.admin_socket(slot);
         match async { Admin::connect(&socket, ANSWER_MAX).await?.events(since, follow).await }.await {
             Ok(stream) => drop(streams.insert(slot, stream.map_while(Result::ok))),

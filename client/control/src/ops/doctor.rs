@@ -246,6 +246,7 @@ async fn cluster_checks(
             "two nodes differ at the same seqno".into(),
             Some(ctx.command("events")),
         ),
+        None if crate::cluster::slots(&ctx.place).len() == 1 => {}
         None => put(
             Mark::Warn,
             "hash chains",

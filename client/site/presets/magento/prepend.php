@@ -53,7 +53,7 @@ declare(strict_types=1);
         'lock' => ['provider' => 'db'],
         // Cron starts consumers in the background. One that waits for messages would outlive the site.
         'queue' => ['consumers_wait_for_messages' => 0] + ($settings['queue'] ?? []),
-        'http_cache_hosts' => array_map($cdn, explode(',', (string) getenv('CDN_URLS'))),
+        'http_cache_hosts' => array_map($cdn, array_filter(explode(',', (string) getenv('CDN_URLS')))),
     ];
     $queue = (string) getenv('AMQP_URL');
     if ($queue !== '') {

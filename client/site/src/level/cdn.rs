@@ -29,6 +29,9 @@ pub fn varnish(planner: &Planner<'_>, copy: u8) -> Unit {
     let text = planner.fill(include_str!("../../templates/default.vcl"), json!({}));
     let mut unit = planner.unit(&name, None, &planner.tools["varnishd"], &words).listening(vec![address]);
     unit.program.check = Check::Http(address, "/.plait/health".to_owned());
-    unit.program.digest = planner.code.to_owned();
+    if planner.layout.site.cloud().is_none() {
+        // A deploy purges the pages instead, and so ends no connection.
+        unit.program.digest = planner.code.to_owned();
+    }
     unit.file("default.vcl", text)
 }

@@ -49,7 +49,8 @@ pub fn balancer(planner: &Planner<'_>, copy: u8) -> Unit {
     let host = Host::Balancer(copy);
     let possible: Vec<_> = WebNode::first(WEB_MAX).map(|web| planner.facts_of(Machine::Web(web))).collect();
     let text = |web: u8| {
-        let facts = json!({ "ip": host.ip(), "web_nodes": possible, "web": web });
+        let facts =
+            json!({ "name": format!("lb{copy}"), "ip": host.ip(), "web_nodes": possible, "web": web });
         planner.fill(include_str!("../../templates/balancer.cfg"), facts)
     };
     let unit = haproxy(planner, &format!("lb{copy}"), None, text(0));

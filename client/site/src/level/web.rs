@@ -1,6 +1,6 @@
-//! The programs of each node that serve the application: NGINX, PHP-FPM, the outgoing proxy, and cron.
+//! The programs of each node that serve the application: NGINX, PHP-FPM, the outgoing proxy, cron and workers.
 
-use super::{Planner, Unit};
+use super::{Planner, Unit, locations};
 use crate::description::Kind;
 use crate::layout::{Host, port};
 use crate::machine::Machine;
@@ -13,11 +13,18 @@ use serde_json::json;
 pub fn nginx(planner: &Planner<'_>, machine: Machine) -> Res<Unit> {
     let (layout, slot, name) = (planner.layout, machine.node(), format!("{machine}/nginx"));
     let served = layout.site.application.served()?;
-    let facts = json!({ "me": planner.facts_of(machine), "serves_all": served.as_os_str().is_empty(), "serves_app": served.as_os_str() == "app" });
+    let mut facts = match layout.site.cloud() {
+        Some(cloud) => locations::facts(layout, cloud),
+        None => {
+            json!({ "serves_all": served.as_os_str().is_empty(), "serves_app": served.as_os_str() == "app" })
+        }
+    };
+    facts["me"] = planner.facts_of(machine);
     let text = planner.fill(include_str!("../../templates/nginx.conf"), facts);
     let words = ["-e", "stderr", "-p", ".", "-c", "nginx.conf"];
     let mut unit = planner.unit(&name, Some(slot), &planner.tools["nginx"], &words);
     unit.directories = vec!["temp"];
+    unit.links = layout.site.cloud().map(|cloud| locations::links(layout, cloud, slot)).unwrap_or_default();
     let unit = unit.listening(vec![layout.at(machine.host(), port::HTTP)]).file("nginx.conf", text);
     Ok(unit.link("served", layout.code(slot).join(served)).link("mount", layout.place.mount(slot)))
 }
@@ -35,12 +42,14 @@ pub fn php(planner: &Planner<'_>, machine: Machine) -> Unit {
     let mut unit =
         planner.unit(&format!("{machine}/php"), Some(machine.node()), &planner.tools["php-fpm"], &words);
     unit.program.check = Check::Socket(unit.program.directory.join("ping.sock"));
+    let own = site.cloud().map(|cloud| cloud.ini.clone()).unwrap_or_default();
+    let facts = json!({ "workers": site.workers, "has_memory_limit": own.contains_key("memory_limit") });
+    let settings = own.keys().enumerate().map(|(at, key)| format!("{key} = \"${{PLAIT_INI_{at}}}\"\n"));
+    let ini =
+        planner.fill(include_str!("../../templates/site.ini"), json!({})) + &settings.collect::<String>();
     let unit = with_application(planner, machine, unit)
-        .file(
-            "php-fpm.conf",
-            planner.fill(include_str!("../../templates/php-fpm.conf"), json!({ "workers": site.workers })),
-        )
-        .file("site.ini", planner.fill(include_str!("../../templates/site.ini"), json!({})));
+        .file("php-fpm.conf", planner.fill(include_str!("../../templates/php-fpm.conf"), facts))
+        .file("site.ini", ini);
     match site.application.kind() {
         Kind::Magento => {
             unit.file("magento.php", include_str!("../../presets/magento/prepend.php").to_owned())
@@ -65,4 +74,15 @@ pub fn cron(planner: &Planner<'_>, slot: Slot) -> Res<Option<Unit>> {
     let unit = planner.own_unit(&format!("{slot}/cron"), Some(slot), &["cron", &slot.to_string()])?;
     let table = jobs.iter().map(|job| format!("{}\n", job.line)).collect();
     Ok(Some(with_application(planner, Machine::Node(slot), unit).file(crate::cron::TABLE, table)))
+}
+
+/// The workers of a project. A command that ends is run again after a second.
+pub fn workers(planner: &Planner<'_>, slot: Slot) -> Vec<Unit> {
+    let again = r#"cd "$MAGENTO_CLOUD_APP_DIR" && while :; do /bin/sh -c "$1"; sleep 1; done"#;
+    let unit = |(name, command): (&String, &String)| {
+        let words = ["-c", again, "sh", command];
+        let unit = planner.unit(&format!("{slot}/worker-{name}"), Some(slot), "/bin/sh".as_ref(), &words);
+        with_application(planner, Machine::Node(slot), unit)
+    };
+    planner.layout.site.cloud().into_iter().flat_map(|cloud| &cloud.workers).map(unit).collect()
 }

@@ -53,7 +53,7 @@ pub fn of(layout: &Layout, units: &[UnitView]) -> Vec<Usage> {
             disk_bytes: dirs.map(|dir| disk_bytes(&dir)).sum(),
         }
     };
-    Machine::all(layout.site.web).map(Some).chain([None]).map(usage).collect()
+    layout.machines().map(Some).chain([None]).map(usage).collect()
 }
 
 /// The statements with the longest single run first.

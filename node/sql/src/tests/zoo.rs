@@ -23,7 +23,7 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         Bug::IdsInterleaved | Bug::TriggerSkipped | Bug::CollationNotCertified => return None,
         Bug::TableLockNotCertified | Bug::RowGrantedEarly | Bug::DeadlockUnseen => return None,
         Bug::PurgedUnderOthers | Bug::RemovalNotExported => return None,
-        Bug::EditNotCertified | Bug::RenameHalfDone => return None,
+        Bug::EditNotCertified | Bug::RenameHalfDone | Bug::AgreedByTwo => return None,
         Bug::UniqueNotCertified => "tests::indexes::apply_checks_unique_values_again",
         Bug::AdditionLost => "tests::add::additions_of_three_nodes_to_one_row_all_happen",
         Bug::SnapshotMovesBlindly => "tests::queues::a_snapshot_moves_on_while_what_was_read_stands",

@@ -5,6 +5,7 @@
 use crate::cli::Ctx;
 use crate::say;
 use plait_control::account::{self, Account};
+use plait_control::cluster;
 use plait_control::fail::{Code, Res};
 use plait_control::ops::files::{self, ASK_MAX, Scrubbed};
 use plait_control::ops::findings::{self, Lost};
@@ -16,14 +17,15 @@ use std::process::ExitCode;
 /// Shows how many chunks each node still has to fetch. A node that is up to date knows which chunks it lacks, because
 /// the file tree lists all chunks.
 pub async fn heal(ctx: &Ctx) -> Res<ExitCode> {
-    let accounts = account::all(&ctx.place, ASK_MAX).await;
+    let all = account::all(&ctx.place, ASK_MAX).await;
+    let accounts = &all[..cluster::slots(&ctx.place).len()];
     let missing = |account: &Account| {
         account.number("files_chunks_missing").filter(|_| findings::knows_its_files(account))
     };
     let missing: serde_json::Map<String, Value> =
         accounts.iter().map(|a| (a.slot.to_string(), missing(a).into())).collect();
     let rows = accounts.iter().map(|account| vec![account.slot.to_string(), state(ctx, account)]).collect();
-    Ok(show(ctx, json!({ "missing": missing }), rows, &findings::lost(&accounts)))
+    Ok(show(ctx, json!({ "missing": missing }), rows, &findings::lost(&all)))
 }
 
 fn state(ctx: &Ctx, account: &Account) -> String {
@@ -57,7 +59,12 @@ pub async fn scrub(ctx: &Ctx) -> Res<ExitCode> {
         vec![slot.to_string(), counted(scrubbed.chunks, "content"), verdict]
     };
     let document = json!({ "nodes": documents.collect::<Vec<_>>() });
-    Ok(show(ctx, document, Slot::ALL.map(row).to_vec(), &findings::lost(&accounts)))
+    Ok(show(
+        ctx,
+        document,
+        cluster::slots(&ctx.place).iter().copied().map(row).collect(),
+        &findings::lost(&accounts),
+    ))
 }
 
 fn show(ctx: &Ctx, mut document: Value, rows: Vec<Vec<String>>, lost: &Lost) -> ExitCode {

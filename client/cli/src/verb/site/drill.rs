@@ -35,20 +35,6 @@ pub struct DrillArgs {
     out: Option<PathBuf>,
 }
 
-/// Decodes UTF-8, or UTF-16 with a byte order mark.
-fn decoded(bytes: &[u8]) -> Option<String> {
-    let wide = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        String::from_utf16(&rest.as_chunks().0.iter().map(|pair| unit(*pair)).collect::<Vec<_>>()).ok()
-    };
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => {
-            String::from_utf8(rest.to_vec()).ok().filter(|text| !text.contains('\0'))
-        }
-    }
-}
-
 /// The addresses in a file. Empty lines and those that begin with `#` are skipped.
 fn listed(path: &Path) -> Res<Vec<String>> {
     let unusable = |why: String| {
@@ -61,7 +47,8 @@ fn listed(path: &Path) -> Res<Vec<String>> {
     if read.map_err(|e| unusable(e.to_string()))? as u64 > LIST_BYTES_MAX {
         return Err(unusable(format!("it has more than {}", say::bytes(LIST_BYTES_MAX))));
     }
-    let text = decoded(&bytes).ok_or_else(|| unusable("it is neither UTF-8 nor UTF-16".into()))?;
+    let text = plait_control::text::decode(&bytes).ok().filter(|text| !text.contains('\0'));
+    let text = text.ok_or_else(|| unusable("it is neither UTF-8 nor UTF-16".into()))?;
     let lines =
         text.split(['\n', '\r']).map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let addresses: Vec<String> = lines.map(str::to_owned).collect();

@@ -25,10 +25,7 @@ async fn gather(ctx: &Ctx, status: &Status) -> Res<(Figures, u64, Value)> {
         let helpers = overview.units.into_iter().filter(|unit| !unit.planned && unit.owner.is_none());
         helpers.filter_map(|unit| unit.pid).chain([overview.view.process.pid])
     });
-    let pss_bytes = others
-        .filter_map(|pid| Process::now(pid)?.pss_bytes())
-        .chain(figures.usage.iter().map(|one| one.pss_bytes))
-        .sum();
+    let pss_bytes = others.filter_map(|pid| Process::now(pid)?.pss_bytes()).chain([figures.pss_bytes]).sum();
     let mut document = json!(status);
     document["figures"] = json!(figures);
     document["pss_bytes"] = json!(pss_bytes);

@@ -10,7 +10,7 @@ final class Cdn
     public static function purge(string $tags): void
     {
         $headers = ["Surrogate-Key: $tags", 'Fastly-Key: ' . (string) getenv('SITE_PASSWORD')];
-        foreach (explode(',', (string) getenv('CDN_URLS')) as $url) {
+        foreach (array_filter(explode(',', (string) getenv('CDN_URLS'))) as $url) {
             Http::send('PURGE', $url, $headers, '', 2);
         }
     }

@@ -1,0 +1,99 @@
+//! Builds a commit once, without services. All environments of the project get the same result.
+
+use crate::environment::{Environment, Project};
+use crate::files::{self, Files};
+use crate::hook::{self, Run};
+use plait_control::fail::{Fail, Res};
+use plait_control::home;
+use plait_site::tools;
+use std::path::PathBuf;
+use std::time::Duration;
+
+const BUSY_MAX: Duration = Duration::from_secs(3600);
+/// Number of builds that stay although no environment uses them.
+const SPARE_MAX: usize = 2;
+const COMPOSER: &str =
+    "composer install --no-ansi --no-interaction --no-progress --prefer-dist --optimize-autoloader || exit\n";
+
+pub struct Build {
+    pub files: Files,
+    pub dir: PathBuf,
+    /// True if an earlier deploy has made it.
+    pub is_reused: bool,
+}
+
+async fn only_me(project: &Project, patience: Duration) -> Res<Option<std::fs::File>> {
+    hook::lock(&project.dir.join("build.lock"), patience).await
+}
+
+/// `accepts` sees the commit's files before anything is run.
+pub async fn build(
+    environment: &Environment<'_>,
+    commit: &str,
+    accepts: impl FnOnce(&Files) -> Res<()>,
+) -> Res<Build> {
+    let (project, ctx) = (environment.project, &environment.ctx);
+    let step = ctx.step("build", format!("building {commit:.7}"));
+    let lock = only_me(project, ctx.patience(BUSY_MAX)).await?;
+    let lock = lock.ok_or_else(|| {
+        Fail::timeout("another command builds this project", "it has not finished").next("wait for it")
+    })?;
+    let (tree, next) = (project.git.tree(commit)?, project.dir.join("building"));
+    project.git.export(commit, &next)?;
+    let mut files = files::read(&next).map_err(|fail| match fail.what.ends_with("is no project") {
+        true => Fail {
+            what: format!("the commit {commit:.7} is no project"),
+            next: vec!["commit that file".into()],
+            ..fail
+        },
+        false => fail,
+    })?;
+    (files.cloud.project, files.cloud.commit, files.cloud.tree) =
+        (project.name.clone(), commit.to_owned(), tree.clone());
+    accepts(&files)?;
+    let dir = project.dir.join("builds").join(&tree);
+    let is_reused = dir.exists();
+    let script = format!(
+        "{}{}",
+        if files.runs_composer { COMPOSER } else { "" },
+        files.hooks[0].script.as_deref().unwrap_or("")
+    );
+    if !is_reused && !script.is_empty() {
+        let mut shell = std::process::Command::new("/bin/sh");
+        let own = [("APP_DIR", next.display().to_string()), ("PROJECT_ENTROPY", project.secret().to_owned())];
+        shell.current_dir(&next).env("PWD", &next).envs(files.cloud.name_variables(&own));
+        shell.envs(tools::path_for(&ctx.place, &files.cloud).map(|path| ("PATH", path)));
+        shell.envs(&files.hooks[0].variables).envs(&files.variables);
+        let run =
+            Run { name: "build", script: &script, shell, lock: &lock, log: &project.dir.join("build.log") };
+        run.run(ctx, &step, std::future::pending()).await?;
+    }
+    if is_reused {
+        home::remove_tree(&next)?;
+    } else {
+        home::make_dir(&project.dir.join("builds"))?;
+        std::fs::rename(&next, &dir).map_err(|e| Fail::file("make", &dir, &e))?;
+    }
+    // The time of the directory says which builds are the newest.
+    let _ = std::fs::File::open(&dir).and_then(|dir| dir.set_modified(std::time::SystemTime::now()));
+    step.done(if is_reused { "it was built before" } else { "" });
+    Ok(Build { files, dir, is_reused })
+}
+
+/// Removes old builds that no environment uses. It does nothing while another command builds.
+pub async fn tidy(project: &Project) -> Res<()> {
+    let Some(_lock) = only_me(project, Duration::ZERO).await? else { return Ok(()) };
+    let sites: Vec<_> = project.environments().iter().filter_map(|it| it.site().ok().flatten()).collect();
+    let used: Vec<&String> = sites
+        .iter()
+        .filter_map(|site| site.cloud())
+        .flat_map(|it| [&it.tree].into_iter().chain(&it.tree_before))
+        .collect();
+    let all = std::fs::read_dir(project.dir.join("builds")).into_iter().flatten().flatten();
+    let mut spare: Vec<_> =
+        all.filter(|entry| !used.iter().any(|tree| entry.file_name() == tree.as_str())).collect();
+    spare.sort_by_cached_key(|entry| {
+        std::cmp::Reverse(entry.metadata().and_then(|meta| meta.modified()).ok())
+    });
+    spare.iter().skip(SPARE_MAX).try_for_each(|entry| home::remove_tree(&entry.path()))
+}

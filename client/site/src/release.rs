@@ -1,0 +1,281 @@
+//! The steps with which a running site goes from one release of a project to another.
+//!
+//! Each release has a directory of its own. The description names the present one, and all programs are planned from the
+//! description. So one saved file switches all nodes, and a node that was down starts with the same release.
+//! Invariant: while the programs of two releases may run, the balancers' gate is closed, and no request is behind it.
+
+use crate::code::Listing;
+use crate::description::Site;
+use crate::layout::{Host, Layout, port};
+use crate::level::{Planner, Unit};
+use crate::status::balance;
+use crate::tools::{self, Tools};
+use crate::web::Request;
+use crate::{seed, up};
+use plait_control::account;
+use plait_control::context::{Context, Step};
+use plait_control::fail::{Fail, Res};
+use plait_control::home::{self, Lock, Place};
+use plait_control::ops::unit;
+use plait_control::slot::Slot;
+use plait_control::supervise::plan::{self, Program};
+use plait_control::supervise::talk::{self, NodeState};
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+/// Longest wait for the requests that have passed the gate. Those that take longer may be cut off.
+const FINISH_MAX: Duration = Duration::from_secs(30);
+/// Longest wait for a node that serves, and for the balancers to find one.
+const SERVING_MAX: Duration = Duration::from_secs(30);
+const ASK_MAX: Duration = Duration::from_millis(500);
+const LOOK_EVERY: Duration = Duration::from_millis(10);
+
+/// The directory with the nodes' copies of a release.
+pub fn dir(place: &Place, tree: &str) -> PathBuf {
+    place.site().join("releases").join(format!("{tree:.12}"))
+}
+
+fn gate(place: &Place) -> PathBuf {
+    place.site().join("gate")
+}
+
+pub(crate) fn is_open(place: &Place) -> bool {
+    gate(place).is_symlink()
+}
+
+pub(crate) fn open_gate(place: &Place) -> Res<()> {
+    match is_open(place) {
+        true => Ok(()),
+        false => {
+            std::os::unix::fs::symlink("units", gate(place)).map_err(|e| Fail::file("make", &gate(place), &e))
+        }
+    }
+}
+
+/// Waits for a node that serves and has the files mounted, and returns the first one.
+pub async fn serving_node(ctx: &Context) -> Res<Slot> {
+    let deadline = Instant::now() + ctx.patience(SERVING_MAX);
+    loop {
+        let accounts = account::all(&ctx.place, ASK_MAX).await;
+        match accounts.iter().find(|it| it.serves() && it.text("files_mounted_at").is_some()) {
+            Some(account) => return Ok(account.slot),
+            None if Instant::now() < deadline => tokio::time::sleep(10 * LOOK_EVERY).await,
+            None => {
+                let why =
+                    accounts[0].text("files_not_mounted_because").unwrap_or_else(|| accounts[0].why_not());
+                return Err(Fail::state("no node serves with its files mounted", format!("n1: {why}"))
+                    .next(ctx.command("status")));
+            }
+        }
+    }
+}
+
+/// True for the units that run the application by themselves, without a request.
+fn is_background(program: &Program) -> bool {
+    program.name.ends_with("/cron") || program.name.contains("/worker-")
+}
+
+/// A description with its programs and its files.
+struct Release {
+    layout: Layout,
+    tools: Tools,
+    listing: Listing,
+}
+
+impl Release {
+    fn of(place: &Place, site: Site) -> Res<Release> {
+        let (tools, listing) = (tools::find(place, &site)?, Listing::of(&site.application, place)?);
+        Ok(Release { layout: Layout::new(place, site)?, tools, listing })
+    }
+
+    fn plan<T>(&self, work: impl FnOnce(&Planner<'_>) -> Res<T>) -> Res<T> {
+        work(&Planner { layout: &self.layout, tools: &self.tools, code: &self.layout.code_digest() })
+    }
+
+    fn programs(&self) -> Res<Vec<Program>> {
+        self.plan(|planner| planner.units())?.into_iter().map(Unit::write).collect()
+    }
+
+    /// Copies the release's shared files through a node that serves. If that node fails, another one is used.
+    async fn seed(&self, ctx: &Context, replaces: bool, step: &Step<'_>) -> Res<()> {
+        let through =
+            |slot| seed::seed(&self.listing, &ctx.place, &ctx.place.mount(slot), replaces, step).map(drop);
+        match through(serving_node(ctx).await?) {
+            Err(_) => through(serving_node(ctx).await?),
+            done => done,
+        }
+    }
+}
+
+/// While this exists, no other command changes the site.
+pub struct Switch<'a> {
+    ctx: &'a Context,
+    new: Release,
+    /// `None` before the first release.
+    old: Option<Site>,
+    _only: Lock,
+}
+
+impl<'a> Switch<'a> {
+    /// Gives each node its copy of the release, and checks all that can be checked. Visitors notice nothing.
+    pub async fn prepare(ctx: &'a Context, site: Site) -> Res<Switch<'a>> {
+        let (_only, step) = (up::only_me(ctx)?, ctx.step("release", "giving each node its copy"));
+        let (old, new) = (Site::load(&ctx.place)?, Release::of(&ctx.place, site)?);
+        new.listing.install(&new.layout, &step)?;
+        up::check_addresses(&new.plan(|planner| planner.units())?, &plan::read(&ctx.place))?;
+        let nginx = new.plan(|planner| planner.trial_of_nginx())?.write()?;
+        let tried = Command::new(&nginx.program)
+            .args(&nginx.arguments)
+            .args(["-t", "-q"])
+            .current_dir(&nginx.directory)
+            .output();
+        let tried = tried.map_err(|e| Fail::unfit("can't run NGINX", e.to_string()))?;
+        if !tried.status.success() {
+            let said = String::from_utf8_lossy(&tried.stderr);
+            let why = said.lines().next().map(|line| line.split_once(": ").map_or(line, |(_, rest)| rest));
+            return Err(Fail::usage(
+                "NGINX refuses the project's locations or routes",
+                why.unwrap_or_default(),
+            )
+            .next(format!("see what it was given: {}", nginx.directory.join("nginx.conf").display())));
+        }
+        new.seed(ctx, false, &step).await?;
+        step.done("");
+        Ok(Switch { ctx, new, old, _only })
+    }
+
+    pub fn layout(&self) -> &Layout {
+        &self.new.layout
+    }
+
+    /// The answers of the running balancers to `show stat`.
+    async fn statistics(&self) -> Res<Vec<String>> {
+        let mut all = Vec::new();
+        for unit in talk::units(&self.ctx.place).await? {
+            if unit.name.starts_with("lb") && unit.state == NodeState::Running {
+                all.push(balance::ask(self.layout(), &unit.name, "show stat").await);
+            }
+        }
+        Ok(all)
+    }
+
+    /// Waits until all balancers meet a condition on each row of their statistics. False if that takes too long.
+    async fn until(&self, patience: Duration, holds: impl Fn(&[&str]) -> bool) -> Res<bool> {
+        let deadline = Instant::now() + patience;
+        loop {
+            tokio::time::sleep(LOOK_EVERY).await;
+            let all = self.statistics().await?;
+            // The manual of HAProxy, section 9.1, fixes the order of the columns.
+            let rows =
+                all.iter().flat_map(|text| text.lines()).map(|line| line.split(',').collect::<Vec<_>>());
+            let is_met = !all.contains(&String::new())
+                && rows.filter(|row| row.len() > 17).all(|row| holds(&row));
+            if is_met || Instant::now() >= deadline {
+                return Ok(is_met);
+            }
+        }
+    }
+
+    /// Stops the cron jobs and the workers, closes the gate, and makes the release's services and shared files ready for a
+    /// hook. Returns the time at which the gate was closed.
+    pub async fn hold(&self) -> Res<Instant> {
+        let (ctx, step) = (self.ctx, self.ctx.step("hold", "stopping the cron jobs, and holding requests"));
+        let mut running = plan::read(&ctx.place);
+        running.retain(|program| !is_background(program));
+        if !running.is_empty() {
+            unit::follow(ctx, &running).await?;
+        }
+        let began = Instant::now();
+        home::remove(&gate(&ctx.place))?;
+        let is_idle =
+            |row: &[&str]| !(row[0].starts_with("reads") || row[0].starts_with("writes")) || row[4] == "0";
+        if !self.until(FINISH_MAX, is_idle).await? {
+            ctx.note(&format!("requests that have run for {} s may be cut off", FINISH_MAX.as_secs()));
+        }
+        let with = &self.layout().site.with;
+        if running.is_empty() || self.old.as_ref().is_none_or(|old| !with.is_subset(&old.with)) {
+            let mut programs = self.new.programs()?;
+            programs.retain(|program| !is_background(program));
+            up::start(ctx, &programs, |late| step.now(late)).await?;
+        }
+        self.new.seed(ctx, true, &step).await?;
+        step.done("");
+        Ok(began)
+    }
+
+    /// Runs the programs of a release, empties the CDN, opens the gate, and then starts the cron jobs and the workers.
+    /// Returns the time at which the gate was opened.
+    async fn serve(&self, release: &Release, step: &Step<'_>) -> Res<Instant> {
+        let (ctx, layout, all) = (self.ctx, &release.layout, release.programs()?);
+        let serving: Vec<Program> = all.iter().filter(|program| !is_background(program)).cloned().collect();
+        up::start(ctx, &serving, |late| step.now(late)).await?;
+        for copy in layout.cdns() {
+            let purge = Request::get("/.plait/purge").with("fastly-key", &layout.site.password);
+            // A point that is down comes back empty.
+            let _ = purge.send(layout.at(Host::Cdn(*copy), port::HTTP), layout.scaled(ASK_MAX)).await;
+        }
+        // The checks that have failed during the restart must not take a node out after the gate has opened.
+        let units = talk::units(&ctx.place).await?;
+        let runs = |name: String| units.iter().any(|it| it.name == name && it.state == NodeState::Running);
+        for machine in layout.machines() {
+            if ["gateway", "nginx", "php"].iter().all(|level| runs(format!("{machine}/{level}"))) {
+                balance::ask(layout, &format!("{machine}/gateway"), "set server web/nginx health up").await;
+            }
+        }
+        // A server that is about to go out has a state such as `UP 1/2`.
+        let is_steady = |row: &[&str]| if row[1] == "BACKEND" { row[17] == "UP" } else { !row[17].contains('/') };
+        self.until(SERVING_MAX, |row| row[0] != "alive" || is_steady(row)).await?;
+        open_gate(&ctx.place)?;
+        let opened = Instant::now();
+        unit::follow(ctx, &all).await.map(|()| opened)
+    }
+
+    /// Makes the new release the present one. Returns the time at which requests went on.
+    pub async fn switch(&self) -> Res<Instant> {
+        let step =
+            self.ctx.step("switch", format!("switching to {}", self.layout().site.application.title()));
+        self.layout().site.save(&self.ctx.place)?;
+        let opened = self.serve(&self.new, &step).await?;
+        step.done("");
+        Ok(opened)
+    }
+
+    /// Lets the old release serve again. Without one, it ends the site's programs.
+    pub async fn go_back(&self) -> Res<()> {
+        let Some(old) = self.old.clone() else {
+            home::remove(&Site::path(&self.ctx.place))?;
+            return unit::follow(self.ctx, &[]).await;
+        };
+        let step = self.ctx.step("back", format!("going on with {}", old.application.title()));
+        old.save(&self.ctx.place)?;
+        let old = Release::of(&self.ctx.place, old)?;
+        // Without a node that serves, the files can't be put back. The next deploy or `plait site up` does it.
+        if account::all(&self.ctx.place, ASK_MAX).await.iter().any(|account| account.serves()) {
+            old.seed(self.ctx, true, &step).await.unwrap_or_else(|fail| self.ctx.note(&fail.to_string()));
+        }
+        self.serve(&old, &step).await?;
+        step.done("");
+        Ok(())
+    }
+
+    /// Fails if the application answers its first page with an error.
+    pub async fn check(&self) -> Res<()> {
+        let slot = serving_node(self.ctx).await?;
+        match up::first_page(self.ctx, self.layout(), slot).await {
+            Err(_) => up::first_page(self.ctx, self.layout(), serving_node(self.ctx).await?).await,
+            done => done,
+        }
+    }
+
+    /// Removes the copies of all releases but the present one and the one before.
+    pub fn tidy(&self) -> Res<()> {
+        let cloud = self.layout().site.cloud().into_iter();
+        let trees = cloud.flat_map(|cloud| [&cloud.tree].into_iter().chain(&cloud.tree_before));
+        let kept: Vec<PathBuf> = trees.map(|tree| dir(&self.ctx.place, tree)).collect();
+        let all = std::fs::read_dir(self.ctx.place.site().join("releases")).into_iter().flatten().flatten();
+        all.map(|entry| entry.path())
+            .filter(|path| !kept.contains(path))
+            .try_for_each(|path| home::remove_tree(&path))
+    }
+}
