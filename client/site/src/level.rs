@@ -22,7 +22,7 @@ use minijinja::{Environment, UndefinedBehavior};
 use plait_control::fail::{Fail, Res};
 use plait_control::home;
 use plait_control::slot::Slot;
-use plait_control::supervise::plan::{Check, Program};
+use plait_control::supervise::plan::{self, Check, Program};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::path::{Path, PathBuf};
@@ -34,6 +34,10 @@ const GENERATED: &str = "generated.txt";
 const START_MAX: Duration = Duration::from_secs(30);
 const SLOW_START_MAX: Duration = Duration::from_secs(400);
 const INHERITED: [&str; 3] = ["PATH", "TZ", "LD_LIBRARY_PATH"];
+
+fn inherited(value: impl Fn(&str) -> Option<String>) -> impl Iterator<Item = (String, String)> {
+    INHERITED.iter().filter_map(move |name| Some(((*name).to_owned(), value(name)?)))
+}
 
 /// True if a unit of a site could have this name, or a web node.
 pub fn is_unit_name(name: &str) -> bool {
@@ -194,8 +198,12 @@ impl Planner<'_> {
 
     fn unit(&self, name: &str, owner: Option<Slot>, program: &Path, arguments: &[&str]) -> Unit {
         let directory = self.layout.unit_dir(name);
-        let inherited =
-            INHERITED.iter().filter_map(|name| Some(((*name).to_owned(), std::env::var(name).ok()?)));
+        // A running site keeps the values with which it began. Otherwise a command from another shell would restart all of it.
+        let running = plan::read(&self.layout.place).into_iter().find(|program| program.name == "network");
+        let inherited = inherited(|name| match &running {
+            Some(program) => program.environment.get(name).cloned(),
+            None => std::env::var(name).ok(),
+        });
         let own =
             [("HOME".to_owned(), directory.display().to_string()), ("LANG".to_owned(), "C.UTF-8".to_owned())];
         let program = Program {

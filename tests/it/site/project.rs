@@ -224,7 +224,9 @@ fn a_commit_is_promoted_under_load(project: &Project) {
             "only what has run on integration",
             "plait deploy integration",
         );
-        assert_eq!(project.plait("deploy --json").ok().json()["is_build_reused"], false);
+        let from_another_shell = format!("{}:/elsewhere", std::env::var("PATH").unwrap_or_default());
+        let deployed = run(project.command("deploy --json").env("PATH", from_another_shell), LIMIT);
+        assert_eq!(deployed.ok().json()["is_build_reused"], false);
         all_see([2, 1, 1]);
         assert_eq!(
             project.plait("environment promote --json").ok().json()["deployed"]["is_build_reused"],

@@ -16,7 +16,7 @@ use raft::{Progress, ProgressState, StateRole};
 /// A sync counts as slow after `SLOW_TICKS` ticks, and as very slow after `VERY_SLOW_TICKS` ticks.
 const SLOW_TICKS: u32 = 4;
 const VERY_SLOW_TICKS: u32 = 16;
-/// Minimum ticks between two transfers of this node for a slow disk: one minute. Each transfer disconnects the
+/// Minimum ticks between two transfers of this node for a slow disk: one minute. Each transfer pauses the
 /// cache's clients, and if all disks are slow, it gains nothing.
 const PAUSE_TICKS: u32 = 2400;
 
