@@ -169,8 +169,8 @@ impl<'a> Switch<'a> {
             // The manual of HAProxy, section 9.1, fixes the order of the columns.
             let rows =
                 all.iter().flat_map(|text| text.lines()).map(|line| line.split(',').collect::<Vec<_>>());
-            let is_met = !all.contains(&String::new())
-                && rows.filter(|row| row.len() > 17).all(|row| holds(&row));
+            let is_met =
+                !all.contains(&String::new()) && rows.filter(|row| row.len() > 17).all(|row| holds(&row));
             if is_met || Instant::now() >= deadline {
                 return Ok(is_met);
             }
@@ -224,7 +224,8 @@ impl<'a> Switch<'a> {
             }
         }
         // A server that is about to go out has a state such as `UP 1/2`.
-        let is_steady = |row: &[&str]| if row[1] == "BACKEND" { row[17] == "UP" } else { !row[17].contains('/') };
+        let is_steady =
+            |row: &[&str]| if row[1] == "BACKEND" { row[17] == "UP" } else { !row[17].contains('/') };
         self.until(SERVING_MAX, |row| row[0] != "alive" || is_steady(row)).await?;
         open_gate(&ctx.place)?;
         let opened = Instant::now();

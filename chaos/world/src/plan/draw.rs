@@ -65,7 +65,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "distant" if seed.is_multiple_of(2) => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW]),
         "triggers" => faults(seed, &kinds),
         "backups" if seed % 3 != 1 => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, PAUSE, SLOW, WIPE]),
-        "handovers" if seed % 3 == 0 => faults(seed, &[CRASH_LOOP, PARTITION, PAUSE, SLOW]),
+        "handovers" if seed.is_multiple_of(3) => faults(seed, &[CRASH_LOOP, PARTITION, PAUSE, SLOW]),
         "upgrades" => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, WIPE]),
         "backups" | "handovers" => Vec::new(),
         "queues" | "names" | "purges" | "objects" if seed % 3 != 1 => faults(seed, &kinds),

@@ -257,7 +257,10 @@ impl Server {
         client.moves = client.door == Door::Primary;
         let done = state.and_then(|state| match state.left {
             0 => self.end_resume(client, state),
-            _ => Ok(client.resuming = Some(state)),
+            _ => {
+                client.resuming = Some(state);
+                Ok(())
+            }
         });
         if let Err(fail) = done {
             self.fail(&fail, &mut client.out, start);

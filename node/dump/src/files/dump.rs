@@ -148,7 +148,7 @@ impl Dump<'_> {
             let bytes = content.get(from..from + part.bytes as usize).context("a content is too short")?;
             plain.0.write_all_at(bytes, part.at)?;
             // This starts the writing to the disk, and does not wait for it.
-            let _ = fadvise(&plain.0, part.at, NonZeroU64::new(part.bytes.into()), Advice::DontNeed);
+            let _ = fadvise(&plain.0, part.at, NonZeroU64::new(part.bytes), Advice::DontNeed);
         }
         // A node's log may be on the same disk. Its syncs would wait for all that the kernel writes at one time.
         self.parts.last().map_or(Ok(()), |(plain, _)| plain.0.sync_data())?;

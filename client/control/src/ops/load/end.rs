@@ -125,9 +125,7 @@ async fn read(
 /// Waits until all serving nodes (at least two) are at the same position. Returns whether their hash chains
 /// are equal at that position.
 async fn settle(place: &Place, waiting: &impl Fn(&str)) -> Option<bool> {
-    // A single node has nothing to be compared with.
-    let is_single = crate::cluster::slots(place).len() == 1;
-    let deadline = Instant::now() + if is_single { Duration::ZERO } else { SETTLE_MAX };
+    let deadline = Instant::now() + SETTLE_MAX;
     loop {
         let accounts = account::all(place, ASK_MAX).await;
         let agree = account::chains_agree(&accounts);
