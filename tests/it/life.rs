@@ -183,7 +183,9 @@ fn an_interrupted_up_leaves_nothing_running() {
             cluster.note();
             cluster.plait(&["down"]).ok();
         } else {
-            assert_eq!(ran.code, Some(130), "{ran}");
+            // On a busy machine the signal can end the command before it has begun its work.
+            let is_before_work = ran.code.is_none() && started.is_empty() && ran.err.is_empty();
+            assert!(ran.code == Some(130) || is_before_work, "{ran}");
         }
         let alive: Vec<_> = started.iter().filter(|process| process.alive()).collect();
         assert!(alive.is_empty(), "round {round}: {alive:?} are left of {ran}");

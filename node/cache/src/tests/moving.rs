@@ -39,6 +39,7 @@ fn moved(before: &str, meanwhile: &str, after: &str) -> String {
     send(&mut pair, MOVER, before.as_bytes());
     let luggage = leave(&mut pair, after);
     send(&mut pair, OTHER, meanwhile.as_bytes());
+    pair.open(MOVER);
     send(&mut pair, MOVER, &luggage)
 }
 
@@ -95,7 +96,9 @@ fn the_command_of_a_move_gives_a_stranger_nothing() {
     send(&mut pair, OTHER, b"CONFIG SET requirepass secret");
     for lines in ["plait.resume 1 0 0 0 0\nSET k v", "plait.resume 0 0 0 0 31\nSET k v", "plait.resume x"] {
         pair.open(MOVER);
-        assert!(send(&mut pair, MOVER, lines.as_bytes()).starts_with('-'), "{lines}");
+        // The flags 31 switch the stranger's own answers off.
+        let answer = send(&mut pair, MOVER, lines.as_bytes());
+        assert!(answer.starts_with('-') || answer.is_empty() && lines.contains("31"), "{lines}: {answer}");
     }
     assert_eq!(send(&mut pair, OTHER, b"EXISTS k"), ":0 ");
 }
