@@ -20,7 +20,7 @@ use plait_base::{Index, Mono};
 use plait_wire::resp::Reply;
 use std::time::Duration;
 
-/// The command with which a moved client begins. Its arguments are the fields of [`Resuming`].
+/// The command with which a moved client begins. Its arguments are the fields of `Resuming`.
 pub const RESUME: &str = "plait.resume";
 /// A new primary keeps its first messages for subscribers that are still on their way, within these bounds.
 const MISSED_BYTES_MAX: usize = 8 << 20;
