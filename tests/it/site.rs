@@ -46,10 +46,14 @@ fn fetch(address: &str, options: &[&str]) -> Page {
 
 impl Site {
     fn new(number: u16) -> Site {
+        Site::at(31_200 + 100 * number)
+    }
+
+    fn at(base: u16) -> Site {
         let home =
-            std::env::temp_dir().join(format!("plait site {} it's $a \"b\" #{number};", std::process::id()));
+            std::env::temp_dir().join(format!("plait site {} it's $a \"b\" #{base};", std::process::id()));
         std::fs::create_dir_all(&home).expect("a temporary directory");
-        Site { home, base: 31_200 + 100 * number }
+        Site { home, base }
     }
 
     fn command(&self, words: &[&str]) -> Command {

@@ -14,7 +14,7 @@ use plait_control::fail::{Code, Fail, Res};
 use plait_control::home::{self, Place};
 use plait_control::ops::up::{self, Up};
 use plait_control::ops::{down, ready};
-use plait_control::ports::{BLOCK, Block, DEFAULT_BASE};
+use plait_control::ports::{self, BLOCK, Block, DEFAULT_BASE};
 use plait_control::slot::Slot;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use serde_json::{Value, json};
@@ -65,12 +65,8 @@ async fn fetch(repository: &Repository, backup: &Backup) -> Res<PathBuf> {
 
 /// The first block from `first` on that is free, and belongs to no cluster.
 pub fn free_base(place: &Place, first: u16) -> Res<u16> {
-    let base = |name: &String| Some(Cluster::load(&Place::new(place.home.clone(), name).ok()?).ok()?.base);
-    let taken: Vec<u16> = home::names(&place.home).iter().filter_map(base).collect();
-    let from = |base: u16| (base..=u16::MAX).step_by(BLOCK.into()).filter_map(|base| Block::new(base).ok());
-    let mut blocks = from(first).chain(from(DEFAULT_BASE));
-    let free = blocks.find(|block| !taken.contains(&block.base()) && block.is_free());
-    free.map(Block::base).ok_or_else(|| {
+    let from = |base: u16| (base..=u16::MAX).step_by(BLOCK.into());
+    ports::first_free(place, from(first).chain(from(DEFAULT_BASE))).map(Block::base).ok_or_else(|| {
         Fail::unfit("no block of ports is free", "each has a port that is taken")
             .next("choose one: --port-base N")
     })

@@ -5,11 +5,14 @@
 //! ports. `plait_proto::doors` lists the purpose of each port. The supervisor binds its own ports first and
 //! holds them until it exits, so two clusters can't use the same block.
 
+use crate::cluster::Cluster;
 use crate::fail::{Fail, Res};
+use crate::home::{self, Place};
 use crate::process;
 use crate::slot::Slot;
 use plait_proto::doors::{self, DOORS, Door, Kind};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
+use std::ops::RangeInclusive;
 
 pub const DEFAULT_BASE: u16 = 13300;
 pub const BLOCK: u16 = 100;
@@ -111,6 +114,15 @@ impl Block {
         self.taken().is_none() && TcpListener::bind(local(self.console())).is_ok()
     }
 
+    /// True if the kernel may give one of its ports to any outgoing connection, so that a restarting node can lose it.
+    pub fn is_ephemeral(self) -> bool {
+        self.meets(&ephemeral())
+    }
+
+    fn meets(self, ports: &RangeInclusive<u16>) -> bool {
+        self.0 <= *ports.end() && *ports.start() < self.0 + BLOCK
+    }
+
     /// Creates the error for a port that is in use. The message names the process that holds the port and
     /// suggests two solutions.
     pub fn refusal(self, name: &str, port: u16) -> Fail {
@@ -138,6 +150,27 @@ impl Block {
     pub fn after(self) -> impl Iterator<Item = Block> {
         (self.0..=LAST_BASE).step_by(usize::from(BLOCK)).skip(1).map(Block)
     }
+}
+
+fn ephemeral() -> RangeInclusive<u16> {
+    let text = std::fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();
+    let mut ends = text.split_whitespace().filter_map(|word| word.parse().ok());
+    ends.next().unwrap_or(32_768)..=ends.next().unwrap_or(60_999)
+}
+
+/// The first of these blocks that is free, and shares no port with a cluster beside `place`, even one that is down.
+/// A block with ephemeral ports is the last resort.
+pub fn first_free(place: &Place, bases: impl Iterator<Item = u16>) -> Option<Block> {
+    let clusters = home::names(&place.home).into_iter().map(|name| Place { name, ..place.clone() });
+    let used: Vec<u16> = clusters.filter_map(|place| Some(Cluster::load(&place).ok()?.base)).collect();
+    in_order(bases, &used, &ephemeral()).into_iter().find(|block| block.is_free())
+}
+
+fn in_order(bases: impl Iterator<Item = u16>, used: &[u16], ephemeral: &RangeInclusive<u16>) -> Vec<Block> {
+    let unused = bases.filter(|base| used.iter().all(|other| other.abs_diff(*base) >= BLOCK));
+    let mut blocks: Vec<Block> = unused.filter_map(|base| Block::new(base).ok()).collect();
+    blocks.sort_by_key(|block| block.meets(ephemeral));
+    blocks
 }
 
 /// A human-readable name for a port, as in `SQL of n2`.
@@ -221,6 +254,13 @@ mod tests {
         ports.dedup();
         assert_eq!(ports.len(), 20);
         assert!(Block::new(80).is_err() && Block::new(65_500).is_err());
+    }
+
+    #[test]
+    fn a_search_avoids_other_clusters_and_prefers_ports_that_are_not_ephemeral() {
+        let bases = [32_400, 32_500, 32_600, 32_700, 60_950, 61_000, 65_500];
+        let order = in_order(bases.into_iter(), &[32_450], &(32_768..=60_999));
+        assert_eq!(order, [32_600, 61_000, 32_700, 60_950].map(Block));
     }
 
     #[test]

@@ -84,15 +84,9 @@ fn integration(ctx: &Context) -> Context {
 fn free_base(ctx: &Context) -> Res<u16> {
     let usual = std::env::var("PLAIT_PORT_BASE").ok().and_then(|text| text.parse().ok());
     let usual = usual.or_else(|| Some(Cluster::load(&ctx.place).ok()?.base)).unwrap_or(ports::DEFAULT_BASE);
-    let clusters = home::names(&ctx.place.home).into_iter().map(|name| Place { name, ..ctx.place.clone() });
-    let used: Vec<u16> = clusters.filter_map(|place| Some(Cluster::load(&place).ok()?.base)).collect();
     let above = (1..).map_while(|n| usual.checked_add(n * BLOCK)).take(200);
-    let mut blocks = above
-        .chain((1..).map_while(|n| usual.checked_sub(n * BLOCK)).take(200))
-        .filter_map(|base| Block::new(base).ok());
-    let free =
-        blocks.find(|block| used.iter().all(|base| base.abs_diff(block.base()) >= BLOCK) && block.is_free());
-    free.map(Block::base).ok_or_else(|| {
+    let below = (1..).map_while(|n| usual.checked_sub(n * BLOCK)).take(200);
+    ports::first_free(&ctx.place, above.chain(below)).map(Block::base).ok_or_else(|| {
         Fail::unfit("no block of ports is free for the lab", format!("the blocks around {usual} are taken"))
             .next("set PLAIT_PORT_BASE")
     })

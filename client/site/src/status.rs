@@ -219,16 +219,25 @@ pub async fn status(ctx: &Context, layout: &Layout) -> Res<Status> {
     })
 }
 
-/// Waits until every unit that runs is healthy.
+/// A unit that is not healthy, and can become so by itself. A machine gets no requests while one of its units is down.
+fn late(units: &[Unit]) -> Option<&Unit> {
+    fn machine(unit: &Unit) -> Option<&str> {
+        let (machine, level) = unit.name.split_once('/')?;
+        ["gateway", "nginx", "php"].contains(&level).then_some(machine)
+    }
+    let is_down = |unit: &&Unit| unit.state != NodeState::Running && unit.word != "restarting";
+    let crippled: BTreeSet<&str> = units.iter().filter(is_down).filter_map(machine).collect();
+    units.iter().find(|unit| {
+        !unit.healthy && !is_down(unit) && machine(unit).is_none_or(|machine| !crippled.contains(machine))
+    })
+}
+
+/// Waits until every unit is healthy that can be so without help.
 pub async fn whole(ctx: &Context, layout: &Layout) -> Res<Status> {
     let deadline = Instant::now() + ctx.patience(WHOLE_MAX);
     loop {
         let status = status(ctx, layout).await?;
-        let late = status
-            .units
-            .iter()
-            .find(|unit| unit.state == NodeState::Running && !unit.healthy || unit.word == "restarting");
-        match late {
+        match late(&status.units) {
             None => return Ok(status),
             Some(_) if Instant::now() < deadline => tokio::time::sleep(LOOK_EVERY).await,
             Some(unit) => {

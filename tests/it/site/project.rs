@@ -38,9 +38,9 @@ impl Drop for Leave<'_> {
 }
 
 impl Project {
-    /// The shop, with the probe, and with hooks that are phases.
-    fn new(number: u16) -> Project {
-        let site = Site::new(number);
+    /// The shop, with the probe, and with hooks that are phases. Its clusters take the blocks from `base` on.
+    fn new(base: u16) -> Project {
+        let site = Site::at(base);
         site.plait(&["project", "init", "My shop"]).ok();
         let project = Project { dir: site.home.join("My shop"), site };
         fs::create_dir(project.signal("")).expect("a directory");
@@ -287,7 +287,7 @@ fn each_forbidden_move_is_refused(project: &Project) {
 
 #[test]
 fn a_commit_goes_from_integration_to_production() {
-    let project = Project::new(10);
+    let project = Project::new(16_400);
     let first = project.commit(1);
     for branch in ["staging", "production", "master"] {
         project.git(&["branch", "-f", branch, &first]);
@@ -423,7 +423,7 @@ fn failed_hooks_and_the_way_back(project: &Project) {
 
 #[test]
 fn a_deploy_meets_a_failure_in_each_phase() {
-    let project = Project::new(14);
+    let project = Project::new(17_300);
     stage(&project, 1);
     if project.up("staging") {
         a_node_dies_in_each_phase(&project);
@@ -434,7 +434,7 @@ fn a_deploy_meets_a_failure_in_each_phase() {
 
 #[test]
 fn the_files_of_a_project_configure_its_site() {
-    let project = Project::new(15);
+    let project = Project::new(17_700);
     let rules = "            rules:\n                '\\.secret$': { allow: false }\n            headers: { X-Note: 'a \"b\" $c;' }\n";
     project.edit(APP, "        \"/media\":\n", &format!("{rules}        \"/media\":\n"));
     project.edit(

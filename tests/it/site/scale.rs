@@ -114,6 +114,7 @@ fn a_rotation_resizes_php_and_keeps_sessions(site: &Site) {
     let count = || site.get("/count", &["-H", "Cookie: PHPSESSID=stays", "-d", "a=1"]).body;
     assert_eq!(count(), "1");
     site.plait(&["kill", "n2/php"]).ok();
+    becomes(site, "n2/gateway", "taken out");
     assert!(site.plait(&["rotate", "--plan", "pro12"]).refused(6).err.contains("n2/php is killed"));
     site.plait(&["start", "n2/php"]).ok();
     let balancer = site.unit("lb1")["pid"].clone();

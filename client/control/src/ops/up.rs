@@ -422,6 +422,12 @@ fn choose_block(ctx: &Context, args: &Options, cluster: &mut Cluster, fresh: boo
         if let Some((name, port)) = block.taken() {
             return Err(refusal(ctx, block, &name, port));
         }
+        if block.is_ephemeral() && !Block::new(DEFAULT_BASE)?.is_ephemeral() {
+            ctx.note(&format!(
+                "Linux also gives ports of block {base} to outgoing connections, so a node may fail to start; \
+                 blocks near {DEFAULT_BASE} are safe"
+            ));
+        }
         if !fresh && base != cluster.base {
             ctx.note(&format!("moved from port base {} to {base}, and keeps it", cluster.base));
         }
