@@ -42,6 +42,9 @@ pub struct Plan {
     /// For each node, the time in ms after which it starts with a build that knows newer versions. Empty: never.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub upgrades_ms: Vec<u64>,
+    /// True if n1 is the whole cluster.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub single: bool,
     /// Minimum time that a node needs for one step, in microseconds. The maximum is twice that.
     #[serde(default = "step_us")]
     pub step_us: u64,
@@ -537,6 +540,7 @@ pub enum BadPlan {
     Schema(String),
     Slot { fault: u32, slot: u8 },
     Times { fault: u32 },
+    Single { fault: u32 },
     Load(String),
     Bound { what: &'static str, got: u64, max: u64 },
     Rate { fault: u32 },
@@ -555,6 +559,9 @@ impl std::fmt::Display for BadPlan {
             }
             BadPlan::Rate { fault } => {
                 write!(f, "fault {fault} leaves a link no byte a second; what carries nothing is `one_way`")
+            }
+            BadPlan::Single { fault } => {
+                write!(f, "fault {fault} names n2 or n3, and the cluster of a `single` plan has only n1")
             }
             BadPlan::Times { fault } => write!(f, "fault {fault} ends before it begins"),
             BadPlan::Load(kind) => {
@@ -595,6 +602,9 @@ impl Plan {
             if slots.len() == 2 && slots[0] == slots[1] {
                 return Err(BadPlan::Slot { fault: fault.id, slot: slots[0] });
             }
+            if self.single && slots.iter().any(|slot| *slot != 1) {
+                return Err(BadPlan::Single { fault: fault.id });
+            }
             if fault.until_ms < fault.at_ms {
                 return Err(BadPlan::Times { fault: fault.id });
             }
@@ -623,10 +633,16 @@ impl Plan {
             None => "the plan has no such workload",
             Some(load) if op.client >= load.clients => "its workload has fewer clients",
             Some(_) if Slot::new(op.node).is_none() => "nodes are 1, 2 and 3",
+            Some(_) if self.single && op.node != 1 => "the cluster has only node 1",
             Some(_) if op.op > OPS_MAX => "its number is too high",
             Some(_) => return Ok(()),
         };
         Err(BadPlan::Op { op: op.op, why })
+    }
+
+    /// The nodes of the cluster.
+    pub fn slots(&self) -> &'static [Slot] {
+        &Slot::ALL[..if self.single { 1 } else { 3 }]
     }
 
     pub fn json(&self) -> String {

@@ -160,6 +160,8 @@ impl Bug {
                 S::TombstonesForgotten => &["checkpoint", "linear"],
                 S::HashOrder | S::ClockRead => &["chain", "twin"],
                 S::IdMarkLost | S::IdsInterleaved => &["ids"],
+                // If the first row is still there, the second one is refused as a duplicate.
+                S::DenseBlocksOverlap => &["ids", "defect"],
                 S::UniqueNotCertified | S::CollationNotCertified => &["seats"],
                 S::AdditionLost | S::OldRowNewSchema | S::TriggerSkipped => &["count"],
                 S::SnapshotMovesBlindly => &["count", "total", "linear", "skew", "list", HISTORY],
@@ -202,6 +204,7 @@ impl Bug {
             Bug::Files(files::Bug::BackupUnpinsContents) => "backups",
             Bug::Cache(cache::Bug::MovedCommandRepeated) => "handovers",
             Bug::Store(store::Bug::AgreedByTwo) => "upgrades",
+            Bug::Store(store::Bug::DenseBlocksOverlap) | Bug::Files(files::Bug::SingleSkipsDisk) => "single",
             Bug::Store(store::Bug::CollationNotCertified) => "names",
             Bug::Store(store::Bug::TriggerSkipped) => "triggers",
             Bug::Store(store::Bug::PurgedUnderOthers | store::Bug::RemovalNotExported) => "purges",

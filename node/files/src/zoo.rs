@@ -41,4 +41,6 @@ plait_base::planted_bugs! {
     NamedFileFreed,
     /// The contents of removed files are dropped although a backup still needs them.
     BackupUnpinsContents,
+    /// A single node puts a large write into the log before its content is on disk.
+    SingleSkipsDisk,
 }

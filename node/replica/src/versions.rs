@@ -65,7 +65,8 @@ impl Replica {
             return;
         }
         self.agreement.due = now.mono + self.config.limits.lease;
-        if let Some(edit) = self.rooms.store.state.versions_edit(self.config.slot, self.config.versions) {
+        let (store, config) = (&self.rooms.store.state, &self.config);
+        if let Some(edit) = store.versions_edit(config.slot, config.versions, config.single) {
             // A proposal that is refused or lost is made again.
             let _ = self.consensus.propose(now, Room::Store, Op::Edit(edit).encode());
         }

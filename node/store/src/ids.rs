@@ -219,6 +219,7 @@ impl IdBlocks {
         blocks.reserved += (last - first).unsigned_abs() / 3 + 1;
         match blocks.left.back_mut() {
             Some((_, before)) if before.checked_add(3) == Some(first) => *before = last,
+            _ if step == 1 && zoo::on(Bug::DenseBlocksOverlap) => blocks.left.push_back((first - 3, last)),
             _ => blocks.left.push_back((first - (3 - step), last)),
         }
         if blocks.left.len() > BLOCKS_MAX {

@@ -76,7 +76,8 @@ impl Store {
     }
 
     /// The edit that node `me` must propose next, if any: its announcement, or else a higher agreement.
-    pub fn versions_edit(&self, me: Slot, own: Versions) -> Option<Edit> {
+    /// With `is_single`, that node is the whole cluster.
+    pub fn versions_edit(&self, me: Slot, own: Versions, is_single: bool) -> Option<Edit> {
         let read = |slot: Option<Slot>| {
             let value = self.object(&name(slot), self.applied());
             (
@@ -89,7 +90,7 @@ impl Store {
         if *announced != own {
             return Some(Edit::of(announcement.name.clone(), announcement.before.take(), Some(own.encode())));
         }
-        let counted = nodes.iter().skip(usize::from(zoo::on(Bug::AgreedByTwo)));
+        let counted = nodes.iter().filter(|_| !is_single).skip(usize::from(zoo::on(Bug::AgreedByTwo)));
         let common = counted.map(|(announced, _)| *announced).fold(own, Versions::lowest);
         // The announcements are part of the edit, so it is refused if a node has gone back to an older build meanwhile.
         let changes = nodes.into_iter().map(|(_, unchanged)| unchanged);

@@ -59,4 +59,6 @@ plait_base::planted_bugs! {
     RenameHalfDone,
     /// The cluster agrees on new versions although only two nodes know them.
     AgreedByTwo,
+    /// A block of ids of a single node begins with the last id of the block before it.
+    DenseBlocksOverlap,
 }

@@ -31,6 +31,8 @@ pub struct Acks {
     /// Maps each seqno to the lowest applied index observed on a node that had applied the seqno.
     index_of: BTreeMap<u64, u64>,
     pub checked: u64,
+    /// True if the cluster has one node. Its disk is then the majority.
+    pub is_single: bool,
 }
 
 /// The part of the log that a restart would find on a node's disk.
@@ -128,9 +130,9 @@ impl Acks {
         let alike = |term: &Option<u64>| terms.iter().filter(|t| t.is_some() && *t == term).count();
         let has = snapshots + terms.iter().map(alike).max().unwrap_or(0);
         self.checked += 1;
-        if has < 2 {
+        if has < if self.is_single { 1 } else { 2 } {
             return Err(format!(
-                "{slot} says yes to seqno {seqno} at index {index}, which {has} of three disks have for sure: terms {terms:?}"
+                "{slot} says yes to seqno {seqno} at index {index}, which {has} of the disks have for sure: terms {terms:?}"
             ));
         }
         Ok(())

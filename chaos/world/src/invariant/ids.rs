@@ -3,7 +3,7 @@
 //! Why it must hold: the node in slot s assigns only ids ≡ s (mod 3). It takes them from ranges that are
 //! reserved through the log before the first id is used. It never returns to lower ids, even after a crash or
 //! after a row was deleted. So each id that was acknowledged, or was found in the table, belongs to one
-//! transaction for ever.
+//! transaction for ever. The only node of a cluster has all classes.
 
 use plait_base::Slot;
 use std::collections::BTreeMap;
@@ -17,8 +17,8 @@ pub struct Ids {
 impl Ids {
     /// Checks the generated `id` of transaction `op` on node `slot`. The id comes from the node's answer or from
     /// the inserted row.
-    pub fn seen(&mut self, id: i64, op: u64, slot: Slot) -> Result<(), String> {
-        if id <= 0 || id % 3 != i64::from(slot.get()) % 3 {
+    pub fn seen(&mut self, id: i64, op: u64, slot: Slot, is_single: bool) -> Result<(), String> {
+        if id <= 0 || !is_single && id % 3 != i64::from(slot.get()) % 3 {
             return Err(format!(
                 "transaction {op} on {slot} got id {id}, which is not of the class of {slot}"
             ));

@@ -61,6 +61,8 @@ const VIOLATIONS_MAX: usize = 8;
 #[derive(Debug, Default)]
 pub struct Judge {
     pub now_ns: u64,
+    /// True if the cluster has one node.
+    pub is_single: bool,
     pub violations: Vec<Violation>,
     pub ledger: ledger::Ledger,
     pub leaders: leader::Leaders,
@@ -81,6 +83,12 @@ pub struct Judge {
 }
 
 impl Judge {
+    pub fn new(is_single: bool) -> Judge {
+        let mut judge = Judge { is_single, ..Judge::default() };
+        (judge.acks.is_single, judge.stalls.is_single) = (is_single, is_single);
+        judge
+    }
+
     pub fn broken(&mut self, invariant: &str, what: String) {
         if self.violations.len() < VIOLATIONS_MAX {
             self.violations.push(Violation { invariant: invariant.to_owned(), at_ns: self.now_ns, what });

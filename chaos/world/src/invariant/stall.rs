@@ -57,6 +57,8 @@ pub struct Stalls {
     pub longest_ns: u64,
     /// For each node, the last time at which one of its transactions had waited for [`ROW_WAIT`] for a row.
     pub row_awaited_ns: [u64; 3],
+    /// True if the cluster has one node. That one must answer whenever it is sound.
+    pub is_single: bool,
 }
 
 fn touched(kind: &FaultKind) -> Vec<Slot> {
@@ -111,7 +113,8 @@ impl Stalls {
             let node = self.nodes[slot.at()];
             node.runs && node.faults == 0 && whole[slot.at()] && node.since_ns + SETTLED_NS < asked_ns
         };
-        let Some(other) = slot.others().find(|other| sound(slot) && sound(*other)) else { return Ok(()) };
+        let mut partners = slot.others().chain(self.is_single.then_some(slot));
+        let Some(other) = partners.find(|other| sound(slot) && sound(*other)) else { return Ok(()) };
         let waited_ns = now_ns.saturating_sub(asked_ns);
         self.judged += 1;
         self.longest_ns = self.longest_ns.max(waited_ns);

@@ -176,9 +176,9 @@ fn sums_ids_and_pairs() {
     assert!(total.read(n2, &[10, 20], 2).is_ok());
     assert!(total.read(n2, &[10, 21], 2).is_err() && total.read(n2, &[30], 2).is_err());
     let mut ids = ids::Ids::default();
-    assert!(ids.seen(5, 1, n2).is_ok() && ids.seen(5, 1, n2).is_ok());
-    assert!(ids.seen(5, 2, n2).is_err() && ids.seen(6, 3, n2).is_err());
-    assert!(ids.seen(3, 9, Slot::ALL[2]).is_ok());
+    assert!(ids.seen(5, 1, n2, false).is_ok() && ids.seen(5, 1, n2, false).is_ok());
+    assert!(ids.seen(5, 2, n2, false).is_err() && ids.seen(6, 3, n2, false).is_err());
+    assert!(ids.seen(3, 9, Slot::ALL[2], false).is_ok());
     assert!(skew::duty(n2, 1, &[1, 0]).is_ok() && skew::duty(n2, 1, &[0, 0]).is_err());
     assert!(skew::duty(n2, 1, &[1]).is_err());
     assert!(

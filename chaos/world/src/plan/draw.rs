@@ -19,8 +19,8 @@ use plait_base::Draws;
 /// In `triggers`, each write fires a trigger. In `purges`, rows are deleted and tombstones purged; in `objects`, tables
 /// swap their names and databases are created. Both have faults as `queues` has. In `backups`, backups are taken while
 /// nodes die, freeze and are cut off. In `handovers`, the cache's clients follow a primary that hands over.
-/// In `upgrades`, nodes die and come back with a newer build.
-pub const PROFILES: [&str; 14] = [
+/// In `upgrades`, nodes die and come back with a newer build. In `single`, the cluster has one node.
+pub const PROFILES: [&str; 15] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -35,6 +35,7 @@ pub const PROFILES: [&str; 14] = [
     "backups",
     "handovers",
     "upgrades",
+    "single",
 ];
 
 /// Start and end of each storm (a period with faults), in ms.
@@ -67,6 +68,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "backups" if seed % 3 != 1 => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, PAUSE, SLOW, WIPE]),
         "handovers" if seed.is_multiple_of(3) => faults(seed, &[CRASH_LOOP, PARTITION, PAUSE, SLOW]),
         "upgrades" => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, WIPE]),
+        "single" => faults_among(seed, &kinds_for_one_node(seed), Some(1)),
         "backups" | "handovers" => Vec::new(),
         "queues" | "names" | "purges" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
         "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "objects" => Vec::new(),
@@ -122,6 +124,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         clocks: [clock(1), clock(2), clock(3)],
         index_reads,
         upgrades_ms: Vec::new(),
+        single: false,
         limits: LimitsPlan {
             lease_ms: 300,
             lease_lag_max: *d.pick(&[8192, 64]),
@@ -160,6 +163,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "backups" => with_backups(plan),
         "handovers" => with_handovers(plan),
         "upgrades" => with_upgrades(plan),
+        "single" => with_one_node(plan),
         "triggers" => with_triggers(plan),
         "names" => namesakes(plan),
         _ => plan,
@@ -230,6 +234,27 @@ fn with_upgrades(mut plan: Plan) -> Plan {
         vec![LoadPlan { kind: "ddl".to_owned(), clients: 4, pause_us: 150_000, ..audit.clone() }, audit];
     let mut draws = Draws::new(plan.seed, "plan.upgrades", 0);
     plan.upgrades_ms = (0..3).map(|_| draws.below(15_000)).collect();
+    plan
+}
+
+/// Leaves only n1, and adds the workloads that judge its ids. In half of the seeds it gets a newer build.
+fn with_one_node(mut plan: Plan) -> Plan {
+    let audit = plan.loads.pop().expect("each plan has an audit");
+    for kind in ["inserts", "batches"] {
+        let (clients, pause_us, read_per_mille) = (2, 300_000, 300);
+        plan.loads.retain(|load| load.kind != kind);
+        plan.loads.push(LoadPlan {
+            kind: kind.to_owned(),
+            clients,
+            pause_us,
+            read_per_mille,
+            ..audit.clone()
+        });
+    }
+    plan.loads.push(audit);
+    plan.index_reads.retain(|slot| *slot == 1);
+    plan.upgrades_ms = vec![Draws::new(plan.seed, "plan.upgrades", 0).below(60_000)];
+    plan.single = true;
     plan
 }
 
@@ -518,7 +543,32 @@ fn kinds(seed: u64) -> Vec<usize> {
     kinds
 }
 
+/// A few of the kinds that need no network, and that leave a node what it has synced.
+fn kinds_for_one_node(seed: u64) -> Vec<usize> {
+    let mut kinds = vec![
+        TORN,
+        CRASH_ON,
+        KILL_ALL,
+        POWER_OFF,
+        PAUSE,
+        SLOW_CPU,
+        SYNC_ERROR,
+        KV_ERROR,
+        KV_ROT,
+        CRASH_LOOP,
+        FULL,
+        PACK_SYNC_ERROR,
+    ];
+    let mut d = Draws::new(seed, "plan.kinds.single", 0);
+    (0..KINDS.0).map(|_| kinds.remove(d.below(kinds.len() as u64) as usize)).collect()
+}
+
 fn faults(seed: u64, kinds: &[usize]) -> Vec<Fault> {
+    faults_among(seed, kinds, None)
+}
+
+/// With `only`, each fault of a node strikes that one.
+fn faults_among(seed: u64, kinds: &[usize], only: Option<u8>) -> Vec<Fault> {
     let mut faults = Vec::new();
     for (storm, (from, to)) in STORMS_MS.iter().enumerate() {
         let mut storm_draws = Draws::new(seed, "plan.victim", storm as u64);
@@ -550,7 +600,7 @@ fn faults(seed: u64, kinds: &[usize]) -> Vec<Fault> {
                 _ if WAITING.contains(&kind) => long.max(WAITING_MS_MIN),
                 _ => long,
             };
-            let victim = d.chance(500).then_some(victim);
+            let victim = only.or(d.chance(500).then_some(victim));
             let kind = one(kind, &mut d, victim);
             let long = match kind {
                 FaultKind::CrashOn { point, .. } | FaultKind::PowerOff { point } if point.is_rare() => {

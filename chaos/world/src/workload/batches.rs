@@ -1,5 +1,5 @@
 //! Batches workload: clients insert several rows with one statement, and leave the ids to the node. A library computes
-//! all ids from the first one, so the ids of one statement must be three apart.
+//! all ids from the first one, so the ids of one statement must be three apart, or one on a single node.
 
 use super::*;
 use crate::invariant::ids::Ids;
@@ -56,13 +56,13 @@ impl Workload for Batches {
                     .broken("ids", format!("id {id} belongs to transaction {op}, which inserted nothing"));
             };
             let first = *first.get_or_insert(id);
-            if id != first + 3 * place {
+            if id != first + if judge.is_single { place } else { 3 * place } {
                 judge.broken(
                     "ids",
                     format!("row {place} of transaction {op} has id {id}, and its first row {first}"),
                 );
             }
-            if let Err(why) = self.ids.seen(id, op as u64, *slot) {
+            if let Err(why) = self.ids.seen(id, op as u64, *slot, judge.is_single) {
                 judge.broken("ids", why);
             }
         }

@@ -528,7 +528,8 @@ impl Workload for Files {
         }
         let (k, which) = ((n - Slot::ALL.len()) / 3, (n - Slot::ALL.len()) % 3);
         if k == self.keys.len() {
-            if !matches!(reply, Reply::Files(Ok(_))) {
+            // A single node has nobody to ask, and must only answer.
+            if !matches!(reply, Reply::Files(Ok(_))) && !judge.is_single {
                 judge.broken("files", format!("{slot} does not get all contents from the others: {reply:?}"));
             }
             return;

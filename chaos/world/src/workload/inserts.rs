@@ -38,7 +38,7 @@ impl Inserts {
 
     fn seen(&mut self, id: i64, op: u64, judge: &mut Judge) {
         let found = match self.slot_of.get(&op) {
-            Some(slot) => self.ids.seen(id, op, *slot),
+            Some(slot) => self.ids.seen(id, op, *slot, judge.is_single),
             None => Err(format!("id {id} belongs to transaction {op}, which inserted nothing")),
         };
         if let Err(why) = found {

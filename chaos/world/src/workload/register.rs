@@ -12,7 +12,6 @@ pub struct Register {
     /// For each row: the newest value returned to a client. The next compare-and-swap uses it as the expected
     /// value.
     told: Vec<i64>,
-    judged: bool,
 }
 
 pub enum Op {
@@ -43,7 +42,7 @@ pub enum Op {
 impl Register {
     pub fn new(plan: LoadPlan) -> Register {
         let keys = plan.keys.max(1) as usize;
-        Register { plan, history: vec![Vec::new(); keys], told: vec![0; keys], judged: false }
+        Register { plan, history: vec![Vec::new(); keys], told: vec![0; keys] }
     }
 
     fn note(&mut self, key: usize, op: u64, begun_ns: u64, ended_ns: u64, kind: Kind) {
@@ -185,11 +184,12 @@ impl Workload for Register {
                 None => judge.broken("linear", format!("register {key} is gone on {slot}")),
             }
         }
-        if std::mem::replace(&mut self.judged, slot == Slot::ALL[1]) {
-            for (key, history) in self.history.iter().enumerate() {
-                if let Verdict::Not(why) = linear::check(0, history) {
-                    judge.broken("linear", format!("register {key}: {why}"));
-                }
+    }
+
+    fn judged(&mut self, judge: &mut Judge) {
+        for (key, history) in self.history.iter().enumerate() {
+            if let Verdict::Not(why) = linear::check(0, history) {
+                judge.broken("linear", format!("register {key}: {why}"));
             }
         }
     }

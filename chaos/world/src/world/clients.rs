@@ -87,7 +87,7 @@ pub(super) fn all(plan: &Plan) -> Vec<Client> {
         for local in 0..of.clients as usize {
             let number = clients.len() as u64;
             let mut draws = Draws::new(plan.seed, &format!("client.{}", of.kind), local as u64);
-            let home = Slot::ALL[(number as usize + draws.below(3) as usize) % 3];
+            let home = plan.slots()[(number as usize + draws.below(3) as usize) % plan.slots().len()];
             let listed = plan.ops.as_ref().map(|ops| {
                 let mine = |op: &&OpPlan| op.load == of.kind && op.client as usize == local;
                 let mut ops: Vec<OpPlan> = ops.iter().filter(mine).cloned().collect();
@@ -142,7 +142,7 @@ impl World {
         let roam = plan.roam_per_mille;
         let client = &mut self.clients[c];
         if client.draws.chance(roam) {
-            client.at = Slot::ALL[client.draws.below(3) as usize];
+            client.at = self.plan.slots()[client.draws.below(self.plan.slots().len() as u64) as usize];
         } else if client.draws.chance(300) {
             client.at = client.home;
         }
@@ -334,12 +334,12 @@ impl World {
         }
     }
 
-    /// Checks that each confirmed file content is on two disks, unless a node has lost its disk.
+    /// Checks that each confirmed file content is on a majority of the disks, unless a node has lost its disk.
     fn check_contents(&mut self) {
         let lost = self.hosts.iter().any(|host| host.destroyed || host.wiped || host.from_copy);
         for name in std::mem::take(&mut self.judge.confirmed) {
             let disks = self.hosts.iter().filter(|host| host.contents.is_durable(&name)).count();
-            if disks < 2 && !lost {
+            if disks < self.plan.slots().len().min(2) && !lost {
                 self.judge.broken("files", format!("a content was confirmed that is on {disks} disks"));
             }
         }

@@ -193,7 +193,7 @@ impl World {
             net: Net::new(seed, plan.net.clone()),
             connections: [None; 3],
             connecting: [false; 3],
-            judge: Judge::default(),
+            judge: Judge::new(plan.single),
             loads,
             clients,
             clerk: Clerk::new(),

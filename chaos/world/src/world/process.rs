@@ -25,9 +25,9 @@ pub(super) enum Death {
 }
 
 impl World {
-    /// Creates three empty nodes that know their cluster, and starts them.
+    /// Creates empty nodes that know their cluster, and starts them.
     pub(super) fn genesis(&mut self) {
-        for slot in Slot::ALL {
+        for slot in self.plan.slots().iter().copied() {
             let bytes = plait_replica::identity(self.cluster, slot, Incarnation(1));
             let lies = self.bug == Some(WorldBug::NoSync);
             let host = self.host(slot);
@@ -40,8 +40,8 @@ impl World {
 
     pub(super) fn start(&mut self, slot: Slot) {
         let now = self.node_now(slot);
-        let host = self.host(slot);
-        if host.runs() || host.held_down > 0 {
+        let host = &self.hosts[slot.at()];
+        if host.runs() || host.held_down > 0 || !self.plan.slots().contains(&slot) {
             return;
         }
         if host.from_copy && !self.can_be_told(slot) {
@@ -59,7 +59,7 @@ impl World {
             cluster: self.cluster,
             nonce: draw::draw(self.plan.seed, draw::stream("nonce"), slot.get().into(), life.into()) | 1,
             bootstrap: false,
-            single: false,
+            single: self.plan.single,
             avoid,
             reads: if self.plan.index_reads.contains(&slot.get()) { Reads::Index } else { Reads::Lease },
             galera_compat: false,

@@ -59,6 +59,11 @@ fn old_and_new_builds_work_together() {
     are_valid("upgrades", 3);
 }
 
+#[test]
+fn a_cluster_of_one_node_keeps_what_it_has_confirmed() {
+    are_valid("single", 4);
+}
+
 fn are_valid(profile: &str, seeds: u64) {
     for seed in 1..=seeds {
         let plan = plan::draw(seed, profile).expect("the profile exists");

@@ -74,6 +74,7 @@ impl World {
         if self.clerk.waiting.is_some() || self.finished {
             return;
         }
+        let slots = self.plan.slots();
         let (slot, request) = if !self.clerk.ready {
             let mut set_up = self.set_up();
             if self.clerk.stage == set_up.len() {
@@ -86,9 +87,9 @@ impl World {
             }
             {
                 let request = Request::Store(set_up.swap_remove(self.clerk.stage));
-                (Slot::ALL[(self.clerk.stage + self.tickets as usize) % 3], request)
+                (slots[(self.clerk.stage + self.tickets as usize) % slots.len()], request)
             }
-        } else if self.clerk.stage < 3 {
+        } else if self.clerk.stage < slots.len() {
             // First a write on each node, then a read of everything on each node.
             let op = self.judge.ledger.begin();
             self.judge.ledger.writes(op);
@@ -100,7 +101,8 @@ impl World {
             )
         } else {
             let mut requests = self.last_requests();
-            let (at, n) = ((self.clerk.stage - 3) / requests.len(), (self.clerk.stage - 3) % requests.len());
+            let reads = self.clerk.stage - slots.len();
+            let (at, n) = (reads / requests.len(), reads % requests.len());
             (Slot::ALL[at], requests.swap_remove(n).0)
         };
         let host = &self.hosts[slot.at()];
@@ -161,7 +163,8 @@ impl World {
             self.last_answer(slot, &reply, other);
         }
         self.clerk.stage += 1;
-        if self.clerk.ready && self.clerk.stage == 3 + 3 * self.last_requests().len() {
+        if self.clerk.ready && self.clerk.stage == self.plan.slots().len() * (1 + self.last_requests().len())
+        {
             for load in &mut self.loads {
                 load.judged(&mut self.judge);
             }
@@ -175,7 +178,7 @@ impl World {
     /// Checks the answer to one of the final reads.
     fn last_answer(&mut self, slot: Slot, reply: &Reply, other: Option<&plait_replica::Reply>) {
         let requests = self.last_requests();
-        match requests[(self.clerk.stage - 3) % requests.len()].1 {
+        match requests[(self.clerk.stage - self.plan.slots().len()) % requests.len()].1 {
             Some((at, n)) => match other {
                 Some(other) => self.loads[at].last_reply(slot, n, other, &mut self.judge),
                 None => self.loads[at].last_texts_check(slot, n, &reply.results, &mut self.judge),
@@ -209,6 +212,7 @@ impl World {
     /// Starts the clerk's final requests once all clients are idle and all nodes are in sync. This must happen
     /// within a time limit.
     pub(in crate::world) fn settle(&mut self, looks: &[Option<Look>; 3]) {
+        let looks = &looks[..self.plan.slots().len()];
         if self.now_ns > self.ended_ns + live::HEAL_NS_MAX {
             let why = self.what_hangs(looks);
             return self.judge.broken(
@@ -223,8 +227,9 @@ impl World {
             looks[0].as_ref().is_some_and(|first| s.seqno == first.status.seqno)
                 && s.applied_index == s.commit_index
                 && s.files.missing == 0
-                && s.voters.len() == 3
+                && s.voters.len() == looks.len()
                 && s.learners.is_empty()
+                && looks.iter().flatten().any(|other| other.status.versions[1] == s.versions[0])
         });
         if idle && whole && equal && self.clerk.ready && self.clerk.stage == 0 && self.clerk.waiting.is_none()
         {
@@ -232,7 +237,7 @@ impl World {
         }
     }
 
-    fn what_hangs(&self, looks: &[Option<Look>; 3]) -> String {
+    fn what_hangs(&self, looks: &[Option<Look>]) -> String {
         let mut parts = Vec::new();
         for (slot, look) in Slot::ALL.iter().zip(looks) {
             parts.push(match look {
@@ -241,8 +246,8 @@ impl World {
                     let s = &look.status;
                     let leader = s.leader.map_or("none".to_owned(), |l| l.to_string());
                     format!(
-                        "{slot} is {:?} (term {}, leader {leader}, commit {}, applied {}, stable {}, {} voters, {} learners, {} contents missing)",
-                        s.state, s.term, s.commit_index, s.applied_index, s.stable_index, s.voters.len(), s.learners.len(), s.files.missing
+                        "{slot} is {:?} (term {}, leader {leader}, commit {}, applied {}, stable {}, {} voters, {} learners, {} contents missing, {})",
+                        s.state, s.term, s.commit_index, s.applied_index, s.stable_index, s.voters.len(), s.learners.len(), s.files.missing, s.versions[0]
                     )
                 }
             });

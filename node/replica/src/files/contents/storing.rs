@@ -62,7 +62,10 @@ impl Storing {
     }
 
     fn is_stored(&self, is_single: bool) -> bool {
-        self.here && (is_single || self.peers.contains(&Remote::Stored) || zoo::on(Bug::ContentOnOneDisk))
+        match is_single {
+            true => self.here || zoo::on(Bug::SingleSkipsDisk),
+            false => self.here && (self.peers.contains(&Remote::Stored) || zoo::on(Bug::ContentOnOneDisk)),
+        }
     }
 }
 
