@@ -202,9 +202,9 @@ impl Deploy<'_> {
         let step = ctx.step(name, format!("running the {name} hook on {slot}"));
         let mut shell = plait_site::up::command(self.switch.layout(), slot, "/bin/sh");
         shell.envs(&hook.variables).envs(&self.files.variables);
-        Run { name, script, shell, lock: self.lock, log: &ctx.place.log(name) }
-            .run(ctx, &step, loss_of(&ctx.place, slot))
-            .await?;
+        let run = Run { name, script, shell, lock: self.lock, log: &ctx.place.log(name) };
+        let ran = run.run(ctx, &step, loss_of(&ctx.place, slot)).await;
+        self.switch.check_mounts(slot).and(ran)?;
         step.done("");
         Ok(Some(slot))
     }

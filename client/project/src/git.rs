@@ -163,18 +163,57 @@ impl Git {
         }
     }
 
-    /// Writes the files of a commit into a new directory. It uses an index of its own.
+    /// Writes the files of a commit into a new directory, with those of its submodules. It uses an index of its own.
     pub fn export(&self, commit: &str, dir: &Path) -> Res<()> {
-        let index = dir.with_extension("index");
-        home::remove(&index).and_then(|()| home::remove_tree(dir)).and_then(|()| home::make_dir(dir))?;
+        home::remove_tree(dir).and_then(|()| self.write_files(commit, dir, &dir.with_extension("index")))
+    }
+
+    fn write_files(&self, commit: &str, dir: &Path, index: &Path) -> Res<()> {
+        home::remove(index).and_then(|()| home::make_dir(dir))?;
         let git = || {
             let mut git = command(&self.top);
             let settings = ["core.autocrlf=false", "core.sparseCheckout=false", "core.splitIndex=false"];
-            git.env("GIT_INDEX_FILE", &index).args(settings.iter().flat_map(|setting| ["-c", setting]));
+            git.env("GIT_INDEX_FILE", index).args(settings.iter().flat_map(|setting| ["-c", setting]));
             git
         };
         run(git().args(["read-tree", commit]))?;
         run(git().args(["checkout-index", "--all", &format!("--prefix={}/", dir.display())]))?;
-        home::remove(&index)
+        let entries = run(git().args(["ls-files", "--stage", "-z"]))?;
+        for entry in entries.split('\0').filter_map(|entry| entry.strip_prefix("160000 ")) {
+            let Some((id, path)) = entry.split_once(" 0\t") else { continue };
+            let module = Git { top: self.top.join(path) };
+            if !module.top.join(".git").exists() || module.commit_of(id).is_none() {
+                let why =
+                    format!("{} lacks the commit {id:.7}, and Plait fetches nothing", module.top.display());
+                return Err(Fail::state(format!("the submodule {path} is missing"), why)
+                    .next("fetch it: git submodule update --init --recursive"));
+            }
+            module.write_files(id, &dir.join(path), index)?;
+        }
+        home::remove(index)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::fs;
+
+    #[test]
+    fn a_submodule_is_exported_as_committed_or_named_as_missing() {
+        let dir = std::env::temp_dir().join(format!("plait submodule {}", std::process::id()));
+        let (top, out) = (dir.join("project"), dir.join("out"));
+        let module = top.join("a theme");
+        fs::create_dir_all(&module).and_then(|()| fs::write(module.join("a.css"), "old")).expect("a file");
+        Git::init(&module, "main", "a theme").expect("a repository");
+        let git = Git::init(&top, "main", "a project").expect("a repository");
+        fs::write(module.join("a.css"), "uncommitted").expect("a file");
+
+        git.export("HEAD", &out).expect("all is there");
+        assert_eq!(fs::read_to_string(out.join("a theme/a.css")).ok().as_deref(), Some("old"));
+        fs::remove_dir_all(module.join(".git")).expect("it is there");
+        let fail = git.export("HEAD", &out).expect_err("a part is missing");
+        assert_eq!(fail.what, "the submodule a theme is missing");
+        fs::remove_dir_all(dir).expect("it is there");
     }
 }

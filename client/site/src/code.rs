@@ -279,6 +279,14 @@ impl Listing {
         home::remove_tree(&old).map(|()| digest)
     }
 
+    /// True for a path such as `init/app/etc/di.xml` in a release. A build hook keeps the contents of a mount there, and
+    /// the deploy hook copies them back with their modes. So they can't be read-only.
+    fn is_for_a_mount(&self, path: &Path) -> bool {
+        let mut parts = path.components();
+        parts.next();
+        self.is_release && self.shared.iter().any(|(dir, _)| parts.as_path().starts_with(dir))
+    }
+
     fn copy(&self, all: &Path, slot: Slot, mount: &Path) -> Res<()> {
         let (top, first) = (all.join(slot.to_string()), all.join(Slot::ALL[0].to_string()));
         let is_local = |path: &Path| self.local.as_ref().is_some_and(|dir| path.starts_with(dir));
@@ -293,6 +301,7 @@ impl Listing {
                     .parent()
                     .map_or(Ok(()), make_parent(entry))
                     .and_then(|()| fs::hard_link(first.join(path), &to)),
+                _ if self.is_for_a_mount(path) => write(entry, &to, 0o600),
                 _ => to.parent().map_or(Ok(()), make_parent(entry)).and_then(|()| write(entry, &to, 0o400)),
             };
             made.map_err(|e| copy_failed(entry, &to, &e))?;
@@ -308,7 +317,11 @@ impl Listing {
         dirs.extend(
             self.code().filter(|(_, entry)| **entry == Entry::Directory).map(|(path, _)| path.as_path()),
         );
-        for dir in dirs.into_iter().filter(|dir| !is_local(dir)).map(|dir| top.join(dir)) {
+        for dir in dirs
+            .into_iter()
+            .filter(|dir| !is_local(dir) && !self.is_for_a_mount(dir))
+            .map(|dir| top.join(dir))
+        {
             fs::set_permissions(&dir, Permissions::from_mode(0o500))
                 .map_err(|e| Fail::file("protect", &dir, &e))?;
         }

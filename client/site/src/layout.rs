@@ -3,7 +3,7 @@
 //! Each copy of a level has the address 127.0.LEVEL.COPY, as if it were a machine. Each protocol has one port, from the
 //! end of the cluster's block.
 
-use crate::description::Site;
+use crate::description::{Kind, Site};
 use crate::machine::{Machine, WebNode};
 use plait_control::cluster::{self, Cluster, Login};
 use plait_control::context::Context;
@@ -21,6 +21,9 @@ pub const DOMAIN: &str = "shop.test";
 pub const USER: &str = "plait";
 /// The numbers of the copies of the CDN, the balancer and the DNS.
 pub const PAIR: [u8; 2] = [1, 2];
+
+/// MySQL's usual port. `ece-tools` drops any other one from the address of the database.
+pub const USUAL_SQL_PORT: u16 = 3306;
 
 /// A machine of the site.
 #[derive(Debug, Clone, Copy)]
@@ -113,6 +116,14 @@ impl Layout {
 
     pub fn at(&self, host: Host, port: u16) -> SocketAddr {
         (host.ip(), self.block.base() + port).into()
+    }
+
+    /// The address at which a node's gateway offers SQL on the usual port. Only a Magento project has it. All clusters
+    /// share that port, so each has the number of its block in the address.
+    pub fn usual_sql(&self, slot: Slot) -> Option<SocketAddr> {
+        let [high, low] = self.block.base().to_be_bytes();
+        (self.site.cloud().is_some() && self.site.application.kind() == Kind::Magento)
+            .then(|| ([127, high, low, slot.get()], USUAL_SQL_PORT).into())
     }
 
     pub fn front(&self) -> SocketAddr {

@@ -14,12 +14,13 @@ use crate::web::Request;
 use crate::{seed, up};
 use plait_control::account;
 use plait_control::context::{Context, Step};
-use plait_control::fail::{Fail, Res};
+use plait_control::fail::{Code, Fail, Res};
 use plait_control::home::{self, Lock, Place};
 use plait_control::ops::unit;
 use plait_control::slot::Slot;
 use plait_control::supervise::plan::{self, Program};
 use plait_control::supervise::talk::{self, NodeState};
+use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -47,9 +48,7 @@ pub(crate) fn is_open(place: &Place) -> bool {
 pub(crate) fn open_gate(place: &Place) -> Res<()> {
     match is_open(place) {
         true => Ok(()),
-        false => {
-            std::os::unix::fs::symlink("units", gate(place)).map_err(|e| Fail::file("make", &gate(place), &e))
-        }
+        false => symlink("units", gate(place)).map_err(|e| Fail::file("make", &gate(place), &e)),
     }
 }
 
@@ -149,6 +148,33 @@ impl<'a> Switch<'a> {
         &self.new.layout
     }
 
+    /// Fails if a hook has removed or replaced a mount in a node's copy, and puts the mount back. Root can do that although
+    /// the copy is read-only. The node would then serve other files than the rest.
+    pub fn check_mounts(&self, slot: Slot) -> Res<()> {
+        let (place, mut changed) = (&self.ctx.place, Vec::new());
+        let aside = place.site().join("left-by-hook");
+        for (dir, on_mount) in &self.new.listing.shared {
+            let (link, target) = (self.layout().code(slot).join(dir), place.mount(slot).join(on_mount));
+            if link.read_link().is_ok_and(|it| it == target) {
+                continue;
+            }
+            let kept = aside.join(dir);
+            home::remove_tree(&kept).and_then(|()| home::make_dir(kept.parent().unwrap_or(&aside)))?;
+            let moved = if link.symlink_metadata().is_ok() { std::fs::rename(&link, &kept) } else { Ok(()) };
+            moved.and_then(|()| symlink(target, &link)).map_err(|e| Fail::file("make", &link, &e))?;
+            changed.push(dir.display().to_string());
+        }
+        if changed.is_empty() {
+            return Ok(());
+        }
+        let why = format!(
+            "a mount is a link here; it is put back, and what the hook wrote in its place is in {}",
+            aside.display()
+        );
+        Err(Fail::new(Code::Invalid, format!("a hook has removed the mount {}", changed.join(", ")), why)
+            .next(format!("let the hook remove only the contents: rm -rf {}/*", changed[0])))
+    }
+
     /// The answers of the running balancers to `show stat`.
     async fn statistics(&self) -> Res<Vec<String>> {
         let mut all = Vec::new();
@@ -194,7 +220,9 @@ impl<'a> Switch<'a> {
             ctx.note(&format!("requests that have run for {} s may be cut off", FINISH_MAX.as_secs()));
         }
         let with = &self.layout().site.with;
-        if running.is_empty() || self.old.as_ref().is_none_or(|old| !with.is_subset(&old.with)) {
+        let kind = self.layout().site.application.kind();
+        let has_services = |old: &Site| with.is_subset(&old.with) && old.application.kind() == kind;
+        if running.is_empty() || !self.old.as_ref().is_some_and(has_services) {
             let mut programs = self.new.programs()?;
             programs.retain(|program| !is_background(program));
             up::start(ctx, &programs, |late| step.now(late)).await?;

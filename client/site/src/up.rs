@@ -5,7 +5,7 @@
 
 use crate::code::Listing;
 use crate::description::{self, Application, Mistake, Service, Site, Source};
-use crate::layout::{Host, Layout, port};
+use crate::layout::{Host, Layout, USUAL_SQL_PORT, port};
 use crate::level::{Planner, Unit};
 use crate::status::{self, Status};
 use crate::tools::{self, Tools};
@@ -202,11 +202,16 @@ pub async fn up(ctx: &Context, options: &Options) -> Res<Up> {
 pub(crate) fn check_addresses(units: &[Unit], running: &[Program]) -> Res<()> {
     for Unit { program, .. } in units {
         let is_new = |address: &&_| !running.iter().any(|program| program.listens.contains(address));
-        program
-            .listens
-            .iter()
-            .filter(is_new)
-            .try_for_each(|address| plait_control::ports::check_free(*address, &program.name))?;
+        for address in program.listens.iter().filter(is_new) {
+            let free = plait_control::ports::check_free(*address, &program.name);
+            free.map_err(|fail| match address.port() {
+                USUAL_SQL_PORT => {
+                    Fail { why: fail.why + "; ece-tools knows no other port", next: Vec::new(), ..fail }
+                        .next("stop the MySQL server that has this port, or let it listen on 127.0.0.1 alone")
+                }
+                _ => fail,
+            })?;
+        }
     }
     Ok(())
 }

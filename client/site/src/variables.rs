@@ -118,6 +118,9 @@ fn of_project(layout: &Layout, cloud: &Cloud, machine: Machine) -> Vec<(String, 
         if relationship.endpoint == Endpoint::CacheReplica {
             one["port"] = layout.block.port(&doors::REPLICA, machine.node()).into();
         }
+        if let Some(sql) = layout.usual_sql(machine.node()).filter(|_| like == "database") {
+            (one["host"], one["port"]) = (json!(sql.ip()), json!(sql.port()));
+        }
         named[name] = json!([one]);
     }
     for route in &cloud.routes {

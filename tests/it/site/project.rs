@@ -22,6 +22,13 @@ echo "${PLAIT_NODE:-none}" >"$1.new"; mv "$1.new" "$1.ran"
 while [ -e "$1.stay" ]; do sleep 0.05; done
 [ ! -e "$1.fail" ] || { echo "told to fail"; exit 3; }
 "#;
+/// Does as `ece-tools`: it asks for links in that namespace, and connects to the relationship's host without its port.
+const LIKE_ECE_TOOLS: &str = r#"<?php
+namespace Magento\MagentoCloud\Filesystem\Driver;
+if (is_link(__DIR__ . '/media') || !is_link(__DIR__ . '/link.css')) { exit('a mount must be a directory, and a link a link'); }
+$db = json_decode(base64_decode(getenv('MAGENTO_CLOUD_RELATIONSHIPS')))->database[0];
+echo (new \PDO("mysql:dbname=$db->path;host=$db->host", $db->username, $db->password))->query('SELECT 42')->fetchColumn();
+"#;
 
 struct Project {
     site: Site,
@@ -94,11 +101,11 @@ impl Project {
         run(&mut self.command(line), LIMIT)
     }
 
-    /// False if the machine lacks a program or FUSE.
+    /// False if the machine lacks a program, FUSE, or the port 3306.
     fn up(&self, environments: &str) -> bool {
         let ran = self.plait(&format!("environment up {environments}"));
         let lacks = ran.code == Some(5)
-            && ["not installed", "not mounted"].iter().any(|words| ran.err.contains(words));
+            && ["not installed", "not mounted", "no other port"].iter().any(|words| ran.err.contains(words));
         need::met("site", !lacks, &format!("can't run here: {}", ran.err)) && ran.ok().code.is_some()
     }
 
@@ -449,6 +456,11 @@ fn the_files_of_a_project_configure_its_site() {
     );
     project.write("pub/a.secret", "hidden");
     project.write("pub/cloud.php", "<?php echo base64_decode(getenv('MAGENTO_CLOUD_' . $_GET['name']));");
+    project.write("bin/magento", "");
+    project.edit(APP, "sh phase.sh build", "mkdir -p init/var/a && touch init/var/a/b");
+    project.edit(APP, "sh phase.sh deploy", "cp -R init/var/a var");
+    std::os::unix::fs::symlink("only-1.css", project.dir.join("pub/link.css")).expect("a link");
+    project.write("pub/ece.php", LIKE_ECE_TOOLS);
     project.commit(1);
     assert!(project.plait("project check").ok().out.contains("mail, on each node"));
     if !project.up("integration") {
@@ -465,14 +477,22 @@ fn the_files_of_a_project_configure_its_site() {
             .expect("JSON")
     };
     assert_eq!(variable("APPLICATION")["name"], "shop");
-    assert!(variable("RELATIONSHIPS")["database"][0]["port"].is_number());
+    assert_eq!(variable("RELATIONSHIPS")["database"][0]["port"], 3306);
+    assert_eq!(get("ece.php", "localhost").body, "42");
     assert_eq!(variable("ROUTES").as_object().map(|routes| routes.len()), Some(3));
     wait::until("the worker runs", WAIT_MAX, || {
         let ran = project.on("integration", "files stat var/worker");
         if ran.code == Some(0) { Ok(()) } else { Err(ran.err) }
     });
+    let modes = project.on("integration", "site exec -- stat -c %a var/a var/a/b pub/index.php").ok().out;
+    assert_eq!(modes.lines().map(|mode| &mode[..1]).collect::<Vec<_>>(), ["7", "6", "4"]);
     project.on("integration", "site up --preset shop").refused(2);
     project.plait("environment down").ok();
     project.plait("environment up").ok();
     assert_eq!(numbers(&get("probe.php", "localhost"))[1], 1);
+
+    project.edit(APP, "sh phase.sh post", "chmod u+w pub && rm pub/media && mkdir pub/media");
+    project.commit(2);
+    assert!(project.plait("deploy").refused(1).err.contains("a hook has removed the mount pub/media"));
+    project.on("integration", "site exec -- test -L pub/media").ok();
 }

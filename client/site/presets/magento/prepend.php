@@ -4,6 +4,8 @@
 
 declare(strict_types=1);
 
+require __DIR__ . '/ece-tools.php';
+
 (static function (): void {
     $store = (string) getenv('MAGENTO_CLOUD_APP_DIR');
     if (!is_file("$store/vendor/autoload.php") || !is_file("$store/app/etc/registration_globlist.php")) {

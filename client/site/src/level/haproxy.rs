@@ -28,7 +28,9 @@ fn draining(planner: &Planner<'_>, mut unit: Unit) -> Unit {
 }
 
 pub fn gateway(planner: &Planner<'_>, machine: Machine) -> Unit {
-    let facts = json!({ "me": planner.facts_of(machine) });
+    let usual_sql = planner.layout.usual_sql(machine.node()).filter(|_| matches!(machine, Machine::Node(_)));
+    let sql = planner.layout.block.sql(machine.node());
+    let facts = json!({ "me": planner.facts_of(machine), "usual_sql": usual_sql, "sql": sql });
     let text = planner.fill(include_str!("../../templates/gateway.cfg"), facts.clone());
     let has = |service| planner.layout.site.has(service);
     let ports = [
@@ -40,7 +42,7 @@ pub fn gateway(planner: &Planner<'_>, machine: Machine) -> Unit {
     let addresses =
         ports.iter().filter(|one| one.0).map(|(_, port)| planner.layout.at(machine.gateway(), *port));
     let unit = haproxy(planner, &format!("{machine}/gateway"), Some(machine.node()), text)
-        .listening(addresses.collect());
+        .listening(addresses.chain(usual_sql).collect());
     let first = planner.fill(include_str!("../../templates/gateway.state"), facts);
     draining(planner, unit).file("first.state", first).file("not-delivered.http", NOT_DELIVERED.to_owned())
 }

@@ -51,9 +51,9 @@ pub fn php(planner: &Planner<'_>, machine: Machine) -> Unit {
         .file("php-fpm.conf", planner.fill(include_str!("../../templates/php-fpm.conf"), facts))
         .file("site.ini", ini);
     match site.application.kind() {
-        Kind::Magento => {
-            unit.file("magento.php", include_str!("../../presets/magento/prepend.php").to_owned())
-        }
+        Kind::Magento => unit
+            .file("magento.php", include_str!("../../presets/magento/prepend.php").to_owned())
+            .file("ece-tools.php", include_str!("../../presets/magento/ece-tools.php").to_owned()),
         _ => unit,
     }
 }
