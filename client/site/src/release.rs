@@ -19,7 +19,7 @@ use plait_control::home::{self, Lock, Place};
 use plait_control::ops::unit;
 use plait_control::slot::Slot;
 use plait_control::supervise::plan::{self, Program};
-use plait_control::supervise::talk::{self, NodeState};
+use plait_control::supervise::talk::{self, NodeState, UnitView};
 use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::Command;
@@ -203,6 +203,24 @@ impl<'a> Switch<'a> {
         }
     }
 
+    /// Waits until the gateways pass connections to each service that runs. They check one that is down only once a second.
+    async fn services_reachable(&self) -> Res<()> {
+        let deadline = Instant::now() + SERVING_MAX;
+        loop {
+            let units = talk::units(&self.ctx.place).await?;
+            let seen = balance::seen(self.layout(), &units).await;
+            let is_late = |unit: &UnitView| {
+                ["/proxy", "/search", "/queue"].iter().any(|level| unit.name.ends_with(level))
+                    && unit.state == NodeState::Running
+                    && seen.get(&unit.name).is_some_and(|seen| !seen.is_up)
+            };
+            if !units.iter().any(is_late) || Instant::now() >= deadline {
+                return Ok(());
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+
     /// Stops the cron jobs and the workers, closes the gate, and makes the release's services and shared files ready for a
     /// hook. Returns the time at which the gate was closed.
     pub async fn hold(&self) -> Res<Instant> {
@@ -226,6 +244,7 @@ impl<'a> Switch<'a> {
             let mut programs = self.new.programs()?;
             programs.retain(|program| !is_background(program));
             up::start(ctx, &programs, |late| step.now(late)).await?;
+            self.services_reachable().await?;
         }
         self.new.seed(ctx, true, &step).await?;
         step.done("");

@@ -29,6 +29,11 @@ if (is_link(__DIR__ . '/media') || !is_link(__DIR__ . '/link.css')) { exit('a mo
 $db = json_decode(base64_decode(getenv('MAGENTO_CLOUD_RELATIONSHIPS')))->database[0];
 echo (new \PDO("mysql:dbname=$db->path;host=$db->host", $db->username, $db->password))->query('SELECT 42')->fetchColumn();
 "#;
+const CONNECTS_TO_QUEUE: &str = r#"<?php
+$at = json_decode(base64_decode(getenv('MAGENTO_CLOUD_RELATIONSHIPS')))->rabbitmq[0];
+(new AMQPConnection(['host' => $at->host, 'port' => $at->port, 'login' => $at->username, 'password' => $at->password]))->connect();
+file_put_contents('var/queue', 'connected');
+"#;
 
 struct Project {
     site: Site,
@@ -495,4 +500,17 @@ fn the_files_of_a_project_configure_its_site() {
     project.commit(2);
     assert!(project.plait("deploy").refused(1).err.contains("a hook has removed the mount pub/media"));
     project.on("integration", "site exec -- test -L pub/media").ok();
+}
+
+/// Part of the test of the queue, which has its program.
+pub(super) fn the_first_deploy_hook_reaches_the_queue() {
+    let project = Project::new(16_300);
+    project.edit(".magento/services.yaml", "redis:\n", "mq: { type: 'rabbitmq:3.10' }\nredis:\n");
+    project.edit(APP, "relationships:\n", "relationships:\n    rabbitmq: 'mq:rabbitmq'\n");
+    project.edit(APP, "php bin/install.php", "php queue.php && php bin/install.php");
+    project.write("queue.php", CONNECTS_TO_QUEUE);
+    project.commit(1);
+    if project.up("integration") {
+        assert!(project.on("integration", "files cat var/queue").ok().out.contains("connected"));
+    }
 }

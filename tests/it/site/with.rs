@@ -68,6 +68,7 @@ fn queue() {
         site.value("SELECT COUNT(*) FROM shop_orders WHERE confirmed_by IS NULL")
     });
     site.down();
+    super::project::the_first_deploy_hook_reaches_the_queue();
 }
 
 #[test]

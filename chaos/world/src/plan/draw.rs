@@ -90,17 +90,6 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
             wall_us: d.between(0, 4_000_000) as i64 - 2_000_000,
         }
     };
-    // Use a separate random stream, so that the plan's other random choices stay the same.
-    let mut r = Draws::new(seed, "plan.reads", 0);
-    let index_reads = match r.below(10) {
-        0 => vec![1, 2, 3],
-        1 => vec![r.between(1, 3) as u8],
-        2 => {
-            let lease = r.between(1, 3) as u8;
-            (1..=3).filter(|slot| *slot != lease).collect()
-        }
-        _ => Vec::new(),
-    };
     let mut log = Draws::new(seed, "plan.log", 0);
     let plan = Plan {
         schema: SCHEMA.to_owned(),
@@ -122,7 +111,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
             kv_us: *d.pick(&[300, 5000]),
         },
         clocks: [clock(1), clock(2), clock(3)],
-        index_reads,
+        index_reads: index_reads(seed),
         upgrades_ms: Vec::new(),
         single: false,
         limits: LimitsPlan {
@@ -168,6 +157,21 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "names" => namesakes(plan),
         _ => plan,
     })
+}
+
+/// The nodes that read through the read index.
+fn index_reads(seed: u64) -> Vec<u8> {
+    // Use a separate random stream, so that the plan's other random choices stay the same.
+    let mut r = Draws::new(seed, "plan.reads", 0);
+    match r.below(10) {
+        0 => vec![1, 2, 3],
+        1 => vec![r.between(1, 3) as u8],
+        2 => {
+            let lease = r.between(1, 3) as u8;
+            (1..=3).filter(|slot| *slot != lease).collect()
+        }
+        _ => Vec::new(),
+    }
 }
 
 /// Lets clients on all nodes compete for a few rows, for one table, and for ids.
