@@ -91,12 +91,12 @@ fn an_upgrade_rolls_and_the_old_release_is_then_refused(cluster: &Cluster) {
     if !need::met("zoo", known["rules"][1] == 2, "is not built into plait-node (feature zoo)") {
         return;
     }
-    let create = |table: &str| {
-        cluster.plait(&["sql", "-e", &format!("CREATE TABLE {table} (id INT PRIMARY KEY)")]).ok()
+    let create = |node: &str, table: &str| {
+        cluster.plait(&["sql", node, "-e", &format!("CREATE TABLE {table} (id INT PRIMARY KEY)")]).ok()
     };
     for step in 0..3 {
-        cluster.plait(&["rotate", "--program", next, "--step"]).ok();
-        create(&format!("mixed{step}"));
+        let paused = cluster.plait(&["rotate", "--program", next, "--step", "--json"]).ok().json();
+        create(if paused["out"] == "n1" { "n2" } else { "n1" }, &format!("mixed{step}"));
         assert_eq!(versions(cluster).iter().flat_map(|versions| versions.0).max(), Some(8));
     }
     cluster.plait(&["rotate"]).ok();
@@ -104,7 +104,7 @@ fn an_upgrade_rolls_and_the_old_release_is_then_refused(cluster: &Cluster) {
         let found = versions(cluster);
         if found == [(Some(9), Some(2)); 3] { Ok(()) } else { Err(format!("{found:?}")) }
     });
-    create("upgraded");
+    create("n1", "upgraded");
     cluster.plait(&["kill", "n2"]).ok();
     cluster.plait(&["start", "n2"]).ok();
     assert_eq!(Session::open(cluster, 2).rows("SELECT COUNT(*) FROM mixed0, mixed2, upgraded"), ["0"]);

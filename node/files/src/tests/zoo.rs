@@ -35,6 +35,8 @@ fn every_planted_bug_is_seen() {
             | Bug::ContentNotAwaited
             | Bug::BackupUnpinsContents
             | Bug::SleepCountsAsSilence => continue,
+            // This one needs a whole node, so the simulator must find it too.
+            Bug::SingleSkipsDisk => continue,
             Bug::DamageCutsPack => "packs::tests::any_flipped_bit_costs_one_chunk_at_most",
             Bug::FailedSyncRepeated | Bug::PackRemovedBeforeSync => {
                 "packs::tests::kept_chunks_survive_failed_syncs_full_disks_and_power_losses"

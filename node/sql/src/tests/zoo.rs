@@ -22,7 +22,7 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         Bug::HashOrder | Bug::ClockRead => return None,
         Bug::IdsInterleaved | Bug::TriggerSkipped | Bug::CollationNotCertified => return None,
         Bug::TableLockNotCertified | Bug::RowGrantedEarly | Bug::DeadlockUnseen => return None,
-        Bug::PurgedUnderOthers | Bug::RemovalNotExported => return None,
+        Bug::PurgedUnderOthers | Bug::RemovalNotExported | Bug::DenseBlocksOverlap => return None,
         Bug::EditNotCertified | Bug::RenameHalfDone | Bug::AgreedByTwo => return None,
         Bug::UniqueNotCertified => "tests::indexes::apply_checks_unique_values_again",
         Bug::AdditionLost => "tests::add::additions_of_three_nodes_to_one_row_all_happen",
