@@ -62,10 +62,7 @@ impl Storing {
     }
 
     fn is_stored(&self, is_single: bool) -> bool {
-        match is_single {
-            true => self.here || zoo::on(Bug::SingleSkipsDisk),
-            false => self.here && (self.peers.contains(&Remote::Stored) || zoo::on(Bug::ContentOnOneDisk)),
-        }
+        self.here && (is_single || self.peers.contains(&Remote::Stored) || zoo::on(Bug::ContentOnOneDisk))
     }
 }
 
@@ -88,6 +85,9 @@ impl Replica {
         }
         let (peers, deadline) = ([Remote::Sending; 3], now.mono + self.config.limits.commit_timeout);
         self.files.contents.storing.push(Storing { purpose, name, bytes, here: false, peers, deadline });
+        if self.config.single && zoo::on(Bug::SingleSkipsDisk) {
+            self.stored_here(now, name);
+        }
     }
 
     fn storing_of(&mut self, name: Digest) -> impl Iterator<Item = &mut Storing> {
