@@ -279,8 +279,8 @@ impl Listing {
         home::remove_tree(&old).map(|()| digest)
     }
 
-    /// True for a path such as `init/app/etc/di.xml` in a release. A build hook keeps the contents of a mount there, and
-    /// the deploy hook copies them back with their modes. So they can't be read-only.
+    /// True for a mount's path below a top directory of a release, such as `init/app/etc/di.xml`. Deploy hooks copy such
+    /// files onto the mount with their modes, so they must stay writable.
     fn is_for_a_mount(&self, path: &Path) -> bool {
         let mut parts = path.components();
         parts.next();

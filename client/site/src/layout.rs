@@ -118,8 +118,8 @@ impl Layout {
         (host.ip(), self.block.base() + port).into()
     }
 
-    /// The address at which a node's gateway offers SQL on the usual port. Only a Magento project has it. All clusters
-    /// share that port, so each has the number of its block in the address.
+    /// The address at which a node's gateway offers SQL on port 3306; `None` unless the site is a Magento project.
+    /// The IP address contains the cluster's port base, so that several clusters can use that port at once.
     pub fn usual_sql(&self, slot: Slot) -> Option<SocketAddr> {
         let [high, low] = self.block.base().to_be_bytes();
         (self.site.cloud().is_some() && self.site.application.kind() == Kind::Magento)

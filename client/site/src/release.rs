@@ -148,8 +148,8 @@ impl<'a> Switch<'a> {
         &self.new.layout
     }
 
-    /// Fails if a hook has removed or replaced a mount in a node's copy, and puts the mount back. Root can do that although
-    /// the copy is read-only. The node would then serve other files than the rest.
+    /// Each mount is a link in the node's copy. If a hook has removed or replaced one, this restores the link and fails.
+    /// Otherwise that node would serve other files than the rest. The read-only modes don't stop a hook that runs as root.
     pub fn check_mounts(&self, slot: Slot) -> Res<()> {
         let (place, mut changed) = (&self.ctx.place, Vec::new());
         let aside = place.site().join("left-by-hook");
@@ -168,7 +168,7 @@ impl<'a> Switch<'a> {
             return Ok(());
         }
         let why = format!(
-            "a mount is a link here; it is put back, and what the hook wrote in its place is in {}",
+            "a mount is a link to the shared files; the link is restored, and any files that replaced it are in {}",
             aside.display()
         );
         Err(Fail::new(Code::Invalid, format!("a hook has removed the mount {}", changed.join(", ")), why)
@@ -203,7 +203,7 @@ impl<'a> Switch<'a> {
         }
     }
 
-    /// Waits until the gateways pass connections to each service that runs. They check one that is down only once a second.
+    /// Waits until the gateways reach each running service. A gateway notices a started service up to a second late.
     async fn services_reachable(&self) -> Res<()> {
         let deadline = Instant::now() + SERVING_MAX;
         loop {
@@ -214,7 +214,13 @@ impl<'a> Switch<'a> {
                     && unit.state == NodeState::Running
                     && seen.get(&unit.name).is_some_and(|seen| !seen.is_up)
             };
-            if !units.iter().any(is_late) || Instant::now() >= deadline {
+            let Some(late) = units.iter().find(|unit| is_late(unit)) else { return Ok(()) };
+            if Instant::now() >= deadline {
+                let logs = self.ctx.command(&format!("site logs {}", late.name));
+                self.ctx.note(&format!(
+                    "a gateway does not reach {}, and the deploy goes on; see {logs}",
+                    late.name
+                ));
                 return Ok(());
             }
             tokio::time::sleep(LOOK_EVERY).await;

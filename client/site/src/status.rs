@@ -226,9 +226,9 @@ fn late(units: &[Unit]) -> Option<&Unit> {
         ["gateway", "nginx", "php"].contains(&level).then_some(machine)
     }
     let is_down = |unit: &&Unit| unit.state != NodeState::Running && unit.word != "restarting";
-    let crippled: BTreeSet<&str> = units.iter().filter(is_down).filter_map(machine).collect();
+    let incomplete: BTreeSet<&str> = units.iter().filter(is_down).filter_map(machine).collect();
     units.iter().find(|unit| {
-        !unit.healthy && !is_down(unit) && machine(unit).is_none_or(|machine| !crippled.contains(machine))
+        !unit.healthy && !is_down(unit) && machine(unit).is_none_or(|machine| !incomplete.contains(machine))
     })
 }
 

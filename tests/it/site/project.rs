@@ -22,7 +22,7 @@ echo "${PLAIT_NODE:-none}" >"$1.new"; mv "$1.new" "$1.ran"
 while [ -e "$1.stay" ]; do sleep 0.05; done
 [ ! -e "$1.fail" ] || { echo "told to fail"; exit 3; }
 "#;
-/// Does as `ece-tools`: it asks for links in that namespace, and connects to the relationship's host without its port.
+/// Imitates `ece-tools`: calls `is_link` from its namespace, and connects to the database without a port.
 const LIKE_ECE_TOOLS: &str = r#"<?php
 namespace Magento\MagentoCloud\Filesystem\Driver;
 if (is_link(__DIR__ . '/media') || !is_link(__DIR__ . '/link.css')) { exit('a mount must be a directory, and a link a link'); }
@@ -492,7 +492,11 @@ fn the_files_of_a_project_configure_its_site() {
     let modes = project.on("integration", "site exec -- stat -c %a var/a var/a/b pub/index.php").ok().out;
     assert_eq!(modes.lines().map(|mode| &mode[..1]).collect::<Vec<_>>(), ["7", "6", "4"]);
     project.on("integration", "site up --preset shop").refused(2);
+    let host = variable("RELATIONSHIPS")["database"][0]["host"].as_str().expect("an address").to_owned();
     project.plait("environment down").ok();
+    let other_server = std::net::TcpListener::bind((host, 3306)).expect("the port is free again");
+    assert!(project.plait("environment up").refused(5).err.contains("stop the MySQL server"));
+    drop(other_server);
     project.plait("environment up").ok();
     assert_eq!(numbers(&get("probe.php", "localhost"))[1], 1);
 

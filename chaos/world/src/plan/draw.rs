@@ -547,7 +547,7 @@ fn kinds(seed: u64) -> Vec<usize> {
     kinds
 }
 
-/// A few of the kinds that need no network, and that leave a node what it has synced.
+/// Draws a few kinds of faults that need no network and destroy no synced data.
 fn kinds_for_one_node(seed: u64) -> Vec<usize> {
     let mut kinds = vec![
         TORN,

@@ -528,7 +528,7 @@ impl Workload for Files {
         }
         let (k, which) = ((n - Slot::ALL.len()) / 3, (n - Slot::ALL.len()) % 3);
         if k == self.keys.len() {
-            // A single node has nobody to ask, and must only answer.
+            // The request makes a node fetch its chunks again. A single node has no peer, so it rightly fails.
             if !matches!(reply, Reply::Files(Ok(_))) && !judge.is_single {
                 judge.broken("files", format!("{slot} does not get all contents from the others: {reply:?}"));
             }

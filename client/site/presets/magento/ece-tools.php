@@ -1,7 +1,7 @@
 <?php
 
-// ece-tools removes a writable directory that is a link, and does not empty it. Here each mount is a link. PHP looks
-// for a function in the caller's namespace first, so ece-tools gets this one.
+// Plait's mounts are links. If ece-tools finds a link there, it removes the link instead of emptying the directory.
+// This function hides those links from it: PHP looks for a function in the caller's namespace first.
 
 declare(strict_types=1);
 
