@@ -6,6 +6,7 @@
 //! docs/upgrading.md says how the list of a release is written.
 
 use plait_tests::cluster::{Cluster, binary, run};
+use plait_tests::need;
 use plait_tests::tree::root;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -33,7 +34,8 @@ const STORY: &str = "status, ls, env, doctor, config show, config explain, confi
     files stat var/d, files df, files heal, files scrub, load bank --for 1s, load counter --for 1s, \
     bench txn --for 1s --clients 2, cut n1>n2, slow n1-n2 --delay 1ms, drop n1>n2 --loss 1%, \
     throttle n1-n2 --rate 1mbit, clock n1 +1h, status, heal, pause n3, resume n3, wait, stop n3, start n3, kill n3, \
-    start n3, power-off n3, chaos list, chaos run --seed 1, down";
+    start n3, drill kill, explain, jobs, rotate, backup create, backup ls, backup verify, backup prune, lab ls, \
+    site up, site status, site scale --web 1, site down, power-off n3, chaos list, chaos run --seed 1, down";
 
 /// Fields whose own fields depend on what happened in the run.
 const VARYING: [&str; 5] = [".facts", ".no_because", ".not_checked", ".plan.faults", ".coverage"];
@@ -188,7 +190,7 @@ fn declared(source: &Path, surface: &mut Surface) {
 
 #[test]
 fn nothing_that_a_release_offered_is_gone() {
-    if !plait_tests::need::program("mariadb") {
+    if !(need::program("mariadb") && need::on_path("restic") && need::site()) {
         return;
     }
     let release = std::env::var_os("PLAIT_SURFACE_OF").map(PathBuf::from);
@@ -206,7 +208,7 @@ fn nothing_that_a_release_offered_is_gone() {
         return std::fs::write(release.join("surface"), text)
             .expect("the release's directory can be written");
     }
-    for commit in ["1ae9333", "f661f95"] {
+    for commit in ["1ae9333", "f661f95", "5a30c59"] {
         let path = root().join(format!("tests/fixtures/releases/{commit}.surface"));
         let offered = std::fs::read_to_string(path).expect("the list is in the tree");
         let kept = |line: &&str| surface.contains(*line) || GONE.iter().any(|start| line.starts_with(start));

@@ -1,4 +1,4 @@
-//! Opens the clusters that the releases 1ae9333 and f661f95 wrote (`tests/fixtures/releases`) with `plait up`.
+//! Opens the clusters that the releases 1ae9333, f661f95 and 5a30c59 wrote (`tests/fixtures/releases`) with `plait up`.
 
 use plait_tests::cluster::{Cluster, binary, run};
 use plait_tests::need;
@@ -19,6 +19,7 @@ struct Release {
 
 const SQL_ONLY: Release = Release { commit: "1ae9333", format: 3 };
 const THREE_SERVICES: Release = Release { commit: "f661f95", format: 7 };
+const WITH_BACKUPS: Release = Release { commit: "5a30c59", format: 8 };
 
 impl Release {
     fn file(self, ending: &str) -> PathBuf {
@@ -98,7 +99,7 @@ fn opens_whole(release: Release) {
     cluster.note();
     cluster.whole();
     // The old release refuses a node whose identity file has a newer format.
-    assert_eq!(["n1", "n2", "n3"].map(|node| format_of(&cluster, node)), [8; 3]);
+    assert_eq!(["n1", "n2", "n3"].map(|node| format_of(&cluster, node)), [9; 3]);
     assert!(cluster.dir().join("keys/ca.pem").exists());
     check_behaviour(&cluster);
     cluster.plait(&["power-off", "site"]).ok();
@@ -116,6 +117,11 @@ fn the_clusters_of_1ae9333_open_whole() {
 #[test]
 fn the_clusters_of_f661f95_open_whole() {
     opens_whole(THREE_SERVICES);
+}
+
+#[test]
+fn the_clusters_of_5a30c59_open_whole() {
+    opens_whole(WITH_BACKUPS);
 }
 
 /// `plait-upgrade` has a test that stops at each single change on disk.
