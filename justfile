@@ -22,13 +22,17 @@ cluster *words: build
 dist: build
     ./client/programs/dist {{ quote(target / "release") }} {{ quote(target / "dist") }}
 
-# Run all checks; `just test fmt unit` runs only these steps
+# Check each feature once; `just test quick` is for daily work, and `just test fmt real` runs only these steps
 test *steps:
     ./tests/run "$@"
 
-# Run the checks of CI: like `test`, but a missing tool is a failure
+# Run the checks of CI: `test`, then the long steps; a skipped test is a failure
 ci:
     ./.ci/run
+
+# Try fresh seeds, all planted bugs and the optional services, for at least this many minutes
+soak minutes="60":
+    ./tests/run soak "$1"
 
 # Format the code, and run clippy as CI does
 lint:

@@ -3,6 +3,7 @@
 //! Each test has its own directory and ports, so these tests run side by side, in the step `labs`.
 
 use plait_tests::cluster::{Ran, binary, run};
+use plait_tests::ports::Ports;
 use serde_json::Value;
 use std::path::PathBuf;
 use std::process::Command;
@@ -14,13 +15,15 @@ const LIMIT: Duration = Duration::from_secs(600);
 struct Learner {
     home: PathBuf,
     base: u16,
+    _ports: Ports,
 }
 
 impl Learner {
     fn new(number: u16) -> Learner {
         let home = std::env::temp_dir().join(format!("plait labs {}-{number}", std::process::id()));
         std::fs::create_dir_all(&home).expect("a temporary directory");
-        Learner { home, base: 29_000 + 500 * number }
+        let ports = Ports::take(5);
+        Learner { home, base: ports.base, _ports: ports }
     }
 
     fn plait(&self, words: &[&str]) -> Ran {

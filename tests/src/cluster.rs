@@ -2,10 +2,10 @@
 //!
 //! Only one cluster runs at a time in a test process, because two would disturb each other.
 
+use crate::ports::{self, Ports};
 use crate::wait;
 use serde_json::Value;
 use std::io::Read;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, MutexGuard};
@@ -13,7 +13,6 @@ use std::time::{Duration, Instant};
 
 /// Longest time for any command except `load`.
 const VERB_MAX: Duration = Duration::from_secs(90);
-const BLOCK: u16 = 100;
 
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
@@ -139,6 +138,7 @@ pub struct Cluster {
     /// Configuration settings for the nodes, passed as environment variables.
     keys: Vec<(String, String)>,
     seen: Mutex<Vec<Process>>,
+    _ports: Ports,
     _one: MutexGuard<'static, ()>,
 }
 
@@ -150,12 +150,14 @@ impl Cluster {
         let home = std::env::temp_dir().join(format!("plait-{}-{test}", std::process::id()));
         let _ = std::fs::remove_dir_all(&home);
         std::fs::create_dir_all(&home).expect("a temporary directory");
+        let ports = Ports::take(1);
         Cluster {
             home,
-            base: free_block(),
+            base: ports.base,
             bug: None,
             keys: Vec::new(),
             seen: Mutex::new(Vec::new()),
+            _ports: ports,
             _one: one,
         }
     }
@@ -306,7 +308,7 @@ impl Cluster {
     #[track_caller]
     pub fn nothing_runs(&self) {
         self.running().expect("all of them have ended");
-        assert!(block_is_free(self.base), "a port of the block at {} is still taken", self.base);
+        assert!(ports::are_free(self.base), "a port of the block at {} is still taken", self.base);
     }
 }
 
@@ -351,18 +353,4 @@ impl Running {
     pub fn end(self, limit: Duration) -> Ran {
         finish(self.child, limit)
     }
-}
-
-fn block_is_free(base: u16) -> bool {
-    (base..base + BLOCK).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok())
-}
-
-/// Finds a block of free ports, away from the default block and below the ephemeral ports. A second test process
-/// (`PLAIT_TEST_PORTS=second`) has blocks of its own, because the ports of a cluster that is down look free.
-fn free_block() -> u16 {
-    let is_second = std::env::var("PLAIT_TEST_PORTS").is_ok_and(|which| which == "second");
-    let (lowest, count) = if is_second { (27_200, 6) } else { (18_000, 90) };
-    let first = std::process::id() % count;
-    let mut blocks = (0..count).map(|i| lowest + ((first + i) % count) as u16 * BLOCK);
-    blocks.find(|base| block_is_free(*base)).expect("a free block of 100 ports between 18000 and 28000")
 }

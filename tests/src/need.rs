@@ -1,5 +1,5 @@
 //! Checks what a test needs from the machine, and sets how many rounds it runs. If a requirement is not met,
-//! the test is skipped with a message. If `PLAIT_REQUIRE` lists that requirement, the test fails instead, so
+//! the test is skipped with a message. If `PLAIT_REQUIRE` lists that requirement or `all`, the test fails instead, so
 //! that CI can't pass by skipping.
 
 use std::process::{Command, Stdio};
@@ -31,7 +31,7 @@ pub fn met(name: &str, here: bool, why_not: &str) -> bool {
     }
     let required = std::env::var("PLAIT_REQUIRE").unwrap_or_default();
     assert!(
-        !required.split(',').any(|word| word.trim() == name),
+        !required.split(',').any(|word| [name, "all"].contains(&word.trim())),
         "{name} {why_not}, and PLAIT_REQUIRE={required} asks for it; provide it, or take it out of PLAIT_REQUIRE"
     );
     println!("skipped: {name} {why_not}");

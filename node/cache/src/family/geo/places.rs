@@ -317,7 +317,12 @@ mod tests {
             let mut found: Vec<_> = area.members(center, &sorted, usize::MAX).iter().map(|hit| hit.code).collect();
             found.sort_by(f64::total_cmp);
             let is_inside = |code: &f64| area.distance(center, Place::of(*code)).is_some();
-            let expected: Vec<_> = sorted.iter().map(|(_, code)| code).filter(is_inside).collect();
+            // As in Redis, a search may miss a member whose longitude is outside the bounding box (scripts/geo.txt).
+            let is_in_box = |code: &f64| {
+                ((Place::of(*code).longitude - center.longitude + 540.0).rem_euclid(360.0) - 180.0).abs() <= width
+            };
+            let is_due = |code: &f64| is_inside(code) && (is_in_box(code) || found.contains(code));
+            let expected: Vec<_> = sorted.iter().map(|(_, code)| code).filter(is_due).collect();
             prop_assert_eq!(found, expected);
         }
     }

@@ -1,0 +1,41 @@
+//! Gives each test its own blocks of 100 ports, also if tests run in several processes.
+//!
+//! Free ports prove nothing, because those of a cluster that is down are free too. So a test holds an abstract Unix socket
+//! for each of its blocks. The kernel releases it when the test ends.
+
+use std::net::TcpListener;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixListener};
+
+const BLOCK: u16 = 100;
+/// The blocks lie above those that `plait up` chooses, and below those of the console's tests.
+const LOWEST: u16 = 16_300;
+const COUNT: u16 = 117;
+
+pub struct Ports {
+    /// The first port.
+    pub base: u16,
+    _held: Vec<UnixListener>,
+}
+
+impl Ports {
+    /// Takes this number of adjacent blocks.
+    pub fn take(blocks: u16) -> Ports {
+        let hold = |base: u16| {
+            let name = SocketAddr::from_abstract_name(format!("plait-test-ports-{base}")).ok()?;
+            UnixListener::bind_addr(&name).ok().filter(|_| are_free(base))
+        };
+        // Tests begin at different blocks, so that a block rests after its use.
+        let (choices, first) = (COUNT - blocks + 1, (std::process::id() % 1000) as u16);
+        let mut bases = (0..choices).map(|n| LOWEST + (first + n) % choices * BLOCK);
+        let taken = bases.find_map(|base| {
+            Some(Ports { base, _held: (0..blocks).map(|n| hold(base + n * BLOCK)).collect::<Option<_>>()? })
+        });
+        taken.expect("free blocks of 100 ports between 16300 and 28000")
+    }
+}
+
+/// True if nothing listens in the block that begins at `base`.
+pub fn are_free(base: u16) -> bool {
+    (base..base + BLOCK).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok())
+}
