@@ -5,6 +5,7 @@
 //! unique to that decision. So removing a fault does not change any other random decision.
 
 mod draw;
+mod recoveries;
 mod written;
 
 pub use draw::{PROFILES, draw};
@@ -13,6 +14,9 @@ use plait_base::Slot;
 use plait_replica::Limits;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
+
+/// The profile that has the faults of an operator, and the marks that only these faults reach.
+pub const RECOVERIES: &str = "recoveries";
 
 pub const SCHEMA: &str = "plait.plan/1";
 
@@ -141,6 +145,9 @@ pub struct LimitsPlan {
     /// If set, the nodes purge each tombstone that nobody needs, at this interval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub purge_interval_ms: Option<u64>,
+    /// If set, the limit on the store's memory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub memory_bytes_max: Option<u64>,
 }
 
 /// Default for older plans, in which the whole log is in memory.
@@ -174,6 +181,7 @@ impl LimitsPlan {
             tombstone_seqnos_max: limits.store.tombstone_seqnos_max,
             lock_timeout_ms: ms(limits.lock_timeout),
             purge_interval_ms: None,
+            memory_bytes_max: None,
         }
     }
 
@@ -201,6 +209,7 @@ impl LimitsPlan {
         if let Some(ms) = self.purge_interval_ms {
             (limits.tombstones_kept, limits.purge_interval) = (0, Duration::from_millis(ms));
         }
+        limits.capacity.bytes = self.memory_bytes_max.unwrap_or(u64::MAX);
         limits.store.id_block = self.id_block;
         limits.store.tombstone_seqnos_max = self.tombstone_seqnos_max;
         limits
@@ -335,6 +344,18 @@ pub enum FaultKind {
     PackSyncError { node: u8 },
     /// All three processes are paused and their clocks run on, as on a laptop that sleeps.
     Sleep {},
+    /// As soon as all three nodes say that they serve, this one is killed, wiped and started.
+    WipeNext { node: u8 },
+    /// All nodes are killed, and one or two are wiped, even if the others are no majority of the voters. In that case a
+    /// forced recovery follows. The fault waits for a moment at which no confirmed write is lost, and has no effect in a
+    /// run that writes files.
+    ForcedWipe {
+        node: u8,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        other: Option<u8>,
+    },
+    /// The node takes longer to write each part of a snapshot that it receives, and to read the whole of it back.
+    SlowTransfer { node: u8, write_us: u64, read_back_ms: u64 },
 }
 
 impl FaultKind {
@@ -376,7 +397,17 @@ impl FaultKind {
         "pack_rot",
         "pack_sync_error",
         "sleep",
+        "wipe_next",
+        "forced_wipe",
+        "slow_transfer",
     ];
+
+    /// The names of the kinds that only the profile [`RECOVERIES`] draws.
+    pub const OF_RECOVERIES: [&'static str; 3] = ["wipe_next", "forced_wipe", "slow_transfer"];
+
+    pub fn is_of_recoveries(&self) -> bool {
+        FaultKind::OF_RECOVERIES.contains(&self.name())
+    }
 
     /// Position of this kind in [`NAMES`](Self::NAMES).
     pub fn at(&self) -> usize {
@@ -417,6 +448,9 @@ impl FaultKind {
             FaultKind::PackRot { .. } => 33,
             FaultKind::PackSyncError { .. } => 34,
             FaultKind::Sleep {} => 35,
+            FaultKind::WipeNext { .. } => 36,
+            FaultKind::ForcedWipe { .. } => 37,
+            FaultKind::SlowTransfer { .. } => 38,
         }
     }
 
@@ -449,7 +483,10 @@ impl FaultKind {
             | OldCopy { node, .. }
             | MarkedEnd { node }
             | PackSyncError { node }
+            | WipeNext { node }
+            | SlowTransfer { node, .. }
             | Full { node } => vec![node],
+            ForcedWipe { node, other } => [node].into_iter().chain(other).collect(),
             Cut { a, b } => vec![a, b],
             OneWay { from, to } | Clog { from, to } => vec![from, to],
             Slow { from, to, .. } | Throttle { from, to, .. } => vec![from, to],
@@ -518,6 +555,15 @@ impl FaultKind {
             }
             PackSyncError { node } => format!("the next sync of the contents of n{node} fails"),
             Sleep {} => "all three nodes sleep".to_owned(),
+            WipeNext { node } => format!("n{node} will be wiped as soon as all three nodes serve"),
+            ForcedWipe { node, other } => {
+                let other = other.map_or(String::new(), |other| format!(" and n{other}"));
+                format!("all nodes will be killed, and n{node}{other} wiped")
+            }
+            SlowTransfer { node, write_us, read_back_ms } => format!(
+                "n{node} takes {} for each part of a snapshot, and {read_back_ms} ms to read it back",
+                ms(write_us)
+            ),
             Full { node } => format!("the disk of n{node} is full"),
             Upgrade { clean, .. } => {
                 let how = if *clean { "stopped" } else { "killed" };

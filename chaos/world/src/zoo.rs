@@ -125,6 +125,12 @@ impl Bug {
                 O::MiddleCutAsTail | O::MarkedEndCut => &["commit", "ack", "ledger", "panic", "reseed"],
                 O::NameUsedTwice => &["names"],
                 O::CutAtNewest => &["open"],
+                O::LearnerCounted | O::OnlyVoterAwaitsWitness => &["live"],
+                O::LearnerServes
+                | O::BootstrapFromCheckpoint
+                | O::WholeSnapshotDropped
+                | O::SnapshotBoundToTerm
+                | O::LogCutUnderTransfer => &["recovery"],
                 O::PinnedApart => &["chain", "count", "panic", "reseed", "ack", "ledger"],
                 O::ApplyPanics => &["panic"],
                 // The flipped bit may be in a term, a vote, an index or a client's data.
@@ -171,6 +177,9 @@ impl Bug {
                 S::LockNotFenced | S::TableLockNotCertified => &["count"],
                 S::PurgedUnderOthers => &["horizon"],
                 S::RemovalNotExported => &["checkpoint"],
+                S::GrowthNotCertified => &["memory"],
+                // The node gives another verdict than the others, or its count falls below zero.
+                S::ImportForgetsIndexes => &["chain", "panic", "memory"],
                 S::EditNotCertified | S::RenameHalfDone => &["objects"],
                 S::AgreedByTwo => &["refused"],
                 S::ReplayBlind => &["total"],
@@ -190,6 +199,15 @@ impl Bug {
         match self {
             Bug::Order(order::Bug::LeaseByCommit) => "rebuild",
             Bug::Order(order::Bug::OnlyNewestRequest) => "distant",
+            Bug::Order(
+                order::Bug::LearnerServes
+                | order::Bug::LearnerCounted
+                | order::Bug::OnlyVoterAwaitsWitness
+                | order::Bug::BootstrapFromCheckpoint
+                | order::Bug::WholeSnapshotDropped
+                | order::Bug::SnapshotBoundToTerm
+                | order::Bug::LogCutUnderTransfer,
+            ) => crate::plan::RECOVERIES,
             Bug::Cache(
                 cache::Bug::LossNotCounted | cache::Bug::OldBatchAccepted | cache::Bug::DeposedUnnoticed,
             )
@@ -207,6 +225,7 @@ impl Bug {
             Bug::Store(store::Bug::DenseBlocksOverlap) | Bug::Files(files::Bug::SingleSkipsDisk) => "single",
             Bug::Store(store::Bug::CollationNotCertified) => "names",
             Bug::Store(store::Bug::TriggerSkipped) => "triggers",
+            Bug::Store(store::Bug::GrowthNotCertified | store::Bug::ImportForgetsIndexes) => "memory",
             Bug::Store(store::Bug::PurgedUnderOthers | store::Bug::RemovalNotExported) => "purges",
             Bug::Store(store::Bug::EditNotCertified | store::Bug::RenameHalfDone) => "objects",
             _ => asked,

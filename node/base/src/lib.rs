@@ -17,6 +17,7 @@ pub mod lane;
 pub mod lexer;
 pub mod map;
 pub mod outcome;
+pub mod reach;
 pub mod room;
 pub mod time;
 pub mod zoo;
@@ -33,7 +34,11 @@ pub use time::{Mono, Now, Wall};
 
 /// Version of the disk format that this build writes. Every file header contains it. A file of an unknown
 /// format is refused and left unchanged.
-pub const FORMAT: u16 = 8;
+pub const FORMAT: u16 = 9;
+
+/// The format that last changed the heads of the replicated state. They carry this number and not [`FORMAT`], because
+/// they also travel in snapshots, perhaps to a node of an older release.
+pub const HEAD_FORMAT: u16 = 8;
 
 /// The disk formats that a node opens without a conversion. Each one only adds operations and rows to the one
 /// before it. The crate `plait-upgrade` converts older formats.

@@ -8,7 +8,7 @@ use crate::rows::digest;
 use crate::tree::{Bounds, Life, Tree};
 use plait_base::codec::{Error, Reader, Writer};
 use plait_base::room::{Checkpointed, Chunk};
-use plait_base::{Bytes, Digest, FORMAT, FORMATS, Seqno, SetHash};
+use plait_base::{Bytes, Digest, FORMATS, HEAD_FORMAT, Seqno, SetHash};
 
 /// Builds one chunk of an export. The chunk is full at `bytes_max` bytes, or when the work budget runs out.
 pub(crate) struct Filling<'a> {
@@ -48,7 +48,7 @@ impl Checkpointed for Tree {
     fn head(&self) -> Bytes {
         assert!(self.newest == self.visible, "a head is of a published position");
         let mut w = Writer::with_capacity(160);
-        w.u16(FORMAT).u64(self.newest.0).raw(&self.chain.0).raw(&self.hash().digest().0);
+        w.u16(HEAD_FORMAT).u64(self.newest.0).raw(&self.chain.0).raw(&self.hash().digest().0);
         w.u64(self.facts.next.0).u64(self.facts.bounds.bytes).u64(self.facts.bounds.files);
         for life in &self.facts.lives {
             w.u32(life.number).bool(life.ended);

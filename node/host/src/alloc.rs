@@ -62,10 +62,25 @@ fn is_from_mimalloc(block: *mut u8, layout: Layout) -> bool {
     layout.size() < LARGE && mi_is_in_heap_region(block.cast())
 }
 
+/// Returns the block. If there is none, ends the process with a code that names the cause; Rust itself would abort.
+#[inline]
+fn granted(block: *mut u8) -> *mut u8 {
+    const WHY: &str = "plait-node: out of memory\n";
+    if block.is_null() {
+        // SAFETY: the pointer and the length are those of a constant. Neither call allocates.
+        unsafe {
+            libc::write(libc::STDERR_FILENO, WHY.as_ptr().cast(), WHY.len());
+            libc::_exit(crate::exit::OUT_OF_MEMORY);
+        }
+    }
+    block
+}
+
 /// Asks for huge pages if the C library's block is large enough, and returns the block.
 #[inline]
 fn advised(block: *mut u8, size: usize) -> *mut u8 {
-    if size >= HUGE && !block.is_null() {
+    let block = granted(block);
+    if size >= HUGE {
         // The advice covers the block's whole mapping, so that `mremap` can still move it.
         let before = block.addr() % PAGE;
         // SAFETY: this advice changes no content. If it fails, the block only has small pages.
@@ -75,7 +90,7 @@ fn advised(block: *mut u8, size: usize) -> *mut u8 {
 }
 
 // SAFETY: each function passes its arguments to a function with the same meaning. That keeps the contract of
-// `GlobalAlloc`: a block of the requested size and alignment (see `plain`), or null if there is no memory. mimalloc can
+// `GlobalAlloc`: a block of the requested size and alignment (see `plain`), or the end of the process. mimalloc can
 // free and move a block without knowing how it was allocated. Its blocks are below `LARGE`, and it knows their addresses.
 unsafe impl GlobalAlloc for Allocator {
     #[inline]
@@ -86,8 +101,10 @@ unsafe impl GlobalAlloc for Allocator {
             return advised(unsafe { System.alloc(layout) }, size);
         }
         // SAFETY: these functions take only integers, no pointers.
-        unsafe { if plain(size, align) { mi::mi_malloc(size) } else { mi::mi_malloc_aligned(size, align) } }
-            .cast()
+        let block = unsafe {
+            if plain(size, align) { mi::mi_malloc(size) } else { mi::mi_malloc_aligned(size, align) }
+        };
+        granted(block.cast())
     }
 
     #[inline]
@@ -98,8 +115,10 @@ unsafe impl GlobalAlloc for Allocator {
             return advised(unsafe { System.alloc_zeroed(layout) }, size);
         }
         // SAFETY: these functions take only integers, no pointers.
-        unsafe { if plain(size, align) { mi::mi_zalloc(size) } else { mi::mi_zalloc_aligned(size, align) } }
-            .cast()
+        let block = unsafe {
+            if plain(size, align) { mi::mi_zalloc(size) } else { mi::mi_zalloc_aligned(size, align) }
+        };
+        granted(block.cast())
     }
 
     #[inline]
@@ -121,15 +140,15 @@ unsafe impl GlobalAlloc for Allocator {
         match (is_from_mimalloc(block, layout), is_for_mimalloc(size, align)) {
             // SAFETY: the C library owns the block, and the caller keeps the same contract.
             (false, false) => advised(unsafe { System.realloc(block, layout, size) }, size),
-            // SAFETY: mimalloc owns the block. If null is returned, the old block is still valid.
-            (true, true) if plain(size, align) => unsafe { mi::mi_realloc(block.cast(), size) }.cast(),
+            // SAFETY: mimalloc owns the block.
+            (true, true) if plain(size, align) => {
+                granted(unsafe { mi::mi_realloc(block.cast(), size) }.cast())
+            }
             // SAFETY: the caller promises that the new layout is valid. The copy fits into both blocks.
             _ => unsafe {
                 let moved = self.alloc(Layout::from_size_align_unchecked(size, align));
-                if !moved.is_null() {
-                    moved.copy_from_nonoverlapping(block, size.min(layout.size()));
-                    self.dealloc(block, layout);
-                }
+                moved.copy_from_nonoverlapping(block, size.min(layout.size()));
+                self.dealloc(block, layout);
                 moved
             },
         }
@@ -147,7 +166,9 @@ pub fn configure() {
         }
     }
     // mimalloc asks for huge pages in a range that it reserves by itself.
-    mi_reserve_os_memory(ARENA, true, false);
+    if !has_limit() {
+        mi_reserve_os_memory(ARENA, true, false);
+    }
     // The mount's 16 MiB buffer is mapped, so only its used pages count.
     #[cfg(target_env = "gnu")]
     // SAFETY: the calls take only integers.
@@ -159,7 +180,17 @@ pub fn configure() {
 
 /// Gives the calling thread its small blocks from mimalloc. The thread must call [`release`] now and then.
 pub fn mark_working_thread() {
-    IS_WORKING_THREAD.set(true);
+    IS_WORKING_THREAD.set(!has_limit());
+}
+
+/// True under `ulimit -d` or `ulimit -v`. These count mimalloc's whole range as used, so the C library then serves alone.
+fn has_limit() -> bool {
+    [libc::RLIMIT_DATA, libc::RLIMIT_AS].into_iter().any(|resource| {
+        let mut limit = libc::rlimit { rlim_cur: libc::RLIM_INFINITY, rlim_max: libc::RLIM_INFINITY };
+        // SAFETY: the call writes only to `limit`.
+        unsafe { libc::getrlimit(resource, &raw mut limit) };
+        limit.rlim_cur != libc::RLIM_INFINITY
+    })
 }
 
 /// Returns free memory to the system. It locks the heaps of other threads, so a thread with a low priority must not

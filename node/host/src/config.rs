@@ -143,6 +143,8 @@ pub struct Sql {
     pub database: String,
     /// Default collation of that database, of new databases, and of connections.
     pub collation: plait_sql::Collation,
+    /// Memory for the store; 0 means no limit. `None` derives it from the machine.
+    pub memory_bytes_max: Option<u64>,
     /// Passwords by user.
     pub users: BTreeMap<String, String>,
     /// True if clients are offered TLS, provided that the two PEM files are named.
@@ -288,6 +290,7 @@ impl Default for Config {
             sql: Sql {
                 database: "shop".to_owned(),
                 collation: plait_sql::Collation::default(),
+                memory_bytes_max: None,
                 users: BTreeMap::from([("plait".into(), "plait".into())]),
                 tls: true,
                 tls_cert: String::new(),

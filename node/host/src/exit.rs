@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+/// Exit code of a node that could not get memory. The allocator ends the process, so no [`Exit`] stands for it.
+pub const OUT_OF_MEMORY: i32 = 71;
+
 /// Reason for the end of a node's process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Exit {

@@ -9,6 +9,7 @@ compile_error!("planted bugs (feature zoo) are refused in a build without debug 
 
 pub mod alloc;
 pub mod aside;
+mod capacity;
 pub mod cli;
 pub mod clock;
 pub mod config;

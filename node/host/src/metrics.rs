@@ -108,6 +108,8 @@ impl Scrape<'_> {
             ("cache_primary", s.cache.primary.into(), "1 if this node is the primary of the cache"),
             ("cache_applied_index", s.cache.applied, "last log entry that the cache has applied"),
             ("cache_keys", s.cache.keys, "keys of the cache"),
+            ("sql_memory_bytes", s.memory.bytes, "bytes of memory that the rows and keys of SQL take, about"),
+            ("sql_memory_bytes_max", s.memory.bytes_max.unwrap_or(0), "their limit; 0 if there is none"),
             ("cache_bytes", s.cache.bytes, "bytes of memory that they take, about"),
             ("cache_clients", s.cache.clients, "clients of the cache"),
             ("files_inodes", s.files.files, "inodes of the shared files"),

@@ -263,9 +263,9 @@ async fn shut_down(doors: &Doors, mut tasks: JoinSet<()>) {
 /// Everything that a node has on disk.
 pub type Disks<'a> = (&'a dyn Files, &'a dyn Checkpoints, &'a dyn Contents);
 
-/// Reads a data directory as at startup, and returns its status. Changes nothing.
-pub fn examine(config: &Config, disks: Disks, now: Now) -> Result<plait_replica::Status, Exit> {
-    open(config, disks, (now, 0)).map(|replica| replica.status(now))
+/// Reads a data directory as at startup, and returns the node without starting it. Changes nothing.
+pub fn examine(config: &Config, disks: Disks, now: Now) -> Result<Replica, Exit> {
+    open(config, disks, (now, 0))
 }
 
 /// The newest versions that this program knows. A build with planted bugs can pretend to be the next release.
@@ -290,7 +290,7 @@ fn open(config: &Config, disks: Disks, at: (Now, u64)) -> Result<Replica, Exit> 
         cache: if config.cache.classic { CacheMode::Classic } else { CacheMode::Safe },
         tally: false,
         versions: versions(),
-        limits: config.scaled_limits(),
+        limits: plait_replica::Limits { capacity: crate::capacity::of(config), ..config.scaled_limits() },
     };
     let (files, checkpoints, contents) = disks;
     let boot = Boot { now, disk: files.stored(), kv: checkpoints.stored(), contents: contents.stored() };

@@ -348,9 +348,11 @@ pub struct Limits {
     /// Size of one segment file of the log, in bytes. Default 8 MiB.
     pub segment_bytes: u64,
     /// Maximum size of the log, in bytes, while it keeps entries for a lagging member. Entries are kept if the
-    /// member was heard from in the last minute or is receiving a snapshot. Beyond this size, the member will
-    /// need a snapshot. Default 256 MiB.
+    /// member was heard from in the last minute. Beyond this size, the member will need a snapshot. Default 256 MiB.
     pub log_bytes_max: u64,
+    /// The same for a member that is receiving a snapshot, or catching up after one. Beyond this size, it will need
+    /// another snapshot. Default 2 GiB.
+    pub log_refill_bytes_max: u64,
     /// Size of the newest log entries that are kept in memory for a few seconds, in bytes. Older entries are read back
     /// from disk when another member needs them. Default 32 MiB.
     pub log_memory_bytes: u64,
@@ -367,6 +369,8 @@ pub struct Limits {
     pub tombstones_kept: usize,
     /// Time between two rounds of that. Default 1 s.
     pub purge_interval: Duration,
+    /// The memory that this node offers to the SQL store. The lowest offer of the nodes is the limit. Default: unlimited.
+    pub capacity: plait_sql::Capacity,
     pub store: plait_sql::Settings,
 }
 
@@ -396,6 +400,7 @@ impl Default for Limits {
             files_merged_extents_min: 16,
             segment_bytes: 8 << 20,
             log_bytes_max: 256 << 20,
+            log_refill_bytes_max: 2 << 30,
             log_memory_bytes: 32 << 20,
             chunk_bytes: 256 << 10,
             step_work_max: 1024,
@@ -403,6 +408,7 @@ impl Default for Limits {
             held_bytes_max: 256 << 20,
             tombstones_kept: 1000,
             purge_interval: Duration::from_secs(1),
+            capacity: plait_sql::Capacity::UNLIMITED,
             store: plait_sql::Settings::default(),
         }
     }
@@ -428,10 +434,20 @@ pub enum State {
     Initialized = 0,
     /// The node is empty: it is asking to join, or receiving a snapshot.
     Joining = 1,
-    /// The node has the state, and is catching up with the log.
+    /// The node has the state, and is catching up with the log or waiting for its vote.
     Joined = 3,
-    /// The node serves reads and writes.
+    /// The node votes, and serves reads and writes.
     Synced = 4,
+}
+
+/// Progress of the snapshot that a node is receiving.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Receiving {
+    pub from: Slot,
+    /// Size of the rows that have arrived.
+    pub bytes: u64,
+    /// True while the node reads the whole snapshot back from its disk.
+    pub reads_back: bool,
 }
 
 /// Status of a node, for `plait status`, `SHOW STATUS`, `/readyz` and the simulator's invariants.
@@ -463,6 +479,8 @@ pub struct Status {
     pub reads: Reads,
     /// The versions that the cluster has agreed on, and the newest that this node knows.
     pub versions: [crate::Versions; 2],
+    /// True while this node still has to announce its versions or its memory, or to propose an agreement on them.
+    pub is_agreeing: bool,
     /// See [`Config::galera_compat`] and [`CacheMode::Classic`].
     pub galera_compat: bool,
     pub cache_classic: bool,
@@ -473,6 +491,7 @@ pub struct Status {
     pub checkpoint_generation: u64,
     pub checkpoint_seqno: Seqno,
     pub counters: Counters,
+    pub memory: plait_sql::Usage,
     pub cache: CacheStatus,
     pub files: FilesStatus,
 }
@@ -607,6 +626,7 @@ impl Config {
             entry_bytes_max: limits.entry_bytes_max,
             segment_bytes: limits.segment_bytes,
             log_bytes_max: limits.log_bytes_max,
+            log_refill_bytes_max: limits.log_refill_bytes_max,
             log_memory_bytes: limits.log_memory_bytes,
         }
     }

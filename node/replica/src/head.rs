@@ -26,7 +26,7 @@ pub struct Part {
 impl Head {
     pub fn encode(&self) -> Bytes {
         let mut w = Writer::new();
-        w.u16(plait_base::FORMAT).u64(self.index.0).u64(self.term.0).u64(self.seqno.0);
+        w.u16(plait_base::HEAD_FORMAT).u64(self.index.0).u64(self.term.0).u64(self.seqno.0);
         self.members.encode(&mut w);
         w.u8(self.parts.len() as u8);
         for (room, part) in &self.parts {

@@ -3,6 +3,7 @@
 use crate::api::{Config, Counters, State, Status};
 use crate::event::Event;
 use crate::node::Replica;
+use plait_base::reach::Reach;
 use plait_base::{Now, Room};
 use plait_consensus::Consensus;
 use plait_store::Store;
@@ -33,7 +34,7 @@ impl Replica {
         if self.consensus.member().is_none() || self.incoming.is_some() {
             return State::Joining;
         }
-        if self.may_read(now).is_ok() {
+        if self.may_read(now).is_ok() && self.consensus.votes() {
             return State::Synced;
         }
         if self.refused_entry.is_some() {
@@ -96,6 +97,7 @@ impl Replica {
             refused_entry: self.refused_entry,
             reads: self.config.reads,
             versions: [self.versions(), self.config.versions],
+            is_agreeing: self.agreement.is_open,
             galera_compat: self.config.galera_compat,
             cache_classic: self.config.cache == crate::CacheMode::Classic,
             lease_until: self.consensus.lease_until(now, Room::Store),
@@ -104,12 +106,18 @@ impl Replica {
             checkpoint_generation: newest.map_or(0, |g| g.number),
             checkpoint_seqno: newest.map(|g| g.seqno).unwrap_or_default(),
             counters: self.counters.clone(),
+            memory: self.rooms.store.state.usage(),
             cache: self.cache_status(now),
             files: self.files_status(now),
         }
     }
 
-    /// True until forced recovery is complete, which means that the removal of every lost member is durable.
+    /// How far this node's log reaches, and who votes according to it; `None` until the node has joined.
+    pub fn reach(&self) -> Option<Reach> {
+        self.consensus.reach()
+    }
+
+    /// True while a change of membership is applied, but a restart would not know yet that it is committed.
     pub fn recovering(&self) -> bool {
         self.consensus.recovering()
     }
@@ -142,6 +150,7 @@ impl Status {
             ("rules", self.versions[0].rules.to_string()),
             ("protocol_known", self.versions[1].protocol.to_string()),
             ("rules_known", self.versions[1].rules.to_string()),
+            ("agreeing", self.is_agreeing.to_string()),
             ("read", self.reads.word().to_owned()),
             ("lease", if self.lease_until.is_some() { "usable" } else { "none" }.to_owned()),
             ("sessions", self.sessions.to_string()),
@@ -165,6 +174,9 @@ impl Status {
             ("snapshots_sent", c.snapshots_sent.to_string()),
             ("snapshots_received", c.snapshots_received.to_string()),
             ("lease_refusals", c.lease_refusals.to_string()),
+            ("sql_memory_bytes", self.memory.bytes.to_string()),
+            ("sql_memory_bytes_max", self.memory.bytes_max.unwrap_or(0).to_string()),
+            ("sql_memory_full", self.memory.is_full.to_string()),
             ("cache_role", if self.cache.primary { "primary" } else { "replica" }.to_owned()),
             ("cache_applied", self.cache.applied.to_string()),
             ("cache_keys", self.cache.keys.to_string()),

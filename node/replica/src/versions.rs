@@ -13,13 +13,22 @@ pub(crate) struct Agreement {
     pub agreed: Versions,
     /// The change of the catalogue that `agreed` has seen.
     seen: Seqno,
-    /// No further edit is proposed before this time.
+    /// No further edit is proposed before this time, unless the catalogue has changed since `tended`.
     due: Mono,
+    tended: Seqno,
+    /// False once this node has nothing left to propose.
+    pub is_open: bool,
 }
 
 impl Default for Agreement {
     fn default() -> Agreement {
-        Agreement { agreed: Versions::FIRST, seen: Seqno::ZERO, due: Mono(0) }
+        Agreement {
+            agreed: Versions::FIRST,
+            seen: Seqno::ZERO,
+            due: Mono(0),
+            tended: Seqno::ZERO,
+            is_open: true,
+        }
     }
 }
 
@@ -60,13 +69,20 @@ impl Replica {
 
     /// At a tick: proposes this node's announcement or a higher agreement, if one is due.
     pub(crate) fn tend_versions(&mut self, now: Now) {
-        if now.mono < self.agreement.due || self.refused_entry.is_some() || self.consensus.leader().is_none()
+        let store = &self.rooms.store.state;
+        let has_changed = store.catalogue_changed() != self.agreement.tended;
+        if now.mono < self.agreement.due && !has_changed
+            || self.refused_entry.is_some()
+            || self.consensus.leader().is_none()
         {
             return;
         }
         self.agreement.due = now.mono + self.config.limits.lease;
-        let (store, config) = (&self.rooms.store.state, &self.config);
-        if let Some(edit) = store.versions_edit(config.slot, config.versions, config.single) {
+        self.agreement.tended = store.catalogue_changed().min(store.applied());
+        let config = &self.config;
+        let edit = store.versions_edit(config.slot, config.versions, config.limits.capacity, config.single);
+        self.agreement.is_open = edit.is_some();
+        if let Some(edit) = edit {
             // A proposal that is refused or lost is made again.
             let _ = self.consensus.propose(now, Room::Store, Op::Edit(edit).encode());
         }

@@ -33,10 +33,13 @@ mod write;
 mod tests;
 
 pub use bind::stored::compile_check;
+pub use bind::view::view_rank;
 pub use contention::row_locks::RowLockTable;
 pub use contention::row_queues;
+pub use function::Warning;
 pub use local::Local;
 pub use parse::delimited::{File, WantedFile};
+pub use plait_store::memory::{self, Capacity, Usage};
 pub use plait_store::{
     Cell, Charset, Check, Collation, Column, ColumnHead, ColumnType, Done, Error, ForeignKey, Form, IndexDef,
     IndexPart, Isolation, Members, Referential, RowList, Rows, Settings, Stamp, StepResult, TableDef, Value,

@@ -88,6 +88,23 @@ enum Built {
     },
 }
 
+impl Way {
+    /// The memory that the work so far takes beyond what the end of the alteration frees.
+    fn growth(&self, old: &Table) -> u64 {
+        match self {
+            Way::Copy(copy, _) => copy.memory_bytes().saturating_sub(old.memory_bytes()),
+            Way::InPlace(_, built) => {
+                let bytes = |built: &Built| match built {
+                    Built::Kept(at) => old.indexes[*at].bytes,
+                    Built::New { index, .. } => index.bytes,
+                };
+                let before = old.indexes.iter().map(|index| index.bytes).sum();
+                built.iter().map(bytes).sum::<u64>().saturating_sub(before)
+            }
+        }
+    }
+}
+
 impl Store {
     pub fn set_alter_rules(&mut self, rules: AlterRules) {
         self.alter_rules = rules;
@@ -151,7 +168,7 @@ impl Store {
                     self.have_parents(seqno, def, foreign, &row)
                 }),
             };
-            if let Err(error) = done {
+            if let Err(error) = done.and_then(|()| self.admit_growth(&def.name, way.growth(table))) {
                 return Some(Err(error));
             }
         }
@@ -216,7 +233,7 @@ impl Store {
             if counts_on {
                 copy.known = table.known;
             }
-            Way::Copy(Box::new(copy), cells::Formulas::default())
+            Way::Copy(Box::new(copy), cells::Formulas::new(self.agreed_versions(seqno).rules))
         };
         checks.retain(|_| self.alter_rules.checks);
         let ids_from = alter.def.ids_from;
@@ -386,6 +403,9 @@ fn enter(info: &TableInfo, built: &mut [Built], key: &[u8], row: &Entry) -> Resu
             if index_def.unique && !null && !taken.insert(place.clone()) {
                 return Err(info.duplicate(Some(index_def), &row::kept(&now)));
             }
+        }
+        if let Some(now) = info.row(&row.newest) {
+            index::places(info, index_def, &now, |place| index.bytes += index::cost([&place], key));
         }
         for version in index::versions(row).filter_map(|version| info.row(version)) {
             let entries = &mut index.entries;

@@ -38,6 +38,10 @@ pub(crate) struct Work {
     from: Option<Key>,
     /// Unique index entries claimed by the rows checked so far, as (table, index, entry).
     taken: BTreeSet<(usize, usize, Vec<u8>)>,
+    /// Length of the encoded operation.
+    length: usize,
+    /// Bytes that the rows checked so far add to the store; `None` if the write-set certainly fits.
+    growth: Option<i64>,
     /// State of an ALTER in progress.
     altering: Option<Box<Altering>>,
     verdict: Option<Verdict>,
@@ -86,6 +90,8 @@ impl Store {
             at: 0,
             from: None,
             taken: BTreeSet::new(),
+            length: bytes.len(),
+            growth: None,
             altering: None,
             verdict: None,
         };
@@ -171,8 +177,11 @@ impl Store {
             unreachable!("the caller looked");
         };
         let begins = work.stage == Stage::Rows && work.at == 0;
-        if begins && let Err(error) = self.admit(&set, work.seqno) {
-            work.refuse(error);
+        if begins {
+            match self.admit(&set, work.seqno) {
+                Ok(()) => work.growth = self.may_outgrow(&set, work.length).then_some(0),
+                Err(error) => work.refuse(error),
+            }
         }
         while work.stage != Stage::Purge && *budget > 0 {
             let length = match work.stage {
@@ -186,7 +195,13 @@ impl Store {
                 work.stage = match work.stage {
                     Stage::Rows => Stage::Reads,
                     Stage::Reads => Stage::Ranges,
-                    Stage::Ranges => Stage::Write,
+                    Stage::Ranges => match work.growth.map(|growth| self.admit_write_set(&set, growth)) {
+                        Some(Err(error)) => {
+                            work.refuse(error);
+                            break;
+                        }
+                        _ => Stage::Write,
+                    },
                     Stage::Write | Stage::Purge => {
                         work.rule(Ok(Verdict::done(work.seqno)));
                         break;
@@ -199,6 +214,9 @@ impl Store {
                     *budget -= 1;
                     self.certify_row(&set, work.at, origin)
                         .and_then(|()| self.certify_unique(&set, work.at, &mut work.taken, budget))
+                        .map(|()| {
+                            work.growth = work.growth.map(|sum| sum + self.growth(&set, &set.rows[work.at]))
+                        })
                 }
                 Stage::Reads => {
                     *budget -= 1;
@@ -258,7 +276,7 @@ impl Store {
         let export_key = row_key(id, key);
         let tombstone_bytes = key.len() as u64 + TOMBSTONE_BYTES;
         table.changed = seqno;
-        let info = Arc::clone(table.info());
+        let (info, overhead) = (Arc::clone(table.info()), table.overhead());
         let entry = table.rows.get_mut(key);
         let body = match (&op.change, &entry) {
             (RowChange::Insert(row), _) => Body::Row(row.as_ref().into()),
@@ -310,6 +328,7 @@ impl Store {
         } else {
             table.live += 1;
         }
+        self.memory.overhead = self.memory.overhead + table.overhead() - overhead;
     }
 
     /// Raises the high-water mark of the id's class (id modulo 3). So a used id is never assigned again, even if
@@ -458,6 +477,9 @@ impl Store {
     /// Ends an operation: extends the hash chain.
     fn seal(&mut self, seqno: Seqno, bytes: &Bytes, verdict: &Verdict, op: &Op) {
         self.newest = seqno;
+        if self.catalogue_changed == seqno {
+            self.count_memory();
+        }
         let (n, state, verdict) = (seqno.0.to_le_bytes(), self.state.digest(), verdict.chained());
         let extra = extra(op);
         self.chain = Digest::of(&[&self.chain.0, &n, bytes, &verdict, &state.0, &extra]);

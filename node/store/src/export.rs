@@ -14,7 +14,7 @@ use crate::table::{Body, Entry, Table, TableId, Version};
 use crate::{Settings, catalogue};
 use plait_base::codec::{self, Reader, Writer};
 use plait_base::room::Chunk;
-use plait_base::{Bytes, Digest, FORMAT, FORMATS, Seqno, SetHash};
+use plait_base::{Bytes, Digest, FORMATS, HEAD_FORMAT, Seqno, SetHash};
 use std::ops::Bound;
 
 struct Filling<'a> {
@@ -174,7 +174,7 @@ impl Store {
         assert!(self.work.is_none() && self.newest == self.applied, "a head is of a published position");
         let mut w = Writer::with_capacity(160);
         let rules = self.agreed_versions(self.applied).rules.min(RULES);
-        w.u16(FORMAT).u16(rules).u64(self.applied.0).raw(&self.chain.0).raw(&self.state.digest().0);
+        w.u16(HEAD_FORMAT).u16(rules).u64(self.applied.0).raw(&self.chain.0).raw(&self.state.digest().0);
         w.u64(self.horizon.0).u32(self.next_table).u64(self.catalogue_changed.0);
         self.settings.encode(&mut w);
         let check = Digest::of(&[&w.0]);
@@ -332,8 +332,14 @@ impl Importer {
         // The imported data does not record when a row was last removed from an index, so assume the latest possible
         // position.
         let indexes = store.tables.values_mut().flat_map(|table| &mut table.indexes);
-        indexes.for_each(|index| index.left = head.seqno);
+        for index in indexes {
+            index.left = head.seqno;
+            if crate::zoo::on(crate::zoo::Bug::ImportForgetsIndexes) {
+                index.bytes = 0;
+            }
+        }
         store.refer();
+        store.count_memory();
         Ok(store)
     }
 }

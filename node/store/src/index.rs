@@ -22,6 +22,8 @@ pub(crate) struct Index {
     /// Seqno at which a row was last removed from this index, by a delete or an update. A read that finds nothing
     /// depends on this seqno.
     pub left: Seqno,
+    /// Cost of the entries of the newest row versions ([`crate::memory`]).
+    pub bytes: u64,
 }
 
 /// Truncates text to `prefix` characters, or a byte string to `prefix` bytes; 0 keeps the whole value.
@@ -99,6 +101,7 @@ pub(crate) fn enter(
     for (index, def) in indexes.iter_mut().zip(&info.def.indexes) {
         if def.fulltext {
             let (old, new) = (terms(info, def, before), terms(info, def, [now]));
+            index.bytes = index.bytes + cost(&new, key) - cost(&old, key);
             if !old.is_subset(&new) {
                 index.left = now.seqno;
             }
@@ -112,6 +115,7 @@ pub(crate) fn enter(
         if old == new {
             continue;
         }
+        index.bytes = index.bytes + cost(&new, key) - cost(&old, key);
         if old.is_some() {
             index.left = now.seqno;
         }
@@ -119,6 +123,11 @@ pub(crate) fn enter(
             index.entries.insert(Key::from(entry(new, key).as_slice()));
         }
     }
+}
+
+/// Cost of the entries of one row at these places.
+pub(crate) fn cost<'p>(places: impl IntoIterator<Item = &'p Vec<u8>>, key: &[u8]) -> u64 {
+    places.into_iter().map(|place| crate::memory::entry_bytes(place.len() + key.len())).sum()
 }
 
 /// The terms that some versions of a row have in a FULLTEXT key.

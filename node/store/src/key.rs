@@ -44,6 +44,11 @@ enum Repr {
     There(Box<[u8]>),
 }
 
+impl Key {
+    /// A longer key takes a block of memory of its own.
+    pub(crate) const INLINE_MAX: usize = INLINE;
+}
+
 impl From<&[u8]> for Key {
     fn from(key: &[u8]) -> Key {
         if key.len() > INLINE {

@@ -30,6 +30,7 @@ mod ids;
 pub mod index;
 pub mod key;
 mod layout;
+pub mod memory;
 pub mod named;
 pub mod names;
 pub mod objects;
@@ -59,6 +60,7 @@ pub use definition::{
 pub use error::Error;
 pub use export::{Head, Importer};
 pub use ids::{IdBlocks, IdRun};
+pub use memory::{Capacity, Usage};
 pub use named::{COLUMNS as LOCK_COLUMNS, Lock, TABLE as LOCK_TABLE};
 pub use op::Op;
 pub use results::{Done, Rows, StepResult};

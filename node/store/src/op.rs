@@ -19,12 +19,12 @@ use plait_base::{Bytes, Seqno, Slot};
 const VERSION: u8 = 2;
 
 /// Version of the rules that compute replicated state from values: casts (`value::convert`), defaults, and
-/// the evaluation of CHECK conditions.
+/// the evaluation of CHECK conditions. From version 2 on, the store has a limit on its memory.
 ///
 /// Raise the version whenever the result of one of these rules changes, even for a bug fix, and keep the old rule for
 /// operations with the old version. An operation that depends on the rules carries the version that the cluster has agreed
 /// on, and so does the header of a checkpoint. See `docs/decisions/0013-rules-version.md`.
-pub const RULES: u16 = 1;
+pub const RULES: u16 = 2;
 /// Maximum number of columns of a table. InnoDB has the same limit.
 pub const COLUMNS_MAX: usize = 1017;
 

@@ -74,6 +74,7 @@ pub struct Store {
     /// The keys of all [`Table::removed`], in the order of their purges.
     pub(crate) removed: VecDeque<(Seqno, TableId, Key)>,
     pub(crate) reports: [Report; 3],
+    pub(crate) memory: crate::memory::Memory,
     /// Dropped tables, each with the seqno of the drop; kept for the next incremental checkpoint.
     pub(crate) dropped: VecDeque<(Seqno, TableId)>,
     /// An incremental export may miss removals if its `since` is below this seqno.
@@ -112,6 +113,7 @@ impl Store {
             purged: VecDeque::new(),
             removed: VecDeque::new(),
             reports: Default::default(),
+            memory: Default::default(),
             dropped: VecDeque::new(),
             forgotten: Seqno::ZERO,
             added_over: None,

@@ -467,6 +467,13 @@ impl Txn {
         if self.bytes > max {
             return Err(Error::TooLarge { what: "the size of a write-set, in bytes,", got: self.bytes, max });
         }
+        // The apply decides whether the rows fit. This check only ends a hopeless transaction before it takes more memory.
+        if self.bytes > store.room() {
+            let base = self.tables.get(&info.id).and_then(|part| part.writes.get(&key)?.base.as_ref());
+            if now.as_ref().map(Vec::len) > base.or(found.row.as_ref()).map(Vec::len) {
+                store.admit_growth(info.name(), self.bytes)?;
+            }
+        }
         let (id, at, galera) = (info.id, self.written_at(store), self.galera);
         // Stop tracking the read of this key only if the current statement made it. Earlier reads must stay tracked,
         // because this statement may still be undone.

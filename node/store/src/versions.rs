@@ -1,13 +1,15 @@
-//! The versions of the protocol and of the rules that a cluster has agreed on.
+//! The versions of the protocol and of the rules, and the limit on memory, that a cluster has agreed on.
 //!
 //! Each node announces in the log the newest versions that its build knows. When all three know a version, an edit makes it
 //! the agreed one. A build knows all versions from [`Versions::FIRST`] on, so builds of different releases work together.
+//! A node also announces its [`Capacity`], and the lowest one becomes the limit.
 //! Invariant: the agreed versions never fall, and they rise only to what all three announcements allow at that position.
 
+use crate::memory::Capacity;
 use crate::objects::{Change, Edit, Kind, Name};
 use crate::store::Store;
 use crate::zoo::{self, Bug};
-use plait_base::{Seqno, Slot};
+use plait_base::{Reader, Seqno, Slot, Writer};
 use std::fmt;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,6 +34,11 @@ impl Versions {
         self.lowest(agreed) == agreed
     }
 
+    /// The edit that makes a store without nodes, as in a restore, agree on these versions. It sets no limit on memory.
+    pub fn first_agreement(self) -> Edit {
+        Edit::of(name(None), None, Some([self.protocol.to_le_bytes(), self.rules.to_le_bytes()].concat()))
+    }
+
     pub fn knows_protocol(self, protocol: u16) -> bool {
         (Versions::FIRST.protocol..=self.protocol).contains(&protocol)
     }
@@ -40,8 +47,14 @@ impl Versions {
         Versions { protocol: self.protocol.min(other.protocol), rules: self.rules.min(other.rules) }
     }
 
-    fn encode(self) -> Vec<u8> {
-        [self.protocol.to_le_bytes(), self.rules.to_le_bytes()].concat()
+    /// The value of an announcement or of the agreement. `memory` follows the versions from rules 2 on.
+    fn encode(self, memory: [u64; 2]) -> Vec<u8> {
+        let mut w = Writer::new();
+        w.raw(&self.protocol.to_le_bytes()).raw(&self.rules.to_le_bytes());
+        if self.rules > Versions::FIRST.rules {
+            w.u64(memory[0]).u64(memory[1]);
+        }
+        w.0
     }
 
     /// A later build may append to the value.
@@ -61,6 +74,13 @@ impl fmt::Display for Versions {
     }
 }
 
+/// The two numbers after the versions. An announcement has the node's capacity, and 1 if a person has chosen it. The
+/// agreement has the limit, and the *floor*: the least limit that capacities which nobody has chosen can lead to.
+fn memory(value: Option<&[u8]>) -> Option<[u64; 2]> {
+    let mut r = Reader::new(value?.get(4..)?);
+    Some([r.u64().ok()?, r.u64().ok()?])
+}
+
 /// The object with a node's announcement, or with the agreement.
 fn name(slot: Option<Slot>) -> Name {
     Name {
@@ -75,26 +95,44 @@ impl Store {
         Versions::decode(self.object(&name(None), at).as_deref())
     }
 
-    /// The edit that node `me` must propose next, if any: its announcement, or else a higher agreement.
+    /// The limit on the store's memory, in bytes; `None` if there is none.
+    pub(crate) fn agreed_memory(&self, at: Seqno) -> Option<u64> {
+        memory(self.object(&name(None), at).as_deref()).map(|[max, _]| max).filter(|max| *max < u64::MAX)
+    }
+
+    /// The edit that node `me` must propose next, if any: its announcement, or else a new agreement.
     /// With `is_single`, that node is the whole cluster.
-    pub fn versions_edit(&self, me: Slot, own: Versions, is_single: bool) -> Option<Edit> {
+    pub fn versions_edit(
+        &self,
+        me: Slot,
+        own: Versions,
+        capacity: Capacity,
+        is_single: bool,
+    ) -> Option<Edit> {
         let read = |slot: Option<Slot>| {
             let value = self.object(&name(slot), self.applied());
-            (
-                Versions::decode(value.as_deref()),
-                Change { name: name(slot), before: value.clone(), after: value },
-            )
+            Change { name: name(slot), before: value.clone(), after: value }
         };
-        let (mut nodes, (agreed, agreement)) = (Slot::ALL.map(|slot| read(Some(slot))), read(None));
-        let (announced, announcement) = &mut nodes[me.at()];
-        if *announced != own {
-            return Some(Edit::of(announcement.name.clone(), announcement.before.take(), Some(own.encode())));
+        let (nodes, agreement) = (Slot::ALL.map(|slot| read(Some(slot))), read(None));
+        let (announced, announcement) =
+            (&nodes[me.at()], own.encode([capacity.bytes, capacity.is_chosen.into()]));
+        if announced.before.as_ref().map_or(own != Versions::FIRST, |before| *before != announcement) {
+            return Some(Edit::of(announced.name.clone(), announced.before.clone(), Some(announcement)));
         }
         let counted = nodes.iter().filter(|_| !is_single).skip(usize::from(zoo::on(Bug::AgreedByTwo)));
-        let common = counted.map(|(announced, _)| *announced).fold(own, Versions::lowest);
+        let counted = counted.chain([announced]).map(|node| node.before.as_deref());
+        let common = counted.clone().map(Versions::decode).fold(own, Versions::lowest);
+        // A store that is upgraded or restored keeps its rows, and may grow by a quarter.
+        let floor =
+            memory(agreement.before.as_deref()).map_or(self.memory_bytes() / 4 * 5, |[_, floor]| floor);
+        let offered = counted
+            .filter_map(memory)
+            .map(|[bytes, chosen]| if chosen == 1 { bytes } else { bytes.max(floor) });
+        let after = Some(common.encode([offered.min().unwrap_or(u64::MAX), floor]));
+        let agreed = Versions::decode(agreement.before.as_deref());
+        let is_new = after != agreement.before && common != Versions::FIRST && common.knows(agreed);
         // The announcements are part of the edit, so it is refused if a node has gone back to an older build meanwhile.
-        let changes = nodes.into_iter().map(|(_, unchanged)| unchanged);
-        let changes = changes.chain([Change { after: Some(common.encode()), ..agreement }]).collect();
-        (common != agreed && common.knows(agreed)).then_some(Edit { changes, ..Edit::default() })
+        let changes = nodes.into_iter().chain([Change { after, ..agreement }]).collect();
+        is_new.then_some(Edit { changes, ..Edit::default() })
     }
 }

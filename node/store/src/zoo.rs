@@ -61,4 +61,8 @@ plait_base::planted_bugs! {
     AgreedByTwo,
     /// A block of ids of a single node begins with the last id of the block before it.
     DenseBlocksOverlap,
+    /// The limit on memory is checked when a statement runs, but not during the apply.
+    GrowthNotCertified,
+    /// A node that loads a checkpoint or a snapshot does not count the memory of its index entries.
+    ImportForgetsIndexes,
 }

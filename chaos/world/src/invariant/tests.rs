@@ -25,6 +25,7 @@ fn look(slot: u8, change: impl Fn(&mut Look)) -> Look {
         reads: Reads::Lease,
         galera_compat: false,
         versions: [plait_replica::Versions::BUILD; 2],
+        is_agreeing: false,
         cache_classic: false,
         lease_until: None,
         sessions: 0,
@@ -32,6 +33,7 @@ fn look(slot: u8, change: impl Fn(&mut Look)) -> Look {
         checkpoint_generation: 0,
         checkpoint_seqno: Seqno(0),
         counters: Counters::default(),
+        memory: Default::default(),
         cache: Default::default(),
         files: Default::default(),
     };

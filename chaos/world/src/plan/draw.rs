@@ -17,10 +17,11 @@ use plait_base::Draws;
 /// clients compete for rows, tables and ids; two thirds of its seeds have faults. `names` is alike, with
 /// texts that differ only in case.
 /// In `triggers`, each write fires a trigger. In `purges`, rows are deleted and tombstones purged; in `objects`, tables
-/// swap their names and databases are created. Both have faults as `queues` has. In `backups`, backups are taken while
+/// swap their names and databases are created; in `memory`, the store is full. These have faults as `queues` has. In `backups`, backups are taken while
 /// nodes die, freeze and are cut off. In `handovers`, the cache's clients follow a primary that hands over.
+/// In `recoveries`, disks are wiped in a row, majorities are lost, and transfers are slow.
 /// In `upgrades`, nodes die and come back with a newer build. In `single`, the cluster has one node.
-pub const PROFILES: [&str; 15] = [
+pub const PROFILES: [&str; 17] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -31,10 +32,12 @@ pub const PROFILES: [&str; 15] = [
     "names",
     "triggers",
     "purges",
+    "memory",
     "objects",
     "backups",
     "handovers",
     "upgrades",
+    RECOVERIES,
     "single",
 ];
 
@@ -69,9 +72,9 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "handovers" if seed.is_multiple_of(3) => faults(seed, &[CRASH_LOOP, PARTITION, PAUSE, SLOW]),
         "upgrades" => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, WIPE]),
         "single" => faults_among(seed, &kinds_for_one_node(seed), Some(1)),
-        "backups" | "handovers" => Vec::new(),
-        "queues" | "names" | "purges" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
-        "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "objects" => Vec::new(),
+        "backups" | "handovers" | RECOVERIES => Vec::new(),
+        "queues" | "names" | "purges" | "memory" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
+        "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "memory" | "objects" => Vec::new(),
         _ => return None,
     };
     let mut d = Draws::new(seed, "plan", 0);
@@ -134,6 +137,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
             tombstone_seqnos_max: *d.pick(&[1_000_000, 200, 40]),
             lock_timeout_ms: *waits.pick(&[5000, 150, 150]),
             purge_interval_ms: None,
+            memory_bytes_max: None,
         },
         step_us: if starts { *d.pick(&[15, 60, 1000, 1000]) } else { *d.pick(&[15, 15, 60, 1000]) },
         proof_per_mille: if loops { *d.pick(&[500, 0, 0]) } else { *d.pick(&[1000, 500, 0]) },
@@ -148,10 +152,12 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "distant" => far_apart(plan),
         "queues" => competing(plan),
         "purges" => purging(plan),
+        "memory" => filling(plan),
         "objects" => with_objects(plan),
         "backups" => with_backups(plan),
         "handovers" => with_handovers(plan),
         "upgrades" => with_upgrades(plan),
+        RECOVERIES => super::recoveries::recovering(plan),
         "single" => with_one_node(plan),
         "triggers" => with_triggers(plan),
         "names" => namesakes(plan),
@@ -210,6 +216,17 @@ fn purging(mut plan: Plan) -> Plan {
     };
     plan.loads = vec![like("churn", 2, 300_000), like("seats", 4, 4000), like("orders", 3, 4000)];
     plan.loads.push(audit);
+    plan
+}
+
+/// Lets clients on all nodes compete for the last room in the store. The links are slow, so that their writes overlap.
+fn filling(mut plan: Plan) -> Plan {
+    (plan.limits.memory_bytes_max, plan.limits.purge_interval_ms) =
+        (Some(workload::filling::MEMORY_BYTES), Some(60));
+    (plan.net.delay_us, plan.step_us) = (3000, 15);
+    let audit = plan.loads.pop().expect("each plan has an audit");
+    let (kind, clients, pause_us) = ("filling".to_owned(), 9, 120_000);
+    plan.loads = vec![LoadPlan { kind, clients, pause_us, roam_per_mille: 300, ..audit.clone() }, audit];
     plan
 }
 

@@ -15,6 +15,7 @@ pub mod churn;
 mod counts;
 pub mod ddl;
 pub mod files;
+pub mod filling;
 pub mod handovers;
 pub mod increments;
 pub mod inserts;
@@ -70,6 +71,7 @@ pub fn names() -> Vec<&'static str> {
         "names",
         "triggers",
         "churn",
+        "filling",
         "objects",
         "backups",
         "handovers",
@@ -320,6 +322,7 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         "triggers" => drive(plan, triggers::Triggers::new(plan.clone())),
         "turns" => drive(plan, turns::Turns::new(plan)),
         "names" => drive(plan, names::Names::new(plan.clone())),
+        "filling" => drive(plan, filling::Filling::default()),
         "churn" => drive(plan, churn::Churn::default()),
         "objects" => drive(plan, objects::Objects::default()),
         "handovers" => drive(plan, handovers::Handovers::default()),

@@ -40,6 +40,11 @@ fn tombstones_are_purged_behind_open_transactions() {
 }
 
 #[test]
+fn a_full_store_refuses_alike_on_all_nodes() {
+    are_valid("memory", 3);
+}
+
+#[test]
 fn renamings_are_whole_and_a_database_is_created_once() {
     are_valid("objects", 3);
 }
@@ -62,6 +67,11 @@ fn old_and_new_builds_work_together() {
 #[test]
 fn a_cluster_of_one_node_keeps_what_it_has_confirmed() {
     are_valid("single", 4);
+}
+
+#[test]
+fn wiped_nodes_rejoin_and_a_lost_majority_is_recovered() {
+    are_valid(plan::RECOVERIES, 6);
 }
 
 fn are_valid(profile: &str, seeds: u64) {

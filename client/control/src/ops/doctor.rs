@@ -267,6 +267,9 @@ fn service_checks(
 ) {
     let findings = findings::all(ctx, accounts);
     let is_sound = |about: &str| findings.iter().all(|finding| finding.about != about);
+    if let Some((bytes, max)) = findings::memory(accounts).filter(|_| is_sound("memory")) {
+        put(Mark::Good, "memory", format!("SQL takes {} of {}", text::bytes(bytes), text::bytes(max)), None);
+    }
     match accounts.iter().find(|account| account.is_cache_primary()) {
         Some(primary) if is_sound("cache") => {
             put(Mark::Good, "cache", format!("{} is its primary", primary.slot), None)

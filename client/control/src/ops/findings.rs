@@ -12,13 +12,15 @@ use serde_json::Value;
 
 /// A disk with less free space counts as full: the log needs this much for its next two segments.
 const FREE_BYTES_MIN: u64 = 16 << 20;
+/// From this part of its limit on, in percent, the memory of the SQL store is a finding.
+const MEMORY_WARNING_PERCENT: u64 = 80;
 /// Number of lost files that a finding names. `plait files heal` lists more.
 const NAMED_MAX: usize = 5;
 
 /// Something that an operator should know.
 #[derive(Debug, Clone, Serialize)]
 pub struct Finding {
-    /// `cache`, `files`, `disk` or `rotation`.
+    /// `memory`, `cache`, `files`, `disk` or `rotation`.
     pub about: &'static str,
     /// True if data is lost or requests fail; false if the cluster mends it by itself.
     pub serious: bool,
@@ -119,8 +121,9 @@ pub fn mode(accounts: &[Account]) -> &'static str {
 pub fn all(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
     let mut findings = of_files(ctx, accounts);
     findings.extend(accounts.iter().filter_map(|account| of_disk(ctx, account)));
+    findings.extend(of_memory(ctx, accounts));
     findings.extend(of_cache(ctx, accounts));
-    findings.extend(super::rotate::finding(ctx));
+    findings.extend(crate::operation::journal::finding(ctx).or_else(|| super::rotate::finding(ctx)));
     findings
 }
 
@@ -172,6 +175,35 @@ pub fn of_disk(ctx: &Context, account: &Account) -> Option<Finding> {
         (format!("The disk of {slot} refuses contents: {why}"), ctx.command(&format!("logs {slot}")))
     };
     Some(Finding { about: "disk", serious: true, found, next: Some(next) })
+}
+
+/// The memory that the SQL store takes and its limit, as the node that is furthest knows them. `None` without a limit.
+pub fn memory(accounts: &[Account]) -> Option<(u64, u64)> {
+    let newest = accounts.iter().max_by_key(|account| account.number("seqno"))?;
+    newest.number("sql_memory_bytes").zip(newest.number("sql_memory_bytes_max").filter(|max| *max > 0))
+}
+
+fn of_memory(ctx: &Context, accounts: &[Account]) -> Option<Finding> {
+    let (bytes, max) = memory(accounts)?;
+    let is_nearly_full = bytes >= max / 100 * MEMORY_WARNING_PERCENT;
+    let has_refused = accounts.iter().any(|account| is(account, "sql_memory_full"));
+    let state = match (has_refused, is_nearly_full) {
+        (true, true) => "is full, and writes get error 1114",
+        (true, false) => "has no room for a large write, which got error 1114",
+        (false, true) => "is nearly full",
+        (false, false) => return None,
+    };
+    let raise = ctx.command("up --set sql.memory_bytes_max=SIZE");
+    Some(Finding {
+        about: "memory",
+        serious: has_refused && is_nearly_full,
+        found: format!(
+            "The memory of the SQL store {state}: it takes {} of {}.",
+            text::bytes(bytes),
+            text::bytes(max)
+        ),
+        next: Some(format!("delete rows, drop tables, or raise the limit: {raise}")),
+    })
 }
 
 fn of_cache(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {

@@ -1,5 +1,7 @@
 //! Checks that the nodes serve, using their own protocols.
 
+use super::patience::Patience;
+use super::refusal;
 use crate::cluster::{Cluster, Login};
 use crate::context::Context;
 use crate::fail::{Fail, Res};
@@ -51,13 +53,14 @@ pub async fn majority(
 ) -> Res<(Vec<Slot>, Option<Fail>)> {
     let (mut serving, mut out) = (Vec::new(), Vec::new());
     // A node can't serve while the other two are down, so in that case there is no point in waiting for it.
-    let ended = ended_for_good(ctx, cluster.block(), deadline).await?;
+    let mut patience = Patience::until(deadline);
+    let ended = ended_for_good(ctx, cluster.block(), &mut patience).await?;
     for slot in cluster.slots().iter().copied() {
         let step = ctx.step_since("node", format!("{slot} serves"), since);
         let waited = if ended.len() >= 2 && !ended.contains(&slot) {
             Err(Fail::state(format!("{slot} can't serve alone"), "the two others have ended"))
         } else {
-            node(ctx, cluster.block(), slot, deadline, |why| step.now(why)).await
+            wait_for(ctx, cluster.block(), slot, &mut patience, |why| step.now(why)).await
         };
         match waited {
             Ok(()) => {
@@ -77,7 +80,7 @@ pub async fn majority(
         fail.next.extend(new);
     }
     Err(if cluster.slots().len() > 1 {
-        fail.next("see which copies are sound: plait bootstrap")
+        fail.next(format!("see which copies are sound: {}", ctx.command("bootstrap")))
     } else {
         fail
     })
@@ -85,7 +88,7 @@ pub async fn majority(
 
 /// Waits until every node is either serving or permanently down. Stops early if two nodes are permanently
 /// down. Returns the nodes that are down.
-async fn ended_for_good(ctx: &Context, block: Block, deadline: Instant) -> Res<Vec<Slot>> {
+async fn ended_for_good(ctx: &Context, block: Block, patience: &mut Patience) -> Res<Vec<Slot>> {
     loop {
         let view = talk::view(&ctx.place).await?;
         let ended: Vec<Slot> =
@@ -94,7 +97,7 @@ async fn ended_for_good(ctx: &Context, block: Block, deadline: Instant) -> Res<V
         for slot in view.nodes.iter().map(|node| node.slot).filter(|slot| !ended.contains(slot)) {
             open += usize::from(serves(block, slot).await.is_err());
         }
-        if open == 0 || ended.len() >= 2 || Instant::now() >= deadline {
+        if open == 0 || ended.len() >= 2 || patience.is_over(ctx, &view).await? {
             return Ok(ended);
         }
         tokio::time::sleep(ASK_EVERY).await;
@@ -102,12 +105,22 @@ async fn ended_for_good(ctx: &Context, block: Block, deadline: Instant) -> Res<V
 }
 
 /// Waits until one node serves. If the node exits or the deadline passes, the error includes the last lines
-/// of the node's log.
+/// of the node's log. The deadline moves while a node is being filled or catches up, unless `ctx` has a timeout.
 pub async fn node(
     ctx: &Context,
     block: Block,
     slot: Slot,
     deadline: Instant,
+    waiting: impl Fn(&str),
+) -> Res<()> {
+    wait_for(ctx, block, slot, &mut Patience::until(deadline), waiting).await
+}
+
+async fn wait_for(
+    ctx: &Context,
+    block: Block,
+    slot: Slot,
+    patience: &mut Patience,
     waiting: impl Fn(&str),
 ) -> Res<()> {
     let began = Instant::now();
@@ -124,14 +137,15 @@ pub async fn node(
         if seen.is_down() {
             return Err(unusable(ctx, seen, &tail()));
         }
-        if Instant::now() >= deadline {
+        if patience.is_over(ctx, &view).await? {
             let paused = if seen.state == NodeState::Paused { " (it is paused)" } else { "" };
-            return Err(Fail::timeout(
+            let fail = Fail::timeout(
                 format!("{slot} is not ready after {:.1} s{paused}", began.elapsed().as_secs_f64()),
                 format!("it says: {why}\n{}", tail()),
-            )
-            .next(format!("see all nodes: {}", ctx.command("status")))
-            .next("give it more time: --timeout 120s"));
+            );
+            return Err(refusal::name_obstacle(ctx, &view, slot, fail)
+                .next(format!("see all nodes: {}", ctx.command("status")))
+                .next("give it more time: --timeout 120s"));
         }
         tokio::time::sleep(ASK_EVERY).await;
     }
@@ -162,6 +176,13 @@ pub fn mending(ctx: &Context, slot: Slot, code: Option<i32>) -> [String; 2] {
         Some(6 | 7) => [
             format!("let the two others fill it again (its files are kept aside): {refill}"),
             format!("repair its files, then {start}"),
+        ],
+        Some(71) => [
+            format!(
+                "give it more memory (end other programs, raise `ulimit -d` and `-v`), then {}",
+                ctx.command("up")
+            ),
+            "when it serves, delete data and lower sql.memory_bytes_max or cache.memory_bytes_max".to_owned(),
         ],
         Some(74) => [format!("put its directory back if it was moved, then {start}"), refill],
         _ => [start, format!("if it ends again: {refill}")],
@@ -194,6 +215,7 @@ pub async fn proof(
         "{:032x}",
         token.bytes().fold(0_u128, |sum, byte| sum.wrapping_mul(131).wrapping_add(byte.into()))
     );
+    let mut writers = serving.to_vec();
     for slot in serving.iter().copied() {
         step.now(&format!("writing on {slot}"));
         let row = [Value::Int(slot.get().into()), Value::Text(token.clone())];
@@ -202,6 +224,11 @@ pub async fn proof(
             Ok(_) => {}
             // The reads below show whether the write was done.
             Err(error @ plait_library::Error::Unknown { .. }) => ctx.note(&format!("{slot}: {error}")),
+            // The store is full. The user needs the cluster to delete rows.
+            Err(error @ plait_library::Error::Refused { code: 1114, .. }) => {
+                ctx.note(&format!("{slot}: {error}"));
+                writers.retain(|writer| *writer != slot);
+            }
             Err(error) => return Err(failed(slot, "commit a write", error)),
         }
     }
@@ -210,7 +237,7 @@ pub async fn proof(
         let done = client(slot).transact(&Script::new().scan_all(TABLE, 8)).await;
         let done = done.map_err(|e| failed(slot, "answer a read", e))?;
         let rows = done.results.first().map_or(&[][..], |result| &result.rows);
-        for writer in serving {
+        for writer in &writers {
             let want = [Value::Int(writer.get().into()), Value::Text(token.clone())];
             if !rows.iter().any(|row| *row == want) {
                 return Err(Fail::bug(
@@ -230,8 +257,17 @@ pub async fn proof(
                 .next(ctx.command("logs"))
         })?;
     }
+    // The limit on memory and the newest rules hold only once the nodes have agreed on them.
+    while Instant::now() < deadline && are_agreeing(ctx).await {
+        tokio::time::sleep(ASK_EVERY).await;
+    }
     step.done("");
     Ok(())
+}
+
+async fn are_agreeing(ctx: &Context) -> bool {
+    let accounts = crate::account::all(&ctx.place, ASK_MAX).await;
+    accounts.iter().any(|account| account.serves() && super::findings::is(account, "agreeing"))
 }
 
 /// Creates the table for the check. `IF NOT EXISTS` makes a retry after an unknown outcome safe.

@@ -133,7 +133,9 @@ impl Supervisor {
             self.end_tree(id).await;
         }
         let end = End::of(&self.read().place, self.read().units[id].spec.slot(), pid, status);
-        self.ended(id, end);
+        let is_unasked =
+            self.read().units[id].spec.slot().is_some() && self.read().units[id].intent.is_none();
+        self.ended(id, if is_unasked { end.unasked() } else { end });
     }
 
     /// Records the exit of a unit's process, and restarts the unit if its rule says so.

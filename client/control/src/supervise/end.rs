@@ -10,6 +10,7 @@ use crate::slot::Slot;
 use serde::Deserialize;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// Exit code of a node that has moved its own files aside and must be started with no data.
@@ -17,6 +18,8 @@ pub const RESEED: i32 = 75;
 /// Exit code of a node whose data directory was deleted or replaced while it ran.
 const DIRECTORY_GONE: i32 = 74;
 const DEFECT: i32 = 70;
+/// Exit code of a node that could not get memory. A node that the kernel has killed for that reason gets it too.
+pub const OUT_OF_MEMORY: i32 = 71;
 /// Largest number of restarts in a row. The count begins again after a node has run for [`RECOVERED_AFTER_S`].
 pub const RESTARTS_MAX: u32 = 3;
 const RECOVERED_AFTER_S: u64 = 60;
@@ -55,15 +58,43 @@ impl End {
         }
     }
 
+    /// For a node that nobody was asked to end: puts a SIGKILL down to the memory, if the kernel has killed for that reason.
+    pub fn unasked(self) -> End {
+        if self.signal == Some(9) && take_memory_kill() {
+            End { code: Some(OUT_OF_MEMORY), ..self }
+        } else {
+            self
+        }
+    }
+
     /// Delay before the node is restarted; `None` if the node should stay down.
     pub fn restart_after(&self, restarts: u32) -> Option<Duration> {
         let may_help = match self.code {
-            Some(code) => matches!(code, DIRECTORY_GONE | DEFECT),
+            Some(code) => matches!(code, DIRECTORY_GONE | DEFECT | OUT_OF_MEMORY),
             // The process was ended by a signal, or its exit code is not known.
             None => true,
         };
         (may_help && restarts < RESTARTS_MAX).then(|| PAUSE * 4_u32.pow(restarts))
     }
+}
+
+/// The number of the kernel's kills for want of memory that are older than any process, or were matched with one's end.
+static MEMORY_KILLS_SEEN: AtomicU64 = AtomicU64::new(u64::MAX);
+
+fn memory_kills() -> u64 {
+    let counters = std::fs::read_to_string("/proc/vmstat").unwrap_or_default();
+    counters.lines().find_map(|line| line.strip_prefix("oom_kill ")?.parse().ok()).unwrap_or(0)
+}
+
+/// Notes that a process starts, so that earlier kills are not taken for its end.
+pub fn forget_memory_kills() {
+    MEMORY_KILLS_SEEN.store(memory_kills(), Ordering::Relaxed);
+}
+
+/// True if the kernel has killed a process for want of memory, and no other end was put down to that.
+fn take_memory_kill() -> bool {
+    let next = |seen| (seen < memory_kills()).then(|| seen + 1);
+    MEMORY_KILLS_SEEN.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
 }
 
 /// Returns the count of consecutive restarts: 0 if the process ran long enough since `began`, otherwise
@@ -80,6 +111,10 @@ impl std::fmt::Display for End {
             (Some(5), _) => f.write_str("exit code 5 (its surroundings are not fit)"),
             (Some(6), _) => f.write_str("exit code 6 (it can't start from what is on its disk)"),
             (Some(DEFECT), _) => f.write_str("exit code 70 (a defect of Plait)"),
+            (Some(OUT_OF_MEMORY), None) => f.write_str("exit code 71 (out of memory)"),
+            (Some(OUT_OF_MEMORY), _) => {
+                f.write_str("signal 9 (SIGKILL; probably from the kernel, which was out of memory)")
+            }
             (Some(DIRECTORY_GONE), _) => {
                 f.write_str("exit code 74 (its data directory was deleted or replaced)")
             }

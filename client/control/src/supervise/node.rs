@@ -70,6 +70,7 @@ impl Supervisor {
         if !self.read().bootstrapped {
             cluster::refuse_two_empty(&place)?;
         }
+        super::end::forget_memory_kills();
         self.spawn(slot.into())
     }
 

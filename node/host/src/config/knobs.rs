@@ -103,6 +103,7 @@ knobs! {
     "galera_compat" galera_compat: "transactions of this node follow Galera's rules, with lost updates, write skew and stale reads";
     "sql.database" sql.database: "name of the database that exists from the start";
     "sql.collation" sql.collation: "how texts compare unless a statement says otherwise; utf8mb4_bin is by bytes, and a new cluster gets utf8mb4_general_ci";
+    "sql.memory_bytes_max" sql.memory_bytes_max: "memory for rows and keys; beyond it writes get 1114; auto = from the machine, 0 = no bound";
     "sql.tls" sql.tls: "offer TLS to the clients of SQL";
     "sql.tls_cert" sql.tls_cert: "file with the certificate for them, and its chain; `plait up` makes one for 127.0.0.1";
     "sql.tls_key" sql.tls_key: "file with that certificate's private key";
@@ -130,6 +131,7 @@ knobs! {
     "limits.files_merged_extents_min" limits.files_merged_extents_min: "small writes to a file that are merged into one in the background; 0 = never";
     "limits.segment_bytes" limits.segment_bytes: "bytes of one segment of the log";
     "limits.log_bytes_max" limits.log_bytes_max: "bytes of log that are kept for a node which missed them";
+    "limits.log_refill_bytes_max" limits.log_refill_bytes_max: "the same for a node that is sent all data";
     "limits.log_memory_bytes" limits.log_memory_bytes: "bytes of the newest log that are kept in memory";
     "limits.chunk_bytes" limits.chunk_bytes: "bytes of one snapshot chunk";
     "limits.step_work_max" limits.step_work_max: "units of work between two looks at what is more urgent";

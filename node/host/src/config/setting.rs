@@ -39,6 +39,16 @@ macro_rules! integer {
 
 integer!(u32, u64, usize);
 
+impl Setting for Option<u64> {
+    const KIND: &'static str = "auto, a whole number, or one followed by KiB, MiB or GiB";
+    fn show(&self) -> String {
+        self.map_or("auto".to_owned(), |number| number.to_string())
+    }
+    fn read(text: &str) -> Option<Option<u64>> {
+        if text.eq_ignore_ascii_case("auto") { Some(None) } else { u64::read(text).map(Some) }
+    }
+}
+
 /// Formats a byte count in the largest unit that divides it exactly, as in `64MiB`.
 pub(super) fn bytes(number: &str) -> String {
     let whole = |shift: u32| {

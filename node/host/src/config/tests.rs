@@ -159,6 +159,7 @@ fn every_limit_has_a_key() {
         files_merged_extents_min: _,
         segment_bytes: _,
         log_bytes_max: _,
+        log_refill_bytes_max: _,
         log_memory_bytes: _,
         chunk_bytes: _,
         step_work_max: _,
@@ -166,6 +167,7 @@ fn every_limit_has_a_key() {
         held_bytes_max: _,
         tombstones_kept: _,
         purge_interval: _,
+        capacity: _,
         store:
             Settings { tombstone_seqnos_max: _, tombstone_bytes_max: _, writeset_bytes_max: _, id_block: _ },
     } = Limits::default();

@@ -8,6 +8,7 @@ mod ids;
 mod indexes;
 mod kit;
 mod layouts;
+mod memory;
 mod named;
 mod queues;
 mod replay;

@@ -1,0 +1,129 @@
+//! The limit on the store's memory.
+
+use crate::tests::kit::*;
+use crate::*;
+use plait_store::{Op, Versions};
+use proptest::prelude::*;
+
+fn announce(cluster: &mut Cluster, versions: [Versions; 3], capacities: [Capacity; 3]) {
+    for at in [0, 1, 2, 0, 1, 2] {
+        let store = &cluster.nodes[at].store;
+        if let Some(edit) = store.versions_edit(slot(at as u8 + 1), versions[at], capacities[at], false) {
+            cluster.order(Op::Edit(edit).encode());
+        }
+    }
+}
+
+fn limit(cluster: &mut Cluster, bytes: u64) {
+    announce(cluster, [Versions::BUILD; 3], [Capacity { bytes, is_chosen: true }; 3]);
+}
+
+fn code(cluster: &mut Cluster, session: &mut Session, text: &str) -> u16 {
+    sql(cluster, session, text).err().map_or(0, |error| error.code().0)
+}
+
+/// A cluster with 20 rows of 1,000 bytes.
+fn filled() -> (Cluster, Session) {
+    let mut cluster = Cluster::with(&[]);
+    let mut session = cluster.session(1);
+    done(&mut cluster, &mut session, "CREATE TABLE t (id INT PRIMARY KEY, n INT, body TEXT, KEY old (n))");
+    for id in 0..20 {
+        done(&mut cluster, &mut session, &format!("INSERT INTO t VALUES ({id}, 1, REPEAT('a', 1000))"));
+    }
+    (cluster, session)
+}
+
+#[test]
+fn a_full_store_refuses_only_what_makes_it_larger() {
+    for (text, expected) in [
+        ("INSERT INTO t VALUES (99, 1, '')", 1114),
+        ("INSERT IGNORE INTO t VALUES (99, 1, '')", 1114),
+        ("UPDATE t SET body = CONCAT(body, 'a')", 1114),
+        ("ALTER TABLE t ADD KEY (body(100))", 1114),
+        ("ALTER TABLE t ADD copy TEXT AS (body) STORED", 1114),
+        ("UPDATE t SET body = REPEAT('b', 1000)", 0),
+        ("UPDATE t SET n = n + 1 WHERE id = 1", 0),
+        ("REPLACE INTO t VALUES (1, 2, REPEAT('b', 1000))", 0),
+        ("SELECT GET_LOCK('a', 0)", 0),
+        ("DELETE FROM t WHERE id < 5", 0),
+        ("ALTER TABLE t DROP KEY old", 0),
+        ("ALTER TABLE t DROP body", 0),
+        ("TRUNCATE t", 0),
+        ("DROP TABLE t", 0),
+    ] {
+        let (mut cluster, mut session) = filled();
+        limit(&mut cluster, 10_000);
+        assert_eq!(code(&mut cluster, &mut session, text), expected, "{text}");
+    }
+}
+
+#[test]
+fn of_two_transactions_that_fit_alone_the_second_is_refused() {
+    let (mut cluster, mut one) = filled();
+    let (mut other, bytes) = (cluster.session(2), cluster.nodes[0].store.usage().bytes);
+    limit(&mut cluster, bytes + 8000);
+    for (session, id) in [(&mut one, 31), (&mut other, 32)] {
+        done(&mut cluster, session, "BEGIN");
+        done(&mut cluster, session, &format!("INSERT INTO t VALUES ({id}, 1, REPEAT('a', 5000))"));
+    }
+    assert_eq!([&mut one, &mut other].map(|session| code(&mut cluster, session, "COMMIT")), [0, 1114]);
+    assert!(cluster.nodes[2].store.usage().is_full);
+    done(&mut cluster, &mut one, "DELETE FROM t WHERE id < 5");
+    assert!(!cluster.nodes[2].store.usage().is_full);
+    done(&mut cluster, &mut other, "INSERT INTO t VALUES (32, 1, REPEAT('a', 5000))");
+}
+
+#[test]
+fn an_upgraded_store_gets_a_limit_above_what_it_holds() {
+    let (mut cluster, mut session) = filled();
+    let offers = [100, 1 << 20, 1 << 30].map(|bytes| Capacity { bytes, is_chosen: false });
+    announce(&mut cluster, [Versions::BUILD, Versions::BUILD, Versions::FIRST], offers);
+    assert_eq!(cluster.nodes[0].store.usage().bytes_max, None, "an old node would not refuse");
+    announce(&mut cluster, [Versions::BUILD; 3], offers);
+    let first = cluster.nodes[0].store.usage();
+    assert!((first.bytes + 1000..first.bytes * 2).contains(&first.bytes_max.unwrap()), "{first:?}");
+
+    done(&mut cluster, &mut session, "INSERT INTO t VALUES (99, 1, REPEAT('a', 1000))");
+    announce(&mut cluster, [Versions::BUILD; 3], offers.map(|it| Capacity { bytes: it.bytes + 1, ..it }));
+    assert_eq!(cluster.nodes[0].store.usage().bytes_max, first.bytes_max, "a restart does not raise it");
+    announce(&mut cluster, [Versions::BUILD; 3], [Capacity::UNLIMITED; 3]);
+    assert_eq!(cluster.nodes[0].store.usage().bytes_max, None);
+}
+
+fn statement() -> impl Strategy<Value = String> {
+    let fixed = prop::sample::select(vec![
+        "ALTER TABLE t ADD KEY long_key (body(60), n)",
+        "ALTER TABLE t DROP KEY long_key",
+        "ALTER TABLE t ADD FULLTEXT words (body)",
+        "ALTER TABLE t DROP KEY words",
+        "ALTER TABLE t ADD extra VARCHAR(40) DEFAULT 'a value that is longer than a slot', ADD KEY (extra)",
+        "ALTER TABLE t DROP extra",
+        "ALTER TABLE t MODIFY n BIGINT",
+        "ALTER TABLE t MODIFY n INT",
+        "TRUNCATE t",
+    ]);
+    prop_oneof![
+        2 => fixed.prop_map(str::to_owned),
+        4 => (0..30, 0..200).prop_map(|(id, n)| {
+            format!("REPLACE INTO t (id, n, body) VALUES ({id}, {n}, REPEAT('word{n} other ', {n}))")
+        }),
+        1 => (0..30, 0..9).prop_map(|(id, n)| format!("UPDATE t SET body = REPEAT('short ', {n}) WHERE id > {id}")),
+        1 => (0..30).prop_map(|id| format!("DELETE FROM t WHERE id % 7 = {id} % 7")),
+    ]
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(40))]
+
+    #[test]
+    fn a_node_that_has_joined_counts_as_the_others_do(texts in prop::collection::vec(statement(), 1..30)) {
+        let (mut cluster, mut session) = filled();
+        limit(&mut cluster, 30_000);
+        for text in &texts {
+            let _ = sql(&mut cluster, &mut session, text);
+            reimport(&mut cluster.nodes[2]);
+            let [own, joined] = [0, 2].map(|at| cluster.nodes[at].store.usage());
+            prop_assert_eq!((own.bytes, own.bytes_max), (joined.bytes, joined.bytes_max), "{}", text);
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! The limit on the store's memory. A change that would grow the store beyond it is refused with error 1114.
+//!
+//! The size is computed from the newest rows and their index entries, with fixed costs, and not measured. So all nodes
+//! get the same number, also after an import. The limit is part of the cluster's agreement ([`crate::versions`]).
+//! Invariant: a change that does not grow the store is never refused, so DELETE and DROP always work.
+//! Not counted: older versions that an open snapshot still reads, and rows that wait to be collected.
+
+use crate::error::Error;
+use crate::key::Key;
+use crate::op::{RowChange, RowOp, WriteSet};
+use crate::store::Store;
+use crate::table::{Table, TableInfo};
+use crate::zoo::{self, Bug};
+use crate::{names, row};
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// Cost of a row beside its bytes: its slot in a B-tree that is half full.
+pub(crate) const ROW_BYTES: u64 = 136;
+/// Cost of an index entry that is short enough to be stored in its slot.
+const ENTRY_BYTES: u64 = 56;
+/// MySQL's `ER_RECORD_FILE_FULL`.
+pub const FULL: u16 = 1114;
+
+/// The memory that one node offers to the store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Capacity {
+    pub bytes: u64,
+    /// True if a person has set it. Otherwise it is raised to what the store held when it first got a limit.
+    pub is_chosen: bool,
+}
+
+impl Capacity {
+    pub const UNLIMITED: Capacity = Capacity { bytes: u64::MAX, is_chosen: true };
+}
+
+/// The size of the store and its limit, in bytes.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub struct Usage {
+    pub bytes: u64,
+    /// `None` if there is no limit.
+    pub bytes_max: Option<u64>,
+    /// True if this node has seen a write refused, and no room has been made since.
+    pub is_full: bool,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Memory {
+    /// Sum of [`Table::overhead`] over the tables that exist.
+    pub overhead: u64,
+    max: Option<u64>,
+    /// The room that was left at the last refusal, or 0. It is only reported, and decides nothing.
+    refused_with: AtomicU64,
+}
+
+/// Cost of an index entry of this length.
+pub(crate) fn entry_bytes(length: usize) -> u64 {
+    ENTRY_BYTES + if length > Key::INLINE_MAX { length as u64 } else { 0 }
+}
+
+/// Cost of a row, if its index entries are short. Longer ones are counted once the row is stored.
+fn row_bytes(info: &TableInfo, key: &[u8], row: &[u8]) -> u64 {
+    (key.len() + row.len()) as u64 + ROW_BYTES + info.def.indexes.len() as u64 * ENTRY_BYTES
+}
+
+impl Table {
+    /// The memory that the newest rows take beyond their exported bytes.
+    pub fn overhead(&self) -> u64 {
+        self.live * ROW_BYTES + self.indexes.iter().map(|index| index.bytes).sum::<u64>()
+    }
+
+    pub fn memory_bytes(&self) -> u64 {
+        self.hash.bytes() + self.overhead()
+    }
+}
+
+impl Store {
+    pub fn usage(&self) -> Usage {
+        let is_full = self.room() <= self.memory.refused_with.load(Ordering::Relaxed);
+        Usage { bytes: self.memory_bytes(), bytes_max: self.memory.max, is_full }
+    }
+
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        self.state.bytes() + self.memory.overhead
+    }
+
+    /// The bytes by which the store may still grow.
+    pub(crate) fn room(&self) -> u64 {
+        self.memory.max.map_or(u64::MAX, |max| max.saturating_sub(self.memory_bytes()))
+    }
+
+    /// Reads the limit and adds up the tables. Call it after a change of the catalogue, and after an import.
+    pub(crate) fn count_memory(&mut self) {
+        let existing = self.tables.values().filter(|table| table.dropped.is_none());
+        self.memory.overhead = existing.map(Table::overhead).sum();
+        self.memory.max = self.agreed_memory(self.newest);
+    }
+
+    /// Refuses to let `table` grow by more than there is room for. Hidden tables hold locks and are not limited.
+    pub(crate) fn admit_growth(&self, table: &str, bytes: u64) -> Result<(), Error> {
+        let Some(max) = self.memory.max.filter(|_| bytes > self.room() && !names::is_hidden(table)) else {
+            return Ok(());
+        };
+        self.memory.refused_with.store(self.room(), Ordering::Relaxed);
+        let why = format!(
+            "The table '{}' is full: the store takes {} of the {max} bytes of memory that it may have, and this change \
+             needs {bytes} more. Delete rows, drop a table, or raise sql.memory_bytes_max",
+            names::bare(table),
+            self.memory_bytes(),
+        );
+        Err(Error::Cells { code: FULL, why })
+    }
+
+    /// True if a write-set of this encoded length is large enough that its growth must be added up.
+    pub(crate) fn may_outgrow(&self, set: &WriteSet, length: usize) -> bool {
+        let empty_row = set.tables.iter().map(|(id, _)| row_bytes(self.tables[id].info(), &[], &[])).max();
+        let most = length as u64 + set.rows.len() as u64 * empty_row.unwrap_or(0);
+        most > self.room() && !zoo::on(Bug::GrowthNotCertified)
+    }
+
+    /// The bytes that one certified row adds to the store; negative if it frees some.
+    pub(crate) fn growth(&self, set: &WriteSet, op: &RowOp) -> i64 {
+        let table = &self.tables[&set.tables[op.table].0];
+        let info = table.info();
+        let old = table.rows.get(op.key.as_ref()).and_then(|entry| info.row(&entry.newest));
+        let cost = |row: Option<&[u8]>| row.map_or(0, |row| row_bytes(info, &op.key, row) as i64);
+        let new = match &op.change {
+            _ if names::is_hidden(info.name()) => return 0,
+            RowChange::Insert(row) => cost(Some(row)),
+            RowChange::Delete { .. } => 0,
+            RowChange::Update { cells, .. } => {
+                let cells = cells.iter().map(|(at, cell)| (*at, cell.as_ref()));
+                cost(old.as_ref().and_then(|old| row::patch(old, cells)).as_deref())
+            }
+        };
+        new - cost(old.as_deref())
+    }
+
+    /// Refuses a write-set whose rows add `growth` bytes in all, unless there is room.
+    pub(crate) fn admit_write_set(&self, set: &WriteSet, growth: i64) -> Result<(), Error> {
+        let written = set.rows.iter().filter(|row| !matches!(row.change, RowChange::Delete { .. }));
+        let mut names = written.map(|row| self.tables[&set.tables[row.table].0].info().name());
+        match names.find(|name| !names::is_hidden(name)) {
+            Some(name) => self.admit_growth(name, growth.max(0) as u64),
+            None => Ok(()),
+        }
+    }
+}
