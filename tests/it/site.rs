@@ -101,18 +101,10 @@ impl Site {
         });
     }
 
-    /// Runs a drill with orders, which must find nothing. On a busy machine one POST can meet the very moment at which a
-    /// killed unit is taken out (decision 0018); its buyer is told, so that alone is no failure here.
+    /// Runs a drill with orders, whose verdict must be valid.
     fn drill(&self, options: &[&str]) -> Value {
-        let drill = self.plait(&[&["site", "drill", "--json"], options].concat()).json();
-        let is_safe = match drill["findings"].as_array().map(Vec::as_slice) {
-            Some([]) => drill["valid"] == true,
-            Some([only]) => {
-                only.as_str().is_some_and(|text| text.starts_with("1 POST failed that began after"))
-            }
-            _ => false,
-        };
-        assert!(is_safe && drill["confirmed_orders"].as_u64() > Some(0), "{drill}");
+        let drill = self.plait(&[&["site", "drill", "--json"], options].concat()).ok().json();
+        assert!(drill["valid"] == true && drill["confirmed_orders"].as_u64() > Some(0), "{drill}");
         drill
     }
 

@@ -3,9 +3,11 @@
 use crate::code;
 use crate::repository::{Backup, Repository};
 use plait_control::backups::{Attempt, Record};
-use plait_control::cluster::Cluster;
-use plait_control::context::Context;
+use plait_control::cluster::{self, Cluster, Origin, Setting};
+use plait_control::context::{Context, Step};
 use plait_control::fail::{Code, Fail, Res};
+use plait_control::home::Place;
+use plait_control::operation::{self, Run, Title};
 use plait_control::process::Process;
 use plait_control::slot::Slot;
 use plait_control::supervise::talk;
@@ -19,7 +21,6 @@ use std::time::{Duration, Instant};
 const ASK_MAX: Duration = Duration::from_secs(2);
 /// How long the nodes are asked in turns. An election, or the death of the one that is asked, takes less.
 const NODES_MAX: Duration = Duration::from_secs(30);
-const AGAIN_AFTER: Duration = Duration::from_millis(100);
 const EVERY_MIN: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, Serialize)]
@@ -45,7 +46,7 @@ pub(crate) async fn from_a_node(
 ) -> Res<(Slot, Value)> {
     talk::view(&ctx.place).await?;
     let (what, mut first_failure, mut failures) = ("the state of the cluster was not read", None, [0; 3]);
-    loop {
+    let look = async || {
         let accounts = account::all(&ctx.place, ASK_MAX).await;
         let best =
             accounts.iter().filter(|it| it.serves()).min_by_key(|it| (failures[it.slot.at()], it.leads()));
@@ -56,7 +57,7 @@ pub(crate) async fn from_a_node(
                 [verb.as_ref(), config.as_os_str()].into_iter().chain(dir.map(Path::as_os_str)).collect();
             failures[slot.at()] += 1;
             match repository.node(what, &words).await {
-                Ok(result) => return Ok((slot, result)),
+                Ok(result) => return Ok(Ok((slot, result))),
                 Err(fail) if fail.why.contains("the node") || fail.why.contains("transport") => {
                     Fail { code: Code::WrongState, why: format!("{slot}: {}", fail.why), ..fail }
                 }
@@ -65,21 +66,32 @@ pub(crate) async fn from_a_node(
         } else {
             Fail::state(what, format!("no node serves; n1: {}", accounts[0].why_not()))
         };
+        // An attempt may take long, so the patience counts from the first failure.
         if first_failure.get_or_insert_with(Instant::now).elapsed() > ctx.patience(NODES_MAX) {
             return Err(fail.next(ctx.command("status")));
         }
-        tokio::time::sleep(AGAIN_AFTER).await;
-    }
+        Ok(Err(fail))
+    };
+    ctx.until(Duration::MAX, look).await?
 }
 
 pub async fn create(repository: &Repository) -> Res<Created> {
+    let (ctx, place) = (&repository.ctx, &repository.ctx.place);
+    let check = async { Record::load(place, &Cluster::load(place)?.id) };
+    operation::run(ctx, Title::new("backup"), check, async |run, record| {
+        attempt(run, repository, record).await
+    })
+    .await
+}
+
+/// Makes a backup, and notes its outcome for the status and the schedule.
+async fn attempt(run: &Run<'_>, repository: &Repository, mut record: Record) -> Res<Created> {
     let place = &repository.ctx.place;
-    let mut record = Record::of(place, &Cluster::load(place)?.id);
     let attempt = Attempt { began_us: events::now_us(), process: Process::myself(), failure: None };
     record.attempt = Some(attempt.clone());
     record.save(place)?;
-    let created = store(repository).await;
-    let cleared = repository.clear().await;
+    let created =
+        repository.with_scratch(run, async |work| make(run, repository, &work.join("contents")).await).await;
     match &created {
         Ok(created) => {
             (record.newest_us, record.attempt) = (Some(created.backup.taken_us), None);
@@ -92,25 +104,46 @@ pub async fn create(repository: &Repository) -> Res<Created> {
         }
     }
     let saved = record.save(place);
-    created.and_then(|created| cleared.and(saved).map(|()| created))
+    created.and_then(|created| saved.map(|()| created))
 }
 
-async fn store(repository: &Repository) -> Res<Created> {
+/// Copies the cluster's settings. The timing scale is among them even if only a flag or a variable has set it.
+fn save_settings(place: &Place, contents: &Path) -> Res<()> {
+    let (mut cluster, scale) = (Cluster::load(place)?, cluster::timing_scale(place, Slot::ALL[0]));
+    if scale > 1 {
+        cluster.keep(&[Setting {
+            key: "timing_scale".into(),
+            value: i64::from(scale).into(),
+            origin: Origin::Flag,
+        }]);
+    }
+    cluster.save(&Place { home: contents.to_owned(), name: String::new() })
+}
+
+async fn make(run: &Run<'_>, repository: &Repository, contents: &Path) -> Res<Created> {
     let ctx = &repository.ctx;
     talk::view(&ctx.place).await?;
-    let has_new_key = repository.prepare().await?;
-    let contents = repository.clear().await?.join("contents");
-    let step = ctx.step("pin", "reading the database, the cache and the files at one instant");
-    let (slot, dumped) = from_a_node(repository, ctx, "dump", Some(&contents)).await?;
-    let [position, taken_us] = ["position", "taken_us"].map(|name| dumped[name].as_u64().unwrap_or_default());
-    let config = ctx.place.config();
-    std::fs::copy(&config, contents.join("cluster.toml")).map_err(|e| Fail::file("back up", &config, &e))?;
-    code::save(&ctx.place, &contents)?;
-    step.done(&format!("entry {} of the log, from {slot}", text::count(position)));
+    let has_new_key = ctx.unless_cancelled(repository.prepare()).await?;
+    let dumped =
+        run.step("pin", "reading the database, the cache and the files at one instant", async |step| {
+            let (slot, dumped) = from_a_node(repository, ctx, "dump", Some(contents)).await?;
+            save_settings(&ctx.place, contents)?;
+            code::save(&ctx.place, contents)?;
+            let position = text::count(dumped["position"].as_u64().unwrap_or_default());
+            step.gives(&format!("entry {position} of the log, from {slot}"));
+            Ok(dumped)
+        });
+    let (dumped, text) = (dumped.await?, format!("storing it in {}", repository.whereabouts().0));
+    let created =
+        run.step("store", text, async |step| store(repository, contents, &dumped, step).await).await?;
+    Ok(Created { has_new_key, ..created })
+}
 
-    let step = ctx.step("store", format!("storing it in {}", repository.whereabouts().0));
-    let (tags, mut summary) =
-        (format!("{},taken={taken_us},position={position}", repository.tags()), Value::Null);
+async fn store(repository: &Repository, contents: &Path, dumped: &Value, step: &Step<'_>) -> Res<Created> {
+    let [position, taken_us] = ["position", "taken_us"].map(|name| dumped[name].as_u64().unwrap_or_default());
+    let ([plait, name], mut summary) = (repository.tags(), Value::Null);
+    let tags = [plait, name, format!("taken={taken_us}"), format!("position={position}")]
+        .map(|tag| format!("--tag={tag}"));
     let mut each = |line: String| match serde_json::from_str::<Value>(&line) {
         Ok(message) if message["message_type"] == "summary" => summary = message,
         Ok(message) => message["percent_done"]
@@ -120,8 +153,10 @@ async fn store(repository: &Repository) -> Res<Created> {
         Err(_) => {}
     };
     // Without --force, restic would take a file with the old size and time for unchanged.
-    let words = ["backup", "--json", "--force", "--host", "plait", "--tag", &tags, "."];
-    let stored = repository.restic("the backup was not stored", &words, &contents, &mut each).await;
+    let words =
+        [&["backup", "--json", "--force", "--host", "plait", "."][..], &tags.each_ref().map(String::as_str)]
+            .concat();
+    let stored = repository.restic("the backup was not stored", &words, contents, &mut each).await;
     let id = summary["snapshot_id"].as_str().map(|id| id.chars().take(8).collect::<String>());
     if let (Err(_), Some(id)) = (&stored, &id) {
         // restic keeps a snapshot even if it could not read some files.
@@ -133,24 +168,26 @@ async fn store(repository: &Repository) -> Res<Created> {
     let id = id.ok_or_else(|| Fail::bug("restic did not name the backup", &summary))?;
     let [bytes, added_bytes] =
         ["total_bytes_processed", "data_added"].map(|name| summary[name].as_u64().unwrap_or_default());
-    step.done("");
     Ok(Created {
         backup: Backup { id, taken_us, position },
         counts: dumped["counts"].clone(),
         bytes,
         added_bytes,
-        has_new_key,
+        has_new_key: false,
     })
 }
 
 /// Lets the supervisor make a backup in each period, and then prune. `None` ends that. Returns true if a key was made.
 pub async fn schedule(repository: &Repository, every: Option<Duration>) -> Res<bool> {
     let place = &repository.ctx.place;
-    let record = Record::of(place, &Cluster::load(place)?.id);
     if every.is_some_and(|every| every < EVERY_MIN) {
         let why = format!("it must be at least {} s", EVERY_MIN.as_secs());
         return Err(Fail::usage("the period is too short", why).next("for example: --every 1h"));
     }
-    let has_new_key = every.is_some() && repository.prepare().await?;
-    Record { every_s: every.map(|every| every.as_secs()), ..record }.save(place).map(|()| has_new_key)
+    let check = async { Record::load(place, &Cluster::load(place)?.id) };
+    operation::run(&repository.ctx, Title::new("scheduling of backups"), check, async |run, record| {
+        let has_new_key = every.is_some() && run.ctx.unless_cancelled(repository.prepare()).await?;
+        Record { every_s: every.map(|every| every.as_secs()), ..record }.save(place).map(|()| has_new_key)
+    })
+    .await
 }

@@ -5,9 +5,11 @@
 //! Invariant: a backup exists only once restic has stored all of it, and a cluster is replaced only by a complete one.
 
 mod code;
+mod complaint;
 pub mod create;
 mod program;
 pub mod prune;
+pub mod replace;
 pub mod repository;
 pub mod restore;
 pub mod retention;

@@ -3,19 +3,20 @@
 //! A backup is a snapshot with the tags `plait`, `name=CLUSTER`, `taken=MICROSECONDS` and `position=INDEX`. Other snapshots in
 //! the same repository are never touched.
 
+use crate::complaint::{self, Cause};
 use crate::program::{self, Ended, RUN_MAX};
 use plait_control::backups;
 use plait_control::context::Context;
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::home::{self, Place};
+use plait_control::operation::{self, Run, Undo};
 use plait_control::ops::down;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
-use std::fs::{File, TryLockError};
+use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 use std::time::{Duration, Instant};
 use tokio::process::Command;
 
@@ -26,8 +27,9 @@ const CREDENTIALS: [&str; 3] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "A
 const FAILING_MAX: Duration = Duration::from_secs(30);
 /// A disk with less than this has no room for the packs that restic writes at one time.
 const FREE_BYTES_MIN: u64 = 128 << 20;
-const BUSY_MAX: Duration = Duration::from_secs(60);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// How long a command waits for another user of the repository, such as `restic check`, and how often it tries meanwhile.
+const LOCKED_MAX: Duration = Duration::from_secs(600);
+const LOCKED_EVERY: Duration = Duration::from_secs(1);
 const INSTALL: &str = "install it: sudo apt-get install restic";
 
 /// The options that name another repository than the one used last.
@@ -55,13 +57,11 @@ pub struct Backup {
     pub position: u64,
 }
 
-/// While this exists, no other command works on the cluster's backups.
+/// Only a long operation on the repository's cluster may change it, or use its scratch directory.
 pub struct Repository {
     pub ctx: Context,
     pub dir: PathBuf,
     stored: Stored,
-    /// Each program inherits it as its input. So the lock stands until an orphan has ended too.
-    lock: File,
 }
 
 impl Choice {
@@ -119,25 +119,36 @@ pub fn whereabouts(place: &Place) -> Option<(String, PathBuf)> {
     stored(&dir).ok().map(|stored| stored.whereabouts(&dir)).filter(|(_, key)| key.exists())
 }
 
+fn scratch(place: &Place) -> Place {
+    Place { home: backups::dir(place).join("work"), name: "scratch".to_owned() }
+}
+
+/// Removes the scratch directory of a cluster's backups, and ends the cluster in it.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Clear;
+
+impl operation::Stored for Clear {
+    const NAME: &str = "scratch";
+    const OUTLIVES_CLUSTER: bool = true;
+}
+
+impl Undo for Clear {
+    async fn undo(self, ctx: &Context) -> Res<String> {
+        let scratch = scratch(&ctx.place);
+        if scratch.run().exists() {
+            down::down(&ctx.at(scratch.clone()).silent(), true).await?;
+        }
+        home::remove_tree(&scratch.home).map(|()| String::new())
+    }
+}
+
 impl Repository {
-    pub async fn open(ctx: &Context, choice: &Choice) -> Res<Repository> {
+    pub fn open(ctx: &Context, choice: &Choice) -> Res<Repository> {
         let dir = backups::dir(&ctx.place);
         home::make_dir(&dir)?;
-        let path = dir.join("lock");
-        let lock = File::options().create(true).read(true).append(true).open(&path);
-        let (lock, began) = (lock.map_err(|e| Fail::file("open", &path, &e))?, Instant::now());
-        while let Err(error) = lock.try_lock() {
-            if let TryLockError::Error(e) = error {
-                return Err(Fail::file("lock", &path, &e));
-            } else if began.elapsed() > ctx.patience(BUSY_MAX) {
-                return Err(Fail::timeout("another command works on these backups", "it has not finished")
-                    .next("wait for it; a scheduled backup may be running"));
-            }
-            tokio::time::sleep(LOOK_EVERY).await;
-        }
         let mut stored = stored(&dir)?;
         choice.apply(&mut stored)?;
-        Ok(Repository { ctx: ctx.clone(), dir, stored, lock })
+        Ok(Repository { ctx: ctx.clone(), dir, stored })
     }
 
     /// The address, and the file with the key.
@@ -145,26 +156,25 @@ impl Repository {
         self.stored.whereabouts(&self.dir)
     }
 
-    fn inherited_lock(&self) -> Res<Stdio> {
-        self.lock.try_clone().map(Stdio::from).map_err(|e| Fail::file("share", &self.dir.join("lock"), &e))
-    }
-
     pub(crate) async fn node(&self, what: &str, words: &[&OsStr]) -> Res<Value> {
-        program::node(self.inherited_lock()?, self.ctx.patience(RUN_MAX), what, words).await
+        program::node(operation::input(&self.ctx.place)?, self.ctx.patience(RUN_MAX), what, words).await
     }
 
     /// The cluster that is being made from a backup.
     pub(crate) fn scratch(&self) -> Place {
-        Place { home: self.dir.join("work"), name: "scratch".to_owned() }
+        scratch(&self.ctx.place)
     }
 
-    /// Removes the files of the last command, and returns their directory.
-    pub(crate) async fn clear(&self) -> Res<PathBuf> {
-        let scratch = self.scratch();
-        if scratch.exists() {
-            down::down(&self.ctx.at(scratch.clone()).silent(), true).await?;
-        }
-        home::remove_tree(&scratch.home).map(|()| scratch.home)
+    /// Does some steps of an operation with the scratch directory, which is empty before and afterwards.
+    pub(crate) async fn with_scratch<T>(
+        &self,
+        run: &Run<'_>,
+        steps: impl AsyncFnOnce(PathBuf) -> Res<T>,
+    ) -> Res<T> {
+        run.on_failure(&Clear)?;
+        Clear.undo(&self.ctx).await?;
+        let done = steps(self.scratch().home).await?;
+        Clear.undo(&self.ctx).await.map(|_| done)
     }
 
     async fn once(&self, words: &[&str], dir: &Path, each: &mut dyn FnMut(String)) -> Res<Ended> {
@@ -188,7 +198,7 @@ impl Repository {
             .env("RESTIC_CACHE_DIR", self.dir.join("cache"))
             .args(words)
             .current_dir(dir)
-            .stdin(self.inherited_lock()?);
+            .stdin(operation::input(&self.ctx.place)?);
         let mut series: Option<(Instant, Instant)> = None;
         let mut is_hopeless = |line: &str| {
             let first = series
@@ -212,41 +222,60 @@ impl Repository {
         dir: &Path,
         each: &mut dyn FnMut(String),
     ) -> Res<()> {
-        let mut ended = self.once(words, dir, each).await?;
-        if ended.code != Some(0) && ended.said.contains("unlock") {
+        let (began, mut waiting) = (Instant::now(), None);
+        for attempt in 0.. {
+            let ended = self.once(words, dir, each).await?;
+            if ended.code == Some(0) {
+                break;
+            } else if complaint::cause(&ended) != Cause::Locked
+                || began.elapsed() > self.ctx.patience(LOCKED_MAX)
+            {
+                return Err(self.explain(what, &ended));
+            } else if attempt > 0 {
+                waiting.get_or_insert_with(|| {
+                    self.ctx.step("locked", "waiting for another restic, which has locked the repository")
+                });
+                tokio::time::sleep(LOCKED_EVERY).await;
+            }
             // This removes only the locks of processes that have ended.
             self.once(&["unlock"], dir, &mut drop).await?;
-            ended = self.once(words, dir, each).await?;
         }
-        if ended.code == Some(0) { Ok(()) } else { Err(self.explain(what, ended.said)) }
+        waiting.into_iter().for_each(|step| step.done(""));
+        Ok(())
     }
 
-    fn explain(&self, what: &str, said: String) -> Fail {
-        let ((address, key), has) =
-            (self.whereabouts(), |words: &[&str]| words.iter().any(|it| said.contains(it)));
+    fn explain(&self, what: &str, ended: &Ended) -> Fail {
+        let (address, key) = self.whereabouts();
         // restic 0.14 may crash at a full disk, and then does not name the cause.
         let disk = home::file_system(&Path::new(&address).join("data"));
         let is_full = disk.is_ok_and(|(_, free_bytes)| free_bytes < FREE_BYTES_MIN);
-        let (code, next) = match () {
-            _ if has(&["wrong password", "empty password"]) => (
+        let cause =
+            if is_full && ended.said.contains("panic") { Cause::DiskFull } else { complaint::cause(ended) };
+        let (code, next) = match cause {
+            Cause::Locked => {
+                (Code::TimedOut, "try again when the other restic has ended; no backup is harmed".into())
+            }
+            Cause::WrongKey => (
                 Code::Usage,
                 format!("{} is not the key of {address}; name the right one: --key-file FILE", key.display()),
             ),
-            _ if has(&["no space left"]) || is_full && has(&["panic"]) => {
-                (Code::Unfit, "free some space, and try again; no backup is harmed".into())
+            Cause::DiskFull => (Code::Unfit, "free some space, and try again; no backup is harmed".into()),
+            Cause::Outage => (Code::Unfit, format!("try again when {address} answers; no backup is harmed")),
+            Cause::Forbidden => {
+                (Code::Unfit, format!("check the permissions and the credentials for {address}"))
             }
-            _ if has(&["dial tcp", "connection", "EOF", "was ended after"]) => {
-                (Code::Unfit, format!("try again when {address} answers; no backup is harmed"))
-            }
-            _ if has(&["Is there a repository"]) => {
+            Cause::NoRepository => {
                 (Code::WrongState, format!("check the address {address}, and its credentials"))
             }
-            _ => (
+            Cause::Damage => (
                 Code::Invalid,
                 "the repository may be damaged: try another backup, and see docs/backups.md".into(),
             ),
+            Cause::Unknown => {
+                (Code::Invalid, "try again; `restic check` tells whether the repository is sound".into())
+            }
         };
-        Fail::new(code, what, format!("restic: {said}")).next(next)
+        Fail::new(code, what, format!("restic: {}", complaint::plain(&ended.said))).next(next)
     }
 
     /// Makes the repository and its key if there are none, and uses them from now on. Returns true if it has made a key.
@@ -283,8 +312,9 @@ impl Repository {
         home::replace(&file, &serde_json::to_string(&self.stored).expect("it is JSON")).map(|()| has_no_key)
     }
 
-    pub(crate) fn tags(&self) -> String {
-        format!("plait,name={}", self.ctx.place.name)
+    /// The tags that all backups of the cluster have.
+    pub(crate) fn tags(&self) -> [String; 2] {
+        ["plait".to_owned(), format!("name={}", self.ctx.place.name)]
     }
 
     /// The backups of the cluster, oldest first.
@@ -299,13 +329,20 @@ impl Repository {
             )
             .next("name it: --key-file FILE"));
         }
-        let (mut text, words) = (String::new(), ["snapshots", "--json", "--no-lock", "--tag", &self.tags()]);
+        let (mut text, words) = (String::new(), ["snapshots", "--json", "--no-lock"]);
         self.restic("the backups can't be listed", &words, &self.dir, &mut |line| text += &line).await?;
         let snapshots: Option<Vec<Value>> =
             serde_json::from_str(&text).map_err(|e| Fail::bug("restic did not list the backups", e))?;
         let backup = |snapshot: &Value| {
-            let tags = snapshot["tags"].as_array()?;
-            let tag = |name: &str| tags.iter().find_map(|tag| tag.as_str()?.strip_prefix(name)?.parse().ok());
+            // restic before 0.12 keeps a list with commas as one tag.
+            let tags: Vec<&str> = snapshot["tags"]
+                .as_array()?
+                .iter()
+                .filter_map(Value::as_str)
+                .flat_map(|it| it.split(','))
+                .collect();
+            self.tags().iter().all(|own| tags.contains(&own.as_str())).then_some(())?;
+            let tag = |name: &str| tags.iter().find_map(|tag| tag.strip_prefix(name)?.parse().ok());
             Some(Backup {
                 id: snapshot["short_id"].as_str()?.to_owned(),
                 taken_us: tag("taken=")?,

@@ -5,22 +5,26 @@
 
 use crate::code;
 use crate::create::from_a_node;
+use crate::replace::{Replace, rename};
 use crate::repository::{Backup, Repository};
 use plait_control::backups::Record;
-use plait_control::cluster::{self, Cluster};
+use plait_control::cluster::{self, Cluster, Origin, Setting};
 use plait_control::context::Context;
-use plait_control::events;
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::home::{self, Place};
-use plait_control::ops::up::{self, Up};
-use plait_control::ops::{down, ready};
+use plait_control::operation::{self, Run, Title};
+use plait_control::ops::ready;
+use plait_control::ops::up::{self, FREE_BYTES_MIN, Up};
 use plait_control::ports::{self, BLOCK, Block, DEFAULT_BASE};
 use plait_control::slot::Slot;
-use rustix::fs::{CWD, RenameFlags, renameat_with};
-use serde_json::{Value, json};
+use plait_control::{events, text};
+use rustix::fs::RenameFlags;
+use serde_json::Value;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
+
+const DATABASE: &str = "sql.database";
 
 #[derive(Debug, Default, Clone)]
 pub struct Options {
@@ -29,6 +33,8 @@ pub struct Options {
     pub port_base: Option<u16>,
     /// Confirms that an existing cluster of that name is replaced.
     pub replace: bool,
+    /// Leaves out the backup's site. If the operation around the restore ends early, a replaced cluster comes back.
+    pub is_for_deploy: bool,
 }
 
 pub struct Restored {
@@ -39,6 +45,8 @@ pub struct Restored {
     /// The data directory that has the replaced cluster.
     pub aside: Option<PathBuf>,
     pub has_site: bool,
+    /// One sentence for each definition that has not come back whole.
+    pub left_out: Vec<String>,
 }
 
 pub struct Verified {
@@ -46,21 +54,42 @@ pub struct Verified {
     pub counts: Value,
     /// The parts that the restored cluster has otherwise than the backup.
     pub differences: Vec<String>,
+    /// See [`Restored::left_out`].
+    pub left_out: Vec<String>,
     /// The time until the restored cluster served.
     pub took: Duration,
 }
 
-/// Fetches the contents of a backup, and returns their directory.
-async fn fetch(repository: &Repository, backup: &Backup) -> Res<PathBuf> {
-    let contents = repository.clear().await?.join("contents");
-    home::make_dir(&contents)?;
-    let step = repository.ctx.step("fetch", format!("fetching the backup {}", backup.id));
-    let what = format!("the backup {} can't be read", backup.id);
-    repository
-        .restic(&what, &["restore", "--no-lock", "--target", ".", &backup.id], &contents, &mut drop)
-        .await?;
-    step.done("");
-    Ok(contents)
+/// Refuses a restore that needs `bytes` on the disk, if no cluster could start there afterwards.
+fn check_space(repository: &Repository, bytes: u64) -> Res<()> {
+    let dir = &repository.dir;
+    let (_, free_bytes) = home::file_system(dir).map_err(|e| Fail::file("look at", dir, &e))?;
+    if free_bytes >= bytes + FREE_BYTES_MIN {
+        return Ok(());
+    }
+    let why = format!(
+        "{} are free, and it needs at least {}",
+        text::bytes(free_bytes),
+        text::bytes(bytes + FREE_BYTES_MIN)
+    );
+    Err(Fail::unfit(
+        format!("{} has too little space for the restore", repository.ctx.place.home.display()),
+        why,
+    )
+    .next("free some space, and try again"))
+}
+
+/// Fetches the contents of a backup into a new directory.
+async fn fetch(run: &Run<'_>, repository: &Repository, backup: &Backup, contents: &Path) -> Res<()> {
+    home::make_dir(contents)?;
+    let (what, words) = (
+        format!("the backup {} can't be read", backup.id),
+        ["restore", "--no-lock", "--target", ".", &backup.id],
+    );
+    run.step("fetch", format!("fetching the backup {}", backup.id), async |_| {
+        repository.restic(&what, &words, contents, &mut drop).await
+    })
+    .await
 }
 
 /// The first block from `first` on that is free, and belongs to no cluster.
@@ -75,7 +104,20 @@ pub fn free_base(place: &Place, first: u16) -> Res<u16> {
 /// A new cluster with the settings of the backup. Its ports are chosen when it starts, because loading may take long.
 fn described(contents: &Path) -> Res<Cluster> {
     let path = contents.join("cluster.toml");
-    Cluster::like(&std::fs::read_to_string(&path).map_err(|e| Fail::file("read", &path, &e))?)
+    let cluster = Cluster::like(&std::fs::read_to_string(&path).map_err(|e| Fail::file("read", &path, &e))?)?;
+    Ok(with_database(cluster, contents))
+}
+
+/// Gives a cluster the home database of the backup. The backup's `cluster.toml` lacks a name that was given with `--set`.
+fn with_database(mut cluster: Cluster, contents: &Path) -> Cluster {
+    let manifest = std::fs::read_to_string(contents.join("backup.json")).unwrap_or_default();
+    let manifest = serde_json::from_str::<Value>(&manifest).unwrap_or_default();
+    if let Some(name) =
+        manifest["database"].as_str().filter(|name| *name != "shop" || cluster.rest.contains_key(DATABASE))
+    {
+        cluster.keep(&[Setting { key: DATABASE.into(), value: name.into(), origin: Origin::File }]);
+    }
+    cluster
 }
 
 /// Gives a new cluster the ports of its backup, or the next free ones. `place` is beside the user's clusters.
@@ -86,203 +128,192 @@ fn choose_ports(place: &Place, scratch: &Place) -> Res<()> {
 }
 
 /// Writes the files of a stopped cluster into the scratch directory. `ids` is a file of counters that no id may go below.
+/// Returns the counts, and the definitions that are left out.
 async fn build(
+    run: &Run<'_>,
     repository: &Repository,
     contents: &Path,
     mut cluster: Cluster,
+    flags: &[String],
     ids: Option<&Path>,
-) -> Res<Value> {
-    let (ctx, scratch) = (&repository.ctx, repository.scratch());
-    let step = ctx.step("load", "making the nodes from it");
+) -> Res<(Value, Vec<String>)> {
+    let scratch = repository.scratch();
     cluster.save(&scratch)?;
-    let settings = cluster::settings(&cluster, &cluster::keys()?, &[], &|_| None)?;
+    let settings = cluster::settings(&cluster, &cluster::keys()?, flags, &|_| None)?;
     let config = scratch.home.join("node.toml");
     home::write(&config, &cluster::node_toml(&scratch, &cluster, &settings, Slot::ALL[0]))?;
     let mut words: Vec<&OsStr> = vec!["load".as_ref(), config.as_ref(), contents.as_ref()];
     words.extend(ids.into_iter().flat_map(|ids| ["--ids".as_ref(), ids.as_os_str()]));
-    let loaded = repository.node("the backup was not restored", &words).await?;
-    step.done("");
-    for statement in loaded["left_out"].as_array().into_iter().flatten().filter_map(Value::as_str) {
-        ctx.note(&format!("this is left out, as it names something that did not exist: {statement}"));
-    }
-    Ok(loaded["counts"].clone())
+    let loaded = run
+        .step("load", "making the nodes from it", async |_| {
+            repository.node("the backup was not restored", &words).await
+        })
+        .await?;
+    let left_out = loaded["left_out"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    Ok((loaded["counts"].clone(), left_out.map(str::to_owned).collect()))
 }
 
-async fn start(ctx: &Context, options: &up::Options) -> Res<Up> {
-    let step = ctx.step("start", "starting the cluster");
-    let up = up::up(&ctx.silent(), options, None).await?;
-    step.done("");
-    Ok(up)
-}
-
-/// Stops a cluster, and writes all its id counters into `file`. They are read while it serves on ports that no client knows.
-async fn stop_and_count(
-    repository: &Repository,
-    ctx: &Context,
-    cluster: &mut Cluster,
-    file: &Path,
-) -> Res<()> {
-    let (step, quiet) =
-        (ctx.step("ids", "stopping the cluster, and noting the ids that it has given out"), ctx.silent());
-    down::down(&quiet, false).await?;
-    let hidden =
-        up::Options { port_base: Some(free_base(&ctx.place, cluster.base)?), ..up::Options::default() };
-    let read = match up::up(&quiet, &hidden, None).await {
-        Ok(_) => from_a_node(repository, &quiet, "ids", None).await.map(|(_, ids)| ids),
-        Err(fail) => Err(fail),
-    };
-    down::down(&quiet, false).await.and(cluster.save(&ctx.place))?;
-    let read = read.map_err(|fail| {
-        Fail::state(
-            "the cluster can't say which ids it has given out",
-            format!("{}: {}", fail.what, fail.why),
-        )
-        .next(format!("restore beside it: {}", ctx.command("backup restore latest --into NAME")))
-    })?;
-    let mut all = read.as_array().cloned().unwrap_or_default();
-    for event in events::read(&ctx.place, 0).iter().filter(|event| event.name == "ids_retired") {
-        let [number, next] =
-            ["number", "next"].map(|name| event.fact(name).parse::<u64>().unwrap_or_default());
-        all.push(json!({ "table": event.fact("table"), "number": number, "next": next }));
-    }
-    // A table's number means something only in the cluster that has made the backup.
-    let manifest = std::fs::read_to_string(file.with_file_name("contents/backup.json")).unwrap_or_default();
-    if serde_json::from_str::<Value>(&manifest)
-        .is_ok_and(|manifest| manifest["cluster"] != cluster.id.as_str())
-    {
-        all.iter_mut().for_each(|ids| ids["number"] = 0.into());
-    }
-    step.done("");
-    home::write(file, &Value::from(all).to_string())
-}
-
-fn rename(from: &Path, to: &Path, how: RenameFlags) -> Res<()> {
-    let sync = |path: &Path| std::fs::File::open(path.parent().unwrap_or(path))?.sync_all();
-    let renamed = renameat_with(CWD, from, CWD, to, how).map_err(std::io::Error::from);
-    renamed
-        .and_then(|()| sync(to))
-        .and_then(|()| sync(from))
-        .map_err(|e| Fail::file("move a cluster to", to, &e))
-}
-
-/// Exchanges the cluster in the scratch directory with the present one. Returns the directory that then has the old one.
-fn replace(repository: &Repository, place: &Place) -> Res<PathBuf> {
-    let aside =
-        Place { home: repository.dir.join(format!("replaced-{}", events::now_us() / 1000)), ..place.clone() };
-    let _only = down::only_me(place)?;
-    home::make_dir(&aside.home)?;
-    // The old cluster must never be in the scratch directory, which the next command removes.
-    rename(&repository.scratch().dir(), &aside.dir(), RenameFlags::NOREPLACE)?;
-    rename(&aside.dir(), &place.dir(), RenameFlags::EXCHANGE)?;
-    for kept in
-        [Place::lab, Place::console_token, Place::keys].into_iter().filter(|kept| kept(&aside).exists())
-    {
-        rename(&kept(&aside), &kept(place), RenameFlags::NOREPLACE)?;
-    }
-    Ok(aside.home)
+async fn start(run: &Run<'_>, ctx: &Context, options: &up::Options) -> Res<Up> {
+    run.step("start", "starting the cluster", async |_| up::up(&ctx.silent(), options, None).await).await
 }
 
 pub async fn restore(repository: &Repository, which: &str, options: &Options) -> Res<Restored> {
-    let restored = restore_from(repository, which, options).await;
-    let cleared = repository.clear().await;
-    restored.and_then(|restored| cleared.map(|_| restored))
-}
-
-async fn restore_from(repository: &Repository, which: &str, options: &Options) -> Res<Restored> {
-    let (source, began) = (&repository.ctx.place, Instant::now());
+    let source = &repository.ctx.place;
     let place =
         options.into.as_ref().map_or(Ok(source.clone()), |name| Place::new(source.home.clone(), name))?;
-    let (ctx, backup) = (&repository.ctx.at(place.clone()), repository.find(which).await?);
-    let mut old = place.exists().then(|| Cluster::load(&place)).transpose()?;
-    if old.is_some() && !options.replace {
-        let into = options.into.as_ref().map_or_else(String::new, |name| format!(" --into {name}"));
-        let command = |more: &str| repository.ctx.command(&format!("backup restore {which}{more}"));
-        let why = "a restore would stop it, and set aside everything that was written since the backup";
-        return Err(Fail::new(Code::Unsafe, format!("the cluster '{}' exists", place.name), why)
-            .next(format!("restore beside it: {}", command(" --into NAME")))
-            .next(format!("replace it: {}", command(&format!("{into} --replace")))));
-    }
-    if let Some(block) =
-        options.port_base.filter(|base| old.as_ref().is_none_or(|old| old.base != *base)).map(Block::new)
-    {
-        let block = block?;
-        block.taken().map_or(Ok(()), |(name, port)| Err(block.refusal(&name, port)))?;
-    }
-    let record = Cluster::load(source).ok().map(|cluster| Record::of(source, &cluster.id));
-    let contents = fetch(repository, &backup).await?;
-    let (cluster, ids) = match &mut old {
-        None => (described(&contents)?, None),
-        Some(old) => (old.successor()?, Some(contents.with_file_name("ids.json"))),
-    };
-    let ran = plait_control::supervise::talk::view(&place).await.is_ok();
-    let built = async {
-        if let Some((old, ids)) = old.as_mut().zip(ids.as_ref()) {
-            stop_and_count(repository, ctx, old, ids).await?;
+    let (ctx, title) = (repository.ctx.at(place), Title::new("restore"));
+    operation::run(&ctx, title, async { Ok(()) }, async |run, ()| {
+        within(run, repository, which, options).await
+    })
+    .await
+}
+
+/// Restores a backup as a part of `target`, which is an operation on the cluster that is made.
+pub async fn within(
+    target: &Run<'_>,
+    repository: &Repository,
+    which: &str,
+    options: &Options,
+) -> Res<Restored> {
+    let (source, place, began) = (&repository.ctx.place, &target.ctx.place, Instant::now());
+    let check = async {
+        let backup = repository.find(which).await?;
+        let old = place.exists().then(|| Cluster::load(place)).transpose()?;
+        if old.is_some() && !options.replace {
+            let into = options.into.as_ref().map_or_else(String::new, |name| format!(" --into {name}"));
+            let command = |more: &str| repository.ctx.command(&format!("backup restore {which}{more}"));
+            let why = "a restore would stop it, and set aside everything that was written since the backup";
+            return Err(Fail::new(Code::Unsafe, format!("the cluster '{}' exists", place.name), why)
+                .next(format!("restore beside it: {}", command(" --into NAME")))
+                .next(format!("replace it: {}", command(&format!("{into} --replace")))));
         }
-        build(repository, &contents, cluster, ids.as_deref()).await?;
-        code::restore(&contents, &repository.scratch(), &place)
-    };
-    let has_site = match built.await {
-        Err(fail) if ran && up::up(&ctx.silent(), &up::Options::default(), None).await.is_ok() => {
-            return Err(fail.next(format!(
-                "the cluster runs again as it was; its site needs {}",
-                ctx.command("site up")
-            )));
+        let mut replace = None;
+        if let Some(old) = &old {
+            let new = old.successor()?;
+            replace =
+                Some((Replace::of(repository, target.ctx, old, &new, options.is_for_deploy).await?, new));
         }
-        built => built?,
+        let (base, was_up) = (old.map(|old| old.base), replace.as_ref().is_some_and(|(it, _)| it.was_up()));
+        if let Some(block) = options.port_base.or(base).filter(|wanted| !was_up || Some(*wanted) != base) {
+            let block = Block::new(block)?;
+            block.taken().map_or(Ok(()), |(name, port)| Err(block.refusal(&name, port)))?;
+        }
+        let record =
+            Cluster::load(source).ok().map(|cluster| Record::load(source, &cluster.id)).transpose()?;
+        check_space(repository, 0).map(|()| (backup, replace, record))
     };
-    let aside = old.is_some().then(|| replace(repository, &place)).transpose()?;
-    if aside.is_none() {
-        choose_ports(&place, &repository.scratch())?;
-        rename(&repository.scratch().dir(), &place.dir(), RenameFlags::NOREPLACE)?;
-    }
-    let up = start(ctx, &up::Options { port_base: options.port_base, ..up::Options::default() }).await?;
-    let (took, facts) = (began.elapsed(), vec![("id", backup.id.clone())]);
-    events::write(&place, "restored", "cluster", facts)
-        .map_err(|e| Fail::file("write", &place.events(), &e))?;
-    let mut record =
-        record.unwrap_or_else(|| Record { newest_us: Some(backup.taken_us), ..Record::default() });
-    if place == *source {
-        record.cluster.clone_from(&up.cluster.id);
-    }
-    Record { restore_ms: Some(took.as_millis() as u64), ..record }.save(source)?;
-    Ok(Restored { backup, place, up, took, aside, has_site })
+    operation::run(&repository.ctx, Title::new("restore"), check, async |run, (backup, replace, record)| {
+        let steps = async |work: PathBuf| {
+            let contents = work.join("contents");
+            fetch(run, repository, &backup, &contents).await?;
+            make(target, repository, &contents, replace, options).await
+        };
+        let (up, aside, has_site, left_out) = repository.with_scratch(run, steps).await?;
+        let (took, facts) = (began.elapsed(), vec![("id", backup.id.clone())]);
+        events::write(place, "restored", "cluster", facts)
+            .map_err(|e| Fail::file("write", &place.events(), &e))?;
+        let mut record =
+            record.unwrap_or_else(|| Record { newest_us: Some(backup.taken_us), ..Record::default() });
+        if place == source {
+            record.cluster.clone_from(&up.cluster.id);
+        }
+        Record { restore_ms: Some(took.as_millis() as u64), ..record }.save(source)?;
+        Ok(Restored { backup, place: place.clone(), up, took, aside, has_site, left_out })
+    })
+    .await
+}
+
+/// Makes the cluster of `run` from fetched contents, and starts it. Returns it, the directory of the replaced one,
+/// whether it has a site, and the definitions that are left out.
+async fn make(
+    run: &Run<'_>,
+    repository: &Repository,
+    contents: &Path,
+    replace: Option<(Replace, Cluster)>,
+    options: &Options,
+) -> Res<(Up, Option<PathBuf>, bool, Vec<String>)> {
+    let (ctx, place, scratch) = (run.ctx, &run.ctx.place, repository.scratch());
+    let (replace, cluster) = match replace {
+        Some((replace, new)) if new.rest.contains_key(DATABASE) => (Some(replace), new),
+        Some((replace, new)) => (Some(replace), with_database(new, contents)),
+        None => (None, described(contents)?),
+    };
+    let data_bytes = home::disk_bytes(contents).saturating_sub(home::disk_bytes(&contents.join("code")));
+    check_space(repository, data_bytes * cluster.slots().len() as u64)?;
+    let ids = replace.as_ref().map(|_| contents.with_file_name("ids.json"));
+    let set = match replace.as_ref().zip(ids.as_ref()) {
+        Some((replace, ids)) => {
+            run.on_failure(replace)?;
+            let text = "stopping the cluster, and noting the ids that it has given out";
+            run.step("ids", text, async |_| replace.stop_and_count(repository, ctx, ids).await).await?;
+            replace.flags.clone()
+        }
+        None => inherited_scale(repository, &cluster),
+    };
+    let (_, left_out) = build(run, repository, contents, cluster, &set, ids.as_deref()).await?;
+    let has_site = !options.is_for_deploy && code::restore(contents, &scratch, place)?;
+    check_space(repository, 0)?;
+    let aside = run.step("place", format!("naming it '{}'", place.name), async |_| match &replace {
+        Some(replace) => replace.exchange(&scratch, place).map(Some),
+        None => {
+            choose_ports(place, &scratch)?;
+            rename(&scratch.dir(), &place.dir(), RenameFlags::NOREPLACE).map(|()| None)
+        }
+    });
+    let (aside, options) =
+        (aside.await, up::Options { port_base: options.port_base, timing_scale: None, set });
+    let started = async { Ok((aside?, start(run, ctx, &options).await?)) };
+    let (aside, up) = started.await.map_err(|fail: Fail| match replace.is_none() && place.exists() {
+        true => fail
+            .leaving(&format!("The cluster '{}' is complete.", place.name))
+            .next(format!("start it: {}", ctx.command("up"))),
+        false => fail,
+    })?;
+    Ok((up, aside, has_site, left_out))
+}
+
+/// The flag for a backup without a timing scale: its cluster may have one now.
+fn inherited_scale(repository: &Repository, cluster: &Cluster) -> Vec<String> {
+    let scale = cluster::timing_scale(&repository.ctx.place, Slot::ALL[0]);
+    Vec::from_iter(
+        (scale > 1 && !cluster.rest.contains_key("timing_scale")).then(|| format!("timing_scale={scale}")),
+    )
 }
 
 /// Restores a backup into a scratch cluster, takes a second backup from that, and compares the two.
 pub async fn verify(repository: &Repository, which: &str) -> Res<Verified> {
-    let verified = compare(repository, which).await;
-    let cleared = repository.clear().await;
-    verified.and_then(|verified| cleared.map(|_| verified))
+    let check =
+        async { repository.find(which).await.and_then(|backup| check_space(repository, 0).map(|()| backup)) };
+    operation::run(&repository.ctx, Title::new("verification of a backup"), check, async |run, backup| {
+        repository
+            .with_scratch(run, async |work| compare(run, repository, backup, &work.join("contents")).await)
+            .await
+    })
+    .await
 }
 
-async fn compare(repository: &Repository, which: &str) -> Res<Verified> {
+async fn compare(run: &Run<'_>, repository: &Repository, backup: Backup, contents: &Path) -> Res<Verified> {
     let (place, ctx, began) =
         (&repository.ctx.place, repository.ctx.at(repository.scratch()), Instant::now());
-    let backup = repository.find(which).await?;
-    let contents = fetch(repository, &backup).await?;
-    let counts = build(repository, &contents, described(&contents)?, None).await?;
+    fetch(run, repository, &backup, contents).await?;
+    let (counts, left_out) = build(run, repository, contents, described(contents)?, &[], None).await?;
     choose_ports(place, &ctx.place)?;
-    let manifest = std::fs::read_to_string(contents.join("backup.json")).unwrap_or_default();
-    let database =
-        serde_json::from_str::<Value>(&manifest).unwrap_or_default()["database"].as_str().map(str::to_owned);
-    let set = database
-        .map(|name| format!("sql.database={name}"))
-        .into_iter()
-        .chain(["files.mount=false".to_owned()]);
-    start(&ctx, &up::Options { set: set.collect(), ..up::Options::default() }).await?;
-    let (took, again) = (began.elapsed(), contents.with_file_name("again"));
-    let step = ctx.step("compare", "comparing that cluster with the backup");
-    from_a_node(repository, &ctx, "dump", Some(&again)).await?;
-    let found = repository
-        .node("they were not compared", &["compare".as_ref(), contents.as_ref(), again.as_ref()])
+    start(run, &ctx, &up::Options { set: vec!["files.mount=false".to_owned()], ..up::Options::default() })
         .await?;
+    let (took, again) = (began.elapsed(), contents.with_file_name("again"));
+    let found = run.step("compare", "comparing that cluster with the backup", async |_| {
+        from_a_node(repository, &ctx, "dump", Some(&again)).await?;
+        repository
+            .node("they were not compared", &["compare".as_ref(), contents.as_ref(), again.as_ref()])
+            .await
+    });
+    let found = found.await?;
     // Each start of a cluster writes this table.
     let is_data = |part: &&str| !part.ends_with(&format!(".{}.sql", ready::TABLE));
     let differences = found.as_array().into_iter().flatten().filter_map(Value::as_str).filter(is_data);
-    step.done("");
     if let Ok(cluster) = Cluster::load(place) {
-        Record { restore_ms: Some(took.as_millis() as u64), ..Record::of(place, &cluster.id) }.save(place)?;
+        Record { restore_ms: Some(took.as_millis() as u64), ..Record::load(place, &cluster.id)? }
+            .save(place)?;
     }
-    Ok(Verified { backup, counts, differences: differences.map(str::to_owned).collect(), took })
+    Ok(Verified { backup, counts, differences: differences.map(str::to_owned).collect(), left_out, took })
 }

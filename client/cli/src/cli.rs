@@ -285,6 +285,13 @@ pub enum Verb {
     /// Kill, stop, pause, resume or start one unit of the site
     #[command(hide = true)]
     Unit(verb::unit::UnitArgs),
+    /// Undo a long operation whose command was killed, or wait until that is done
+    #[command(hide = true)]
+    UndoOperation {
+        /// Be the background process of an operation that runs
+        #[arg(long)]
+        guard: bool,
+    },
     /// The background process of a cluster
     #[command(hide = true)]
     Supervise {
@@ -370,6 +377,7 @@ impl Ctx {
     pub fn control(&self) -> Context {
         let mut context = Context::new(self.place.clone(), self.data_dir.as_deref());
         (context.timeout, context.reporter) = (self.timeout, Arc::new(self.say));
+        context.undoer = Some(|ctx, entry| Box::pin(verb::undo::entry(ctx, entry)));
         context
     }
 
@@ -492,7 +500,10 @@ fn run(cli: Cli) -> Res<ExitCode> {
         }
         _ => {}
     }
-    let is_unit = matches!(cli.verb, Verb::Site(verb::site::SiteVerb::Cron { .. }));
+    let is_unit = matches!(
+        cli.verb,
+        Verb::Site(verb::site::SiteVerb::Cron { .. }) | Verb::UndoOperation { guard: true }
+    );
     let is_recorded =
         ctx.place.lab().exists() && !is_unit && !matches!(cli.verb, Verb::Lab(_) | Verb::Console(_));
     let began_us = plait_control::events::now_us();
@@ -532,6 +543,7 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         }
         Verb::Files { node, verb } => verb::files::run(ctx, node, &verb).await?,
         Verb::Site(verb) => return verb::site::run(ctx, verb).await,
+        Verb::UndoOperation { guard } => verb::undo::run(ctx, guard).await?,
         Verb::Unit(args) => verb::unit::run(ctx, &args).await?,
         Verb::Kill { node } => verb::node::kill(ctx, node).await?,
         Verb::Start { node, no_wait, refill } => verb::node::start(ctx, node, no_wait, refill).await?,

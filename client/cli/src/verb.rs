@@ -33,6 +33,7 @@ pub mod shop;
 pub mod site;
 pub mod sql;
 pub mod status;
+pub(crate) mod undo;
 pub mod unit;
 pub mod up;
 pub mod wait;

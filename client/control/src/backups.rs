@@ -4,6 +4,7 @@
 
 use crate::fail::Res;
 use crate::home::{self, Place};
+use crate::operation::journal;
 use crate::process::Process;
 use crate::text;
 use serde::{Deserialize, Serialize};
@@ -22,7 +23,6 @@ pub fn dir(place: &Place) -> PathBuf {
 
 /// The file `record.json`.
 #[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct Record {
     /// The id of the cluster. A new cluster of the same name begins with an empty record.
     pub cluster: String,
@@ -55,13 +55,26 @@ pub fn age(now_us: u64, then_us: u64) -> String {
 }
 
 impl Record {
-    pub fn of(place: &Place, cluster: &str) -> Record {
-        let text = std::fs::read_to_string(dir(place).join("record.json")).unwrap_or_default();
-        let known = serde_json::from_str(&text).ok().filter(|record: &Record| record.cluster == cluster);
-        known.unwrap_or_else(|| Record { cluster: cluster.to_owned(), ..Record::default() })
+    /// Fails if the file is damaged.
+    pub fn load(place: &Place, cluster: &str) -> Res<Record> {
+        let then = "then set the schedule of the backups again; no backup is lost";
+        let known = journal::read::<Record>(&dir(place).join("record.json"), then)?;
+        let new = || Record { cluster: cluster.to_owned(), ..Record::default() };
+        Ok(known.filter(|record| record.cluster == cluster).unwrap_or_else(new))
     }
 
-    /// The caller holds the lock of the backups.
+    /// The record to show. If the file is damaged, that is its failure.
+    pub fn of(place: &Place, cluster: &str) -> Record {
+        Record::load(place, cluster).unwrap_or_else(|fail| {
+            let failure = Some(format!("{}, so none is scheduled; {}", fail.what, fail.next.concat()));
+            Record {
+                attempt: Some(Attempt { began_us: 0, process: Process::myself(), failure }),
+                ..Record::default()
+            }
+        })
+    }
+
+    /// The caller is an operation on this cluster.
     pub fn save(&self, place: &Place) -> Res<()> {
         home::replace(
             &dir(place).join("record.json"),

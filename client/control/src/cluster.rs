@@ -425,6 +425,21 @@ pub fn node_toml(place: &Place, cluster: &Cluster, settings: &[Setting], slot: S
     text
 }
 
+/// The settings with which the nodes were last started and which `cluster.toml` lacks, as `KEY=VALUE`.
+pub fn flags(place: &Place, cluster: &Cluster, keys: &[Key]) -> Vec<String> {
+    let (text, mut all) = (std::fs::read_to_string(place.node_config(Slot::ALL[0])), BTreeMap::new());
+    flatten("", text.unwrap_or_default().parse().unwrap_or_default(), &mut all);
+    // `node_toml` writes these by itself.
+    let is_made = |key: &str, value: &toml::Value| {
+        key == mounts::KEY
+            || value.as_str().is_some_and(|path| std::path::Path::new(path).starts_with(place.keys()))
+    };
+    all.retain(|key, value| keys.iter().any(|it| it.key == *key) && !is_made(key, value));
+    all.retain(|key, _| key == "timing_scale" || !cluster.rest.contains_key(key));
+    let text = |value: &toml::Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    all.iter().map(|(key, value)| format!("{key}={}", text(value))).collect()
+}
+
 /// The timing scale in the configuration that `plait up` has written for a node.
 pub fn timing_scale(place: &Place, slot: Slot) -> u32 {
     number(place, slot, &["timing_scale"]).unwrap_or(1).max(1)

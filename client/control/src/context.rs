@@ -1,10 +1,18 @@
-//! The context of an operation: its cluster, its patience, and the reporter of its steps.
+//! The context of an operation: its cluster, its patience, its cancellation, and the reporter of its steps.
 
-use crate::home::Place;
+use crate::fail::{Code, Fail, Res};
+use crate::home::{self, Lock, Place};
+use crate::operation::Undoer;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
+
+/// Pause between two looks at a condition. It grows with the time that the wait has taken.
+const LOOK_EVERY_MIN: Duration = Duration::from_millis(10);
+const LOOK_EVERY_MAX: Duration = Duration::from_millis(100);
 
 /// A change of a step.
 #[derive(Debug, Clone, Copy)]
@@ -45,12 +53,25 @@ pub struct Context {
     pub reporter: Arc<dyn Reporter>,
     /// The option `--data-dir`, if the user needs it.
     data_dir: Option<PathBuf>,
+    /// Carries out the undos of long operations.
+    pub undoer: Option<Undoer>,
+    /// The number of cancellations, which all copies of a context share, and of those that this copy ignores.
+    cancellations: watch::Sender<u32>,
+    ignored: u32,
 }
 
 impl Context {
     /// Makes a context that reports nothing. `data_dir` is the option `--data-dir`, if the user needs it.
     pub fn new(place: Place, data_dir: Option<&Path>) -> Context {
-        Context { place, timeout: None, reporter: Arc::new(Silent), data_dir: data_dir.map(Path::to_owned) }
+        Context {
+            place,
+            timeout: None,
+            reporter: Arc::new(Silent),
+            data_dir: data_dir.map(Path::to_owned),
+            undoer: None,
+            cancellations: watch::Sender::new(0),
+            ignored: 0,
+        }
     }
 
     /// The same context for another cluster in the same directory.
@@ -91,6 +112,86 @@ impl Context {
         self.timeout.unwrap_or(default)
     }
 
+    /// Cancels the work of this context, and of all its copies.
+    pub fn cancel(&self) {
+        self.cancellations.send_modify(|count| *count += 1);
+    }
+
+    pub fn is_cancelled(&self) -> bool {
+        *self.cancellations.borrow() > self.ignored
+    }
+
+    /// The same context for tidying up. Only a further cancellation reaches it.
+    pub(crate) fn after_cancellation(&self) -> Context {
+        Context { ignored: *self.cancellations.borrow(), ..self.clone() }
+    }
+
+    pub(crate) fn interruption() -> Fail {
+        Fail::new(Code::Interrupted, "the command was interrupted", "Ctrl-C or another signal came")
+            .next("run it again")
+    }
+
+    /// Does `work`, or drops it at a cancellation.
+    pub async fn unless_cancelled<T>(&self, work: impl Future<Output = Res<T>>) -> Res<T> {
+        // A signal that came while this thread was busy is noticed here.
+        tokio::task::yield_now().await;
+        let mut cancellations = self.cancellations.subscribe();
+        tokio::select! {
+            biased;
+            _ = cancellations.wait_for(|count| *count > self.ignored) => Err(Context::interruption()),
+            done = work => done,
+        }
+    }
+
+    /// Does `work`. Meanwhile Ctrl-C, SIGTERM and SIGHUP cancel this context.
+    pub(crate) async fn cancelled_by_signals<T>(&self, work: impl Future<Output = Res<T>>) -> Res<T> {
+        let listen = |kind| signal(kind).map_err(|e| Fail::unfit("can't listen for signals", e.to_string()));
+        let [int, term, hup] =
+            [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()].map(listen);
+        let (mut int, mut term, mut hup, mut work) = (int?, term?, hup?, std::pin::pin!(work));
+        loop {
+            tokio::select! {
+                biased;
+                _ = int.recv() => self.cancel(),
+                _ = term.recv() => self.cancel(),
+                _ = hup.recv() => self.cancel(),
+                done = &mut work => return done,
+            }
+        }
+    }
+
+    /// Repeats `look` until it gives `Ok(Ok(_))`. It gives `Ok(Err(reason))` to wait on; after `patience` the last
+    /// reason is returned. Its failure and a cancellation end the wait at once.
+    pub async fn until<T, R>(
+        &self,
+        patience: Duration,
+        mut look: impl AsyncFnMut() -> Res<Result<T, R>>,
+    ) -> Res<Result<T, R>> {
+        let began = Instant::now();
+        loop {
+            let seen = self.unless_cancelled(look()).await?;
+            if seen.is_ok() || began.elapsed() >= patience {
+                return Ok(seen);
+            }
+            tokio::time::sleep((began.elapsed() / 10).clamp(LOOK_EVERY_MIN, LOOK_EVERY_MAX)).await;
+        }
+    }
+
+    /// Like [`Context::until`] for a plain condition. Returns false after `patience`.
+    pub async fn until_true(
+        &self,
+        patience: Duration,
+        mut holds: impl AsyncFnMut() -> Res<bool>,
+    ) -> Res<bool> {
+        Ok(self.until(patience, async || Ok(holds().await?.then_some(()).ok_or(()))).await?.is_ok())
+    }
+
+    /// Takes a lock. `None` if another process still has it after `patience`.
+    pub async fn lock(&self, path: &Path, patience: Duration) -> Res<Option<Lock>> {
+        home::make_dir(path.parent().unwrap_or(path))?;
+        Ok(self.until(patience, async || Ok(Lock::take(path, Duration::ZERO)?.ok_or(()))).await?.ok())
+    }
+
     pub fn note(&self, text: &str) {
         self.reporter.note(text);
     }
@@ -112,12 +213,13 @@ pub struct Step<'a> {
     text: String,
     began: Instant,
     over: bool,
+    outcome: OnceLock<String>,
 }
 
 impl<'a> Step<'a> {
     pub fn begin(reporter: &'a dyn Reporter, id: &'static str, text: String, began: Instant) -> Step<'a> {
         reporter.step(id, &text, News::Begun);
-        Step { reporter, id, text, began, over: false }
+        Step { reporter, id, text, began, over: false, outcome: OnceLock::new() }
     }
 
     /// Says what the step is doing now.
@@ -130,8 +232,14 @@ impl<'a> Step<'a> {
         self.reporter.step(self.id, &self.text, News::Now { now, figures: Some(figures) });
     }
 
+    /// Gives the step an outcome, for a caller of [`Step::done`] that has none. The first one counts.
+    pub fn gives(&self, outcome: &str) {
+        self.outcome.get_or_init(|| outcome.to_owned());
+    }
+
     pub fn done(mut self, outcome: &str) {
-        self.end(true, outcome);
+        let given = self.outcome.take().filter(|_| outcome.is_empty());
+        self.end(true, given.as_deref().unwrap_or(outcome));
     }
 
     fn end(&mut self, good: bool, outcome: &str) {

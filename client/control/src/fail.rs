@@ -86,6 +86,15 @@ impl Fail {
         self
     }
 
+    /// Adds a sentence about the state that the failure has left, unless it is empty.
+    #[must_use]
+    pub fn leaving(mut self, state: &str) -> Fail {
+        if !state.is_empty() {
+            self.why = format!("{}\n{state}", self.why);
+        }
+        self
+    }
+
     /// Creates the error for a failed operation on a file or directory.
     pub fn file(doing: &str, path: &std::path::Path, error: &std::io::Error) -> Fail {
         let fail = Fail::unfit(format!("can't {doing} {}", path.display()), error.to_string());

@@ -319,18 +319,18 @@ pub fn replace(path: &Path, text: &str) -> Res<()> {
 /// A file lock. The kernel releases it when the process ends for any reason.
 #[derive(Debug)]
 pub struct Lock {
-    _file: File,
+    file: File,
 }
 
 impl Lock {
     /// Takes the lock, waiting at most `patience`. `None` if another process still holds it.
     pub fn take(path: &Path, patience: Duration) -> Res<Option<Lock>> {
-        let file = File::options().create(true).truncate(false).write(true).open(path);
+        let file = File::options().create(true).truncate(false).read(true).write(true).open(path);
         let file = file.map_err(|e| Fail::file("open", path, &e))?;
         let deadline = Instant::now() + patience;
         loop {
             match file.try_lock() {
-                Ok(()) => return Ok(Some(Lock { _file: file })),
+                Ok(()) => return Ok(Some(Lock { file })),
                 Err(TryLockError::WouldBlock) if Instant::now() < deadline => {
                     std::thread::sleep(Duration::from_millis(5));
                 }
@@ -338,6 +338,11 @@ impl Lock {
                 Err(TryLockError::Error(e)) => return Err(Fail::file("lock", path, &e)),
             }
         }
+    }
+
+    /// The lock as a program's standard input. It then stands until that program has ended too.
+    pub fn share(&self) -> Res<std::process::Stdio> {
+        self.file.try_clone().map(Into::into).map_err(|e| Fail::unfit("can't pass a lock on", e.to_string()))
     }
 }
 

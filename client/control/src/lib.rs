@@ -1,7 +1,7 @@
 //! Controls clusters: their directories, their supervisors, faults and events.
 //!
 //! The operations in [`ops`] return typed values and never print. The command line, the console and the labs present
-//! them. Long operations report their steps to a [`context::Reporter`].
+//! them. Long operations go through [`operation::run`], and report their steps to a [`context::Reporter`].
 
 pub mod account;
 pub mod backups;
@@ -15,6 +15,7 @@ pub mod http;
 mod keys;
 mod mounts;
 pub mod mysql;
+pub mod operation;
 pub mod ops;
 pub mod ports;
 pub mod process;

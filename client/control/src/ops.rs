@@ -3,6 +3,7 @@
 pub mod bootstrap;
 pub mod config;
 pub mod console;
+mod copies;
 pub mod doctor;
 pub mod down;
 pub mod drill;
@@ -13,7 +14,9 @@ pub mod files;
 pub mod findings;
 pub mod hosts;
 pub mod load;
+pub mod mend;
 pub mod node;
+mod patience;
 pub mod probe;
 pub mod ready;
 pub mod refusal;

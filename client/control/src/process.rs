@@ -161,6 +161,15 @@ impl Process {
     }
 }
 
+/// Lets a command start in a Unix session of its own, which no signal of the terminal reaches.
+pub(crate) fn in_new_session(command: &mut std::process::Command) {
+    // SAFETY: between fork and exec the closure makes one system call, and allocates nothing.
+    #[allow(unsafe_code, reason = "std has no stable way to start a process in a new session")]
+    unsafe {
+        std::os::unix::process::CommandExt::pre_exec(command, || Ok(rustix::process::setsid().map(drop)?));
+    }
+}
+
 /// The command-line arguments of a process. Empty if the process has ended.
 fn arguments(pid: u32) -> Vec<Vec<u8>> {
     let line = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();

@@ -69,6 +69,8 @@ struct State {
     faults_made: u64,
     /// The doors that forward connections to a node, by name.
     doors: BTreeMap<String, DoorView>,
+    /// The queues of requests, by the name of the node or program that they start or end.
+    turns: BTreeMap<String, Rc<tokio::sync::Mutex<()>>>,
 }
 
 /// The supervisor, shared by its tasks on one thread.
@@ -315,6 +317,7 @@ async fn serve(place: Place, program: PathBuf, plait: Option<PathBuf>, birth: Bi
         faults: Vec::new(),
         faults_made: 0,
         doors: BTreeMap::new(),
+        turns: BTreeMap::new(),
     };
     let supervisor = Supervisor {
         state: Rc::new(RefCell::new(state)),

@@ -2,9 +2,10 @@
 
 use crate::environment::{Environment, Project};
 use crate::files::{self, Files};
-use crate::hook::{self, Run};
+use crate::hook::Run;
+use plait_control::context::{Context, Step};
 use plait_control::fail::{Fail, Res};
-use plait_control::home;
+use plait_control::home::{self, Lock};
 use plait_site::tools;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -22,19 +23,36 @@ pub struct Build {
     pub is_reused: bool,
 }
 
-async fn only_me(project: &Project, patience: Duration) -> Res<Option<std::fs::File>> {
-    hook::lock(&project.dir.join("build.lock"), patience).await
+async fn only_me(ctx: &Context, project: &Project, patience: Duration) -> Res<Option<Lock>> {
+    ctx.lock(&project.dir.join("build.lock"), patience).await
+}
+
+fn is_tree(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// The user's keys for Composer's repositories, which a build can't find in its own home.
+fn composer_login() -> Option<String> {
+    let below = |variable: &str, path: &str| Some(PathBuf::from(std::env::var_os(variable)?).join(path));
+    let places = [
+        below("COMPOSER_HOME", "auth.json"),
+        below("XDG_CONFIG_HOME", "composer/auth.json"),
+        below("HOME", ".config/composer/auth.json"),
+        below("HOME", ".composer/auth.json"),
+    ];
+    let in_file = || places.into_iter().flatten().find_map(|file| std::fs::read_to_string(file).ok());
+    std::env::var("COMPOSER_AUTH").ok().or_else(in_file)
 }
 
 /// `accepts` sees the commit's files before anything is run.
 pub async fn build(
     environment: &Environment<'_>,
     commit: &str,
+    step: &Step<'_>,
     accepts: impl FnOnce(&Files) -> Res<()>,
 ) -> Res<Build> {
     let (project, ctx) = (environment.project, &environment.ctx);
-    let step = ctx.step("build", format!("building {commit:.7}"));
-    let lock = only_me(project, ctx.patience(BUSY_MAX)).await?;
+    let lock = only_me(ctx, project, ctx.patience(BUSY_MAX)).await?;
     let lock = lock.ok_or_else(|| {
         Fail::timeout("another command builds this project", "it has not finished").next("wait for it")
     })?;
@@ -52,7 +70,19 @@ pub async fn build(
         (project.name.clone(), commit.to_owned(), tree.clone());
     accepts(&files)?;
     let dir = project.dir.join("builds").join(&tree);
+    // A build runs where it stays, so the paths that it records stay valid. This file names it until it is complete.
+    let unfinished = project.dir.join("unfinished");
+    if let Some(tree) = std::fs::read_to_string(&unfinished).ok().filter(|it| is_tree(it)) {
+        home::remove_tree(&project.dir.join("builds").join(tree))?;
+    }
     let is_reused = dir.exists();
+    if is_reused {
+        home::remove_tree(&next)?;
+    } else {
+        home::make_dir(&project.dir.join("builds"))?;
+        home::replace(&unfinished, &tree)?;
+        std::fs::rename(&next, &dir).map_err(|e| Fail::file("make", &dir, &e))?;
+    }
     let script = format!(
         "{}{}",
         if files.runs_composer { COMPOSER } else { "" },
@@ -60,29 +90,38 @@ pub async fn build(
     );
     if !is_reused && !script.is_empty() {
         let mut shell = std::process::Command::new("/bin/sh");
-        let own = [("APP_DIR", next.display().to_string()), ("PROJECT_ENTROPY", project.secret().to_owned())];
-        shell.current_dir(&next).env("PWD", &next).envs(files.cloud.name_variables(&own));
+        let own = [("APP_DIR", dir.display().to_string()), ("PROJECT_ENTROPY", project.secret().to_owned())];
+        plait_site::up::at_home_in(&mut shell, &dir);
+        // Downloads are kept beside the builds, and so do not become part of a release.
+        let cache = project.dir.join("cache");
+        shell.env("XDG_CACHE_HOME", &cache).env("COMPOSER_HOME", cache.join("composer"));
+        shell
+            .env("npm_config_cache", cache.join("npm"))
+            .envs(composer_login().map(|json| ("COMPOSER_AUTH", json)));
+        shell.envs(files.cloud.name_variables(&own));
         shell.envs(tools::path_for(&ctx.place, &files.cloud).map(|path| ("PATH", path)));
         shell.envs(&files.hooks[0].variables).envs(&files.variables);
-        let run =
-            Run { name: "build", script: &script, shell, lock: &lock, log: &project.dir.join("build.log") };
-        run.run(ctx, &step, std::future::pending()).await?;
+        let run = Run {
+            name: "build",
+            script: &script,
+            shell,
+            lock: lock.share()?,
+            log: &project.dir.join("build.log"),
+        };
+        run.run(ctx, step, std::future::pending()).await?;
     }
-    if is_reused {
-        home::remove_tree(&next)?;
-    } else {
-        home::make_dir(&project.dir.join("builds"))?;
-        std::fs::rename(&next, &dir).map_err(|e| Fail::file("make", &dir, &e))?;
+    if unfinished.exists() {
+        std::fs::remove_file(&unfinished).map_err(|e| Fail::file("remove", &unfinished, &e))?;
     }
     // The time of the directory says which builds are the newest.
     let _ = std::fs::File::open(&dir).and_then(|dir| dir.set_modified(std::time::SystemTime::now()));
-    step.done(if is_reused { "it was built before" } else { "" });
+    step.gives(if is_reused { "it was built before" } else { "" });
     Ok(Build { files, dir, is_reused })
 }
 
 /// Removes old builds that no environment uses. It does nothing while another command builds.
-pub async fn tidy(project: &Project) -> Res<()> {
-    let Some(_lock) = only_me(project, Duration::ZERO).await? else { return Ok(()) };
+pub async fn tidy(ctx: &Context, project: &Project) -> Res<()> {
+    let Some(_lock) = only_me(ctx, project, Duration::ZERO).await? else { return Ok(()) };
     let sites: Vec<_> = project.environments().iter().filter_map(|it| it.site().ok().flatten()).collect();
     let used: Vec<&String> = sites
         .iter()

@@ -1,18 +1,18 @@
 //! `plait deploy`: build, back up, hold, run the deploy hook on one node, switch, run the post-deploy hook.
 //!
-//! Invariant: the environment changes only after the build has succeeded. From then on `deploy.json` names the deploy
-//! and its backup until it has ended well, so a command that is killed leaves a trace.
+//! Invariant: the environment changes only after the build has succeeded. From then on the journal names the deploy and
+//! its backup until it has switched, and the release before it comes back if it ends early.
 
 use crate::build::{self, Build};
 use crate::environment::Environment;
 use crate::files::{Files, STAGES};
-use crate::hook::{self, Run, unless_interrupted};
-use crate::{check, rules};
+use crate::{check, hook, rules};
 use plait_backup::repository::{Choice, Repository};
 use plait_control::context::Context;
 use plait_control::events;
 use plait_control::fail::{Fail, Res};
 use plait_control::home::{self, Place};
+use plait_control::operation::{self, Note, Run, Stored, Title, Undo, journal};
 use plait_control::slot::Slot;
 use plait_control::supervise::talk::{Changes, NodeState};
 use plait_site::cloud::Cloud;
@@ -20,12 +20,9 @@ use plait_site::description::{Application, Site, Source};
 use plait_site::release::{self, Switch};
 use plait_site::web::{self, Request};
 use serde::{Deserialize, Serialize};
-use std::fs::File;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-/// Longest wait for another deploy, or for the processes of a hook that was just ended.
-const BUSY_MAX: Duration = Duration::from_secs(3);
 const PAGE_MAX: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Default, Clone)]
@@ -70,8 +67,8 @@ struct Attempt {
     backup: Option<String>,
 }
 
-/// The file `deploy.json`.
-#[derive(Debug, Default, Serialize, Deserialize)]
+/// The deploys that a rollback can take back.
+#[derive(Debug, Default, Clone, Serialize, Deserialize)]
 struct Record {
     /// A deploy that has begun to change the environment, and has not switched.
     unfinished: Option<Attempt>,
@@ -79,24 +76,60 @@ struct Record {
     previous: Option<(Site, Attempt)>,
 }
 
+impl Stored for Record {
+    const NAME: &str = "deploys";
+}
+
+impl Note for Record {}
+
 impl Record {
-    fn path(place: &Place) -> PathBuf {
+    /// The file in which release 5a30c59 has kept it.
+    fn old_file(place: &Place) -> PathBuf {
         place.site().join("deploy.json")
     }
 
-    fn of(place: &Place) -> Record {
-        serde_json::from_slice(&std::fs::read(Record::path(place)).unwrap_or_default()).unwrap_or_default()
+    fn of(place: &Place) -> Res<Record> {
+        let old = || {
+            journal::read(&Record::old_file(place), "then deploy again; the last deploy can't be rolled back")
+        };
+        journal::note(place)?.map_or_else(|| old().map(Option::unwrap_or_default), Ok)
     }
 
-    fn change(place: &Place, change: impl FnOnce(&mut Record)) -> Res<()> {
-        let mut record = Record::of(place);
-        change(&mut record);
-        home::replace(&Record::path(place), &serde_json::json!(record).to_string())
+    fn store(&self, place: &Place) -> Res<()> {
+        journal::set_note(place, Some(self)).and_then(|()| home::remove(&Record::old_file(place)))
     }
 }
 
-pub(crate) fn unfinished(place: &Place) -> Option<String> {
-    Record::of(place).unfinished.map(|attempt| attempt.commit)
+pub(crate) fn unfinished(place: &Place) -> Res<Option<String>> {
+    Ok(Record::of(place)?.unfinished.map(|attempt| attempt.commit))
+}
+
+/// Lets the release from before a switch serve again.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct GoBack {
+    /// `None` before the first release.
+    site: Option<Site>,
+    record: Record,
+}
+
+impl Stored for GoBack {
+    const NAME: &str = "release";
+}
+
+impl Undo for GoBack {
+    async fn undo(self, ctx: &Context) -> Res<String> {
+        let commit = self.site.as_ref().and_then(Site::cloud).map(|cloud| cloud.commit.clone());
+        let stored = self.record.store(&ctx.place);
+        release::go_back(ctx, self.site).await.and(stored)?;
+        let data = if self.record.unfinished.is_some() {
+            " What a deploy hook has done to the data stays."
+        } else {
+            ""
+        };
+        Ok(commit.map_or("The new release does not serve.".into(), |it| {
+            format!("All nodes go on with {it:.7}.{data}")
+        }))
+    }
 }
 
 /// An event that can't be written fails no deploy.
@@ -109,16 +142,8 @@ fn event(place: &Place, name: &str, commit: &str, more: Option<(&'static str, St
     );
 }
 
-/// While the result exists, or a hook that has inherited it runs, nothing else deploys to the environment.
-pub(crate) async fn only_me(environment: &Environment<'_>) -> Res<File> {
-    let path = environment.project.dir.join(format!("{}.lock", environment.ctx.place.name));
-    hook::lock(&path, BUSY_MAX).await?.ok_or_else(|| {
-        Fail::state(
-            format!("another deploy to {} is running", environment.name),
-            "its command, or a process of its hook, has not ended",
-        )
-        .next(format!("wait for it; `fuser {}` names the processes", path.display()))
-    })
+pub(crate) fn title(environment: &Environment<'_>) -> Title {
+    Title::single(format!("deploy to {}", environment.name))
 }
 
 /// Refuses a changed service where that needs confirmation.
@@ -185,74 +210,72 @@ async fn loss_of(place: &Place, slot: Slot) -> String {
     "its cluster has ended".to_owned()
 }
 
-struct Deploy<'a> {
-    ctx: &'a Context,
-    files: &'a Files,
-    switch: Switch<'a>,
-    lock: &'a File,
-    attempt: Attempt,
+/// Runs the hook of a stage on one node, and returns that node.
+async fn hook(run: &Run<'_>, switch: &Switch<'_>, files: &Files, stage: usize) -> Res<Option<Slot>> {
+    let (ctx, hook, name) = (run.ctx, &files.hooks[stage], STAGES[stage]);
+    let Some(script) = &hook.script else { return Ok(None) };
+    let slot = release::serving_node(ctx).await?;
+    run.step(name, format!("running the {name} hook on {slot}"), async |step| {
+        let mut shell = plait_site::up::command(switch.layout(), slot, "/bin/sh");
+        shell.envs(&hook.variables).envs(&files.variables);
+        let (lock, log) = (operation::input(&ctx.place)?, &ctx.place.log(name));
+        let ran =
+            hook::Run { name, script, shell, lock, log }.run(ctx, step, loss_of(&ctx.place, slot)).await;
+        switch.check_mounts(slot).and(ran).map(|()| Some(slot))
+    })
+    .await
 }
 
-impl Deploy<'_> {
-    /// Runs the hook of a stage on one node, and returns that node.
-    async fn hook(&self, stage: usize) -> Res<Option<Slot>> {
-        let (ctx, hook, name) = (self.ctx, &self.files.hooks[stage], STAGES[stage]);
-        let Some(script) = &hook.script else { return Ok(None) };
-        let slot = release::serving_node(ctx).await?;
-        let step = ctx.step(name, format!("running the {name} hook on {slot}"));
-        let mut shell = plait_site::up::command(self.switch.layout(), slot, "/bin/sh");
-        shell.envs(&hook.variables).envs(&self.files.variables);
-        let run = Run { name, script, shell, lock: self.lock, log: &ctx.place.log(name) };
-        let ran = run.run(ctx, &step, loss_of(&ctx.place, slot)).await;
-        self.switch.check_mounts(slot).and(ran)?;
-        step.done("");
-        Ok(Some(slot))
-    }
+async fn prepare<'a>(run: &Run<'a>, site: Site) -> Res<Switch<'a>> {
+    run.step("release", "giving each node its copy", async |step| Switch::prepare(run.ctx, site, step).await)
+        .await
+}
 
-    /// The part in which requests are held. Returns the hook's node, and how long they were.
-    async fn held(&self, old: Option<&Site>) -> Res<(Option<Slot>, Duration)> {
-        let (place, attempt) = (&self.ctx.place, &self.attempt);
-        Record::change(place, |record| record.unfinished = Some(attempt.clone()))?;
-        let closed = self.switch.hold().await?;
-        let slot = self.hook(1).await?;
-        let opened = self.switch.switch().await?;
-        // The same release again leaves the way back as it was.
-        let is_other = |old: &&Site| old.cloud().is_some_and(|cloud| cloud.tree != self.files.cloud.tree);
-        let previous = old.filter(is_other).map(|old| (old.clone(), attempt.clone()));
-        Record::change(place, |record| {
-            *record = Record { unfinished: None, previous: previous.or(record.previous.take()) }
-        })?;
-        Ok((slot, opened - closed))
-    }
+/// Holds the requests, does `meanwhile`, and switches. From then on the release stays, with `record`. Returns how long
+/// the requests were held.
+async fn held<T>(
+    run: &Run<'_>,
+    switch: &Switch<'_>,
+    back: &GoBack,
+    record: &Record,
+    meanwhile: impl Future<Output = Res<T>>,
+) -> Res<(T, Duration)> {
+    back.record.store(&run.ctx.place)?;
+    run.on_failure(back)?;
+    let closed = run
+        .step("hold", "stopping the cron jobs, and holding requests", async |step| switch.hold(step).await)
+        .await?;
+    let done = meanwhile.await?;
+    let text = format!("switching to {}", switch.layout().site.application.title());
+    let opened = run.step("switch", text, async |step| switch.switch(step).await).await?;
+    record.store(&run.ctx.place)?;
+    run.settle().map(|()| (done, opened - closed))
+}
 
-    async fn afterwards(&self) -> Res<()> {
-        self.hook(2).await?;
-        let (layout, step) = (self.switch.layout(), self.ctx.step("page", "asking for the first pages"));
-        self.switch.check().await?;
-        for page in &self.files.warm_up {
-            let asked = Request::get(&web::path_of(layout, page).unwrap_or_default())
-                .send(layout.front(), PAGE_MAX)
-                .await;
-            if !asked.is_ok_and(|answer| answer.status < 400) {
-                self.ctx.note(&format!("{page} of WARM_UP_PAGES gives an error"));
+async fn afterwards(run: &Run<'_>, switch: &Switch<'_>, files: &Files) -> Res<()> {
+    hook(run, switch, files, 2).await?;
+    run.step("page", "asking for the first pages", async |_| {
+        switch.check().await?;
+        for page in &files.warm_up {
+            let request = Request::get(&web::path_of(switch.layout(), page).unwrap_or_default());
+            if !request.send(switch.layout().front(), PAGE_MAX).await.is_ok_and(|answer| answer.status < 400)
+            {
+                run.ctx.note(&format!("{page} of WARM_UP_PAGES gives an error"));
             }
         }
-        step.done("");
         Ok(())
-    }
+    })
+    .await
 }
 
-/// Adds the state that a failure has left.
-fn leaving(fail: Fail, state: &str, next: impl IntoIterator<Item = String>) -> Fail {
-    Fail { why: format!("{}\n{state}", fail.why), next: next.into_iter().chain(fail.next).collect(), ..fail }
-}
-
-async fn back_up(ctx: &Context) -> Res<String> {
-    let step = ctx.step("backup", "making a backup");
-    let created =
-        plait_backup::create::create(&Repository::open(&ctx.silent(), &Choice::default()).await?).await?;
-    step.done(&created.backup.id);
-    Ok(created.backup.id)
+async fn back_up(run: &Run<'_>) -> Res<String> {
+    run.step("backup", "making a backup", async |step| {
+        let created =
+            plait_backup::create::create(&Repository::open(&run.ctx.silent(), &Choice::default())?).await?;
+        step.gives(&created.backup.id);
+        Ok(created.backup.id)
+    })
+    .await
 }
 
 /// Refuses a commit that has not come from the tier before the environment's.
@@ -269,94 +292,125 @@ pub(crate) fn check_source(environment: &Environment<'_>, commit: &str) -> Res<(
 
 /// Deploys the newest commit of the environment's branch.
 pub async fn branch(environment: &Environment<'_>, options: &Options) -> Res<Deployed> {
-    let (tip, name) = (environment.tip()?, &environment.name);
-    check_source(environment, &tip)?;
-    if let Some((dir, true)) = environment.project.git.working_tree(name)? {
-        environment.ctx.note(&format!("{} has uncommitted changes, which are not deployed", dir.display()));
-    }
-    commit(environment, &only_me(environment).await?, &tip, options).await
+    let check = async {
+        let tip = environment.tip()?;
+        check_source(environment, &tip)?;
+        if let Some((dir, true)) = environment.project.git.working_tree(&environment.name)? {
+            environment
+                .ctx
+                .note(&format!("{} has uncommitted changes, which are not deployed", dir.display()));
+        }
+        Ok(tip)
+    };
+    operation::run(&environment.ctx, title(environment), check, async |run, tip| {
+        commit(run, environment, &tip, options).await
+    })
+    .await
 }
 
 pub(crate) async fn commit(
+    run: &Run<'_>,
     environment: &Environment<'_>,
-    lock: &File,
     commit: &str,
     options: &Options,
 ) -> Res<Deployed> {
-    let (ctx, name, began) = (&environment.ctx, &environment.name, Instant::now());
-    // A site that has come with another environment's backup is not this one's.
-    let old = environment.site()?.filter(|site| site.cloud().is_some_and(|cloud| cloud.environment == *name));
+    let began = Instant::now();
+    install(run, environment, build(run, environment, commit, options).await?, options, began).await
+}
+
+/// Checks that the environment takes a commit, and builds it. The environment stays as it is.
+pub(crate) async fn build(
+    run: &Run<'_>,
+    environment: &Environment<'_>,
+    commit: &str,
+    options: &Options,
+) -> Res<Build> {
+    let (ctx, old) = (&environment.ctx, environment.own_site()?);
+    Record::of(&ctx.place)?;
+    if !environment.is_up().await {
+        environment.may_start().await?;
+    }
     let accepts = |files: &Files| {
         check_services(environment, old.as_ref().and_then(Site::cloud), &files.cloud, options)?;
         plait_site::tools::find(&ctx.place, &describe(environment, None, files, PathBuf::new())?)?;
         check::warnings(&ctx.place, files).iter().for_each(|it| ctx.note(&format!("{}: {}", it.at, it.text)));
         Ok(())
     };
-    let unchanged = |fail| leaving(fail, &format!("Nothing has changed on {name}."), None);
-    if !environment.is_up().await {
-        environment.may_start().await?;
-    }
-    let Build { files, dir, is_reused } =
-        unless_interrupted(build::build(environment, commit, accepts)).await.map_err(unchanged)?;
-    environment.start_cluster().await?;
-    let prepare = async {
+    let built = run.step("build", format!("building {commit:.7}"), async |step| {
+        build::build(environment, commit, step, accepts).await
+    });
+    built.await.map_err(|fail| fail.leaving(&format!("Nothing has changed on {}.", environment.name)))
+}
+
+/// Lets a build serve. The command began at `began`.
+pub(crate) async fn install(
+    run: &Run<'_>,
+    environment: &Environment<'_>,
+    build: Build,
+    options: &Options,
+    began: Instant,
+) -> Res<Deployed> {
+    let (ctx, name, Build { files, dir, is_reused }) = (&environment.ctx, &environment.name, build);
+    let (place, commit, old) = (&ctx.place, &files.cloud.commit, environment.own_site()?);
+    environment.start_cluster(run).await?;
+    let prepared = async {
         if old.is_none() {
-            home::remove(&Site::path(&ctx.place))?;
+            home::remove(&Site::path(place))?;
         }
         let wants_backup = old.is_some() && (options.backs_up || environment.tier.has_hourly_backups);
-        let backup = if wants_backup { Some(back_up(ctx).await?) } else { None };
-        let switch = Switch::prepare(ctx, describe(environment, old.as_ref(), &files, dir)?).await?;
-        Ok(Deploy {
-            ctx,
-            files: &files,
-            switch,
-            lock,
-            attempt: Attempt { commit: commit.to_owned(), backup },
-        })
+        let backup = if wants_backup { Some(back_up(run).await?) } else { None };
+        Ok((backup, prepare(run, describe(environment, old.as_ref(), &files, dir)?).await?))
     };
-    let deploy = unless_interrupted(prepare).await.map_err(unchanged)?;
-    let was_serving = old.is_some() && !plait_control::supervise::plan::read(&ctx.place).is_empty();
+    let (backup, switch) = prepared.await.map_err(|fail: Fail| match old {
+        Some(_) => fail.leaving(&format!("Nothing has changed on {name}.")),
+        None => fail,
+    })?;
+    let was_serving = old.is_some() && !plait_control::supervise::plan::read(place).is_empty();
 
-    event(&ctx.place, "deploy_begun", commit, None);
-    let (again, back) =
-        (format!("try again: plait deploy {name}"), format!("plait deploy {name} --rollback"));
-    let failed = |fail: &Fail| event(&ctx.place, "deploy_failed", commit, Some(("why", fail.what.clone())));
-    let (hook_node, held) = match unless_interrupted(deploy.held(old.as_ref())).await.inspect_err(failed) {
-        Ok(done) => done,
-        Err(fail) => {
-            let serves = match (deploy.switch.go_back().await, old.as_ref().and_then(Site::cloud)) {
-                (Ok(()), Some(cloud)) => format!("All nodes go on with {:.7}.", cloud.commit),
-                (Ok(()), None) => format!("{name} has no release."),
-                (Err(second), _) => {
-                    format!("Requests are still held, because {}: {}.", second.what, second.why)
-                }
-            };
-            let state = format!("{serves} What the deploy hook has done to the data stays.");
-            return Err(leaving(
-                fail,
-                &state,
-                [again].into_iter().chain(old.map(|_| format!("see the way back: {back}"))),
-            ));
+    let (attempt, previous) =
+        (Attempt { commit: commit.clone(), backup: backup.clone() }, Record::of(place)?.previous);
+    // The same release again leaves the way back as it was.
+    let replaced = old.clone().filter(|old| old.cloud().is_some_and(|cloud| cloud.tree != files.cloud.tree));
+    let record = Record {
+        unfinished: None,
+        previous: replaced.map(|old| (old, attempt.clone())).or(previous.clone()),
+    };
+    let back = GoBack { site: old, record: Record { unfinished: Some(attempt), previous } };
+    let failed = |fail: Fail, way: &str| {
+        event(place, "deploy_failed", commit, Some(("why", fail.what.clone())));
+        let way = back.site.as_ref().map(|_| format!("{way}: plait deploy {name} --rollback"));
+        Fail {
+            next: [format!("try again: plait deploy {name}")]
+                .into_iter()
+                .chain(way)
+                .chain(fail.next)
+                .collect(),
+            ..fail
         }
     };
-    event(&ctx.place, "deployed", commit, Some(("held", plait_control::text::span(held))));
-    let afterwards = unless_interrupted(deploy.afterwards()).await.inspect_err(failed);
-    deploy.switch.tidy()?;
-    let (url, Deploy { attempt, switch, .. }) = (deploy.switch.layout().url(), deploy);
+    event(place, "deploy_begun", commit, None);
+    let switched = held(run, &switch, &back, &record, hook(run, &switch, &files, 1)).await;
+    let (hook_node, held) = switched.map_err(|fail| failed(fail, "see the way back"))?;
+    event(place, "deployed", commit, Some(("held", plait_control::text::span(held))));
+
+    let afterwards = afterwards(run, &switch, &files).await;
+    let (url, tidied) = (switch.layout().url(), switch.tidy());
     drop(switch);
-    build::tidy(environment.project).await?;
-    environment.schedule_backups().await?;
-    let state = format!("All nodes serve the new release {commit:.7}.");
-    let next = [again].into_iter().chain(old.map(|_| format!("go back: {back}")));
-    afterwards.map_err(|fail| leaving(Fail { next: Vec::new(), ..fail }, &state, next))?;
+    let rest = async {
+        build::tidy(ctx, environment.project).await?;
+        environment.schedule_backups().await
+    };
+    afterwards.map_err(|fail| Fail { next: Vec::new(), ..fail }).and(tidied).and(rest.await).map_err(
+        |fail| failed(fail.leaving(&format!("All nodes serve the new release {commit:.7}.")), "go back"),
+    )?;
     Ok(Deployed {
         environment: name.clone(),
-        cluster: ctx.place.name.clone(),
-        commit: commit.to_owned(),
+        cluster: place.name.clone(),
+        commit: commit.clone(),
         url,
         is_build_reused: is_reused,
         hook_node,
-        backup: attempt.backup,
+        backup,
         held_s: was_serving.then_some(held.as_secs_f64()),
         took_s: began.elapsed().as_secs_f64(),
     })
@@ -364,8 +418,20 @@ pub(crate) async fn commit(
 
 /// Returns to the code before the last deploy. It runs no hook, and changes neither the data nor the branch.
 pub async fn roll_back(environment: &Environment<'_>) -> Res<RolledBack> {
-    let (ctx, name, _lock) = (&environment.ctx, &environment.name, only_me(environment).await?);
-    let (record, present) = (Record::of(&ctx.place), environment.site()?);
+    let check = async { Ok((Record::of(&environment.ctx.place)?, environment.site()?)) };
+    operation::run(&environment.ctx, title(environment), check, async |run, (record, present)| {
+        go_to_previous(run, environment, record, present).await
+    })
+    .await
+}
+
+async fn go_to_previous(
+    run: &Run<'_>,
+    environment: &Environment<'_>,
+    record: Record,
+    present: Option<Site>,
+) -> Res<RolledBack> {
+    let (ctx, name) = (&environment.ctx, &environment.name);
     let none = || {
         Fail::state(
             format!("{name} has no release to return to"),
@@ -374,11 +440,12 @@ pub async fn roll_back(environment: &Environment<'_>) -> Res<RolledBack> {
         .next("undo the change in a new commit: git revert")
     };
     let present = present.ok_or_else(none)?;
-    let (application, with, attempt, has_switched) = match (record.unfinished, record.previous) {
-        (Some(attempt), _) => (present.application.clone(), present.with.clone(), attempt, false),
-        (None, Some((site, attempt))) => (site.application, site.with, attempt, true),
-        (None, None) => return Err(none()),
-    };
+    let (application, with, attempt, has_switched) =
+        match (record.unfinished.clone(), record.previous.clone()) {
+            (Some(attempt), _) => (present.application.clone(), present.with.clone(), attempt, false),
+            (None, Some((site, attempt))) => (site.application, site.with, attempt, true),
+            (None, None) => return Err(none()),
+        };
     let mut site = present.clone();
     (site.application, site.with) = (application, with);
     let cloud = site.application.cloud.as_mut().ok_or_else(none)?;
@@ -386,24 +453,14 @@ pub async fn roll_back(environment: &Environment<'_>) -> Res<RolledBack> {
         cloud.tree_before = present.cloud().map(|cloud| cloud.tree.clone());
     }
     let commit = cloud.commit.clone();
-    environment.start_cluster().await?;
-    let switch = Switch::prepare(ctx, site).await?;
-    if let Err(fail) = unless_interrupted(async {
-        switch.hold().await?;
-        switch.switch().await
-    })
-    .await
-    {
-        return switch.go_back().await.and(Err(fail));
-    }
-    Record::change(&ctx.place, |record| {
-        *record = Record { unfinished: None, previous: record.previous.take().filter(|_| !has_switched) }
-    })?;
+    environment.start_cluster(run).await?;
+    let after = Record { unfinished: None, previous: record.previous.clone().filter(|_| !has_switched) };
+    let back = GoBack { site: Some(present), record };
+    held(run, &prepare(run, site).await?, &back, &after, async { Ok(()) }).await?;
     event(&ctx.place, "rolled_back", &commit, None);
-    drop(switch);
     let mut backup = attempt.backup;
     if backup.is_some() {
-        let all = Repository::open(ctx, &Choice::default()).await?.list().await?;
+        let all = Repository::open(ctx, &Choice::default())?.list().await?;
         backup = backup.filter(|id| all.iter().any(|it| it.id == *id));
     }
     let restore = |id: &String| {

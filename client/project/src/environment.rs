@@ -2,15 +2,16 @@
 //!
 //! Plait keeps nothing in the user's repository. What it knows of a project is in `.projects/NAME` beside the clusters.
 
+use crate::deploy;
 use crate::git::Git;
 use crate::rules::{self, ACTIVE_MAX, INTEGRATION, TIERS, Tier};
-use crate::{deploy, hook};
 use plait_backup::repository::{Choice, Repository};
 use plait_control::backups::Record;
 use plait_control::cluster::Cluster;
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
-use plait_control::home::{self, Place};
+use plait_control::home::{self, Lock, Place};
+use plait_control::operation::{self, Run, Title};
 use plait_control::ops::{console, down, up};
 use plait_control::ports::{BLOCK, DEFAULT_BASE};
 use plait_control::supervise::talk;
@@ -70,6 +71,9 @@ pub struct View {
     pub console: Option<String>,
     /// The commit of a deploy that is running, has failed or was killed.
     pub unfinished: Option<String>,
+    /// The reason why that is not known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub damage: Option<Fail>,
 }
 
 /// A part of a cluster's name. If the text had to be changed beyond its case, it ends with a digest of the text.
@@ -207,11 +211,11 @@ impl Project {
     }
 
     /// While the result exists, no other command starts or removes one of the project's environments.
-    pub(crate) async fn only_me(&self) -> Res<std::fs::File> {
+    pub(crate) async fn only_me(&self) -> Res<Lock> {
         let busy = || {
             Fail::timeout("another command starts an environment", "it has not finished").next("wait for it")
         };
-        hook::lock(&self.dir.join("lock"), self.ctx.patience(BUSY_MAX)).await?.ok_or_else(busy)
+        self.ctx.lock(&self.dir.join("lock"), self.ctx.patience(BUSY_MAX)).await?.ok_or_else(busy)
     }
 
     /// Writes down that the project has this environment, or no longer has it. The caller holds the lock.
@@ -242,8 +246,13 @@ impl Environment<'_> {
         }
     }
 
+    /// The site, unless it has come with another environment's backup.
+    pub(crate) fn own_site(&self) -> Res<Option<Site>> {
+        Ok(self.site()?.filter(|site| site.cloud().is_some_and(|cloud| cloud.environment == self.name)))
+    }
+
     pub fn commit(&self) -> Option<String> {
-        Some(self.site().ok()??.cloud()?.commit.clone())
+        Some(self.own_site().ok()??.cloud()?.commit.clone())
     }
 
     pub async fn is_up(&self) -> bool {
@@ -253,6 +262,7 @@ impl Environment<'_> {
     pub async fn view(&self) -> View {
         let (place, is_up) = (&self.ctx.place, self.is_up().await);
         let console = Cluster::load(place).ok().zip(console::token(place)).filter(|_| is_up);
+        let unfinished = deploy::unfinished(place);
         View {
             name: self.name.clone(),
             tier: self.tier,
@@ -270,7 +280,8 @@ impl Environment<'_> {
             console: console.map(|(cluster, token)| {
                 format!("http://127.0.0.1:{}/?token={token}", cluster.block().console())
             }),
-            unfinished: deploy::unfinished(place),
+            unfinished: unfinished.clone().unwrap_or_default(),
+            damage: unfinished.err(),
         }
     }
 
@@ -326,31 +337,27 @@ impl Environment<'_> {
     }
 
     /// Starts the cluster, unless it runs. It starts no node that the user has stopped.
-    pub(crate) async fn start_cluster(&self) -> Res<()> {
+    pub(crate) async fn start_cluster(&self, run: &Run<'_>) -> Res<()> {
         if self.is_up().await {
             return Ok(());
         }
         let _only = self.project.only_me().await?;
         self.may_start().await.and_then(|()| self.project.note(&self.name, true))?;
-        let (step, is_new) = (
-            self.ctx.step("cluster", format!("starting the cluster {}", self.ctx.place.name)),
-            !self.ctx.place.exists(),
-        );
-        let port_base = is_new.then(|| self.free_base()).transpose()?;
+        let port_base = (!self.ctx.place.exists()).then(|| self.free_base()).transpose()?;
         let options =
             up::Options { port_base, timing_scale: None, set: vec![format!("nodes={}", self.tier.nodes)] };
-        up::up(&self.ctx.silent(), &options, None).await?;
-        step.done("");
-        Ok(())
+        let text = format!("starting the cluster {}", self.ctx.place.name);
+        run.step("cluster", text, async |_| up::up(&self.ctx.silent(), &options, None).await.map(drop)).await
     }
 
     /// Schedules the backups that the tier has, unless the user has chosen a period.
     pub(crate) async fn schedule_backups(&self) -> Res<()> {
         let place = &self.ctx.place;
-        if !self.tier.has_hourly_backups || Record::of(place, &Cluster::load(place)?.id).every_s.is_some() {
+        if !self.tier.has_hourly_backups || Record::load(place, &Cluster::load(place)?.id)?.every_s.is_some()
+        {
             return Ok(());
         }
-        let repository = Repository::open(&self.ctx, &Choice::default()).await?;
+        let repository = Repository::open(&self.ctx, &Choice::default())?;
         if plait_backup::create::schedule(&repository, Some(HOUR)).await? {
             self.ctx.note(&format!(
                 "backups are made every hour; their key is in {}",
@@ -362,12 +369,18 @@ impl Environment<'_> {
 
     /// Starts the environment with the release that it has. Its first start deploys its branch.
     pub async fn up(&self) -> Res<Option<deploy::Deployed>> {
-        if self.site()?.is_none_or(|site| site.cloud().is_some_and(|cloud| cloud.environment != self.name)) {
-            return deploy::branch(self, &deploy::Options::default()).await.map(Some);
-        }
-        self.start_cluster().await?;
-        hook::unless_interrupted(plait_site::up::up(&self.ctx, &plait_site::up::Options::default())).await?;
-        self.schedule_backups().await.map(|()| None)
+        let title = Title::new(format!("start of {}", self.name));
+        operation::run(&self.ctx, title, async { self.own_site() }, async |run, site| {
+            if site.is_none() {
+                return deploy::branch(self, &deploy::Options::default()).await.map(Some);
+            }
+            self.start_cluster(run).await?;
+            self.ctx
+                .unless_cancelled(plait_site::up::up(&self.ctx, &plait_site::up::Options::default()))
+                .await?;
+            self.schedule_backups().await.map(|()| None)
+        })
+        .await
     }
 
     /// Stops the environment. With `wipe`, it also removes its data. Its branch and its backups stay.

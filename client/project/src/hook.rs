@@ -5,49 +5,17 @@
 
 use plait_control::context::{Context, Step};
 use plait_control::fail::{Code, Fail, Res};
-use plait_control::{home, tail, text};
+use plait_control::{tail, text};
 use rustix::process::{Pid, Signal, kill_process_group};
-use std::fs::{File, TryLockError};
+use std::fs::File;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::Command;
-use std::time::{Duration, Instant};
-use tokio::signal::unix::{SignalKind, signal};
+use std::process::{Command, Stdio};
+use std::time::Duration;
 
 const RUN_MAX: Duration = Duration::from_secs(3600);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
 const SHOW_EVERY: Duration = Duration::from_millis(250);
 const LOG_LINES: usize = 10;
-
-/// Takes a lock that hooks can inherit. `None` if it is still taken after `patience`.
-pub async fn lock(path: &Path, patience: Duration) -> Res<Option<File>> {
-    home::make_dir(path.parent().unwrap_or(path))?;
-    let file = File::options().create(true).read(true).append(true).open(path);
-    let (file, began) = (file.map_err(|e| Fail::file("open", path, &e))?, Instant::now());
-    loop {
-        match file.try_lock() {
-            Ok(()) => return Ok(Some(file)),
-            Err(TryLockError::Error(e)) => return Err(Fail::file("lock", path, &e)),
-            Err(TryLockError::WouldBlock) if began.elapsed() >= patience => return Ok(None),
-            Err(TryLockError::WouldBlock) => tokio::time::sleep(LOOK_EVERY).await,
-        }
-    }
-}
-
-/// Does `work` unless Ctrl-C or another signal to end comes first.
-pub async fn unless_interrupted<T>(work: impl Future<Output = Res<T>>) -> Res<T> {
-    let listen = |kind| signal(kind).map_err(|e| Fail::unfit("can't listen for signals", e.to_string()));
-    let [int, term, hup] =
-        [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()].map(listen);
-    let (mut int, mut term, mut hup) = (int?, term?, hup?);
-    tokio::select! {
-        done = work => return done,
-        _ = int.recv() => {}
-        _ = term.recv() => {}
-        _ = hup.recv() => {}
-    }
-    Err(Fail::new(Code::Interrupted, "the deploy was interrupted", "Ctrl-C or another signal came"))
-}
 
 struct Group(Option<Pid>);
 
@@ -63,7 +31,7 @@ pub struct Run<'a> {
     pub script: &'a str,
     /// The shell, with the hook's directory and variables.
     pub shell: Command,
-    pub lock: &'a File,
+    pub lock: Stdio,
     pub log: &'a Path,
 }
 
@@ -77,10 +45,7 @@ impl Run<'_> {
     ) -> Res<()> {
         let unwritable = |e: std::io::Error| Fail::file("write", self.log, &e);
         let log = File::create(self.log).map_err(unwritable)?;
-        self.shell
-            .args(["-c", self.script])
-            .process_group(0)
-            .stdin(self.lock.try_clone().map_err(unwritable)?);
+        self.shell.args(["-c", self.script]).process_group(0).stdin(self.lock);
         self.shell.stdout(log.try_clone().map_err(unwritable)?).stderr(log);
         let child = tokio::process::Command::from(self.shell).spawn();
         let mut child =

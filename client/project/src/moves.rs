@@ -7,9 +7,11 @@ use plait_backup::repository::{Choice, Repository};
 use plait_backup::{create, restore};
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
-use plait_control::home::{self, Place};
+use plait_control::home::Place;
+use plait_control::operation::{self, Run, Title, journal};
 use serde::Serialize;
 use std::path::PathBuf;
+use std::time::Instant;
 
 #[derive(Debug, Clone, Serialize)]
 pub struct Promoted {
@@ -28,25 +30,33 @@ pub struct Synced {
     pub deployed: Deployed,
 }
 
-/// Gives `to` the data of `from`, and no site. The caller holds the project's lock.
-async fn copy_data(from: &Environment<'_>, to: &Environment<'_>) -> Res<(String, Option<PathBuf>)> {
-    if !from.is_up().await {
-        return Err(Fail::state(
-            format!("{} is not running", from.name),
-            "its data is copied through a new backup",
-        )
-        .next(format!("start it: plait environment up {}", from.name)));
-    }
-    // No scheduled backup may read the cluster while it is replaced.
-    let _own_backups = Repository::open(&to.ctx, &Choice::default()).await?;
-    let repository = Repository::open(&from.ctx, &Choice::default()).await?;
+/// Gives `to` the data of `from`, and no site. The caller holds the project's lock. If `run` ends before it has settled, a
+/// replaced cluster comes back.
+async fn copy_data(
+    run: &Run<'_>,
+    from: &Environment<'_>,
+    to: &Environment<'_>,
+) -> Res<(String, Option<PathBuf>)> {
+    let repository = Repository::open(&from.ctx, &Choice::default())?;
     let id = create::create(&repository).await?.backup.id;
     let port_base = (!to.ctx.place.exists()).then(|| to.free_base()).transpose()?;
-    let options = restore::Options { into: Some(to.ctx.place.name.clone()), port_base, replace: true };
+    let options = restore::Options {
+        into: Some(to.ctx.place.name.clone()),
+        port_base,
+        replace: true,
+        is_for_deploy: true,
+    };
     to.project.note(&to.name, true)?;
-    let aside = restore::restore(&repository, &id, &options).await?.aside;
-    home::remove(&plait_site::description::Site::path(&to.ctx.place))?;
-    home::remove_tree(&to.ctx.place.site().join("restored")).map(|()| (id, aside))
+    let restore::Restored { aside, left_out, .. } = restore::within(run, &repository, &id, &options).await?;
+    left_out.iter().for_each(|sentence| run.ctx.note(sentence));
+    Ok((id, aside))
+}
+
+/// Lets a failure of a deploy advise `command`, which has made it.
+fn again_with(fail: Fail, to: &str, command: &str) -> Fail {
+    let own =
+        |step: &String| step.replace(&format!("again: plait deploy {to}"), &format!("again: {command}"));
+    Fail { next: fail.next.iter().map(own).collect(), ..fail }
 }
 
 /// Makes a branch and its environment. It gets a copy of the data of `from`, if that runs.
@@ -57,15 +67,20 @@ pub async fn branch(project: &Project, name: &str, from: &str) -> Res<Deployed> 
         return Err(Fail::state(format!("{name} exists already"), "a new environment needs a new branch")
             .next(format!("start the one that exists: plait environment up {name}")));
     }
-    let (lock, only, tip) = (deploy::only_me(&new).await?, project.only_me().await?, from.tip()?);
-    new.may_start().await?;
-    project.git.advance(name, &from.name, &tip)?;
-    match from.is_up().await {
-        true => drop(copy_data(&from, &new).await?),
-        false => new.ctx.note(&format!("{} is not running, so {name} begins without data", from.name)),
-    }
-    drop(only);
-    deploy::commit(&new, &lock, &tip, &Options::default()).await
+    let check = async {
+        let (only, tip) = (project.only_me().await?, from.tip()?);
+        new.may_start().await.map(|()| (only, tip))
+    };
+    operation::run(&new.ctx, deploy::title(&new), check, async |run, (only, tip)| {
+        project.git.advance(name, &from.name, &tip)?;
+        match from.is_up().await {
+            true => drop(copy_data(run, &from, &new).await?),
+            false => new.ctx.note(&format!("{} is not running, so {name} begins without data", from.name)),
+        }
+        drop(only);
+        deploy::commit(run, &new, &tip, &Options::default()).await
+    })
+    .await
 }
 
 /// Deploys a branch's newest commit to the next environment, and then moves that one's branch.
@@ -84,25 +99,21 @@ pub async fn promote(
         return Err(rules::refusal(format!("{commit:.7} is not promoted"), rule)
             .next(format!("deploy it there first: plait deploy {from}")));
     }
-    let lock = deploy::only_me(&target).await?;
-    project.git.may_advance(to, &from, &commit)?;
-    let deployed = match target.ctx.place.exists() {
-        true => deploy::commit(&target, &lock, &commit, options).await.map(Some),
-        false => Ok(None),
-    };
-    if deployed.is_ok() || target.commit().as_ref() == Some(&commit) {
+    let check = async { project.git.may_advance(to, &from, &commit) };
+    let deployed = operation::run(&target.ctx, deploy::title(&target), check, async |run, ()| {
+        match target.ctx.place.exists() {
+            true => deploy::commit(run, &target, &commit, options).await.map(Some),
+            false => Ok(None),
+        }
+    });
+    let deployed = deployed.await;
+    // A failure after the switch leaves the new release.
+    if deployed.is_ok() || target.commit().as_ref() == Some(&commit) && !journal::is_busy(&target.ctx.place) {
         project.git.advance(to, &from, &commit)?;
     }
-    let again = |fail: Fail| {
-        let own = |step: &String| {
-            step.replace(
-                &format!("again: plait deploy {to}"),
-                &format!("again: plait environment promote {from}"),
-            )
-        };
-        Fail { next: fail.next.iter().map(own).collect(), ..fail }
-    };
-    Ok(Promoted { deployed: deployed.map_err(again)?, from, to, commit })
+    let deployed =
+        deployed.map_err(|fail| again_with(fail, to, &format!("plait environment promote {from}")))?;
+    Ok(Promoted { deployed, from, to, commit })
 }
 
 /// Replaces an environment's data with that of another, and deploys its own code on it again.
@@ -117,13 +128,30 @@ pub async fn sync(project: &Project, from: Option<&str>, to: Option<&str>) -> Re
         .next("leave both out"));
     }
     rules::copying(&from.name, &to.name)?;
-    let (lock, only) = (deploy::only_me(&to).await?, project.only_me().await?);
-    let commit = to.commit().map_or_else(|| to.tip(), Ok)?;
-    deploy::check_source(&to, &commit)?;
-    to.may_start().await?;
-    let (backup, aside) = copy_data(&from, &to).await?;
-    drop(only);
-    Ok(Synced { backup, aside, deployed: deploy::commit(&to, &lock, &commit, &Options::default()).await? })
+    let (began, options) = (Instant::now(), Options::default());
+    let check = async {
+        let commit = to.commit().map_or_else(|| to.tip(), Ok)?;
+        deploy::check_source(&to, &commit)?;
+        if !from.is_up().await {
+            return Err(Fail::state(
+                format!("{} is not running", from.name),
+                "its data is copied through a new backup",
+            )
+            .next(format!("start it: plait environment up {}", from.name)));
+        }
+        Ok(commit)
+    };
+    let synced =
+        operation::run(&to.ctx, Title::single(format!("sync of {}", to.name)), check, async |run, commit| {
+            let build = deploy::build(run, &to, &commit, &options).await?;
+            let only = project.only_me().await?;
+            to.may_start().await?;
+            let (backup, aside) = copy_data(run, &from, &to).await?;
+            drop(only);
+            Ok(Synced { backup, aside, deployed: deploy::install(run, &to, build, &options, began).await? })
+        });
+    let again = format!("plait environment sync --from {} --to {}", from.name, to.name);
+    synced.await.map_err(|fail| again_with(fail, &to.name, &again))
 }
 
 /// Refuses to restore a backup of the cluster of `ctx` into an environment that may not have its data.

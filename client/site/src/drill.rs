@@ -2,7 +2,7 @@
 //!
 //! `crowd` runs the clients and records every request; `shoppers` are the clients of the shop. This file makes the faults.
 //! `judge` compares the record with the orders in the database, and `report` draws it.
-//! Invariant: every fault is undone, also after an error or Ctrl-C.
+//! Invariant: every fault is undone, also after an error, Ctrl-C or a kill.
 
 mod crowd;
 mod judge;
@@ -18,15 +18,17 @@ use crate::scale;
 use crate::status::{self, Status};
 use crowd::Crowd;
 use plait_control::context::Context;
-use plait_control::fail::{Code, Fail, Res, nearest};
-use plait_control::ops::{fault, node, sessions};
+use plait_control::fail::{Fail, Res, nearest};
+use plait_control::operation::{self, Run, Stored, Title, Undo};
+use plait_control::ops::mend::Mend;
+use plait_control::ops::{node, sessions};
 use plait_control::slot::Slot;
 use plait_control::supervise::talk::Deed;
+use plait_control::supervise::{plan, talk};
 use plait_control::{events, text};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use std::time::Duration;
-use tokio::signal::unix::{SignalKind, signal};
 
 /// A fault stands this long, and then until each client has finished one more request.
 const HOLD_MIN: Duration = Duration::from_secs(1);
@@ -134,97 +136,113 @@ fn planned(status: &Status, options: &Options) -> Res<Vec<(String, Fault)>> {
     Ok(plan)
 }
 
-/// Makes a fault. Returns the id of a cut.
-async fn make(ctx: &Context, target: &str, fault: Fault) -> Res<Option<String>> {
-    let done = match (target.parse::<Slot>(), fault) {
+async fn make(ctx: &Context, target: &str, fault: Fault) -> Res<()> {
+    match (target.parse::<Slot>(), fault) {
         (Ok(slot), Fault::Kill) => node::kill(ctx, slot).await,
         (Ok(slot), Fault::Freeze) => node::pause(ctx, slot).await,
         (Ok(slot), Fault::Stop) => node::stop(ctx, slot).await,
-        (Ok(slot), Fault::Cut) => {
-            let others: Vec<String> = slot.others().map(|other| other.to_string()).collect();
-            fault::cut(ctx, &format!("{slot}|{}", others.join(","))).await
-        }
+        (Ok(slot), Fault::Cut) => Mend::cut(ctx, slot).await,
         (Err(_), Fault::Freeze) => scale::act(ctx, target, Deed::Pause).await,
         (Err(_), Fault::Stop) => scale::act(ctx, target, Deed::Stop).await,
         (Err(_), _) => scale::act(ctx, target, Deed::Kill).await,
-    };
-    done.map(|mut done| done.faults.pop())
-}
-
-async fn undo(ctx: &Context, target: &str, fault: Fault, cut: Option<String>) -> Res<()> {
-    match (target.parse::<Slot>(), fault) {
-        (_, Fault::Cut) => fault::heal(ctx, cut).await,
-        (Ok(slot), Fault::Freeze) => node::resume(ctx, slot).await,
-        (Ok(slot), _) => node::start(ctx, slot, true, false).await,
-        (Err(_), _) => scale::act(ctx, target, Deed::Start).await,
     }
     .map(drop)
 }
 
-struct Run<'a> {
-    ctx: &'a Context,
+/// Ends the fault of one target of the drill, and lets the orders go on that the drill has put off.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Revive {
+    Node(Mend),
+    /// A unit, or a web node.
+    Units(String),
+}
+
+impl Revive {
+    async fn now(&self, ctx: &Context) -> Res<()> {
+        match self {
+            Revive::Node(mend) => mend.now(ctx).await,
+            Revive::Units(name) => {
+                // A unit that runs may be stopping. The supervisor starts it when that is over.
+                for unit in WebNode::named(name)
+                    .map_or_else(|| vec![name.clone()], |web| web.units().into())
+                    .iter()
+                    .rev()
+                {
+                    scale::act(ctx, unit, Deed::Start).await?;
+                }
+                Ok(())
+            }
+        }
+    }
+}
+
+impl Stored for Revive {
+    const NAME: &str = "site-drill";
+}
+
+impl Undo for Revive {
+    async fn undo(self, ctx: &Context) -> Res<String> {
+        let has_site = !plan::read(&ctx.place).is_empty() && talk::view(&ctx.place).await.is_ok();
+        if has_site {
+            shoppers::let_pay(&Layout::load(ctx)?).await;
+        }
+        match self {
+            Revive::Node(mend) => mend.undo(ctx).await,
+            Revive::Units(ref name) if has_site => {
+                self.now(ctx).await.map(|()| format!("{name} runs again."))
+            }
+            Revive::Units(_) => Ok(String::new()),
+        }
+    }
+}
+
+struct Round<'a> {
+    run: &'a Run<'a>,
     layout: &'a Layout,
     crowd: &'a Crowd,
     has_shoppers: bool,
 }
 
-impl Run<'_> {
-    /// Makes one fault and undoes it. `Err` with the code `Interrupted` if `interrupt` came meanwhile.
-    async fn one(&self, target: &str, fault: Fault, interrupt: impl Future<Output = Fail>) -> Res<Made> {
-        let (quiet, crowd) = (self.ctx.silent(), self.crowd);
-        if self.has_shoppers {
-            let node = target.split('/').next().and_then(|name| name.parse().ok());
-            let node = node.or(WebNode::of(target).map(WebNode::node));
-            let _ =
-                tokio::time::timeout(self.layout.scaled(AIM_MAX), shoppers::worst_moment(self.layout, node))
-                    .await;
-        }
-        // A stop waits for the requests that are under way.
-        if fault == Fault::Stop {
+impl Round<'_> {
+    /// Makes one fault and undoes it. `text` describes it.
+    async fn one(&self, target: &str, fault: Fault, text: String) -> Res<Made> {
+        let (quiet, run, crowd) = (self.run.ctx.silent(), self.run, self.crowd);
+        let revive = match target.parse() {
+            Ok(slot) => Revive::Node(Mend::of(&quiet, slot).await?),
+            Err(_) => Revive::Units(target.to_owned()),
+        };
+        run.on_failure(&revive)?;
+        let made = run.step("fault", text, async |_| {
+            if self.has_shoppers {
+                let node = target.split('/').next().and_then(|name| name.parse().ok());
+                let worst =
+                    shoppers::worst_moment(self.layout, node.or(WebNode::of(target).map(WebNode::node)));
+                let _ = tokio::time::timeout(self.layout.scaled(AIM_MAX), worst).await;
+            }
+            // A stop waits for the requests that are under way.
+            if fault == Fault::Stop {
+                shoppers::let_pay(self.layout).await;
+            }
+            let from = crowd.now();
+            make(&quiet, target, fault).await?;
+            let standing = crowd.now();
             shoppers::let_pay(self.layout).await;
-        }
-        let from = crowd.now();
-        let made = make(&quiet, target, fault).await;
-        let standing = crowd.now();
-        shoppers::let_pay(self.layout).await;
-        let cut = made?;
-        let hold = async {
             tokio::time::sleep(HOLD_MIN).await;
             crowd.each_finishes_one(self.layout.scaled(4 * fault.goal())).await;
+            Ok(Made { target: target.to_owned(), fault, from, standing, undone: crowd.now() })
+        });
+        let made = made.await?;
+        revive.now(&quiet).await?;
+        run.settle()?;
+        let recover = async {
+            if let Ok(slot) = target.parse() {
+                node::start(&quiet, slot, true, false).await?;
+            }
+            status::whole(&quiet, self.layout).await?;
+            crowd.each_finishes_one(crowd::REQUEST_MAX).await;
+            Ok(made)
         };
-        let interrupted = tokio::select! {
-            () = hold => None,
-            fail = interrupt => Some(fail),
-        };
-        let undone = crowd.now();
-        undo(&quiet, target, fault, cut).await?;
-        interrupted.map_or(Ok(()), Err)?;
-        status::whole(&quiet, self.layout).await?;
-        crowd.each_finishes_one(crowd::REQUEST_MAX).await;
-        Ok(Made { target: target.to_owned(), fault, from, standing, undone })
-    }
-
-    async fn all(&self, plan: &[(String, Fault)]) -> Res<Vec<Made>> {
-        let listen = |kind| signal(kind).map_err(|e| Fail::unfit("can't listen for signals", e.to_string()));
-        let (mut int, mut term) = (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
-        let (mut hup, mut all) = (listen(SignalKind::hangup())?, Vec::new());
-        for (at, (target, fault)) in plan.iter().enumerate() {
-            let step = self
-                .ctx
-                .step("fault", format!("{} of {}: {target} is {}", at + 1, plan.len(), fault.words()));
-            let interrupt = async {
-                tokio::select! {
-                    _ = int.recv() => {}
-                    _ = term.recv() => {}
-                    _ = hup.recv() => {}
-                }
-                Fail::new(Code::Interrupted, "the drill was interrupted", "its last fault is undone")
-                    .next(self.ctx.command("site status"))
-            };
-            all.push(self.one(target, *fault, interrupt).await?);
-            step.done("");
-        }
-        Ok(all)
+        quiet.unless_cancelled(recover).await
     }
 }
 
@@ -242,43 +260,55 @@ async fn rows(layout: &Layout, query: &str) -> Res<Vec<String>> {
 
 pub async fn drill(ctx: &Context, options: &Options) -> Res<Drill> {
     plait_control::cluster::need_three(&ctx.place, "the drill shows how the spare of each level takes over")?;
-    let layout = &Layout::load(ctx)?;
-    let status = status::status(ctx, layout).await?;
-    let plan = planned(&status, options);
-    if !status.whole {
-        return Err(
-            Fail::state("a drill begins with a whole site", status.sentence).next(ctx.command("site up"))
-        );
-    }
-    let (plan, began_us) = (plan?, events::now_us());
-    let is_own = !options.addresses.is_empty() || options.command.is_some();
-    let has_shoppers = !is_own && layout.site.application.kind() == Kind::Shop;
-    if let Some(query) = &options.orders {
-        rows(layout, query).await?;
-    }
-    let out = report::place(ctx, options.out.as_deref(), began_us)?;
-    let step = ctx.step("crowd", "the visitors arrive");
-    let crowd = Crowd::gather(layout, options, has_shoppers)?;
-    crowd.each_finishes_one(crowd::REQUEST_MAX).await;
-    if let Some(visit) = crowd.first_failure() {
-        return Err(Fail::state(
-            format!("{} fails without any fault", visit.what),
-            visit.failure.unwrap_or_default(),
-        )
-        .next(ctx.command("site logs")));
-    }
-    step.done(&text::counted(crowd.size() as u64, "client"));
-    let made = Run { ctx, layout, crowd: &crowd, has_shoppers }.all(&plan).await?;
-
-    let step = ctx.step("judge", "counting the orders");
-    let record = crowd.leave().await;
-    let stored = match &options.orders {
-        _ if has_shoppers => Some(shoppers::stored(layout, &record.mark).await?),
-        Some(query) => Some(judge::Stored { orders: rows(layout, query).await?, ..judge::Stored::default() }),
-        None => None,
+    Layout::load(ctx)?;
+    let check = async {
+        let layout = Layout::load(ctx)?;
+        let status = status::status(ctx, &layout).await?;
+        let plan = planned(&status, options);
+        if !status.whole {
+            return Err(
+                Fail::state("a drill begins with a whole site", status.sentence).next(ctx.command("site up"))
+            );
+        }
+        let (plan, began_us) = (plan?, events::now_us());
+        if let Some(query) = &options.orders {
+            rows(&layout, query).await?;
+        }
+        Ok((layout, plan, began_us, report::place(ctx, options.out.as_deref(), began_us)?))
     };
-    let drill = judge::judge(&record, &made, stored.as_ref(), layout.scale, out);
-    report::write(ctx, &drill, &record, &made, began_us)?;
-    step.done("");
-    Ok(drill)
+    operation::run(ctx, Title::new("drill of the site"), check, async |run, (layout, plan, began_us, out)| {
+        let (layout, is_own) = (&layout, !options.addresses.is_empty() || options.command.is_some());
+        let has_shoppers = !is_own && layout.site.application.kind() == Kind::Shop;
+        let crowd = run.step("crowd", "the visitors arrive", async |step| {
+            let crowd = Crowd::gather(layout, options, has_shoppers)?;
+            crowd.each_finishes_one(crowd::REQUEST_MAX).await;
+            if let Some(visit) = crowd.first_failure() {
+                let what = format!("{} fails without any fault", visit.what);
+                return Err(
+                    Fail::state(what, visit.failure.unwrap_or_default()).next(ctx.command("site logs"))
+                );
+            }
+            step.gives(&text::counted(crowd.size() as u64, "client"));
+            Ok(crowd)
+        });
+        let (crowd, mut made) = (crowd.await?, Vec::new());
+        for (at, (target, fault)) in plan.iter().enumerate() {
+            let text = format!("{} of {}: {target} is {}", at + 1, plan.len(), fault.words());
+            made.push(Round { run, layout, crowd: &crowd, has_shoppers }.one(target, *fault, text).await?);
+        }
+        run.step("judge", "counting the orders", async |_| {
+            let record = crowd.leave().await;
+            let stored = match &options.orders {
+                _ if has_shoppers => Some(shoppers::stored(layout, &record.mark).await?),
+                Some(query) => {
+                    Some(judge::Stored { orders: rows(layout, query).await?, ..judge::Stored::default() })
+                }
+                None => None,
+            };
+            let drill = judge::judge(&record, &made, stored.as_ref(), layout.scale, out);
+            report::write(ctx, &drill, &record, &made, began_us).map(|()| drill)
+        })
+        .await
+    })
+    .await
 }

@@ -25,12 +25,13 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-/// Longest wait for the requests that have passed the gate. Those that take longer may be cut off.
+/// Longest wait for the requests that have passed the gate, at a timing scale of 1. Slower ones may be cut off.
 const FINISH_MAX: Duration = Duration::from_secs(30);
 /// Longest wait for a node that serves, and for the balancers to find one.
 const SERVING_MAX: Duration = Duration::from_secs(30);
 const ASK_MAX: Duration = Duration::from_millis(500);
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+/// Time in which a request that has just passed the gate shows in a balancer's statistics.
+const PASSING: Duration = Duration::from_millis(10);
 
 /// The directory with the nodes' copies of a release.
 pub fn dir(place: &Place, tree: &str) -> PathBuf {
@@ -54,20 +55,37 @@ pub(crate) fn open_gate(place: &Place) -> Res<()> {
 
 /// Waits for a node that serves and has the files mounted, and returns the first one.
 pub async fn serving_node(ctx: &Context) -> Res<Slot> {
-    let deadline = Instant::now() + ctx.patience(SERVING_MAX);
-    loop {
+    let look = async || {
         let accounts = account::all(&ctx.place, ASK_MAX).await;
-        match accounts.iter().find(|it| it.serves() && it.text("files_mounted_at").is_some()) {
-            Some(account) => return Ok(account.slot),
-            None if Instant::now() < deadline => tokio::time::sleep(10 * LOOK_EVERY).await,
-            None => {
-                let why =
-                    accounts[0].text("files_not_mounted_because").unwrap_or_else(|| accounts[0].why_not());
-                return Err(Fail::state("no node serves with its files mounted", format!("n1: {why}"))
-                    .next(ctx.command("status")));
+        let first = accounts.iter().find(|it| it.serves() && it.text("files_mounted_at").is_some());
+        let why = || accounts[0].text("files_not_mounted_because").unwrap_or_else(|| accounts[0].why_not());
+        Ok(first.map(|account| account.slot).ok_or_else(why))
+    };
+    ctx.until(ctx.patience(SERVING_MAX), look).await?.map_err(|why| {
+        Fail::state("no node serves with its files mounted", format!("n1: {why}")).next(ctx.command("status"))
+    })
+}
+
+/// Waits until all running balancers meet a condition on each row of their statistics. False if that takes too long.
+async fn balancers(
+    ctx: &Context,
+    layout: &Layout,
+    patience: Duration,
+    holds: impl Fn(&[&str]) -> bool,
+) -> Res<bool> {
+    let look = async || {
+        let mut all = Vec::new();
+        for unit in talk::units(&ctx.place).await? {
+            if unit.name.starts_with("lb") && unit.state == NodeState::Running {
+                all.push(balance::ask(layout, &unit.name, "show stat").await);
             }
         }
-    }
+        // The manual of HAProxy, section 9.1, fixes the order of the columns.
+        let rows = all.iter().flat_map(|text| text.lines()).map(|line| line.split(',').collect::<Vec<_>>());
+        Ok(!all.contains(&String::new()) && rows.filter(|row| row.len() > 17).all(|row| holds(&row)))
+    };
+    tokio::time::sleep(PASSING).await;
+    ctx.until_true(patience, look).await
 }
 
 /// True for the units that run the application by themselves, without a request.
@@ -105,6 +123,57 @@ impl Release {
             done => done,
         }
     }
+
+    /// Runs the programs of a release, empties the CDN, opens the gate, and then starts the cron jobs and the workers.
+    /// Returns the time at which the gate was opened.
+    async fn serve(&self, ctx: &Context, step: &Step<'_>) -> Res<Instant> {
+        let (layout, all) = (&self.layout, self.programs()?);
+        let serving: Vec<Program> = all.iter().filter(|program| !is_background(program)).cloned().collect();
+        up::start(ctx, &serving, |late| step.now(late)).await?;
+        for copy in layout.cdns() {
+            let purge = Request::get("/.plait/purge").with("fastly-key", &layout.site.password);
+            // A point that is down comes back empty.
+            let _ = purge.send(layout.at(Host::Cdn(*copy), port::HTTP), layout.scaled(ASK_MAX)).await;
+        }
+        // The checks that have failed during the restart must not take a node out after the gate has opened.
+        let units = talk::units(&ctx.place).await?;
+        let runs = |name: String| units.iter().any(|it| it.name == name && it.state == NodeState::Running);
+        for machine in layout.machines() {
+            if ["gateway", "nginx", "php"].iter().all(|level| runs(format!("{machine}/{level}"))) {
+                balance::ask(layout, &format!("{machine}/gateway"), "set server web/nginx health up").await;
+            }
+        }
+        // A server that is about to go out has a state such as `UP 1/2`.
+        let is_steady =
+            |row: &[&str]| if row[1] == "BACKEND" { row[17] == "UP" } else { !row[17].contains('/') };
+        balancers(ctx, layout, SERVING_MAX, |row| row[0] != "alive" || is_steady(row)).await?;
+        open_gate(&ctx.place)?;
+        let opened = Instant::now();
+        unit::follow(ctx, &all).await.map(|()| opened)
+    }
+}
+
+/// Lets a release serve again, whichever step a [`Switch`] has reached. Without one, it ends the site's programs.
+pub async fn go_back(ctx: &Context, old: Option<Site>) -> Res<()> {
+    let (_only, place) = (up::only_me(ctx)?, &ctx.place);
+    old.as_ref().map_or_else(|| home::remove(&Site::path(place)), |old| old.save(place))?;
+    if talk::view(place).await.is_err_and(|fail| fail == talk::down(place)) {
+        return Ok(());
+    }
+    let Some(old) = old else { return unit::follow(ctx, &[]).await };
+    let step = ctx.step("back", format!("going on with {}", old.application.title()));
+    let serve = async {
+        let old = Release::of(place, old)?;
+        // Without a node that serves, the files can't be put back. The next deploy or `plait site up` does it.
+        if account::all(place, ASK_MAX).await.iter().any(|account| account.serves()) {
+            old.seed(ctx, true, &step).await.unwrap_or_else(|fail| ctx.note(&fail.to_string()));
+        }
+        old.serve(ctx, &step).await
+    };
+    // Even if a program does not start, no request stays held.
+    serve.await.or_else(|fail| open_gate(place).and(Err(fail)))?;
+    step.done("");
+    Ok(())
 }
 
 /// While this exists, no other command changes the site.
@@ -118,10 +187,11 @@ pub struct Switch<'a> {
 
 impl<'a> Switch<'a> {
     /// Gives each node its copy of the release, and checks all that can be checked. Visitors notice nothing.
-    pub async fn prepare(ctx: &'a Context, site: Site) -> Res<Switch<'a>> {
-        let (_only, step) = (up::only_me(ctx)?, ctx.step("release", "giving each node its copy"));
+    pub async fn prepare(ctx: &'a Context, site: Site, step: &Step<'_>) -> Res<Switch<'a>> {
+        let _only = up::only_me(ctx)?;
         let (old, new) = (Site::load(&ctx.place)?, Release::of(&ctx.place, site)?);
-        new.listing.install(&new.layout, &step)?;
+        new.listing.notes().iter().for_each(|note| ctx.note(note));
+        new.listing.install(&new.layout, step)?;
         up::check_addresses(&new.plan(|planner| planner.units())?, &plan::read(&ctx.place))?;
         let nginx = new.plan(|planner| planner.trial_of_nginx())?.write()?;
         let tried = Command::new(&nginx.program)
@@ -139,8 +209,7 @@ impl<'a> Switch<'a> {
             )
             .next(format!("see what it was given: {}", nginx.directory.join("nginx.conf").display())));
         }
-        new.seed(ctx, false, &step).await?;
-        step.done("");
+        new.seed(ctx, false, step).await?;
         Ok(Switch { ctx, new, old, _only })
     }
 
@@ -175,38 +244,9 @@ impl<'a> Switch<'a> {
             .next(format!("let the hook remove only the contents: rm -rf {}/*", changed[0])))
     }
 
-    /// The answers of the running balancers to `show stat`.
-    async fn statistics(&self) -> Res<Vec<String>> {
-        let mut all = Vec::new();
-        for unit in talk::units(&self.ctx.place).await? {
-            if unit.name.starts_with("lb") && unit.state == NodeState::Running {
-                all.push(balance::ask(self.layout(), &unit.name, "show stat").await);
-            }
-        }
-        Ok(all)
-    }
-
-    /// Waits until all balancers meet a condition on each row of their statistics. False if that takes too long.
-    async fn until(&self, patience: Duration, holds: impl Fn(&[&str]) -> bool) -> Res<bool> {
-        let deadline = Instant::now() + patience;
-        loop {
-            tokio::time::sleep(LOOK_EVERY).await;
-            let all = self.statistics().await?;
-            // The manual of HAProxy, section 9.1, fixes the order of the columns.
-            let rows =
-                all.iter().flat_map(|text| text.lines()).map(|line| line.split(',').collect::<Vec<_>>());
-            let is_met =
-                !all.contains(&String::new()) && rows.filter(|row| row.len() > 17).all(|row| holds(&row));
-            if is_met || Instant::now() >= deadline {
-                return Ok(is_met);
-            }
-        }
-    }
-
     /// Waits until the gateways reach each running service. A gateway notices a started service up to a second late.
     async fn services_reachable(&self) -> Res<()> {
-        let deadline = Instant::now() + SERVING_MAX;
-        loop {
+        let look = async || {
             let units = talk::units(&self.ctx.place).await?;
             let seen = balance::seen(self.layout(), &units).await;
             let is_late = |unit: &UnitView| {
@@ -214,23 +254,19 @@ impl<'a> Switch<'a> {
                     && unit.state == NodeState::Running
                     && seen.get(&unit.name).is_some_and(|seen| !seen.is_up)
             };
-            let Some(late) = units.iter().find(|unit| is_late(unit)) else { return Ok(()) };
-            if Instant::now() >= deadline {
-                let logs = self.ctx.command(&format!("site logs {}", late.name));
-                self.ctx.note(&format!(
-                    "a gateway does not reach {}, and the deploy goes on; see {logs}",
-                    late.name
-                ));
-                return Ok(());
-            }
-            tokio::time::sleep(LOOK_EVERY).await;
+            Ok(units.into_iter().find(is_late).map_or(Ok(()), |late| Err(late.name)))
+        };
+        if let Err(late) = self.ctx.until(SERVING_MAX, look).await? {
+            let logs = self.ctx.command(&format!("site logs {late}"));
+            self.ctx.note(&format!("a gateway does not reach {late}, and the deploy goes on; see {logs}"));
         }
+        Ok(())
     }
 
     /// Stops the cron jobs and the workers, closes the gate, and makes the release's services and shared files ready for a
     /// hook. Returns the time at which the gate was closed.
-    pub async fn hold(&self) -> Res<Instant> {
-        let (ctx, step) = (self.ctx, self.ctx.step("hold", "stopping the cron jobs, and holding requests"));
+    pub async fn hold(&self, step: &Step<'_>) -> Res<Instant> {
+        let (ctx, patience) = (self.ctx, self.layout().scaled(FINISH_MAX));
         let mut running = plan::read(&ctx.place);
         running.retain(|program| !is_background(program));
         if !running.is_empty() {
@@ -240,8 +276,8 @@ impl<'a> Switch<'a> {
         home::remove(&gate(&ctx.place))?;
         let is_idle =
             |row: &[&str]| !(row[0].starts_with("reads") || row[0].starts_with("writes")) || row[4] == "0";
-        if !self.until(FINISH_MAX, is_idle).await? {
-            ctx.note(&format!("requests that have run for {} s may be cut off", FINISH_MAX.as_secs()));
+        if !balancers(ctx, self.layout(), patience, is_idle).await? {
+            ctx.note(&format!("requests that have run for {} s may be cut off", patience.as_secs()));
         }
         let with = &self.layout().site.with;
         let kind = self.layout().site.application.kind();
@@ -252,65 +288,14 @@ impl<'a> Switch<'a> {
             up::start(ctx, &programs, |late| step.now(late)).await?;
             self.services_reachable().await?;
         }
-        self.new.seed(ctx, true, &step).await?;
-        step.done("");
+        self.new.seed(ctx, true, step).await?;
         Ok(began)
     }
 
-    /// Runs the programs of a release, empties the CDN, opens the gate, and then starts the cron jobs and the workers.
-    /// Returns the time at which the gate was opened.
-    async fn serve(&self, release: &Release, step: &Step<'_>) -> Res<Instant> {
-        let (ctx, layout, all) = (self.ctx, &release.layout, release.programs()?);
-        let serving: Vec<Program> = all.iter().filter(|program| !is_background(program)).cloned().collect();
-        up::start(ctx, &serving, |late| step.now(late)).await?;
-        for copy in layout.cdns() {
-            let purge = Request::get("/.plait/purge").with("fastly-key", &layout.site.password);
-            // A point that is down comes back empty.
-            let _ = purge.send(layout.at(Host::Cdn(*copy), port::HTTP), layout.scaled(ASK_MAX)).await;
-        }
-        // The checks that have failed during the restart must not take a node out after the gate has opened.
-        let units = talk::units(&ctx.place).await?;
-        let runs = |name: String| units.iter().any(|it| it.name == name && it.state == NodeState::Running);
-        for machine in layout.machines() {
-            if ["gateway", "nginx", "php"].iter().all(|level| runs(format!("{machine}/{level}"))) {
-                balance::ask(layout, &format!("{machine}/gateway"), "set server web/nginx health up").await;
-            }
-        }
-        // A server that is about to go out has a state such as `UP 1/2`.
-        let is_steady =
-            |row: &[&str]| if row[1] == "BACKEND" { row[17] == "UP" } else { !row[17].contains('/') };
-        self.until(SERVING_MAX, |row| row[0] != "alive" || is_steady(row)).await?;
-        open_gate(&ctx.place)?;
-        let opened = Instant::now();
-        unit::follow(ctx, &all).await.map(|()| opened)
-    }
-
     /// Makes the new release the present one. Returns the time at which requests went on.
-    pub async fn switch(&self) -> Res<Instant> {
-        let step =
-            self.ctx.step("switch", format!("switching to {}", self.layout().site.application.title()));
+    pub async fn switch(&self, step: &Step<'_>) -> Res<Instant> {
         self.layout().site.save(&self.ctx.place)?;
-        let opened = self.serve(&self.new, &step).await?;
-        step.done("");
-        Ok(opened)
-    }
-
-    /// Lets the old release serve again. Without one, it ends the site's programs.
-    pub async fn go_back(&self) -> Res<()> {
-        let Some(old) = self.old.clone() else {
-            home::remove(&Site::path(&self.ctx.place))?;
-            return unit::follow(self.ctx, &[]).await;
-        };
-        let step = self.ctx.step("back", format!("going on with {}", old.application.title()));
-        old.save(&self.ctx.place)?;
-        let old = Release::of(&self.ctx.place, old)?;
-        // Without a node that serves, the files can't be put back. The next deploy or `plait site up` does it.
-        if account::all(&self.ctx.place, ASK_MAX).await.iter().any(|account| account.serves()) {
-            old.seed(self.ctx, true, &step).await.unwrap_or_else(|fail| self.ctx.note(&fail.to_string()));
-        }
-        self.serve(&old, &step).await?;
-        step.done("");
-        Ok(())
+        self.new.serve(self.ctx, step).await
     }
 
     /// Fails if the application answers its first page with an error.

@@ -1,12 +1,15 @@
-//! `plait rotate`. It adds the site's part to a rotation of the nodes: each node comes back with its new number of PHP
-//! workers, and the next one leaves only when the balancers use all units.
+//! `plait rotate`. It adds the site's part to a rotation of the nodes: a node leaves only when the balancers use all
+//! units and its requests have ended, and it comes back with its new number of PHP workers.
 
 use crate::description::Site;
 use crate::layout::Layout;
 use crate::level::Planner;
-use crate::{status, tools, up};
+use crate::scale::Rebalance;
+use crate::{status, steer, tools, up};
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
+use plait_control::operation::{self, Run, Title};
+use plait_control::ops::mend::Mend;
 use plait_control::ops::rotate::{Options, Progress, Rotation};
 use plait_control::ops::unit;
 use plait_control::slot::Slot;
@@ -48,32 +51,68 @@ async fn resize(ctx: &Context, slot: Slot, workers: u32) -> Res<()> {
     unit::follow(ctx, &programs).await
 }
 
+/// The site, if it runs.
+fn running(ctx: &Context) -> Res<Option<Layout>> {
+    (!plan::read(&ctx.place).is_empty()).then(|| Layout::load(ctx)).transpose()
+}
+
+/// Takes the next node out, when its requests and those of its web nodes have ended.
+async fn take_out(run: &Run<'_>, rotation: &mut Rotation<'_>) -> Res<Slot> {
+    let ctx = run.ctx;
+    if rotation.progress.out.is_none() {
+        check(ctx).await?;
+    }
+    let (slot, site) = (rotation.next().await?, running(ctx)?);
+    if let Some(layout) = &site {
+        run.on_failure(&Rebalance::BALANCERS)?;
+        let leaving: Vec<_> = layout.machines().filter(|machine| machine.node() == slot).collect();
+        let what = format!("{slot} is not taken out, and no request is cut off");
+        run.step("drain", format!("waiting for the requests of {slot}"), async |_| {
+            steer::drain(ctx, layout, &leaving, &what).await
+        })
+        .await?;
+    }
+    run.on_failure(&Mend::of(ctx, slot).await?)?;
+    run.step("out", format!("{slot} finishes its requests and stops"), async |_| {
+        rotation.take_out(slot).await?;
+        // From now on, the balancers' checks keep the node out until it serves.
+        match &site {
+            Some(layout) => steer::admit(ctx, layout).await,
+            None => Ok(()),
+        }
+    })
+    .await
+    .map(|()| slot)
+}
+
 /// Rotates the nodes, or continues an unfinished rotation. With `pauses`, it returns as soon as it has taken a node out.
 pub async fn rotate(ctx: &Context, options: &Options, pauses: bool) -> Res<Progress> {
-    let _only = Site::load(&ctx.place)?.map(|_| up::only_me(ctx)).transpose()?;
-    let mut rotation = Rotation::begin(ctx, options).await?;
-    loop {
-        let slot = match rotation.waiting().await? {
-            Some(slot) => slot,
-            None => {
-                if rotation.progress.out.is_none() {
-                    check(ctx).await?;
+    let begin = async {
+        let only = Site::load(&ctx.place)?.map(|_| up::only_me(ctx)).transpose()?;
+        Ok((only, Rotation::begin(ctx, options).await?))
+    };
+    operation::run(ctx, Title::new("rotation"), begin, async |run, (_only, mut rotation)| {
+        loop {
+            let slot = match rotation.waiting().await? {
+                Some(slot) => run.on_failure(&Mend::of(ctx, slot).await?).map(|()| slot)?,
+                None if pauses => return take_out(run, &mut rotation).await.map(|_| rotation.progress),
+                None => take_out(run, &mut rotation).await?,
+            };
+            run.step("node", format!("{slot} serves"), async |_| {
+                if let Some(workers) = rotation.progress.workers {
+                    resize(ctx, slot, workers).await?;
                 }
-                let slot = rotation.take_out().await?;
-                if pauses {
-                    return Ok(rotation.progress);
+                rotation.put_back(slot).await
+            })
+            .await?;
+            run.settle()?;
+            if rotation.count()? {
+                if let Some(layout) = running(ctx)? {
+                    status::whole(ctx, &layout).await?;
                 }
-                slot
+                return Ok(rotation.progress);
             }
-        };
-        if let Some(workers) = rotation.progress.workers {
-            resize(ctx, slot, workers).await?;
         }
-        if rotation.put_back(slot).await? {
-            if !plan::read(&ctx.place).is_empty() {
-                status::whole(ctx, &Layout::load(ctx)?).await?;
-            }
-            return Ok(rotation.progress);
-        }
-    }
+    })
+    .await
 }

@@ -2,27 +2,25 @@
 //!
 //! Each balancer has a server for every possible web node, and those of absent ones are disabled. So no balancer starts
 //! again: a running one is told through its socket, and its file is rewritten for its next start.
-//! Invariant: a web node gets a request only after it has passed a check, and is ended only when it has none.
 //! Each step looks at the present state, so the same command continues an interrupted one.
 
-use crate::layout::{Layout, PAIR};
+use crate::layout::Layout;
 use crate::level::{Planner, Unit};
-use crate::machine::{WEB_MAX, WebNode};
-use crate::status::{self, Status, balance};
-use crate::{tools, up};
+use crate::machine::{Machine, WEB_MAX, WebNode};
+use crate::status::{self, Status};
+use crate::{steer, tools, up};
 use plait_control::context::Context;
 use plait_control::events;
 use plait_control::fail::{Fail, Res};
+use plait_control::home::Lock;
+use plait_control::operation::{self, Run, Stored, Title, Undo};
 use plait_control::ops::unit;
 use plait_control::supervise::plan::{self, Program};
 use plait_control::supervise::talk::{self, Deed, Done, NodeState, UnitView};
+use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 
-/// Longest wait for the requests of the web nodes that leave, and for the balancers to take in new ones.
-const WAIT_MAX: Duration = Duration::from_secs(120);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// The backends of a balancer that check the gateways. All others follow these two.
-const CHECKING: [&str; 2] = ["ready", "alive"];
+pub(crate) use steer::admit;
 
 pub struct Scaled {
     pub added: Vec<WebNode>,
@@ -31,100 +29,45 @@ pub struct Scaled {
     pub took: Duration,
 }
 
-/// A web node, as one balancer sees it.
-struct Server {
-    is_disabled: bool,
-    /// The requests that it has now.
-    requests: u64,
+/// Makes the programs and the balancers agree with the site's description again.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Rebalance {
+    /// The number of web nodes that was wanted, and the programs from before. They count unless the description has that
+    /// number.
+    unsaved: Option<(u8, Vec<Program>)>,
 }
 
-impl Server {
-    /// Reads the answer to `show stat`. `None` if it lacks this web node.
-    fn of(statistics: &str, web: WebNode) -> Option<Server> {
-        // The manual of HAProxy, section 9.1, fixes the order of these columns.
-        let (name, rows) =
-            (web.to_string(), statistics.lines().map(|line| line.split(',').collect::<Vec<_>>()));
-        let rows: Vec<Vec<&str>> = rows.filter(|row| row.len() > 17 && row[1] == name).collect();
-        (!rows.is_empty()).then(|| Server {
-            is_disabled: rows.iter().all(|row| row[17].starts_with("MAINT")),
-            requests: rows.iter().filter_map(|row| row[4].parse::<u64>().ok()).sum(),
-        })
-    }
+impl Rebalance {
+    /// For an operation that has only drained machines.
+    pub(crate) const BALANCERS: Rebalance = Rebalance { unsaved: None };
 }
 
-/// Changes web nodes in one balancer, and returns their state afterwards. `None` if it did not answer in time.
-async fn change(
-    layout: &Layout,
-    balancer: &str,
-    webs: &[WebNode],
-    changes: fn(&Server) -> &'static [&'static str],
-) -> Option<Vec<Server>> {
-    let (before, mut commands) = (balance::ask(layout, balancer, "show stat").await, String::new());
-    for web in webs {
-        for change in changes(&Server::of(&before, *web)?) {
-            commands.extend(CHECKING.map(|backend| format!("set server {backend}/{web} {change};")));
+impl Stored for Rebalance {
+    const NAME: &str = "balancers";
+}
+
+impl Undo for Rebalance {
+    async fn undo(self, ctx: &Context) -> Res<String> {
+        if plan::read(&ctx.place).is_empty() || talk::view(&ctx.place).await.is_err() {
+            return Ok(String::new());
         }
-    }
-    let after = balance::ask(layout, balancer, &format!("{commands}show stat")).await;
-    webs.iter().map(|web| Server::of(&after, *web)).collect()
-}
-
-/// Repeats changes in every balancer that runs, until `is_done` holds for all these web nodes. False after `patience`.
-async fn steer(
-    layout: &Layout,
-    webs: &[WebNode],
-    changes: fn(&Server) -> &'static [&'static str],
-    is_done: fn(&Server) -> bool,
-    patience: Duration,
-) -> Res<bool> {
-    let deadline = Instant::now() + patience;
-    loop {
-        let (units, mut done) = (talk::units(&layout.place).await?, true);
-        for name in PAIR.map(|copy| format!("lb{copy}")) {
-            if units.iter().any(|unit| unit.name == name && unit.state.up()) {
-                done &= change(layout, &name, webs, changes).await.is_some_and(|all| all.iter().all(is_done));
-            }
+        let (_only, layout) = (up::only_me(ctx)?, Layout::load(ctx)?);
+        let Some((wanted, before)) = self.unsaved else {
+            return admit(ctx, &layout).await.map(|()| String::new());
+        };
+        if layout.site.web == wanted {
+            let (tools, code) = (tools::find(&ctx.place, &layout.site)?, layout.code_digest());
+            write((Planner { layout: &layout, tools: &tools, code: &code }).told_of_web_nodes())?;
+        } else {
+            unit::follow(ctx, &before).await?;
         }
-        if done || Instant::now() >= deadline {
-            return Ok(done);
-        }
-        tokio::time::sleep(LOOK_EVERY).await;
+        admit(ctx, &layout).await?;
+        Ok(format!("The site has {}.", plait_control::text::counted(layout.site.web.into(), "web node")))
     }
 }
 
-/// Lets the balancers use the site's web nodes, each from its next good check on.
-pub(crate) async fn admit(ctx: &Context, layout: &Layout) -> Res<()> {
-    // HAProxy takes a server for healthy when it is enabled. So it is marked as down while it can get no request.
-    let changes = |server: &Server| match server.is_disabled {
-        true => &["state drain", "health down", "state ready"][..],
-        false => &["state ready"],
-    };
-    let webs: Vec<WebNode> = WebNode::first(layout.site.web).collect();
-    if webs.is_empty() || steer(layout, &webs, changes, |server| !server.is_disabled, WAIT_MAX).await? {
-        return Ok(());
-    }
-    Err(Fail::timeout("a balancer does not take the web nodes", "it does not answer at its socket")
-        .next(format!("start it again: {}", ctx.command("site up"))))
-}
-
-/// Takes web nodes out of the balancers, and waits for their requests. If those take too long, the web nodes stay.
-async fn dismiss(ctx: &Context, layout: &Layout, webs: &[WebNode]) -> Res<()> {
-    let changes = |server: &Server| match server {
-        Server { is_disabled: true, .. } => &[][..],
-        _ => &["state drain"],
-    };
-    let patience = ctx.patience(WAIT_MAX);
-    if steer(layout, webs, changes, |server| server.requests == 0, patience).await?
-        && steer(layout, webs, |_| &["state maint"], |server| server.is_disabled, WAIT_MAX).await?
-    {
-        return Ok(());
-    }
-    admit(ctx, layout).await?;
-    let why =
-        format!("after {} s a request still runs on one, or a balancer does not answer", patience.as_secs());
-    Err(Fail::timeout("no web node is removed", why)
-        .next("wait longer: add --timeout 10m")
-        .next(format!("end its requests first: {}", ctx.command(&format!("kill {}", webs[0])))))
+fn write(units: impl IntoIterator<Item = Unit>) -> Res<Vec<Program>> {
+    units.into_iter().map(Unit::write).collect()
 }
 
 /// Refuses a site with a unit that has failed without its node. The supervisor would start it with the new plan.
@@ -147,42 +90,43 @@ async fn refuse_faults(ctx: &Context, status: &Status, leaving: &[WebNode]) -> R
 
 /// Waits until the balancers use each web node whose node they use.
 async fn in_use(ctx: &Context, layout: &Layout) -> Res<Status> {
-    let deadline = Instant::now() + ctx.patience(WAIT_MAX);
-    loop {
+    let look = async || {
         let status = status::status(ctx, layout).await?;
         let serves = |web: WebNode| {
             status.units.iter().any(|unit| unit.name == format!("{}/gateway", web.node()) && unit.healthy)
         };
-        match status.units.iter().find(|unit| !unit.healthy && unit.web_node.is_some_and(serves)) {
-            None => return Ok(status),
-            Some(_) if Instant::now() < deadline => tokio::time::sleep(LOOK_EVERY).await,
-            Some(unit) => {
-                return Err(Fail::timeout(
-                    format!("{} gets no requests", unit.name),
-                    format!("it is {}", unit.word),
-                )
-                .next(ctx.command(&format!("site logs {}", unit.name))));
-            }
-        }
-    }
+        let late =
+            status.units.iter().find(|unit| !unit.healthy && unit.web_node.is_some_and(serves)).map(|unit| {
+                Fail::timeout(format!("{} gets no requests", unit.name), format!("it is {}", unit.word))
+                    .next(ctx.command(&format!("site logs {}", unit.name)))
+            });
+        Ok(late.map_or(Ok(status), Err))
+    };
+    ctx.until(ctx.patience(steer::WAIT_MAX), look).await?
 }
 
-/// Starts the units that are new beside those that stay. If one does not start, only the latter remain.
-async fn follow(ctx: &Context, staying: Vec<Program>, new: Vec<Unit>) -> Res<()> {
-    let new: Vec<Program> = new.into_iter().map(Unit::write).collect::<Res<_>>()?;
-    let start = async {
-        unit::follow(ctx, &[&staying[..], &new].concat()).await?;
-        let view = talk::view(&ctx.place).await?;
-        let can_start = |unit: &UnitView| {
-            new.iter().any(|program| program.name == unit.name)
-                && unit.owner.is_some_and(|slot| view.node(slot).state == NodeState::Running)
-        };
-        unit::ready(ctx, can_start, |_| {}).await
+/// Starts the units that are new beside those that stay.
+async fn follow(ctx: &Context, staying: Vec<Program>, new: Vec<Program>) -> Res<()> {
+    unit::follow(ctx, &[&staying[..], &new].concat()).await?;
+    let view = talk::view(&ctx.place).await?;
+    let can_start = |unit: &UnitView| {
+        new.iter().any(|program| program.name == unit.name)
+            && unit.owner.is_some_and(|slot| view.node(slot).state == NodeState::Running)
     };
-    match start.await {
-        Err(fail) => unit::follow(ctx, &staying).await.and(Err(fail)),
-        done => done,
-    }
+    unit::ready(ctx, can_start, |_| {}).await
+}
+
+/// A change of the web nodes that has been checked.
+struct Change {
+    before: Layout,
+    layout: Layout,
+    running: Vec<Program>,
+    added: Vec<WebNode>,
+    removed: Vec<WebNode>,
+    new: Vec<Unit>,
+    /// The units whose files name the web nodes.
+    told: Vec<Unit>,
+    _only: Lock,
 }
 
 /// Gives the running site this many web nodes. No other unit starts again.
@@ -196,7 +140,15 @@ pub async fn scale(ctx: &Context, web: u8) -> Res<Scaled> {
     }
     plait_control::cluster::need_three(&ctx.place, "web nodes borrow from three nodes")?;
     let began = Instant::now();
-    let _only = Layout::load(ctx).and_then(|_| up::only_me(ctx))?;
+    Layout::load(ctx)?;
+    operation::run(ctx, Title::new("scaling of the site"), check(ctx, web), async |run, change| {
+        steps(run, change, began).await
+    })
+    .await
+}
+
+async fn check(ctx: &Context, web: u8) -> Res<Change> {
+    let _only = up::only_me(ctx)?;
     let (before, running) = (Layout::load(ctx)?, plan::read(&ctx.place));
     let status = status::status(ctx, &before).await?;
     if !status.up {
@@ -220,25 +172,38 @@ pub async fn scale(ctx: &Context, web: u8) -> Res<Scaled> {
         return Err(Fail::state("the site can't be scaled yet", why).next(ctx.command("site up")));
     }
     up::check_addresses(&new, &running)?;
+    Ok(Change { before, layout, running, added, removed, new, told, _only })
+}
 
+async fn steps(run: &Run<'_>, change: Change, began: Instant) -> Res<Scaled> {
+    let (ctx, Change { before, layout, running, added, removed, new, told, _only }) = (run.ctx, change);
+    let web = layout.site.web;
+    run.on_failure(&Rebalance { unsaved: Some((web, running.clone())) })?;
     if !removed.is_empty() {
-        let step = ctx.step("drain", "waiting for the requests of the web nodes that leave");
-        dismiss(ctx, &before, &removed).await?;
-        step.done("");
+        let leaving: Vec<Machine> = removed.iter().copied().map(Machine::Web).collect();
+        run.step("drain", "waiting for the requests of the web nodes that leave", async |_| {
+            steer::drain(ctx, &before, &leaving, "no web node is removed").await?;
+            steer::disable(ctx, &before, &leaving).await
+        })
+        .await?;
     }
-    let step = ctx.step("units", if added.is_empty() { "ending programs" } else { "starting programs" });
     let stays = |program: &Program| WebNode::of(&program.name).is_none_or(|one| !removed.contains(&one));
-    follow(ctx, running.into_iter().filter(stays).collect(), new).await?;
-    layout.site.save(&ctx.place)?;
-    told.into_iter().try_for_each(|unit| unit.write().map(drop))?;
-    admit(ctx, &layout).await?;
-    if web != before.site.web {
-        events::write(&ctx.place, "site_scaled", "cluster", vec![("web", web.to_string())])
-            .map_err(|e| Fail::file("write", &ctx.place.events(), &e))?;
-    }
-    let status = in_use(ctx, &layout).await?;
-    step.done("");
-    Ok(Scaled { added, removed, status, took: began.elapsed() })
+    let (staying, text) = (
+        running.into_iter().filter(stays).collect(),
+        if added.is_empty() { "ending programs" } else { "starting programs" },
+    );
+    run.step("units", text, async |_| follow(ctx, staying, write(new)?).await).await?;
+    let status = run.step("balance", "telling the balancers", async |_| {
+        layout.site.save(&ctx.place)?;
+        write(told)?;
+        admit(ctx, &layout).await?;
+        if web != before.site.web {
+            events::write(&ctx.place, "site_scaled", "cluster", vec![("web", web.to_string())])
+                .map_err(|e| Fail::file("write", &ctx.place.events(), &e))?;
+        }
+        in_use(ctx, &layout).await
+    });
+    Ok(Scaled { status: status.await?, added, removed, took: began.elapsed() })
 }
 
 /// Kills, stops, pauses, resumes or starts a unit, or all units of a web node such as `w2`.

@@ -19,12 +19,11 @@ use plait_control::slot::Slot;
 use plait_control::supervise::talk::{self, NodeState, UnitView};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Longest wait for a program that may be frozen.
 const ASK_MAX: Duration = Duration::from_millis(300);
 const WHOLE_MAX: Duration = Duration::from_secs(120);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// The levels in the order in which a request passes them.
 const LEVELS: [&str; 12] = [
     "dns",
@@ -234,22 +233,16 @@ fn late(units: &[Unit]) -> Option<&Unit> {
 
 /// Waits until every unit is healthy that can be so without help.
 pub async fn whole(ctx: &Context, layout: &Layout) -> Res<Status> {
-    let deadline = Instant::now() + ctx.patience(WHOLE_MAX);
-    loop {
+    let look = async || {
         let status = status(ctx, layout).await?;
-        match late(&status.units) {
-            None => return Ok(status),
-            Some(_) if Instant::now() < deadline => tokio::time::sleep(LOOK_EVERY).await,
-            Some(unit) => {
-                return Err(Fail::timeout(
-                    format!("{} gets no requests", unit.name),
-                    format!("it is still {}", unit.word),
-                )
+        let late = late(&status.units).map(|unit| {
+            Fail::timeout(format!("{} gets no requests", unit.name), format!("it is still {}", unit.word))
                 .next(format!("see whether a fault stands: {}", ctx.command("status")))
-                .next(ctx.command(&format!("site logs {}", unit.name))));
-            }
-        }
-    }
+                .next(ctx.command(&format!("site logs {}", unit.name)))
+        });
+        Ok(late.map_or(Ok(status), Err))
+    };
+    ctx.until(ctx.patience(WHOLE_MAX), look).await?
 }
 
 pub async fn figures(ctx: &Context, layout: &Layout) -> Res<Figures> {

@@ -1,5 +1,7 @@
 //! A project: a commit goes through its environments under load, and deploys meet failures in each phase.
 
+mod long;
+
 use super::{LIMIT, Page, Site, WAIT_MAX, fetch};
 use plait_tests::cluster::{Ran, run};
 use plait_tests::{need, wait};
@@ -17,7 +19,9 @@ session_start();
 echo $_SESSION['n'] = ($_SESSION['n'] ?? 0) + 1, ' ', file_get_contents(__DIR__ . '/../release');
 "#;
 /// Notes a phase in the directory $SIGNALS. It waits while the test says so, and fails if the test says so.
-const PHASE: &str = r#"cd "$SIGNALS"; exec 9>"$1.lock"; flock -n 9 || touch twice
+const PHASE: &str = r#"[ "$1" = request ] || (cd && test -f phase.sh) || { echo "the home is $HOME"; exit 4; }
+[ "$1" != build ] || { ln -s "$MAGENTO_CLOUD_APP_DIR/release" pub/linked.txt; echo "$PWD/release" >pub/recorded.txt; }
+cd "$SIGNALS"; exec 9>"$1.lock"; flock -n 9 || touch twice
 echo "${PLAIT_NODE:-none}" >"$1.new"; mv "$1.new" "$1.ran"
 while [ -e "$1.stay" ]; do sleep 0.05; done
 [ ! -e "$1.fail" ] || { echo "told to fail"; exit 3; }
@@ -309,6 +313,9 @@ fn a_commit_goes_from_integration_to_production() {
     }
     let has_cdn = |name: &str| !fetch(&project.url(name), &[]).header("x-cache").is_empty();
     assert_eq!((has_cdn("integration"), has_cdn("staging")), (false, true));
+    let text = |path: &str| fetch(&format!("{}{path}", project.url("staging")), &[]).body;
+    assert_eq!(text("linked.txt"), "1", "a link that the build has made stays");
+    assert_eq!(fs::read_to_string(text("recorded.txt").trim_end()).expect("a path of the build stays"), "1");
     a_commit_is_promoted_under_load(&project);
     each_forbidden_move_is_refused(&project);
 
@@ -395,7 +402,7 @@ fn a_node_dies_in_each_phase(project: &Project) {
     project.all_serve(5);
 }
 
-fn the_hook_of_a_killed_command_keeps_the_next_deploy_out(project: &Project) {
+fn a_killed_command_leaves_no_hook_and_holds_no_request(project: &Project) {
     stage(project, 6);
     let mut command = project.command("deploy staging");
     let child = std::sync::Mutex::new(None);
@@ -403,8 +410,12 @@ fn the_hook_of_a_killed_command_keeps_the_next_deploy_out(project: &Project) {
         || *child.lock().expect("a lock") = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().ok();
     project.during("deploy", begin, |_| {
         let mut child = child.lock().expect("a lock").take().expect("it runs");
+        let restore = project.on("staging", "backup restore latest --replace --timeout 1s").refused(4);
+        assert!(restore.err.contains("the deploy to staging is running"), "{restore}");
         child.kill().and_then(|()| child.wait()).expect("it is ours");
-        project.plait("deploy staging").refused(6);
+        assert_eq!(numbers(&fetch(&format!("{}probe.php", project.url("staging")), &[]))[1], 5);
+        let hook = fs::File::open(project.signal("deploy.lock")).expect("the hook has made it");
+        hook.try_lock().expect("the hook has ended");
     });
     assert!(project.view("staging")["unfinished"].is_string());
     project.plait("deploy staging").ok();
@@ -439,7 +450,7 @@ fn a_deploy_meets_a_failure_in_each_phase() {
     stage(&project, 1);
     if project.up("staging") {
         a_node_dies_in_each_phase(&project);
-        the_hook_of_a_killed_command_keeps_the_next_deploy_out(&project);
+        a_killed_command_leaves_no_hook_and_holds_no_request(&project);
         failed_hooks_and_the_way_back(&project);
     }
 }

@@ -1,5 +1,7 @@
 //! Web nodes: they come and go under load, and fail alone or with their node.
 
+mod long;
+
 use super::{Site, WAIT_MAX};
 use plait_tests::wait;
 use serde_json::{Value, json};

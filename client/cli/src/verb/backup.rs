@@ -84,13 +84,19 @@ pub async fn run(ctx: &Ctx, args: BackupArgs) -> Res<ExitCode> {
         plait_project::moves::may_restore(&ctx.control(), into.as_deref())?;
     }
     let repository =
-        &Repository::open(&ctx.control(), &Choice { address: args.repo, key_file: args.key_file }).await?;
+        &Repository::open(&ctx.control(), &Choice { address: args.repo, key_file: args.key_file })?;
     match args.verb {
         BackupVerb::Create { prune } => make(ctx, repository, prune).await?,
         BackupVerb::Ls => list(ctx, repository).await?,
         BackupVerb::Verify { backup } => return verify(ctx, repository, &backup).await,
         BackupVerb::Restore { backup, into, port_base, replace } => {
-            bring_back(ctx, repository, &backup, &restore::Options { into, port_base, replace }).await?;
+            bring_back(
+                ctx,
+                repository,
+                &backup,
+                &restore::Options { into, port_base, replace, is_for_deploy: false },
+            )
+            .await?;
         }
         BackupVerb::Prune { dry_run } => thin_out(ctx, repository, dry_run).await?,
         BackupVerb::Schedule { every, off } => {
@@ -125,6 +131,12 @@ fn counts(counts: &Value) -> String {
     let [tables, rows, keys, files] = ["table", "row", "key", "file"]
         .map(|noun| counted(counts[format!("{noun}s")].as_u64().unwrap_or_default(), noun));
     format!("{rows} in {tables}, {keys} and {files}")
+}
+
+fn left_out(sentences: &[String]) -> String {
+    let head = "All rows come back, but not these definitions; correct or drop them:\n".to_owned();
+    let lines = sentences.iter().map(|sentence| format!("  {sentence}\n"));
+    (!sentences.is_empty()).then_some(head).into_iter().chain(lines).collect()
 }
 
 fn cells(backup: &Backup) -> Vec<String> {
@@ -191,10 +203,10 @@ async fn thin_out(ctx: &Ctx, repository: &Repository, dry_run: bool) -> Res<()> 
 
 async fn verify(ctx: &Ctx, repository: &Repository, which: &str) -> Res<ExitCode> {
     let found = restore::verify(repository, which).await?;
-    let (id, valid) = (&found.backup.id, found.differences.is_empty());
+    let (id, valid) = (&found.backup.id, found.differences.is_empty() && found.left_out.is_empty());
     let document = json!({
         "id": id, "valid": valid, "differences": found.differences, "counts": found.counts,
-        "restore_s": found.took.as_secs_f64(),
+        "restore_s": found.took.as_secs_f64(), "left_out": found.left_out,
     });
     ctx.say.result("backup-verify", document, || {
         let verdict = match valid {
@@ -203,6 +215,9 @@ async fn verify(ctx: &Ctx, repository: &Repository, which: &str) -> Res<ExitCode
                 ctx.say.tick(),
                 counts(&found.counts)
             ),
+            false if found.differences.is_empty() => {
+                format!("{} Invalid: the backup {id} has broken definitions.", ctx.say.cross())
+            }
             false => {
                 let some = found.differences.iter().take(DIFFERENCES_MAX).map(|part| format!("\n  {part}"));
                 let parts = counted(found.differences.len() as u64, "part");
@@ -213,7 +228,7 @@ async fn verify(ctx: &Ctx, repository: &Repository, which: &str) -> Res<ExitCode
                 )
             }
         };
-        format!("{verdict}\nRestoring it took {}.", text::span(found.took))
+        format!("{verdict}\n{}Restoring it took {}.", left_out(&found.left_out), text::span(found.took))
     });
     Ok(ExitCode::from(if valid { 0 } else { Code::Invalid as u8 }))
 }
@@ -223,7 +238,7 @@ async fn bring_back(ctx: &Ctx, repository: &Repository, which: &str, options: &r
     let (name, there, backup) = (&done.place.name, ctx.control().at(done.place.clone()), &done.backup);
     let document = json!({
         "id": backup.id, "taken_us": backup.taken_us, "name": name, "port_base": done.up.cluster.base,
-        "took_s": done.took.as_secs_f64(), "aside": done.aside, "has_site": done.has_site,
+        "took_s": done.took.as_secs_f64(), "aside": done.aside, "has_site": done.has_site, "left_out": done.left_out,
     });
     ctx.say.result("backup-restore", document, || {
         let (taken, took) = (time(backup.taken_us as i64 * 1000), text::span(done.took));
@@ -232,6 +247,9 @@ async fn bring_back(ctx: &Ctx, repository: &Repository, which: &str, options: &r
         if let Some(aside) = &done.aside {
             let aside = text::quoted(&aside.to_string_lossy());
             text += &format!("  replaced  is kept; to look into it: plait up --name {name} --data-dir {aside} --port-base PORT\n");
+        }
+        if !done.left_out.is_empty() {
+            text += &format!("\n{}", left_out(&done.left_out));
         }
         let site = done.has_site.then(|| format!("    {}", there.command("site up")));
         text + &format!("\n  next: {}{}", there.command("status"), site.unwrap_or_default())

@@ -112,6 +112,7 @@ pub async fn run(ctx: &Ctx, args: EnvironmentArgs) -> Res<()> {
     match args.verb {
         EnvironmentVerb::Ls => {
             let views = project.views().await;
+            views.iter().flat_map(|view| &view.damage).for_each(|fail| ctx.say.note(&fail.to_string()));
             let document = json!({ "project": project.name, "environments": views });
             ctx.say.result("environment-ls", document, || format!("{}\n{}", table(&views), tiers()));
         }

@@ -7,14 +7,15 @@
 //! the database.
 
 use crate::cluster::{Cluster, Login};
-use crate::context::Context;
+use crate::context::{Context, Step};
 use crate::fail::{Fail, Res};
-use crate::faults;
 use crate::mysql::{Connection, Failure};
-use crate::ops::ready;
+use crate::operation::{self, Run, Title};
+use crate::ops::mend::Mend;
+use crate::ops::{node, ready};
 use crate::ports::local;
 use crate::slot::Slot;
-use crate::supervise::talk::{self, Ask};
+use crate::supervise::talk::{self, NodeState};
 use crate::text::{self};
 use plait_library::Value;
 use std::cell::{Cell, RefCell};
@@ -32,7 +33,6 @@ const ANSWER_MAX: Duration = Duration::from_secs(10);
 const OUTAGE_MAX: Duration = Duration::from_secs(60);
 /// Timeout for the failed node to serve again.
 const BACK_MAX: Duration = Duration::from_secs(60);
-const DEED_MAX: Duration = Duration::from_secs(15);
 
 /// A failure that the drill causes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -99,29 +99,48 @@ pub async fn drill(ctx: &Context, deeds: &[Deed]) -> Res<Drill> {
     let door = local(cluster.block().door());
     let all = &[Deed::Kill, Deed::Stop, Deed::Cut, Deed::Pause];
     let deeds = if deeds.is_empty() { all } else { deeds };
-    make_table(door, &login).await?;
-    let shop = Shop::default();
-    let drills = async {
-        let mut noticed = Vec::new();
-        let mut result = Ok(());
-        for deed in deeds {
-            match one(ctx, &cluster, &shop, *deed).await {
-                Ok(one) => noticed.push(one),
-                Err(fail) => {
-                    result = Err(fail);
-                    break;
-                }
-            }
+    let check = async {
+        // One more failure would stop the cluster.
+        let view = talk::view(&ctx.place).await?;
+        let is_out = |slot| {
+            view.node(slot).state != NodeState::Running || crate::faults::is_cut_off(&view.faults, slot)
+        };
+        if let Some(slot) = Slot::ALL.into_iter().find(|slot| is_out(*slot)) {
+            let state = Some(view.node(slot).state).filter(|state| *state != NodeState::Running);
+            let why = format!("{slot} is {}", state.map_or("cut off", NodeState::word));
+            let mend = format!("{} && {}", ctx.command("heal"), ctx.command("up"));
+            return Err(Fail::state("a drill begins with three nodes that serve", why).next(mend));
         }
-        shop.over.set(true);
-        result.map(|()| noticed)
+        all_serve(ctx, &cluster).await
     };
-    let (noticed, ()) = tokio::join!(drills, sell(&shop, door, &login));
-    let noticed = noticed?;
-    let open = shop.open.take();
-    let there = orders(&cluster, &login, &open).await?;
-    let confirmed = shop.confirmed.get();
-    Ok(Drill { noticed, confirmed, without_answer: open.len(), there })
+    let steps = async |run: &Run<'_>, ()| {
+        make_table(door, &login).await?;
+        let shop = Shop::default();
+        let drills = async {
+            let mut noticed = Vec::new();
+            for deed in deeds {
+                noticed.push(one(run, &cluster, &shop, *deed).await?);
+            }
+            shop.over.set(true);
+            Ok(noticed)
+        };
+        let selling = async {
+            sell(&shop, door, &login).await;
+            Ok(())
+        };
+        let (noticed, ()) = tokio::try_join!(drills, selling)?;
+        let open = shop.open.take();
+        let there = orders(&cluster, &login, &open).await?;
+        Ok(Drill { noticed, confirmed: shop.confirmed.get(), without_answer: open.len(), there })
+    };
+    operation::run(ctx, Title::new("drill"), check, steps).await
+}
+
+async fn all_serve(ctx: &Context, cluster: &Cluster) -> Res<()> {
+    for slot in Slot::ALL {
+        ready::node(ctx, cluster.block(), slot, Instant::now() + ctx.patience(BACK_MAX), |_| {}).await?;
+    }
+    Ok(())
 }
 
 async fn make_table(door: SocketAddr, login: &Login) -> Res<()> {
@@ -177,76 +196,50 @@ async fn sell(shop: &Shop, door: SocketAddr, login: &Login) {
 
 /// Causes one failure of the node behind the front door, waits until orders are confirmed again, and then
 /// undoes the failure.
-async fn one(ctx: &Context, cluster: &Cluster, shop: &Shop, deed: Deed) -> Res<Noticed> {
-    let view = talk::view(&ctx.place).await?;
-    let node = view.front().main.ok_or_else(|| {
+async fn one(run: &Run<'_>, cluster: &Cluster, shop: &Shop, deed: Deed) -> Res<Noticed> {
+    let ctx = run.ctx;
+    let main =
+        ctx.until(ANSWER_MAX, async || Ok(talk::view(&ctx.place).await?.front().main.ok_or(()))).await?;
+    let node = main.map_err(|()| {
         Fail::state("the front door leads nowhere", "no node is ready").next(ctx.command("status"))
     })?;
-    let step = ctx.step("drill", format!("{node} is {}", deed.words()));
-    shop.times.borrow_mut().clear();
-    let (lost, open) = (shop.connections_lost.get(), shop.open.borrow().len());
-    tokio::time::sleep(CALM).await;
-    let began = Instant::now();
-    let fault = talk::deed(&ctx.place, &ask(deed, node), DEED_MAX).await?;
-    // The failure lasts until the other nodes confirm orders again.
-    let back = loop {
-        let last = shop.times.borrow().last().copied();
-        if began.elapsed() >= CALM * 2 && last.is_some_and(|last| last.elapsed() < CALM / 4) {
-            break Ok(());
+    let mend = Mend::of(ctx, node).await?;
+    let fail = async |step: &Step<'_>| {
+        shop.times.borrow_mut().clear();
+        let (lost, open) = (shop.connections_lost.get(), shop.open.borrow().len());
+        tokio::time::sleep(CALM).await;
+        run.on_failure(&mend)?;
+        let began = Instant::now();
+        match deed {
+            Deed::Kill => node::kill(ctx, node).await?,
+            Deed::Stop => node::stop(ctx, node).await?,
+            Deed::Pause => node::pause(ctx, node).await?,
+            Deed::Cut => Mend::cut(ctx, node).await?,
+        };
+        // The failure lasts until the other nodes confirm orders again.
+        let is_back = async || {
+            let last = shop.times.borrow().last().copied();
+            Ok(began.elapsed() >= CALM * 2 && last.is_some_and(|last| last.elapsed() < CALM / 4))
+        };
+        if !ctx.until_true(OUTAGE_MAX, is_back).await? {
+            let what = format!(
+                "no order was confirmed for {} s after {node} was {}",
+                OUTAGE_MAX.as_secs(),
+                deed.words()
+            );
+            return Err(
+                Fail::timeout(what, "two of three nodes should be enough").next(ctx.command("status"))
+            );
         }
-        if began.elapsed() > OUTAGE_MAX {
-            break Err(Fail::timeout(
-                format!(
-                    "no order was confirmed for {} s after {node} was {}",
-                    OUTAGE_MAX.as_secs(),
-                    deed.words()
-                ),
-                "two of three nodes should be enough",
-            )
-            .next(ctx.command("status")));
-        }
-        tokio::time::sleep(PACE).await;
+        let wait = longest(&shop.times.borrow());
+        step.gives(&format!("orders waited {}", text::span(wait)));
+        let (connections_lost, open) = (shop.connections_lost.get() - lost, shop.open.borrow().len() - open);
+        Ok(Noticed { deed, node, wait, connections_lost, open })
     };
-    let times = shop.times.borrow().clone();
-    let noticed = Noticed {
-        deed,
-        node,
-        wait: longest(&times),
-        connections_lost: shop.connections_lost.get() - lost,
-        open: shop.open.borrow().len() - open,
-    };
-    for ask in undo(deed, node, fault.faults) {
-        talk::deed(&ctx.place, &ask, DEED_MAX).await?;
-    }
-    back?;
-    for slot in Slot::ALL {
-        ready::node(ctx, cluster.block(), slot, Instant::now() + BACK_MAX, |_| {}).await?;
-    }
-    step.done(&format!("orders waited {}", text::span(noticed.wait)));
-    Ok(noticed)
-}
-
-fn ask(deed: Deed, slot: Slot) -> Ask {
-    match deed {
-        Deed::Kill => Ask::Kill { slot },
-        Deed::Stop => Ask::Stop { slot, patience_ms: (DEED_MAX / 2).as_millis() as u64 },
-        Deed::Pause => Ask::Pause { slot },
-        Deed::Cut => {
-            let others: Vec<String> = slot.others().map(|other| other.to_string()).collect();
-            let links = format!("{slot}|{}", others.join(","));
-            let rule = plait_library::LinkRule { cut: true, ..Default::default() };
-            let ways = faults::ways(&links).expect("these are links");
-            Ask::Fault { text: format!("cut {links}"), ways, rule, clocks: Vec::new() }
-        }
-    }
-}
-
-fn undo(deed: Deed, slot: Slot, made: Vec<String>) -> Vec<Ask> {
-    match deed {
-        Deed::Kill | Deed::Stop => vec![Ask::Start { slot, alone: false, refill: false }],
-        Deed::Pause => vec![Ask::Resume { slot }],
-        Deed::Cut => made.into_iter().map(|id| Ask::Heal { id: Some(id) }).collect(),
-    }
+    let noticed = run.step("drill", format!("{node} is {}", deed.words()), fail).await?;
+    mend.now(ctx).await?;
+    run.settle()?;
+    ctx.unless_cancelled(all_serve(ctx, cluster)).await.map(|()| noticed)
 }
 
 /// The longest gap between two consecutive times.

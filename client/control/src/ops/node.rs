@@ -7,6 +7,7 @@ use crate::context::Context;
 use crate::events;
 use crate::fail::Code;
 use crate::fail::{Fail, Res};
+use crate::ops::copies::{self, Copies};
 use crate::ops::findings;
 use crate::ops::{ready, unit};
 use crate::slot::Slot;
@@ -16,7 +17,7 @@ use std::time::{Duration, Instant};
 
 /// Timeout for a node's clean shutdown.
 const STOP_MAX: Duration = Duration::from_secs(10);
-/// Timeout for a started node to begin serving. It may have to receive a snapshot first.
+/// Timeout for a started node to begin serving. It is extended while the node is being filled.
 const START_MAX: Duration = Duration::from_secs(60);
 /// Timeout for the supervisor to send a signal.
 const DEED_MAX: Duration = Duration::from_secs(10);
@@ -31,7 +32,7 @@ pub async fn kill(ctx: &Context, slot: Slot) -> Res<Done> {
 pub async fn stop(ctx: &Context, slot: Slot) -> Res<Done> {
     let patience = ctx.patience(STOP_MAX);
     let ask = Ask::Stop { slot, patience_ms: patience.as_millis() as u64 };
-    talk::deed(&ctx.place, &ask, patience + unit::DRAIN_MAX).await
+    talk::deed(&ctx.place, &ask, patience + unit::drain_max(ctx)).await
 }
 
 pub async fn pause(ctx: &Context, slot: Slot) -> Res<Done> {
@@ -91,14 +92,34 @@ async fn check_copies(ctx: &Context, slot: Slot) -> Res<()> {
     Ok(())
 }
 
+/// Fails if the other two nodes could not fill this one again.
+async fn check_refill(ctx: &Context, slot: Slot) -> Res<()> {
+    let is_needless = talk::view(&ctx.place).await?.nodes.get(slot.at()).is_none_or(|node| node.state.up());
+    if is_needless || cluster::slots(&ctx.place).len() == 1 {
+        return Ok(());
+    }
+    let others = Copies::without(ctx, &[slot]).await?;
+    if others.lack_majority() {
+        let why = format!("the others can't elect a leader without it\n{}", others.words(slot.others()));
+        let fail = Fail::new(Code::Unsafe, format!("{slot}'s files are not put aside"), why);
+        return Err(Copies::without(ctx, &[]).await?.advise(ctx, fail));
+    }
+    check_copies(ctx, slot).await
+}
+
 /// Starts a node. With `wait`, returns when it serves. With `refill`, its files are moved aside first.
 pub async fn start(ctx: &Context, slot: Slot, wait: bool, refill: bool) -> Res<Done> {
     let began = Instant::now();
     if refill {
-        check_copies(ctx, slot).await?;
+        check_refill(ctx, slot).await?;
     }
     let empty = refill || ctx.place.is_empty(slot);
-    let done = talk::deed(&ctx.place, &Ask::Start { slot, alone: false, refill }, DEED_MAX).await?;
+    // The supervisor first finishes a stop that is under way.
+    let patience = DEED_MAX + unit::drain_max(ctx);
+    let done = match talk::deed(&ctx.place, &Ask::Start { slot, alone: false, refill }, patience).await {
+        Ok(done) => done,
+        Err(fail) => return Err(copies::mend_refusal(ctx, fail).await),
+    };
     if empty {
         ctx.note(&format!(
             "{slot} has no data: it joins as a new incarnation and gets all data from the others"
@@ -107,7 +128,7 @@ pub async fn start(ctx: &Context, slot: Slot, wait: bool, refill: bool) -> Res<D
     if wait {
         let cluster = Cluster::load(&ctx.place)?;
         let step = ctx.step_since("node", format!("{slot} serves"), began);
-        let deadline = began + ctx.patience(START_MAX + ready::loading(&ctx.place));
+        let deadline = Instant::now() + ctx.patience(START_MAX + ready::loading(&ctx.place));
         ready::node(ctx, cluster.block(), slot, deadline, |why| step.now(why)).await?;
         unit::ready(ctx, |unit| unit.owner == Some(slot), |late| step.now(late)).await?;
         step.done("");
@@ -116,7 +137,7 @@ pub async fn start(ctx: &Context, slot: Slot, wait: bool, refill: bool) -> Res<D
 }
 
 /// Takes the disks of nodes that do not run, as if they were lost. Returns the places to which their files are moved.
-/// Without `accepted`, refuses if fewer than two copies would remain.
+/// Without `accepted`, refuses if the copies that would remain can't elect a leader.
 pub async fn wipe(ctx: &Context, slots: &[Slot], accepted: bool) -> Res<Vec<String>> {
     let place = &ctx.place;
     Cluster::load(place)?;
@@ -130,11 +151,25 @@ pub async fn wipe(ctx: &Context, slots: &[Slot], accepted: bool) -> Res<Vec<Stri
             .next(format!("end it first: {}", ctx.command(&format!("kill {slot}")))));
     }
     let left = Slot::ALL.into_iter().filter(|slot| !slots.contains(slot) && !place.is_empty(*slot)).count();
-    if !accepted && left < 2 {
+    let unsafe_because = |why: String| {
         let names: Vec<String> = slots.iter().map(Slot::to_string).collect();
-        let why = format!("{left} of 3 copies would remain, and a confirmed write is only sure to be on two");
-        return Err(Fail::new(Code::Unsafe, "this can lose confirmed writes", why)
-            .next(ctx.command(&format!("wipe {} --i-accept-data-loss", names.join(",")))));
+        let accept = ctx.command(&format!("wipe {} --i-accept-data-loss", names.join(",")));
+        (Fail::new(Code::Unsafe, "this can lose confirmed writes", why), accept)
+    };
+    if !accepted && left < 2 {
+        let (fail, accept) = unsafe_because(format!(
+            "{left} of 3 copies would remain, and a confirmed write is only sure to be on two"
+        ));
+        return Err(fail.next(accept));
+    }
+    if !accepted {
+        let others = Copies::without(ctx, slots).await?;
+        if others.lack_majority() {
+            let told = others.words(Slot::ALL.into_iter().filter(|slot| !slots.contains(slot)));
+            let (fail, accept) =
+                unsafe_because(format!("the copies that would remain can't elect a leader\n{told}"));
+            return Err(Copies::without(ctx, &[]).await?.advise(ctx, fail).next(accept));
+        }
     }
     for slot in slots.iter().filter(|_| !accepted) {
         check_copies(ctx, *slot).await?;

@@ -1,7 +1,7 @@
 //! A rotation restarts one node after the other with new settings, while the two others serve.
 //!
 //! Invariant: a node is taken out only if both others serve and have the contents of all files.
-//! The progress is on disk before each step, and each step looks at the present state. So the next command continues an
+//! The progress is in the journal before each step, and each step looks at the present state. So the next command continues an
 //! interrupted rotation.
 
 use super::findings::{self, Finding};
@@ -11,6 +11,7 @@ use crate::cluster::{self, Cluster, Origin, Setting};
 use crate::context::Context;
 use crate::fail::{Fail, Res};
 use crate::home::{self, Lock, Place};
+use crate::operation::{Note, Stored, journal};
 use crate::release;
 use crate::size::{self, Size};
 use crate::slot::Slot;
@@ -18,7 +19,7 @@ use crate::supervise::talk::{self, NodeState};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The keys in which running nodes may differ, besides those that begin with `host.`.
 const OWN_KEYS: [&str; 5] = ["cache.memory_bytes_max", "files.classic", "galera_compat", "log", "read"];
@@ -26,7 +27,6 @@ const OWN_KEYS: [&str; 5] = ["cache.memory_bytes_max", "files.classic", "galera_
 const CHECK_MAX: Duration = Duration::from_secs(5);
 /// Longest wait for a node that has come back to fetch the contents that it has missed.
 const CATCH_UP_MAX: Duration = Duration::from_secs(300);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 #[derive(Debug, Default, Clone)]
 pub struct Options {
@@ -37,7 +37,7 @@ pub struct Options {
     pub program: Option<PathBuf>,
 }
 
-/// The file `rotation.json`.
+/// The state of a rotation.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
     pub settings: BTreeMap<String, String>,
@@ -51,23 +51,42 @@ pub struct Progress {
     pub out: Option<Slot>,
 }
 
+impl Stored for Progress {
+    const NAME: &str = "rotation";
+}
+
+impl Note for Progress {}
+
 impl Progress {
-    fn file(place: &Place) -> PathBuf {
+    /// The file in which release 5a30c59 has kept it.
+    fn old_file(place: &Place) -> PathBuf {
         place.run().join("rotation.json")
     }
 
-    fn of(place: &Place) -> Option<Progress> {
-        serde_json::from_slice(&std::fs::read(Progress::file(place)).ok()?).ok()
+    fn of(place: &Place) -> Res<Option<Progress>> {
+        let old = || journal::read(&Progress::old_file(place), "then rotate again with the same options");
+        journal::note(place)?.map_or_else(old, |progress| Ok(Some(progress)))
+    }
+
+    fn store(place: &Place, progress: Option<&Progress>) -> Res<()> {
+        journal::set_note(place, progress).and_then(|()| home::remove(&Progress::old_file(place)))
     }
 }
 
 /// Ends an unfinished rotation. This is right once all nodes start with the same settings.
 pub(super) fn forget(place: &Place) -> Res<()> {
-    home::remove(&Progress::file(place))
+    // A damaged journal must not keep the cluster down. It stays, and `plait status` reports it.
+    match journal::note::<Progress>(place) {
+        Ok(_) => Progress::store(place, None),
+        Err(_) => home::remove(&Progress::old_file(place)),
+    }
 }
 
 pub(super) fn finding(ctx: &Context) -> Option<Finding> {
-    let done = Progress::of(&ctx.place)?.done.len();
+    let done = match Progress::of(&ctx.place) {
+        Ok(progress) => progress?.done.len(),
+        Err(fail) => return Some(journal::finding_of("rotation", fail)),
+    };
     Some(Finding {
         about: "rotation",
         serious: false,
@@ -116,7 +135,7 @@ impl<'a> Rotation<'a> {
         Cluster::load(&ctx.place)?;
         talk::view(&ctx.place).await?;
         let _only = down::only_me(&ctx.place)?;
-        let (cluster, before) = (Cluster::load(&ctx.place)?, Progress::of(&ctx.place).unwrap_or_default());
+        let (cluster, before) = (Cluster::load(&ctx.place)?, Progress::of(&ctx.place)?.unwrap_or_default());
         let mut flags: Vec<String> =
             before.settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
         if let Some(size) = options.size {
@@ -160,7 +179,7 @@ impl<'a> Rotation<'a> {
 
     fn save(&mut self) -> Res<()> {
         let place = &self.ctx.place;
-        home::replace(&Progress::file(place), &serde_json::to_string(&self.progress).expect("it is JSON"))?;
+        Progress::store(place, Some(&self.progress))?;
         self.cluster = Cluster::load(place)?;
         self.cluster.keep(&self.settings);
         self.cluster.save(place)
@@ -168,26 +187,22 @@ impl<'a> Rotation<'a> {
 
     /// Waits until these nodes are healthy, and returns the accounts of all.
     async fn healthy(&self, slots: &[Slot], patience: Duration) -> Res<[Account; 3]> {
-        let (ctx, deadline) = (self.ctx, Instant::now() + self.ctx.patience(patience));
+        let ctx = self.ctx;
         let stops = |why: String, mend: String| {
             Fail::state("no further node is taken out", why)
                 .next(format!("{mend}; then run this command again"))
         };
-        loop {
+        let look = async || {
             let view = talk::view(&ctx.place).await?;
             if let Some(slot) = slots.iter().find(|slot| view.node(**slot).state != NodeState::Running) {
                 let why = format!("{slot} is {}", view.node(*slot).state.word());
                 return Err(stops(why, format!("bring it back: {}", ctx.command("up"))));
             }
             let accounts = account::all(&ctx.place, talk::ANSWER_MAX).await;
-            match slots.iter().find_map(|slot| weakness(&accounts[slot.at()])) {
-                None => return Ok(accounts),
-                Some(why) if Instant::now() >= deadline => {
-                    return Err(stops(why, format!("look for a fault: {}", ctx.command("status"))));
-                }
-                Some(_) => tokio::time::sleep(LOOK_EVERY).await,
-            }
-        }
+            Ok(slots.iter().find_map(|slot| weakness(&accounts[slot.at()])).map_or(Ok(accounts), Err))
+        };
+        let seen = ctx.until(ctx.patience(patience), look).await?;
+        seen.map_err(|why| stops(why, format!("look for a fault: {}", ctx.command("status"))))
     }
 
     /// The node that is out now, and has not been put back.
@@ -196,8 +211,9 @@ impl<'a> Rotation<'a> {
         Ok(self.progress.out.filter(|slot| !view.node(*slot).state.up()))
     }
 
-    /// Drains and stops the next node. The leader is the last, so that the log and the cache are handed over only once.
-    pub async fn take_out(&mut self) -> Res<Slot> {
+    /// Chooses the next node, if the others can stand in for it. The leader is the last, so that the log and the cache
+    /// are handed over only once.
+    pub async fn next(&self) -> Res<Slot> {
         let ctx = self.ctx;
         let needed: Vec<Slot> =
             Slot::ALL.into_iter().filter(|slot| Some(*slot) != self.progress.out).collect();
@@ -205,26 +221,34 @@ impl<'a> Rotation<'a> {
             self.healthy(&needed, CHECK_MAX * cluster::timing_scale(&ctx.place, needed[0])).await?;
         let left = accounts.iter().filter(|account| !self.progress.done.contains(&account.slot));
         let next = left.min_by_key(|account| account.leads()).map(|account| account.slot);
-        let slot = self.progress.out.or(next).expect("a finished rotation is forgotten");
-        self.progress.out = Some(slot);
-        self.save()?;
-        let step = ctx.step("out", format!("{slot} finishes its requests and stops"));
-        node::stop(ctx, slot).await?;
-        step.done("");
-        Ok(slot)
+        Ok(self.progress.out.or(next).expect("a finished rotation is forgotten"))
     }
 
-    /// Starts the node that is out, with the new settings. Returns true if it was the last one.
-    pub async fn put_back(&mut self, slot: Slot) -> Res<bool> {
+    /// Stops the node that [`Rotation::next`] has chosen. The caller has waited for its requests, so the others are
+    /// checked again.
+    pub async fn take_out(&mut self, slot: Slot) -> Res<()> {
+        let others: Vec<Slot> = slot.others().collect();
+        self.healthy(&others, CHECK_MAX * cluster::timing_scale(&self.ctx.place, slot)).await?;
+        self.progress.out = Some(slot);
+        self.save()?;
+        node::stop(self.ctx, slot).await.map(drop)
+    }
+
+    /// Starts the node that is out, with the new settings, and waits until it has caught up.
+    pub async fn put_back(&mut self, slot: Slot) -> Res<()> {
         self.save()?;
         home::replace(&self.ctx.place.node_config(slot), &self.configuration(slot)?)?;
         if let Some(program) = &self.progress.program {
             release::set(&self.ctx.place, slot, Some(program))?;
         }
-        node::start(self.ctx, slot, true, false).await?;
-        self.healthy(&[slot], CATCH_UP_MAX).await?;
+        node::start(&self.ctx.silent(), slot, true, false).await?;
+        self.healthy(&[slot], CATCH_UP_MAX).await.map(drop)
+    }
+
+    /// Notes that the node which was put back has had its turn. Returns true if it was the last one.
+    pub fn count(&mut self) -> Res<bool> {
         self.progress.done.extend(self.progress.out.take());
         let is_last = self.progress.done.len() == Slot::ALL.len();
-        if is_last { forget(&self.ctx.place) } else { self.save() }.map(|()| is_last)
+        if is_last { Progress::store(&self.ctx.place, None) } else { self.save() }.map(|()| is_last)
     }
 }

@@ -7,19 +7,24 @@ use crate::supervise::talk::{self, Ask, Changes, Deed, Done, UnitView};
 use crate::tail;
 use std::time::Duration;
 
-/// Longest time in which the supervisor lets programs finish their requests, and ends them.
-pub const DRAIN_MAX: Duration = Duration::from_secs(30);
+/// Longest time in which the supervisor lets programs finish their requests, and ends them, at a timing scale of 1.
+const DRAIN_MAX: Duration = Duration::from_secs(30);
 const LOG_LINES: usize = 8;
+
+/// Longest time that the supervisor of this cluster takes to end programs in order.
+pub fn drain_max(ctx: &Context) -> Duration {
+    DRAIN_MAX * crate::cluster::timing_scale(&ctx.place, crate::slot::Slot::ALL[0])
+}
 
 /// Kills, stops, pauses, resumes or starts one program. It does not wait until a started one is ready.
 pub async fn act(ctx: &Context, unit: &str, deed: Deed) -> Res<Done> {
-    talk::deed(&ctx.place, &Ask::Act { unit: unit.to_owned(), deed }, DRAIN_MAX).await
+    talk::deed(&ctx.place, &Ask::Act { unit: unit.to_owned(), deed }, drain_max(ctx)).await
 }
 
 /// Makes these programs run, and no others. One whose plan is the same as before is not started again.
 pub async fn follow(ctx: &Context, programs: &[Program]) -> Res<()> {
     plan::write(&ctx.place, programs)?;
-    talk::deed(&ctx.place, &Ask::FollowPlan, DRAIN_MAX).await.map(drop)
+    talk::deed(&ctx.place, &Ask::FollowPlan, drain_max(ctx)).await.map(drop)
 }
 
 /// The last lines of a log, without the frames of Java's stack traces.

@@ -8,7 +8,7 @@
 //! started exit too. This holds because the supervisor's standard input is a pipe from this command.
 
 use super::upgrade::Formats;
-use super::{config, console, down, ready, unit};
+use super::{config, console, copies, down, ready, unit};
 use crate::account;
 use crate::cluster::{self, Cluster, Login, Setting};
 use crate::context::Context;
@@ -32,7 +32,7 @@ const STOP_MAX: Duration = Duration::from_secs(8);
 /// Timeout for asking a node where the files are mounted.
 const MOUNTED_MAX: Duration = Duration::from_secs(1);
 /// Minimum free disk space needed to start a cluster, in bytes.
-const FREE_BYTES_MIN: u64 = 256 << 20;
+pub const FREE_BYTES_MIN: u64 = 256 << 20;
 
 #[derive(Debug, Default, Clone)]
 pub struct Options {
@@ -242,8 +242,11 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
         ctx.note(&format!("ended what an earlier run had left: {}", left.join(", ")));
     }
 
-    if cluster.born && from.is_none() {
-        cluster::refuse_two_empty(place)?;
+    if cluster.born
+        && from.is_none()
+        && let Err(fail) = cluster::refuse_two_empty(place)
+    {
+        return Err(copies::mend_refusal(ctx, fail).await);
     }
     cluster.keep_users(&settings);
     choose_block(ctx, args, &mut cluster, fresh)?;
@@ -289,10 +292,24 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     for slot in cluster.slots().iter().copied().filter(|slot| Some(*slot) != from) {
         talk::deed(place, &Ask::Start { slot, alone: false, refill: false }, talk::ANSWER_MAX).await?;
     }
-    let (serving, out) = ready::majority(ctx, &cluster, since, deadline).await?;
-    ready::proof(ctx, &cluster, &login, &serving, deadline).await?;
+    let (serving, out) = prove(ctx, &cluster, &login, since, deadline).await?;
     talk::deed(place, &Ask::Keep, talk::ANSWER_MAX).await?;
     Up::of(ctx, cluster, login, &serving, out).await
+}
+
+/// Waits for the nodes, and checks those that serve. Returns them, and the failure of a node that does not serve.
+async fn prove(
+    ctx: &Context,
+    cluster: &Cluster,
+    login: &Login,
+    since: Instant,
+    deadline: Instant,
+) -> Res<(Vec<Slot>, Option<Fail>)> {
+    let (serving, out) = ready::majority(ctx, cluster, since, deadline).await?;
+    // Filling a node may have taken longer than the deadline.
+    let deadline = if ctx.timeout.is_some() { deadline } else { deadline.max(Instant::now() + READY_MAX) };
+    ready::proof(ctx, cluster, login, &serving, deadline).await?;
+    Ok((serving, out))
 }
 
 /// Asks the first serving node where it has mounted the shared files. `Err` says why they are not mounted.
@@ -361,22 +378,23 @@ async fn resume(
             NodeState::Paused => Ask::Resume { slot: node.slot },
             _ => Ask::Start { slot: node.slot, alone: false, refill: false },
         };
-        talk::deed(place, &ask, talk::ANSWER_MAX).await?;
+        if let Err(fail) = talk::deed(place, &ask, talk::ANSWER_MAX).await {
+            return Err(copies::mend_refusal(ctx, fail).await);
+        }
         changed = true;
     }
     let login = Login::of(settings);
     let deadline = Instant::now() + ctx.patience(READY_MAX * scale(settings) + ready::loading(place));
-    let (serving, out) = ready::majority(ctx, &cluster, since, deadline).await?;
-    ready::proof(ctx, &cluster, &login, &serving, deadline).await?;
+    let (serving, out) = prove(ctx, &cluster, &login, since, deadline).await?;
     Ok(Up { already: !changed, ..Up::of(ctx, cluster, login, &serving, out).await? })
 }
 
-/// Stops all nodes before a restart with new settings, because some settings must be the same on all running
-/// nodes.
-async fn stop_all(ctx: &Context, view: &View) -> Res<()> {
+/// Stops all nodes, and leaves the supervisor running. A restart with new settings needs this, because some settings
+/// must be the same on all running nodes.
+pub(super) async fn stop_all(ctx: &Context, view: &View) -> Res<()> {
     for node in view.nodes.iter().rev().filter(|node| node.state.up()) {
         let stop = Ask::Stop { slot: node.slot, patience_ms: STOP_MAX.as_millis() as u64 };
-        if let Err(fail) = talk::deed(&ctx.place, &stop, STOP_MAX + unit::DRAIN_MAX).await {
+        if let Err(fail) = talk::deed(&ctx.place, &stop, STOP_MAX + unit::drain_max(ctx)).await {
             ctx.note(&format!("{}; it is killed", fail.what));
             talk::deed(&ctx.place, &Ask::Kill { slot: node.slot }, STOP_MAX).await?;
         }

@@ -21,7 +21,7 @@ use tokio::process::Command;
 /// Pause between two checks of a program that starts. It grows with the time that the start has taken.
 const CHECK_EVERY_MIN: Duration = Duration::from_millis(10);
 const CHECK_EVERY_MAX: Duration = Duration::from_millis(500);
-/// Longest wait for the requests of a program that is to stop.
+/// Longest wait for the requests of a program that is to stop, at a timing scale of 1.
 const FINISH_MAX: Duration = Duration::from_secs(10);
 const KILL_MAX: Duration = Duration::from_secs(5);
 
@@ -29,11 +29,7 @@ const KILL_MAX: Duration = Duration::from_secs(5);
 pub(super) fn isolate(command: &mut Command, program: &Program) {
     command.env_clear().envs(&program.environment).current_dir(&program.directory);
     command.stdin(std::process::Stdio::null());
-    // SAFETY: between fork and exec the closure makes one system call, and allocates nothing.
-    #[allow(unsafe_code, reason = "std has no stable way to start a process in a new session")]
-    unsafe {
-        command.pre_exec(|| Ok(rustix::process::setsid().map(drop)?));
-    }
+    crate::process::in_new_session(command.as_std_mut());
 }
 
 impl Supervisor {
@@ -220,22 +216,31 @@ impl Supervisor {
         self.all_gone(ids).await
     }
 
-    /// Lets these programs finish their requests, and then ends them.
-    pub(super) async fn drain(&self, ids: &[UnitId]) -> Res<()> {
+    /// Lets these programs finish their requests, and then ends them. Returns the end of a sentence if that has cut
+    /// requests off, and otherwise an empty text.
+    pub(super) async fn drain(&self, ids: &[UnitId]) -> Res<String> {
         self.set_frozen(ids, false);
-        for id in ids {
-            let (leader, program) = (self.read().units[*id].process.clone(), self.planned(*id));
-            let Some((leader, drain)) = leader.zip(program.drain.as_ref()) else { continue };
-            leader.signal(Signal::USR1);
-            let finish = async {
-                tokio::time::sleep(drain.notice).await;
+        let draining =
+            |id: &UnitId| self.read().units[*id].process.clone().zip(self.planned(*id).drain.clone());
+        let draining: Vec<_> = ids.iter().filter_map(draining).collect();
+        draining.iter().for_each(|(leader, _)| _ = leader.signal(Signal::USR1));
+        let finish = async {
+            tokio::time::sleep(draining.iter().map(|(_, drain)| drain.notice).max().unwrap_or_default())
+                .await;
+            for (leader, drain) in &draining {
                 while leader.alive() && !drain.idle.holds().await {
                     tokio::time::sleep(CHECK_EVERY_MIN).await;
                 }
-            };
-            let _ = tokio::time::timeout(FINISH_MAX, finish).await;
-        }
-        self.stop_programs(ids).await
+            }
+        };
+        let patience = FINISH_MAX * crate::cluster::timing_scale(&self.read().place, Slot::ALL[0]);
+        let cut = tokio::time::timeout(patience, finish).await.is_err();
+        self.stop_programs(ids).await?;
+        Ok(if cut {
+            format!("; the requests that still ran after {} s were cut off", patience.as_secs())
+        } else {
+            String::new()
+        })
     }
 
     /// Carries out a user's command on one program.
@@ -269,7 +274,7 @@ impl Supervisor {
             }
             Deed::Stop => {
                 note("stopped");
-                self.drain(&ids).await.map(|()| format!("{name} stopped"))
+                self.drain(&ids).await.map(|cut| format!("{name} stopped{cut}"))
             }
             Deed::Pause | Deed::Resume => {
                 let frozen = deed == Deed::Pause;

@@ -1,18 +1,19 @@
 //! The supervisor's socket. Each connection carries one request and its answer, or a stream of changes; only the user who runs the
 //! supervisor can connect.
 
-use super::talk::{Answer, Ask, Done, LINE_BYTES_MAX};
+use super::talk::{Answer, Ask, Deed, Done, LINE_BYTES_MAX};
 use super::{NodeState, Supervisor, links, log, now};
 use crate::fail::{Fail, Res, nearest};
 use crate::faults::Fault;
 use crate::home::Place;
 use crate::slot::Slot;
 use plait_proto::local::{self, Listener};
+use std::rc::Rc;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::sync::mpsc;
+use tokio::sync::{Mutex, mpsc};
 
 /// How long a connection may take to send its request.
 const ASK_MAX: Duration = Duration::from_secs(5);
@@ -84,7 +85,28 @@ async fn watch(supervisor: &Supervisor, mut read: OwnedReadHalf, mut write: Owne
 }
 
 impl Supervisor {
+    /// The queue of a request, and whether the request waits in it. A stop goes on when its command is killed, and the
+    /// start that undoes it must come after its end. A kill never waits.
+    fn queue_of(&self, ask: &Ask) -> Option<(Rc<Mutex<()>>, bool)> {
+        let (name, waits) = match ask {
+            Ask::Start { slot, .. } | Ask::Stop { slot, .. } => (slot.to_string(), true),
+            Ask::Kill { slot } => (slot.to_string(), false),
+            Ask::Act { unit, deed } if self.read().units.named(unit).is_some() => {
+                (unit.clone(), matches!(deed, Deed::Start | Deed::Stop))
+            }
+            Ask::FollowPlan => (String::new(), true),
+            _ => return None,
+        };
+        Some((self.write().turns.entry(name).or_default().clone(), waits))
+    }
+
     async fn answer(&self, ask: Ask) -> Res<Answer> {
+        let queue = self.queue_of(&ask);
+        let _turn = match &queue {
+            Some((queue, true)) => Some(queue.lock().await),
+            Some((queue, false)) => queue.try_lock().ok(),
+            None => None,
+        };
         let is_of_others = match &ask {
             Ask::Start { slot, .. }
             | Ask::Kill { slot }
@@ -130,8 +152,8 @@ impl Supervisor {
             }
             Ask::Stop { slot, patience_ms } => {
                 self.note_deed("stopped", slot);
-                self.drain(&self.owned_by(slot)).await?;
-                self.stop(slot.into(), Duration::from_millis(patience_ms)).await?
+                let cut = self.drain(&self.owned_by(slot)).await?;
+                self.stop(slot.into(), Duration::from_millis(patience_ms)).await? + &cut
             }
             Ask::Pause { slot } => {
                 self.note_deed("paused", slot);

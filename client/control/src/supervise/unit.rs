@@ -124,7 +124,9 @@ impl Spec {
             ["--name".into(), place.name.clone().into(), "--data-dir".into(), place.home.clone().into()];
         let arguments = words.iter().map(OsString::from).chain(cluster).collect();
         let (name, program) = (name.to_owned(), program.to_owned());
-        Spec { name, owner: None, program, arguments, environment: Vec::new(), probe, restart, planned: None }
+        // It was meant for the command that has started the supervisor.
+        let environment = vec![(crate::operation::BREAK, String::new())];
+        Spec { name, owner: None, program, arguments, environment, probe, restart, planned: None }
     }
 }
 

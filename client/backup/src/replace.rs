@@ -1,0 +1,218 @@
+//! Puts a restored cluster in the place of an existing one, and undoes that.
+//!
+//! One rename exchanges the two directories. The id in `cluster.toml` says on which side of it a restore has ended.
+//! Invariant: a cluster that may have confirmed a client's write is never removed.
+
+use crate::create::from_a_node;
+use crate::repository::Repository;
+use crate::restore::free_base;
+use plait_control::cluster::{self, Cluster};
+use plait_control::context::Context;
+use plait_control::events;
+use plait_control::fail::{Fail, Res};
+use plait_control::home::{self, Place};
+use plait_control::operation::{Stored, Undo};
+use plait_control::ops::{down, unit, up};
+use plait_control::slot::Slot;
+use plait_control::supervise::plan::{self, Program};
+use plait_control::supervise::talk;
+use rustix::fs::{CWD, RenameFlags, renameat_with};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::path::{Path, PathBuf};
+
+/// The replacement of a cluster. Its undo lets one of the two clusters serve.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Replace {
+    /// The ids of the two clusters.
+    old: String,
+    new: String,
+    base: u16,
+    /// The settings with which the old cluster runs, and which its file lacks.
+    pub(crate) flags: Vec<String>,
+    /// The programs of its site. `None`: it was down.
+    programs: Option<Vec<Program>>,
+    /// The name of the directory that gets the old cluster, in the home of the clusters.
+    aside: PathBuf,
+    /// The scratch directory of the restore, in that home.
+    work: PathBuf,
+    /// True if no client uses the new cluster before the operation has settled. The old one then always comes back.
+    is_tentative: bool,
+}
+
+pub(crate) fn rename(from: &Path, to: &Path, how: RenameFlags) -> Res<()> {
+    let sync = |path: &Path| std::fs::File::open(path.parent().unwrap_or(path))?.sync_all();
+    let renamed = renameat_with(CWD, from, CWD, to, how).map_err(std::io::Error::from);
+    renamed
+        .and_then(|()| sync(to))
+        .and_then(|()| sync(from))
+        .map_err(|e| Fail::file("move a cluster to", to, &e))
+}
+
+impl Replace {
+    /// It changes nothing yet. Fails if the cluster could not start again.
+    pub(crate) async fn of(
+        repository: &Repository,
+        ctx: &Context,
+        old: &Cluster,
+        new: &Cluster,
+        is_tentative: bool,
+    ) -> Res<Replace> {
+        let (place, keys) = (&ctx.place, cluster::keys()?);
+        let runs = talk::view(place).await.is_ok();
+        let mut flags = cluster::flags(place, old, &keys);
+        flags.retain(|flag| runs || flag.starts_with("timing_scale="));
+        cluster::settings(old, &keys, &flags, &|_| None)?;
+        let inside = |path: PathBuf| path.strip_prefix(&place.home).unwrap_or(&path).to_owned();
+        Ok(Replace {
+            old: old.id.clone(),
+            new: new.id.clone(),
+            base: old.base,
+            flags,
+            programs: runs.then(|| plan::read(place)),
+            aside: inside(repository.dir.join(format!("replaced-{}", events::now_us() / 1000))),
+            work: inside(repository.scratch().home),
+            is_tentative,
+        })
+    }
+
+    pub(crate) fn was_up(&self) -> bool {
+        self.programs.is_some()
+    }
+
+    fn aside(&self, place: &Place) -> Place {
+        Place { home: place.home.join(&self.aside), ..place.clone() }
+    }
+
+    fn options(&self, port_base: Option<u16>) -> up::Options {
+        up::Options { port_base, timing_scale: None, set: self.flags.clone() }
+    }
+
+    /// Stops the old cluster, and gives it its own ports again.
+    async fn stop(&self, quiet: &Context) -> Res<()> {
+        down::down(quiet, false).await?;
+        let mut cluster = Cluster::load(&quiet.place)?;
+        cluster.base = self.base;
+        cluster.save(&quiet.place)
+    }
+
+    /// Stops the old cluster, and writes all its id counters into `file`. They are read while it serves on ports that no
+    /// client knows.
+    pub(crate) async fn stop_and_count(
+        &self,
+        repository: &Repository,
+        ctx: &Context,
+        file: &Path,
+    ) -> Res<()> {
+        let quiet = ctx.silent();
+        down::down(&quiet, false).await?;
+        let read = match up::up(&quiet, &self.options(Some(free_base(&ctx.place, self.base)?)), None).await {
+            Ok(_) => from_a_node(repository, &quiet, "ids", None).await.map(|(_, ids)| ids),
+            Err(fail) => Err(fail),
+        };
+        self.stop(&quiet).await?;
+        let read = read.map_err(|fail| {
+            Fail::state(
+                "the cluster can't say which ids it has given out",
+                format!("{}: {}", fail.what, fail.why),
+            )
+            .next(format!("restore beside it: {}", ctx.command("backup restore latest --into NAME")))
+        })?;
+        let mut all = read.as_array().cloned().unwrap_or_default();
+        for event in events::read(&ctx.place, 0).iter().filter(|event| event.name == "ids_retired") {
+            let [number, next] =
+                ["number", "next"].map(|name| event.fact(name).parse::<u64>().unwrap_or_default());
+            all.push(json!({ "table": event.fact("table"), "number": number, "next": next }));
+        }
+        // A table's number means something only in the cluster that has made the backup.
+        let manifest =
+            std::fs::read_to_string(file.with_file_name("contents/backup.json")).unwrap_or_default();
+        if serde_json::from_str::<Value>(&manifest)
+            .is_ok_and(|manifest| manifest["cluster"] != self.old.as_str())
+        {
+            all.iter_mut().for_each(|ids| ids["number"] = 0.into());
+        }
+        home::write(file, &Value::from(all).to_string())
+    }
+
+    /// Moves the files that belong to the place, and not to a cluster.
+    fn keep(from: &Place, to: &Place) -> Res<()> {
+        let all = [Place::lab, Place::console_token, Place::keys].into_iter();
+        all.filter(|kept| kept(from).exists() && !kept(to).exists())
+            .try_for_each(|kept| rename(&kept(from), &kept(to), RenameFlags::NOREPLACE))
+    }
+
+    /// Exchanges the cluster in `scratch` with the old one. Returns the directory that then has the old one.
+    pub(crate) fn exchange(&self, scratch: &Place, place: &Place) -> Res<PathBuf> {
+        let (aside, _only) = (self.aside(place), down::only_me(place)?);
+        home::make_dir(&aside.home)?;
+        // The old cluster must never be in the scratch directory, which the next command removes.
+        rename(&scratch.dir(), &aside.dir(), RenameFlags::NOREPLACE)?;
+        rename(&aside.dir(), &place.dir(), RenameFlags::EXCHANGE)?;
+        Replace::keep(&aside, place).map(|()| aside.home)
+    }
+
+    /// Lets the old cluster serve as it did. It is in its place.
+    async fn restart(&self, quiet: &Context) -> Res<String> {
+        let place = &quiet.place;
+        let is_untouched = talk::view(place)
+            .await
+            .is_ok_and(|view| view.kept && view.port_base == self.base && view.node(Slot::ALL[0]).state.up())
+            && self.programs.as_ref().is_some_and(|programs| *programs == plan::read(place))
+            && talk::units(place).await.is_ok_and(|units| units.iter().all(|unit| unit.state.up()));
+        if is_untouched {
+            return Ok(format!("The cluster '{}' runs as it did.", place.name));
+        }
+        self.stop(quiet).await?;
+        let Some(programs) = &self.programs else {
+            return Ok(format!("The cluster '{}' is down, as it was.", place.name));
+        };
+        if up::up(quiet, &self.options(None), None).await.is_err() {
+            // The restore's own files may have filled the disk. If they can't be removed, the next failure says so.
+            let _ = home::remove_tree(&place.home.join(&self.work));
+            up::up(quiet, &self.options(None), None).await.map_err(|fail| {
+                let what =
+                    format!("the cluster '{}' is DOWN, with its data as it was: {}", place.name, fail.what);
+                Fail { what, ..fail }.next(format!("then start it: {}", quiet.command("up")))
+            })?;
+        }
+        if !programs.is_empty() {
+            unit::follow(quiet, programs).await?;
+            unit::ready(quiet, |_| true, |_| {}).await?;
+        }
+        Ok(format!("The cluster '{}' runs again as it was.", place.name))
+    }
+}
+
+impl Stored for Replace {
+    const NAME: &str = "replace";
+    const OUTLIVES_CLUSTER: bool = true;
+}
+
+impl Undo for Replace {
+    async fn undo(self, ctx: &Context) -> Res<String> {
+        let (place, aside, quiet) = (&ctx.place, self.aside(&ctx.place), ctx.silent());
+        let id = |place: &Place| place.exists().then(|| Cluster::load(place).map(|it| it.id)).transpose();
+        if id(place)?.as_ref() == Some(&self.new) {
+            Replace::keep(&aside, place)?;
+            let is_up = talk::view(place).await.is_ok_and(|view| view.kept);
+            if !self.is_tentative && (is_up || up::up(&quiet, &self.options(None), None).await.is_ok()) {
+                return Ok(format!(
+                    "The restored cluster serves, and the replaced one is kept in {}.",
+                    aside.home.display()
+                ));
+            }
+            down::down(&quiet, false).await?;
+            rename(&aside.dir(), &place.dir(), RenameFlags::EXCHANGE)?;
+        }
+        if id(place)?.as_ref() != Some(&self.old) {
+            return Ok(String::new());
+        }
+        Replace::keep(&aside, place)?;
+        // A restored cluster that has never started has no logs.
+        if self.is_tentative || !aside.log("supervise").exists() {
+            home::remove_tree(&aside.home)?;
+        }
+        self.restart(&quiet).await
+    }
+}

@@ -1,0 +1,81 @@
+//! Each step of a deploy and of a sync fails, and is killed.
+
+use super::{Project, fetch, numbers, stage};
+use crate::operations::each_step;
+use serde_json::json;
+use std::cell::Cell;
+
+/// The release that answers a visitor. The request fails if it is held.
+fn serves(project: &Project, environment: &str) -> u32 {
+    numbers(&fetch(&format!("{}probe.php", project.url(environment)), &[]))[1]
+}
+
+#[test]
+fn each_step_of_a_deploy_fails_and_is_killed() {
+    let project = Project::new(12_100);
+    project.commit(1);
+    if !project.up("integration") {
+        return;
+    }
+    let (serving, newest) = (Cell::new(1), Cell::new(1));
+    let deploy = || {
+        newest.set(newest.get() + 1);
+        project.commit(newest.get());
+        project.command("deploy")
+    };
+    let steps = each_step(&project.site.home, deploy, |step| {
+        if ["post_deploy", "page"].contains(&step) {
+            serving.set(newest.get());
+        }
+        assert_eq!(serves(&project, "integration"), serving.get(), "{step}");
+    });
+    assert_eq!(steps, "build release hold deploy switch post_deploy page");
+    let back = || project.command("deploy --rollback");
+    let steps =
+        each_step(&project.site.home, back, |_| assert_eq!(serves(&project, "integration"), newest.get()));
+    assert_eq!((steps.as_str(), serves(&project, "integration")), ("release hold switch", serving.get()));
+
+    // This is the state in which release 5a30c59 leaves a killed deploy.
+    let (site, tip) =
+        (project.site.home.join("my-shop-integration/site"), project.git(&["rev-parse", "HEAD"]));
+    std::fs::remove_dir_all(project.site.home.join(".operations")).expect("it is ours");
+    std::fs::remove_file(site.join("gate")).expect("it is open");
+    let old = json!({ "unfinished": { "commit": tip, "backup": null }, "previous": null }).to_string();
+    std::fs::write(site.join("deploy.json"), &old[1..]).expect("a file");
+    assert!(project.plait("deploy").refused(6).err.contains("deploy.json is damaged"));
+    assert!(project.plait("environment ls").ok().err.contains("deploy.json is damaged"));
+    std::fs::write(site.join("deploy.json"), old).expect("a file");
+    assert_eq!(project.view("integration")["unfinished"], tip);
+    assert_eq!(project.plait("deploy --rollback --json").ok().json()["has_switched"], false);
+    assert_eq!(serves(&project, "integration"), serving.get());
+    assert!(project.view("integration")["unfinished"].is_null());
+}
+
+#[test]
+fn staging_keeps_its_code_whichever_step_of_a_sync_ends_it() {
+    let project = Project::new(12_300);
+    stage(&project, 1);
+    project.git(&["branch", "-f", "production", "staging"]);
+    project.edit(super::APP, "    post_deploy: sh phase.sh post\n", "");
+    stage(&project, 2);
+    if !project.up("production staging") {
+        return;
+    }
+    // Staging's branch is ahead of its release.
+    stage(&project, 3);
+    project.sql("production", "CREATE TABLE live (id INT PRIMARY KEY)").ok();
+    let steps = each_step(
+        &project.site.home,
+        || project.command("environment sync"),
+        |step| {
+            assert_eq!(["staging", "production"].map(|name| serves(&project, name)), [2, 1], "{step}");
+            assert_eq!(
+                project.sql("staging", "SELECT * FROM live").code == Some(0),
+                step == "page",
+                "{step}"
+            );
+        },
+    );
+    assert_eq!(steps, "build pin store fetch ids load place start release hold deploy switch page");
+    assert_eq!(serves(&project, "staging"), 2);
+}
