@@ -43,7 +43,15 @@ const MAY_SEE: &[(&str, &[&str])] = &[
     // It needs `plait-mount` to remove mounts left by dead nodes.
     (
         "plait-control",
-        &["plait-library", "plait-load", "plait-mount", "plait-proto", "plait-story", "plait-wire"],
+        &[
+            "plait-base",
+            "plait-library",
+            "plait-load",
+            "plait-mount",
+            "plait-proto",
+            "plait-story",
+            "plait-wire",
+        ],
     ),
     ("plait-site", &["plait-control", "plait-library", "plait-proto"]),
     ("plait-backup", &["plait-control", "plait-site"]),
@@ -115,6 +123,8 @@ const MAY_SEE: &[(&str, &[&str])] = &[
         &[
             "plait-base",
             "plait-store",
+            "plait-sql",
+            "plait-dump",
             "plait-replica",
             "plait-host",
             "plait-proto",

@@ -8,7 +8,7 @@
 use crate::cli::ToDraw;
 use crate::replay;
 use plait_world::marks::Mark;
-use plait_world::plan::{FaultKind, Plan, Point};
+use plait_world::plan::{FaultKind, Plan, Point, RECOVERIES};
 use plait_world::run::{OurBug, Report, Verdict, run};
 use serde_json::json;
 use std::ops::Range;
@@ -30,6 +30,8 @@ pub struct Hunt {
 
 #[derive(Default)]
 struct Sum {
+    /// True if the profile is `recoveries`, which has faults and marks of its own to cover.
+    of_recoveries: bool,
     seeds: u64,
     unknown: Vec<u64>,
     /// Valid runs with fewer transactions or faults than their profile promises, each with the reason.
@@ -104,19 +106,33 @@ impl Sum {
 /// fault must then have an effect in at least [`EFFECT_PERCENT_MIN`] percent of the seeds, and each coverage
 /// mark must be reached.
 const FULL_SEEDS: u64 = 1000;
+/// The same for the profile `recoveries`.
+const FULL_RECOVERY_SEEDS: u64 = 200;
 const EFFECT_PERCENT_MIN: u64 = 5;
 
 impl Sum {
     /// Kinds of fault that had an effect in too few seeds.
     fn seldom(&self) -> Vec<&'static str> {
         let names = FaultKind::NAMES.iter().zip(&self.with_fault);
+        let names = names.filter(|(name, _)| self.covers_fault(name));
         names.filter(|(_, n)| **n * 100 < self.seeds * EFFECT_PERCENT_MIN).map(|(name, _)| *name).collect()
     }
 
     /// Coverage marks that were never reached.
     fn unreached(&self) -> Vec<&'static str> {
-        let names = Mark::NAMES.iter().zip(&self.with_mark);
-        names.filter(|(_, n)| **n == 0).map(|(name, _)| *name).collect()
+        let marks = Mark::ALL.iter().zip(Mark::NAMES).zip(&self.with_mark);
+        marks
+            .filter(|((mark, _), n)| **n == 0 && self.covers_mark(mark))
+            .map(|((_, name), _)| *name)
+            .collect()
+    }
+
+    fn covers_fault(&self, name: &str) -> bool {
+        FaultKind::OF_RECOVERIES.contains(&name) == self.of_recoveries
+    }
+
+    fn covers_mark(&self, mark: &Mark) -> bool {
+        Mark::OF_RECOVERIES.contains(mark) == self.of_recoveries
     }
 }
 
@@ -127,7 +143,7 @@ pub fn hunt(hunt: &Hunt, as_json: bool) -> Result<Verdict, OurBug> {
     let begun = Instant::now();
     let next = AtomicU64::new(hunt.seeds.start);
     let stop = AtomicBool::new(false);
-    let sum = Mutex::new(Sum::default());
+    let sum = Mutex::new(Sum { of_recoveries: hunt.what.profile == RECOVERIES, ..Sum::default() });
     std::thread::scope(|scope| {
         for _ in 0..hunt.jobs.max(1) {
             scope.spawn(|| {
@@ -175,7 +191,11 @@ pub fn hunt(hunt: &Hunt, as_json: bool) -> Result<Verdict, OurBug> {
     if let Some(why) = sum.our_bug.take() {
         return Err(why);
     }
-    let full = sum.seeds >= FULL_SEEDS && hunt.what.profile == "swarm-std" && hunt.what.workload.is_none();
+    let full = match hunt.what.profile.as_str() {
+        "swarm-std" => sum.seeds >= FULL_SEEDS,
+        RECOVERIES => sum.seeds >= FULL_RECOVERY_SEEDS,
+        _ => false,
+    } && hunt.what.workload.is_none();
     let thin = full && !(sum.seldom().is_empty() && sum.unreached().is_empty());
     let verdict = match () {
         // A long hunt fails if it missed a coverage mark or a fault, because that case remains untested.
@@ -270,8 +290,9 @@ fn coverage(sum: &Sum, cpu: f64) {
         sum.longest_wait.1
     );
     println!("  fault in effect      seeds       %");
+    let (seldom, unreached) = (sum.seldom(), sum.unreached());
     for (name, n) in FaultKind::NAMES.iter().zip(&sum.with_fault) {
-        let few = if n * 100 < seeds * EFFECT_PERCENT_MIN { "  too seldom" } else { "" };
+        let few = if seldom.contains(name) { "  too seldom" } else { "" };
         println!("  {name:<18} {n:>7} {:>7.1}{few}", each(*n) * 100.0);
     }
     println!("  struck at point      times");
@@ -280,7 +301,11 @@ fn coverage(sum: &Sum, cpu: f64) {
     }
     println!("  mark reached                                        seeds       %");
     for (name, n) in Mark::NAMES.iter().zip(&sum.with_mark) {
-        println!("  {name:<49} {n:>7} {:>7.1}{}", each(*n) * 100.0, if *n == 0 { "  never" } else { "" });
+        println!(
+            "  {name:<49} {n:>7} {:>7.1}{}",
+            each(*n) * 100.0,
+            if unreached.contains(name) { "  never" } else { "" }
+        );
     }
 }
 

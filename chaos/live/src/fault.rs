@@ -186,10 +186,13 @@ impl Kind {
                 );
             }
             FaultKind::SlowCpu { .. } => return Err("a real process can't be slowed"),
-            FaultKind::SyncError { .. } | FaultKind::SlowDisk { .. } => {
+            FaultKind::SyncError { .. } | FaultKind::SlowDisk { .. } | FaultKind::SlowTransfer { .. } => {
                 return Err("a real disk can't be made to fail or to be slow");
             }
-            FaultKind::Wipe { .. } | FaultKind::OldCopy { .. } => {
+            FaultKind::Wipe { .. }
+            | FaultKind::WipeNext { .. }
+            | FaultKind::ForcedWipe { .. }
+            | FaultKind::OldCopy { .. } => {
                 return Err("the data of a real node is not removed or replaced");
             }
             FaultKind::Rot { .. }

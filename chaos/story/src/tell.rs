@@ -6,6 +6,8 @@ use serde::Serialize;
 
 /// Events later than this after the end of a fault do not belong to its recovery, in microseconds.
 const RECOVERY_US: u64 = 60_000_000;
+/// A node that wakes or starts notices within this time that it can't serve, in microseconds.
+const NOTICES_US: u64 = 2_000_000;
 /// A node reports its refusals up to this much later, in microseconds.
 const COUNTS_LATE_US: u64 = 1_200_000;
 
@@ -57,11 +59,42 @@ fn serves(event: &Event) -> bool {
     event.name == "state_changed" && event.fact("state") == "Synced"
 }
 
-/// A fault with the events before it, while it was the newest fault, and after its end.
+/// True for an event after which its node does not serve.
+fn stops_serving(event: &Event) -> bool {
+    matches!(&*event.name, "state_changed" | "process_started" | "started") && !serves(event)
+}
+
+/// Finds the nodes that did not serve when the fault ended, each with its events from then until it served again.
+/// Nothing that happens to a node after that, or to another node, belongs to the recovery. `later` are the events after
+/// the end.
+fn recoveries<'a>(
+    all: &[Incident],
+    it: &Incident,
+    events: &[Event],
+    later: &'a [Event],
+) -> Vec<Vec<&'a Event>> {
+    let Some(end) = it.to_us else { return Vec::new() };
+    let recovery = |node: &str| {
+        let has_fault = |fault: &Incident| fault.nodes.iter().any(|name| name == node);
+        let mut own: Vec<&Event> = later.iter().filter(|event| event.who == node).collect();
+        own.truncate(own.iter().position(|event| serves(event)).map_or(own.len(), |at| at + 1));
+        let last = between(events, 0, end).iter().rfind(|e| e.who == node && (serves(e) || stops_serving(e)));
+        let notices = has_fault(it) && own.iter().any(|e| stops_serving(e) && e.wall_us < end + NOTICES_US);
+        let is_held =
+            all.iter().any(|other| other.removes_nodes() && other.stands_at(end) && has_fault(other));
+        ((last.is_some_and(stops_serving) || notices) && !is_held).then_some(own)
+    };
+    NODES.into_iter().filter_map(recovery).collect()
+}
+
+/// A fault with the events before it, while it was the newest fault, and during its recovery.
 struct Scene<'a> {
     it: &'a Incident,
     before: &'a [Event],
     during: &'a [Event],
+    /// See [`recoveries`].
+    recoveries: Vec<Vec<&'a Event>>,
+    /// The events from the end of the fault until the last node has reported on its recovery.
     after: &'a [Event],
     /// The events in which nodes report what clients noticed.
     reports: &'a [Event],
@@ -84,11 +117,16 @@ pub fn tell(incidents: &[Incident], at: usize, events: &[Event], answers: Option
         let who = &before[*at].who;
         !before[*at..].iter().any(|e| e.who == *who && matches!(&*e.name, "stepped_down" | "process_ended"))
     });
+    let later = between(events, end, next(end).min(end.saturating_add(RECOVERY_US)));
+    let later = &later[..later.iter().position(|event| event.name == "cluster_down").unwrap_or(later.len())];
+    let recoveries = recoveries(incidents, it, events, later);
+    let recovered = recoveries.iter().flatten().map(|event| event.wall_us).max().unwrap_or(end);
     let scene = Scene {
         it,
         before,
         during: between(events, it.from_us, end.min(next(0))),
-        after: between(events, end, next(end).min(end.saturating_add(RECOVERY_US))),
+        recoveries,
+        after: between(later, end, recovered.saturating_add(COUNTS_LATE_US)),
         reports: between(events, it.from_us, next(0).min(end.saturating_add(COUNTS_LATE_US))),
         beside,
         leader: leader.map(|at| before[at].who.as_str()),
@@ -216,10 +254,10 @@ impl Scene<'_> {
     fn recovery(&self) -> Vec<String> {
         let Some(end) = self.it.to_us else { return Vec::new() };
         let mut all = Vec::new();
-        let mut back = Vec::new();
-        for node in NODES {
-            let own = |e: &&Event| e.who == node;
-            for e in self.after.iter().filter(own).take_while(|e| !serves(e)) {
+        let mut back: Vec<&Event> = Vec::new();
+        for own in &self.recoveries {
+            for e in own {
+                let node = &e.who;
                 all.extend(match e.name.as_str() {
                     "lease_lost" if e.fact("room") == "store" && e.fact("why").contains("gap") => Some(
                         format!("When it woke, {node} saw that it had stood still, and dropped its lease."),
@@ -230,9 +268,7 @@ impl Scene<'_> {
                     _ => None,
                 });
             }
-            let was_out =
-                self.it.removes_nodes() || self.during.iter().filter(own).any(|e| e.name == "lease_lost");
-            back.extend(self.after.iter().filter(own).find(|e| was_out && serves(e)));
+            back.extend(own.last().filter(|e| serves(e)));
         }
         if let Some(last) = back.iter().map(|event| event.wall_us).max() {
             let who: Vec<&str> = back.iter().map(|event| event.who.as_str()).collect();

@@ -53,6 +53,66 @@ fn a_cut_of_the_leader_is_a_few_sentences() {
     assert!(story.safe.concat().contains("async"));
 }
 
+/// Events that no recorded fault explains: the leader stands still for a second, and the followers are overloaded.
+const LATER: &str = "
+    20000 n2 state_changed state=Initialized
+    20001 n3 state_changed state=Initialized
+    20300 n2 elected term=7
+    20310 n2 state_changed state=Synced
+    20311 n3 state_changed state=Synced
+    21000 n1 lease_lost room=store why=a gap between this node's own ticks
+    21000 n1 state_changed state=Joined
+    21001 n1 cache_writes_lost term=1 writes=4
+    21020 n1 snapshot_received from=n2
+    21050 n1 state_changed state=Synced";
+
+#[test]
+fn a_story_ends_with_its_recovery() {
+    let serving = "0 n1 elected term=1
+        1 n1 state_changed state=Synced
+        1 n2 state_changed state=Synced
+        1 n3 state_changed state=Synced";
+    let cut = "1000 cluster fault_made id=f1 fault=cut n3|n1,n2";
+    let heal = "5000 cluster faults_healed faults=f1";
+    let (out, back) = ("1300 n3 state_changed state=Initialized", "5067 n3 state_changed state=Synced");
+    let caught_up = Some("67 ms after the end, n3 had caught up and served again.");
+    for (fault, last) in [
+        (vec![cut, out, heal, back], caught_up),
+        (vec!["1000 n3 killed", "5000 n3 process_started pid=9", back], caught_up),
+        (vec!["1000 n3 paused", "5000 n3 resumed", "5001 n3 state_changed state=Joined", back], caught_up),
+        // These were too short or too mild for a node to stop serving.
+        (vec![cut, "1010 cluster faults_healed faults=f1"], None),
+        (vec!["1000 n1 paused", "1010 n1 resumed"], None),
+        (vec!["1000 cluster fault_made id=f1 fault=clock n2 -1h", heal], None),
+        // The next start of the cluster is no recovery.
+        (vec![cut, out, "5000 cluster cluster_down"], None),
+    ] {
+        let story = format!("{serving}\n{}", fault.join("\n"));
+        let alone = stories(&events(&story));
+        assert_eq!(stories(&events(&format!("{story}{LATER}"))), alone, "{fault:?}");
+        let said = alone[0].concluded.iter().find(|sentence| sentence.contains("after the end"));
+        assert_eq!(said.map(String::as_str), last, "{fault:?}");
+    }
+    assert_eq!(stories(&events(&format!("{CUT}{LATER}"))), stories(&events(CUT)));
+}
+
+#[test]
+fn the_recovery_from_one_fault_does_not_wait_for_the_end_of_another() {
+    let all = stories(&events(
+        "0 n1 elected term=1
+        1000 cluster fault_made id=f1 fault=cut n3|n1,n2
+        1300 n3 state_changed state=Initialized
+        2000 n2 killed
+        3000 n2 process_started pid=9
+        3100 n2 state_changed state=Synced
+        9000 cluster faults_healed faults=f1
+        9050 n3 state_changed state=Synced",
+    ));
+    let last = |story: &Story| story.concluded.last().cloned().expect("it has recovered");
+    assert_eq!(last(&all[0]), "50 ms after the end, n3 had caught up and served again.");
+    assert_eq!(last(&all[1]), "0.10 s after the end, n2 had caught up and served again.");
+}
+
 #[test]
 fn effects_belong_to_the_newest_fault_and_the_other_one_is_named() {
     let all = stories(&events(

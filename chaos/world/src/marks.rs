@@ -99,13 +99,32 @@ marks! {
     DonorDied => "donor of a snapshot died",
     ContentDamaged => "damaged content found by a read",
     ExtentsMerged => "extents joined for a merge",
+    /// A node was wiped within moments after another one had begun to serve again.
+    WipedInARow => "wiped right after another node's rejoin",
+    BootstrapAfterRejoin => "forced recovery after a node was replaced",
+    BootstrapWithTwoCopies => "forced recovery although two copies were left",
+    BootstrapFromLearner => "forced recovery from a node without a vote",
+    LongReadBack => "snapshot installed after a long read-back",
+    InstalledUnderNewLeader => "snapshot installed in a later term",
+}
+
+impl Mark {
+    /// The marks that only the profile `recoveries` reaches.
+    pub const OF_RECOVERIES: [Mark; 6] = [
+        Mark::WipedInARow,
+        Mark::BootstrapAfterRejoin,
+        Mark::BootstrapWithTwoCopies,
+        Mark::BootstrapFromLearner,
+        Mark::LongReadBack,
+        Mark::InstalledUnderNewLeader,
+    ];
 }
 
 /// A set of marks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Marks(u64);
+pub struct Marks(u128);
 
-const _: () = assert!(Mark::ALL.len() <= 64, "a set of marks is one word");
+const _: () = assert!(Mark::ALL.len() <= 128, "a set of marks is one number");
 
 impl Marks {
     pub fn set(&mut self, mark: Mark) {

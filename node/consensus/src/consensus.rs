@@ -9,6 +9,7 @@ use crate::group::{Config, Effect, Member};
 use crate::joining::Joining;
 use crate::members::Members;
 use crate::proposals::Refusal;
+use plait_base::reach::Reach;
 use plait_base::{BootEpoch, Bytes, Index, MemberId, Mono, Now, ProposalId, Room, Slot, Term};
 use std::collections::BTreeMap;
 
@@ -150,9 +151,13 @@ impl Consensus {
         /// Reports that the node in `slot` has requested a part of the offered snapshot, so the transfer is still
         /// active.
         fn snapshot_fetched(&mut self, now: Now, slot: Slot);
-        /// Reports that the rows of the offered snapshot are on disk. Returns true if Raft installs the snapshot.
-        /// Raft ignores it if the log has caught up meanwhile, or if the offer is from an earlier term.
-        fn snapshot_ready(&mut self, now: Now, index: Index) -> bool;
+        /// Reports that this node has begun to fetch the offered snapshot at `index`, or with `None` that it has
+        /// given up. The other nodes keep the entries after that snapshot.
+        fn snapshot_expected(&mut self, index: Option<Index>);
+        /// Reports that the rows of an offered snapshot are on disk. `term` and `members` are those at `index`. This
+        /// node must follow a leader, which need not be the one that made the offer. Returns true if Raft installs
+        /// the snapshot, and false if the log has caught up meanwhile.
+        fn snapshot_ready(&mut self, now: Now, index: Index, term: Term, members: &Members) -> bool;
         /// Adopts the members and the rooms' hash chains from a snapshot that was just installed.
         fn state_installed(&mut self, members: Members, chains: &BTreeMap<Room, u64>);
     }
@@ -200,8 +205,14 @@ impl Consensus {
         fn is_cut_off(&self, now: Now) -> bool;
         /// True while this leader waits for another node to take over.
         fn hands_over(&self) -> bool;
-        /// True during forced recovery, until the removal of every lost member is durable.
+        /// True while a change of membership is applied, but a restart would not know yet that it is committed.
         fn recovering(&self) -> bool;
+        /// True if this node is a voter, and would know so after a restart.
+        fn votes(&self) -> bool;
+        /// How far this node's log reaches, and who votes according to it; `None` until the node has joined.
+        fn reach(&self) -> Option<Reach>;
+        /// When another node last said that it is receiving the snapshot at `index`.
+        fn snapshot_awaited(&self, index: Index) -> Option<Mono>;
         /// True if Raft wants to send a snapshot and none is prepared.
         fn snapshot_wanted(&self) -> bool;
         /// When this node's lease expires; `None` if it has no usable lease.

@@ -15,8 +15,9 @@ pub struct Envelope {
     /// group.
     pub confirmed: Witnessed,
     /// The last committed entry on the sender's disk. The other nodes keep all later entries, because the sender
-    /// may need them.
+    /// may need them. While the sender receives a snapshot, this is the snapshot's entry.
     pub stored: Index,
+    /// An empty list says that the sender is receiving a snapshot, or catching up after one.
     pub messages: Vec<Message>,
 }
 

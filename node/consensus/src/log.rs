@@ -161,6 +161,12 @@ impl Log {
         }
     }
 
+    /// The entries after `index` that are in memory. All entries that are not applied yet are among them.
+    pub fn recent_after(&self, index: Index) -> impl Iterator<Item = &Entry> {
+        let skipped = index.next().0.saturating_sub(self.first_recent().0) as usize;
+        self.recent.range(skipped.min(self.recent.len())..).map(|recent| &recent.entry)
+    }
+
     /// Appends entries, each with its location on disk. Existing entries at or after the first new index are
     /// replaced.
     pub fn append(&mut self, entries: &[Entry], locations: &[Location]) {

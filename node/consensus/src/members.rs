@@ -62,12 +62,6 @@ impl Members {
         MemberId { slot, incarnation: Incarnation(self.newest[slot.at()].0 + 1) }
     }
 
-    /// Forced recovery: removes all members except `member`. Log entries for these removals follow later.
-    pub(crate) fn alone(&mut self, member: MemberId) {
-        self.voters = vec![member];
-        self.learners.clear();
-    }
-
     pub(crate) fn remove(&mut self, member: MemberId, at: Index) {
         self.voters.retain(|m| *m != member);
         self.learners.retain(|m| *m != member);
@@ -87,6 +81,8 @@ impl Members {
         self.remove(member, at);
         self.voters.push(member);
         self.voters.sort();
+        let newest = &mut self.newest[member.slot.at()];
+        *newest = (*newest).max(member.incarnation);
     }
 
     pub fn encode(&self, w: &mut Writer) {

@@ -74,4 +74,18 @@ plait_base::planted_bugs! {
     FrameNotChecked,
     /// A failed write, as on a full disk, is treated as done.
     FailedWriteTaken,
+    /// A learner says that it serves, although it does not vote yet.
+    LearnerServes,
+    /// A learner is counted as a voter when it is decided whether the remaining copies are a majority.
+    LearnerCounted,
+    /// Forced recovery removes the members of the checkpoint, and overlooks the changes in the log after it.
+    BootstrapFromCheckpoint,
+    /// The only voter does not start until a learner has vouched for its log, although all learners may be lost.
+    OnlyVoterAwaitsWitness,
+    /// A snapshot that is being read back is dropped when the leader offers a newer one.
+    WholeSnapshotDropped,
+    /// A snapshot is dropped if the term has changed during its transfer.
+    SnapshotBoundToTerm,
+    /// The entries after a snapshot are not kept beyond the usual size of the log while the snapshot is transferred.
+    LogCutUnderTransfer,
 }

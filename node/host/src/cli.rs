@@ -244,6 +244,10 @@ fn init(config: &Config) -> Exit {
 
 /// Opens the node's files as at startup, and returns its status. Changes nothing.
 pub fn examine(config: &Config) -> Result<plait_replica::Status, Exit> {
+    open_unstarted(config).map(|replica| replica.status(Kernel.now()))
+}
+
+fn open_unstarted(config: &Config) -> Result<plait_replica::Replica, Exit> {
     let _lock = dir::open(&config.data_dir)?;
     let (report, _done) = Report::new();
     let (mut files, mut checkpoints, mut contents) = open_disks(config, false, report)?;
@@ -256,8 +260,8 @@ pub fn examine(config: &Config) -> Result<plait_replica::Status, Exit> {
 
 /// Prints the log positions of the node's files as one JSON document.
 fn check(config: &Config) -> Exit {
-    let status = match examine(config) {
-        Ok(status) => status,
+    let (status, reach) = match open_unstarted(config) {
+        Ok(replica) => (replica.status(Kernel.now()), replica.reach()),
         Err(exit) => return exit,
     };
     let document = serde_json::json!({
@@ -266,6 +270,7 @@ fn check(config: &Config) -> Exit {
         "term": status.term,
         "log_end": status.durable_index,
         "committed": status.commit_index,
+        "reach": reach,
     });
     show(&format!("{document}\n"))
 }

@@ -113,8 +113,11 @@ pub struct Account {
     pub slot: Slot,
     pub status: plait_replica::Status,
     pub draining: bool,
-    /// True until a forced recovery is complete and on disk.
+    /// True until the last change of membership is on disk.
     pub recovering: bool,
+    /// `None` until the node has joined.
+    pub reach: Option<plait_base::reach::Reach>,
+    pub receiving: Option<plait_replica::Receiving>,
     pub peers: [PeerAccount; 3],
     pub disk: crate::disk::Figures,
     pub requests: u64,
@@ -153,7 +156,17 @@ impl Account {
             return Some("it reaches no other node".into());
         }
         let leader = status.leader.map_or("no leader is known".to_owned(), |slot| format!("{slot} leads"));
-        Some(format!("it is {} and not Synced; {leader}", status.state.word()))
+        let doing = match self.receiving {
+            Some(it) if it.reads_back => {
+                format!("; it checks the {} MiB that {} has sent", it.bytes >> 20, it.from)
+            }
+            Some(it) => format!("; it has got {} MiB of all data from {}", it.bytes >> 20, it.from),
+            None if status.member.is_some_and(|me| !status.voters.contains(&me)) => {
+                "; it does not vote yet".into()
+            }
+            None => String::new(),
+        };
+        Some(format!("it is {} and not Synced; {leader}{doing}", status.state.word()))
     }
 }
 

@@ -105,6 +105,7 @@ impl Frame {
 impl Replica {
     /// Handles a frame from a peer. A frame that cannot be read is ignored and reported as an event.
     pub(crate) fn received(&mut self, now: Now, from: Slot, bytes: &Bytes) {
+        self.incoming.iter_mut().for_each(|incoming| incoming.heard(now, from));
         match Frame::decode_as(self.config.versions, from, bytes) {
             Ok(Frame::Consensus(envelope)) => self.consensus.receive(now, from, envelope),
             Ok(Frame::Snapshot(message)) => self.transfer_received(now, from, message),

@@ -53,8 +53,8 @@ pub struct Replica {
     pub(crate) prepared: Option<Prepared>,
     pub(crate) incoming: Option<Incoming>,
     pub(crate) backup: Option<crate::backup::Backup>,
-    /// Sender, index and term of a snapshot that was offered while no checkpoint location was free.
-    pub(crate) offer: Option<(Slot, Index, Term)>,
+    /// Sender and index of a snapshot that was offered while no checkpoint location was free.
+    pub(crate) offer: Option<(Slot, Index)>,
     pub(crate) counters: Counters,
     pub(crate) heard: Heard,
     pub(crate) purging: crate::purge::Purging,
@@ -320,7 +320,7 @@ impl Replica {
             Effect::Unresolved { id, sent } => self.unresolved(now, id, sent),
             Effect::ReadIndex { room, round, index } => self.read_index_known(room, round, index),
             Effect::PeerApplied { slot, room, index, chain } => self.compare_chains(slot, room, index, chain),
-            Effect::SnapshotOffered { from, index, term } => self.snapshot_offered(now, from, index, term),
+            Effect::SnapshotOffered { from, index } => self.snapshot_offered(now, from, index),
             Effect::SnapshotInstalled { index } => self.snapshot_installed(now, index),
             Effect::Reseed { why } => self.stop(Stop::Reseed { why }),
             Effect::Event(event) => self.event(Event::Consensus(event)),

@@ -3,8 +3,10 @@
 //! Consensus decides that a node needs a snapshot. The donor pins its state at one position and continues to serve.
 //! The receiver fetches one chunk at a time, writes it as a checkpoint, and asks again if no answer comes. The
 //! snapshot replaces the receiver's log only when all of it is on disk and was read back.
+//! Invariant: no step has a deadline. A transfer ends early only if its donor is silent or has lost the state, if a
+//! write fails, or if the log makes it needless. A snapshot that has arrived whole is never given up for another one.
 
-use crate::api::{Output, Stop};
+use crate::api::{Output, Receiving, Stop};
 use crate::checkpoint::{Generation, store_rows};
 use crate::event::Event;
 use crate::head::Head;
@@ -12,6 +14,7 @@ use crate::mail::Frame;
 use crate::node::{Replica, local, map_key};
 use crate::rooms::{Importer, Mark, Position, Rooms};
 use plait_base::{Bytes, Index, Lane, Mono, Now, Reader, Seqno, Slot, Term, Writer, codec, kv};
+use plait_consensus::zoo::{self, Bug};
 
 /// A message between the donor and the receiver of a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,12 +75,19 @@ pub(crate) struct Prepared {
 pub(crate) struct Incoming {
     from: Slot,
     index: Index,
+    /// This node's term when the transfer began. Only a planted bug cares.
+    term: Term,
     generation: u64,
+    stage: Stage,
+    /// Size of the chunks that have arrived.
+    bytes: u64,
     importer: Option<Importer>,
     plain: kv::Plain,
     cursor: Bytes,
     /// The next step, once the current batch of rows is written.
     then: Option<Then>,
+    /// When the donor last sent anything, and when the last chunk arrived or was written.
+    donor_heard: Mono,
     last_heard: Mono,
     last_asked: Mono,
     /// Ticks after which a request without an answer is repeated.
@@ -85,18 +95,31 @@ pub(crate) struct Incoming {
     ready: Option<(Head, Rooms)>,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    Fetching,
+    ReadingBack,
+    /// The snapshot is a valid checkpoint, and waits until this node follows a leader.
+    Stored,
+    /// Consensus is replacing the log.
+    Installing,
+}
+
 enum Then {
     Fetch(Bytes),
     Finish(Bytes),
 }
 
-/// Number of ticks without a fetch request after which the donor releases its pinned state.
+/// The donor releases its pinned state if no node has asked for it, or said that it receives it, for this many ticks.
 const PINNED_TICKS: u32 = 400;
-/// If no answer arrives, the receiver repeats its request after `FETCH_AGAIN_TICKS` ticks, and gives up after
-/// `GIVE_UP_TICKS` ticks. Each repetition doubles the wait, up to `FETCH_AGAIN_TICKS_MAX`, so that copies of a chunk do
-/// not fill a slow link. A prompt answer halves it again.
+/// If no answer arrives, the receiver repeats its request after `FETCH_AGAIN_TICKS` ticks. Each repetition doubles the
+/// wait, up to `FETCH_AGAIN_TICKS_MAX`, so that copies of a chunk do not fill a slow link. A prompt answer halves it
+/// again.
 const FETCH_AGAIN_TICKS: u32 = 20;
-const FETCH_AGAIN_TICKS_MAX: u32 = 160;
+const FETCH_AGAIN_TICKS_MAX: u32 = 5120;
+/// If the donor sends nothing at all for `DOUBT_TICKS` ticks, the receiver accepts another offer. After `GIVE_UP_TICKS`
+/// ticks it gives up without one.
+const DOUBT_TICKS: u32 = 120;
 const GIVE_UP_TICKS: u32 = 400;
 
 fn encode_chunk(rows: &[(Bytes, Option<Bytes>)], next: Option<&[u8]>, head: &Bytes) -> Bytes {
@@ -124,6 +147,15 @@ fn decode_chunk(chunk: &Bytes) -> Result<(Rows, Then), codec::Error> {
     let then = if r.bool()? { Then::Fetch(own(r.bytes()?)) } else { Then::Finish(own(r.bytes()?)) };
     r.end()?;
     Ok((rows, then))
+}
+
+impl Incoming {
+    /// Notes that a frame of any kind has arrived from a node.
+    pub fn heard(&mut self, now: Now, from: Slot) {
+        if from == self.from {
+            self.donor_heard = now.mono;
+        }
+    }
 }
 
 impl Replica {
@@ -166,7 +198,10 @@ impl Replica {
 
     fn snapshot_fetch(&mut self, now: Now, from: Slot, index: Index, cursor: &Bytes) {
         self.consensus.snapshot_fetched(now, from);
-        let Some(prepared) = self.prepared.as_mut().filter(|p| p.at.index == index && p.head.is_some())
+        // No transfer begins if the log no longer joins on to the snapshot.
+        let is_useful = !cursor.is_empty() || index.next() >= self.consensus.first_index();
+        let Some(prepared) =
+            self.prepared.as_mut().filter(|p| p.at.index == index && p.head.is_some() && is_useful)
         else {
             return self.transfer(from, Message::Gone { index });
         };
@@ -187,10 +222,27 @@ impl Replica {
         self.transfer(from, Message::Chunk { index, cursor: cursor.clone(), chunk: bytes });
     }
 
-    pub(crate) fn snapshot_offered(&mut self, now: Now, from: Slot, index: Index, term: Term) {
+    /// The snapshot that this node is receiving, if any.
+    pub fn receiving(&self) -> Option<Receiving> {
+        let Incoming { from, bytes, stage, .. } = *self.incoming.as_ref()?;
+        Some(Receiving { from, bytes, reads_back: stage == Stage::ReadingBack })
+    }
+
+    /// True if this node waits for a chunk, and has heard nothing from the donor for this many ticks.
+    fn is_donor_silent(&self, now: Now, ticks: u32) -> bool {
+        self.incoming.as_ref().is_some_and(|incoming| {
+            let silence = now.mono.since(incoming.donor_heard.max(incoming.last_heard));
+            incoming.stage == Stage::Fetching
+                && incoming.then.is_none()
+                && silence > self.config.limits.tick * ticks
+        })
+    }
+
+    pub(crate) fn snapshot_offered(&mut self, now: Now, from: Slot, index: Index) {
         if let Some(incoming) = &self.incoming {
-            let stale = now.mono.since(incoming.last_heard) > self.config.limits.tick * FETCH_AGAIN_TICKS * 2;
-            if (incoming.from == from && incoming.index == index) || !stale {
+            let is_stale = self.is_donor_silent(now, DOUBT_TICKS)
+                || zoo::on(Bug::WholeSnapshotDropped) && incoming.stage == Stage::ReadingBack;
+            if (incoming.from == from && incoming.index == index) || !is_stale {
                 return;
             }
             self.drop_incoming("a newer one was offered");
@@ -198,7 +250,7 @@ impl Replica {
         // The snapshot needs a free storage location, and the kernel's cache of the files must have expired. Keep the
         // offer, because the next one would not come soon.
         if self.checkpoints.is_busy() || !self.files.kernel.is_empty(now.mono) {
-            self.offer = Some((from, index, term));
+            self.offer = Some((from, index));
             return;
         }
         self.offer = None;
@@ -208,7 +260,10 @@ impl Replica {
         self.incoming = Some(Incoming {
             from,
             index,
+            term: self.consensus.term(),
             generation,
+            stage: Stage::Fetching,
+            bytes: 0,
             importer: Some(Importer::new(
                 self.config.limits.store.clone(),
                 map_key(&self.config),
@@ -217,11 +272,13 @@ impl Replica {
             plain: kv::Plain::default(),
             cursor: Bytes::new(),
             then: None,
+            donor_heard: now.mono,
             last_heard: now.mono,
             last_asked: now.mono,
             patience: FETCH_AGAIN_TICKS,
             ready: None,
         });
+        self.consensus.snapshot_expected(Some(index));
         self.checkpoint(kv::Op::Begin { generation, over: None });
         self.event(Event::SnapshotBegun { from, index });
         self.transfer(from, Message::Fetch { index, cursor: Bytes::new() });
@@ -229,8 +286,8 @@ impl Replica {
 
     /// Tries again to accept the pending snapshot offer, unless the commit index has already reached the snapshot.
     pub(crate) fn take_up_offer(&mut self, now: Now) {
-        if let Some((from, index, term)) = self.offer.take().filter(|o| o.1 > self.consensus.commit()) {
-            self.snapshot_offered(now, from, index, term);
+        if let Some((from, index)) = self.offer.take().filter(|o| o.1 > self.consensus.commit()) {
+            self.snapshot_offered(now, from, index);
         }
     }
 
@@ -238,7 +295,7 @@ impl Replica {
         let Some(incoming) = self.incoming.as_mut().filter(|i| i.from == from && i.index == index) else {
             return;
         };
-        if incoming.cursor != *cursor || incoming.then.is_some() || incoming.ready.is_some() {
+        if incoming.cursor != *cursor || incoming.then.is_some() || incoming.stage != Stage::Fetching {
             return;
         }
         if now.mono.since(incoming.last_heard.max(incoming.last_asked))
@@ -247,6 +304,7 @@ impl Replica {
             incoming.patience = (incoming.patience / 2).max(FETCH_AGAIN_TICKS);
         }
         incoming.last_heard = now.mono;
+        incoming.bytes += chunk.len() as u64;
         let generation = incoming.generation;
         let taken = decode_chunk(chunk).and_then(|(rows, then)| {
             let importer = incoming.importer.as_mut().expect("the importer is there until the end");
@@ -284,7 +342,7 @@ impl Replica {
                 match finished {
                     Ok((head, rooms)) => {
                         let digest = kv::digest(&rooms.hash(), &incoming.plain);
-                        incoming.ready = Some((head, rooms));
+                        (incoming.stage, incoming.ready) = (Stage::ReadingBack, Some((head, rooms)));
                         self.checkpoint(kv::Op::Finish { generation, head: bytes, digest });
                     }
                     Err(why) => self.drop_incoming(&why),
@@ -313,14 +371,29 @@ impl Replica {
             kv::Answer::Done { generation } => {
                 let (from, index) = (incoming.from, incoming.index);
                 let seqno = incoming.ready.as_ref().map_or(Seqno::ZERO, |(head, _)| head.seqno);
-                self.checkpoints.receiving = None;
+                incoming.stage = Stage::Stored;
                 self.checkpoints.done(Generation { number: generation, index, seqno });
                 self.counters.snapshots_received += 1;
                 self.event(Event::SnapshotReceived { from, index, seqno });
-                if !self.consensus.snapshot_ready(now, index) {
-                    self.drop_incoming("the log has come as far by itself, or from another leader");
-                }
+                self.install_stored(now);
             }
+        }
+    }
+
+    /// Hands a stored snapshot to consensus, as soon as this node follows a leader.
+    fn install_stored(&mut self, now: Now) {
+        let Some(incoming) = self.incoming.as_mut().filter(|i| i.stage == Stage::Stored) else { return };
+        if zoo::on(Bug::SnapshotBoundToTerm) && incoming.term != self.consensus.term() {
+            return self.drop_incoming("it is from another leader");
+        }
+        if self.consensus.leader().is_none() || self.consensus.leads() {
+            return;
+        }
+        let (head, _) = incoming.ready.as_ref().expect("a stored snapshot is in memory too");
+        if self.consensus.snapshot_ready(now, incoming.index, head.term, &head.members) {
+            incoming.stage = Stage::Installing;
+        } else {
+            self.drop_incoming("the log has come as far by itself");
         }
     }
 
@@ -341,13 +414,17 @@ impl Replica {
         self.reset_cache(now, old.cache.state);
         self.reset_files(now.mono);
         self.prepared = None;
-        self.checkpoints.mark = None;
+        (self.checkpoints.mark, self.checkpoints.receiving) = (None, None);
         self.checkpoints.measure_from(self.consensus.log_appended_bytes());
         self.consensus.state_installed(head.members, &self.rooms.chains());
     }
 
     fn snapshot_gone(&mut self, from: Slot, index: Index) {
-        if self.incoming.as_ref().is_some_and(|i| i.from == from && i.index == index && i.ready.is_none()) {
+        if self
+            .incoming
+            .as_ref()
+            .is_some_and(|i| i.from == from && i.index == index && i.stage == Stage::Fetching)
+        {
             self.drop_incoming("the donor no longer has it");
         }
     }
@@ -358,6 +435,7 @@ impl Replica {
         if incoming.then.is_none() {
             self.checkpoints.receiving = None;
         }
+        self.consensus.snapshot_expected(None);
         self.event(Event::SnapshotFailed { from: incoming.from, index: incoming.index, why: why.to_owned() });
     }
 
@@ -365,27 +443,33 @@ impl Replica {
     pub(crate) fn tick_transfers(&mut self, now: Now) {
         self.take_up_offer(now);
         let tick = self.config.limits.tick;
-        if self.prepared.as_ref().is_some_and(|p| now.mono.since(p.last_used) > tick * PINNED_TICKS) {
+        let is_unused = |prepared: &Prepared| {
+            let awaited = self.consensus.snapshot_awaited(prepared.at.index);
+            let awaited =
+                awaited.filter(|_| !zoo::on(Bug::WholeSnapshotDropped)).unwrap_or(prepared.last_used);
+            now.mono.since(prepared.last_used.max(awaited)) > tick * PINNED_TICKS
+        };
+        if self.prepared.as_ref().is_some_and(is_unused) {
             let prepared = self.prepared.take().expect("it was there a moment ago");
             if prepared.head.is_none() {
                 self.rooms.unpin(&prepared.mark);
             }
             self.consensus.snapshot_prepared(None);
         }
-        let Some(incoming) = &mut self.incoming else { return };
-        if incoming.ready.is_some() {
-            return;
+        self.install_stored(now);
+        if self.is_donor_silent(now, GIVE_UP_TICKS) {
+            return self.drop_incoming("the donor is silent");
         }
-        if incoming.index <= self.consensus.commit() {
+        let Some(incoming) = &mut self.incoming else { return };
+        if matches!(incoming.stage, Stage::Fetching | Stage::Stored)
+            && incoming.index <= self.consensus.commit()
+        {
             return self.drop_incoming("the log has come as far by itself");
         }
-        if incoming.then.is_some() {
+        if incoming.stage != Stage::Fetching || incoming.then.is_some() {
             return;
         }
         let silence = now.mono.since(incoming.last_heard);
-        if silence > tick * GIVE_UP_TICKS {
-            return self.drop_incoming("the donor is silent");
-        }
         let (from, index, cursor) = (incoming.from, incoming.index, incoming.cursor.clone());
         if silence.min(now.mono.since(incoming.last_asked)) > tick * incoming.patience {
             (incoming.last_asked, incoming.patience) =

@@ -67,6 +67,7 @@ const INVARIANTS = {
   list: "A list only grows: each read is the beginning of every longer one and shows what was acknowledged before.",
   live: "When the faults are over, everything is available again within a bound.",
   orders: "In no state is there a row without its parent.",
+  recovery: "A cluster that has a sound copy serves again, and a node that is sent all data needs it only once.",
   seats: "In no state do two rows stand in one place.",
   skew: "Of each pair at least one is on duty: no write skew.",
   stall: "Two sound nodes are enough: they answer, and soon, whatever the third does.",

@@ -22,6 +22,7 @@ pub mod loss;
 pub mod names;
 pub mod orders;
 pub mod queue;
+pub mod recovery;
 pub mod renewal;
 pub mod seats;
 pub mod silence;

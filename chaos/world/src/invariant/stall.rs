@@ -73,9 +73,12 @@ fn touched(kind: &FaultKind) -> Vec<Slot> {
         | Duplicate { .. }
         | Reorder { .. }
         | Flip { .. } => Slot::ALL.to_vec(),
-        KillAll {} | PowerOff { .. } | Upgrade { .. } | Sleep {} | PackRot { restart: true } => {
-            Slot::ALL.to_vec()
-        }
+        ForcedWipe { .. }
+        | KillAll {}
+        | PowerOff { .. }
+        | Upgrade { .. }
+        | Sleep {}
+        | PackRot { restart: true } => Slot::ALL.to_vec(),
         other => other.slots().into_iter().filter_map(Slot::new).collect(),
     }
 }

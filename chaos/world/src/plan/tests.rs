@@ -13,11 +13,11 @@ fn a_plan_comes_back_from_its_file() {
 #[test]
 fn every_name_stands_at_its_place() {
     let mut seen = [false; FaultKind::NAMES.len()];
-    for seed in 0..500 {
-        for fault in draw(seed, "swarm-std").expect("the profile exists").faults {
+    for (seed, profile) in (0..500).flat_map(|seed| [(seed, "swarm-std"), (seed, RECOVERIES)]) {
+        for fault in draw(seed, profile).expect("the profile exists").faults {
             let json = serde_json::to_value(&fault).expect("a fault is JSON");
             assert_eq!(json["kind"], fault.kind.name());
-            seen[fault.kind.at()] = true;
+            seen[fault.kind.at()] |= fault.kind.is_of_recoveries() == (profile == RECOVERIES);
         }
     }
     assert_eq!(seen, [true; FaultKind::NAMES.len()], "500 seeds have every kind of fault");

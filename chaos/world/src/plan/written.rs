@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 /// Unless the plan says otherwise, clients go on for this long after the last fault has ended.
 const CALM_MS: u64 = 5000;
 /// The fields of a fault that hold a node.
-const NODES: [&str; 5] = ["node", "a", "b", "from", "to"];
+const NODES: [&str; 6] = ["node", "other", "a", "b", "from", "to"];
 
 pub(super) fn complete(text: &str) -> Result<Plan, BadPlan> {
     let bad = |error: serde_json::Error| BadPlan::Json(error.to_string());

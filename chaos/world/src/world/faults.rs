@@ -3,7 +3,7 @@
 //! A fault is skipped if it cannot strike (the node is already down), or if no system could survive it (it
 //! would destroy the last intact copy). A skipped fault counts as having no effect. At any time at most one
 //! node's durable state is destroyed, and only while the other two are intact. So every violation is a bug,
-//! not bad luck.
+//! not bad luck. The faults of an operator, which can destroy more, are in `operator`.
 
 use super::host::Copy;
 use super::net::Rule;
@@ -120,7 +120,10 @@ impl World {
                     self.blame(fault);
                 }
             }
-            FaultKind::CrashLoop { .. } => self.relapse(fault),
+            FaultKind::CrashLoop { .. } | FaultKind::WipeNext { .. } | FaultKind::ForcedWipe { .. } => {
+                self.relapse(fault)
+            }
+            FaultKind::SlowTransfer { node, .. } => self.host(slot(node)).slow_transfer = Some(fault),
             FaultKind::Flip { per_mille } => self.everywhere(fault, Rule::Flip { per_mille }),
             FaultKind::Misdirect { node } => self.rot(fault, slot(node), true),
             FaultKind::Full { node } => self.host(slot(node)).disk_full = Some(fault),
@@ -233,7 +236,12 @@ impl World {
                 let host = self.host(slot(node));
                 host.disk_full = host.disk_full.filter(|f| *f != fault);
             }
+            FaultKind::SlowTransfer { node, .. } => {
+                self.host(slot(node)).slow_transfer.take_if(|f| *f == fault);
+            }
             FaultKind::WallJump { .. }
+            | FaultKind::WipeNext { .. }
+            | FaultKind::ForcedWipe { .. }
             | FaultKind::CrashLoop { .. }
             | FaultKind::Upgrade { .. }
             | FaultKind::PackRot { .. } => {}
@@ -268,6 +276,11 @@ impl World {
             FaultKind::CrashLoop { node, every_ms, down_us } => (node, every_ms, down_us),
             FaultKind::Upgrade { clean, down_ms } => return self.roll(fault, clean, down_ms),
             FaultKind::OldCopy { node, .. } => return self.put_copy_back(fault, slot(node)),
+            FaultKind::WipeNext { node } => return self.wipe_next(fault, slot(node)),
+            FaultKind::ForcedWipe { node, other } => {
+                let lost: Vec<Slot> = [node].into_iter().chain(other).map(slot).collect();
+                return self.forced_wipe(fault, &lost);
+            }
             _ => return,
         };
         if self.die(slot(node), Death::Kill) {

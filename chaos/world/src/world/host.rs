@@ -8,6 +8,7 @@ use super::contents::SimContents;
 use super::disk::SimDisk;
 use super::kv::SimKv;
 use super::points::CrashOn;
+use crate::invariant::recovery::Transfer;
 use plait_base::{Index, Mono, Slot};
 use plait_replica::{Input, Replica};
 use std::collections::VecDeque;
@@ -44,6 +45,7 @@ pub struct Host {
     pub pack_sync_error: Option<usize>,
     pub kv_error: Option<usize>,
     pub disk_full: Option<usize>,
+    pub slow_transfer: Option<usize>,
     /// The active `BadEntry` fault: its index in the plan, and the log entry that the node must not try to apply.
     pub bad_entry: Option<(usize, Index)>,
     pub crash_on: Option<CrashOn>,
@@ -75,6 +77,10 @@ pub struct Host {
     /// this node writes a checkpoint. Both are derived from this node's events.
     pub receives_from: Option<Slot>,
     pub writes_checkpoint: bool,
+    /// The last slow transfer to this process, until the process serves.
+    pub transfer: Option<Transfer>,
+    /// Set while each start of this node is a forced recovery: the time of the last one.
+    pub bootstraps_since: Option<u64>,
     /// True if a snapshot has replaced the log and no checkpoint has been written since. In that case, the older
     /// of the two checkpoint generations is unusable.
     pub one_generation: bool,
@@ -123,6 +129,7 @@ impl Host {
             pack_sync_error: None,
             kv_error: None,
             disk_full: None,
+            slow_transfer: None,
             bad_entry: None,
             crash_on: None,
             marked_end: None,
@@ -140,6 +147,8 @@ impl Host {
             refreshed_ns: 0,
             receives_from: None,
             writes_checkpoint: false,
+            transfer: None,
+            bootstraps_since: None,
             one_generation: false,
             stable: 0,
             counter: 0,
@@ -167,5 +176,7 @@ impl Host {
         self.caught_up = false;
         self.receives_from = None;
         self.writes_checkpoint = false;
+        self.transfer = None;
+        self.kv_due_ns = 0;
     }
 }

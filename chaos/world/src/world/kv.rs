@@ -41,7 +41,7 @@ impl SimKv {
                 if fail =>
             {
                 self.generations.remove(&generation);
-                failed(generation, "no space left on device (injected)")
+                failed(generation, INJECTED)
             }
             Op::Write { generation, rows } => match self.generations.get_mut(&generation) {
                 None => failed(generation, "a write to a generation that was given up"),
@@ -151,6 +151,9 @@ impl SimKv {
 /// Error text for a `Finish` whose digest does not match the written rows. This error is caused by the node,
 /// not by an injected fault.
 pub const MISMATCH: &str = "the rows that were read back do not have the digest that was announced";
+
+/// Error text for an operation that a fault has made fail.
+pub const INJECTED: &str = "no space left on device (injected)";
 
 fn failed(generation: u64, why: &str) -> Done {
     Done::Answer(Answer::Failed { generation, why: why.to_owned() })

@@ -16,6 +16,7 @@ mod faults;
 mod host;
 pub mod kv;
 pub mod net;
+mod operator;
 mod output;
 mod packs;
 mod peers;
@@ -355,6 +356,7 @@ impl World {
                 host.destroyed = false;
                 host.caught_up = true;
                 host.from_copy = false;
+                host.transfer = None;
                 let back = [
                     (std::mem::take(&mut host.log_damaged), Mark::DamageReplaced),
                     (std::mem::take(&mut host.wiped), Mark::WipedRejoined),
@@ -368,6 +370,7 @@ impl World {
                 self.judge.broken("panic", format!("{slot} writes to {file}, which is not on its disk"));
             }
         }
+        self.tend_bootstrap();
         self.scrub_packs();
         self.sweep_clients();
         if self.ending {

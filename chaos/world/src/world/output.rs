@@ -136,7 +136,8 @@ impl World {
 
     fn checkpoint_later(&mut self, slot: Slot, op: kv::Op) {
         let kv_us = self.plan.disk.kv_us;
-        let wait_ns = self.draws(slot, "kv").between(kv_us * 500, kv_us * 1500);
+        let wait_ns = self.draws(slot, "kv").between(kv_us * 500, kv_us * 1500)
+            + self.transfer_delay_ns(slot, matches!(op, kv::Op::Finish { .. }));
         let now_ns = self.now_ns;
         let host = self.host(slot);
         host.kv_due_ns = host.kv_due_ns.max(now_ns) + wait_ns;
@@ -203,8 +204,12 @@ impl World {
             Event::SnapshotBegun { from, .. } => {
                 self.host(slot).receives_from = Some(from);
                 self.host(slot).caught_up = false;
+                self.transfer_begun(slot);
             }
-            Event::SnapshotFailed { .. } => self.host(slot).receives_from = None,
+            Event::SnapshotFailed { index, why, .. } => {
+                self.host(slot).receives_from = None;
+                self.transfer_failed(slot, index, &why);
+            }
             Event::SnapshotReceived { .. } => {
                 self.host(slot).receives_from = None;
                 self.counts.snapshots += 1;
@@ -215,7 +220,10 @@ impl World {
                 self.host(slot).one_generation = false;
             }
             Event::CheckpointFailed { .. } => self.host(slot).writes_checkpoint = false,
-            Event::Consensus(Consensus::SnapshotInstalled { .. }) => self.host(slot).one_generation = true,
+            Event::Consensus(Consensus::SnapshotInstalled { .. }) => {
+                self.host(slot).one_generation = true;
+                self.transfer_installed(slot);
+            }
             Event::Consensus(Consensus::LeaderChanged { .. }) if self.write_under_way(|at| at == slot) => {
                 self.marks.set(Mark::LeaderChangedWithWrite);
             }

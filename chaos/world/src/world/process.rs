@@ -52,13 +52,14 @@ impl World {
         let life = host.life;
         self.judge.losses.started(slot);
         self.judge.kernels.started(slot);
-        let host = self.host(slot);
+        let host = &mut self.hosts[slot.at()];
         let avoid = host.bad_entry.map(|(_, index)| index);
+        host.bootstraps_since = host.bootstraps_since.and(Some(self.now_ns));
         let config = Config {
             slot,
             cluster: self.cluster,
             nonce: draw::draw(self.plan.seed, draw::stream("nonce"), slot.get().into(), life.into()) | 1,
-            bootstrap: false,
+            bootstrap: host.bootstraps_since.is_some(),
             single: self.plan.single,
             avoid,
             reads: if self.plan.index_reads.contains(&slot.get()) { Reads::Index } else { Reads::Lease },

@@ -18,6 +18,17 @@ pub async fn explain(ctx: &Context, slot: Slot, fail: Fail, other: impl Fn(Slot)
     Fail { why: format!("{found}\n{}", fail.why), next, ..fail }
 }
 
+/// Adds what keeps a started node from serving, and the command that ends it, if the supervisor knows. A node that
+/// joins may need both other nodes.
+pub(super) fn name_obstacle(ctx: &Context, view: &View, slot: Slot, fail: Fail) -> Fail {
+    let mut nodes = [slot].into_iter().chain(slot.others()).filter(|_| view.nodes.len() > 1);
+    match nodes.find_map(|node| cause(view, node)) {
+        Some((found, mend)) => Fail { why: format!("{found}\n{}", fail.why), ..fail }
+            .next(format!("end the fault: {}", ctx.command(&mend))),
+        None => fail,
+    }
+}
+
 /// Why a node can't serve, and the command that ends this.
 fn cause(view: &View, slot: Slot) -> Option<(String, String)> {
     match view.node(slot).state {

@@ -4,6 +4,7 @@ use crate::account;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::fail::{Fail, Res};
+use crate::ops::copies::Copies;
 use crate::ops::ready;
 use crate::slot::Slot;
 use crate::supervise::talk;
@@ -49,7 +50,9 @@ pub async fn wait(ctx: &Context, what: What, node: Option<Slot>) -> Res<Duration
         match holds(ctx, what, node).await? {
             Ok(()) => break,
             Err(why) if began.elapsed() >= patience => {
-                return Err(Fail::timeout(format!("not {word} after {}", text::span(patience)), why)
+                let fail = Fail::timeout(format!("not {word} after {}", text::span(patience)), why);
+                return Err(name_way_out(ctx, what, fail)
+                    .await
                     .next(ctx.command("status"))
                     .next("wait longer: --timeout 5m"));
             }
@@ -63,6 +66,14 @@ pub async fn wait(ctx: &Context, what: What, node: Option<Slot>) -> Res<Duration
     }
     step.done("");
     Ok(began.elapsed())
+}
+
+/// Adds the step that helps, if the nodes can't elect a leader.
+async fn name_way_out(ctx: &Context, what: What, fail: Fail) -> Fail {
+    let view = talk::view(&ctx.place).await.ok().filter(|view| what != What::Down && view.nodes.len() > 1);
+    let Some(view) = view else { return fail };
+    let copies = Copies::reported(ctx, Some(&view), &account::all(&ctx.place, ASK_MAX).await);
+    if copies.never_elect() { copies.advise(ctx, fail) } else { fail }
 }
 
 async fn holds(ctx: &Context, what: What, node: Option<Slot>) -> Res<Result<(), String>> {

@@ -7,10 +7,12 @@
 use super::{Effect, Member, SNAPSHOT_SILENCE_TICKS, hard_state};
 use crate::event::Event;
 use crate::log::Prepared;
+use crate::members::Members;
 use crate::message::Message;
 use crate::zoo::{self, Bug};
-use plait_base::{Bytes, Index, Lane, MemberId, Mono, Now, Room, Slot};
-use raft::eraftpb::{ConfChange, ConfChangeType, ConfState};
+use plait_base::reach::Reach;
+use plait_base::{Bytes, Incarnation, Index, Lane, MemberId, Mono, Now, Room, Slot};
+use raft::eraftpb::{ConfChange, ConfChangeType, ConfState, Entry, EntryType};
 use raft::{SnapshotStatus, StateRole};
 use std::collections::BTreeMap;
 
@@ -35,7 +37,12 @@ impl Member {
         }
         let (kind, member) = match group.members.in_slot(slot) {
             Some(old) => (ConfChangeType::RemoveNode, old),
-            None => (ConfChangeType::AddLearnerNode, group.members.next(slot)),
+            None => {
+                // After a forced recovery, this node may have heard from a member that its log never learned of.
+                let heard = Incarnation(group.witnesses.of(slot).epoch.incarnation().0 + 1);
+                let incarnation = group.members.next(slot).incarnation.max(heard);
+                (ConfChangeType::AddLearnerNode, MemberId { slot, incarnation })
+            }
         };
         self.propose_change(kind, member, nonce);
     }
@@ -46,47 +53,30 @@ impl Member {
         if group.raw.raft.has_pending_conf() {
             return;
         }
-        let mut change = ConfChange::default();
-        change.set_change_type(kind);
-        change.node_id = member.raft();
-        change.context = Bytes::copy_from_slice(&nonce.to_le_bytes());
-        let _ = group.raw.propose_conf_change(Vec::new(), change);
+        let _ = group.raw.propose_conf_change(Vec::new(), change(kind, member, nonce));
     }
 
     pub(super) fn change_members(&mut self, now: Now, index: Index, change: &ConfChange) {
         let group = &mut self.group;
-        let Some(member) = MemberId::from_raft(change.node_id) else {
-            // Raft has replaced an invalid change by an empty one.
-            return;
-        };
-        let nonce = <[u8; 8]>::try_from(&change.context[..]).map_or(0, u64::from_le_bytes);
-        let event = match change.get_change_type() {
-            ConfChangeType::AddNode => {
-                group.members.add_voter(member, index);
-                Event::VoterAdded { member }
-            }
-            ConfChangeType::AddLearnerNode => {
-                group.members.add_learner(member, nonce, index);
-                Event::LearnerAdded { member }
-            }
-            ConfChangeType::RemoveNode => {
-                group.lost.retain(|m| *m != member);
-                group.members.remove(member, index);
-                Event::MemberRemoved { member }
-            }
-        };
+        let Some(event) = apply(&mut group.members, index, change) else { return };
         group
             .raw
             .apply_conf_change(change)
             .unwrap_or_else(|why| panic!("a committed change of members is one that can be made: {why}"));
-        // A snapshot must list its receiver as a member, so a snapshot from before this change is useless.
-        group.raw.mut_store().prepared = None;
-        let removed_itself = change.get_change_type() == ConfChangeType::RemoveNode && member == group.member;
+        if matches!(event, Event::LearnerAdded { .. }) {
+            // A snapshot must list its receiver as a member, so a snapshot from before this change is useless.
+            group.raw.mut_store().prepared = None;
+        }
+        let me = group.member;
+        let was_promoted = matches!(event, Event::VoterAdded { member } if member == me);
+        let was_removed = matches!(event, Event::MemberRemoved { member } if member == me);
         self.event(event);
         self.note_commit();
-        if removed_itself {
-            self.effects
-                .push(Effect::Reseed { why: format!("{member} was removed from the group at {index}") });
+        if was_promoted {
+            self.group.promoted_at = self.group.noted_at;
+        }
+        if was_removed {
+            self.effects.push(Effect::Reseed { why: format!("{me} was removed from the group at {index}") });
         }
         self.observe(now);
     }
@@ -103,14 +93,49 @@ impl Member {
         self.group.noted_at = token;
     }
 
+    pub fn votes(&self) -> bool {
+        let group = &self.group;
+        group.members.is_voter(group.member) && self.durable >= group.promoted_at
+            || zoo::on(Bug::LearnerServes)
+    }
+
+    pub fn reach(&self) -> Option<Reach> {
+        let (group, committed) = (&self.group, self.commit());
+        let log = group.raw.store();
+        let (mut members, mut last) = (group.members.clone(), group.members.clone());
+        for entry in log.recent_after(group.applied) {
+            follow(&mut last, entry);
+            if entry.index <= committed.0 {
+                follow(&mut members, entry);
+            }
+        }
+        let ids = |list: &[MemberId]| list.iter().map(|member| member.raft()).collect::<Vec<_>>();
+        let voters = |members: &Members| match zoo::on(Bug::LearnerCounted) {
+            true => [ids(&members.voters), ids(&members.learners)].concat(),
+            false => ids(&members.voters),
+        };
+        let witnessed = self.config.slot.others().map(|slot| {
+            let known = group.witnesses.of(slot);
+            (MemberId { slot, incarnation: known.epoch.incarnation() }.raft(), known.record)
+        });
+        Some(Reach {
+            member: group.member.raft(),
+            last_term: log.term_at(log.last()).unwrap_or_default().0,
+            last_index: log.last().0,
+            committed: committed.0,
+            voters: voters(&members),
+            last_voters: voters(&last),
+            last_learners: ids(&last.learners),
+            unchecked_record: group.inquiry.is_some().then_some(group.found),
+            witnessed: witnessed.collect(),
+        })
+    }
+
     /// Leader, at a tick: promotes a learner to voter once it has caught up.
     pub(super) fn tick_members(&mut self) {
         let group = &self.group;
         if group.raw.raft.state != StateRole::Leader {
             return;
-        }
-        if let Some(member) = group.lost.last().copied() {
-            return self.propose_change(ConfChangeType::RemoveNode, member, 0);
         }
         let commit = group.raw.raft.raft_log.committed;
         let ready =
@@ -172,7 +197,7 @@ impl Member {
     }
 
     /// Adopts the members and the rooms' hash chains from a snapshot that was just installed.
-    pub fn state_installed(&mut self, members: crate::Members, chains: &BTreeMap<Room, u64>) {
+    pub fn state_installed(&mut self, members: Members, chains: &BTreeMap<Room, u64>) {
         let group = &mut self.group;
         group.members = members;
         for state in &mut group.rooms {
@@ -180,6 +205,50 @@ impl Member {
             state.told = Index::ZERO;
         }
     }
+}
+
+/// A change of membership. `nonce` identifies the attempt to join that has caused it, or is 0.
+pub(super) fn change(kind: ConfChangeType, member: MemberId, nonce: u64) -> ConfChange {
+    let mut change = ConfChange::default();
+    change.set_change_type(kind);
+    change.node_id = member.raft();
+    change.context = Bytes::copy_from_slice(&nonce.to_le_bytes());
+    change
+}
+
+/// The change of membership in an entry; `None` for other entries.
+pub(super) fn change_in(entry: &Entry) -> Option<ConfChange> {
+    (entry.get_entry_type() == EntryType::EntryConfChange).then(|| {
+        protobuf::Message::parse_from_bytes(&entry.data)
+            .unwrap_or_else(|why| panic!("entry {} was made by Raft itself and is whole: {why}", entry.index))
+    })
+}
+
+/// Applies an entry to `members`, if it changes them.
+pub(super) fn follow(members: &mut Members, entry: &Entry) {
+    if let Some(change) = change_in(entry) {
+        apply(members, Index(entry.index), &change);
+    }
+}
+
+/// Applies a change, and returns its event. `None`: Raft has replaced an invalid change by an empty one.
+fn apply(members: &mut Members, index: Index, change: &ConfChange) -> Option<Event> {
+    let member = MemberId::from_raft(change.node_id)?;
+    Some(match change.get_change_type() {
+        ConfChangeType::AddNode => {
+            members.add_voter(member, index);
+            Event::VoterAdded { member }
+        }
+        ConfChangeType::AddLearnerNode => {
+            let nonce = <[u8; 8]>::try_from(&change.context[..]).map_or(0, u64::from_le_bytes);
+            members.add_learner(member, nonce, index);
+            Event::LearnerAdded { member }
+        }
+        ConfChangeType::RemoveNode => {
+            members.remove(member, index);
+            Event::MemberRemoved { member }
+        }
+    })
 }
 
 pub(super) fn conf_state(voters: &[MemberId], learners: &[MemberId]) -> ConfState {

@@ -4,6 +4,7 @@
 //! module covers one task of a member.
 
 mod fast_quorum;
+mod forced;
 mod guard;
 mod handover;
 mod leases;
@@ -14,6 +15,7 @@ mod proposing;
 mod quiet;
 mod reads;
 mod ready;
+mod refill;
 #[cfg(test)]
 mod tests;
 mod witness;
@@ -69,6 +71,8 @@ pub struct Config {
     pub segment_bytes: u64,
     /// Above this log size in bytes, old entries are no longer kept for other members.
     pub log_bytes_max: u64,
+    /// The same for a member that receives a snapshot, or catches up after one.
+    pub log_refill_bytes_max: u64,
     /// Size of the entries that are kept in memory, in bytes. Older ones are read back from disk.
     pub log_memory_bytes: u64,
 }
@@ -115,7 +119,6 @@ pub enum Effect {
     SnapshotOffered {
         from: Slot,
         index: Index,
-        term: Term,
     },
     /// The snapshot at `index` has replaced the log. The caller must replace the state now.
     SnapshotInstalled {
@@ -207,11 +210,11 @@ struct Group {
     /// Number of heartbeat rounds that leases have waited for.
     rounds: u64,
     snapshots: BTreeMap<Slot, Mono>,
-    /// Forced recovery: lost members that must still be removed through a log entry.
-    lost: Vec<MemberId>,
     /// Once the write with this token is durable, a restart will find the current members.
     noted_at: u64,
-    offered: Option<raft::eraftpb::Message>,
+    /// Once the write with this token is durable, a restart will find that this node was made a voter.
+    promoted_at: u64,
+    refill: refill::Refill,
 }
 
 struct RoomState {
@@ -294,7 +297,9 @@ impl Member {
         if !self.witness(from, envelope.confirmed) {
             return self.answer_inquiry(from, envelope.confirmed.epoch);
         }
-        self.group.peers[from.at()] = PeerLog { stored: envelope.stored, heard: Some(now.mono) };
+        let peer = &mut self.group.peers[from.at()];
+        let refilled = if envelope.messages.is_empty() { Some(now.mono) } else { peer.refilled };
+        *peer = PeerLog { stored: envelope.stored, heard: Some(now.mono), refilled };
         for message in envelope.messages {
             self.handle(now, from, envelope.from, message);
         }
@@ -391,6 +396,7 @@ impl Member {
         self.repeat_stable(beats);
         self.tick_members();
         self.tick_snapshots(now);
+        self.tick_refill();
         self.tick_old_entries(now);
     }
 
@@ -486,7 +492,7 @@ impl Member {
             return;
         }
         let from = self.member();
-        let (confirmed, stored) = (self.confirmed(), self.durable_index().min(self.commit()));
+        let (confirmed, stored) = (self.confirmed(), self.stored());
         self.share_frames();
         let waiting = self.waiting_appends();
         for ((to, lane), messages) in self.outbox.extract_if(.., |(to, _), _| Some(*to) != waiting) {
@@ -581,7 +587,7 @@ impl Member {
     }
 
     pub fn recovering(&self) -> bool {
-        !self.group.lost.is_empty() || self.durable < self.group.noted_at
+        self.durable < self.group.noted_at
     }
 
     pub fn log_bytes(&self) -> u64 {

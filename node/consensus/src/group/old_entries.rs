@@ -3,13 +3,15 @@
 //! A member that was away needs the entries that it missed. While the other nodes still have these entries,
 //! the member catches up from the log. Once they are cut, it needs a snapshot, whose cost grows with the size
 //! of the whole state. So a node keeps the old entries that a member lacks, up to
-//! [`Config::log_bytes_max`](super::Config), if it has heard from that member in the last minute.
+//! [`Config::log_bytes_max`](super::Config), if it has heard from that member in the last minute. For a member
+//! that is being refilled the bound is higher, because a cut would waste the snapshot that it is receiving.
 //! Only the newest entries are in memory (see [`Log`](crate::log::Log)). Reads are asynchronous, like writes.
 
 use super::{Effect, Member, hard_state};
 use crate::event::Event;
 use crate::log::to_raft;
-use plait_base::{Bytes, Index, Mono, Now, disk};
+use crate::zoo::{self, Bug};
+use plait_base::{Bytes, Index, Mono, Now, Slot, disk};
 use std::time::Duration;
 
 /// No entries are kept for a member that was silent for longer than this. It will need a snapshot.
@@ -22,6 +24,8 @@ pub(super) struct PeerLog {
     pub stored: Index,
     /// When the last message of that member arrived; `None` if none has arrived since this node started.
     pub heard: Option<Mono>,
+    /// When that member last said that it is being refilled.
+    pub refilled: Option<Mono>,
 }
 
 impl Member {
@@ -33,30 +37,32 @@ impl Member {
 
     /// At a tick: cuts entries that no member needs any more, and removes old entries from memory.
     pub(super) fn tick_old_entries(&mut self, now: Now) {
-        let (log_bytes_max, memory_bytes) = (self.config.log_bytes_max, self.config.log_memory_bytes);
+        let memory_bytes = self.config.log_memory_bytes;
         let group = &mut self.group;
         let settled = group.applied.min(group.durable_last);
         group.raw.mut_store().release(memory_bytes, settled);
         group.raw.mut_store().release_old(now.mono, settled);
-        let (log, below) = (group.raw.store(), group.needless_below);
-        if below > log.first() && (log.bytes() > log_bytes_max || !self.is_needed(now.mono, below)) {
+        let (log, below) = (self.group.raw.store(), self.group.needless_below);
+        let mut kept =
+            self.config.slot.others().filter_map(|slot| self.bytes_kept_for(slot, now.mono, below));
+        if below > log.first() && !kept.any(|bytes_max| log.bytes() <= bytes_max) {
             self.cut_now(below);
         }
     }
 
-    /// True if another member lacks an entry before the index `below`, either now or after installing the offered
-    /// snapshot.
-    fn is_needed(&self, now: Mono, below: Index) -> bool {
-        let group = &self.group;
-        let log = group.raw.store();
-        let snapshot = log.prepared.as_ref().map(|prepared| prepared.index.next());
-        self.config.slot.others().filter(|slot| group.members.in_slot(*slot).is_some()).any(|slot| {
-            let peer = group.peers[slot.at()];
-            let next = peer.stored.next();
-            let next = if next < log.first() { snapshot } else { Some(next) };
-            peer.heard.is_some_and(|heard| now.since(heard) <= SILENCE_MAX)
-                && next.is_some_and(|next| next < below)
-        })
+    /// The size up to which the log is kept for the member in `slot`. `None` if that member lacks no entry before the
+    /// index `below`, neither now nor after installing the offered snapshot.
+    fn bytes_kept_for(&self, slot: Slot, now: Mono, below: Index) -> Option<u64> {
+        let (group, config) = (&self.group, &self.config);
+        group.members.in_slot(slot)?;
+        let (log, peer) = (group.raw.store(), group.peers[slot.at()]);
+        let is_recent = |at: Option<Mono>| at.is_some_and(|at| now.since(at) <= SILENCE_MAX);
+        let stored =
+            if peer.stored.next() < log.first() { log.prepared.as_ref()?.index } else { peer.stored };
+        let is_refilled = is_recent(peer.refilled) || group.snapshots.contains_key(&slot);
+        let more =
+            if is_refilled && !zoo::on(Bug::LogCutUnderTransfer) { config.log_refill_bytes_max } else { 0 };
+        (is_recent(peer.heard) && stored.next() < below).then_some(config.log_bytes_max.max(more))
     }
 
     fn cut_now(&mut self, below: Index) {

@@ -3,7 +3,7 @@
 use super::fast_quorum::FastQuorum;
 use super::handover::Syncs;
 use super::membership::conf_state;
-use super::{Config, Effect, Group, Member, Observed, RoomState};
+use super::{Config, Effect, Group, Member, Observed, RoomState, forced};
 use crate::consensus::Consensus;
 use crate::event::Event;
 use crate::log::{Log, to_raft};
@@ -124,6 +124,9 @@ impl Consensus {
             Err(why @ RecoverError::DamagedMiddle { .. }) => return Err(OpenError::Damaged(why.to_string())),
             Err(why) => return Err(OpenError::Refused(why.to_string())),
         };
+        if config.bootstrap && recovered.is_none() {
+            return Err(OpenError::Refused("it has no log from which the cluster could go on".to_owned()));
+        }
         let known = match files.contains(&File::Identity) {
             true => match read_identity(&boot.disk.read(File::Identity).map_err(refused)?) {
                 Ok(known) => Some(known),
@@ -234,7 +237,7 @@ impl Member {
             mut hard,
             mut base,
             mut entries,
-            locations,
+            mut locations,
             mut ops,
             cut_tail,
             ..
@@ -258,8 +261,18 @@ impl Member {
             base = (image.index, image.term);
             entries.clear();
         }
-        let locations = &locations[..entries.len()];
-        let start = Start { member, epoch, wal, hard, base, entries: &entries, locations, checkpoint };
+        locations.truncate(entries.len());
+        if config.bootstrap {
+            let applied = checkpoint.as_ref().map_or(Index::ZERO, |image| image.index);
+            let rest = &entries[entries.partition_point(|entry| entry.index <= applied)..];
+            let (last, term) = (entries.last().map_or(base.0, |entry| entry.index), Term(hard.term.0 + 1));
+            let forced = forced::entries(member, members_at(&config, checkpoint.as_ref()), rest, last, term);
+            hard = HardState { term, vote: 0, commit: Index(last.0 + forced.len() as u64) };
+            locations.extend(wal.append(&forced, Some(hard), &mut ops));
+            entries.extend(forced);
+        }
+        let start =
+            Start { member, epoch, wal, hard, base, entries: &entries, locations: &locations, checkpoint };
         let mut me = Member::begin(config, now, start);
         me.started_at = me.persist(ops);
         if !noted {
@@ -276,13 +289,9 @@ impl Member {
         let Start { member, epoch, wal, mut hard, base, entries, locations, checkpoint } = start;
         let applied = checkpoint.as_ref().map_or(Index::ZERO, |c| c.index);
         let chains = checkpoint.as_ref().map(|c| c.chains.clone()).unwrap_or_default();
-        let founders = if config.single { Members::one } else { Members::genesis };
-        let mut members = checkpoint.map_or_else(founders, |c| c.members);
+        let members = members_at(&config, checkpoint.as_ref());
         let mut effects = Vec::new();
-        let mut lost = Vec::new();
         if config.bootstrap {
-            lost = members.voters.iter().chain(&members.learners).copied().filter(|m| *m != member).collect();
-            members.alone(member);
             effects.push(Effect::Event(Event::Bootstrapped { member }));
         }
         let last = entries.last().map_or(base.0, |e| e.index);
@@ -328,9 +337,9 @@ impl Member {
             reading: BTreeMap::new(),
             rounds: 0,
             snapshots: BTreeMap::new(),
-            lost,
             noted_at: 0,
-            offered: None,
+            promoted_at: 0,
+            refill: Default::default(),
         };
         Member {
             next_tick: now + config.tick,
@@ -347,6 +356,12 @@ impl Member {
             effects,
         }
     }
+}
+
+/// The members of a checkpoint, or the founders if there is none.
+fn members_at(config: &Config, checkpoint: Option<&Image>) -> Members {
+    let founders = if config.single { Members::one } else { Members::genesis };
+    checkpoint.map_or_else(founders, |image| image.members.clone())
 }
 
 /// Compares the log with the checkpoint. Returns the checkpoint if the log must be reset to begin there. This

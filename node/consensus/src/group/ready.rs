@@ -2,7 +2,7 @@
 //! changes.
 
 use super::fast_quorum::{self, DEFERRED_BYTES_MAX};
-use super::{Effect, InFlight, Member, hard_state, witness};
+use super::{Effect, InFlight, Member, hard_state, membership, witness};
 use crate::event::Event;
 use crate::log::{Log, from_raft};
 use crate::message::Message;
@@ -10,7 +10,7 @@ use crate::proposals;
 use crate::wal::HardState;
 use crate::zoo::{self, Bug};
 use plait_base::{Bytes, Index, Lane, MemberId, Now, Slot, Term, disk};
-use raft::eraftpb::{self, EntryType, MessageType};
+use raft::eraftpb::{self, MessageType};
 use raft::{RawNode, StateRole};
 
 /// The last observed state of Raft, kept to detect changes.
@@ -66,33 +66,15 @@ impl Member {
             && message.term >= group.raw.raft.term
             && snapshot.index > group.raw.raft.raft_log.committed
         {
-            // The message only offers a snapshot. It is passed to Raft once the snapshot's rows have arrived.
-            let (index, term) = (Index(snapshot.index), Term(snapshot.term));
-            if let Some(from) = MemberId::from_raft(message.from) {
-                group.offered = Some(message);
-                self.effects.push(Effect::SnapshotOffered { from: from.slot, index, term });
-            }
-            return;
+            // The message only offers a snapshot. Raft gets one when its rows have arrived.
+            return self.snapshot_offered(message);
+        }
+        if message.get_msg_type() == MessageType::MsgAppend && message.term >= group.raw.raft.term {
+            group.refill.appended(&message, last);
         }
         group.sync_awaited |= !message.entries.is_empty() && !fast_quorum::may_defer(&message);
         // Raft returns an error for a message that it does not expect, such as a late one. Ignoring it is right.
         let _ = group.raw.step(message);
-    }
-
-    /// Reports that the rows of the offered snapshot are on disk. Returns true if Raft installs the snapshot.
-    /// Raft ignores it if the log has caught up meanwhile, or if the offer is from an earlier term.
-    #[must_use]
-    pub fn snapshot_ready(&mut self, now: Now, index: Index) -> bool {
-        let group = &mut self.group;
-        let Some(message) = group.offered.take_if(|m| m.get_snapshot().get_metadata().index == index.0)
-        else {
-            return false;
-        };
-        let _ = group.raw.step(message);
-        let taken = group.raw.raft.raft_log.unstable.snapshot.as_ref();
-        let taken = taken.is_some_and(|snapshot| snapshot.get_metadata().index == index.0);
-        self.observe(now);
-        taken
     }
 
     /// Reacts to changes of the leader, the term, the vote and this node's role.
@@ -252,11 +234,7 @@ impl Member {
     fn committed(&mut self, now: Now, entry: eraftpb::Entry) {
         let index = Index(entry.index);
         let group = &mut self.group;
-        let list = if entry.get_entry_type() == EntryType::EntryConfChange {
-            let mut change = eraftpb::ConfChange::default();
-            if let Err(why) = protobuf::Message::merge_from_bytes(&mut change, &entry.data) {
-                panic!("entry {index} was made by Raft itself and is whole: {why}");
-            }
+        let list = if let Some(change) = membership::change_in(&entry) {
             group.changes.insert(index, change);
             Vec::new()
         } else {
@@ -321,6 +299,7 @@ impl Member {
         let group = &mut self.group;
         group.raw.advance_apply_to(index.0);
         group.applied = index;
+        group.refill.installed();
         for state in &mut group.rooms {
             state.applied = index;
             state.stable.heard(slot, index);

@@ -7,7 +7,8 @@
 //! again, so it rejoins as a new incarnation.
 //! Invariant: a node sends no promise before it has asked the other nodes.
 //! Limit: if one node does not answer, a single answer is enough after [`ONE_WITNESS_TICKS`]. So a forgotten
-//! promise can go unnoticed, but only if the one node that knew of it is down.
+//! promise can go unnoticed, but only if the one node that knew of it is down. The only voter, as after a forced
+//! recovery, then needs no answer at all: its learners may be lost, and only it can add new ones.
 //! Source: docs/decisions/0011-witnesses.md.
 
 use super::{Effect, Member};
@@ -86,10 +87,13 @@ impl Member {
     /// At each tick: ends the startup check if enough nodes have answered, and repeats the request to nodes that
     /// have not answered.
     pub(super) fn tick_inquiry(&mut self) {
+        let is_only_voter =
+            self.group.members.voters == [self.group.member] && !zoo::on(Bug::OnlyVoterAwaitsWitness);
         let Some(inquiry) = &mut self.group.inquiry else { return };
         inquiry.ticks += 1;
-        let one_is_enough = inquiry.ticks > ONE_WITNESS_TICKS && inquiry.answered.contains(&true);
-        if one_is_enough || self.silent().is_empty() {
+        let is_enough =
+            inquiry.ticks > ONE_WITNESS_TICKS && (is_only_voter || inquiry.answered.contains(&true));
+        if is_enough || self.silent().is_empty() {
             return self.end_inquiry();
         }
         self.send_inquiries();
@@ -100,9 +104,9 @@ impl Member {
     pub(super) fn answer_inquiry(&mut self, from: Slot, epoch: BootEpoch) {
         let group = &self.group;
         let mut known = group.witnesses.of(from);
-        if let Some(member) = group.members.in_slot(from)
-            && member.incarnation > known.epoch.incarnation()
-        {
+        // A slot without a member has lost its last one. That member must learn this, because no leader speaks to it.
+        let member = group.members.in_slot(from).unwrap_or_else(|| group.members.next(from));
+        if member.incarnation > known.epoch.incarnation() {
             known = Witnessed { epoch: BootEpoch::new(member.incarnation, 0, 0), record: 0 };
         }
         self.enqueue(from, Lane::Fast, Message::YouAre { epoch, known });
@@ -119,11 +123,7 @@ impl Member {
         let same = known.epoch.incarnation() == member.incarnation && known.epoch != epoch;
         if newer || same && (known.record > found || known.epoch > epoch) {
             let what = if newer {
-                format!(
-                    "that {} has joined again since, as incarnation {}",
-                    member.slot,
-                    known.epoch.incarnation().0
-                )
+                format!("that {member} has been removed from the group")
             } else {
                 format!(
                     "record {} of its log from start {}, and the log that is here ends at record {}",

@@ -90,6 +90,8 @@ impl Drive {
             status: self.parts.replica.status(now),
             draining: self.stopping.is_some(),
             recovering: self.parts.replica.recovering(),
+            reach: self.parts.replica.reach(),
+            receiving: self.parts.replica.receiving(),
             peers,
             disk: self.parts.files.figures(),
             requests: self.requests,

@@ -202,6 +202,9 @@ pub fn json(account: &Account) -> Value {
     let unready = account.unready();
     fields.insert("ready".into(), unready.is_none().into());
     fields.insert("unready_because".into(), unready.map_or(Value::Null, Value::from));
+    fields.insert("reach".into(), json!(account.reach));
+    fields.insert("snapshot_bytes".into(), account.receiving.map(|it| it.bytes).into());
+    fields.insert("snapshot_reads_back".into(), account.receiving.is_some_and(|it| it.reads_back).into());
     fields.insert("draining".into(), account.draining.into());
     fields.insert("uptime_ms".into(), account.uptime_ms.into());
     fields.insert("requests".into(), account.requests.into());

@@ -70,6 +70,7 @@ pub fn config(slot: Slot) -> Config {
         entry_bytes_max: 1 << 20,
         segment_bytes: 1 << 16,
         log_bytes_max: 1 << 20,
+        log_refill_bytes_max: 1 << 20,
         log_memory_bytes: 60,
     }
 }
@@ -297,8 +298,8 @@ impl Table {
             Effect::SnapshotOffered { from, index, .. } => {
                 let saved = self.pinned[&from].clone();
                 assert_eq!(saved.state.last.0, index, "a leader offers what it has pinned");
+                let _ = node.snapshot_ready(self.now, index, saved.state.last.1, &saved.members);
                 self.saved.insert(slot, saved);
-                let _ = node.snapshot_ready(self.now, index);
             }
             Effect::SnapshotInstalled { index } => {
                 let saved = self.saved[&slot].clone();
