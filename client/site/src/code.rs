@@ -5,7 +5,7 @@
 
 use crate::description::{Application, Kind, Source};
 use crate::layout::Layout;
-use crate::preset;
+use crate::{links, preset};
 use plait_control::context::Step;
 use plait_control::fail::{Fail, Res};
 use plait_control::home::{self, Place};
@@ -26,6 +26,8 @@ const LEFT_OUT_OF_MAGENTO: [&str; 4] =
 const FILES_MAX: usize = 500_000;
 const CODE_BYTES_MAX: u64 = 4 << 30;
 const DEPTH_MAX: usize = 64;
+/// Number of links that are named when they are left out. The others are counted.
+const NAMED_MAX: usize = 20;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Entry {
@@ -46,8 +48,8 @@ pub struct Listing {
     pub entries: BTreeMap<PathBuf, Entry>,
     /// The directories that all nodes share, each with its path on the mount.
     pub shared: Vec<(PathBuf, PathBuf)>,
-    /// The links that are left out, because a visitor could reach `app/etc` through them.
-    pub dropped: Vec<PathBuf>,
+    /// The links that are left out, each with the reason.
+    dropped: Vec<(PathBuf, String)>,
     /// True for a project's release. Its shared files have a digest of their contents in place of their time.
     pub is_release: bool,
     /// A directory that each node may write for itself.
@@ -65,6 +67,8 @@ struct Walk<'a> {
     /// The real paths of the directories that are being read.
     above: Vec<PathBuf>,
     entries: BTreeMap<PathBuf, Entry>,
+    dropped: Vec<(PathBuf, String)>,
+    is_release: bool,
 }
 
 fn unreadable(path: &Path, error: &io::Error) -> Fail {
@@ -101,13 +105,23 @@ impl Walk<'_> {
         }
         let mut meta = real.symlink_metadata().map_err(|e| unreadable(&real, &e))?;
         if meta.is_symlink() {
-            // A link that leads nowhere is left out. One that leaves the application is copied as its target.
-            let Ok(target) = real.canonicalize() else { return Ok(()) };
+            // A link stays one if it stays inside the application. One that leaves it is copied as its target.
+            let Some(target) = links::target(&real, self.is_release.then_some(&self.top)) else {
+                self.dropped.push((path, "it is part of a loop of links".into()));
+                return Ok(());
+            };
             if let Ok(inside) = target.strip_prefix(&self.top) {
                 self.entries.insert(path, Entry::Link(inside.to_owned()));
                 return Ok(());
             }
-            if self.above.iter().any(|dir| dir.starts_with(&target)) {
+            let why = match target.metadata() {
+                Ok(_) if self.above.iter().any(|dir| dir.starts_with(&target)) => "contains the link itself",
+                Ok(found) if !found.is_file() && !found.is_dir() => "is neither a file nor a directory",
+                Ok(_) => "",
+                Err(_) => "is outside the application and can't be found",
+            };
+            if !why.is_empty() {
+                self.dropped.push((path, format!("its target {} {why}", target.display())));
                 return Ok(());
             }
             (meta, real) = (target.metadata().map_err(|e| unreadable(&target, &e))?, target);
@@ -170,13 +184,15 @@ impl Listing {
             Source::Directory(dir) => Some(dir.as_path()),
             Source::Preset(_) => (kind == Kind::Wordpress).then_some(Path::new(crate::tools::WORDPRESS)),
         };
-        let mut entries = BTreeMap::new();
+        let (mut entries, mut dropped, is_release) =
+            (BTreeMap::new(), Vec::new(), application.cloud.is_some());
         if let Some(dir) = from {
             let top = dir.canonicalize().map_err(|e| unreadable(dir, &e))?;
             let left_out: &[&str] = if kind == Kind::Magento { &LEFT_OUT_OF_MAGENTO } else { &[] };
-            let mut walk = Walk { top: top.clone(), place, left_out, above: Vec::new(), entries };
+            let mut walk =
+                Walk { top: top.clone(), place, left_out, above: Vec::new(), entries, dropped, is_release };
             walk.directory(top, Path::new(""))?;
-            entries = walk.entries;
+            (entries, dropped) = (walk.entries, walk.dropped);
         }
         entries.extend(preset::files(kind).iter().map(|(path, text)| (path.into(), Entry::Text(text))));
         let mut shared: Vec<(PathBuf, PathBuf)> = match kind {
@@ -204,8 +220,20 @@ impl Listing {
                 Fail::usage(format!("{} can't be served", dir.display()), why).next("name another --root")
             );
         }
-        let dropped = drop_links_to_secrets(&mut entries, served);
-        let is_release = application.cloud.is_some();
+        let to_secrets = drop_links_to_secrets(&mut entries, served).into_iter();
+        dropped.extend(to_secrets.map(|link| (link, "it would serve the files in app/etc".into())));
+        for (path, entry) in
+            entries.iter().filter(|(path, _)| shared.iter().any(|(dir, _)| path.starts_with(dir)))
+        {
+            if matches!(entry, Entry::Link(target) if !matches!(entries.get(target), Some(Entry::File { .. })))
+            {
+                dropped.push((
+                    path.clone(),
+                    "in a writable directory only a link to a file is kept, as a copy".into(),
+                ));
+            }
+        }
+        dropped.sort();
         for (_, entry) in entries
             .iter_mut()
             .filter(|(path, _)| is_release && shared.iter().any(|(dir, _)| path.starts_with(dir)))
@@ -227,6 +255,15 @@ impl Listing {
             local: (kind == Kind::Magento).then(|| "generated".into()),
         };
         listing.check().map(|()| listing)
+    }
+
+    /// One sentence for each link that is left out.
+    pub fn notes(&self) -> Vec<String> {
+        let named = self.dropped.iter().take(NAMED_MAX);
+        let more = self.dropped.len().checked_sub(NAMED_MAX).filter(|more| *more > 0);
+        let notes =
+            named.map(|(link, why)| format!("the link {} is left out, because {why}", link.display()));
+        notes.chain(more.map(|more| format!("so are {more} more links"))).collect()
     }
 
     fn check(&self) -> Res<()> {

@@ -10,7 +10,7 @@ mod haproxy;
 mod locations;
 mod monitoring;
 mod queue;
-mod search;
+pub(crate) mod search;
 mod web;
 
 use crate::code;

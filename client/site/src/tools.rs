@@ -211,7 +211,11 @@ pub fn find(place: &Place, site: &Site) -> Res<Tools> {
             missing.push(("WordPress with a theme".to_owned(), package));
         }
     }
-    if missing.is_empty() { Ok(tools) } else { Err(refusal(place, &missing)) }
+    if !missing.is_empty() {
+        return Err(refusal(place, &missing));
+    }
+    tools.0.get("opensearch").map(|script| crate::level::search::check_java(script)).transpose()?;
+    Ok(tools)
 }
 
 fn refusal(place: &Place, missing: &[(String, Package)]) -> Fail {

@@ -101,7 +101,11 @@ fn zipkin(span: &Span) -> Value {
 fn otlp(span: &Span) -> Value {
     const SERVER: u8 = 2;
     const ERROR: u8 = 2;
-    let attribute = |name: &str, value: &str| json!({ "key": name, "value": { "stringValue": value } });
+    let attribute = |name: &str, value: &str| {
+        // OpenTelemetry's conventions make the status an integer, which its JSON writes as a text.
+        let is_integer = name == "http.response.status_code" && value.parse::<u16>().is_ok();
+        json!({ "key": name, "value": { if is_integer { "intValue" } else { "stringValue" }: value } })
+    };
     let one = json!({
         "traceId": span.trace, "spanId": span.id, "parentSpanId": span.parent.as_deref().unwrap_or_default(),
         "name": span.name, "kind": SERVER, "status": { "code": if span.failed { ERROR } else { 0 } },

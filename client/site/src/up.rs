@@ -159,12 +159,7 @@ pub async fn up(ctx: &Context, options: &Options) -> Res<Up> {
     let code = listing.install(&layout, &step)?;
     let kept = seed::seed(&listing, place, mount.as_ref(), true, &step)?;
     step.done("");
-    for link in &listing.dropped {
-        ctx.note(&format!(
-            "the link {} is left out, because it would serve the files in app/etc",
-            link.display()
-        ));
-    }
+    listing.notes().iter().for_each(|note| ctx.note(note));
     if let Some(first) = kept.first() {
         let files = text::counted(kept.len() as u64, "file");
         ctx.note(&format!(
@@ -254,8 +249,19 @@ pub async fn running_node(ctx: &Context) -> Res<Slot> {
 /// A command that runs in a node's copy of the application, with that node's variables.
 pub fn command(layout: &Layout, slot: Slot, program: impl AsRef<std::ffi::OsStr>) -> Command {
     let mut command = Command::new(program);
-    command.envs(variables::of(layout, slot)).current_dir(layout.code(slot)).env("PWD", layout.code(slot));
+    at_home_in(&mut command, &layout.code(slot));
+    // Without the user's home, a `plait` that it starts would not find the clusters.
+    command.env("PLAIT_HOME", &layout.place.home).envs(variables::of(layout, slot));
     command
+}
+
+/// Makes `dir` the working directory and the home of a command, as the application's directory is in the cloud. So a bare
+/// `cd` or `~` never leads to the user's own files.
+pub fn at_home_in(command: &mut Command, dir: &std::path::Path) {
+    command.current_dir(dir).env("PWD", dir).env("HOME", dir).env_remove("OLDPWD").env_remove("CDPATH");
+    for kind in ["CACHE", "CONFIG", "DATA", "STATE"] {
+        command.env_remove(format!("XDG_{kind}_HOME"));
+    }
 }
 
 fn install(ctx: &Context, layout: &Layout, tools: &Tools, slot: Slot) -> Res<()> {
@@ -277,7 +283,7 @@ pub(crate) async fn first_page(ctx: &Context, layout: &Layout, slot: Slot) -> Re
     let request = Request::get("/").with("host", layout.front());
     let what = match request.send(layout.at(Host::Node(slot), port::HTTP), ctx.patience(FIRST_PAGE_MAX)).await
     {
-        Ok(page) if page.status < 500 && page.status != 425 => return Ok(()),
+        Ok(page) if page.status < 500 && page.header("x-plait-no-php").is_empty() => return Ok(()),
         Ok(page) => format!("the application answers {} with the status {}", layout.url(), page.status),
         Err(why) => format!("the application does not answer {}: {why}", layout.url()),
     };

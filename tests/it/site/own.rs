@@ -14,6 +14,12 @@ if (isset($_GET['cookie'])) { setcookie('who', 'ann'); }
 if (file_exists(__DIR__ . '/var/broken')) { http_response_code(500); exit('broken'); }
 if ($path == '/upload') { move_uploaded_file($_FILES['f']['tmp_name'], __DIR__ . '/pub/media/a.php'); }
 if ($path == '/session') { session_start(); exit((string) ($_SESSION['n'] = ($_SESSION['n'] ?? 0) + 1)); }
+if ($path == '/status') {
+    file_put_contents(__DIR__ . "/var/runs-$_GET[n]", 'x', FILE_APPEND | LOCK_EX);
+    header('X-Plait-No-Php: yes');
+    http_response_code((int) $_GET['is']);
+    exit('its own');
+}
 if ($path == '/variable') { exit(getenv($_GET['name'])); }
 if ($path == '/order') {
     $sql = new PDO('mysql:host=' . getenv('DB_HOST') . ';port=' . getenv('DB_PORT') . ';dbname=' . getenv('DB_NAME'),
@@ -40,7 +46,11 @@ fn application(site: &Site) -> PathBuf {
         .for_each(|path| write(&app, path, "secret"));
     write(&app, "pub/media/logo.txt", "logo");
     write(&app, "storage/seed.txt", "seed");
-    symlink(&app, app.join("loop")).and_then(|()| symlink("nowhere", app.join("dangling"))).expect("links");
+    symlink(&app, app.join("loop"))
+        .and_then(|()| symlink("../nowhere", app.join("dangling")))
+        .expect("links");
+    symlink("media/sitemap.xml", app.join("pub/sitemap.xml")).expect("a link");
+    symlink("../app/etc/later.txt", app.join("pub/later.txt")).expect("a link");
     app
 }
 
@@ -71,6 +81,31 @@ fn secrets_stay_and_uploads_never_run(site: &Site) {
         407,
         "the proxy has a password"
     );
+}
+
+fn its_own_status_repeats_nothing(site: &Site) {
+    let post = ["-d", "a=1"];
+    for (n, (status, options, runs)) in
+        [(425, &post[..], 1), (502, &post, 1), (425, &[], 1), (502, &[], 6)].into_iter().enumerate()
+    {
+        let page = site.get(&format!("/status?is={status}&n={n}"), options);
+        assert_eq!((page.status, &*page.body), (status, "its own"), "{}", page.head);
+        assert!(!page.head.to_lowercase().contains("x-plait"), "{}", page.head);
+        let noted = fs::read_to_string(site.home.join(format!("default/files/n1/var/runs-{n}")));
+        assert_eq!(noted.expect("it has run").len(), runs, "{status} {options:?}");
+    }
+}
+
+fn links_stay_or_are_reported(site: &Site) {
+    let mount = site.home.join("default/files/n1");
+    write(&mount, "pub/media/sitemap.xml", "a map");
+    write(&mount, "app/etc/later.txt", "secret");
+    assert_eq!(site.get("/pub/sitemap.xml", &[]).body, "a map");
+    assert!(!site.get("/pub/later.txt", &[]).body.contains("secret"));
+    let said = site.plait(&["site", "up"]).ok().err;
+    for link in ["dangling", "pub/later.txt"] {
+        assert!(said.contains(&format!("the link {link} is left out")), "{said}");
+    }
 }
 
 fn the_cdn_keeps_only_public_pages(site: &Site, password: &str) {
@@ -180,6 +215,8 @@ fn an_application_runs_from_a_copy_and_keeps_its_secrets() {
             && pages.iter().any(|page| page.header("x-served-by") != pages[0].header("x-served-by"))
     );
     secrets_stay_and_uploads_never_run(&site);
+    its_own_status_repeats_nothing(&site);
+    links_stay_or_are_reported(&site);
     cron_runs_on_one_node_and_moves(&site);
     the_cdn_keeps_only_public_pages(&site, up["password"].as_str().expect("a password"));
     assert_eq!(tree(&app), before, "the user's directory is as it was");

@@ -11,7 +11,7 @@ use plait_control::home;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use serde_json::json;
 
-/// The options for the addresses of Jaeger, from its port of the pages on.
+/// The options for the addresses of Jaeger, from its port of the pages on. The last one belongs to its agent.
 const JAEGER_ADDRESSES: [&str; 7] = [
     "query.http-server.host-port",
     "collector.zipkin.host-port",
@@ -69,10 +69,17 @@ pub fn prometheus(planner: &Planner<'_>) -> Unit {
 fn jaeger(planner: &Planner<'_>) -> Unit {
     let at = |place: usize| planner.layout.at(Host::Monitoring, port::JAEGER + place as u16);
     let mut words = vec!["--memory.max-traces=10000".to_owned(), "--log-level=warn".to_owned()];
-    words.extend(JAEGER_ADDRESSES.iter().enumerate().map(|(place, name)| format!("--{name}={}", at(place))));
-    let agent = |(place, name)| format!("--processor.{name}.server-host-port={}", at(place));
-    words.extend(JAEGER_AGENTS.iter().enumerate().map(agent));
-    words.push(format!("--reporter.grpc.host-port={}", at(3)));
+    // Newer releases have no agent, and refuse its options. An agent that gets none would listen on all addresses.
+    let help = std::process::Command::new(&planner.tools["jaeger-all-in-one"]).arg("--help").output();
+    let has_agent =
+        help.is_ok_and(|help| String::from_utf8_lossy(&help.stdout).contains("--processor.jaeger-compact"));
+    let addresses = &JAEGER_ADDRESSES[..JAEGER_ADDRESSES.len() - usize::from(!has_agent)];
+    words.extend(addresses.iter().enumerate().map(|(place, name)| format!("--{name}={}", at(place))));
+    if has_agent {
+        let agent = |(place, name)| format!("--processor.{name}.server-host-port={}", at(place));
+        words.extend(JAEGER_AGENTS.iter().enumerate().map(agent));
+        words.push(format!("--reporter.grpc.host-port={}", at(3)));
+    }
     for server in ["query.http", "query.grpc"] {
         let settings =
             ["enabled=true", "cert=../keys/own.pem", "key=../keys/own.pem", "client-ca=../keys/ca.pem"];
@@ -81,7 +88,7 @@ fn jaeger(planner: &Planner<'_>) -> Unit {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     planner
         .unit("jaeger", None, &planner.tools["jaeger-all-in-one"], &words)
-        .listening((0..JAEGER_ADDRESSES.len()).map(at).collect())
+        .listening((0..addresses.len()).map(at).collect())
 }
 
 pub fn units(planner: &Planner<'_>) -> Res<[Unit; 3]> {

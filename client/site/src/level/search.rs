@@ -53,9 +53,8 @@ struct Installation {
     java: PathBuf,
 }
 
-fn installation(planner: &Planner<'_>) -> Res<Installation> {
-    let script = &planner.tools["opensearch"];
-    let real = script.canonicalize().unwrap_or_else(|_| script.clone());
+fn installation(script: &Path) -> Res<Installation> {
+    let real = script.canonicalize().unwrap_or_else(|_| script.to_owned());
     let home = real.ancestors().nth(2).map(PathBuf::from).unwrap_or_default();
     let top = home.ancestors().nth(if home.ends_with("libexec/opensearch") { 2 } else { 0 });
     let top = top.map(PathBuf::from).unwrap_or_default();
@@ -70,9 +69,26 @@ fn installation(planner: &Planner<'_>) -> Res<Installation> {
     Ok(Installation { top, home, java: java.unwrap_or_else(|| "java".into()) })
 }
 
+/// Fails if the installation's Java can't run it. OpenSearch 2 needs the security manager, which Java 24 has removed.
+pub fn check_java(script: &Path) -> Res<()> {
+    let Installation { home, java, .. } = installation(script)?;
+    let guard = (!home.join("agent").is_dir()).then_some("-Djava.security.manager=allow");
+    let why = match std::process::Command::new(&java).args(guard).arg("-version").output() {
+        Ok(ran) if ran.status.success() => return Ok(()),
+        Ok(ran) => String::from_utf8_lossy(&[ran.stdout, ran.stderr].concat())
+            .lines()
+            .take(2)
+            .collect::<Vec<_>>()
+            .join("\n"),
+        Err(error) => error.to_string(),
+    };
+    Err(Fail::unfit(format!("{} can't run OpenSearch; nothing was started", java.display()), why)
+        .next("install Java 21 beside OpenSearch, or put it first in PATH"))
+}
+
 pub fn opensearch(planner: &Planner<'_>, slot: Slot) -> Res<Unit> {
     let (layout, name) = (planner.layout, format!("{slot}/search"));
-    let Installation { top, home, java } = installation(planner)?;
+    let Installation { top, home, java } = installation(&planner.tools["opensearch"])?;
     let is_root = rustix::process::geteuid().is_root();
     // A path of the installation, as the server sees it.
     let seen = |path: &Path| match path.strip_prefix(&top) {
