@@ -1,7 +1,9 @@
 //! Backups with the real restic. Each test has its own directory and ports, so they run side by side: those in `long` in
 //! the step `backup-long`, and the others in the step `backup`.
 
+mod busy;
 mod contents;
+mod definitions;
 mod long;
 mod over;
 

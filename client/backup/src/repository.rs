@@ -222,7 +222,7 @@ impl Repository {
         dir: &Path,
         each: &mut dyn FnMut(String),
     ) -> Res<()> {
-        let (began, mut waiting) = (Instant::now(), None);
+        let began = Instant::now();
         for attempt in 0.. {
             let ended = self.once(words, dir, each).await?;
             if ended.code == Some(0) {
@@ -232,15 +232,14 @@ impl Repository {
             {
                 return Err(self.explain(what, &ended));
             } else if attempt > 0 {
-                waiting.get_or_insert_with(|| {
-                    self.ctx.step("locked", "waiting for another restic, which has locked the repository")
-                });
+                if attempt == 1 {
+                    self.ctx.note("waiting for another restic, which has locked the repository");
+                }
                 tokio::time::sleep(LOCKED_EVERY).await;
             }
             // This removes only the locks of processes that have ended.
             self.once(&["unlock"], dir, &mut drop).await?;
         }
-        waiting.into_iter().for_each(|step| step.done(""));
         Ok(())
     }
 
