@@ -4,7 +4,8 @@ use plait_tests::cluster::{Cluster, Ran, binary, run, run_on};
 use plait_tests::need;
 use serde_json::{Value, json};
 use std::fs::{self, File};
-use std::process::Command;
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 const RUN_MAX: Duration = Duration::from_secs(120);
@@ -24,6 +25,59 @@ fn with_little_memory(cluster: &Cluster, line: &str) -> Ran {
     let mut shell = Command::new("bash");
     shell.args(["-c", &format!("ulimit -v 300000; {line}")]).current_dir(&cluster.home);
     run(shell.env("plait", binary("plait")).env("PLAIT_HOME", &cluster.home).env("PLAIT_NAME", "t"), RUN_MAX)
+}
+
+fn local_files_are_loaded(cluster: &Cluster) {
+    let load = |file: &str| {
+        let text = format!("LOAD DATA LOCAL INFILE '{file}' INTO TABLE csv FIELDS TERMINATED BY ','; DO 1");
+        run(cluster.command(&["sql", "-e", &text]).current_dir(&cluster.home), RUN_MAX)
+    };
+    script(cluster, b"CREATE TABLE csv (id INT PRIMARY KEY, t TEXT, twice INT AS (2 * id))").ok();
+    fs::write(cluster.home.join("it's.csv"), "1,é,\\N\r\n2,b,4\r\n").unwrap();
+    assert!(load("it''s.csv").ok().out.contains("2 rows affected, 1 warning"));
+    assert_eq!(rows(cluster, "SELECT * FROM csv"), json!([[1, "é", 2], [2, "b", 4]]));
+    for (file, why) in [("none.csv", "No such file"), (".", "directory"), ("/dev/zero", "64 MiB")] {
+        let ran = load(file).refused(1);
+        assert!(ran.err.contains(why), "{ran}");
+    }
+    // A program that can't give the file must not be told that it was loaded.
+    let node = [([127, 0, 0, 1], cluster.base + 51).into()];
+    let refused =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
+            let mut session = plait_client::Client::new(&node, "plait", "plait").session().await.unwrap();
+            session.sql("LOAD DATA LOCAL INFILE 'a.csv' INTO TABLE csv").await
+        });
+    assert!(matches!(refused, Err(plait_client::Error::Refused { code: 3948, .. })), "{refused:?}");
+}
+
+fn warnings_names_and_advice_are_right(cluster: &Cluster) {
+    let ignored =
+        "INSERT IGNORE INTO csv (id) VALUES ('abc'); SELECT ROW_COUNT(); DELETE FROM csv WHERE id = 0";
+    let ran = cluster.plait(&["sql", "-e", ignored]).ok();
+    assert_eq!(ran.err.matches("Warning 1366").count(), 1, "{ran}");
+    let results = cluster.plait(&["sql", "--json", "-e", ignored]).ok().json()["results"].take();
+    assert_eq!((&results[0]["warnings"][0]["code"], &results[1]["rows"]), (&json!(1366), &json!([[1]])));
+
+    let texts = b"SET NAMES latin1; INSERT INTO csv (id, t) VALUES (3, 'Caf\xe9 \x80'), (4, '\xc3\xa9');
+        SET NAMES utf8mb4; INSERT INTO csv (id, t) VALUES (5, '\xc3\xa9')";
+    script(cluster, texts).ok();
+    assert_eq!(rows(cluster, "SELECT t FROM csv WHERE id > 2"), json!([["Café €"], ["Ã©"], ["é"]]));
+    assert_eq!(rows(cluster, "SELECT t = 'B', 'a' = 'A' FROM csv WHERE id = 2"), json!([[1, 1]]));
+
+    let mut shell = cluster.command(&["sql", "n1"]);
+    let mut shell =
+        shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let (mut input, mut output) =
+        (shell.stdin.take().unwrap(), BufReader::new(shell.stdout.take().unwrap()).lines());
+    input
+        .write_all(b"BEGIN; SELECT t FROM csv; UPDATE csv SET t = 'n1' WHERE id = 1; SELECT 'written';\n")
+        .unwrap();
+    assert!(output.any(|line| line.unwrap().contains("written")));
+    cluster.plait(&["sql", "n2", "-e", "UPDATE csv SET t = 'n2' WHERE id = 1"]).ok();
+    input.write_all(b"COMMIT;\n").unwrap();
+    drop(input);
+    let said = String::from_utf8(shell.wait_with_output().unwrap().stderr).unwrap();
+    assert!(said.contains("1213") && said.contains("run the whole transaction again"), "{said}");
 }
 
 #[test]
@@ -57,6 +111,8 @@ fn a_script_does_what_it_says_and_no_more() {
             text.escape_ascii()
         );
     }
+    local_files_are_loaded(&cluster);
+    warnings_names_and_advice_are_right(&cluster);
     let endless = with_little_memory(&cluster, "$plait sql </dev/zero").refused(1);
     assert!(endless.err.contains("more than 64 MiB"), "{endless}");
 

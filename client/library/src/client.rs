@@ -210,9 +210,13 @@ impl Session {
     }
 
     async fn ask(&mut self, kind: Kind, writes: bool) -> Result<Done, Error> {
+        link::settle(self.reply(kind, writes).await?)
+    }
+
+    pub(crate) async fn reply(&mut self, kind: Kind, writes: bool) -> Result<wire::Reply, Error> {
         let deadline = Instant::now() + self.deadline;
         match self.link.ask(&self.seat, kind, deadline).await {
-            Ok(reply) => link::settle(reply),
+            Ok(reply) => Ok(reply),
             Err(Failure::NotAnswered(why)) if writes => Err(Error::Unknown { why }),
             Err(Failure::NotSent(why) | Failure::NotAnswered(why)) => Err(Error::Unreachable { why }),
         }

@@ -21,9 +21,11 @@ mod error;
 mod link;
 pub mod resp;
 mod script;
+mod shell;
 
 pub use admin::{Admin, LinkRule};
 pub use client::{Client, Policy, Session};
 pub use error::{Error, Outcome};
 pub use link::{Done, channel};
 pub use script::{Isolation, Rows, Script, Value};
+pub use shell::{Answer, Shell, Warning};

@@ -160,8 +160,16 @@ impl Config {
         self.values.async_policy()
     }
 
-    /// The value of any parameter, as `CONFIG GET` shows it.
+    /// True if `maxmemory-policy` was set, and so applies to all databases.
+    pub(crate) fn evicts_all(&self) -> bool {
+        self.values.evicts_all()
+    }
+
+    /// The value of any parameter, as `CONFIG GET` shows it. If all databases are `async`, `maxmemory-policy` is theirs.
     pub fn text(&self, name: &str) -> &str {
+        if name == "maxmemory-policy" && self.async_databases == u16::MAX {
+            return self.async_policy();
+        }
         self.values.text(name)
     }
 

@@ -9,6 +9,8 @@ use plait_base::{Index, Slot};
 use plait_host::config::Config;
 use plait_host::exit::Exit;
 use plait_replica::Services;
+use plait_sql::Client;
+use plait_store::Store;
 use plait_upgrade::Fresh;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
@@ -61,6 +63,11 @@ fn read_config(path: &Path) -> Result<Config> {
     Config::read(&text, &[]).map_err(|why| anyhow::anyhow!("{}: {why}", path.display()))
 }
 
+fn client(Config { sql, .. }: &Config) -> Client {
+    let user = sql.users.keys().next().cloned().unwrap_or_default();
+    Client { user, home: sql.database.clone(), collation: sql.collation, ..Client::default() }
+}
+
 fn pin(config: &Config) -> Result<Source> {
     let socket = config.listen.admin.strip_prefix(plait_proto::local::SCHEME);
     Source::pin(Path::new(socket.context("the node has no Unix socket for administration (`listen.admin`)")?))
@@ -93,16 +100,12 @@ fn dump(config: &Config, dir: &Path) -> Result<Manifest> {
         cluster: config.cluster.to_string(),
         position: index.0,
         taken_us,
-        database: config.sql.database.clone(),
-        counts: Default::default(),
-        ids: Vec::new(),
-        passwords: Vec::new(),
-        cache_settings: Vec::new(),
+        ..Manifest::default()
     };
     manifest.counts.files = files::dump(&files, &mut source, dir)?;
     drop(source);
     cache::dump(&cache, dir, &mut manifest)?;
-    sql::dump(store, &config.sql, dir, &mut manifest)?;
+    sql::dump(&mut sql::Engine::new(store, client(config), 0)?, dir, &mut manifest)?;
     manifest.write(dir).map(|()| manifest)
 }
 
@@ -125,7 +128,8 @@ fn load(config: &Config, dir: &Path, floors: &[Ids]) -> Result<Value> {
     let (files, sql) = std::thread::scope(|scope| {
         let files = scope
             .spawn(|| files::load(dir, &nodes[0].data_dir).and_then(|files| copy_first().map(|()| files)));
-        let sql = sql::load(config, dir, &manifest, floors);
+        let store = Store::new(config.limits.store.clone(), 0, plait_sql::compile_check);
+        let sql = sql::load(store, client(config), dir, &manifest, floors);
         (files.join().expect("a panic ends the process"), sql)
     });
     let (cache, (files, seqno), (store, left_out)) = (cache::load(dir, &manifest)?, files?, sql?);

@@ -2,8 +2,10 @@
 
 use crate::files::{self, Line};
 use crate::manifest::Manifest;
+use crate::sql;
 use anyhow::Result;
 use plait_base::Digest;
+use plait_store::{Settings, Store};
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::Path;
@@ -14,8 +16,12 @@ const BLOCK_BYTES: u64 = 1 << 20;
 type Parts = BTreeMap<String, Digest>;
 
 fn fingerprint(path: &Path) -> Result<Digest> {
-    let (file, mut sum, mut block) = (std::fs::File::open(path)?, Digest::default(), Vec::new());
-    while (&file).take(BLOCK_BYTES).read_to_end(&mut block)? > 0 {
+    sum_of(std::fs::File::open(path)?)
+}
+
+fn sum_of(mut bytes: impl Read) -> Result<Digest> {
+    let (mut sum, mut block) = (Digest::default(), Vec::new());
+    while bytes.by_ref().take(BLOCK_BYTES).read_to_end(&mut block)? > 0 {
         sum = Digest::of(&[&sum.0, &block]);
         block.clear();
     }
@@ -28,6 +34,13 @@ fn parts(dir: &Path, now_ms: u64) -> Result<Parts> {
     for entry in std::fs::read_dir(dir.join("sql"))? {
         let entry = entry?;
         parts.insert(format!("sql/{}", entry.file_name().display()), fingerprint(&entry.path())?);
+    }
+    // Older releases have written the same definitions in other words.
+    if !manifest.has_complete_definitions {
+        let store = Store::new(Settings::default(), 0, plait_sql::compile_check);
+        for (file, script) in sql::definitions(&mut sql::load_definitions(store, dir, &manifest)?)? {
+            parts.insert(format!("sql/{file}"), sum_of(script.as_bytes())?);
+        }
     }
     parts.insert("the passwords".into(), Digest::of(&[&serde_json::to_vec(&manifest.passwords)?]));
     let mut sum = Digest::of(&[&serde_json::to_vec(&manifest.cache_settings)?]);

@@ -12,6 +12,7 @@ mod compare;
 mod files;
 mod manifest;
 mod source;
-mod sql;
+pub mod sql;
 
 pub use command::main;
+pub use manifest::{Counts, Ids, Manifest, Password, Text};

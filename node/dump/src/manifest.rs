@@ -7,7 +7,7 @@ use std::path::Path;
 pub const FORMAT: u32 = 1;
 const FILE: &str = "backup.json";
 
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Manifest {
     pub format: u32,
     pub cluster: String,
@@ -16,6 +16,9 @@ pub struct Manifest {
     pub taken_us: u64,
     /// The name of the home database.
     pub database: String,
+    /// False in the backups of older releases. Their views may have a `*`, and their triggers use their tables' collations.
+    #[serde(default)]
+    pub has_complete_definitions: bool,
     pub counts: Counts,
     pub ids: Vec<Ids>,
     pub passwords: Vec<Password>,

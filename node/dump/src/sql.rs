@@ -7,11 +7,16 @@ mod dump;
 mod engine;
 mod literal;
 mod load;
+mod rescue;
 
-pub use dump::{dump, ids};
-pub use load::load;
+pub use dump::{definitions, dump, ids};
+pub use engine::Engine;
+pub use load::{load, load_definitions};
 
 const DIR: &str = "sql";
-/// A view of a missing table exists, but can't be created. The same holds for a grant.
+const TABLES: &str = "1-tables.sql";
+const PROGRAMS: &str = "3-programs.sql";
 const VIEWS: &str = "4-views.sql";
 const USERS: &str = "5-users.sql";
+/// The mode under which each stored value is written as it is.
+const MODE: &str = "SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES'";

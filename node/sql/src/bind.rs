@@ -22,6 +22,7 @@ mod session;
 pub(crate) mod stored;
 mod subquery;
 pub(crate) mod tree;
+pub(crate) mod view;
 pub(crate) mod write;
 
 pub(crate) use literal::{number, param_kind};
@@ -29,6 +30,7 @@ pub(crate) use query::Query;
 
 use crate::expr::{ColumnId, Expr, Type};
 use crate::function::Checks;
+use crate::parse::complete::Findings;
 use crate::parse::name::TableRef;
 use crate::parse::syntax::Syntax;
 use crate::program::{Program, Visible};
@@ -114,6 +116,10 @@ pub struct Binder<'a, 'e> {
     view: Option<(String, u32)>,
     /// The definer of the view that is being bound; `None` if the session's own rights count.
     owner: Option<String>,
+    /// The columns of the view whose outermost SELECT is bound next.
+    kept: Option<Rc<[String]>>,
+    /// Gathers what completes the text of a definition; `None` for any other text.
+    findings: Option<Findings>,
     /// How deep expressions and queries are nested here.
     depth: usize,
     size: usize,
@@ -156,6 +162,8 @@ impl<'a, 'e> Binder<'a, 'e> {
             assigned: Vec::new(),
             view: None,
             owner: None,
+            kept: None,
+            findings: None,
             depth: 0,
             size: 0,
         }

@@ -2,6 +2,7 @@
 
 use crate::bind::cluster::Asks;
 use crate::bind::stored::computed;
+use crate::bind::view::{self, Completed};
 use crate::bind::{Binder, Reach, refuse};
 use crate::ddl::alter::{Alter, Planner};
 use crate::ddl::routine::Routine;
@@ -10,7 +11,7 @@ use crate::function::Checks;
 use crate::parse::command::Definition;
 use crate::parse::expression::Expression;
 use crate::parse::name::TableRef;
-use crate::parse::rows;
+use crate::parse::stored::CreateView;
 use crate::parse::syntax::{Receiver, Rows, Syntax, Variable, What};
 use crate::parse::table::CreateTable;
 use crate::script::Control;
@@ -56,17 +57,15 @@ fn heads_of(
     })
 }
 
-/// The result columns of a view's query, which is in the form in which it is stored.
-pub fn heads(it: &mut Planner<'_>, query: &str) -> Result<Vec<ColumnHead>, Error> {
-    let syntax = rows::stored(query)?;
-    let What::Select(query, Receiver::Client) = &syntax.what else {
-        return refuse(1350, "HY000", "A view is a SELECT without INTO");
-    };
+/// Binds and completes the query of a new view.
+pub fn view_query(it: &mut Planner<'_>, view: &CreateView) -> Result<Completed, Error> {
+    let kept = view.columns.iter().filter(|_| it.vars.client.loads_old_views).cloned().collect();
     // A view must not depend on a table that ends with the session.
     let temporary = std::mem::take(&mut it.vars.temporary);
-    let heads = heads_of(it, &syntax, query);
+    let completed =
+        with_tables(it.txn, it.store, it.vars, it.ctx, |env| view::completed(env, &view.query.text, kept));
     it.vars.temporary = temporary;
-    heads
+    completed
 }
 
 /// The columns that the query of `CREATE TABLE … SELECT` gives the table.

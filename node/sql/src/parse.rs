@@ -5,6 +5,7 @@ mod blocks;
 pub(crate) mod bulk;
 pub(crate) mod column;
 pub(crate) mod command;
+pub(crate) mod complete;
 pub(crate) mod cursor;
 pub(crate) mod delimited;
 pub(crate) mod dialect;

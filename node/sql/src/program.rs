@@ -177,12 +177,13 @@ impl Program {
 
     pub fn of_trigger(table: &TableDef, trigger: &Trigger, vars: &Vars) -> Result<Program, Error> {
         let database = vars.split(&table.name).0;
+        let [literals, variables] = trigger.collations.unwrap_or([table.collation; 2]);
         let program = Program {
             name: format!("{database}.{}", trigger.name),
             database: database.into(),
             definer: Some(trigger.definer.clone()),
             mode: SqlMode::parse(&trigger.sql_mode)?,
-            collation: table.collation,
+            collation: literals,
             locals: [&table.columns[..], &table.columns].concat(),
             ..Program::default()
         };
@@ -193,7 +194,7 @@ impl Program {
         if trigger.event != Event::Delete {
             visible = visible.with(Some("NEW"), table.columns.clone(), table.columns.len());
         }
-        parse(program, &trigger.body, Kind::Trigger { before: trigger.before }, visible, table.collation)
+        parse(program, &trigger.body, Kind::Trigger { before: trigger.before }, visible, variables)
     }
 
     pub fn returns(&self) -> &Column {

@@ -1,5 +1,6 @@
 //! Requests of a session, and their replies.
 
+use crate::function::Warning;
 use crate::parse::delimited::{File, WantedFile};
 use plait_base::Seqno;
 use plait_store::{Charset, Collation, ColumnHead, Datum, Isolation, StepResult, TableDef, Value};
@@ -126,6 +127,8 @@ pub struct Client {
     pub patience: Patience,
     /// The value of `max_connections`.
     pub connections_max: usize,
+    /// True if CREATE VIEW takes its list of columns for those that a `*` stands for. Backups of older releases need this.
+    pub loads_old_views: bool,
     pub tls_offered: bool,
     /// The version and the cipher of TLS, if the connection uses it.
     pub tls: Option<(&'static str, String)>,
@@ -253,6 +256,8 @@ pub struct Reply {
     pub autocommit: bool,
     /// Number of warnings of the last statement.
     pub warnings: u16,
+    /// Those warnings, for a client that has no `SHOW WARNINGS` to spare: it would change `ROW_COUNT()`.
+    pub warning_list: Vec<Warning>,
     /// The reply to [`Request::Prepare`].
     pub prepared: Option<Prepared>,
     /// Says what remains of the answer. [`Request::More`] fetches the remainder; until then, the statement keeps
@@ -272,6 +277,7 @@ impl Default for Reply {
             in_transaction: false,
             autocommit: true,
             warnings: 0,
+            warning_list: Vec::new(),
             prepared: None,
             rest: Rest::Nothing,
             patience: Patience::default(),

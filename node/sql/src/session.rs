@@ -363,6 +363,7 @@ impl Session {
             in_transaction: self.txn.is_some(),
             autocommit: self.vars.autocommit,
             warnings: self.vars.warnings(),
+            warning_list: self.vars.warnings[..self.vars.warnings().into()].to_vec(),
             prepared: self.vars.prepared.take(),
             rest,
             patience: self.vars.patience,

@@ -323,9 +323,10 @@ impl RowWrite {
         }
         for (at, generated) in &target.generated {
             // A generated column means the same in every session, so a TIMESTAMP in it is one in UTC.
-            let datum = generated.pure(&self.new, checks)?;
+            let datum = checks.of_generated(|| generated.pure(&self.new, checks))?;
             let mut warn = |code, message| checks.warn("Warning", code, message);
-            self.new[*at] = assign(&def.columns[*at], datum, checks.mode, self.rules.number, &mut warn)?;
+            self.new[*at] =
+                assign(&def.columns[*at], datum, checks.mode.of_generated(), self.rules.number, &mut warn)?;
         }
         Ok(())
     }

@@ -157,6 +157,9 @@ pub struct Trigger {
     pub definer: String,
     /// The `sql_mode` under which the trigger was created, and under which it runs.
     pub sql_mode: String,
+    /// The collations of its literals and of its variables. `None` for a trigger from before version 2 of the rules, which
+    /// uses its table's.
+    pub collations: Option<[Collation; 2]>,
 }
 
 /// The change of a row that fires a trigger.
@@ -282,6 +285,18 @@ pub struct Check {
     pub column: Option<usize>,
     /// SQL text, with quoted column names.
     pub condition: String,
+}
+
+impl Check {
+    /// Asks [`Compile`](crate::check::Compile) for the value of the column `at`, and not for a condition.
+    pub fn formula(at: usize, text: &str) -> Check {
+        Check { name: String::new(), column: Some(at), condition: text.to_owned() }
+    }
+
+    /// The column that a [`formula`](Check::formula) computes; `None` for a condition.
+    pub fn computes(&self) -> Option<usize> {
+        self.column.filter(|_| self.name.is_empty())
+    }
 }
 
 /// A foreign key: if none of its columns is NULL, the parent table must have a row with the same values.

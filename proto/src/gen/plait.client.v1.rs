@@ -30,7 +30,7 @@ pub struct Request {
     /// Number of the session, which the client chooses. It is unique in its stream.
     #[prost(uint32, tag = "2")]
     pub session: u32,
-    #[prost(oneof = "request::Kind", tags = "3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "request::Kind", tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
     pub kind: ::core::option::Option<request::Kind>,
 }
 /// Nested message and enum types in `Request`.
@@ -52,6 +52,15 @@ pub mod request {
         /// Like `sql`, but the text may have several statements. They run until one fails.
         #[prost(string, tag = "9")]
         Statements(::prost::alloc::string::String),
+        /// Gives the session the home database and the collation of a MySQL client's, and allows LOAD DATA LOCAL in it.
+        #[prost(message, tag = "10")]
+        Attach(super::Attach),
+        /// The content of the file that the last reply wants.
+        #[prost(bytes, tag = "11")]
+        File(::prost::bytes::Bytes),
+        /// Like `statements`, in Latin-1.
+        #[prost(bytes, tag = "12")]
+        Latin1(::prost::bytes::Bytes),
     }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -68,6 +77,8 @@ pub struct Run {
 pub struct Commit {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Rollback {}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Attach {}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Script {
     #[prost(enumeration = "Isolation", tag = "1")]
@@ -200,6 +211,27 @@ pub struct Reply {
     /// Position of the commit in the order of all commits. 0: nothing was committed.
     #[prost(uint64, tag = "5")]
     pub seqno: u64,
+    /// The warnings of the last statement.
+    #[prost(message, repeated, tag = "6")]
+    pub warnings: ::prost::alloc::vec::Vec<Warning>,
+    /// True if a transaction is open now.
+    #[prost(bool, tag = "7")]
+    pub in_transaction: bool,
+    /// True if `SET NAMES` has announced Latin-1.
+    #[prost(bool, tag = "8")]
+    pub is_latin1: bool,
+    /// The last statement is a LOAD DATA LOCAL. It runs when the next request brings the file with this name.
+    #[prost(string, optional, tag = "9")]
+    pub wants_file: ::core::option::Option<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Warning {
+    #[prost(string, tag = "1")]
+    pub level: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "2")]
+    pub code: u32,
+    #[prost(string, tag = "3")]
+    pub message: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Error {

@@ -3,6 +3,7 @@
 //! On a terminal it starts the `mariadb` client, if that is installed. Statements from `-e` or from standard input are
 //! sent over gRPC and need no other program.
 
+mod file;
 mod input;
 
 use crate::cli::{Ctx, SqlArgs};
@@ -12,7 +13,8 @@ use plait_control::fail::{Code, Fail, Res};
 use plait_control::ops::refusal;
 use plait_control::slot::Slot;
 use plait_control::supervise::talk;
-use plait_library::{Client, Policy, Session};
+use plait_control::text::counted;
+use plait_library::{Answer, Client, Policy, Shell, Warning};
 use plait_library::{Error, Outcome};
 use plait_library::{Rows, Value};
 use plait_wire::mysql::literal;
@@ -60,7 +62,7 @@ pub async fn run(ctx: &Ctx, args: &SqlArgs) -> Res<()> {
         Some(text) => {
             let mut results = Vec::new();
             for statement in split::all(text.as_bytes()).map_err(unclear)? {
-                results.push(execute(ctx, &mut session, slot, statement).await?);
+                results.push(execute(ctx, &mut session, slot, statement, false).await?);
             }
             show(ctx, slot, &results);
             Ok(())
@@ -78,8 +80,8 @@ async fn explained(ctx: &Ctx, slot: Slot, fail: Fail) -> Fail {
     refusal::explain(&ctx.control(), slot, fail, |other| format!("sql {other}")).await
 }
 
-async fn open(ctx: &Ctx, slot: Slot, client: &Client) -> Res<Session> {
-    let error = match client.session().await {
+async fn open(ctx: &Ctx, slot: Slot, client: &Client) -> Res<Shell> {
+    let error = match async { Shell::open(client.session().await?).await }.await {
         Ok(session) => return Ok(session),
         Err(error) => error,
     };
@@ -105,48 +107,70 @@ fn unclear(error: split::Error) -> Fail {
     Fail::new(Code::Invalid, "a statement is not run, nor is any after it", error.to_string()).next(next)
 }
 
+/// Runs a statement. `is_decoded` is true if its script has said by a byte order mark what it is written in.
 async fn execute(
     ctx: &Ctx,
-    session: &mut Session,
+    session: &mut Shell,
     slot: Slot,
     Statement { line, bytes }: Statement,
-) -> Res<Vec<Rows>> {
-    let statement = &literal::text(bytes).map_err(|at| {
-        let why = format!("its byte {} is not UTF-8, and is not between quotes", at + 1);
-        Fail::new(Code::Invalid, format!("the statement in line {line} is not run"), why)
-            .next("save the file as UTF-8")
-    })?;
+    is_decoded: bool,
+) -> Res<Answer> {
+    let (shown, named) = (first_line(&bytes), literal::local_file(&bytes));
     // After DELIMITER, one text may have several statements.
-    let done = if statement.contains(';') {
-        session.statements(statement).await
+    let is_alone = !session.in_transaction() && !bytes.contains(&b';');
+    let mut answer = if session.is_latin1() && !is_decoded {
+        session.run_latin1(bytes).await
     } else {
-        session.sql(statement).await
+        let text = literal::text(bytes).map_err(|at| {
+            let why = format!("its byte {} is not UTF-8, and is not between quotes", at + 1);
+            Fail::new(Code::Invalid, format!("the statement in line {line} is not run"), why)
+                .next("save the file as UTF-8, or begin it with SET NAMES latin1")
+        })?;
+        session.run(text).await
     };
-    let error = match done {
-        Ok(done) => return Ok(done.results),
+    if let Ok(Answer { results, wants_file, .. }) = &mut answer
+        && let Some(content) = file::content(named, wants_file.as_deref())
+            .map_err(|fail| Fail { what: format!("this is not run: {shown}"), ..fail })?
+    {
+        let before = std::mem::take(results);
+        answer = session.file(content).await.map(|mut loaded| {
+            loaded.results.splice(0..0, before);
+            loaded
+        });
+    }
+    let error = match answer {
+        Ok(answer) => return Ok(answer),
         Err(error) => error,
     };
     let (code, what) = match error.outcome() {
         Outcome::Unknown => (Code::Unknown, "does not know whether this was done"),
         _ => (Code::Invalid, "refused"),
     };
-    let fail = Fail::new(code, format!("{slot} {what}: {}", first_line(statement)), error.to_string());
+    let fail = Fail::new(code, format!("{slot} {what}: {shown}"), error.to_string());
+    let again = match error {
+        _ if is_alone => "try again: the same statement may succeed",
+        Error::Refused { code: 1213, .. } => {
+            "run the whole transaction again, from its start: it was rolled back"
+        }
+        _ => "roll back, and run the whole transaction again",
+    };
     Err(match (&error, error.retry()) {
         (Error::Unknown { .. }, _) => {
             let next = vec!["check whether it was done before you try again".to_owned()];
             Fail { next, ..explained(ctx, slot, fail).await }
         }
         (Error::Refused { code: 1047, .. } | Error::Unreachable { .. }, _) => {
-            explained(ctx, slot, fail.next("try again: the same statement may succeed")).await
+            explained(ctx, slot, fail.next(again)).await
         }
-        (_, true) => fail.next("try again: the same statement may succeed"),
+        (_, true) => fail.next(again),
         _ if line > 1 => fail.next(format!("correct the statement in line {line}")),
         _ => fail.next("correct the statement"),
     })
 }
 
-fn first_line(statement: &str) -> String {
-    let line = statement.lines().next().unwrap_or_default();
+fn first_line(statement: &[u8]) -> String {
+    let start = String::from_utf8_lossy(&statement[..statement.len().min(256)]);
+    let line = start.lines().next().unwrap_or_default();
     if line.chars().count() > 60 {
         line.chars().take(60).chain("…".chars()).collect()
     } else {
@@ -154,7 +178,7 @@ fn first_line(statement: &str) -> String {
     }
 }
 
-async fn shell(ctx: &Ctx, mut session: Session, slot: Slot, name: &str) -> Res<()> {
+async fn shell(ctx: &Ctx, mut session: Shell, slot: Slot, name: &str) -> Res<()> {
     let prompt = std::io::stdin().is_terminal();
     let (mut input, mut splitter) = (input::Lines::new(std::io::stdin().lock()), Splitter::default());
     loop {
@@ -166,7 +190,7 @@ async fn shell(ctx: &Ctx, mut session: Session, slot: Slot, name: &str) -> Res<(
         let mut statements = Vec::new();
         let split = splitter.line(line, &mut statements);
         for statement in statements {
-            match execute(ctx, &mut session, slot, statement).await {
+            match execute(ctx, &mut session, slot, statement, input.is_decoded()).await {
                 Ok(results) => show(ctx, slot, &[results]),
                 Err(fail) if prompt && !session.gone() => ctx.say.failed(&fail),
                 Err(fail) => return Err(fail),
@@ -175,29 +199,44 @@ async fn shell(ctx: &Ctx, mut session: Session, slot: Slot, name: &str) -> Res<(
         split.map_err(unclear)?;
     }
     if let Some(statement) = splitter.end().map_err(unclear)? {
-        let results = execute(ctx, &mut session, slot, statement).await?;
+        let results = execute(ctx, &mut session, slot, statement, input.is_decoded()).await?;
         show(ctx, slot, &[results]);
     }
     Ok(())
 }
 
-fn show(ctx: &Ctx, slot: Slot, results: &[Vec<Rows>]) {
-    let all: Vec<&Rows> = results.iter().flatten().collect();
+/// Each result with its warnings. The result of `SHOW WARNINGS` has none, as it lists those of the statement before it.
+fn with_warnings(answer: &Answer) -> impl Iterator<Item = (&Rows, &[Warning])> {
+    answer.results.iter().enumerate().map(|(at, result)| {
+        let has = at + 1 == answer.results.len() && result.columns != ["Level", "Code", "Message"];
+        (result, if has { &answer.warnings[..] } else { &[] })
+    })
+}
+
+fn show(ctx: &Ctx, slot: Slot, answers: &[Answer]) {
+    let all: Vec<_> = answers.iter().flat_map(with_warnings).collect();
     let document: Vec<serde_json::Value> = all
         .iter()
-        .map(|result| {
+        .map(|(result, warnings)| {
             let rows: Vec<Vec<serde_json::Value>> =
                 result.rows.iter().map(|row| row.iter().map(Value::json).collect()).collect();
-            json!({ "columns": result.columns, "rows": rows, "affected": result.affected, "insert_id": result.insert_id })
+            let warning = |it: &Warning| json!({ "level": it.level, "code": it.code, "message": it.message });
+            json!({
+                "columns": result.columns, "rows": rows, "affected": result.affected, "insert_id": result.insert_id,
+                "warnings": warnings.iter().map(warning).collect::<Vec<_>>(),
+            })
         })
         .collect();
     ctx.say.result("sql", json!({ "node": slot, "results": document }), || {
         let mut text = String::new();
-        for result in &all {
+        for (result, warnings) in &all {
             if result.columns.is_empty() {
                 text.push_str(&format!("ok, {} rows affected", result.affected));
                 if result.insert_id != 0 {
                     text.push_str(&format!(", first id {}", result.insert_id));
+                }
+                if !warnings.is_empty() {
+                    text.push_str(&format!(", {}", counted(warnings.len() as u64, "warning")));
                 }
                 text.push('\n');
             } else {
@@ -208,4 +247,8 @@ fn show(ctx: &Ctx, slot: Slot, results: &[Vec<Rows>]) {
         }
         text
     });
+    // They go to standard error, so that a program which reads the rows does not take them for rows.
+    for Warning { level, code, message } in all.iter().flat_map(|it| it.1).filter(|_| !ctx.say.json) {
+        ctx.say.note(&format!("{level} {code}: {message}"));
+    }
 }

@@ -61,6 +61,7 @@ impl client_server::Client for Fake {
                     error,
                     results: Vec::new(),
                     seqno: 7,
+                    ..wire::Reply::default()
                 };
                 if replies.send(Ok(reply)).await.is_err() {
                     break;

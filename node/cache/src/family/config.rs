@@ -97,7 +97,8 @@ fn set(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     for (parameter, new) in chosen {
         let now = value(cx, parameter);
         let new = parameter.kind.check(new, now).map_err(|why| refused(parameter.name.as_bytes(), &why))?;
-        if new != now {
+        // Setting the policy extends it to all databases, even if it is the one that is shown.
+        if new != now || parameter.name == "maxmemory-policy" && !cx.server.config.evicts_all() {
             checked.push((parameter.name, new));
         }
     }

@@ -87,6 +87,24 @@ fn only_async_databases_lose_keys_until_a_policy_is_set() {
 }
 
 #[test]
+fn the_policy_that_is_shown_is_in_force() {
+    let says = |pair: &mut Pair, policy: &str| {
+        ["CONFIG GET maxmemory-policy", "INFO memory"].into_iter().zip(["\n", "maxmemory_policy:"]).all(
+            |(command, before)| {
+                String::from_utf8_lossy(&send(pair, command)).contains(&format!("{before}{policy}\r"))
+            },
+        )
+    };
+    let mut classic = bounded();
+    classic.server.config.give("repl-ack", "async").unwrap();
+    assert!(says(&mut classic, "allkeys-lru") && fill(&mut classic, 0) == 0);
+    for mut pair in [classic, bounded()] {
+        send(&mut pair, "CONFIG SET maxmemory-policy noeviction");
+        assert!(says(&mut pair, "noeviction") && fill(&mut pair, 1) > 1000);
+    }
+}
+
+#[test]
 fn a_database_that_becomes_quorum_loses_no_more_keys() {
     let mut pair = bounded();
     fill(&mut pair, 1);

@@ -5,11 +5,10 @@
 
 use super::engine::Engine;
 use super::literal::{self, name, text};
-use super::{DIR, USERS, VIEWS};
+use super::{DIR, MODE, PROGRAMS, TABLES, USERS, VIEWS};
 use crate::manifest::{Ids, Manifest, Password};
 use anyhow::{Context, Result};
 use plait_base::Digest;
-use plait_host::config::Sql;
 use plait_sql::Login;
 use plait_store::objects::Kind;
 use plait_store::{Store, TableInfo, names};
@@ -22,8 +21,6 @@ use std::sync::Arc;
 const STATEMENT_BYTES: usize = 256 << 10;
 /// A file is synced in steps of this size, so that the syncs of a log on the same disk never wait long.
 const UNSYNCED_BYTES_MAX: usize = 2 << 20;
-/// The settings under which each stored value is written as it is.
-const MODE: &str = "SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES'";
 const SETTINGS: [&str; 3] = ["SET NAMES utf8mb4", "SET time_zone = '+00:00', foreign_key_checks = 0", MODE];
 /// Length of a SHA-1 hash.
 const NATIVE_HASH_BYTES: usize = 20;
@@ -38,37 +35,45 @@ pub fn ids(store: &Store) -> Vec<Ids> {
 }
 
 struct Dump<'a> {
-    engine: Engine,
-    dir: &'a Path,
+    engine: &'a mut Engine,
     home: &'a str,
 }
 
-pub fn dump(store: Store, config: &Sql, dir: &Path, manifest: &mut Manifest) -> Result<()> {
-    let (dir, logins) = (&dir.join(DIR), Login::all(&store));
+/// Writes the directory `sql` into `dir`, and the facts about it into the manifest.
+pub fn dump(engine: &mut Engine, dir: &Path, manifest: &mut Manifest) -> Result<()> {
+    let (dir, logins, home) = (&dir.join(DIR), Login::all(&engine.store), &engine.client.home.clone());
     std::fs::create_dir(dir).context(DIR)?;
-    let (views, tables): (Vec<_>, Vec<_>) = tables(&store).into_iter().partition(|info| info.is_view());
-    (manifest.ids, manifest.counts.tables) = (ids(&store), tables.len() as u64);
-    let mut dump =
-        Dump { engine: Engine::new(store, config, &config.database, 0)?, dir, home: &config.database };
-    SETTINGS.iter().try_for_each(|setting| dump.engine.texts(*setting).map(drop))?;
-    let statements = dump.tables(&tables)?;
-    dump.write("1-tables.sql", &statements)?;
-    for info in &tables {
-        manifest.counts.rows += dump.rows(info).with_context(|| names::dotted(info.name().to_owned()))?;
+    let write =
+        |(file, script): (&str, String)| std::fs::write(dir.join(file), script).context(file.to_owned());
+    definitions(engine)?.into_iter().try_for_each(write)?;
+    (manifest.database, manifest.has_complete_definitions) = (home.clone(), true);
+    manifest.ids = ids(&engine.store);
+    let mut dump = Dump { engine, home };
+    for info in tables(&dump.engine.store).iter().filter(|info| !info.is_view()) {
+        manifest.counts.tables += 1;
+        manifest.counts.rows +=
+            dump.rows(info, dir).with_context(|| names::dotted(info.name().to_owned()))?;
     }
-    let statements = dump.programs(&tables)?;
-    dump.write("3-programs.sql", &statements)?;
-    let statements = dump.views(views)?;
-    dump.write(VIEWS, &statements)?;
-    let statements = dump.users(&logins)?;
-    dump.write(USERS, &statements)?;
+    write((USERS, script(&dump.users(&logins)?)))?;
     let password = |Login { user, host, hashes, .. }| Password { user, host, hashes };
     manifest.passwords = logins.into_iter().map(password).collect();
     Ok(())
 }
 
+/// The files with the tables, the stored programs and the views, each with its name.
+pub fn definitions(engine: &mut Engine) -> Result<[(&'static str, String); 3]> {
+    SETTINGS.iter().try_for_each(|setting| engine.texts(*setting).map(drop))?;
+    let (views, tables): (Vec<_>, Vec<_>) =
+        tables(&engine.store).into_iter().partition(|info| info.is_view());
+    let home = &engine.client.home.clone();
+    let mut dump = Dump { engine, home };
+    let all =
+        [(TABLES, dump.tables(&tables)?), (PROGRAMS, dump.programs(&tables)?), (VIEWS, dump.views(views)?)];
+    Ok(all.map(|(file, statements)| (file, script(&statements))))
+}
+
 /// A name for the file with a table's rows. It has a hash if the table's name can't be a part of it.
-fn file_of(database: &str, table: &str) -> String {
+pub(super) fn file_of(database: &str, table: &str) -> String {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
     let plain = |name: &str| name.chars().filter(|letter| is_plain(*letter)).collect::<String>();
     if database.chars().chain(table.chars()).all(is_plain) {
@@ -90,8 +95,10 @@ fn script(statements: &[String]) -> String {
 }
 
 impl<'a> Dump<'a> {
-    fn write(&self, file: &str, statements: &[String]) -> Result<()> {
-        std::fs::write(self.dir.join(file), script(statements)).context(file.to_owned())
+    fn collation_of(&mut self, database: &str) -> Result<String> {
+        let schemas =
+            "SELECT default_collation_name FROM information_schema.schemata WHERE schema_name = BINARY";
+        Ok(self.engine.texts(format!("{schemas} {}", text(database)))?.concat().concat())
     }
 
     /// The database and the name of a table.
@@ -127,10 +134,7 @@ impl<'a> Dump<'a> {
             stored.iter().map(|(object, _)| object.database.as_str()).filter(|name| !name.is_empty());
         let has_home = stored.iter().all(|(object, value)| !object.database.is_empty() || !value.is_empty());
         for database in has_home.then_some(self.home).into_iter().chain(others) {
-            let schemas =
-                "SELECT default_collation_name FROM information_schema.schemata WHERE schema_name = BINARY";
-            let collation = self.engine.texts(format!("{schemas} {}", text(database)))?.concat().concat();
-            let database = name(database);
+            let (collation, database) = (self.collation_of(database)?, name(database));
             out.push(format!("CREATE DATABASE IF NOT EXISTS {database}"));
             out.push(format!("ALTER DATABASE {database} COLLATE {collation}"));
         }
@@ -151,7 +155,7 @@ impl<'a> Dump<'a> {
     }
 
     /// Returns the number of rows.
-    fn rows(&mut self, info: &TableInfo) -> Result<u64> {
+    fn rows(&mut self, info: &TableInfo, dir: &Path) -> Result<u64> {
         if self.engine.store.rows_about(info.id) == 0 {
             return Ok(0);
         }
@@ -159,7 +163,7 @@ impl<'a> Dump<'a> {
         let stored = info.def.columns.iter().filter(|column| column.generated.is_none());
         let columns: Vec<String> = stored.map(|column| name(&column.name)).collect();
         let (list, width) = (columns.join(","), columns.len());
-        let mut file = File::create(self.dir.join(file_of(database, table)))?;
+        let mut file = File::create(dir.join(file_of(database, table)))?;
         file.write_all(script(&[]).as_bytes())?;
         let table = format!("{}.{}", name(database), name(table));
         let insert = format!("INSERT INTO {table} ({list}) VALUES\n");
@@ -216,32 +220,29 @@ impl<'a> Dump<'a> {
         for (word, database, object) in all {
             let row = self.show(word, &database, &object, &mut out)?;
             let (mode, collation) = (text(&row[1]), text(&row[4]));
+            // The variables of a program get the collation that its database has at that moment.
+            let (then, now) = (&row[5], &self.collation_of(&database)?);
+            let alter =
+                |to: &str| (then != now).then(|| format!("ALTER DATABASE {} COLLATE {to}", name(&database)));
+            out.extend(alter(then));
             out.extend([
                 format!("SET sql_mode = {mode}, collation_connection = {collation}"),
                 row[2].clone(),
             ]);
             out.push(MODE.to_owned());
+            out.extend(alter(now));
         }
         Ok(out)
     }
 
-    /// A view comes after those whose names are in its text.
+    /// A view comes after those that it reads.
     fn views(&mut self, mut views: Vec<Arc<TableInfo>>) -> Result<Vec<String>> {
+        views.sort_by_cached_key(|view| {
+            plait_sql::view_rank(&self.engine.store, &self.engine.client, &view.def)
+        });
         let mut out = Vec::new();
-        while !views.is_empty() {
-            let is_free = |view: &Arc<TableInfo>| {
-                let query = view.def.query.as_deref().unwrap_or_default();
-                let is_word = |letter: char| letter.is_alphanumeric() || letter == '_';
-                let names = |other: &str| {
-                    let alone = |(at, _): (usize, &str)| {
-                        !query[..at].ends_with(is_word) && !query[at + other.len()..].starts_with(is_word)
-                    };
-                    query.match_indices(other).any(alone)
-                };
-                !views.iter().any(|other| other.id != view.id && names(names::bare(other.name())))
-            };
-            let view = views.remove(views.iter().position(is_free).unwrap_or_default());
-            let (database, name) = self.split(&view);
+        for view in &views {
+            let (database, name) = self.split(view);
             let row = self.show("VIEW", database, name, &mut out)?;
             out.extend([format!("SET collation_connection = {}", text(&row[3])), row[1].clone()]);
         }

@@ -2,34 +2,42 @@
 
 use anyhow::{Result, anyhow, bail};
 use plait_base::{BootEpoch, Bytes, Now, ProposalId, Room, Seqno, Slot, Wall};
-use plait_host::config::Sql;
 use plait_sql::{
     Client, Context, Local, PART_BYTES, Progress, Reply, Request, Rest, RowList, Session, StepResult,
 };
-use plait_store::{Store, Verdict};
+use plait_store::versions::Versions;
+use plait_store::{Op, Store, Verdict};
 
 pub struct Engine {
     pub store: Store,
+    pub(super) client: Client,
     local: Local,
     session: Session,
     now: Now,
 }
 
 impl Engine {
-    /// The session may do everything. `home` names the home database.
-    pub fn new(store: Store, config: &Sql, home: &str, now_us: u64) -> Result<Engine> {
+    /// The session may do everything. `client` names at least the home database.
+    pub fn new(store: Store, client: Client, now_us: u64) -> Result<Engine> {
         let (slot, now) = (Slot::ALL[0], Now { wall: Wall(now_us as i64), ..Now::default() });
-        let mut engine = Engine { store, local: Local::new(slot), session: Session::new(slot), now };
-        engine.ask(Request::Attach(Box::new(Client {
-            user: config.users.keys().next().cloned().unwrap_or_default(),
+        let client = Client {
             host: "localhost".to_owned(),
-            home: home.to_owned(),
-            collation: config.collation,
             packet_bytes_max: Some(1 << 30),
             part_bytes: PART_BYTES,
-            ..Client::default()
-        })))?;
-        Ok(engine)
+            ..client
+        };
+        let mut engine = Engine { store, client, local: Local::new(slot), session: Session::new(slot), now };
+        engine.new_session().map(|()| engine)
+    }
+
+    /// Resets all settings of the session.
+    pub fn new_session(&mut self) -> Result<()> {
+        self.ask(Request::Attach(Box::new(self.client.clone()))).map(drop)
+    }
+
+    /// Makes a new store use this build's rules, as a cluster does once all its nodes have announced them.
+    pub fn use_newest_rules(&mut self) {
+        self.apply(&Op::Edit(Versions::BUILD.first_agreement()).encode());
     }
 
     pub fn apply(&mut self, op: &Bytes) -> Verdict {
@@ -56,7 +64,9 @@ impl Engine {
                     let verdict = self.apply(&op);
                     self.session.resume(Ok(verdict));
                 }
-                Progress::Reply { reply, .. } => return reply.map_err(|error| anyhow!("{error}")),
+                Progress::Reply { reply, .. } => {
+                    return reply.map_err(|error| anyhow!("{}", error.mysql_text(&self.client.home)));
+                }
             }
         }
     }
@@ -72,7 +82,9 @@ impl Engine {
                 }
             }
             if reply.rest == Rest::Nothing {
-                self.store.collect(Seqno(u64::MAX), &mut { u32::MAX });
+                if !reply.in_transaction {
+                    self.store.collect(Seqno(u64::MAX), &mut { u32::MAX });
+                }
                 return Ok(());
             }
             request = Request::More;

@@ -55,3 +55,8 @@ fn escape(byte: u8) -> Option<u8> {
         _ => None,
     }
 }
+
+/// The name between these backticks.
+pub fn unquoted(name: &str) -> String {
+    name.get(1..name.len().saturating_sub(1)).unwrap_or_default().replace("``", "`")
+}

@@ -1,18 +1,24 @@
 //! Runs the SQL of a backup on an empty store.
+//!
+//! Invariant: all rows come back, or the load fails. A definition that is broken costs only itself, and is named.
 
+use super::dump::file_of;
 use super::engine::Engine;
-use super::literal::name;
-use super::{DIR, USERS, VIEWS};
+use super::literal::{name, unquoted};
+use super::rescue::rescue;
+use super::{DIR, MODE, PROGRAMS, TABLES, USERS, VIEWS};
 use crate::manifest::{Ids, Manifest};
 use anyhow::{Context, Result, ensure};
-use plait_host::config::Config;
-use plait_sql::Login;
+use plait_base::lexer::{Kind, Lexer};
+use plait_sql::{Client, Login};
 use plait_store::{Store, names};
 use std::io::{BufRead, BufReader};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Number of characters of a statement that an error shows.
 const SHOWN_MAX: usize = 120;
+/// Takes the place of [`MODE`]. In the tables and views of older releases, `||` stands for CONCAT, and never for OR.
+const LOADING_MODE: &str = "SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES,PIPES_AS_CONCAT'";
 
 fn each_statement(path: &Path, each: &mut dyn FnMut(String) -> Result<()>) -> Result<()> {
     let (mut file, mut statement) = (BufReader::new(std::fs::File::open(path)?), String::new());
@@ -32,30 +38,152 @@ fn each_statement(path: &Path, each: &mut dyn FnMut(String) -> Result<()>) -> Re
     }
 }
 
-/// Returns the store, and the views and grants that could not be made. No table gives out an id below one in `floors`.
+fn start_of(statement: &str) -> String {
+    statement.chars().take(SHOWN_MAX).collect()
+}
+
+/// The kind and the name of the table, view or program that a statement creates.
+fn created(statement: &str) -> Option<(String, String)> {
+    let words =
+        Lexer::new(statement.strip_prefix("CREATE ")?).map(|it| (it.kind, &statement[7..][it.start..it.end]));
+    let mut rest =
+        words.skip_while(|(_, word)| !["TABLE", "VIEW", "TRIGGER", "FUNCTION", "PROCEDURE"].contains(word));
+    let ((_, kind), (Kind::Name, name)) = (rest.next()?, rest.next()?) else { return None };
+    Some((kind.to_lowercase(), unquoted(name)))
+}
+
+struct Load {
+    engine: Engine,
+    dir: PathBuf,
+    with_rows: bool,
+    /// The database that the last USE has selected.
+    database: String,
+    /// One sentence for each definition that has not come back whole.
+    left_out: Vec<String>,
+}
+
+impl Load {
+    fn new(store: Store, client: Client, dir: &Path, manifest: &Manifest, with_rows: bool) -> Result<Load> {
+        let (home, loads_old_views) = (manifest.database.clone(), !manifest.has_complete_definitions);
+        let mut engine = Engine::new(store, Client { home, loads_old_views, ..client }, manifest.taken_us)?;
+        if manifest.has_complete_definitions {
+            engine.use_newest_rules();
+        }
+        Ok(Load { engine, dir: dir.join(DIR), with_rows, database: String::new(), left_out: Vec::new() })
+    }
+
+    fn run(&mut self, statement: String) -> Result<()> {
+        if let Some(database) = statement.strip_prefix("USE ") {
+            self.database = unquoted(database);
+        }
+        self.engine.run(if statement == MODE { LOADING_MODE.to_owned() } else { statement }, &mut |_| Ok(()))
+    }
+
+    /// Runs a statement without which the load fails.
+    fn must(&mut self, statement: String) -> Result<()> {
+        let start = start_of(&statement);
+        self.run(statement).context(start)
+    }
+
+    fn file(&mut self, file: &str, each: &mut dyn FnMut(&mut Load, String) -> Result<()>) -> Result<()> {
+        let path = self.dir.join(file);
+        each_statement(&path, &mut |statement| each(self, statement))
+            .with_context(|| path.display().to_string())
+    }
+
+    /// Creates a table, in place of an earlier attempt, and fills it. The outer error is one of reading its file.
+    fn attempt(&mut self, table: &str, create: String) -> Result<Result<()>> {
+        let (file, mut outcome) = (file_of(&self.database, table), Ok(()));
+        let mut run = |load: &mut Load, statement| {
+            if outcome.is_ok() {
+                outcome = load.run(statement);
+            }
+            Ok(())
+        };
+        run(self, format!("DROP TABLE IF EXISTS {}", name(table)))?;
+        run(self, create)?;
+        if self.with_rows && self.dir.join(&file).exists() {
+            self.file(&file, &mut run)?;
+        }
+        Ok(outcome)
+    }
+
+    fn tables(&mut self) -> Result<()> {
+        self.file(TABLES, &mut |load, statement| {
+            let Some((_, table)) = created(&statement) else { return load.must(statement) };
+            if load.attempt(&table, statement.clone())?.is_err() {
+                let whole = format!("{}.{table}", load.database);
+                let lost = rescue(&statement, &whole, &mut |create| load.attempt(&table, create))?;
+                load.left_out.extend(lost);
+            }
+            Ok(())
+        })
+    }
+
+    /// Runs a statement that may be broken. Returns the sentence that says so.
+    fn may_fail(&mut self, statement: String) -> Result<Option<String>> {
+        let what = match created(&statement) {
+            Some((kind, name)) => format!("the {kind} {}.{name}", self.database),
+            None if statement.starts_with("GRANT ") => start_of(&statement),
+            None => return self.must(statement).map(|()| None),
+        };
+        Ok(self.run(statement).err().map(|error| format!("{what} is left out: {error}")))
+    }
+
+    fn each_alone(&mut self, file: &str) -> Result<()> {
+        self.file(file, &mut |load, statement| {
+            let lost = load.may_fail(statement)?;
+            load.left_out.extend(lost);
+            Ok(())
+        })
+    }
+
+    /// Older releases have written some views before those that they read. So the file is run until no more views come.
+    fn views(&mut self) -> Result<()> {
+        let mut made = std::collections::BTreeSet::new();
+        loop {
+            let (before, mut lost) = (made.len(), Vec::new());
+            self.file(VIEWS, &mut |load, statement| {
+                let view = created(&statement).map(|(_, name)| (load.database.clone(), name));
+                if view.as_ref().is_none_or(|view| !made.contains(view)) {
+                    match load.may_fail(statement)? {
+                        Some(sentence) => lost.push(sentence),
+                        None => made.extend(view),
+                    }
+                }
+                Ok(())
+            })?;
+            if lost.is_empty() || made.len() == before {
+                self.left_out.append(&mut lost);
+                return Ok(());
+            }
+        }
+    }
+
+    fn definitions(mut self) -> Result<Load> {
+        self.tables()?;
+        self.each_alone(PROGRAMS)?;
+        self.views().map(|()| self)
+    }
+}
+
+/// Loads the tables without their rows, the stored programs and the views.
+pub fn load_definitions(store: Store, dir: &Path, manifest: &Manifest) -> Result<Engine> {
+    Ok(Load::new(store, Client::default(), dir, manifest, false)?.definitions()?.engine)
+}
+
+/// Fills an empty store. Also returns a sentence for each definition that has not come back whole. No table gives out an id
+/// below one in `floors`.
 pub fn load(
-    config: &Config,
+    store: Store,
+    client: Client,
     dir: &Path,
     manifest: &Manifest,
     floors: &[Ids],
 ) -> Result<(Store, Vec<String>)> {
-    let store = Store::new(config.limits.store.clone(), 0, plait_sql::compile_check);
-    let mut engine = Engine::new(store, &config.sql, &manifest.database, manifest.taken_us)?;
-    let files = std::fs::read_dir(dir.join(DIR)).context(DIR)?.map(|entry| Ok(entry?.path()));
-    let (mut files, mut left_out) = (files.collect::<Result<Vec<_>>>()?, Vec::new());
-    files.sort();
-    for path in &files {
-        let mut run = |statement: String| {
-            let may_fail = path.ends_with(VIEWS) || path.ends_with(USERS) && statement.starts_with("GRANT");
-            let shown: String = statement.chars().take(SHOWN_MAX).collect();
-            match engine.run(statement, &mut |_| Ok(())) {
-                Err(error) if may_fail => left_out.push(format!("{shown}: {error}")),
-                ran => ran.context(shown)?,
-            }
-            Ok(())
-        };
-        each_statement(path, &mut run).with_context(|| path.display().to_string())?;
-    }
+    let mut load = Load::new(store, client, dir, manifest, true)?.definitions()?;
+    load.each_alone(USERS)?;
+    let Load { mut engine, left_out, .. } = load;
     for password in &manifest.passwords {
         let op = Login::set_hashes(&engine.store, &password.user, &password.host, password.hashes.clone());
         engine.apply(&op.with_context(|| format!("the user {} is missing", password.user))?);

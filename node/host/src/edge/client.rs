@@ -16,7 +16,7 @@ use plait_proto::cache::v1::cache_server::CacheServer;
 use plait_proto::client::v1 as wire;
 use plait_proto::client::v1::client_server::{Client, ClientServer};
 use plait_replica::{Reply, SessionId};
-use plait_sql::Error;
+use plait_sql::{Error, WantedFile};
 use std::collections::HashMap;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -32,7 +32,16 @@ const SESSIONS_MAX: usize = 4096;
 pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<()>) {
     let host = &shared.config.host;
     let users = Users::new(&shared.config.sql.users);
-    let client = ClientDoor { doors: shared.doors.clone(), inflight_max: host.grpc_inflight_max, users };
+    let sql = &shared.config.sql;
+    let client = plait_sql::Client {
+        configured: sql.users.keys().cloned().collect(),
+        database: Some(sql.database.clone()),
+        home: sql.database.clone(),
+        collation: sql.collation,
+        ..plait_sql::Client::default()
+    };
+    let client =
+        ClientDoor { doors: shared.doors.clone(), inflight_max: host.grpc_inflight_max, users, client };
     let client = ClientServer::new(client)
         .max_decoding_message_size(host.grpc_message_bytes_max)
         .max_encoding_message_size(usize::MAX);
@@ -53,6 +62,8 @@ pub struct ClientDoor {
     pub doors: Doors,
     pub inflight_max: usize,
     pub users: Users,
+    /// The settings of a session that asks for those of a MySQL client.
+    pub client: plait_sql::Client,
 }
 
 #[tonic::async_trait]
@@ -63,8 +74,16 @@ impl Client for ClientDoor {
         self.users.admit(&request).await?;
         let (to, answers) = mpsc::unbounded_channel();
         let shared = Arc::new(Sessions::default());
-        let reader =
-            Reader { doors: self.doors.clone(), shared: shared.clone(), to, inflight_max: self.inflight_max };
+        let (user, _) = plait_proto::login::read(request.metadata()).unwrap_or_default();
+        let host = request.remote_addr().map_or_else(|| "localhost".to_owned(), |from| from.ip().to_string());
+        let client = plait_sql::Client { user, host, ..self.client.clone() };
+        let reader = Reader {
+            doors: self.doors.clone(),
+            shared: shared.clone(),
+            to,
+            inflight_max: self.inflight_max,
+            client,
+        };
         tokio::spawn(reader.run(request.into_inner()));
         Ok(Response::new(Replies { answers, shared }))
     }
@@ -102,6 +121,24 @@ struct State {
 struct Session {
     id: SessionId,
     busy: bool,
+    /// True once the client has attached itself. Any other client would not notice that a file is wanted.
+    gives_files: bool,
+    wanted: Option<Box<WantedFile>>,
+}
+
+impl Session {
+    fn answered(&mut self, answer: Result<plait_sql::Reply, Error>) -> Result<plait_sql::Reply, Error> {
+        self.busy = false;
+        let reply = answer?;
+        if reply.wants_file.is_some() && !self.gives_files {
+            let message = "Loading local data is disabled; this client sends no files".into();
+            let error = Error::Sql { code: 3948, state: "42000", message };
+            let done = reply.results;
+            return Err(if done.is_empty() { error } else { Error::After { done, error: Box::new(error) } });
+        }
+        self.wanted.clone_from(&reply.wants_file);
+        Ok(reply)
+    }
 }
 
 impl Sessions {
@@ -116,6 +153,7 @@ struct Reader {
     shared: Arc<Sessions>,
     to: mpsc::UnboundedSender<Answer>,
     inflight_max: usize,
+    client: plait_sql::Client,
 }
 
 impl Reader {
@@ -175,7 +213,14 @@ impl Reader {
         let Some(kind) = request.kind else {
             return refuse(Error::Misuse { why: "the request is empty".into() });
         };
-        let asked = match translate::request(kind) {
+        let attaches = matches!(kind, wire::request::Kind::Attach(_));
+        let wanted = match kind {
+            wire::request::Kind::File(_) => {
+                self.shared.state().sessions.get_mut(&lane).and_then(|it| it.wanted.take())
+            }
+            _ => None,
+        };
+        let asked = match translate::request(kind, &self.client, wanted).await {
             Ok(asked) => asked,
             Err(error) => return refuse(error),
         };
@@ -190,11 +235,14 @@ impl Reader {
                 }),
                 Some(session) => {
                     session.busy = true;
+                    session.gives_files |= attaches;
                     Ok(session.id)
                 }
                 None if room => {
                     let id = self.doors.session();
-                    state.sessions.insert(lane, Session { id, busy: true });
+                    state
+                        .sessions
+                        .insert(lane, Session { id, busy: true, gives_files: attaches, wanted: None });
                     Ok(id)
                 }
                 None => Err(Error::Busy { what: "the sessions of one stream", max: SESSIONS_MAX as u64 }),
@@ -264,15 +312,16 @@ impl Stream for Replies {
                 Answer::Reply { id, lane, reply } => {
                     let mut state = self.shared.state();
                     state.inflight -= 1;
-                    if let Some(session) = state.sessions.get_mut(&lane) {
-                        session.busy = false;
-                    }
+                    let answer = match state.sessions.get_mut(&lane) {
+                        Some(session) => session.answered(reply.into_sql()),
+                        None => reply.into_sql(),
+                    };
                     let reader_waits = state.reader_waits;
                     drop(state);
                     if reader_waits {
                         self.shared.changed.notify_one();
                     }
-                    return Poll::Ready(Some(Ok(translate::reply(id, reply.into_sql()))));
+                    return Poll::Ready(Some(Ok(translate::reply(id, answer))));
                 }
                 Answer::Hangup { session } => {
                     // The next request with the same session number begins a new session.

@@ -593,7 +593,7 @@ async fn read<S: AsyncRead + Unpin>(stream: &mut S, conn: &mut Connection) -> io
     .await
 }
 
-fn from_latin1(bytes: &[u8]) -> String {
+pub(super) fn from_latin1(bytes: &[u8]) -> String {
     Charset::Latin1.decode_lossy(bytes).into_owned()
 }
 

@@ -1,12 +1,21 @@
 //! Converts gRPC messages into store requests, and store replies into gRPC messages.
 
+use super::mysql::from_latin1;
 use plait_base::Outcome;
 use plait_proto::client::v1 as wire;
 use plait_replica::Request as Ask;
-use plait_sql::{Change, Error, Isolation, Reply, Request, Step, StepResult, Value};
+use plait_sql::{
+    Change, Charset, Client, Error, Isolation, Reply, Request, Step, StepResult, Value, WantedFile, Warning,
+};
+use plait_wire::mysql::literal;
 
-/// Reads a request. The error says what is missing in it.
-pub fn request(kind: wire::request::Kind) -> Result<Ask, Error> {
+/// Reads a request. The error says what is missing in it. `client` is the one that may attach itself to the session, and
+/// `wanted` the file that the session's last reply has asked for.
+pub async fn request(
+    kind: wire::request::Kind,
+    client: &Client,
+    wanted: Option<Box<WantedFile>>,
+) -> Result<Ask, Error> {
     use wire::request::Kind;
     Ok(Ask::Store(match kind {
         Kind::Begin(begin) => Request::Begin { isolation: isolation(begin.isolation)? },
@@ -16,6 +25,13 @@ pub fn request(kind: wire::request::Kind) -> Result<Ask, Error> {
         Kind::Script(script) => return self::script(script),
         Kind::Sql(text) => Request::Sql { text, multi: false },
         Kind::Statements(text) => Request::Sql { text, multi: true },
+        Kind::Attach(_) => Request::Attach(Box::new(client.clone())),
+        Kind::File(bytes) => {
+            let wanted = wanted.ok_or_else(|| misuse("no LOAD DATA statement waits for a file"))?;
+            let file = tokio::task::spawn_blocking(|| wanted.with(bytes.into())).await;
+            Request::File(file.map_err(|_| misuse("the node is stopping"))?.into())
+        }
+        Kind::Latin1(bytes) => Request::Sql { text: literal::decoded(&bytes, from_latin1), multi: true },
     }))
 }
 
@@ -103,6 +119,10 @@ pub fn reply(id: u64, answer: Result<Reply, Error>) -> wire::Reply {
             error: None,
             results: reply.results.into_iter().map(result).collect(),
             seqno: reply.seqno.map_or(0, |seqno| seqno.0),
+            warnings: reply.warning_list.into_iter().map(warning).collect(),
+            in_transaction: reply.in_transaction,
+            is_latin1: reply.texts.client == Charset::Latin1,
+            wants_file: reply.wants_file.map(|wanted| wanted.name),
         },
         Err(error) => refused(id, error),
     }
@@ -126,7 +146,11 @@ fn refused(id: u64, error: Error) -> wire::Reply {
         _ => Vec::new(),
     };
     let results = before.into_iter().map(result).collect();
-    wire::Reply { id, outcome: outcome.into(), error: Some(told), results, seqno: 0 }
+    wire::Reply { id, outcome: outcome.into(), error: Some(told), results, ..wire::Reply::default() }
+}
+
+fn warning(Warning { level, code, message }: Warning) -> wire::Warning {
+    wire::Warning { level: level.to_owned(), code: code.into(), message }
 }
 
 fn result(result: StepResult) -> wire::Result {

@@ -9,7 +9,7 @@ use crate::function::operators::{Arith, Bits, Comparison};
 use crate::function::types::{BIGINT, UBIGINT, of_arith, of_negate};
 use crate::session::mode::SqlMode;
 use plait_store::{Collation, ColumnType, Error, is_moment};
-use sqlparser::ast::{self, BinaryOperator as B, Expr as Ast, UnaryOperator};
+use sqlparser::ast::{self, BinaryOperator as B, Expr as Ast, Spanned, UnaryOperator};
 
 /// An IN list with at least this many constants is hashed.
 const HASHED_MIN: usize = 12;
@@ -214,7 +214,7 @@ impl Binder<'_, '_> {
             (B::Minus, Ast::Interval(_)) => return self.shifted("DATE_SUB", left, right),
             _ => {}
         }
-        let right = self.expr(right)?;
+        let (tree, right) = (right, self.expr(right)?);
         if let Some(how) = comparison(op) {
             return self.compare(how, left, right);
         }
@@ -229,7 +229,7 @@ impl Binder<'_, '_> {
                 let found = self.call("JSON_EXTRACT", vec![left, right])?;
                 return self.call("JSON_UNQUOTE", vec![found]);
             }
-            _ => return self.arithmetic(op, left, right),
+            _ => return self.arithmetic(op, left, right, tree),
         };
         let right = self.number(right);
         if let (Op::And, Op::And) | (Op::Or, Op::Or) = (&left.op, &logic) {
@@ -240,7 +240,8 @@ impl Binder<'_, '_> {
         Ok(Expr::test(logic, vec![self.number(left), right]))
     }
 
-    fn arithmetic(&mut self, op: &B, left: Expr, right: Expr) -> Result<Expr, Error> {
+    /// `tree` is the right side as it was written.
+    fn arithmetic(&mut self, op: &B, left: Expr, right: Expr, tree: &Ast) -> Result<Expr, Error> {
         let (left, right) = (self.number(left), self.number(right));
         let op = match op {
             B::Plus => Op::Arith(Arith::Add),
@@ -266,6 +267,9 @@ impl Binder<'_, '_> {
             && self.env.vars.mode().has(SqlMode::NO_UNSIGNED_SUBTRACTION)
         {
             kind = BIGINT;
+            if let Some(findings) = &mut self.findings {
+                findings.signed.insert(tree.span().start);
+            }
         }
         let divides = matches!(how, Some(Arith::Div | Arith::Whole | Arith::Rem));
         let ty = Type { nullable: divides || left.ty.nullable || right.ty.nullable, ..Type::of(kind) };

@@ -10,16 +10,14 @@ use crate::bind::{Binder, clipped, parts, refuse, size_of, unsupported};
 use crate::expr::{ColumnId, Expr, Type};
 use crate::function::operators::Comparison;
 use crate::parse::name::TableRef;
-use crate::parse::syntax::{What, is_dual};
+use crate::parse::syntax::is_dual;
 use crate::show::information_schema;
 use crate::users::rights::Privilege;
 use plait_store::Error;
-use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
+use sqlparser::ast::{self, JoinConstraint, JoinOperator, Spanned, TableFactor};
 
 /// Maximum number of tables in one FROM. InnoDB has the same limit.
 const TABLES_MAX: usize = 61;
-/// Maximum nesting of views.
-const VIEWS_MAX: u32 = 16;
 /// A derived table is not merged if one of its items has more operators than this, because each use copies them.
 const MERGED_SIZE_MAX: usize = 16;
 
@@ -90,7 +88,7 @@ impl Binder<'_, '_> {
                     names = scope.names;
                 }
                 JoinConstraint::None => {}
-                _ => on.conditions = self.using(constraint, &mut names, border, *missing)?,
+                _ => on.conditions = self.using(constraint, &join.relation, &mut names, border, *missing)?,
             }
             let nullable = match missing {
                 Missing::Neither => 0..0,
@@ -116,6 +114,7 @@ impl Binder<'_, '_> {
     fn using(
         &mut self,
         how: &JoinConstraint,
+        table: &TableFactor,
         names: &mut Names,
         border: usize,
         missing: Missing,
@@ -145,6 +144,10 @@ impl Binder<'_, '_> {
                     if let Some(second) = find(&other, name)? {
                         pairs.extend(find(&kept, name)?.map(|first| (first, second)));
                     }
+                }
+                if let Some(findings) = &mut self.findings {
+                    let common = pairs.iter().map(|pair| names.head(pair.0).name.clone());
+                    findings.natural.insert(table.span().start, common.collect());
                 }
             }
             _ => return unsupported("USING … AS"),
@@ -248,50 +251,6 @@ impl Binder<'_, '_> {
             source: Source::Schema { name: name.name.clone(), heads },
         };
         Ok((Joins { parts: vec![Part::Relation(relation)], conditions: Vec::new() }, names))
-    }
-
-    /// Binds a view's query, which sees none of the statement's names.
-    fn view(&mut self, view: &Table, alias: &str, optional: bool) -> Result<From, Error> {
-        let depth = self.view.as_ref().map_or(0, |(_, depth)| *depth) + 1;
-        if depth > VIEWS_MAX {
-            return Err(Error::TooLarge {
-                what: "the depth of views in views",
-                got: depth.into(),
-                max: VIEWS_MAX.into(),
-            });
-        }
-        let (database, name) = self.env.vars.split(view.info.name());
-        let (database, whole) = (database.to_owned(), format!("{database}.{name}"));
-        let syntax = crate::parse::rows::stored(view.info.def.query.as_deref().expect("the caller looked"))?;
-        let What::Select(query, _) = &syntax.what else { return unsupported("a view that is no query") };
-        let outside = (
-            std::mem::take(&mut self.scopes),
-            self.named.take(),
-            std::mem::take(&mut self.locals),
-            self.view.replace((database.clone(), depth)),
-        );
-        let reader = self.owner.clone();
-        if !view.info.def.invoker {
-            self.owner = Some(view.info.def.definer.clone());
-        }
-        let first = self.frame().width;
-        let columns: Vec<String> = view.info.def.columns.iter().map(|column| column.name.clone()).collect();
-        let bound =
-            self.query(query).and_then(|query| self.subtable(query, alias, &columns, first, optional));
-        (self.scopes, self.named, self.locals, self.view) = outside;
-        self.owner = reader;
-        let (joins, mut names) = bound.or_else(|error| match error {
-            Error::NoTable { .. } | Error::NoColumn { .. } | Error::Sql { code: 1353 | 1305 | 1142 | 1370, .. } => {
-                let message = format!(
-                    "View '{whole}' references invalid table(s) or column(s) or function(s) or definer/invoker of view \
-                     lack rights to use them"
-                );
-                refuse(1356, "HY000", message)
-            }
-            error => Err(error),
-        })?;
-        names.offers[0].database = Some(database);
-        Ok((joins, names))
     }
 
     /// Uses a query as a table. `first` is the first column that it uses.

@@ -7,6 +7,7 @@ use crate::bind::{Binder, depth_of, refuse};
 use crate::expr::{ColumnId, Expr, Op, Type};
 use plait_store::{ColumnHead, ColumnType, Error, TableInfo, Value};
 use sqlparser::ast::{self, Ident};
+use sqlparser::tokenizer::Span;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -127,6 +128,18 @@ impl Names {
         Ok(first)
     }
 
+    /// The columns of `*` or `table.*`.
+    pub fn starred(&self, table: Option<&str>) -> Result<Vec<Place>, Error> {
+        match table.map(|table| (table, self.offers.iter().position(|offer| offer.alias == table))) {
+            None if self.offers.is_empty() => refuse(1096, "HY000", "No tables used"),
+            None => Ok(self.star.clone()),
+            Some((table, None)) => refuse(1051, "42S02", format!("Unknown table '{table}'")),
+            Some((_, Some(at))) => {
+                Ok((0..self.offers[at].heads().len()).map(|column| (at, column)).collect())
+            }
+        }
+    }
+
     /// Finds a column by its name, which may have a table and a database before it.
     pub fn find(&self, name: &[&str], clause: &str) -> Result<Option<Place>, Error> {
         let (first, second) = match *name {
@@ -212,7 +225,7 @@ impl Binder<'_, '_> {
             return Ok((self.zoned(local), None));
         }
         for level in (0..self.scopes.len()).rev() {
-            if let Some((expr, head)) = self.name_in(level, &name, described)? {
+            if let Some((expr, head)) = self.name_in(level, &name, parts[0].span, described)? {
                 return Ok((self.import(expr, self.scopes[level].frame), head));
             }
         }
@@ -223,6 +236,7 @@ impl Binder<'_, '_> {
         &mut self,
         level: usize,
         name: &[&str],
+        span: Span,
         described: bool,
     ) -> Result<Option<(Expr, Option<ColumnHead>)>, Error> {
         let scope = &self.scopes[level];
@@ -239,6 +253,10 @@ impl Binder<'_, '_> {
             return Ok(Some((alias, None)));
         }
         let Some(place) = column? else { return Ok(None) };
+        let tables = || self.scopes.iter().map(|scope| scope.names.offers.len()).sum::<usize>();
+        if self.findings.is_some() && name.len() == 1 && tables() > 1 {
+            self.found_columns(span, level, &[place]);
+        }
         let offer = &self.scopes[level].names.offers[place.0];
         let head =
             described.then(|| ColumnHead { table: offer.alias.clone(), ..offer.heads()[place.1].clone() });

@@ -2,12 +2,13 @@
 
 use crate::bind::expr::bare;
 use crate::bind::query::Query;
-use crate::bind::scope::{Alias, Aliases, Names};
+use crate::bind::scope::{Alias, Aliases, Names, Place};
 use crate::bind::tree::{Block, Joins};
 use crate::bind::{Binder, clipped, parts, refuse, unsupported};
 use crate::expr::{ColumnId, Expr, SortKey};
 use plait_store::{ColumnHead, Error};
-use sqlparser::ast::{self, Expr as Ast, SelectItem};
+use sqlparser::ast::{self, Expr as Ast, SelectItem, Spanned};
+use sqlparser::tokenizer::Span;
 
 /// Maximum number of columns in a result, and of expressions in GROUP BY and ORDER BY. MariaDB has the same limit for
 /// the columns of a table.
@@ -80,7 +81,7 @@ impl Binder<'_, '_> {
             other => return unsupported(clipped(other)),
         };
         [select.projection.len(), group.len()].into_iter().try_for_each(few_columns)?;
-        let first = self.frame().width;
+        let (first, kept) = (self.frame().width, self.kept.take());
         let (mut joins, names) = self.from(&select.from)?;
         tail.lock(&mut joins)?;
         let modifiers = select.select_modifiers.clone().unwrap_or_default();
@@ -98,7 +99,7 @@ impl Binder<'_, '_> {
             let scope = binder.scope();
             scope.named_windows.clone_from(&select.named_window);
             (scope.clause, scope.may_aggregate, scope.may_window) = ("field list", true, true);
-            let mut heads = binder.items(select)?;
+            let mut heads = binder.items(select, kept.as_deref())?;
             binder.group_by(group)?;
             if let Some(having) = &select.having {
                 let scope = binder.scope();
@@ -110,6 +111,7 @@ impl Binder<'_, '_> {
             heads.iter_mut().zip(&block.items).for_each(|(head, item)| head.not_null = !item.ty.nullable);
             Ok(heads)
         })?;
+        self.kept = kept;
         Ok(Query { block, heads, names: scope.names })
     }
 
@@ -146,6 +148,7 @@ impl Binder<'_, '_> {
         (scope.may_aggregate, scope.may_window) = (false, false);
         for tree in keys {
             let key = self.key(tree, false)?;
+            self.found_key(tree);
             self.scope().keys.push(key);
         }
         self.scope().may_aggregate = true;
@@ -198,8 +201,10 @@ impl Binder<'_, '_> {
         self.expr(tree)
     }
 
-    /// Binds the select list into the innermost scope, and describes its columns.
-    fn items(&mut self, select: &ast::Select) -> Result<Vec<ColumnHead>, Error> {
+    /// Binds the select list into the innermost scope, and describes its columns. `kept` are those of its view.
+    fn items(&mut self, select: &ast::Select, kept: Option<&[String]>) -> Result<Vec<ColumnHead>, Error> {
+        let mut stars =
+            kept.and_then(|kept| self.kept_columns(&select.projection, kept)).into_iter().flatten();
         let all = std::rc::Rc::clone(&self.texts);
         let texts =
             all.iter().find(|(place, _)| *place == select.select_token.0.span.start).map(|(_, texts)| texts);
@@ -218,19 +223,28 @@ impl Binder<'_, '_> {
                             value: ast::Value::SingleQuotedString(text) | ast::Value::DoubleQuotedString(text),
                             ..
                         }) => text.clone(),
-                        _ => texts.map_or_else(|| tree.to_string(), |texts| texts[at].clone()),
+                        _ => {
+                            let name = texts.map_or_else(|| tree.to_string(), |texts| texts[at].clone());
+                            if let (Some(findings), Some(_), None) = (&mut self.findings, texts, kept) {
+                                findings.named.insert((select.select_token.0.span.start, at), name.clone());
+                            }
+                            name
+                        }
                     };
                     heads.push(self.one_item(tree, name)?);
                 }
                 SelectItem::ExprWithAlias { expr, alias } => {
                     heads.push(self.one_item(expr, alias.value.clone())?)
                 }
-                SelectItem::Wildcard(options) if plain(options) => self.star(None, &mut heads)?,
+                SelectItem::Wildcard(options) if plain(options) => {
+                    self.star(None, stars.next(), Some(options.wildcard_token.0.span), &mut heads)?;
+                }
                 SelectItem::QualifiedWildcard(
                     ast::SelectItemQualifiedWildcardKind::ObjectName(name),
                     options,
                 ) if plain(options) => {
-                    self.star(parts(name)?.last().copied(), &mut heads)?;
+                    let span = name.span().union(&options.wildcard_token.0.span);
+                    self.star(parts(name)?.pop(), stars.next(), Some(span), &mut heads)?;
                 }
                 other => return unsupported(clipped(other)),
             }
@@ -253,17 +267,18 @@ impl Binder<'_, '_> {
         Ok(head)
     }
 
-    /// Adds the columns of `*` or `table.*`.
-    pub(super) fn star(&mut self, table: Option<&str>, heads: &mut Vec<ColumnHead>) -> Result<(), Error> {
-        let names = &self.scopes[self.scopes.len() - 1].names;
-        let places = match table
-            .map(|table| (table, names.offers.iter().position(|offer| offer.alias == table)))
-        {
-            None if names.offers.is_empty() => return refuse(1096, "HY000", "No tables used"),
-            None => names.star.clone(),
-            Some((table, None)) => return refuse(1051, "42S02", format!("Unknown table '{table}'")),
-            Some((_, Some(at))) => (0..names.offers[at].heads().len()).map(|column| (at, column)).collect(),
-        };
+    /// Adds the columns of `*` or `table.*`, or only those in `kept`. `span` is the star's place in the text.
+    fn star(
+        &mut self,
+        table: Option<&str>,
+        kept: Option<Vec<Place>>,
+        span: Option<Span>,
+        heads: &mut Vec<ColumnHead>,
+    ) -> Result<(), Error> {
+        let level = self.scopes.len() - 1;
+        let places = kept.map_or_else(|| self.scopes[level].names.starred(table), Ok)?;
+        span.into_iter().for_each(|span| self.found_columns(span, level, &places));
+        let names = &self.scopes[level].names;
         let mut items = Vec::with_capacity(places.len());
         for place in places {
             let (offer, head) = (&names.offers[place.0], names.head(place));
@@ -285,7 +300,7 @@ impl Binder<'_, '_> {
     ) -> Result<Query, Error> {
         let (heads, _) = self.within(names, first, "order clause", |binder| {
             let mut heads = Vec::new();
-            binder.star(None, &mut heads)?;
+            binder.star(None, None, None, &mut heads)?;
             binder.finish(&mut block, tail, false)?;
             Ok(heads)
         })?;

@@ -5,15 +5,17 @@ use crate::bind::tree::Table;
 use crate::bind::{Binder, Reach};
 use crate::expr::{Expr, Type};
 use crate::function::Checks;
+use crate::parse::complete::{self, Findings};
 use crate::parse::name::TableRef;
 use crate::parse::rows::stored_expr;
 use crate::program::Program;
 use crate::session::Context;
 use crate::session::env::without_tables;
+use crate::session::mode::SqlMode;
 use crate::session::vars::Vars;
 use plait_base::{Now, Slot};
 use plait_store::check::Condition;
-use plait_store::{Check, ColumnHead, Datum, Error, Event, TableDef, Value};
+use plait_store::{Check, Collation, ColumnHead, Datum, Error, Event, TableDef, Value};
 use sqlparser::ast::Expr as Ast;
 use std::sync::Arc;
 
@@ -116,8 +118,26 @@ pub fn computed(def: &TableDef, at: usize, text: &str, reach: Reach) -> Result<E
     })
 }
 
-/// Compiles a CHECK condition for the row store.
+/// Completes the text of an expression that a session with this mode adds to a table.
+pub fn completed(def: &TableDef, text: &str, mode: SqlMode) -> String {
+    if !mode.has(SqlMode::NO_UNSIGNED_SUBTRACTION) {
+        return complete::shown(text);
+    }
+    let findings = apart(Reach::Clock, |binder| {
+        binder.env.vars.exchange_rules(mode, Collation::default());
+        binder.findings = Some(Findings::default());
+        binder.over_row(heads(def), &def.name, &stored_expr(text)?, "")?;
+        Ok(binder.findings.take())
+    });
+    // An expression that can't be bound is refused with the whole definition.
+    complete::expression(text, &findings.ok().flatten().unwrap_or_default())
+}
+
+/// Compiles a CHECK condition for the row store, or the expression of a column.
 pub fn compile_check(def: &TableDef, check: &Check) -> Result<Arc<dyn Condition>, Error> {
+    if let Some(at) = check.computes() {
+        return Ok(Arc::new(Formula(computed(def, at, &check.condition, Reach::Row)?)));
+    }
     let tree = stored_expr(&check.condition)?;
     Ok(Arc::new(apart(Reach::Row, |binder| binder.condition_on(heads(def), &def.name, &tree, "CHECK"))?))
 }
@@ -134,5 +154,24 @@ impl Condition for Expr {
 
     fn reads(&self, column: usize) -> bool {
         self.any(&mut |part| part.as_column() == Some(column))
+    }
+}
+
+/// The expression of a column. It gives the same values as in an INSERT.
+#[derive(Debug)]
+struct Formula(Expr);
+
+impl Condition for Formula {
+    fn evaluate(&self, row: &[Value]) -> Result<Option<bool>, Error> {
+        Checks::strict().truth(&self.value(row)?)
+    }
+
+    fn value(&self, row: &[Value]) -> Result<Datum<'static>, Error> {
+        let checks = Checks::strict();
+        Ok(checks.of_generated(|| self.0.pure(row, &checks))?.into_owned())
+    }
+
+    fn reads(&self, column: usize) -> bool {
+        self.0.reads(column)
     }
 }

@@ -221,11 +221,7 @@ impl Binder<'_, '_> {
                 return count_differs(1);
             }
             for (item, at) in block.items.iter_mut().zip(&columns) {
-                let column = &info.def.columns[*at];
-                if column.generated.is_some() {
-                    return generated(&info, *at);
-                }
-                *item = self.assignable(item.take(), column.kind);
+                *item = self.assignable(item.take(), info.def.columns[*at].kind);
             }
         }
         let (new, names) = self.one_table(&table, &insert.table.name)?;
@@ -309,9 +305,6 @@ impl Binder<'_, '_> {
         if is_default(tree) {
             return Ok(None);
         }
-        if info.def.columns[column].generated.is_some() {
-            return generated(info, column);
-        }
         let mut value = self.expr(tree)?;
         if info.def.columns[column].form == Form::Year && is_moment(value.ty.kind) {
             value = self.call("YEAR", vec![value])?;
@@ -380,6 +373,9 @@ impl Binder<'_, '_> {
         tree: &Ast,
         tables: &[(&Arc<TableInfo>, ColumnId)],
     ) -> Result<(), Error> {
+        if !is_default(tree) && tables[table].0.def.columns[column].generated.is_some() {
+            return generated(tables[table].0, column);
+        }
         let mut value = self.assigned(tree, tables[table].0, column)?;
         if let Some(value) = &mut value {
             value.replace(&mut |part| {

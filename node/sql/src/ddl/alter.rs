@@ -1,11 +1,12 @@
 //! Finds the function that plans a change of the catalogue, and plans the small ones.
 
-use crate::ddl::{changes, create, database, refuse, routine, trigger, view};
+use crate::ddl::{NAME_CHARS_MAX, changes, create, database, refuse, routine, trigger, view};
 use crate::parse::command::Definition;
 use crate::parse::name::TableRef;
 use crate::session::Context;
 use crate::session::vars::Vars;
-use plait_store::{Done, Error, Op, Store, TableDef, TableInfo, Txn, op};
+use plait_store::{Done, Error, ForeignKey, Op, Store, TableDef, TableInfo, Txn, op, rename};
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
@@ -155,7 +156,40 @@ fn rename(it: &mut Planner<'_>, pairs: &[(TableRef, TableRef)]) -> Result<Op, Er
         }
         names.push((old, new));
     }
+    keeps_foreign_names(it, &names)?;
     Ok(Op::Rename(names))
+}
+
+/// Refuses renamings after which the name of a foreign key is too long, or is there twice in a database. No dump of such
+/// tables could be loaded.
+fn keeps_foreign_names(it: &mut Planner<'_>, pairs: &[(String, String)]) -> Result<(), Error> {
+    let (mut moved, mut taken) = (Vec::new(), BTreeSet::new());
+    let in_database = |def: &TableDef, key: &ForeignKey| {
+        (it.vars.split(&def.name).0.to_owned(), key.name.to_ascii_lowercase())
+    };
+    for info in it.txn.tables(it.store).iter().filter(|info| !info.def.foreign.is_empty()) {
+        let name = pairs.iter().fold(info.name(), |name, (old, new)| if name == old { new } else { name });
+        if name == info.name() {
+            taken.extend(info.def.foreign.iter().map(|key| in_database(&info.def, key)));
+        } else {
+            let mut def = info.def.clone();
+            rename::renamed(&mut def, name);
+            moved.push(def);
+        }
+    }
+    for (def, key) in moved.iter().flat_map(|def| def.foreign.iter().map(move |key| (def, key))) {
+        if key.name.chars().count() > NAME_CHARS_MAX {
+            return Err(refuse(1059, "42000", format!("Identifier name '{}' is too long", key.name)));
+        }
+        if !taken.insert(in_database(def, key)) {
+            return Err(refuse(
+                1826,
+                "HY000",
+                format!("Duplicate foreign key constraint name '{}'", key.name),
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Refuses to move a view or a table with triggers to another database, where its texts would name other tables.

@@ -1,6 +1,6 @@
 //! Turns the syntax of a column into its definition: collation, size and default.
 
-use crate::ddl::refuse;
+use crate::ddl::{MEDIUMTEXT, refuse};
 use crate::parse::column::{ColumnSyntax, DefaultValue};
 use crate::parse::types::{Type, smallest, too_long};
 use crate::session::collations::Defaults;
@@ -20,20 +20,29 @@ pub fn typed(written: &Type, outer: Collation, defaults: Defaults) -> Result<Col
     if let Some(chars) = written.holds_chars {
         let (chars_max, form) = smallest(chars.saturating_mul(width.into()));
         (column.kind, column.form) = (ColumnType::Text { chars_max }, form);
-    } else if column.members.is_none()
-        && (VARCHAR_BYTES_MAX / width + 1..=VARCHAR_BYTES_MAX).contains(&chars_max)
-    {
+    } else if is_too_long(&column, chars_max, collation) {
         return Err(too_long(chars_max.into(), VARCHAR_BYTES_MAX / width));
     }
     collate(&mut column, collation);
     Ok(column)
 }
 
+fn is_too_long(column: &Column, chars_max: u32, collation: Collation) -> bool {
+    let fitting = VARCHAR_BYTES_MAX / collation.charset().bytes_max();
+    column.members.is_none() && (fitting + 1..=VARCHAR_BYTES_MAX).contains(&chars_max)
+}
+
 /// Gives a text column a collation. In the character set `binary` a text is a byte string.
 pub fn collate(column: &mut Column, collation: Collation) {
     match column.kind {
         ColumnType::Text { .. } if column.form == Form::Json => {}
-        ColumnType::Text { .. } if collation.charset() != Charset::Binary => column.collation = collation,
+        ColumnType::Text { chars_max } if collation.charset() != Charset::Binary => {
+            column.collation = collation;
+            // As in MySQL, a VARCHAR that is too long for its new character set changes its type.
+            if is_too_long(column, chars_max, collation) {
+                column.kind = ColumnType::Text { chars_max: MEDIUMTEXT };
+            }
+        }
         ColumnType::Text { chars_max } => {
             column.collation = Collation::default();
             if column.members.is_none() {

@@ -257,10 +257,10 @@ impl Draft {
     }
 
     /// Converts the new expressions to text, and names the CHECK constraints.
-    fn write_expressions(&mut self) {
+    fn write_expressions(&mut self, mode: SqlMode) {
         for (column, role, value) in std::mem::take(&mut self.expressions) {
-            let (at, text) =
-                (column.as_deref().and_then(|name| self.column(name)), value.stored(&self.def.columns));
+            let at = column.as_deref().and_then(|name| self.column(name));
+            let text = crate::bind::stored::completed(&self.def, &value.stored(&self.def.columns), mode);
             match (role, at) {
                 (Role::Default, Some(at)) => self.def.columns[at].default_expr = Some(text),
                 (Role::Generated { stored }, Some(at)) => {
@@ -282,7 +282,7 @@ impl Draft {
     /// Checks and returns the definition.
     pub fn finished(mut self, vars: &Vars) -> Result<TableDef, Error> {
         self.keys_of_foreign()?;
-        self.write_expressions();
+        self.write_expressions(vars.mode());
         let mut def = self.def;
         def.indexes.iter().filter(|index| index.fulltext).try_for_each(|index| of_words(&def, index))?;
         let ordered = def.indexes.iter().filter(|index| !index.fulltext).flat_map(|index| &index.parts);

@@ -6,7 +6,7 @@
 
 use crate::bridge::{Program, check_body};
 use crate::ddl::alter::Planner;
-use crate::ddl::{check_name, refuse};
+use crate::ddl::{check_name, database, refuse};
 use crate::parse::name::TableRef;
 use crate::parse::stored::{CreateTrigger, IfExists};
 use crate::session::vars::Vars;
@@ -52,6 +52,7 @@ pub fn create(it: &mut Planner<'_>, made: &CreateTrigger) -> Result<Option<Op>, 
             return it.excused(made.if_exists == IfExists::Keep, exists);
         }
     }
+    let collations = [it.vars.connection_collation(), database::existing(it.store, it.vars, &database)?];
     let trigger = Trigger {
         name: made.name.name.clone(),
         before: made.before,
@@ -59,6 +60,8 @@ pub fn create(it: &mut Planner<'_>, made: &CreateTrigger) -> Result<Option<Op>, 
         body: made.body.clone(),
         definer: it.vars.definer(made.definer.as_ref()),
         sql_mode: it.vars.mode().to_string(),
+        // A node that knows only version 1 of the rules can't read them.
+        collations: (it.store.agreed_versions(it.store.applied()).rules > 1).then_some(collations),
     };
     check_body(Program::Trigger(&info.def, &trigger), it.vars)?;
     let at = match &made.beside {

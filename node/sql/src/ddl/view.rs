@@ -1,8 +1,9 @@
 //! CREATE VIEW. A view is a table in the catalogue that has a query and no rows. Its columns are fixed when it is created.
 //!
 //! A table that the query names without a database belongs to the view's database.
-//! Not here: reading a view (the planner).
+//! Not here: reading a view, and completing its text (`bind::view`).
 
+use crate::bind::view::Completed;
 use crate::ddl::alter::Planner;
 use crate::ddl::refuse;
 use crate::parse::cursor::unsupported;
@@ -15,7 +16,7 @@ pub fn create(it: &mut Planner<'_>, view: &CreateView) -> Result<Option<Op>, Err
         return Err(refuse(1351, "HY000", "View's SELECT contains a variable or parameter"));
     }
     let name = it.new_name(&view.name)?;
-    let mut heads = heads(it, &name, &view.query.text)?;
+    let Completed { mut heads, text, .. } = completed(it, &name, view)?;
     if !view.columns.is_empty() && view.columns.len() != heads.len() {
         return Err(refuse(
             1353,
@@ -30,7 +31,7 @@ pub fn create(it: &mut Planner<'_>, view: &CreateView) -> Result<Option<Op>, Err
     {
         head.name = format!("Name_exp_{}", at + 1);
     }
-    let (columns, query) = (heads.into_iter().map(column).collect(), Some(view.query.text.clone()));
+    let (columns, query) = (heads.into_iter().map(column).collect(), Some(text));
     let (collation, definer) = (it.vars.connection_collation(), it.vars.definer(view.definer.as_ref()));
     let def = catalogue::normal(
         crate::compile_check,
@@ -47,20 +48,20 @@ pub fn create(it: &mut Planner<'_>, view: &CreateView) -> Result<Option<Op>, Err
     }
 }
 
-/// The result columns of a view's query.
-fn heads(it: &mut Planner<'_>, view: &str, query: &str) -> Result<Vec<ColumnHead>, Error> {
-    if it.vars.database.as_deref() == Some(it.vars.split(view).0) {
-        return crate::bridge::heads(it, query);
+/// The result columns of a view's query, and the text to store.
+fn completed(it: &mut Planner<'_>, name: &str, view: &CreateView) -> Result<Completed, Error> {
+    if it.vars.database.as_deref() == Some(it.vars.split(name).0) {
+        return crate::bridge::view_query(it, view);
     }
     // MySQL would look for a table without a database in the selected database, which the view does not store.
     let selected = it.vars.database.take();
-    let heads = crate::bridge::heads(it, query);
+    let completed = crate::bridge::view_query(it, view);
     it.vars.database = selected;
-    match heads {
+    match completed {
         Err(Error::Sql { code: 1046, .. }) if it.vars.database.is_some() => {
             unsupported("a view in another database whose query names a table without its database")
         }
-        heads => heads,
+        completed => completed,
     }
 }
 

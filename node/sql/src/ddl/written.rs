@@ -4,11 +4,13 @@
 
 use crate::ddl::routine::{Direction, Routine, word};
 use crate::ddl::{LONGTEXT, MEDIUMTEXT, TEXT, long};
+use crate::parse::complete::shown;
 use crate::parse::stored::ACCESS;
 use crate::session::vars::Vars;
 use plait_store::value::geometry::SHAPES;
 use plait_store::{
-    Column, ColumnType, Event, Form, IndexDef, IndexPart, TableDef, Trigger, Value, foreign, names,
+    Collation, Column, ColumnType, Event, Form, IndexDef, IndexPart, Store, TableDef, Trigger, Value,
+    foreign, names,
 };
 use std::fmt::Write as _;
 
@@ -158,7 +160,7 @@ pub fn default_shown(def: &TableDef, at: usize, vars: &Vars) -> Option<String> {
     if def.stamps.iter().any(|stamp| stamp.column == at && stamp.default) {
         return Some(now(column.kind));
     }
-    column.default_expr.clone().or_else(|| {
+    column.default_expr.as_deref().map(shown).or_else(|| {
         default_value(column, vars).map(|value| match value {
             Value::Bytes(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
             other => other.to_string(),
@@ -189,7 +191,7 @@ fn column_line(def: &TableDef, at: usize, vars: &Vars) -> String {
     if let Some(generated) = &column.generated {
         line += &format!(
             " GENERATED ALWAYS AS ({}) {}",
-            generated.text,
+            shown(&generated.text),
             if generated.stored { "STORED" } else { "VIRTUAL" }
         );
     }
@@ -206,7 +208,7 @@ fn column_line(def: &TableDef, at: usize, vars: &Vars) -> String {
     let stamp = def.stamps.iter().find(|stamp| stamp.column == at);
     match (&column.default_expr, default_value(column, vars)) {
         _ if stamp.is_some_and(|stamp| stamp.default) => line += &format!(" DEFAULT {}", now(column.kind)),
-        (Some(computed), _) => line += &format!(" DEFAULT ({computed})"),
+        (Some(computed), _) => line += &format!(" DEFAULT ({})", shown(computed)),
         (_, Some(bits)) if matches!(column.form, Form::Bit(_)) => line += &format!(" DEFAULT {bits}"),
         (_, Some(value)) => line += &format!(" DEFAULT {}", literal(&value)),
         // MySQL omits `DEFAULT NULL` for TEXT and BLOB.
@@ -221,7 +223,7 @@ fn column_line(def: &TableDef, at: usize, vars: &Vars) -> String {
     }
     line += &comment(&column.comment, " ");
     for check in def.checks.iter().filter(|check| check.column == Some(at)) {
-        line += &format!(" CHECK ({})", check.condition);
+        line += &format!(" CHECK ({})", shown(&check.condition));
     }
     line
 }
@@ -265,7 +267,7 @@ pub fn show_create(def: &TableDef, next_id: Option<i64>, vars: &Vars) -> String 
         (format!("REFERENCES {}.", foreign::HOME), format!("REFERENCES {}.", quoted(&vars.home)));
     lines.extend(keys.into_iter().map(|key| foreign::shown(def, key).replacen(&unnamed, &home, 1)));
     for check in def.checks.iter().filter(|check| check.column.is_none()) {
-        lines.push(format!("CONSTRAINT {} CHECK ({})", quoted(&check.name), check.condition));
+        lines.push(format!("CONSTRAINT {} CHECK ({})", quoted(&check.name), shown(&check.condition)));
     }
     let (name, body) = (quoted(names::bare(&def.name)), lines.join(",\n  "));
     // MySQL omits the AUTO_INCREMENT option if no id has been used yet.
@@ -289,10 +291,10 @@ pub fn view_owner(def: &TableDef, vars: &Vars) -> (String, &'static str) {
     (definer, if def.invoker { "INVOKER" } else { "DEFINER" })
 }
 
-pub fn show_create_view(def: &TableDef, vars: &Vars) -> String {
+pub fn show_create_view(def: &TableDef, store: &Store, vars: &Vars) -> String {
     let (owner, security) = view_owner(def, vars);
     let columns: Vec<_> = def.columns.iter().map(|column| quoted(&column.name)).collect();
-    let (name, query) = (quoted(names::bare(&def.name)), def.query.as_deref().unwrap_or_default());
+    let (name, query) = (quoted(names::bare(&def.name)), crate::bind::view::shown(store, &vars.client, def));
     format!(
         "CREATE ALGORITHM=UNDEFINED {} SQL SECURITY {security} VIEW {name} ({}) AS {query}",
         definer(&owner),
@@ -327,8 +329,11 @@ pub fn direction_word(direction: Direction) -> &'static str {
     }
 }
 
-pub fn show_create_routine(routine: &Routine) -> String {
-    let typed = |column: &Column| match column.collation == routine.database_collation {
+/// `outer` is the collation that the routine's database has now.
+pub fn show_create_routine(routine: &Routine, outer: Option<Collation>) -> String {
+    let typed = |column: &Column| match column.collation == routine.database_collation
+        && outer == Some(column.collation)
+    {
         true => type_of(column),
         false => type_of(column) + &collation_clause(column),
     };

@@ -6,6 +6,7 @@ use plait_store::convert::Mode;
 use plait_store::{Collation, Datum, Error, Fit, Number, Zone};
 use std::cell::{Cell, RefCell};
 use std::cmp::Ordering;
+use std::sync::LazyLock;
 
 /// A warning of the current statement.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,6 +25,8 @@ pub struct Checks {
     pub strict: bool,
     pub mode: Mode,
     pub zone: Zone,
+    /// True while a generated column is computed.
+    generating: Cell<bool>,
     /// The time of the statement.
     pub now: Wall,
     /// The source of `RAND()` and `UUID()`. It must differ for each statement and node.
@@ -73,6 +76,25 @@ impl Checks {
     /// Creates the checks for a statement that writes. Questionable values cause errors instead of warnings.
     pub fn strict() -> Checks {
         Checks { strict: true, ..Checks::default() }
+    }
+
+    /// Evaluates a generated column. Its value depends on neither the session's zone nor its rules for dates.
+    pub fn of_generated<T>(&self, evaluate: impl FnOnce() -> T) -> T {
+        self.generating.set(true);
+        let value = evaluate();
+        self.generating.set(false);
+        value
+    }
+
+    /// The zone in which a function reads and shows times.
+    pub(super) fn local_zone(&self) -> &Zone {
+        static UTC: LazyLock<Zone> = LazyLock::new(Zone::default);
+        if self.generating.get() { &UTC } else { &self.zone }
+    }
+
+    /// The mode that says which dates a function accepts.
+    pub(super) fn date_mode(&self) -> Mode {
+        if self.generating.get() { self.mode.of_generated() } else { self.mode }
     }
 
     /// Begins the next row.

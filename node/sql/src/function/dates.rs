@@ -174,7 +174,7 @@ fn period(arg: &Datum, cx: &Cx) -> Result<Option<i64>, Error> {
 /// Converts a value to a date that the `sql_mode` allows. Returns `None` for NULL. Any other value gives `None` and
 /// a warning.
 pub(super) fn read(datum: &Datum, checks: &Checks) -> Result<Option<Moment>, Error> {
-    let found = Moment::of_any(datum).filter(|(at, _)| checks.mode.allows(at));
+    let found = Moment::of_any(datum).filter(|(at, _)| checks.date_mode().allows(at));
     if found.is_none_or(|(_, fit)| fit == Fit::Part) && !datum.is_null() {
         checks.doubt(1292, "22007", || truncated("datetime", datum))?;
     }
@@ -219,12 +219,12 @@ fn utc_now<'a>(_: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
 
 fn unix_timestamp<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     let at = or_null!(loose(args, 0, cx)?);
-    Ok(seconds(if at.is_real() { cx.zone.utc_micros(at.micros()).max(0) } else { 0 }, cx))
+    Ok(seconds(if at.is_real() { cx.local_zone().utc_micros(at.micros()).max(0) } else { 0 }, cx))
 }
 
 fn from_unix(arg: &Datum, cx: &Cx) -> Result<Option<Moment>, Error> {
     let utc = micros(arg, cx)?.filter(|micros| (0..1 << 60).contains(micros));
-    Ok(utc.map(|utc| Moment::of_micros(cx.zone.local_micros(utc))).filter(Moment::is_real))
+    Ok(utc.map(|utc| Moment::of_micros(cx.local_zone().local_micros(utc))).filter(Moment::is_real))
 }
 
 fn convert_tz<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {

@@ -6,20 +6,30 @@
 
 use crate::parse::forms;
 use crate::parse::rows::is;
+use crate::parse::text::NESTING_MAX;
 use sqlparser::ast::Expr;
 use sqlparser::dialect::{BindPlaceholderStyle, Dialect, MySqlDialect, Precedence};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
-use sqlparser::tokenizer::Token;
+use sqlparser::tokenizer::{Token, TokenWithSpan};
 use std::any::TypeId;
+use std::collections::BTreeSet;
+use std::sync::Mutex;
 
 /// The dialect of all statements.
 #[derive(Debug, Default)]
-pub struct MySql(MySqlDialect);
+pub struct MySql(MySqlDialect, Option<Mutex<BTreeSet<usize>>>);
 
 impl MySql {
     pub const fn new() -> MySql {
-        MySql(MySqlDialect {})
+        MySql(MySqlDialect {}, None)
+    }
+
+    /// The positions of the tokens at which an expression begins. `read` parses the tokens, as far as it can.
+    pub fn starts(tokens: Vec<TokenWithSpan>, read: impl FnOnce(&mut Parser<'_>)) -> BTreeSet<usize> {
+        let noting = MySql(MySqlDialect {}, Some(Mutex::default()));
+        read(&mut Parser::new(&noting).with_recursion_limit(NESTING_MAX).with_tokens_with_locations(tokens));
+        noting.1.and_then(|starts| starts.into_inner().ok()).unwrap_or_default()
     }
 }
 
@@ -36,11 +46,11 @@ const LIKE: u8 = 20;
 const BIT_OR: u8 = 21;
 const BIT_AND: u8 = 23;
 const SHIFT: u8 = 25;
-const PLUS: u8 = 30;
+pub const PLUS: u8 = 30;
 const TIMES: u8 = 40;
 const BIT_XOR: u8 = 45;
 /// Precedence of `||` with PIPES_AS_CONCAT. Without that mode, `||` has already been replaced by OR.
-const CONCAT: u8 = 47;
+pub const CONCAT: u8 = 47;
 /// Precedence of the unary operators `+`, `-` and `~`.
 const SIGN: u8 = 50;
 /// Precedence of `->`, `->>` and `:=` towards their left, where only a name can stand.
@@ -133,6 +143,9 @@ impl Dialect for MySql {
     }
 
     fn parse_prefix(&self, parser: &mut Parser) -> Option<Result<Expr, ParserError>> {
+        if let Some(Ok(mut starts)) = self.1.as_ref().map(Mutex::lock) {
+            starts.insert(parser.index());
+        }
         forms::prefix(parser)
     }
 

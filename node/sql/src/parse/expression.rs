@@ -1,22 +1,28 @@
 //! Expressions and queries inside other statements, and the texts in which they are stored.
 //!
-//! A stored text means the same in every `sql_mode`: names are in backticks, and a logical OR is never `||`.
+//! A stored text is read in one way, whatever the `sql_mode` is: names are in backticks, and a logical OR is never `||`.
+//! Not here: the rest of what its meaning depends on (`complete`).
 
 use crate::ddl::written::{quoted, text};
+use crate::function::from_hex;
 use crate::parse::cursor::Cursor;
-use crate::parse::text::refused;
+use crate::parse::dialect::MySql;
+use crate::parse::rows::is;
+use crate::parse::text::{parser_of, refused};
 use plait_store::{Column, Error};
 use sqlparser::ast;
 use sqlparser::dialect::GenericDialect;
 use sqlparser::parser::Parser;
-use sqlparser::tokenizer::{Location, Token, Tokenizer, Whitespace};
+use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer, Whitespace};
 
 /// An expression that is parsed, but whose names are not resolved.
 #[derive(Debug, Clone)]
-pub struct Expression(pub Box<ast::Expr>);
+pub struct Expression(pub Box<ast::Expr>, Vec<TokenWithSpan>);
 
 pub fn expression(p: &mut Parser<'_>) -> Result<Expression, Error> {
-    p.parse_expr().map(|tree| Expression(Box::new(tree))).map_err(refused)
+    let first = p.index();
+    let tree = p.parse_expr().map_err(refused)?;
+    Ok(Expression(Box::new(tree), (first..p.index()).map(|at| p.token_at(at).clone()).collect()))
 }
 
 /// An expression in parentheses.
@@ -31,21 +37,28 @@ impl Expression {
     /// The text to store in a table's definition. Column names are quoted and spelled as in `columns`. All other words
     /// are in lower case.
     pub fn stored(&self, columns: &[Column]) -> String {
-        let printed = self.0.to_string();
-        // The parser prints string literals without escapes, so use a tokenizer that does not interpret escapes.
+        let mut tokens = self.with_quoted(columns);
+        // The parser's printer mistakes some quotes for escapes. So it gets the literals as hexadecimal digits.
+        for TokenWithSpan { token, .. } in &mut tokens {
+            if let Token::SingleQuotedString(value)
+            | Token::DoubleQuotedString(value)
+            | Token::NationalStringLiteral(value) = token
+            {
+                *token = Token::SingleQuotedString(value.bytes().map(|byte| format!("{byte:02x}")).collect());
+            }
+        }
+        let printed = parser_of(tokens).parse_expr().expect("these tokens were parsed before").to_string();
         let Ok(tokens) = Tokenizer::new(&GenericDialect {}, &printed).tokenize() else { return printed };
         let mut out = String::with_capacity(printed.len());
         for (at, token) in tokens.iter().enumerate() {
             match token {
-                Token::SingleQuotedString(value) => out += &text(value),
-                Token::Word(word) if word.quote_style == Some('"') => out += &text(&word.value),
-                Token::Word(word) if tokens.get(at + 1) != Some(&Token::LParen) => {
-                    let named = columns.iter().find(|column| column.name.eq_ignore_ascii_case(&word.value));
-                    match (named, word.quote_style) {
-                        (Some(column), _) => out += &quoted(&column.name),
-                        (None, Some(_)) => out += &quoted(&word.value),
-                        (None, None) => out += &word.value.to_lowercase(),
-                    }
+                Token::SingleQuotedString(digits) => {
+                    out += &text(&String::from_utf8_lossy(&from_hex(digits).unwrap_or_default()))
+                }
+                Token::Word(word)
+                    if word.quote_style.is_some() && tokens.get(at + 1) != Some(&Token::LParen) =>
+                {
+                    out += &quoted(&word.value)
                 }
                 Token::Word(word) => out += &word.value.to_lowercase(),
                 Token::Whitespace(Whitespace::Space) => out.push(' '),
@@ -53,6 +66,32 @@ impl Expression {
             }
         }
         out
+    }
+
+    /// The tokens, with those that name a column in quotes. A keyword may have a column's name too, as in `INTERVAL day DAY`.
+    fn with_quoted(&self, columns: &[Column]) -> Vec<TokenWithSpan> {
+        let (all, mut tokens) = (&self.1, self.1.clone());
+        let starts = MySql::starts(all.clone(), |p| drop(p.parse_expr()));
+        for (at, TokenWithSpan { token, .. }) in tokens.iter_mut().enumerate() {
+            let Token::Word(word) = token else { continue };
+            let Some(column) = columns.iter().find(|it| it.name.eq_ignore_ascii_case(&word.value)) else {
+                continue;
+            };
+            let before = |by: usize| at.checked_sub(by).map_or(&Token::EOF, |at| &all[at].token);
+            let is_unit =
+                ["TIMESTAMPADD", "TIMESTAMPDIFF", "GET_FORMAT"].iter().any(|call| is(before(2), call));
+            let is_name = || {
+                let mut p = parser_of(all[at..all.len().min(at + 2)].to_vec());
+                matches!(p.parse_prefix(), Ok(ast::Expr::Identifier(_)))
+                    && p.peek_token_ref().token != Token::LParen
+            };
+            let opens = ["CASE", "NOT", "INTERVAL"].iter().any(|keyword| is(&all[at].token, keyword));
+            let is_operand = || starts.contains(&at) && !is_unit && !opens && is_name();
+            if word.quote_style.is_some() || *before(1) == Token::Period || is_operand() {
+                *token = Token::make_word(&column.name, Some('`'));
+            }
+        }
+        tokens
     }
 }
 
@@ -82,6 +121,7 @@ pub fn query_text(p: &mut Parser<'_>) -> QueryText {
             Token::Word(word) if word.quote_style.is_some() => quoted(&word.value),
             // `a||b` has become OR, which needs blanks.
             Token::Word(word) if word.value == "OR" && !query.text.ends_with(' ') => " OR ".to_owned(),
+            word if is(word, "TABLE") && !query.text.ends_with('.') => "SELECT * FROM".to_owned(),
             other => other.to_string(),
         };
     }

@@ -64,7 +64,7 @@ pub fn texts(tokens: &[TokenWithSpan], source: &Source) -> Vec<(Location, Vec<St
 }
 
 /// Splits the select list at the start of `tokens`.
-fn items(tokens: &[TokenWithSpan]) -> Vec<&[TokenWithSpan]> {
+pub fn items(tokens: &[TokenWithSpan]) -> Vec<&[TokenWithSpan]> {
     let modifier = |token: &&TokenWithSpan| MODIFIERS.iter().any(|word| is(&token.token, word));
     let mut from = tokens.iter().take_while(modifier).count();
     let (mut items, mut depth, mut end) = (Vec::new(), 0_usize, tokens.len());

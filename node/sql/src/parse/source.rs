@@ -84,7 +84,7 @@ impl<'s> Places<'s> {
         Places { sql, lines: std::iter::once(0).chain(ends).collect(), last: Cell::default() }
     }
 
-    fn at(&self, place: Location) -> usize {
+    pub fn at(&self, place: Location) -> usize {
         let line = usize::try_from(place.line).unwrap_or(1).saturating_sub(1);
         let column = usize::try_from(place.column).unwrap_or(1).saturating_sub(1);
         let Some(begin) = self.lines.get(line) else { return self.sql.len() };

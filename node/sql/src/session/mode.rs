@@ -80,6 +80,12 @@ impl SqlMode {
         SqlMode(self.0 | other.0)
     }
 
+    /// The mode in which a reader with this one binds a view. The view's text says what its author's mode has allowed.
+    pub fn of_views(self) -> SqlMode {
+        let checked = SqlMode::ONLY_FULL_GROUP_BY.with(SqlMode::NO_ZERO_DATE).with(SqlMode::NO_ZERO_IN_DATE);
+        SqlMode(self.0 & !checked.with(SqlMode::NO_UNSIGNED_SUBTRACTION).0)
+    }
+
     /// Returns whether one of these modes is set.
     pub fn has(self, modes: SqlMode) -> bool {
         self.0 & modes.0 != 0

@@ -163,7 +163,7 @@ impl Vars {
     }
 
     /// The state with which this client's session begins, before it selects a database.
-    pub(super) fn fresh(&self) -> Vars {
+    pub(crate) fn fresh(&self) -> Vars {
         let (client, system) = (self.client.clone(), System::new(&self.client));
         let home = if client.home.is_empty() { DATABASE.into() } else { client.home.clone() };
         Vars { home, database: None, patience: client.patience, client, system, ..self.blank() }

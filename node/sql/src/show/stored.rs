@@ -8,7 +8,7 @@ use crate::show::{Answer, Catalogue, NULL, row};
 use crate::users::rights::Privilege;
 use plait_base::Wall;
 use plait_store::convert::now;
-use plait_store::{Charset, ColumnType, Error, Value};
+use plait_store::{Charset, Collation, ColumnType, Error, TableDef, Trigger, Value};
 
 pub const ROUTINES: &[&str] = &[
     "=Db",
@@ -44,13 +44,15 @@ pub fn create_database(it: &Catalogue<'_>, name: &str, if_not_exists: bool) -> R
     Ok(Answer::of(&["Database", "Create Database"], [row![name, made]]))
 }
 
-/// The cells of [`CONTEXT`] for a trigger. Its text is stored as UTF-8, whatever its author's character set was.
-pub fn trigger_context(it: &Catalogue<'_>, database: &str) -> Vec<Value> {
-    row![
-        Charset::Utf8mb4,
-        it.vars.defaults().of_charset(Charset::Utf8mb4),
-        database::collation(it.store, it.vars, database)
-    ]
+/// The `character_set_client` of a definition with this collation. Its text is stored as UTF-8, whatever its author wrote in.
+pub fn written_in(collation: Collation) -> Charset {
+    Some(collation.charset()).filter(|charset| charset.bytes_max() > 1).unwrap_or(Charset::Utf8mb4)
+}
+
+/// The cells of [`CONTEXT`] for a trigger.
+pub fn trigger_context(table: &TableDef, trigger: &Trigger) -> Vec<Value> {
+    let [literals, variables] = trigger.collations.unwrap_or([table.collation; 2]);
+    row![written_in(literals), literals, variables]
 }
 
 pub fn triggers(it: &mut Catalogue<'_>, database: Option<&str>) -> Result<Answer, Error> {
@@ -70,7 +72,7 @@ pub fn triggers(it: &mut Catalogue<'_>, database: Option<&str>) -> Result<Answer
                 &trigger.sql_mode,
                 &trigger.definer
             ];
-            rows.push([own, trigger_context(it, &table.database)].concat());
+            rows.push([own, trigger_context(&table.info.def, trigger)].concat());
         }
     }
     let own = ["Trigger", "Event", "=Table", "Statement", "Timing", "Created", "sql_mode", "Definer"];
@@ -83,12 +85,12 @@ pub fn create_trigger(it: &mut Catalogue<'_>, name: &TableRef) -> Result<Answer,
     it.vars.may(Privilege::TRIGGER, database, Some(table))?;
     let own = row![&trigger.name, &trigger.sql_mode, show_create_trigger(trigger, table)];
     let columns = [&["Trigger", "sql_mode", "SQL Original Statement"][..], &CONTEXT, &["Created"]].concat();
-    Ok(Answer::of(&columns, [[own, trigger_context(it, database), row![NULL]].concat()]))
+    Ok(Answer::of(&columns, [[own, trigger_context(&info.def, trigger), row![NULL]].concat()]))
 }
 
 /// The cells of [`CONTEXT`] for a routine.
 pub fn routine_context(routine: &Routine) -> Vec<Value> {
-    row![routine.connection_collation.charset(), routine.connection_collation, routine.database_collation]
+    row![written_in(routine.connection_collation), routine.connection_collation, routine.database_collation]
 }
 
 pub fn security(routine: &Routine) -> &'static str {
@@ -120,7 +122,8 @@ pub fn create_routine(it: &mut Catalogue<'_>, name: &TableRef, function: bool) -
     it.may_read(database)?;
     let found = routine::routine(it.txn, it.store, it.vars, database, &name.name, function);
     let routine = found.ok_or_else(|| routine::missing(database, &name.name, function))?;
-    let own = row![&routine.name, routine.sql_mode.to_string(), show_create_routine(&routine)];
+    let made = show_create_routine(&routine, database::collation(it.store, it.vars, database));
+    let own = row![&routine.name, routine.sql_mode.to_string(), made];
     let columns = if function {
         ["Function", "sql_mode", "Create Function"]
     } else {

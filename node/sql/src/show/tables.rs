@@ -4,6 +4,7 @@ use crate::bridge;
 use crate::ddl::view::not_of_type;
 use crate::ddl::written::{default_shown, extra, is_spatial, show_create, show_create_view, type_of};
 use crate::parse::name::TableRef;
+use crate::show::stored::written_in;
 use crate::show::{Answer, Catalogue, Listed, NULL, information_schema, row};
 use crate::users::rights::Privilege;
 use plait_store::{Collation, Column, ColumnType, Error, IndexDef, IndexPart, PRIMARY, TableDef, Value};
@@ -84,9 +85,9 @@ pub fn create(it: &mut Catalogue<'_>, table: &TableRef, view: bool) -> Result<An
     let Listed { name, info, .. } = find(it, table)?;
     if info.is_view() {
         it.vars.may_use(Privilege::SHOW_VIEW, table)?;
-        let (made, collation) = (show_create_view(&info.def, it.vars), info.def.collation);
+        let (made, collation) = (show_create_view(&info.def, it.store, it.vars), info.def.collation);
         let columns = ["View", "Create View", "character_set_client", "collation_connection"];
-        return Ok(Answer::of(&columns, [row![name, made, collation.charset(), collation]]));
+        return Ok(Answer::of(&columns, [row![name, made, written_in(collation), collation]]));
     }
     if view {
         return Err(not_of_type(it.vars, info.name(), "VIEW"));

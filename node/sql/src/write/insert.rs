@@ -1,15 +1,16 @@
 //! INSERT and REPLACE. The rows of a query are all read before the first is written, so that it cannot find its own.
 
-use crate::bind::write::{Given, Insert};
+use crate::bind::write::{Given, Insert, generated};
 use crate::bind::{Binder, Reach};
 use crate::execute::eval::{held, values};
 use crate::execute::held::Packed;
 use crate::execute::{Cursor, Cx, Stop};
 use crate::expr::Expr;
+use crate::function::Checks;
 use crate::parse::bulk::Bulk;
 use crate::write::{RowWrite, Rules, Written, convert, evaluate};
 use plait_store::convert::implicit_default;
-use plait_store::{Datum, Done, IdRun, Value};
+use plait_store::{Datum, Done, Error, IdRun, Value};
 
 /// Cost of parsing a value, in steps of evaluation.
 const READ_STEPS: usize = 16;
@@ -44,6 +45,32 @@ fn id_in(insert: &Insert, row: &[Value]) -> i64 {
     } else {
         0
     }
+}
+
+/// Converts the value that is given for a column. As in MariaDB, whose dumps have them, one for a generated column is
+/// ignored unless the mode is strict.
+fn given_value(
+    insert: &Insert,
+    at: usize,
+    datum: Datum,
+    checks: &Checks,
+    number: u64,
+) -> Result<Value, Error> {
+    let info = &insert.target.table.info;
+    let column = &info.def.columns[at];
+    match (&column.generated, datum) {
+        (None, datum) => return convert(column, datum, checks, number),
+        (_, Datum::Null) => {}
+        _ if checks.strict => return generated(info, at),
+        _ => {
+            let (column, table) = (&column.name, plait_store::names::bare(info.name()));
+            let message = format!(
+                "The value specified for generated column '{column}' in table '{table}' has been ignored"
+            );
+            checks.warn("Warning", 1906, message);
+        }
+    }
+    Ok(Value::Null)
 }
 
 impl Inserting {
@@ -161,7 +188,7 @@ impl Inserting {
                 self.queried.as_ref().expect("the query has run").restore(self.at, row, places);
                 for at in &insert.columns {
                     row[insert.new + at] =
-                        convert(&columns[*at], Datum::of(&row[insert.new + at]), cx.checks, rules.number)?;
+                        given_value(insert, *at, Datum::of(&row[insert.new + at]), cx.checks, rules.number)?;
                 }
                 &[]
             }
@@ -169,7 +196,7 @@ impl Inserting {
         while let Some((value, at)) = given.get(self.value).zip(insert.columns.get(self.value)) {
             if let Some(value) = value {
                 row[insert.new + at] =
-                    convert(&columns[*at], cx.attempt(|cx| value.eval(row, cx))?, cx.checks, rules.number)?;
+                    given_value(insert, *at, cx.attempt(|cx| value.eval(row, cx))?, cx.checks, rules.number)?;
             }
             self.value += 1;
         }

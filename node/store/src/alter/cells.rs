@@ -67,10 +67,18 @@ pub fn converted(
 }
 
 /// The compiled expressions of the computed columns, by position. Each is compiled when the first row needs it.
-#[derive(Default)]
-pub struct Formulas(BTreeMap<usize, Arc<dyn Condition>>);
+pub struct Formulas {
+    compiled: BTreeMap<usize, Arc<dyn Condition>>,
+    /// Version 1 of the rules compiles an expression as a condition, which makes a number of a date or an ENUM. Later
+    /// versions compute what an INSERT would.
+    rules: u16,
+}
 
 impl Formulas {
+    pub fn new(rules: u16) -> Formulas {
+        Formulas { compiled: BTreeMap::new(), rules }
+    }
+
     /// Computes the cells whose source is [`Source::Computed`], from left to right. `before` rows were copied already.
     pub fn fill(
         &mut self,
@@ -88,9 +96,10 @@ impl Formulas {
                 true => Ok(Datum::unsigned(before.saturating_add(alter.def.ids_from.max(1) as u64))),
                 false => self.formula(compile, def, at).and_then(|formula| formula.value(row)),
             };
-            let value = datum.and_then(|datum| {
-                convert::assign(column, datum, alter.def.mode.unwrap_or_default(), before + 1, &mut |_, _| {})
-            });
+            let mode = alter.def.mode.unwrap_or_default();
+            let mode = if self.rules > 1 && column.generated.is_some() { mode.of_generated() } else { mode };
+            let value =
+                datum.and_then(|datum| convert::assign(column, datum, mode, before + 1, &mut |_, _| {}));
             let value = value.and_then(|value| row::fits(column, &value).map(|()| value));
             row[at] = value.map_err(|error| Error::Cells { code: error.code().0, why: error.to_string() })?;
         }
@@ -98,15 +107,15 @@ impl Formulas {
     }
 
     fn formula(&mut self, compile: Compile, def: &TableDef, at: usize) -> Result<&dyn Condition, Error> {
-        let slot = match self.0.entry(at) {
+        let slot = match self.compiled.entry(at) {
             Entry::Occupied(known) => return Ok(&**known.into_mut()),
             Entry::Vacant(slot) => slot,
         };
         let column = &def.columns[at];
         let text =
             column.generated.as_ref().map(|generated| &generated.text).or(column.default_expr.as_ref());
-        let check =
-            Check { name: column.name.clone(), column: None, condition: text.cloned().unwrap_or_default() };
+        let formula = Check::formula(at, text.map_or("", String::as_str));
+        let check = if self.rules > 1 { formula } else { Check { column: None, ..formula } };
         // Every node computes the values by itself, so they may depend on nothing but the row.
         let what = "a new column in a table with rows, whose default depends on more than its row";
         Ok(&**slot.insert(compile(def, &check).map_err(|_| Error::Unsupported { what: what.into() })?))

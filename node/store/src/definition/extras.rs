@@ -18,6 +18,8 @@ const DEFAULT_EXPR: u8 = 6;
 const GENERATED: u8 = 7;
 const SIGN: u8 = 8;
 const DEFINER: u8 = 9;
+/// Written only once a cluster has agreed on version 2 of the rules.
+const TRIGGER_COLLATIONS: u8 = 10;
 
 /// Encodes the extras of a definition. The result is empty if there are none.
 pub fn encode(def: &TableDef) -> Vec<u8> {
@@ -31,9 +33,12 @@ pub fn encode(def: &TableDef) -> Vec<u8> {
     if !def.definer.is_empty() || def.invoker {
         w.u8(DEFINER).str(&def.definer).bool(def.invoker);
     }
-    for trigger in &def.triggers {
+    for (at, trigger) in (0..).zip(&def.triggers) {
         w.u8(TRIGGER).str(&trigger.name).bool(trigger.before).u8(trigger.event as u8);
         w.str(&trigger.body).str(&trigger.definer).str(&trigger.sql_mode);
+        if let Some([literals, variables]) = trigger.collations {
+            w.u8(TRIGGER_COLLATIONS).varint(at).u16(literals.id()).u16(variables.id());
+        }
     }
     for (at, _) in (0..).zip(&def.indexes).filter(|(_, index)| index.fulltext) {
         w.u8(FULLTEXT).varint(at);
@@ -71,6 +76,10 @@ pub fn decode(r: &mut Reader<'_>, def: &mut TableDef) -> Result<(), Error> {
             }
             DEFINER => (def.definer, def.invoker) = (text(r)?, r.bool()?),
             TRIGGER => def.triggers.push(trigger(r)?),
+            TRIGGER_COLLATIONS => {
+                let trigger = one(r, &mut def.triggers)?;
+                trigger.collations = Some([collation(r)?, collation(r)?]);
+            }
             FULLTEXT => one(r, &mut def.indexes)?.fulltext = true,
             COLLATION => {
                 let column = one(r, &mut def.columns)?;
@@ -112,5 +121,13 @@ fn trigger(r: &mut Reader<'_>) -> Result<Trigger, Error> {
     let (name, before, tag) = (text(r)?, r.bool()?, r.u8()?);
     let event = [Event::Insert, Event::Update, Event::Delete].into_iter().find(|event| *event as u8 == tag);
     let event = event.ok_or(Error::Tag { what: "a trigger's event", tag: tag.into() })?;
-    Ok(Trigger { name, before, event, body: text(r)?, definer: text(r)?, sql_mode: text(r)? })
+    Ok(Trigger {
+        name,
+        before,
+        event,
+        body: text(r)?,
+        definer: text(r)?,
+        sql_mode: text(r)?,
+        collations: None,
+    })
 }

@@ -136,6 +136,7 @@ fn the_others_come_back() {
             body: "SET @a = 1".into(),
             definer: "root@%".into(),
             sql_mode: "ANSI".into(),
+            collations: None,
         }],
         mode: Some(convert::Mode::LENIENT),
         definer: "ann@%".into(),

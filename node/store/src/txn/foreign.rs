@@ -8,13 +8,15 @@
 //! [`Txn::cascade`] until all cascades are complete.
 //! Not here: references between table definitions (`crate::foreign`).
 
-use crate::definition::{ForeignKey, Referential};
+use crate::check::Condition;
+use crate::definition::{Check, ForeignKey, Referential, TableDef};
 use crate::error::Error;
 use crate::foreign::{Path, has_children, no_parent};
 use crate::store::Store;
 use crate::table::{TableId, TableInfo, Version};
 use crate::txn::{Scan, Txn, Walk, entry};
 use crate::value::Value;
+use crate::value::convert::{Mode, assign};
 use crate::zoo::Bug;
 use crate::{foreign, key, row, zoo};
 use std::ops::ControlFlow;
@@ -210,6 +212,8 @@ impl Txn {
         if stays && !found.is_empty() {
             return Err(has_children(&child.def, key));
         }
+        let rewrites = !found.is_empty() && (action != Referential::Cascade || one.new.is_some());
+        let formulas = if rewrites { dependents(store, &child.def, &key.columns)? } else { Vec::new() };
         for (place, row) in found {
             *budget = budget.saturating_sub(1);
             let new = match (action, &one.new) {
@@ -222,6 +226,10 @@ impl Txn {
             };
             let mut values = row::kept(&row);
             key.columns.iter().zip(new).for_each(|(at, value)| values[*at] = value);
+            for (at, formula) in &formulas {
+                let (column, mode) = (&child.def.columns[*at], Mode::default().of_generated());
+                values[*at] = assign(column, formula.value(&values)?, mode, 1, &mut |_, _| {})?;
+            }
             let taken = |error| match error {
                 Error::DuplicateKey { table, index, .. } => Error::Sql {
                     code: 1761,
@@ -256,6 +264,22 @@ impl Txn {
             }
         }
     }
+}
+
+/// A generated column's position, and its expression.
+type Formula = (usize, Arc<dyn Condition>);
+
+/// The generated columns that depend on these columns, in the order in which they are computed.
+fn dependents(store: &Store, def: &TableDef, columns: &[usize]) -> Result<Vec<Formula>, Error> {
+    let mut found: Vec<Formula> = Vec::new();
+    for (at, column) in def.columns.iter().enumerate() {
+        let Some(generated) = &column.generated else { continue };
+        let formula = (store.compile)(def, &Check::formula(at, &generated.text))?;
+        if columns.iter().chain(found.iter().map(|(at, _)| at)).any(|changed| formula.reads(*changed)) {
+            found.push((at, formula));
+        }
+    }
+    Ok(found)
 }
 
 /// A certified scan of the rows whose encoded key values equal `place`.

@@ -22,7 +22,7 @@ pub fn decoded(body: &[u8], decode: fn(&[u8]) -> String) -> String {
     for Token { kind, start, end } in Lexer::resume(body, 0) {
         if binary && matches!(kind, Kind::Text { .. } | Kind::DoubleQuoted) {
             out += &decode(&body[copied..start]);
-            hex(&mut out, &body[start..end], body[start]);
+            hex(&mut out, &body[start..end]);
             copied = end;
         }
         binary = body[start..end].eq_ignore_ascii_case(b"_binary");
@@ -36,7 +36,7 @@ fn rewritten(body: &[u8]) -> Result<String, usize> {
         let Err(error) = std::str::from_utf8(&body[start..end]) else { continue };
         out.push_str(std::str::from_utf8(&body[copied..start]).expect("tokens of text, and blanks"));
         match kind {
-            Kind::Text { .. } | Kind::DoubleQuoted => hex(&mut out, &body[start..end], body[start]),
+            Kind::Text { .. } | Kind::DoubleQuoted => hex(&mut out, &body[start..end]),
             Kind::Comment => out.push_str(&String::from_utf8_lossy(&body[start..end])),
             Kind::Unclosed => return Err(start),
             _ => return Err(start + error.valid_up_to()),
@@ -46,7 +46,7 @@ fn rewritten(body: &[u8]) -> Result<String, usize> {
     Ok(out + std::str::from_utf8(&body[copied..]).expect("tokens of text, and blanks"))
 }
 
-fn hex(out: &mut String, literal: &[u8], quote: u8) {
+fn hex(out: &mut String, literal: &[u8]) {
     // A hexadecimal literal is always binary, so remove a preceding `_binary`.
     let before = out.trim_end().len();
     if let Some(start) = before.checked_sub(b"_binary".len())
@@ -56,8 +56,15 @@ fn hex(out: &mut String, literal: &[u8], quote: u8) {
         out.truncate(start);
     }
     out.push_str(" X'");
-    let inner = &literal[1..literal.len() - 1];
-    let mut bytes = inner.iter().copied();
+    for byte in content(literal) {
+        let _ = write!(out, "{byte:02x}");
+    }
+    out.push('\'');
+}
+
+/// The bytes that a literal in quotes stands for.
+fn content(literal: &[u8]) -> Vec<u8> {
+    let (quote, mut bytes, mut out) = (literal[0], literal[1..literal.len() - 1].iter().copied(), Vec::new());
     while let Some(byte) = bytes.next() {
         let byte = match byte {
             b'\\' => match bytes.next() {
@@ -69,7 +76,7 @@ fn hex(out: &mut String, literal: &[u8], quote: u8) {
                 Some(b'Z') => 26,
                 // These two keep their backslash, because they are escapes of LIKE.
                 Some(wildcard @ (b'%' | b'_')) => {
-                    out.push_str("5c");
+                    out.push(b'\\');
                     wildcard
                 }
                 Some(other) => other,
@@ -81,9 +88,24 @@ fn hex(out: &mut String, literal: &[u8], quote: u8) {
             }
             byte => byte,
         };
-        let _ = write!(out, "{byte:02x}");
+        out.push(byte);
     }
-    out.push('\'');
+    out
+}
+
+/// The file that the last `LOCAL INFILE` of these statements names. A client gives no other file to its server.
+pub fn local_file(body: &[u8]) -> Option<Vec<u8>> {
+    if !body.windows(6).any(|six| six.eq_ignore_ascii_case(b"INFILE")) {
+        return None;
+    }
+    let counts = |token: &Token| matches!(token.kind, Kind::Word | Kind::Text { .. } | Kind::DoubleQuoted);
+    let words: Vec<&[u8]> = Lexer::resume(body, 0).filter(counts).map(|it| &body[it.start..it.end]).collect();
+    let names = |three: &&[&[u8]]| {
+        three[0].eq_ignore_ascii_case(b"LOCAL")
+            && three[1].eq_ignore_ascii_case(b"INFILE")
+            && b"'\"".contains(&three[2][0])
+    };
+    words.windows(3).rfind(names).map(|three| content(three[2]))
 }
 
 #[cfg(test)]
@@ -116,6 +138,16 @@ mod tests {
         assert_eq!(told(b"SELECT '\xff"), Err(7), "it has no end");
         assert_eq!(told(b"SELECT '\xff\\'"), Err(7), "nor has this one");
         assert_eq!(told(b"SELECT '"), Ok("SELECT '".into()));
+    }
+
+    #[test]
+    fn only_a_statement_names_a_local_file() {
+        assert_eq!(
+            local_file(b"load data /* a */ local infile 'it''s\\\\x' into table t"),
+            Some(b"it's\\x".into())
+        );
+        assert_eq!(local_file(b"SELECT 'LOCAL INFILE \"a\"' -- LOCAL INFILE 'b'"), None);
+        assert_eq!(local_file(b"LOAD DATA INFILE 'a' INTO TABLE t"), None);
     }
 
     proptest! {

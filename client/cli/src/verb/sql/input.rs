@@ -23,6 +23,11 @@ impl<R: BufRead> Lines<R> {
         Lines { input, encoding: None, line: Vec::new() }
     }
 
+    /// True if the lines were converted to UTF-8, so that `SET NAMES` no longer says what their bytes mean.
+    pub fn is_decoded(&self) -> bool {
+        matches!(self.encoding, Some(Encoding::Utf16(_)))
+    }
+
     /// The next line with its line feed; `None` at the end. A line that is too long is cut just beyond the limit.
     pub fn next(&mut self) -> Res<Option<&[u8]>> {
         self.line.clear();

@@ -118,6 +118,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             part_bytes: store::PART_BYTES,
             patience: self.shared.patience,
             connections_max: self.shared.places.clients_max(),
+            loads_old_views: false,
             tls_offered: self.shared.tls.is_some(),
             tls: self.stream.cipher(),
         };

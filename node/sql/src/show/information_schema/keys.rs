@@ -35,7 +35,14 @@ pub fn checks(it: &mut Catalogue<'_>) -> Rows {
     for Listed { database, name, info } in &it.tables() {
         for check in &info.def.checks {
             let level = if check.column.is_some() { "Column" } else { "Table" };
-            rows.push(row!["def", database, name, &check.name, level, &check.condition]);
+            rows.push(row![
+                "def",
+                database,
+                name,
+                &check.name,
+                level,
+                crate::parse::complete::shown(&check.condition)
+            ]);
         }
     }
     rows

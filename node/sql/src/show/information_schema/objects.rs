@@ -4,7 +4,8 @@ use super::Rows;
 use crate::ddl::long;
 use crate::ddl::routine::{Routine, word};
 use crate::ddl::written::{default_shown, direction_word, extra, trigger_words, type_of, view_owner};
-use crate::show::stored::{routine_context, security, time, trigger_context};
+use crate::parse::complete::shown;
+use crate::show::stored::{routine_context, security, time, trigger_context, written_in};
 use crate::show::tables::{PRIVILEGES, collation_of, key_mark, kind, status_cells};
 use crate::show::{Catalogue, Listed, NULL, row};
 use crate::users::rights::Privilege;
@@ -28,10 +29,12 @@ pub fn tables(it: &mut Catalogue<'_>) -> Rows {
 }
 
 pub fn views(it: &mut Catalogue<'_>) -> Rows {
-    let (vars, tables) = (it.vars, it.tables());
+    let (vars, store, tables) = (it.vars, it.store, it.tables());
     let one = |Listed { database, name, info }: &Listed| {
-        let (query, collation) = (info.def.query.as_deref()?, info.def.collation);
-        let query = vars.may(Privilege::SHOW_VIEW, database, Some(name)).map_or("", |()| query);
+        let collation = info.is_view().then_some(info.def.collation)?;
+        let query = vars.may(Privilege::SHOW_VIEW, database, Some(name));
+        let query =
+            query.map(|()| crate::bind::view::shown(store, &vars.client, &info.def)).unwrap_or_default();
         let (definer, security) = view_owner(&info.def, vars);
         Some(row![
             "def",
@@ -42,7 +45,7 @@ pub fn views(it: &mut Catalogue<'_>) -> Rows {
             false,
             definer,
             security,
-            collation.charset(),
+            written_in(collation),
             collation
         ])
     };
@@ -56,7 +59,8 @@ pub fn columns(it: &mut Catalogue<'_>) -> Rows {
             let default = default_shown(&info.def, at, it.vars);
             let mut row = row!["def", database, name, &column.name, at + 1, default, column.nullable];
             row.extend(type_cells(column));
-            let generated = column.generated.as_ref().map_or("", |generated| &generated.text);
+            let generated =
+                column.generated.as_ref().map(|generated| shown(&generated.text)).unwrap_or_default();
             row.extend(row![
                 key_mark(&info.def, at),
                 extra(&info.def, at),
@@ -139,7 +143,7 @@ pub fn triggers(it: &mut Catalogue<'_>) -> Rows {
                 &trigger.sql_mode,
                 &trigger.definer
             ]);
-            rows.push([row, trigger_context(it, database)].concat());
+            rows.push([row, trigger_context(&info.def, trigger)].concat());
         }
     }
     rows

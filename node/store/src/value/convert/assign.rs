@@ -36,6 +36,11 @@ impl Mode {
     pub const LENIENT: Mode =
         Mode { strict: false, zero_date: true, zero_in_date: true, invalid_dates: false };
 
+    /// The mode for a generated column. The session decides only whether a misfit is an error, and never the value.
+    pub fn of_generated(self) -> Mode {
+        Mode { strict: self.strict, ..Mode::LENIENT }
+    }
+
     /// Returns whether this mode allows a date.
     pub fn allows(self, moment: &Moment) -> bool {
         match moment.date {
