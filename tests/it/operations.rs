@@ -155,6 +155,13 @@ fn a_damaged_journal_is_reported_and_one_of_5a30c59_is_continued() {
         assert!(cluster.plait(&["status", "--json"]).out.contains(&damaged));
         fs::remove_file(path).expect("it has stayed");
     }
+    let record = cluster.home.join(".backups/t/record.json");
+    fs::create_dir_all(cluster.home.join(".backups/t"))
+        .and_then(|()| fs::write(record, "{}"))
+        .expect("a file");
+    assert!(cluster.plait(&["backup", "schedule"]).refused(6).err.contains("record.json is damaged"));
+    assert!(cluster.plait(&["status"]).out.contains("record.json is damaged"));
+
     let old = r#"{"settings":{"host.sql_connections_max":"555"},"workers":null,"program":null,"done":["n1","n2"],"out":"n3"}"#;
     fs::write(cluster.dir().join("run/rotation.json"), old).expect("a file");
     cluster.plait(&["stop", "n3"]).ok();

@@ -6,6 +6,7 @@
 use crate::create::from_a_node;
 use crate::repository::Repository;
 use crate::restore::free_base;
+use plait_control::backups::Record;
 use plait_control::cluster::{self, Cluster};
 use plait_control::context::Context;
 use plait_control::events;
@@ -13,9 +14,12 @@ use plait_control::fail::{Fail, Res};
 use plait_control::home::{self, Place};
 use plait_control::operation::{Stored, Undo};
 use plait_control::ops::{down, unit, up};
-use plait_control::slot::Slot;
+use plait_control::process::Process;
 use plait_control::supervise::plan::{self, Program};
 use plait_control::supervise::talk;
+use plait_site::description::Site;
+use plait_site::layout::Layout;
+use plait_site::status;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -30,8 +34,9 @@ pub struct Replace {
     base: u16,
     /// The settings with which the old cluster runs, and which its file lacks.
     pub(crate) flags: Vec<String>,
-    /// The programs of its site. `None`: it was down.
-    programs: Option<Vec<Program>>,
+    /// Its supervisor, if it was up, and the programs of its site.
+    supervisor: Option<Process>,
+    programs: Vec<Program>,
     /// The name of the directory that gets the old cluster, in the home of the clusters.
     aside: PathBuf,
     /// The scratch directory of the restore, in that home.
@@ -59,7 +64,8 @@ impl Replace {
         is_tentative: bool,
     ) -> Res<Replace> {
         let (place, keys) = (&ctx.place, cluster::keys()?);
-        let runs = talk::view(place).await.is_ok();
+        let supervisor = talk::view(place).await.ok().map(|view| view.process);
+        let runs = supervisor.is_some();
         let mut flags = cluster::flags(place, old, &keys);
         flags.retain(|flag| runs || flag.starts_with("timing_scale="));
         cluster::settings(old, &keys, &flags, &|_| None)?;
@@ -69,7 +75,8 @@ impl Replace {
             new: new.id.clone(),
             base: old.base,
             flags,
-            programs: runs.then(|| plan::read(place)),
+            supervisor,
+            programs: if runs { plan::read(place) } else { Vec::new() },
             aside: inside(repository.dir.join(format!("replaced-{}", events::now_us() / 1000))),
             work: inside(repository.scratch().home),
             is_tentative,
@@ -77,7 +84,7 @@ impl Replace {
     }
 
     pub(crate) fn was_up(&self) -> bool {
-        self.programs.is_some()
+        self.supervisor.is_some()
     }
 
     fn aside(&self, place: &Place) -> Place {
@@ -155,32 +162,42 @@ impl Replace {
     /// Lets the old cluster serve as it did. It is in its place.
     async fn restart(&self, quiet: &Context) -> Res<String> {
         let place = &quiet.place;
-        let is_untouched = talk::view(place)
-            .await
-            .is_ok_and(|view| view.kept && view.port_base == self.base && view.node(Slot::ALL[0]).state.up())
-            && self.programs.as_ref().is_some_and(|programs| *programs == plan::read(place))
-            && talk::units(place).await.is_ok_and(|units| units.iter().all(|unit| unit.state.up()));
-        if is_untouched {
-            return Ok(format!("The cluster '{}' runs as it did.", place.name));
+        // The first supervisor may be ending. A later one on the cluster's own ports is the user's, or an earlier undo's.
+        let is_restarted = talk::view(place).await.is_ok_and(|view| {
+            view.kept && view.port_base == self.base && Some(&view.process) != self.supervisor.as_ref()
+        });
+        if !is_restarted {
+            self.stop(quiet).await?;
+            if !self.was_up() {
+                return Ok(format!("The cluster '{}' is down, as it was.", place.name));
+            } else if up::up(quiet, &self.options(None), None).await.is_err() {
+                // The restore's own files may have filled the disk. If they can't be removed, the next failure says so.
+                let _ = home::remove_tree(&place.home.join(&self.work));
+                up::up(quiet, &self.options(None), None).await.map_err(|fail| {
+                    let what = format!(
+                        "the cluster '{}' is DOWN, with its data as it was: {}",
+                        place.name, fail.what
+                    );
+                    Fail { what, ..fail }.next(format!("then start it: {}", quiet.command("up")))
+                })?;
+            }
         }
-        self.stop(quiet).await?;
-        let Some(programs) = &self.programs else {
-            return Ok(format!("The cluster '{}' is down, as it was.", place.name));
-        };
-        if up::up(quiet, &self.options(None), None).await.is_err() {
-            // The restore's own files may have filled the disk. If they can't be removed, the next failure says so.
-            let _ = home::remove_tree(&place.home.join(&self.work));
-            up::up(quiet, &self.options(None), None).await.map_err(|fail| {
-                let what =
-                    format!("the cluster '{}' is DOWN, with its data as it was: {}", place.name, fail.what);
-                Fail { what, ..fail }.next(format!("then start it: {}", quiet.command("up")))
-            })?;
-        }
-        if !programs.is_empty() {
-            unit::follow(quiet, programs).await?;
+        if !self.programs.is_empty() && plan::read(place).is_empty() {
+            unit::follow(quiet, &self.programs).await?;
             unit::ready(quiet, |_| true, |_| {}).await?;
+            status::whole(quiet, &Layout::load(quiet)?).await?;
         }
         Ok(format!("The cluster '{}' runs again as it was.", place.name))
+    }
+
+    /// Gives the restored cluster the schedule of the old one's backups.
+    fn keep_schedule(&self, place: &Place) -> Res<()> {
+        let record = Record::load(place, &self.old)?;
+        if record.every_s.is_none() {
+            Ok(())
+        } else {
+            Record { cluster: self.new.clone(), ..record }.save(place)
+        }
     }
 }
 
@@ -197,9 +214,13 @@ impl Undo for Replace {
             Replace::keep(&aside, place)?;
             let is_up = talk::view(place).await.is_ok_and(|view| view.kept);
             if !self.is_tentative && (is_up || up::up(&quiet, &self.options(None), None).await.is_ok()) {
+                self.keep_schedule(place)?;
+                let site = Site::path(place)
+                    .exists()
+                    .then(|| format!(" Its site needs {}.", ctx.command("site up")));
+                let (kept, site) = (aside.home.display(), site.unwrap_or_default());
                 return Ok(format!(
-                    "The restored cluster serves, and the replaced one is kept in {}.",
-                    aside.home.display()
+                    "The restored cluster serves, and the replaced one is kept in {kept}.{site}"
                 ));
             }
             down::down(&quiet, false).await?;

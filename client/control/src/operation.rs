@@ -141,7 +141,7 @@ impl Held {
 
     /// Ends the guard, and takes the operation out of the journal.
     fn release(&self) -> Res<()> {
-        let ended = Journal::change(&self.place, |journal| journal.running = None);
+        let ended = Journal::end(&self.place, None);
         if let Some(mut guard) = self.guard.take() {
             // It may have ended already.
             let _ = guard.kill().and_then(|()| guard.wait());

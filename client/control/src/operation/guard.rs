@@ -80,5 +80,5 @@ pub(super) async fn undo_left(ctx: &Context, mut left: Running) -> Res<()> {
         // If the journal can't be written, the next operation repeats this undo.
         let _ = Journal::change(&ctx.place, |journal| journal.running = Some(left.clone()));
     }
-    Journal::change(&ctx.place, |journal| (journal.running, journal.not_undone) = (None, not_undone))
+    Journal::end(&ctx.place, not_undone)
 }

@@ -119,6 +119,14 @@ impl Journal {
         }
     }
 
+    /// Takes out the operation that has run, and the notes of clusters that are gone.
+    pub fn end(place: &Place, not_undone: Option<Fail>) -> Res<()> {
+        Journal::change(place, |journal| {
+            (journal.running, journal.not_undone) = (None, not_undone);
+            journal.notes.retain(|note| note.holds(place));
+        })
+    }
+
     pub fn change(place: &Place, change: impl FnOnce(&mut Journal)) -> Res<()> {
         let (before, path) = (Journal::of(place)?, file(place, "json"));
         let mut journal = before.clone();
@@ -140,9 +148,20 @@ pub fn note<N: Note>(place: &Place) -> Res<Option<N>> {
 /// Replaces or removes the note of this type.
 pub fn set_note<N: Note>(place: &Place, note: Option<&N>) -> Res<()> {
     Journal::change(place, |journal| {
-        journal.notes.retain(|it| it.name != N::NAME);
+        // The note of a cluster that was replaced stays until the operation ends, because that cluster may come back.
+        journal.notes.retain(|it| it.name != N::NAME || !it.holds(place));
         journal.notes.extend(note.map(|note| Entry::of(place, note)));
     })
+}
+
+/// Removes the journal of a cluster that was wiped, unless an operation has something to undo.
+pub(crate) fn remove(place: &Place) -> Res<()> {
+    if Journal::of(place)
+        .is_ok_and(|journal| journal.running.is_some_and(|running| !running.undos.is_empty()))
+    {
+        return Ok(());
+    }
+    ["json", "log"].into_iter().try_for_each(|extension| home::remove(&file(place, extension)))
 }
 
 /// True while the command of an operation on this cluster runs.

@@ -71,6 +71,7 @@ pub async fn down(ctx: &Context, wipe: bool) -> Res<Down> {
         let step = ctx.step("wipe", format!("removing {}", dir.display()));
         crate::mounts::remove(place);
         crate::home::remove_tree(&dir)?;
+        crate::operation::journal::remove(place)?;
         step.done("");
     }
     Ok(Down { ended, was_deleted: false })

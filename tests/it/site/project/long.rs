@@ -54,13 +54,14 @@ fn each_step_of_a_deploy_fails_and_is_killed() {
 #[test]
 fn staging_keeps_its_code_whichever_step_of_a_sync_ends_it() {
     let project = Project::new(12_300);
+    project.edit(super::APP, "    post_deploy: sh phase.sh post\n", "");
     stage(&project, 1);
     project.git(&["branch", "-f", "production", "staging"]);
-    project.edit(super::APP, "    post_deploy: sh phase.sh post\n", "");
-    stage(&project, 2);
     if !project.up("production staging") {
         return;
     }
+    stage(&project, 2);
+    project.plait("deploy staging").ok();
     // Staging's branch is ahead of its release.
     stage(&project, 3);
     project.sql("production", "CREATE TABLE live (id INT PRIMARY KEY)").ok();
@@ -74,6 +75,14 @@ fn staging_keeps_its_code_whichever_step_of_a_sync_ends_it() {
                 step == "page",
                 "{step}"
             );
+            if step == "switch" {
+                // Staging's own way back has stayed too.
+                project.plait("deploy staging --rollback").ok();
+                assert_eq!(serves(&project, "staging"), 1);
+                project.git(&["branch", "-f", "staging", "integration~"]);
+                project.plait("deploy staging").ok();
+                project.git(&["branch", "-f", "staging", "integration"]);
+            }
         },
     );
     assert_eq!(steps, "build pin store fetch ids load place start release hold deploy switch page");
