@@ -65,9 +65,29 @@ const GRAMMAR: &[(&str, &[&str])] = &[
             "-{leaf} || {leaf} + 1",
             "FROM_UNIXTIME(n)",
             "DATE(s)",
+            "{leaf} / 3",
+            "CAST({leaf} AS CHAR)",
+            "IF(n, {leaf}, 0x41)",
         ],
     ),
-    ("type", &["INT", "VARCHAR(40)", "TEXT COLLATE {collation}", "DATE", "REAL"]),
+    ("type", &["INT", "VARCHAR(40)", "TEXT COLLATE {collation}", "DATE", "{rare}", "{rare}"]),
+    (
+        "rare",
+        &[
+            "REAL",
+            "ENUM('a', '7', 'é')",
+            "SET('a', '2')",
+            "DECIMAL(5, 2)",
+            "TIMESTAMP NULL",
+            "TIME(1)",
+            "YEAR",
+            "CHAR(2)",
+            "BINARY(3)",
+            "JSON",
+            "INT(4) ZEROFILL",
+            "TINYINT NOT NULL",
+        ],
+    ),
     (
         "column",
         &[
@@ -286,7 +306,9 @@ fn history(seed: u64) -> usize {
     for sentence in left_out {
         // Only a definition that can't be used may be left out.
         match sentence.strip_prefix("the trigger shop.") {
-            Some(rest) if rest.contains("Unknown column") => db.run(&format!("DROP TRIGGER {}", &rest[..1])),
+            Some(rest) if rest.contains("Unknown column") => {
+                db.run(&format!("SET foreign_key_checks = 0; DROP TRIGGER {}", &rest[..1]))
+            }
             _ => assert!(sentence.starts_with("the view "), "{sentence}"),
         }
     }
