@@ -14,10 +14,14 @@ use std::time::{Duration, Instant};
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// The longest time without progress. On a busy machine, one write of a checkpoint can take many seconds.
 const STANDSTILL_MAX: Duration = Duration::from_secs(120);
+/// After this time, the user is told why the command still waits.
+const TELL_AFTER: Duration = Duration::from_secs(15);
 
 pub(super) struct Patience {
     pub deadline: Instant,
     next_look: Instant,
+    /// `None` once the user was told.
+    tell_at: Option<Instant>,
     progress: [Progress; 3],
     /// True if the nodes lacked a majority at the last look. They do not answer at the same instant, so one look is
     /// not enough.
@@ -58,7 +62,8 @@ impl Progress {
 impl Patience {
     pub fn until(deadline: Instant) -> Patience {
         let next_look = Instant::now() + LOOK_EVERY;
-        Patience { deadline, next_look, progress: Default::default(), was_hopeless: false }
+        let tell_at = Some(Instant::now() + TELL_AFTER);
+        Patience { deadline, next_look, tell_at, progress: Default::default(), was_hopeless: false }
     }
 
     /// Looks at the nodes if that is due, and returns true if the time is up. Fails if waiting can't help.
@@ -70,6 +75,10 @@ impl Patience {
             for (progress, account) in self.progress.iter_mut().zip(&accounts) {
                 if progress.follow(account, commit) && ctx.timeout.is_none() {
                     self.deadline = self.deadline.max(Instant::now() + STANDSTILL_MAX);
+                    if self.tell_at.take_if(|at| Instant::now() >= *at).is_some() {
+                        let (slot, status) = (account.slot, ctx.command("status"));
+                        ctx.note(&format!("{slot} is still getting data; see how far it is: {status}"));
+                    }
                 }
             }
             let copies = Copies::reported(ctx, Some(view), &accounts);

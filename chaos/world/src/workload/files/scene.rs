@@ -210,6 +210,8 @@ impl Scene {
             }
             // A file without a name is freed if it is not opened within a second.
             (Asked::Close, Ok(_)) | (Asked::OpenUnnamed, Err(Errno::NotFound)) => return Ok(None),
+            // The leader has ended the silent node's session (`life`) first, so no node could keep the file.
+            (Asked::Unnamed, Err(Errno::Io)) => return Ok(None),
             (asked, answer) => {
                 self.next_of_upload(answer).ok_or_else(|| format!("{asked:?} was answered {answer:?}"))?
             }
