@@ -190,6 +190,10 @@ fn a_definition_means_the_same_later_and_in_a_restored_backup() {
             ],
         ),
         (
+            "CREATE TABLE Tab (a INT CHECK (Tab.a > 0), g INT AS (`Tab`.a + 1)); RENAME TABLE Tab TO u; INSERT INTO u (a) VALUES (1)",
+            &[("SELECT * FROM u", "1,2"), ("UPDATE u SET a = 0", "error: CONSTRAINT")],
+        ),
+        (
             "CREATE DATABASE d; CREATE TABLE p (id INT PRIMARY KEY, CONSTRAINT fk FOREIGN KEY (id) REFERENCES p (id)); \
              CREATE TABLE d.c (p INT, CONSTRAINT FK FOREIGN KEY (p) REFERENCES shop.p (id))",
             &[
@@ -216,7 +220,7 @@ fn definitions_that_older_releases_have_stored_keep_their_meaning() {
     db.run("CREATE TABLE o (id INT, n INT, g TEXT AS (n)); CREATE VIEW v AS SELECT id, n, g, 1 AS y FROM o");
     let stored = |db: &Db, name| db.0.store.table(name, db.0.store.applied()).unwrap().def.clone();
     let (mut table, mut view) = (stored(&db, "o"), stored(&db, "v"));
-    table.columns[2].generated.as_mut().unwrap().text = "`n` || 'y'".into();
+    table.columns[2].generated.as_mut().unwrap().text = "o.`n` || 'y'".into();
     view.query = Some("SELECT *, id || 'y' FROM o".into());
     db.run("DROP VIEW v; DROP TABLE o");
     for def in [table, view] {
@@ -224,7 +228,8 @@ fn definitions_that_older_releases_have_stored_keep_their_meaning() {
     }
     db.run("INSERT INTO o (id, n) VALUES (1, 5); ALTER TABLE o MODIFY n INT FIRST, ADD m INT");
     assert!(db.ask("SHOW CREATE VIEW v").contains("AS SELECT `id`, `n`, `g`, concat(id, 'y') FROM o"));
-    assert!(db.ask("SHOW CREATE TABLE o").contains("AS (concat(`n`, 'y'))"));
+    assert!(db.ask("SHOW CREATE TABLE o").contains("AS (concat(o.`n`, 'y'))"));
+    db.says(&[("RENAME TABLE o TO p", "error: Unknown column 'o.n'")]);
     for db in [&mut db.restored().0, &mut db] {
         db.says(&[("SELECT * FROM v", "1,5,5y,1y")]);
     }

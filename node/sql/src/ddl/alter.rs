@@ -156,24 +156,26 @@ fn rename(it: &mut Planner<'_>, pairs: &[(TableRef, TableRef)]) -> Result<Op, Er
         }
         names.push((old, new));
     }
-    keeps_foreign_names(it, &names)?;
+    stay_sound(it, &names)?;
     Ok(Op::Rename(names))
 }
 
-/// Refuses renamings after which the name of a foreign key is too long, or is there twice in a database. No dump of such
-/// tables could be loaded.
-fn keeps_foreign_names(it: &mut Planner<'_>, pairs: &[(String, String)]) -> Result<(), Error> {
+/// Refuses renamings after which the name of a foreign key is too long or is there twice in a database, or an expression
+/// names its table by the old name, as those of older releases may. No dump of such tables could be loaded.
+fn stay_sound(it: &mut Planner<'_>, pairs: &[(String, String)]) -> Result<(), Error> {
     let (mut moved, mut taken) = (Vec::new(), BTreeSet::new());
     let in_database = |def: &TableDef, key: &ForeignKey| {
         (it.vars.split(&def.name).0.to_owned(), key.name.to_ascii_lowercase())
     };
-    for info in it.txn.tables(it.store).iter().filter(|info| !info.def.foreign.is_empty()) {
+    for info in &it.txn.tables(it.store) {
         let name = pairs.iter().fold(info.name(), |name, (old, new)| if name == old { new } else { name });
         if name == info.name() {
             taken.extend(info.def.foreign.iter().map(|key| in_database(&info.def, key)));
         } else {
             let mut def = info.def.clone();
             rename::renamed(&mut def, name);
+            def.checks.iter().try_for_each(|check| crate::compile_check(&def, check).map(drop))?;
+            crate::bridge::check_computed(&def)?;
             moved.push(def);
         }
     }

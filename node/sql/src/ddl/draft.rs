@@ -4,7 +4,7 @@ use crate::ddl::column::constant;
 use crate::ddl::{ENGINES, long, refuse};
 use crate::parse::column::{ColumnSyntax, DefaultValue};
 use crate::parse::cursor::unsupported;
-use crate::parse::expression::Expression;
+use crate::parse::expression::{Expression, without_table};
 use crate::parse::table::{CheckSyntax, Element, Key, KeyKind, KeyPart, Options, Reference};
 use crate::session::mode::SqlMode;
 use crate::session::vars::Vars;
@@ -260,7 +260,8 @@ impl Draft {
     fn write_expressions(&mut self, mode: SqlMode) {
         for (column, role, value) in std::mem::take(&mut self.expressions) {
             let at = column.as_deref().and_then(|name| self.column(name));
-            let text = crate::bind::stored::completed(&self.def, &value.stored(&self.def.columns), mode);
+            let text = without_table(&value.stored(&self.def.columns), names::bare(&self.def.name));
+            let text = crate::bind::stored::completed(&self.def, &text, mode);
             match (role, at) {
                 (Role::Default, Some(at)) => self.def.columns[at].default_expr = Some(text),
                 (Role::Generated { stored }, Some(at)) => {

@@ -134,6 +134,23 @@ fn quoted_names(stored: &str) -> impl Iterator<Item = std::ops::Range<usize>> {
     Lexer::new(stored).filter(|token| token.kind == Kind::Name).map(|token| token.start..token.end)
 }
 
+/// Removes a table's own name before its columns in a stored expression, so that the table can be renamed.
+pub fn without_table(stored: &str, table: &str) -> String {
+    use plait_base::lexer::{Kind, Lexer};
+    let (tokens, mut out, mut copied) = (Lexer::new(stored).collect::<Vec<_>>(), String::new(), 0);
+    let names = [table.to_lowercase(), quoted(table).to_lowercase()];
+    for three in
+        tokens.windows(3).filter(|three| (three[1].kind, three[2].kind) == (Kind::Sign(b'.'), Kind::Name))
+    {
+        let (before, name) = (&stored[..three[0].start], &stored[three[0].start..three[0].end]);
+        if names.contains(&name.to_lowercase()) && !before.ends_with('.') {
+            out += &before[copied..];
+            copied = three[2].start;
+        }
+    }
+    out + &stored[copied..]
+}
+
 /// Returns whether a stored expression uses this column.
 pub fn mentions(stored: &str, column: &str) -> bool {
     let name = quoted(column);
