@@ -87,8 +87,13 @@ fn an_upgrade_rolls_and_the_old_release_is_then_refused(cluster: &Cluster) {
     rotate("/bin/true").refused(2);
     std::fs::write(&new, format!("#!/bin/sh\nPLAIT_NEXT_RELEASE=1 exec '{old}' \"$@\"\n")).expect("a script");
     std::fs::set_permissions(&new, PermissionsExt::from_mode(0o700)).expect("it is ours");
-    let known = plait_tests::cluster::run(std::process::Command::new(&new).arg("versions"), WAIT_MAX).json();
-    if !need::met("zoo", known["rules"][1] == 2, "is not built into plait-node (feature zoo)") {
+    let newest = |program: &std::ffi::OsStr| {
+        let known =
+            plait_tests::cluster::run(std::process::Command::new(program).arg("versions"), WAIT_MAX).json();
+        (known["protocol"][1].as_u64(), known["rules"][1].as_u64())
+    };
+    let (before, after) = (newest(old.as_ref()), newest(new.as_ref()));
+    if !need::met("zoo", after != before, "is not built into plait-node (feature zoo)") {
         return;
     }
     let create = |node: &str, table: &str| {
@@ -97,18 +102,19 @@ fn an_upgrade_rolls_and_the_old_release_is_then_refused(cluster: &Cluster) {
     for step in 0..3 {
         let paused = cluster.plait(&["rotate", "--program", next, "--step", "--json"]).ok().json();
         create(if paused["out"] == "n1" { "n2" } else { "n1" }, &format!("mixed{step}"));
-        assert_eq!(versions(cluster).iter().flat_map(|versions| versions.0).max(), Some(8));
+        assert_eq!(versions(cluster).iter().flat_map(|versions| versions.0).max(), before.0);
     }
     cluster.plait(&["rotate"]).ok();
     wait::until("all have agreed", WAIT_MAX, || {
         let found = versions(cluster);
-        if found == [(Some(9), Some(2)); 3] { Ok(()) } else { Err(format!("{found:?}")) }
+        if found == [after; 3] { Ok(()) } else { Err(format!("{found:?}")) }
     });
     create("n1", "upgraded");
     cluster.plait(&["kill", "n2"]).ok();
     cluster.plait(&["start", "n2"]).ok();
     assert_eq!(Session::open(cluster, 2).rows("SELECT COUNT(*) FROM mixed0, mixed2, upgraded"), ["0"]);
-    assert!(rotate(old).refused(6).err.contains("the cluster uses protocol 9"));
+    let uses = format!("the cluster uses protocol {}", after.0.expect("a number"));
+    assert!(rotate(old).refused(6).err.contains(&uses));
     cluster.plait(&["down"]).ok();
     let refused = cluster.plait(&["up"]);
     assert!(refused.code != Some(0) && refused.err.contains("start the newer release"), "{refused}");

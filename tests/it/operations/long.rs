@@ -3,6 +3,7 @@
 use super::{Broken, KILL, WAIT_MAX, each_step, is_whole};
 use plait_tests::cluster::{Cluster, Process, run};
 use plait_tests::need;
+use plait_tests::ports::Ports;
 use plait_tests::sql::Session;
 use std::process::Command;
 
@@ -50,7 +51,9 @@ fn each_step_of_a_backup_and_of_a_restore_fails_and_is_killed() {
     if !need::on_path("restic") {
         return;
     }
-    let cluster = Cluster::new("restore");
+    // A restore starts the old cluster once on the next block.
+    let (ports, mut cluster) = (Ports::take(2), Cluster::new("restore"));
+    cluster.base = ports.base;
     let (base, backups) = (cluster.base.to_string(), cluster.home.join(".backups/t"));
     cluster
         .plait(&["up", "--port-base", &base, "--timing-scale", "3", "--set", "host.sql_connections_max=333"])

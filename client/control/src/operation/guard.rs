@@ -12,6 +12,10 @@ use crate::process::{self, Process};
 use crate::{programs, tail};
 use rustix::process::{Pid, Signal, getpgid, kill_process_group};
 use std::process::{Child, Command};
+use std::time::Duration;
+
+/// Longest wait for a killed program to end.
+const END_MAX: Duration = Duration::from_secs(5);
 
 /// Starts the guard. `None` in a program that uses these crates and has no `plait` beside it.
 pub(super) fn start(place: &Place, lock: &Lock) -> Res<Option<Child>> {
@@ -53,7 +57,8 @@ async fn end_programs(place: &Place) {
         process.signal(Signal::KILL);
     }
     for process in &left {
-        process.ended().await;
+        // One that waits in the kernel for a frozen node must not delay the undos.
+        let _ = tokio::time::timeout(END_MAX, process.ended()).await;
     }
 }
 
