@@ -1,5 +1,4 @@
-//! Backups with the real restic. Each test has its own directory and ports, so they run side by side: those in `long` in
-//! the step `backup-long`, and the others in the step `backup`.
+//! Backups with the real restic. Each test has its own directory and ports, so they run side by side.
 
 mod busy;
 mod contents;
@@ -9,6 +8,7 @@ mod over;
 
 use plait_tests::cluster::{Ran, binary, run};
 use plait_tests::need::on_path as has;
+use plait_tests::ports::Ports;
 use serde_json::Value;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -20,6 +20,7 @@ const LIMIT: Duration = Duration::from_secs(600);
 struct Home {
     dir: PathBuf,
     base: u16,
+    _ports: Ports,
 }
 
 /// A server that a test has started.
@@ -46,17 +47,18 @@ impl Drop for Server {
 
 impl Home {
     /// `None` if restic is missing.
-    fn new(number: u16) -> Option<Home> {
+    fn new() -> Option<Home> {
+        let ports = Ports::take(3);
+        let number = ports.base;
         let dir = std::env::temp_dir().join(format!("plait backup {} it's $a #{number}", std::process::id()));
         has("restic").then(|| {
             std::fs::create_dir_all(&dir).expect("a temporary directory");
-            Home { dir, base: 28_000 + 300 * number }
+            Home { dir, base: ports.base, _ports: ports }
         })
     }
 
-    fn up(number: u16) -> Option<Home> {
-        Home::new(number)
-            .inspect(|home| drop(home.plait(&["up", "--port-base", &home.base.to_string()]).ok()))
+    fn up() -> Option<Home> {
+        Home::new().inspect(|home| drop(home.plait(&["up", "--port-base", &home.base.to_string()]).ok()))
     }
 
     fn command(&self, words: &[&str]) -> Command {

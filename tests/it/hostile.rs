@@ -144,14 +144,14 @@ fn an_unknown_format_is_refused_and_left_as_it_is() {
     cluster.down();
     let segment = find(&cluster.dir().join("n1"), "wal-00000001").expect("the first segment");
     let mut bytes = std::fs::read(&segment).expect("readable");
-    bytes[8..10].copy_from_slice(&9_u16.to_le_bytes());
+    bytes[8..10].copy_from_slice(&999_u16.to_le_bytes());
     // Recompute the checksum, so that the header is valid apart from its format number.
     let sum = crc32c(&bytes[..56]);
     bytes[56..60].copy_from_slice(&sum.to_le_bytes());
     std::fs::write(&segment, &bytes).expect("written");
     let ran = cluster.plait(&["up"]).refused(6);
     cluster.note();
-    assert!(ran.err.contains("format 9"), "{ran}");
+    assert!(ran.err.contains("format 999"), "{ran}");
     assert_eq!(std::fs::read(&segment).expect("readable"), bytes, "nothing was changed");
     assert_eq!(cluster.status()["available"], true, "the two others serve");
     cluster.down();

@@ -1,6 +1,6 @@
 //! Runs every lab as a learner would, and tests an instructor's own labs.
 //!
-//! Each test has its own directory and ports, so these tests run side by side, in the step `labs`.
+//! Each test has its own directory and ports, so these tests run side by side.
 
 use plait_tests::cluster::{Ran, binary, run};
 use plait_tests::ports::Ports;

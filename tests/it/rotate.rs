@@ -60,6 +60,10 @@ fn a_rotation_stops_at_a_second_failure_continues_after_a_kill_and_loses_nothing
     assert_eq!(connections_max(&cluster), ["777"; 3]);
     assert!(!cluster.plait(&["status"]).ok().out.contains("rotation"));
 
+    wait::until("the load has done enough for a verdict", WAIT_MAX, || {
+        let count = Session::open(&cluster, 1).rows("SELECT COUNT(*) > 150 FROM chaos_transfers");
+        if count == ["1"] { Ok(()) } else { Err("too few transfers".to_owned()) }
+    });
     load.process().expect("the load runs").signal(libc::SIGINT);
     let verdict = load.end(WAIT_MAX).json();
     assert!(verdict["verdict"] == "valid" && verdict["yes"].as_u64() > Some(0), "{verdict}");

@@ -1,4 +1,4 @@
-//! The site with its real programs. Each test has its own directory and ports, so they run side by side, in the step `site`.
+//! The site with its real programs. Each test has its own directory and ports, so they run side by side.
 
 mod own;
 mod presets;
@@ -7,6 +7,7 @@ mod scale;
 mod with;
 
 use plait_tests::cluster::{Process, Ran, binary, run};
+use plait_tests::ports::Ports;
 use plait_tests::{need, wait};
 use serde_json::Value;
 use std::path::PathBuf;
@@ -20,6 +21,7 @@ const WAIT_MAX: Duration = Duration::from_secs(120);
 struct Site {
     home: PathBuf,
     base: u16,
+    _ports: Ports,
 }
 
 struct Page {
@@ -45,15 +47,16 @@ fn fetch(address: &str, options: &[&str]) -> Page {
 }
 
 impl Site {
-    fn new(number: u16) -> Site {
-        Site::at(31_200 + 100 * number)
+    fn new() -> Site {
+        Site::at(Ports::take(2))
     }
 
-    fn at(base: u16) -> Site {
+    fn at(ports: Ports) -> Site {
+        let base = ports.base;
         let home =
             std::env::temp_dir().join(format!("plait site {} it's $a \"b\" #{base};", std::process::id()));
         std::fs::create_dir_all(&home).expect("a temporary directory");
-        Site { home, base }
+        Site { home, base, _ports: ports }
     }
 
     fn command(&self, words: &[&str]) -> Command {

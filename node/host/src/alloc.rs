@@ -107,6 +107,7 @@ unsafe impl GlobalAlloc for Allocator {
         granted(block.cast())
     }
 
+    // SAFETY: as for `alloc`.
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         let (size, align) = (layout.size(), layout.align());
@@ -121,6 +122,7 @@ unsafe impl GlobalAlloc for Allocator {
         granted(block.cast())
     }
 
+    // SAFETY: a block goes back to the allocator that has made it.
     #[inline]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         // SAFETY: the caller got the block from this allocator and does not use it any more.

@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 
 #[test]
 fn a_backup_waits_for_a_check_of_its_repository() {
-    let Some(home) = Home::up(9) else { return };
+    let Some(home) = Home::up() else { return };
     home.create();
     let (repository, mut check) = (home.backups().join("repository"), Command::new("restic"));
     check.env("RESTIC_REPOSITORY", &repository).env("RESTIC_PASSWORD_FILE", home.backups().join("key"));

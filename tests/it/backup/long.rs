@@ -60,7 +60,7 @@ fn check(contents: &Path, confirmed: &BTreeSet<u32>) {
 
 #[test]
 fn each_of_twenty_backups_is_one_instant_while_nodes_die() {
-    let Some(home) = Home::up(0) else { return };
+    let Some(home) = Home::up() else { return };
     home.rows("default", "CREATE TABLE items (id INT PRIMARY KEY)");
     let (confirmed, is_over) = (Mutex::default(), AtomicBool::new(false));
     let (home, confirmed, is_over) = (&home, &confirmed, &is_over);
@@ -117,7 +117,7 @@ fn freeze_at(home: &Home, words: &[&str], word: &str) -> (Server, Process) {
 
 #[test]
 fn a_kill_a_full_disk_and_damage_harm_neither_the_cluster_nor_an_older_backup() {
-    let Some(home) = Home::up(1) else { return };
+    let Some(home) = Home::up() else { return };
     let id = home.create();
     random_file(&home, 40);
     for (words, word) in [
@@ -169,7 +169,7 @@ fn a_kill_a_full_disk_and_damage_harm_neither_the_cluster_nor_an_older_backup() 
 
 #[test]
 fn backups_go_to_s3_and_survive_the_loss_of_its_server() {
-    let Some(home) = has("rclone").then(|| Home::up(2)).flatten() else { return };
+    let Some(home) = has("rclone").then(|| Home::up()).flatten() else { return };
     let address = format!("127.0.0.1:{}", home.base + 99);
     std::fs::create_dir_all(home.dir.join("s3/bucket")).expect("a directory");
     let serve = || {

@@ -6,7 +6,7 @@ use serde_json::json;
 
 #[test]
 fn a_restore_over_a_cluster_keeps_its_data_aside_and_gives_no_id_again() {
-    let Some(home) = Home::up(1) else { return };
+    let Some(home) = Home::up() else { return };
     let tables = ["grown", "dropped", "renamed"];
     let each = |statement: &str| tables.map(|table| statement.replace('%', table)).join("; ");
     home.rows(

@@ -178,7 +178,7 @@ fn cron_runs_on_one_node_and_moves(site: &Site) {
 
 #[test]
 fn an_application_runs_from_a_copy_and_keeps_its_secrets() {
-    let site = Site::new(2);
+    let site = Site::new();
     let app = application(&site);
     let (before, value) = (tree(&app), "a \"b\" $c; ${d}\n'e'");
     let options =
@@ -281,7 +281,7 @@ fn a_magento_store_finds_its_modules_and_its_services(site: &Site) {
 
 #[test]
 fn a_start_that_can_not_work_says_why_and_starts_nothing() {
-    let site = Site::new(3);
+    let site = Site::new();
     let missing = run(
         site.command(&["site", "up", "--with", "search"]).env("PATH", "/none").env_remove("PLAIT_TOOLS"),
         LIMIT,

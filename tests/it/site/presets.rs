@@ -11,7 +11,7 @@ fn is_frozen(process: &Process) -> bool {
 
 #[test]
 fn the_shop_passes_its_drill() {
-    let site = Site::new(0);
+    let site = Site::new();
     let Some(up) = site.up("site", &[]) else { return };
     assert_eq!(site.status()["url"], up["url"]);
     let killed =
@@ -48,7 +48,7 @@ fn the_shop_passes_its_drill() {
 
 #[test]
 fn wordpress_runs_through_a_killed_node_and_leaves_nothing_behind() {
-    let site = Site::new(1);
+    let site = Site::new();
     let Some(up) = site.up("site", &["--preset", "wordpress"]) else { return };
     let jar = site.home.join("cookies").display().to_string();
     let owner = ["-b", &jar, "-c", &jar];

@@ -4,6 +4,7 @@ mod long;
 
 use super::{LIMIT, Page, Site, WAIT_MAX, fetch};
 use plait_tests::cluster::{Ran, run};
+use plait_tests::ports::Ports;
 use plait_tests::{need, wait};
 use serde_json::Value;
 use std::fs;
@@ -54,9 +55,9 @@ impl Drop for Leave<'_> {
 }
 
 impl Project {
-    /// The shop, with the probe, and with hooks that are phases. Its clusters take the blocks from `base` on.
-    fn new(base: u16) -> Project {
-        let site = Site::at(base);
+    /// The shop, with the probe, and with hooks that are phases.
+    fn new() -> Project {
+        let site = Site::at(Ports::take(6));
         site.plait(&["project", "init", "My shop"]).ok();
         let project = Project { dir: site.home.join("My shop"), site };
         fs::create_dir(project.signal("")).expect("a directory");
@@ -303,7 +304,7 @@ fn each_forbidden_move_is_refused(project: &Project) {
 
 #[test]
 fn a_commit_goes_from_integration_to_production() {
-    let project = Project::new(16_400);
+    let project = Project::new();
     let first = project.commit(1);
     for branch in ["staging", "production", "master"] {
         project.git(&["branch", "-f", branch, &first]);
@@ -446,7 +447,7 @@ fn failed_hooks_and_the_way_back(project: &Project) {
 
 #[test]
 fn a_deploy_meets_a_failure_in_each_phase() {
-    let project = Project::new(17_300);
+    let project = Project::new();
     stage(&project, 1);
     if project.up("staging") {
         a_node_dies_in_each_phase(&project);
@@ -457,7 +458,7 @@ fn a_deploy_meets_a_failure_in_each_phase() {
 
 #[test]
 fn the_files_of_a_project_configure_its_site() {
-    let project = Project::new(17_700);
+    let project = Project::new();
     let rules = "            rules:\n                '\\.secret$': { allow: false }\n            headers: { X-Note: 'a \"b\" $c;' }\n";
     project.edit(APP, "        \"/media\":\n", &format!("{rules}        \"/media\":\n"));
     project.edit(
@@ -519,7 +520,7 @@ fn the_files_of_a_project_configure_its_site() {
 
 /// Part of the test of the queue, which has its program.
 pub(super) fn the_first_deploy_hook_reaches_the_queue() {
-    let project = Project::new(16_300);
+    let project = Project::new();
     project.edit(".magento/services.yaml", "redis:\n", "mq: { type: 'rabbitmq:3.10' }\nredis:\n");
     project.edit(APP, "relationships:\n", "relationships:\n    rabbitmq: 'mq:rabbitmq'\n");
     project.edit(APP, "php bin/install.php", "php queue.php && php bin/install.php");

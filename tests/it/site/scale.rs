@@ -135,7 +135,7 @@ fn start(site: &Site) -> Option<Value> {
 
 #[test]
 fn no_request_fails_in_ten_rotations() {
-    let site = Site::new(9);
+    let site = Site::new();
     if start(&site).is_some() {
         no_request_fails_in_rotations(&site, 10);
         site.down();
@@ -144,7 +144,7 @@ fn no_request_fails_in_ten_rotations() {
 
 #[test]
 fn web_nodes_come_and_go_under_load() {
-    let site = Site::new(8);
+    let site = Site::new();
     let Some(up) = start(&site) else { return };
     site.plait(&["site", "scale", "--web", "10"]).refused(2);
     no_request_fails_while_web_nodes_come_and_go(&site);

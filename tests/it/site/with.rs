@@ -13,7 +13,7 @@ fn until(what: &str, wanted: &str, look: impl Fn() -> String) {
 
 #[test]
 fn dns() {
-    let site = Site::new(4);
+    let site = Site::new();
     let Some(_) = site.up("dns", &["--with", "dns"]) else { return };
     let addresses = || {
         let mut dig = Command::new("dig");
@@ -35,7 +35,7 @@ fn dns() {
 
 #[test]
 fn search() {
-    let site = Site::new(5);
+    let site = Site::new();
     let Some(_) = site.up("search", &["--with", "search"]) else { return };
     // Only OpenSearch forgives the spelling.
     let finds = || {
@@ -60,7 +60,7 @@ fn search() {
 
 #[test]
 fn queue() {
-    let site = Site::new(6);
+    let site = Site::new();
     let Some(_) = site.up("queue", &["--with", "queue"]) else { return };
     site.drill(&["n1/queue", "n2"]);
     // With a queue, the cron job confirms only the orders that it gets from there.
@@ -73,7 +73,7 @@ fn queue() {
 
 #[test]
 fn monitoring() {
-    let site = Site::new(7);
+    let site = Site::new();
     let collector = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
     collector.set_nonblocking(true).expect("a socket");
     let otlp = format!("http://{}", collector.local_addr().expect("it is bound"));

@@ -8,6 +8,7 @@ use crate::fail::Code;
 use crate::home;
 use crate::ports::Block;
 use plait_library::LinkRule;
+use plait_tests::ports::Ports;
 use std::os::unix::fs::PermissionsExt;
 use std::sync::atomic::{AtomicU32, Ordering};
 use talk::NodeState;
@@ -28,6 +29,7 @@ struct World {
     place: Place,
     program: PathBuf,
     n1: Slot,
+    _ports: Ports,
 }
 
 impl World {
@@ -54,19 +56,15 @@ impl World {
         let program = home.join("node.sh");
         std::fs::write(&program, SCRIPT).expect("a file");
         std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).expect("it is ours");
-        // Tests in other processes also need port blocks, so each process starts its search at a different port.
-        let first = 20_000 + (std::process::id() % 40 * 4 + n) as u16 * 100;
-        let base = (0..50)
-            .map(|i| first + i * 100)
-            .find(|base| Block::new(*base).is_ok_and(|b| b.taken().is_none()));
-        let mut cluster = Cluster::new(base.expect("a free block")).expect("randomness");
+        let ports = Ports::take(1);
+        let mut cluster = Cluster::new(ports.base).expect("randomness");
         cluster.born = true;
         cluster.save(&place).expect("it can be written");
         for slot in Slot::ALL {
             home::make_dir(&place.node(slot)).expect("a directory");
             std::fs::write(place.node(slot).join("identity"), "x").expect("a file");
         }
-        World { place, program, n1: Slot::ALL[0] }
+        World { place, program, n1: Slot::ALL[0], _ports: ports }
     }
 
     async fn wait(&self, holds: impl Fn(&View) -> bool) {

@@ -71,10 +71,10 @@ fn a_strangers_directory_and_an_unknown_format_are_left_as_they_are() {
 
     let mut other = mine.clone();
     // Change the format number and one more byte. A change to the format number alone would be seen as damage.
-    other[8] = 9;
+    other[8] = 99;
     *other.last_mut().expect("it is not empty") ^= 0xff;
     fs::write(&identity, &other).unwrap();
-    refused(&bench.command(1).output().unwrap(), 6, &["format 9", "every file is as it was"]);
+    refused(&bench.command(1).output().unwrap(), 6, &["format 99", "every file is as it was"]);
     assert_eq!(fs::read(&identity).unwrap(), other);
 }
 

@@ -24,6 +24,7 @@ fn code(cluster: &mut Cluster, session: &mut Session, text: &str) -> u16 {
 
 /// A cluster with 20 rows of 1,000 bytes.
 fn filled() -> (Cluster, Session) {
+    plant();
     let mut cluster = Cluster::with(&[]);
     let mut session = cluster.session(1);
     done(&mut cluster, &mut session, "CREATE TABLE t (id INT PRIMARY KEY, n INT, body TEXT, KEY old (n))");

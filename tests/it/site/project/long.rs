@@ -12,7 +12,7 @@ fn serves(project: &Project, environment: &str) -> u32 {
 
 #[test]
 fn each_step_of_a_deploy_fails_and_is_killed() {
-    let project = Project::new(12_100);
+    let project = Project::new();
     project.commit(1);
     if !project.up("integration") {
         return;
@@ -53,7 +53,7 @@ fn each_step_of_a_deploy_fails_and_is_killed() {
 
 #[test]
 fn staging_keeps_its_code_whichever_step_of_a_sync_ends_it() {
-    let project = Project::new(12_300);
+    let project = Project::new();
     project.edit(super::APP, "    post_deploy: sh phase.sh post\n", "");
     stage(&project, 1);
     project.git(&["branch", "-f", "production", "staging"]);

@@ -99,12 +99,12 @@ fn an_unknown_format_is_left_alone() {
     let mut log = Synced::new();
     let (file, head) = log.disk.image_mut().first_key_value().map(|(f, b)| (*f, b.clone())).expect("a file");
     let mut head = head;
-    head[8..10].copy_from_slice(&9_u16.to_le_bytes());
+    head[8..10].copy_from_slice(&(plait_base::FORMAT + 1).to_le_bytes());
     let sum = crc32c::crc32c(&head[..56]);
     head[56..60].copy_from_slice(&sum.to_le_bytes());
     log.disk.image_mut().insert(file, head);
     let found = Wal::recover(&log.disk, CLUSTER, SEGMENT_BYTES);
-    assert_eq!(found.err(), Some(RecoverError::Format(9)));
+    assert_eq!(found.err(), Some(RecoverError::Format(plait_base::FORMAT + 1)));
 }
 
 #[test]

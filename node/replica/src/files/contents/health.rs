@@ -100,7 +100,12 @@ impl Replica {
             open: self.files.open.len() as u64,
             current: self.has_current_files(now),
             extents: self.tree().extents() as u64,
-            lost: contents.health.lost.clone(),
+            // The last search may be older than the repair of what it found.
+            lost: if contents.missing.lost() > 0 {
+                contents.health.lost.clone()
+            } else {
+                LostFiles::default()
+            },
             refusal: contents.health.refusal.clone(),
         }
     }
