@@ -1,4 +1,4 @@
-//! Tests the README: each console block is executed and must print the output shown there.
+//! Tests the README and the guides: each console block is executed and must print the output shown there.
 //!
 //! A line that begins with `$` is typed into a shell. The lines below it must appear in the output in the
 //! same order, possibly with other lines in between. Numbers and units of time and size may differ; `…`
@@ -148,8 +148,8 @@ impl Drop for Shell {
     }
 }
 
-fn follow(test: &str, heading: &str) {
-    let readme = std::fs::read_to_string(root().join("README.md")).expect("README.md");
+fn follow(test: &str, page: &str, heading: &str) {
+    let readme = std::fs::read_to_string(root().join(page)).expect("the page is in the tree");
     let cluster = Cluster::new(test);
     let mut shell = Shell::new(&cluster);
     let (mut shown, mut before): (Vec<String>, Vec<String>) = (Vec::new(), Vec::new());
@@ -177,29 +177,29 @@ fn follow(test: &str, heading: &str) {
 
 #[test]
 fn the_path_of_a_cluster_that_survives() {
-    follow("readme-1", "See a cluster survive");
+    follow("readme-1", "README.md", "See a cluster survive");
 }
 
 #[test]
 fn the_path_of_a_learner() {
-    follow("readme-4", "Learn it in a lab");
+    follow("readme-4", "README.md", "Learn it in a lab");
 }
 
 #[test]
 fn the_path_of_a_site() {
     if plait_tests::need::site() {
-        follow("readme-5", "Run a whole site");
+        follow("readme-5", "docs/your-application.md", "Run a whole site");
     }
 }
 
 #[test]
 fn the_path_of_an_application() {
-    follow("readme-2", "Ask what happens to your application");
+    follow("readme-2", "docs/your-application.md", "Ask what happens to your application");
 }
 
 #[test]
 fn the_path_of_a_consistency_claim() {
-    follow("readme-3", "Test a consistency claim");
+    follow("readme-3", "docs/simulator.md", "Test a consistency claim");
 }
 
 #[test]
