@@ -18,7 +18,7 @@ build:
 cluster *words: build
     {{ quote(target / "release/plait") }} "$@"
 
-# Pack the programs, shell completions and licences into an archive in target/dist
+# Pack the programs, manual pages, completions and licences into an archive and a .deb in target/dist
 dist: build
     ./client/programs/dist {{ quote(target / "release") }} {{ quote(target / "dist") }}
 

@@ -1,4 +1,5 @@
-//! Tests the ways to get and to start the programs: the recipes of `just`, and the archive.
+//! Tests the ways to get and to start the programs: the recipes of `just`, the archive and the package. Also tests
+//! what Plait says about other programs that are too old.
 
 use plait_tests::cluster::{Cluster, binary, run};
 use plait_tests::need;
@@ -39,16 +40,89 @@ fn recipes_pass_their_arguments_unchanged() {
     }
 }
 
+fn check_package(cluster: &Cluster, package: &str) {
+    let ask = |words: &[&str]| {
+        run(Command::new("dpkg-deb").arg(words[0]).arg(package).args(&words[1..]), LIMIT).ok().out
+    };
+    let contents = ask(&["--contents"]);
+    for file in [
+        "bin/plait",
+        "bin/plait-node",
+        "share/man/man1/plait.1.gz",
+        "share/man/man1/plait-kill.1.gz",
+        "share/man/man1/plait-site-up.1.gz",
+        "share/bash-completion/completions/plait",
+        "share/zsh/vendor-completions/_plait",
+        "share/doc/plait/copyright",
+    ] {
+        assert!(contents.contains(&format!(" ./usr/{file}\n")), "{file}");
+    }
+    for line in contents.lines() {
+        let modes = ["drwxr-xr-x", "-rwxr-xr-x", "-rw-r--r--"];
+        assert!(modes.iter().any(|mode| line.starts_with(&format!("{mode} root/root"))), "{line}");
+    }
+    assert!(ask(&["--field", "Depends"]).contains("libc6 (>= "));
+
+    let missing = run(with_programs_of(cluster, "none").args(["site", "up"]), LIMIT).refused(5).err;
+    let (_, needed) = missing.split_once("--no-install-recommends ").expect("Debian's command");
+    let recommended = ask(&["--field", "Recommends"]);
+    for package in needed.lines().flat_map(str::split_whitespace) {
+        assert!(recommended.trim().split(", ").any(|it| it == package), "{package} is not recommended");
+    }
+}
+
+/// A `plait` that finds only the programs in this directory of the cluster's home.
+fn with_programs_of(cluster: &Cluster, dir: &str) -> Command {
+    let mut plait = Command::new(binary("plait"));
+    plait.env("PLAIT_HOME", &cluster.home).env("PLAIT_NAME", "t").env_remove("PLAIT_TOOLS");
+    plait.env("PATH", cluster.home.join(dir));
+    plait
+}
+
+#[test]
+fn programs_that_are_too_old_are_refused_by_name() {
+    let cluster = Cluster::new("versions");
+    // Each program's words, with a version that is too old, and with that of Ubuntu 22.04.
+    let programs = [
+        ("nginx", "nginx version: nginx/@ (Ubuntu)", "1.14.2", "1.18.0"),
+        ("haproxy", "HA-Proxy version @-2+deb11u6 2023/12/23", "2.2.9", "2.4.24"),
+        ("varnishd", "varnishd (varnish-@ revision 67e5621)", "5.2.1", "6.6.1"),
+        ("php-fpm", "PHP @ (fpm-fcgi)", "7.4.33", "8.1.2"),
+        ("tinyproxy", "tinyproxy @", "1.8.4", "1.11.0"),
+    ];
+    for (name, words, old, fit) in programs {
+        for (dir, version) in [("old", old), ("fit", fit)] {
+            script(&cluster.home.join(dir).join(name), &format!("echo '{}'", words.replace('@', version)));
+        }
+    }
+    // PHP's extensions are missing both times, so nothing starts.
+    let [old, fit] =
+        ["old", "fit"].map(|dir| run(with_programs_of(&cluster, dir).args(["site", "up"]), LIMIT).refused(5));
+    for (name, _, version, _) in programs {
+        assert!(old.err.contains(&format!("old/{name} is version {version}, and the site needs")), "{old}");
+    }
+    assert!(!fit.err.contains("is version"), "{fit}");
+
+    script(&cluster.home.join("old/restic"), "echo 'restic 0.9.6 compiled with go1.12.12'");
+    let base = cluster.base.to_string();
+    run(with_programs_of(&cluster, "old").args(["up", "--port-base", &base]), LIMIT).ok();
+    let backup = run(with_programs_of(&cluster, "old").args(["backup", "create"]), LIMIT).refused(5);
+    assert!(backup.err.contains("it is version 0.9.6"), "{backup}");
+}
+
 #[test]
 fn the_archive_has_programs_that_run_anywhere_and_all_licences() {
     let cluster = Cluster::new("archive");
     let mut dist = Command::new(root().join("client/programs/dist"));
     dist.arg(binary("plait").parent().expect("a directory")).arg(&cluster.home);
-    let archive = run(&mut dist, LIMIT).ok().out;
+    let packed = run(dist.env("DPKG_DEB_COMPRESSOR_LEVEL", "0"), LIMIT).ok().out;
+    let archive = packed.lines().next().expect("the archive");
+    if need::program("dpkg-shlibdeps") {
+        check_package(&cluster, packed.lines().nth(1).expect("the package"));
+    }
     let top = cluster.home.join("unpacked here");
     fs::create_dir(&top).expect("a directory");
-    run(Command::new("tar").args(["--strip-components=1", "-xf", archive.trim(), "-C"]).arg(&top), LIMIT)
-        .ok();
+    run(Command::new("tar").args(["--strip-components=1", "-xf", archive, "-C"]).arg(&top), LIMIT).ok();
 
     let read = |name: &str| {
         fs::read_to_string(top.join("share").join(name)).unwrap_or_else(|e| panic!("{name}: {e}"))

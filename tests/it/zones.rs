@@ -29,6 +29,7 @@ const BOOT: &str = r#"
     mkdir "$(dirname "$3")"
     touch "$3"
     mount --bind "$2" "$3"
+    mount -t tmpfs -o mode=755 none /mnt
     ip link set lo up
     echo booted
     exec cat"#;
@@ -225,11 +226,16 @@ fn two_zones_serve_while_the_third_is_cut_off() {
     switch.sh("ip link add name switch type bridge; ip link set dev switch up").ok();
     let mut zones = [1, 2, 3].map(|number| Machine::boot(&scratch, number));
     assert!(zones[0].install("").refused(2).err.contains("--new"));
+    // An earlier release has made `mnt` a directory, and so it stays on this machine.
+    let member = "sed -n 's/^cluster=\\(.*\\)/\\1 n3/p' n3/install.sh >\"$DIR/member\"";
+    zones[2].sh(&format!("mkdir -p \"$DIR/mnt\"; {member}")).ok();
     for zone in &mut zones {
         zone.plug_into(&switch);
         zone.install("--new").ok();
         zone.start();
     }
+    let mounts = zones.each_ref().map(|zone| zone.sh("realpath \"$DIR/mnt\"").ok().out);
+    assert!(mounts[0].starts_with("/mnt/plait-") && mounts[2].starts_with(DIR), "{mounts:?}");
     if need::program("systemd-analyze") {
         let verified = zones[0].sh("systemd-analyze verify /etc/systemd/system/plait-n1.service").ok();
         assert!(!verified.err.contains("plait-n1"), "{verified}");

@@ -7,16 +7,19 @@ use crate::complaint::{self, Cause};
 use crate::program::{self, Ended, RUN_MAX};
 use plait_control::backups;
 use plait_control::context::Context;
+use plait_control::distribution;
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::home::{self, Place};
 use plait_control::operation::{self, Run, Undo};
 use plait_control::ops::down;
+use plait_control::version::Version;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tokio::process::Command;
 
@@ -30,7 +33,8 @@ const FREE_BYTES_MIN: u64 = 128 << 20;
 /// How long a command waits for another user of the repository, such as `restic check`, and how often it tries meanwhile.
 const LOCKED_MAX: Duration = Duration::from_secs(600);
 const LOCKED_EVERY: Duration = Duration::from_secs(1);
-const INSTALL: &str = "install it: sudo apt-get install restic";
+/// The oldest restic with which backups were tried.
+const RESTIC_MIN: Version = Version(0, 11, 0);
 
 /// The options that name another repository than the one used last.
 #[derive(Debug, Default, Clone)]
@@ -117,6 +121,24 @@ impl Stored {
 pub fn whereabouts(place: &Place) -> Option<(String, PathBuf)> {
     let dir = backups::dir(place);
     stored(&dir).ok().map(|stored| stored.whereabouts(&dir)).filter(|(_, key)| key.exists())
+}
+
+/// Refuses a restic that is too old. One that is missing fails when it is run.
+fn check_restic() -> Res<()> {
+    static IS_CHECKED: AtomicBool = AtomicBool::new(false);
+    if IS_CHECKED.load(Ordering::Relaxed) {
+        return Ok(());
+    }
+    if let Some(old) = Version::ask("restic".as_ref(), &["version"], "restic ").filter(|it| *it < RESTIC_MIN)
+    {
+        return Err(Fail::unfit(
+            "restic is too old",
+            format!("it is version {old}, and backups need {RESTIC_MIN} or later"),
+        )
+        .next("put a newer one first in PATH: https://restic.net"));
+    }
+    IS_CHECKED.store(true, Ordering::Relaxed);
+    Ok(())
 }
 
 fn scratch(place: &Place) -> Place {
@@ -210,7 +232,8 @@ impl Repository {
             }
         };
         program::run(&mut command, self.ctx.patience(RUN_MAX), each, &mut is_hopeless).await.map_err(|e| {
-            Fail::unfit("can't run restic, which stores the backups", e.to_string()).next(INSTALL)
+            Fail::unfit("can't run restic, which stores the backups", e.to_string())
+                .next(distribution::advice("restic"))
         })
     }
 
@@ -222,6 +245,7 @@ impl Repository {
         dir: &Path,
         each: &mut dyn FnMut(String),
     ) -> Res<()> {
+        check_restic()?;
         let began = Instant::now();
         for attempt in 0.. {
             let ended = self.once(words, dir, each).await?;

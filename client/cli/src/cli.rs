@@ -1,7 +1,10 @@
 //! The command line of `plait`: its commands and options, and the functions that carry them out.
 
 mod bench;
+mod help;
 mod journal;
+mod lines;
+mod typed;
 mod up;
 mod usage;
 
@@ -20,6 +23,7 @@ use plait_control::home::{self, Place};
 use plait_control::slot::Slot;
 use plait_control::supervise::Birth;
 use rustix::fs::Mode;
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -30,7 +34,7 @@ use usage::explain;
 #[derive(Debug, Parser)]
 #[command(name = "plait", version, max_term_width = 100)]
 #[command(
-    after_help = "Begin with `plait up`, then `plait status`, `plait kill n2`, `plait start n2`, `plait down`.\n\
+    after_help = "Begin with `plait up`, then `plait status`, `plait kill n2`, `plait explain`, `plait start n2`.\n\
     Exit codes: 0 done or valid, 1 invalid, 2 usage, 3 unknown, 4 timed out, 5 environment unfit, 6 wrong state, \
     7 refused as unsafe, 70 a defect of Plait."
 )]
@@ -58,12 +62,13 @@ pub struct Global {
     /// Print the result as one JSON document
     #[arg(long, global = true, help_heading = "Global options")]
     pub json: bool,
-    /// Form in which steps are shown on standard error
+    /// Form of the steps on standard error; auto is tty on a terminal, otherwise plain
     #[arg(long, global = true, value_enum, default_value = "auto", help_heading = "Global options")]
     pub progress: Progress,
     /// Show only the result, no steps
     #[arg(long, short, global = true, help_heading = "Global options")]
     pub quiet: bool,
+    /// Use of colours
     #[arg(long, global = true, value_enum, default_value = "auto", help_heading = "Global options")]
     pub color: Color,
     /// Longest time to wait, as in 30s
@@ -73,7 +78,7 @@ pub struct Global {
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Start the cluster, or those of its nodes that don't run; create it if it does not exist
+    /// Create and start the cluster, or start those of its nodes that don't run
     Up(UpArgs),
     /// Stop the cluster, whatever state it is in
     Down {
@@ -106,18 +111,24 @@ pub enum Verb {
     Backup(verb::backup::BackupArgs),
     /// Print the address of the live console, open it, or record it
     Console(verb::console::ConsoleArgs),
-    /// Learn by doing: labs that run on a cluster of their own, and check themselves
+    /// Learn by doing, on a cluster of its own: plait lab ls, plait lab 1
     Lab(verb::lab::LabArgs),
-    /// Run SQL, on the front door or on one node
+    /// Run SQL: plait sql "SELECT 1", plait sql n2 dump.sql, or a prompt
+    #[command(override_usage = "plait sql [OPTIONS] [NODE] [STATEMENTS | FILE]")]
     Sql(SqlArgs),
-    /// Run a command of the cache: 'plait cache GET a' at the primary, 'plait cache n2 GET a' on the copy of n2
+    /// Run a command of the cache: plait cache GET a, or on one node's copy: plait cache n2 GET a
     Cache {
         /// A node (--via NODE: the primary that it knows), a database (-n NUMBER) and a command, all optional
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         words: Vec<String>,
     },
     /// Make another node the primary of the cache, without losing a write
-    Failover { service: verb::failover::Service },
+    Failover {
+        service: verb::failover::Service,
+        /// The node that is to become the primary, and the leader [default: the one with the longest log]
+        #[arg(long, value_name = "NODE")]
+        to: Option<Slot>,
+    },
     /// List, read and change the shared files
     Files {
         /// Ask this node [default: the first one that serves]
@@ -126,10 +137,14 @@ pub enum Verb {
         #[command(subcommand)]
         verb: verb::files::FilesVerb,
     },
-    /// End a node at once (SIGKILL), or one unit of the site: n2, n2/php, lb1
-    Kill { node: Slot },
+    /// End nodes or units of the site at once (SIGKILL): n2, leader, n1 n2, n2/php
+    Kill {
+        /// Nodes or units of the site, one or several: n2, leader, follower, all, n2/php, lb1
+        node: Slot,
+    },
     /// Start a node or a unit
     Start {
+        /// Nodes or units of the site, one or several: n2, leader, follower, all, n2/php, lb1
         node: Slot,
         /// Don't wait until it serves
         #[arg(long)]
@@ -139,50 +154,81 @@ pub enum Verb {
         refill: bool,
     },
     /// Stop a node or a unit in order (SIGTERM)
-    Stop { node: Slot },
-    /// Freeze a node or a unit (SIGSTOP)
-    Pause { node: Slot },
-    /// Continue a frozen node or unit (SIGCONT)
-    Resume { node: Slot },
-    /// Cut links: 'n1|n2,n3' both ways, 'n1>n3' one way
-    Cut { links: String },
+    Stop {
+        /// Nodes or units of the site, one or several: n2, leader, follower, all, n2/php, lb1
+        node: Slot,
+    },
+    /// Halt a node or a unit without ending it (SIGSTOP)
+    #[command(alias = "freeze")]
+    Pause {
+        /// Nodes or units of the site, one or several: n2, leader, follower, all, n2/php, lb1
+        node: Slot,
+    },
+    /// Continue a paused node or unit (SIGCONT)
+    #[command(alias = "wake")]
+    Resume {
+        /// Nodes or units of the site, one or several: n2, leader, follower, all, n2/php, lb1
+        node: Slot,
+    },
+    /// Cut links: n1 from both others, n1-n2 both ways, 'n1>n3' one way
+    #[command(alias = "partition")]
+    Cut {
+        /// One node for all its links, n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' for groups
+        links: String,
+    },
     /// Delay everything on a link: n1-n2 --delay 80ms --jitter 20ms
     Slow {
+        /// One node for all its links, n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' for groups
         links: String,
+        /// Delay of each frame, as in 80ms
         #[arg(long, value_parser = faults::span)]
         delay: Duration,
+        /// Largest random addition to the delay
         #[arg(long, value_parser = faults::span, default_value = "0ms")]
         jitter: Duration,
     },
     /// Lose a share of the frames on a link: 'n1>n3' --loss 5%
+    #[command(alias = "lossy")]
     Drop {
+        /// One node for all its links, n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' for groups
         links: String,
+        /// Share of the frames that is lost, as in 5%
         #[arg(long, value_parser = faults::per_mille)]
         loss: u32,
     },
     /// Limit the rate of a link: n1-n2 --rate 1mbit
     Throttle {
+        /// One node for all its links, n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' for groups
         links: String,
+        /// Highest rate, as in 1mbit
         #[arg(long, value_parser = faults::rate)]
         rate: u64,
     },
     /// Shift a node's wall clock: n2 +1h (leases use another clock)
     Clock {
+        /// One node or several: n2, or n2,n3
         nodes: faults::Nodes,
+        /// The shift, as in +1h or -30s
         #[arg(value_parser = faults::signed_span, allow_hyphen_values = true)]
         by: i64,
     },
     /// Undo one fault of links and clocks, or all of them
-    Heal { id: Option<String> },
-    /// Cut the power of a node or of the whole `site`; writes that were not synced are lost
+    Heal {
+        /// A fault as `status` lists it, as in f1 [default: all]
+        id: Option<String>,
+    },
+    /// Cut the power of nodes; writes that were not synced are lost
+    #[command(aliases = ["unplug", "crash"])]
     PowerOff {
+        /// One node or several, or `all` (also written `site`) for all at one instant
         target: String,
         /// Wait for the next SQL commit, and cut the power before its client has the answer
         #[arg(long)]
         before_answer: bool,
     },
-    /// Take the disks of nodes that don't run, as if they were lost: n2, or n2,n3. Their files are kept aside
+    /// Take the disks of nodes that don't run, as if they were lost; their files are kept aside
     Wipe {
+        /// One node or several: n2, or n2,n3
         nodes: faults::Nodes,
         /// Confirm that this may lose confirmed writes
         #[arg(long)]
@@ -190,6 +236,7 @@ pub enum Verb {
     },
     /// Recover from one node when the data of the two others is lost for good
     Bootstrap {
+        /// The node whose data is kept
         #[arg(long)]
         node: Option<Slot>,
         /// Confirm that writes which only the lost nodes had are gone
@@ -200,6 +247,7 @@ pub enum Verb {
     Logs {
         /// A node, `supervise` or `console` [default: all]
         who: Option<String>,
+        /// Number of lines to show, the newest ones
         #[arg(long, short = 'n', default_value_t = 20)]
         lines: usize,
         /// Keep showing new lines
@@ -208,6 +256,7 @@ pub enum Verb {
     },
     /// Show events: commands of users, faults, elections, leases
     Events {
+        /// One node only
         node: Option<Slot>,
         /// Show only events from the last SPAN, for example 10m. A plain number asks the running nodes for
         /// their events from that position on
@@ -220,7 +269,7 @@ pub enum Verb {
         #[arg(long, short)]
         follow: bool,
     },
-    /// Tell what each fault did: what the nodes concluded, what clients noticed, and why that is safe
+    /// Tell what each fault did, what clients noticed, and why that is safe
     Explain {
         /// Only faults from the last SPAN, for example 10m
         #[arg(long, value_name = "SPAN", value_parser = faults::span)]
@@ -231,6 +280,7 @@ pub enum Verb {
     },
     /// Wait until the cluster is in a state
     Wait {
+        /// The state
         #[arg(long = "for", value_enum, default_value = "ready")]
         what: verb::wait::What,
         /// One node only
@@ -282,6 +332,9 @@ pub enum Verb {
     Completion { shell: clap_complete::Shell },
     /// Print the version
     Version,
+    /// Write the manual pages into a directory
+    #[command(hide = true)]
+    ManualPages { dir: std::path::PathBuf },
     /// Kill, stop, pause, resume or start one unit of the site
     #[command(hide = true)]
     Unit(verb::unit::UnitArgs),
@@ -301,9 +354,28 @@ pub enum Verb {
     },
 }
 
+impl Verb {
+    /// True if the command may read the terminal, wait for news, or let another program write. No clock is shown then.
+    fn owns_the_terminal(&self) -> bool {
+        use verb::{files::FilesVerb, site::SiteVerb};
+        match self {
+            Verb::Status { watch, .. } => *watch,
+            Verb::Logs { follow, .. } | Verb::Events { follow, .. } => *follow,
+            Verb::Files { verb, .. } => {
+                matches!(verb, FilesVerb::Cat { .. } | FilesVerb::Put { .. } | FilesVerb::Get { .. })
+            }
+            Verb::Site(verb) => {
+                matches!(verb, SiteVerb::Exec { .. } | SiteVerb::Logs { .. } | SiteVerb::Cron { .. })
+            }
+            Verb::Sql(_) | Verb::Cache { .. } | Verb::Console(_) | Verb::Lab(_) => true,
+            _ => false,
+        }
+    }
+}
+
 #[derive(Debug, Args)]
 pub struct SqlArgs {
-    /// A node [default: the front door]
+    /// A node, `leader` or `follower` [default: the front door]
     pub node: Option<Slot>,
     /// Run these statements and end
     #[arg(short, long, value_name = "SQL")]
@@ -330,8 +402,10 @@ pub enum DebugVerb {
 
 #[derive(Debug, Clone, Args)]
 pub struct LoadArgs {
+    /// Length of the run
     #[arg(long = "for", value_name = "SPAN", value_parser = faults::span, default_value = "60s")]
     pub span: Duration,
+    /// Number of connections
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=1024))]
     pub clients: u32,
     /// Transactions a second of all clients together [default: no limit]
@@ -393,10 +467,8 @@ fn without_help(command: clap::Command) -> clap::Command {
     names.into_iter().fold(command, |command, name| command.mut_subcommand(name, without_help))
 }
 
-fn words<C: Parser, W: Into<std::ffi::OsString> + Clone>(
-    words: impl IntoIterator<Item = W>,
-) -> Result<C, clap::Error> {
-    C::from_arg_matches(&without_help(C::command()).try_get_matches_from(words)?)
+fn strictly<C: Parser>(grammar: &clap::Command, words: &[OsString]) -> Result<C, clap::Error> {
+    C::from_arg_matches(&without_help(grammar.clone()).try_get_matches_from(words)?)
 }
 
 fn exit_on_panic() {
@@ -408,29 +480,27 @@ fn exit_on_panic() {
     }));
 }
 
-/// Reads `plait kill lb1` and its siblings as `plait unit kill lb1`. Their own variants of [`Verb`] take only a node.
-fn for_a_unit() -> Option<Cli> {
-    let mut all: Vec<_> = std::env::args_os().collect();
-    let at = all.iter().rposition(|word| word.to_str().is_some_and(|word| verb::unit::deed(word).is_ok()))?;
-    words::<Cli, _>(&all).err()?;
-    all.insert(at, "unit".into());
-    words(all).ok()
-}
-
 /// Parses the command line. `Err` holds the exit code if help was shown or the command line is wrong.
 pub fn parse<C: Parser>() -> Result<C, ExitCode> {
     exit_on_panic();
-    words(std::env::args_os()).map_err(|error| match error.kind() {
+    parse_words(&C::command(), &std::env::args_os().collect::<Vec<_>>())
+}
+
+fn parse_words<C: Parser>(grammar: &clap::Command, words: &[OsString]) -> Result<C, ExitCode> {
+    strictly(grammar, words).map_err(|error| match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
             let _ = error.print();
             ExitCode::SUCCESS
         }
-        _ => {
-            let json = std::env::args().any(|arg| arg == "--json");
-            Say::new(Progress::Auto, Color::Auto, json).failed(&explain(&error, &C::command()));
-            ExitCode::from(Code::Usage as u8)
-        }
+        _ => refuse(&explain(&error, grammar, words)),
     })
+}
+
+/// Shows why the command line is wrong.
+fn refuse(fail: &Fail) -> ExitCode {
+    let json = std::env::args_os().any(|arg| arg == "--json");
+    Say::new(Progress::Auto, Color::Auto, json).failed(fail);
+    ExitCode::from(Code::Usage as u8)
 }
 
 impl Global {
@@ -456,6 +526,10 @@ pub fn finish(say: Say, outcome: Res<ExitCode>) -> ExitCode {
 
 /// Runs a subcommand to completion.
 pub fn block_on(verb: impl Future<Output = Res<ExitCode>>) -> Res<ExitCode> {
+    complete(verb)
+}
+
+fn complete<T>(verb: impl Future<Output = Res<T>>) -> Res<T> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|e| Fail::unfit("can't start", e.to_string()))?;
     let code = runtime.block_on(verb);
@@ -467,14 +541,11 @@ pub fn block_on(verb: impl Future<Output = Res<ExitCode>>) -> Res<ExitCode> {
 /// Runs `plait`. The exit codes are listed in README.
 pub fn main() -> ExitCode {
     exit_on_panic();
-    match for_a_unit().map_or_else(parse::<Cli>, Ok) {
-        Ok(cli) => finish(cli.global.say(), run(cli)),
-        Err(code) => code,
-    }
+    lines::main().unwrap_or_else(|code| code)
 }
 
-fn run(cli: Cli) -> Res<ExitCode> {
-    let ctx = cli.global.ctx()?;
+fn run(lines::Line { cli, words, script }: lines::Line, say: Say) -> Res<ExitCode> {
+    let ctx = Ctx { say, ..cli.global.ctx()? };
     if !matches!(cli.verb, Verb::Chaos { .. } | Verb::Project(_)) {
         // Only the owner may read the files, which contain passwords and data. Child processes inherit the umask.
         rustix::process::umask(Mode::RWXG | Mode::RWXO);
@@ -492,6 +563,7 @@ fn run(cli: Cli) -> Res<ExitCode> {
             crate::say::print_line(String::from_utf8_lossy(&script).trim_end());
             return Ok(ExitCode::SUCCESS);
         }
+        Verb::ManualPages { dir } => return verb::manual_pages::run(&dir).map(|()| ExitCode::SUCCESS),
         Verb::Version => {
             let version = env!("CARGO_PKG_VERSION");
             ctx.say
@@ -507,9 +579,15 @@ fn run(cli: Cli) -> Res<ExitCode> {
     let is_recorded =
         ctx.place.lab().exists() && !is_unit && !matches!(cli.verb, Verb::Lab(_) | Verb::Console(_));
     let began_us = plait_control::events::now_us();
-    let outcome = block_on(verb(&ctx, cli.verb));
+    let _clock = if cli.verb.owns_the_terminal() { None } else { say.clock() };
+    let outcome = match (cli.verb, script) {
+        (Verb::Sql(args), Some(file)) => {
+            complete(verb::sql::run_file(&ctx, &args, &file)).map(|()| ExitCode::SUCCESS)
+        }
+        (other, _) => block_on(verb(&ctx, other)),
+    };
     if is_recorded {
-        journal::note(&ctx.place, began_us, &outcome);
+        journal::note(&ctx.place, &words, began_us, &outcome);
     }
     outcome
 }
@@ -534,7 +612,9 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Jobs { verb } => verb::jobs::run(ctx, verb).await?,
         Verb::Sql(args) => verb::sql::run(ctx, &args).await?,
         Verb::Cache { words } => verb::cache::run_explained(ctx, &words).await?,
-        Verb::Failover { service: verb::failover::Service::Cache } => verb::failover::cache(ctx).await?,
+        Verb::Failover { service: verb::failover::Service::Cache, to } => {
+            verb::failover::cache_to(ctx, to).await?
+        }
         Verb::Files { verb: verb::files::FilesVerb::Heal { .. }, .. } => {
             return verb::files::heal::heal(ctx).await;
         }
@@ -580,6 +660,7 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Bench { .. }
         | Verb::Chaos { .. }
         | Verb::Completion { .. }
+        | Verb::ManualPages { .. }
         | Verb::Version
         | Verb::Supervise { .. } => {
             unreachable!("done before the runtime was made")
@@ -589,52 +670,4 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_grammar_is_sound() {
-        Cli::command().debug_assert();
-    }
-
-    #[test]
-    fn the_documented_lines_parse() {
-        for line in [
-            "plait up --port-base 14300 --set limits.lease=500ms",
-            "plait down --wipe",
-            "plait status --json",
-            "plait kill n2 --name demo",
-            "plait cut n1|n2,n3",
-            "plait slow n1-n2 --delay 80ms --jitter 20ms",
-            "plait drop n1>n3 --loss 5%",
-            "plait throttle n1-n2 --rate 1mbit",
-            "plait heal f1",
-            "plait power-off site",
-            "plait bootstrap --node n2 --i-accept-data-loss",
-            "plait drill kill cut",
-            "plait load bank --for 10s --clients 4 --rate 100",
-            "plait chaos run --seed 7 --json",
-            "plait sql n2 -e SELECT",
-            "plait files ls var",
-            "plait files --node n2 put - var/report",
-        ] {
-            if let Err(e) = Cli::try_parse_from(line.split(' ')) {
-                panic!("{line}: {e}");
-            }
-        }
-    }
-
-    #[test]
-    fn a_slip_gets_a_suggestion_and_the_usage_code() {
-        let failed = |line: &str| {
-            explain(&words::<Cli, _>(line.split(' ')).expect_err("it is wrong"), &Cli::command())
-        };
-        let fail = failed("plait statsu");
-        assert_eq!(fail.code, Code::Usage);
-        assert!(fail.next[0].contains("status"), "{fail}");
-        assert!(failed("plait kill n7").what.contains("n7"));
-        assert_eq!(failed("plait").next[0], "begin with: plait up");
-        let half = failed("plait load");
-        assert!(half.why.contains("bank"), "{half}");
-    }
-}
+mod tests;

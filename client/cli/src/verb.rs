@@ -23,6 +23,7 @@ pub mod lab;
 pub mod load;
 pub mod logs;
 pub mod ls;
+pub(crate) mod manual_pages;
 pub mod node;
 pub mod node_events;
 pub mod power;

@@ -13,6 +13,7 @@ cluster=@@CLUSTER@@
 user=@@USER@@
 dir=@@DIRECTORY@@
 program=@@PROGRAM@@
+mounts=@@MOUNTS@@
 unit=plait-$node.service
 units=/etc/systemd/system
 
@@ -29,7 +30,8 @@ case "$*" in
 esac
 [ "$(id -u)" = 0 ] || refuse 5 "$node can't be installed" "only root may add a user and a unit" "run it with sudo"
 cd "$(dirname "$0")"
-[ -x "$program" ] || refuse 5 "$program is missing" "the unit runs this program" "copy plait-node there"
+[ -x "$program" ] || refuse 5 "$program is missing" "the unit runs this program" \
+    "copy plait-node there, or link it: the package has it in /usr/bin"
 "$program" --config node.toml config >/dev/null
 if [ -n "$(ls -A "$dir" 2>/dev/null)" ] && [ "$(cat "$dir/member" 2>/dev/null)" != "$cluster $node" ]; then
     refuse 7 "$dir is in use" "it has files that are not those of $node of this cluster" "move them away first"
@@ -51,7 +53,11 @@ mkdir -p "$dir"
 as_node test -x "$dir" ||
     refuse 5 "$user can't enter $dir" "this directory or one above it is closed" "let all users enter it"
 install -d -o "$user" -g "$group" -m 700 "$dir/etc" "$dir/node"
-install -d -o "$user" -g "$group" -m 755 "$dir/mnt"
+# Ubuntu's AppArmor lets a user mount below /mnt, but not in the node's directory. So that has only a link.
+if [ ! -d "$dir/mnt" ] && install -d -o "$user" -g "$group" -m 755 "$mounts" && as_node test -x "$mounts"; then
+    ln -sfn "$mounts" "$dir/mnt"
+fi
+install -d -o "$user" -g "$group" -m 755 "$dir/mnt/"
 put -o "$user" -g "$group" -m 600 node.toml ca.pem node.pem node.key sql.pem sql.key "$dir/etc"
 if [ "$*" = --new ] && [ ! -e "$dir/node/data/identity" ]; then
     as_node "$program" --config "$dir/etc/node.toml" init

@@ -25,8 +25,9 @@ fn command(dir: &Path) -> Command {
 }
 
 fn output(git: &mut Command) -> Res<Output> {
-    git.output()
-        .map_err(|e| Fail::unfit("can't run git", e.to_string()).next("install it: sudo apt-get install git"))
+    git.output().map_err(|e| {
+        Fail::unfit("can't run git", e.to_string()).next(plait_control::distribution::advice("git"))
+    })
 }
 
 fn run(git: &mut Command) -> Res<String> {

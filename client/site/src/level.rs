@@ -23,6 +23,8 @@ use plait_control::fail::{Fail, Res};
 use plait_control::home;
 use plait_control::slot::Slot;
 use plait_control::supervise::plan::{self, Check, Program};
+use plait_control::version::Version;
+use rustix::fs::StatVfsMountFlags;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::path::{Path, PathBuf};
@@ -65,6 +67,8 @@ pub struct Unit {
     live: Vec<(&'static str, String)>,
     links: Vec<(String, PathBuf)>,
     directories: Vec<&'static str>,
+    /// The installed program, if the unit runs a copy of it.
+    original: Option<PathBuf>,
 }
 
 impl Unit {
@@ -92,6 +96,19 @@ impl Unit {
     /// Names the addresses on which the program listens. It is ready when the first one accepts a connection.
     fn listening(mut self, addresses: Vec<std::net::SocketAddr>) -> Unit {
         (self.program.check, self.program.listens) = (Check::Tcp(addresses[0]), addresses);
+        self
+    }
+
+    /// Runs a copy in the unit's directory, if the program is the distribution's and that file system runs programs.
+    /// Others may find their libraries by their own path.
+    fn copied(mut self) -> Unit {
+        let Program { program, directory, .. } = &mut self.program;
+        let is_packaged = program.canonicalize().is_ok_and(|real| real.starts_with("/usr/bin"));
+        let disk = directory.ancestors().find_map(|dir| rustix::fs::statvfs(dir).ok());
+        if is_packaged && disk.is_some_and(|disk| !disk.f_flag.contains(StatVfsMountFlags::NOEXEC)) {
+            let copy = directory.join(program.file_name().unwrap_or_default());
+            self.original = Some(std::mem::replace(program, copy));
+        }
         self
     }
 
@@ -124,6 +141,16 @@ impl Unit {
             if !std::fs::read_to_string(&path).is_ok_and(|old| old == *text) {
                 std::fs::write(&path, text).map_err(|e| Fail::file("write", &path, &e))?;
             }
+        }
+        let copy = &self.program.program;
+        if let Some(original) = &self.original
+            && std::fs::read(original).ok() != std::fs::read(copy).ok()
+        {
+            // A program that runs can be replaced, but not written.
+            let next = copy.with_extension("next");
+            std::fs::copy(original, &next)
+                .and_then(|_| std::fs::rename(&next, copy))
+                .map_err(|e| Fail::file("write", copy, &e))?;
         }
         for (name, target) in &self.links {
             let link = dir.join(name);
@@ -220,7 +247,14 @@ impl Planner<'_> {
             spared: None,
             digest: String::new(),
         };
-        Unit { program, files: Vec::new(), live: Vec::new(), links: Vec::new(), directories: Vec::new() }
+        Unit {
+            program,
+            files: Vec::new(),
+            live: Vec::new(),
+            links: Vec::new(),
+            directories: Vec::new(),
+            original: None,
+        }
     }
 
     /// A unit that runs a command of `plait site` on this cluster.
@@ -253,6 +287,7 @@ impl Planner<'_> {
         let mut facts = json!({
             "kind": site.application.kind(), "with": site.with, "user": USER, "password": site.password,
             "retry_posts": site.mistakes.contains(&Mistake::RetryPosts), "is_root": rustix::process::geteuid().is_root(),
+            "has_global_grace": !self.tools.is_before("haproxy", Version(2, 5, 0)),
             "scale": layout.scale, "domain": DOMAIN,
             "nodes": layout.slots.iter().copied().map(node).collect::<Value>(), "is_deployed": site.cloud().is_some(),
             "balancers": pair("lb", layout.balancers(), Host::Balancer), "cdns": pair("cdn", layout.cdns(), Host::Cdn),

@@ -202,7 +202,9 @@ impl<'a> Switch<'a> {
         let tried = tried.map_err(|e| Fail::unfit("can't run NGINX", e.to_string()))?;
         if !tried.status.success() {
             let said = String::from_utf8_lossy(&tried.stderr);
-            let why = said.lines().next().map(|line| line.split_once(": ").map_or(line, |(_, rest)| rest));
+            // An old NGINX first complains about the system's log.
+            let first = said.lines().find(|line| !line.contains("could not open error log file"));
+            let why = first.map(|line| line.split_once(": ").map_or(line, |(_, rest)| rest));
             return Err(Fail::usage(
                 "NGINX refuses the project's locations or routes",
                 why.unwrap_or_default(),

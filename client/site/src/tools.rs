@@ -1,10 +1,15 @@
-//! Finds the programs that a site needs. If any is missing, it names the one command that installs them all.
+//! Finds the programs that a site needs, and refuses those that are too old. If any is missing, it names the one command
+//! that installs them all.
+
+mod versions;
 
 use crate::cloud::Cloud;
 use crate::description::{Kind, Service, Site};
+use plait_control::distribution::Distribution;
 use plait_control::fail::{Fail, Res};
 use plait_control::home::Place;
 use plait_control::text::quoted;
+use plait_control::version::Version;
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -22,13 +27,23 @@ enum Package {
 
 /// The programs that were found, by name.
 #[derive(Debug, Default)]
-pub struct Tools(BTreeMap<&'static str, PathBuf>);
+pub struct Tools {
+    paths: BTreeMap<&'static str, PathBuf>,
+    versions: BTreeMap<&'static str, Version>,
+}
+
+impl Tools {
+    /// True if the program is known to be older than this version.
+    pub(crate) fn is_before(&self, name: &str, version: Version) -> bool {
+        self.versions.get(name).is_some_and(|found| *found < version)
+    }
+}
 
 impl std::ops::Index<&str> for Tools {
     type Output = PathBuf;
 
     fn index(&self, name: &str) -> &PathBuf {
-        &self.0[name]
+        &self.paths[name]
     }
 }
 
@@ -192,11 +207,11 @@ pub fn find(place: &Place, site: &Site) -> Res<Tools> {
             _ => look(&dirs, name),
         };
         match found {
-            Some(path) => drop(tools.0.insert(name, path)),
+            Some(path) => drop(tools.paths.insert(name, path)),
             None => missing.push((name.to_owned(), package)),
         }
     }
-    let listed = tools.0.get("php-fpm").and_then(|php| Command::new(php).arg("-m").output().ok());
+    let listed = tools.paths.get("php-fpm").and_then(|php| Command::new(php).arg("-m").output().ok());
     let listed =
         listed.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default();
     for (name, package) in
@@ -211,26 +226,30 @@ pub fn find(place: &Place, site: &Site) -> Res<Tools> {
             missing.push(("WordPress with a theme".to_owned(), package));
         }
     }
-    if !missing.is_empty() {
-        return Err(refusal(place, &missing));
+    let mut too_old = Vec::new();
+    for (name, program) in &tools.paths {
+        if let Some(found) = versions::of(name, program) {
+            too_old.extend(versions::complaint(name, program, found, site.application.kind()));
+            tools.versions.insert(name, found);
+        }
     }
-    tools.0.get("opensearch").map(|script| crate::level::search::check_java(script)).transpose()?;
+    if !missing.is_empty() || !too_old.is_empty() {
+        return Err(refusal(place, &missing, &too_old));
+    }
+    tools.paths.get("opensearch").map(|script| crate::level::search::check_java(script)).transpose()?;
     Ok(tools)
 }
 
-fn refusal(place: &Place, missing: &[(String, Package)]) -> Fail {
+fn refusal(place: &Place, missing: &[(String, Package)], too_old: &[String]) -> Fail {
     let (mut debian, mut conda) = (Vec::new(), Vec::new());
     for (_, package) in missing {
         match package {
-            Package::Debian(name) => debian.push(*name),
+            Package::Debian(names) => debian.extend(names.split(' ')),
             Package::Conda(name) => conda.push(*name),
         }
     }
-    let mut commands = Vec::new();
-    if !debian.is_empty() {
-        let sudo = if rustix::process::geteuid().is_root() { "" } else { "sudo " };
-        commands.push(format!("{sudo}apt-get install -y --no-install-recommends {}", debian.join(" ")));
-    }
+    let (command, by_hand) = Distribution::here().install(&debian);
+    let mut commands = Vec::from_iter(command);
     if !conda.is_empty() {
         let prefix = conda_prefix(place);
         let verb = if prefix.join("conda-meta").exists() { "install" } else { "create" };
@@ -241,9 +260,20 @@ fn refusal(place: &Place, missing: &[(String, Package)]) -> Fail {
         ));
     }
     let names: Vec<&str> = missing.iter().map(|(name, _)| name.as_str()).collect();
-    Fail::unfit(
-        "the site needs programs that are not installed; nothing was started",
-        format!("missing: {}", names.join(", ")),
-    )
-    .next(commands.join(" && "))
+    let (what, absent) = match names.is_empty() {
+        true => ("the site needs newer programs; nothing was started", None),
+        false => (
+            "the site needs programs that are not installed; nothing was started",
+            Some(format!("missing: {}", names.join(", "))),
+        ),
+    };
+    let why: Vec<String> = absent.into_iter().chain(too_old.iter().cloned()).collect();
+    let newer = "put a newer version first in PATH, or use a newer system, such as Debian 12";
+    let next = [
+        (!commands.is_empty()).then(|| commands.join(" && ")),
+        by_hand,
+        (!too_old.is_empty()).then(|| newer.to_owned()),
+    ];
+    let next: Vec<String> = next.into_iter().flatten().collect();
+    Fail::unfit(what, why.join("\n")).next(next.join("\n   and: "))
 }

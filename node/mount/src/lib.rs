@@ -14,6 +14,7 @@
 //! The page cache is still used for memory mappings, for `sendfile`, and for all reads before Linux 6.6. The module `pages`
 //! refreshes it.
 
+mod apparmor;
 mod convert;
 mod descriptors;
 #[cfg(test)]
@@ -36,6 +37,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use apparmor::forbidden;
 pub use point::{block, remove, vacate};
 pub use system::{available, clear};
 
@@ -100,7 +102,8 @@ pub fn mount(backend: Arc<dyn Backend>, options: Options) -> Result<Mount, Error
     clear(&options.directory)?;
     let failed = |why| Error::Mount { directory: options.directory.clone(), why };
     let directory = point::open(&options.directory).map_err(failed)?;
-    let started = serve::start(backend, &directory, options.cache);
+    let started =
+        serve::start(backend, &directory, options.cache).map_err(|e| apparmor::explain(e, &directory));
     let invalidator = started.inspect_err(|_| point::close(&options.directory)).map_err(failed)?;
     system::read_ahead(&directory);
     Ok(Mount { directory, point: options.directory, invalidator, mounted: true })

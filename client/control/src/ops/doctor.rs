@@ -148,12 +148,20 @@ fn machine_checks(ctx: &Context, put: &mut impl FnMut(Mark, &'static str, String
 
 /// Checks that FUSE is available, and removes the mounts of nodes that have ended.
 fn mount_checks(ctx: &Context, put: &mut impl FnMut(Mark, &'static str, String, Option<String>)) {
-    match plait_mount::available() {
-        Ok(()) => put(Mark::Good, "mounts", "FUSE is available".into(), None),
-        Err(why) => put(Mark::Warn, "mounts", why.to_string(), Some(ctx.command("files --help"))),
+    let (nodes, mounts) = (talk::Pids::read(&ctx.place).nodes, ctx.place.mounts());
+    // A node that runs knows whether its mount has worked, and says why not.
+    let forbidden = plait_mount::forbidden(&mounts).filter(|_| !nodes.values().any(|node| node.alive()));
+    match (plait_mount::available(), forbidden) {
+        (Ok(()), None) => put(Mark::Good, "mounts", "FUSE is available".into(), None),
+        (Ok(()), Some(why)) => put(
+            Mark::Warn,
+            "mounts",
+            format!("the files can't be mounted in {}: {why}", mounts.display()),
+            Some(ctx.command("up --set files.directory=\"$HOME/plait-files\"")),
+        ),
+        (Err(why), _) => put(Mark::Warn, "mounts", why.to_string(), Some(ctx.command("files --help"))),
     }
     // The mount of a paused node would not answer.
-    let nodes = talk::Pids::read(&ctx.place).nodes;
     for slot in Slot::ALL
         .into_iter()
         .filter(|slot| !nodes.get(&slot.to_string()).is_some_and(|process| process.alive()))

@@ -168,6 +168,11 @@ impl Plan<'_> {
         format!("{}/{below}", self.options.directory.trim_end_matches('/'))
     }
 
+    /// The directory to which `mnt` in the node's directory leads. Its path needs no quotes.
+    fn mounts(&self, slot: Slot) -> String {
+        format!("/mnt/plait-{}-{slot}", self.cluster.id)
+    }
+
     fn node_toml(&self, slot: Slot) -> String {
         // A machine behind NAT does not have the address under which the others know it.
         let any = if self.is_ipv6(slot) { "[::]" } else { "0.0.0.0" };
@@ -213,6 +218,7 @@ impl Plan<'_> {
             ("USER", self.options.user.clone()),
             ("DIRECTORY", in_unit(&self.path("node"))),
             ("PROGRAM", in_unit(&format!(":{}", self.options.program))),
+            ("MOUNTS", self.mounts(slot)),
             ("CONFIG", in_unit(&self.path("etc/node.toml"))),
         ];
         fill(include_str!("../../templates/plait.service"), &values)
@@ -224,6 +230,7 @@ impl Plan<'_> {
             ("CLUSTER", self.cluster.id.clone()),
             ("USER", self.options.user.clone()),
             ("DIRECTORY", quoted(&self.options.directory)),
+            ("MOUNTS", self.mounts(slot)),
             ("PROGRAM", quoted(&self.options.program)),
         ];
         fill(include_str!("../../templates/install.sh"), &values)

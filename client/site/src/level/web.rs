@@ -8,6 +8,7 @@ use crate::variables;
 use plait_control::fail::Res;
 use plait_control::slot::Slot;
 use plait_control::supervise::plan::Check;
+use plait_control::version::Version;
 use serde_json::json;
 
 pub fn nginx(planner: &Planner<'_>, machine: Machine) -> Res<Unit> {
@@ -22,7 +23,9 @@ pub fn nginx(planner: &Planner<'_>, machine: Machine) -> Res<Unit> {
     facts["me"] = planner.facts_of(machine);
     let text = planner.fill(include_str!("../../templates/nginx.conf"), facts);
     let words = ["-e", "stderr", "-p", ".", "-c", "nginx.conf"];
-    let mut unit = planner.unit(&name, Some(slot), &planner.tools["nginx"], &words);
+    // An NGINX without `-e` complains that it can't open the system's log, and goes on.
+    let words = &words[if planner.tools.is_before("nginx", Version(1, 19, 5)) { 2 } else { 0 }..];
+    let mut unit = planner.unit(&name, Some(slot), &planner.tools["nginx"], words);
     unit.directories = vec!["temp"];
     unit.links = layout.site.cloud().map(|cloud| locations::links(layout, cloud, slot)).unwrap_or_default();
     let unit = unit.listening(vec![layout.at(machine.host(), port::HTTP)]).file("nginx.conf", text);
@@ -61,7 +64,9 @@ pub fn php(planner: &Planner<'_>, machine: Machine) -> Unit {
 pub fn tinyproxy(planner: &Planner<'_>, slot: Slot) -> Unit {
     let text = planner.fill(include_str!("../../templates/tinyproxy.conf"), json!({ "slot": slot }));
     let words = ["-d", "-c", "tinyproxy.conf"];
-    let unit = planner.unit(&format!("{slot}/proxy"), Some(slot), &planner.tools["tinyproxy"], &words);
+    // Ubuntu's AppArmor profile lets `/usr/bin/tinyproxy` read only the configuration of the system's own proxy.
+    let unit =
+        planner.unit(&format!("{slot}/proxy"), Some(slot), &planner.tools["tinyproxy"], &words).copied();
     unit.listening(vec![planner.layout.at(Host::Node(slot), port::PROXY)]).file("tinyproxy.conf", text)
 }
 
