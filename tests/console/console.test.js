@@ -7,6 +7,7 @@ import { after, afterEach, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { gzipSync } from "node:zlib";
 import { Cluster, eventually, launch, open } from "./cluster.js";
+import { assertReadable, flawsOf } from "./layout.js";
 
 const MARKUP = "<script>alert(1)</script><img src=x onerror=alert(2)>";
 let cluster, browser, page;
@@ -74,8 +75,14 @@ test("a click kills the leader, the page shows the new one, and the slider goes 
   assert.equal(await leaderOf(page), old);
   assert.equal(await page.getAttribute(`[data-button="kill ${old}"]`, "aria-disabled"), "true");
   assert.equal(await page.locator("#stories details").count(), 0);
+  const [slider, cursor] = await Promise.all(["#slider", "#charts .cursor"].map((part) => page.locator(part).evaluate((it) => it.getBoundingClientRect().toJSON())));
+  const share = await page.locator("#slider").evaluate(({ value, min, max }) => (value - min) / (max - min));
+  assert.ok(Math.abs(slider.x + 8 + share * (slider.width - 16) - cursor.x) < 3, "the thumb is under the cursor");
   await press("Live");
   await shows(`#node-${old}`, "killed");
+  await press(`Kill ${await leaderOf(page)}`);
+  await shows("#sentence", "can't read or write");
+  await assertReadable(page, "no-majority");
   await mended();
 });
 
@@ -158,7 +165,7 @@ test("after the supervisor's restart the page reconnects, and no event is missin
   await press("Stories");
 });
 
-test("the keyboard alone freezes a node, wakes it, picks a write and goes back in time", async () => {
+test("the keyboard alone pauses a node, resumes it, picks a write and goes back in time", async () => {
   const typed = await open(browser, cluster.address, { viewport: { width: 390, height: 800 } });
   const tabTo = async (selector) => {
     for (let presses = 0; !(await typed.locator(`${selector}:focus`).count()); presses++) {
@@ -169,7 +176,7 @@ test("the keyboard alone freezes a node, wakes it, picks a write and goes back i
   await tabTo('[data-button="pause n3"]');
   await shows("#command-text", "plait pause n3", typed);
   await typed.keyboard.press("Enter");
-  await shows("#node-n3", "frozen", typed);
+  await shows("#node-n3", "paused", typed);
   await typed.keyboard.press("Space");
   await typed.waitForSelector("#banner[data-level=good]");
   await tabTo("#slider");
@@ -217,16 +224,36 @@ test("a lab is started from the list, and finished on its own cluster", async ()
   await assert.rejects(cluster.json("sql", "-e", "SELECT * FROM seats"), /doesn't exist/);
 });
 
+test("the page of each lab is readable, before and after the prediction", async () => {
+  for (const { id } of (await cluster.json("lab", "ls")).labs) {
+    const lab = await cluster.json("lab", "start", id);
+    await shows("#labs h3", lab.title);
+    assert.ok(!(await page.textContent(".prose")).includes("`"), id);
+    await assertReadable(page, id);
+    await page.check("input[value=a]");
+    await press("Predict");
+    await page.waitForSelector("#labs .task");
+    await assertReadable(page, `${id}-steps`);
+  }
+  await page.locator(".prose p").first().evaluate((part) => {
+    part.append(Object.assign(document.createElement("code"), { textContent: "power-off" }), part.textContent);
+    part.style.display = "flex";
+  });
+  assert.notDeepEqual(await flawsOf(page), [], "columns of text are found");
+});
+
 test("the lab's page follows to an instructor's lab, whose text stays text, and back when it has ended", async () => {
   const folder = join(cluster.home, "mine");
   mkdirSync(folder);
-  writeFileSync(join(folder, "text.md"), MARKUP);
+  writeFileSync(join(folder, "text.md"), `${MARKUP}\n\n# Head\n\n- **one**\n- [two](https://example.org/) [three](javascript:alert(3))`);
   writeFileSync(join(folder, "lab.toml"), `title = '${MARKUP}'\nminutes = 1\nending = '${MARKUP}'
     question = { text = '${MARKUP}', answers = ['${MARKUP}', 'b'], right = 'a', because = '${MARKUP}' }
     step = [{ say = '${MARKUP}', plait = "cache SET key '${MARKUP}'" }]
     check = [{ say = '${MARKUP}', ask = 'cache GET key', is = { answer = '${MARKUP}' } }]`);
   await cluster.json("lab", "start", folder);
   await shows("#labs h3", MARKUP);
+  await shows(".prose p", MARKUP);
+  assert.deepEqual(await page.locator(".prose :is(h4, li strong, a)").allTextContents(), ["Head", "one", "two"]);
   await page.check("input[value=a]");
   await press("Predict");
   await press("Show me");

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { get } from "node:http";
 import { after, afterEach, before, test } from "node:test";
 import { Cluster, PATIENCE_MS, eventually, launch, open } from "./cluster.js";
+import { assertReadable } from "./layout.js";
 
 // The clusters of console.test.js begin at 28000 and go up in steps of 200, so the two files never take the same ports.
 const PORT_BASE = 28700;
@@ -69,13 +70,12 @@ test("the card shows the levels in the order of a request, the traffic, a route 
     await (await fetch(`${site.url}cart`)).text();
     assert.match((await page.locator('[data-level="php"] .traffic').allTextContents()).join(), /[1-9]/);
   });
+  await page.click("#site-card summary");
   await shows("#site-routes td", "GET /cart");
   await shows("#site-cron", /n\d runs the cron jobs/);
   await shows("#site-statements td", " ms");
   await shows("#site-usage tr", /n3\d+%\d+ MiB\d+ MiB/);
-  await page.setViewportSize({ width: 400, height: 800 });
-  await eventually(async () => assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "nothing is wider than a phone"));
-  await page.setViewportSize({ width: 1280, height: 800 });
+  await assertReadable(page, "site-figures");
 });
 
 test("a route stays text, viewers share a sample, and neither a sample nor a recording has the password", async () => {
@@ -89,20 +89,44 @@ test("a route stays text, viewers share a sample, and neither a sample nor a rec
   for (const text of [samples[0], await read("recording")]) assert.ok(!text.includes(site.password));
 });
 
-test("buttons kill and freeze units, and bring them back", async () => {
+test("buttons kill and pause units, and bring them back", async () => {
   await press("Kill lb1");
   await shows("#command-text", "plait kill lb1");
-  await press("Freeze n3/php");
+  await press("Pause n3/php");
   await shows("#command-text", "plait pause n3/php");
   await press("Kill cdn2");
   await shows(unit("lb1"), "✕ killed");
-  await shows(unit("n3/php"), "frozen");
+  await shows(unit("n3/php"), "paused");
   await press("Start cdn2");
   await shows(unit("cdn2"), "✓ healthy");
   await shows("#site-sentence", "The site serves, without lb1");
   await press("Heal everything");
   await shows("#command-text", /plait start lb1.*plait resume n3\/php|plait resume n3\/php.*plait start lb1/);
   await shows("#site-sentence", "every level has a spare");
+});
+
+test("the headline, the status and the stories include the site, and the timeline fits on a laptop", async () => {
+  const laptop = await open(browser, cluster.address, { viewport: { width: 1280, height: 720 } });
+  const fits = async (name) => {
+    const [slider, bar] = await Promise.all(["#slider", "#command"].map((part) => laptop.locator(part).boundingBox()));
+    assert.ok(slider.y + slider.height <= (bar?.y ?? 720), `${name}: the slider is at ${slider.y}`);
+    await assertReadable(laptop, name);
+  };
+  await shows("#site-sentence", "every level has a spare", laptop);
+  await fits("site-healthy");
+  await press("Kill lb1", laptop);
+  await shows("#banner[data-level=impaired]", "The site serves, without lb1.", laptop);
+  await press("Kill lb2", laptop);
+  await shows("#banner[data-level=down]", "The site does not serve: it lacks lb1, lb2.", laptop);
+  await shows("#stories", "No balancer was left", laptop);
+  await shows(unit("lb2"), "killed", laptop);
+  assert.equal((await cluster.json("status")).site_trouble.serves, false);
+  await fits("site-broken");
+  await press("Heal everything", laptop);
+  await laptop.waitForSelector("#banner[data-level=good]");
+  await shows("#site-sentence", "every level has a spare", laptop);
+  assert.deepEqual(laptop.troubles, []);
+  await laptop.close();
 });
 
 test("a buyer gets exactly one order, although n2 dies between the cart and the checkout", async () => {

@@ -256,7 +256,11 @@ fn a_planned_failover_loses_no_async_write() {
         let moved = cluster.plait(&["failover", "cache", "--json"]).ok().json();
         assert_ne!(moved["from"], moved["to"]);
         progress(done, 500);
-        cluster.plait(&["stop", moved["to"].as_str().expect("a node")]).ok();
+        for to in ["n2", "n1", "n1", "n3"] {
+            assert_eq!(cluster.plait(&["failover", "cache", "--to", to, "--json"]).ok().json()["to"], to);
+        }
+        cluster.plait(&["stop", "n3"]).ok();
+        cluster.plait(&["failover", "cache", "--to", "n3"]).refused(6);
         progress(done, 500);
     });
     assert_eq!(missing(front(&cluster), "1", &confirmed), 0);

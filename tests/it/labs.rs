@@ -80,6 +80,10 @@ fn sit(learner: &Learner, id: &str) {
         let title = report.split("<h1>").nth(1).and_then(|rest| rest.split('<').next()).expect("a title");
         let blames = |node| title.contains(&format!(", because {node} stands still"));
         assert!(["n1", "n2", "n3"].into_iter().any(blames), "{title}");
+        assert!(
+            report.contains("without this fault breaks none")
+                && !report.contains("does not show that this fault")
+        );
     }
     println!("{id}: {ending}");
     learner.plait(&["lab", "reset"]).ok();

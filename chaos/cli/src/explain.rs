@@ -12,7 +12,7 @@ pub use bare::{is_history, of_history};
 use crate::cli::Usage;
 use plait_base::Outcome;
 use plait_check::{Ask, Format, Model, Verdict, Workload};
-use plait_world::plan::Plan;
+use plait_world::plan::{Fault, Plan};
 use plait_world::run::{Report, Verdict as Judged};
 use plait_world::world::diagram::Diagram;
 use serde_json::{Value, json};
@@ -52,7 +52,8 @@ pub fn of_run(plan: &Plan, report: &Report, command: &str) -> Value {
     for op in diagram.iter().flat_map(|d| &d.ops).filter(|op| !written.contains(&op.workload.as_str())) {
         operations.push(json!({
             "id": OTHERS + op.op, "workload": op.workload, "process": op.client, "client": op.client,
-            "node": op.slot.to_string(), "f": op.workload, "asked": asked(&op.form), "got": "",
+            "node": op.slot.to_string(), "f": op.workload, "got": op.reply,
+            "asked": if op.request.is_empty() { asked(&op.form) } else { op.request.clone() },
             "outcome": match op.outcome { Outcome::Yes => "ok", Outcome::No => "fail", Outcome::Unknown => "info" },
             "error": op.error, "from_ms": ms(op.from_ns),
             "to_ms": (op.outcome != Outcome::Unknown).then(|| ms(op.to_ns)),
@@ -75,13 +76,14 @@ pub fn of_run(plan: &Plan, report: &Report, command: &str) -> Value {
         .filter(|line| line.who.starts_with('n'))
         .map(|line| json!({ "node": line.who, "at_ms": ms(line.at_ns), "what": line.what }))
         .collect();
+    let needed = if report.violations.is_empty() { Vec::new() } else { cause::needed(plan) };
     let faults: Vec<Value> = plan
         .faults
         .iter()
         .map(|f| {
             let nodes: Vec<String> = f.kind.slots().iter().map(|n| format!("n{n}")).collect();
             json!({ "id": f.id, "kind": f.kind.name(), "say": f.kind.say(), "nodes": nodes, "from_ms": f.at_ms,
-                "to_ms": f.until_ms })
+                "to_ms": f.until_ms, "needed": needed.iter().any(|fault| fault.id == f.id) })
         })
         .collect();
     // An invariant that stays broken is reported at every step. Its first report tells all.
@@ -101,7 +103,7 @@ pub fn of_run(plan: &Plan, report: &Report, command: &str) -> Value {
         },
     }));
     let mut data = json!({
-        "schema": SCHEMA, "title": title(plan, report), "source": "simulated",
+        "schema": SCHEMA, "title": title(plan, report, &needed), "source": "simulated",
         "command": command, "verdict": report.verdict, "why": report.why, "verdicts": verdicts,
         "violations": violations, "from_ms": 0, "to_ms": report.simulated_ms, "nodes": ["n1", "n2", "n3"],
         "faults": faults, "operations": operations, "events": events, "messages": messages, "anomalies": anomalies,
@@ -113,7 +115,7 @@ pub fn of_run(plan: &Plan, report: &Report, command: &str) -> Value {
 
 /// Returns the report's title. For a failed run, the title names the failure, and the faults that it is shown to
 /// need. Otherwise the title names the seed.
-fn title(plan: &Plan, report: &Report) -> String {
+fn title(plan: &Plan, report: &Report, needed: &[&Fault]) -> String {
     let bug = plan.bug.as_ref().map_or(String::new(), |bug| format!(" with the planted bug {bug}"));
     let Some(violation) = report.violations.first() else { return format!("Seed {}{bug}", plan.seed) };
     let what = match violation.invariant.as_str() {
@@ -129,7 +131,7 @@ fn title(plan: &Plan, report: &Report) -> String {
         "live" | "stall" | "busy" | "renewal" | "queue" => "A cluster that does not answer",
         other => other,
     };
-    let needed: Vec<String> = cause::needed(plan).iter().map(|fault| fault.kind.say()).collect();
+    let needed: Vec<String> = needed.iter().map(|fault| fault.kind.say()).collect();
     let after = if needed.is_empty() { String::new() } else { format!(", because {}", needed.join(" and ")) };
     format!("{what}{after} (seed {}{bug})", plan.seed)
 }

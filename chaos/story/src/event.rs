@@ -76,9 +76,11 @@ impl Event {
             }
             "killed" => "is killed: plait kill".into(),
             "stopped" => "is told to end in good order: plait stop".into(),
-            "paused" => "is frozen: plait pause".into(),
-            "resumed" => "may go on: plait resume".into(),
-            "powered_off" => "loses its power, and every write that was not synced: plait power-off".into(),
+            "paused" => "is paused: plait pause".into(),
+            "resumed" => "is resumed: plait resume".into(),
+            "powered_off" => {
+                "is powered off, and loses every write that was not synced: plait power-off".into()
+            }
             "fault_made" => format!("fault {} begins: {}", fact("id"), fact("fault")),
             "faults_healed" if self.facts.contains_key("faults") => format!("faults end: {}", fact("faults")),
             "front_door_moved" => match fact("to") {
@@ -216,8 +218,8 @@ impl Event {
             _ if who != "cluster" && !crate::incident::NODES.contains(&who.as_str()) => return None,
             "killed" => format!("{who} was killed"),
             "stopped" => format!("{who} was stopped"),
-            "paused" => format!("{who} was frozen"),
-            "powered_off" => format!("{who} lost its power"),
+            "paused" => format!("{who} was paused"),
+            "powered_off" => format!("{who} was powered off"),
             "fault_made" => format!("this was done: {}", self.fact("fault")),
             "process_ended" if self.fact("state") == "crashed" => format!("{who} crashed"),
             _ => return None,

@@ -99,8 +99,8 @@ fn of_process(event: &Event) -> Option<(Kind, &'static str, &'static str)> {
     Some(match event.name.as_str() {
         "killed" => (Kind::Down, "was killed", "were killed"),
         "stopped" => (Kind::Down, "was stopped in order", "were stopped in order"),
-        "paused" => (Kind::Frozen, "was frozen", "were frozen"),
-        "powered_off" => (Kind::PowerOff, "lost its power", "lost their power"),
+        "paused" => (Kind::Frozen, "was paused", "were paused"),
+        "powered_off" => (Kind::PowerOff, "was powered off", "were powered off"),
         "process_ended" if event.fact("state") == "crashed" => (Kind::Down, "crashed", "crashed"),
         _ => return None,
     })

@@ -7,16 +7,20 @@
 
 mod event;
 mod incident;
+mod site;
 mod tell;
 
 pub use event::{Event, time_of_day};
 pub use incident::{Incident, Kind, incidents};
 pub use tell::{Answers, Story, tell};
 
-/// The stories of all faults in the events of a real cluster, oldest first. `events` must be sorted by time.
+/// The stories of all faults in the events of a real cluster and its site, oldest first. `events` must be sorted by time.
 pub fn stories(events: &[Event]) -> Vec<Story> {
     let all = incidents(events);
-    (0..all.len()).map(|at| tell(&all, at, events, None)).collect()
+    let mut stories: Vec<Story> = (0..all.len()).map(|at| tell(&all, at, events, None)).collect();
+    stories.extend(site::stories(events));
+    stories.sort_by_key(|story| story.from_us);
+    stories
 }
 
 #[cfg(test)]

@@ -34,7 +34,7 @@ pub struct Story {
     pub safe: Vec<String>,
 }
 
-fn span(us: u64) -> String {
+pub(crate) fn span(us: u64) -> String {
     match us {
         0..100_000 => format!("{} ms", us.div_ceil(1000)),
         100_000..10_000_000 => format!("{:.2} s", us as f64 / 1e6),
@@ -259,9 +259,11 @@ impl Scene<'_> {
             for e in own {
                 let node = &e.who;
                 all.extend(match e.name.as_str() {
-                    "lease_lost" if e.fact("room") == "store" && e.fact("why").contains("gap") => Some(
-                        format!("When it woke, {node} saw that it had stood still, and dropped its lease."),
-                    ),
+                    "lease_lost" if e.fact("room") == "store" && e.fact("why").contains("gap") => {
+                        Some(format!(
+                            "When it was resumed, {node} saw that it had stood still, and dropped its lease."
+                        ))
+                    }
                     "torn_tail_cut" => Some(format!("{node} cut a half-written end off its log.")),
                     "snapshot_received" => Some(format!("{node} was sent a copy of all data.")),
                     "elected" => Some(format!("{node} was then elected leader for term {}.", e.fact("term"))),

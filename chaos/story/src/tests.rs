@@ -138,7 +138,7 @@ fn a_power_cut_of_the_site_is_one_story_that_ends_with_the_last_start() {
     ));
     assert_eq!(
         (all.len(), &*all[0].title, all[0].to_us),
-        (1, "n1, n2 and n3 lost their power", Some(950_000))
+        (1, "n1, n2 and n3 were powered off", Some(950_000))
     );
 }
 
@@ -165,4 +165,37 @@ fn faults_of_links_and_clocks_are_named() {
     ] {
         assert_eq!(stories(&events(&format!("1 cluster fault_made id=f1 fault={fault}")))[0].title, title);
     }
+}
+
+#[test]
+fn the_fault_of_a_web_node_ends_when_the_site_shrinks_below_it() {
+    let all = stories(&events("1 w2/php killed\n2 cluster site_scaled web=2\n3 cluster site_scaled web=1"));
+    assert_eq!(all[0].to_us, Some(3000));
+}
+
+#[test]
+fn a_unit_of_the_site_has_a_story_of_its_own() {
+    let events = events(
+        "1000 lb1 killed
+        2000 lb2 paused
+        3000 lb2 resumed
+        4000 n3/php killed
+        5000 n3 killed
+        6000 n3 process_started pid=9",
+    );
+    let all = stories(&events);
+    let told: Vec<_> = all.iter().map(|story| (&*story.title, story.to_us)).collect();
+    let (resumed, started) = (Some(3_000_000), Some(6_000_000));
+    assert_eq!(
+        told,
+        [
+            ("lb1 was killed", None),
+            ("lb2 was paused", resumed),
+            ("n3/php was killed", started),
+            ("n3 was killed", started)
+        ]
+    );
+    let outages: Vec<bool> = all.iter().map(|story| story.noticed[0].starts_with("No balancer")).collect();
+    assert_eq!(outages, [false, true, false, false]);
+    assert_eq!(incidents(&events).len(), 1, "a unit is no node");
 }

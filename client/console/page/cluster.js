@@ -6,9 +6,9 @@ import { known } from "./source.js";
 const SERVICES = /** @type {const} */ (["database", "cache", "files"]);
 /** The text of each button of a node, its verb, and the states of the process in which it is offered. */
 const DEEDS = [
-  ["Kill", "kill", "running paused"], ["Freeze", "pause", "running"], ["Wake", "resume", "paused"],
-  ["Cut off", "cut", "running paused"], ["Unplug", "power-off", "running paused"], ["Stop", "stop", "running paused"],
-  ["+1 h", "clock", "running paused"], ["Start", "start", "never stopped killed powered-off crashed"],
+  ["Kill", "kill", "running paused"], ["Pause", "pause", "running"], ["Resume", "resume", "paused"],
+  ["Cut", "cut", "running paused"], ["Power off", "power-off", "running paused"], ["Stop", "stop", "running paused"],
+  ["Clock", "clock", "running paused"], ["Start", "start", "never stopped killed powered-off crashed"],
 ];
 
 /** @param {string} name @returns {(node: NodeState) => void} */
@@ -17,7 +17,7 @@ function makeNode(name) {
   const [front, shifted] = [el("span", { class: "tag" }, "front door"), el("span", { class: "tag weak" })];
   const lines = SERVICES.map(() => el("dd"));
   const buttons = el("div", { class: "buttons" }, ...DEEDS.map(([text, verb]) =>
-    commandButton(text, `${verb} ${name}`, verb === "clock" ? `+1 h on the clock of ${name}` : `${text} ${name}`)));
+    commandButton(text, `${verb} ${name}`, `${text} ${name}`)));
   const card = el("article", { id: `node-${name}`, "aria-label": name },
     el("header", {}, el("h3", {}, name), role, term, el("span", { class: "fill" }), shifted, front),
     el("dl", {}, ...SERVICES.flatMap((service, at) => [el("dt", {}, service), lines[at]])), buttons);
@@ -41,7 +41,7 @@ function makeNode(name) {
 /** @param {string} name @returns {(links: Link[]) => void} */
 function makeLink(name) {
   const text = el("span");
-  const buttons = [["Cut", "cut"], ["Slow", "slow"], ["Lossy", "drop"]].map(([label, verb]) =>
+  const buttons = [["Cut", "cut"], ["Slow", "slow"], ["Drop", "drop"]].map(([label, verb]) =>
     commandButton(label, `${verb} ${name}`, `${label} link ${name}`));
   const link = el("div", { role: "group", "aria-label": `Link ${name}` },
     el("div", { class: "chip" }, text, el("div", { class: "buttons" }, ...buttons)));
@@ -64,7 +64,7 @@ const standing = el("div", { id: "faults", class: "buttons" });
 byId("cluster").append(standing);
 byId("site").append(
   commandButton("Start a load", "load"), commandButton("End the load", "end-load"),
-  commandButton("Unplug all", "power-off site"), commandButton("Heal everything", "mend"));
+  commandButton("Power off all", "power-off site"), commandButton("Heal everything", "mend"));
 
 /** @param {Cluster} cluster @returns {void} */
 export function showCluster(cluster) {

@@ -30,6 +30,19 @@ async function labAct(act, doing = "") {
 const prose = (text) => text.split(/\n\s*\n/).map((part) =>
   el("p", {}, ...part.split("`").map((piece, at) => (at % 2 ? el("code", {}, piece) : piece))));
 
+/** Builds the Markdown that the console has read. @param {Piece[]} pieces @returns {HTMLElement} */
+function introduction(pieces) {
+  /** @type {HTMLElement[]} */
+  const path = [el("div", { class: "prose" })];
+  for (const piece of pieces) {
+    const parent = path[path.length - 1];
+    if (piece.is === "close") path.pop();
+    else if (piece.is === "text") parent.append(piece.text);
+    else path.push(parent.appendChild(el(piece.tag, piece.href ? { href: piece.href, target: "_blank", rel: "noreferrer" } : { start: piece.start })));
+  }
+  return path[0];
+}
+
 /** @param {string} id @returns {Promise<void>} */
 async function startLab(id) {
   /** @type {{ console: string | null } | null} */
@@ -82,7 +95,7 @@ function labStep(step, check) {
   const typed = step.sql ? `-- session ${step.session} on ${step.node}\n${step.sql}` : (step.command ?? "Ctrl-C");
   const label = step.asks ? "Answer" : "Run";
   return { run, element: el("li", { class: "step" },
-    el("p", {}, el("span", { class: "fill" }, `${step.number}. ${step.say}`), acting(button(label, () => run(true), { "aria-label": `${label} step ${step.number}` }))),
+    el("p", { class: "task" }, el("span", { class: "fill" }, `${step.number}. ${step.say}`), acting(button(label, () => run(true), { "aria-label": `${label} step ${step.number}` }))),
     step.asks ? answer : el("pre", {}, typed), output) };
 }
 
@@ -121,7 +134,7 @@ function paintLabs(state) {
     await labAct({ do: "reset" }, "The lab has ended, and its cluster is being removed.");
     history.back();
   };
-  fill(labBody, el("h3", {}, `Lab ${lab.number ?? lab.id}: ${lab.title}`), ...prose(lab.text),
+  fill(labBody, el("h3", {}, `Lab ${lab.number ?? lab.id}: ${lab.title}`), introduction(lab.markup),
     ...(lab.prediction === null ? [labQuestion(state, lab)] : labWork(lab)),
     el("div", { class: "buttons" }, acting(button("Begin again", () => startLab(lab.id))), acting(button("End the lab", end))),
     el("details", {}, el("summary", {}, "All labs"), ...labList(state)));

@@ -40,15 +40,16 @@ async function paint() {
     // To lay out the empty parts first would delay the first frame.
     byId("parts").hidden = false;
     const [end, first] = [past?.end ?? newest.point.at, known.points[0].at];
-    const from = end - Math.max(Math.min(Number(windowChoice.value) || Infinity, end - first), WINDOW_MIN_MS);
+    const length = Math.max(Math.min(Number(windowChoice.value) || Infinity, end - first), WINDOW_MIN_MS);
+    // The steps of the slider are counted from its minimum, and its last step must be the end.
+    const from = end - Math.ceil(length / 250) * 250;
     showCluster(trouble && !past ? { ...frame.cluster, sentence: trouble } : frame.cluster);
     showLog(frame.log);
-    showTimeline(from, end, frame.point, Boolean(past));
     showStories(past ? past.at : Infinity);
     if (recording) showLoad(past?.at === end ? known.job : null);
-    // The steps of the slider are counted from its minimum, and its last step must be the end.
-    [slider.min, slider.max] = [String(end - Math.ceil((end - from) / 250) * 250), String(end)];
+    [slider.min, slider.max] = [String(from), String(end)];
     slider.value = String(past?.at ?? end);
+    showTimeline(from, end, frame.point, past && Number(slider.value));
     slider.ariaValueText = past ? clock(frame.point.at, 1) : "now";
     setText(byId("moment"), clock(frame.point.at, 1));
     document.documentElement.dataset.ready ??= String(Math.round(performance.now()));

@@ -10,7 +10,7 @@ const SAMPLE_GAP_MAX_MS = 10000;
 const FRONT_LEVELS = [["dns", "DNS"], ["cdn", "CDN"], ["lb", "Balancers"]];
 /** The text of each button of a unit, its verb, and the states in which it is offered. */
 const UNIT_DEEDS = [
-  ["Kill", "kill", "running paused"], ["Freeze", "pause", "running"], ["Wake", "resume", "paused"],
+  ["Kill", "kill", "running paused"], ["Pause", "pause", "running"], ["Resume", "resume", "paused"],
   ["Start", "start", "never stopped killed powered-off crashed"],
 ];
 
@@ -57,7 +57,7 @@ const mebibytes = (bytes) => `${count(bytes / 2 ** 20)} MiB`;
 /** @param {SiteUnit} unit @returns {string[]} the symbol, the word and the class of its health */
 function healthOf(unit) {
   if (unit.healthy) return ["✓", unit.word, "well"];
-  if (unit.state === "paused") return ["‖", "frozen", "ailing"];
+  if (unit.state === "paused") return ["‖", unit.word, "ailing"];
   return unit.state === "running" || unit.word === "restarting" ? ["!", unit.word, "ailing"] : ["✕", unit.word, "gone"];
 }
 

@@ -4,6 +4,7 @@ import { known } from "./source.js";
 
 /** Two points that are further apart were not joined by a watch, in milliseconds. */
 const JOINED_MS = 3000;
+/** The width of the labels, in pixels. The margin of the slider in style.css matches it. */
 const LEFT = 58;
 /** The events of deploys, with their labels. @type {Record<string, string>} */
 const DEPLOY_WORDS = { deploy_begun: "", deployed: "deployed", deploy_failed: "failed", rolled_back: "rolled back" };
@@ -29,8 +30,8 @@ function runsOf(points, has) {
   return runs;
 }
 
-/** @param {number} from @param {number} to @param {Point} now The point of the moment that the page shows. @param {boolean} isPast @returns {void} */
-export function showTimeline(from, to, now, isPast) {
+/** @param {number} from @param {number} to @param {Point} now The point of the moment that the page shows. @param {number | null} cursor @returns {void} */
+export function showTimeline(from, to, now, cursor) {
   const width = byId("charts").clientWidth;
   const x = (/** @type {number} */ at) => +(LEFT + ((Math.min(Math.max(at, from), to) - from) / (to - from)) * (width - LEFT)).toFixed(1);
   const points = known.points.filter((point) => point.at >= from && point.at <= to);
@@ -65,7 +66,7 @@ export function showTimeline(from, to, now, isPast) {
   fill(byId("charts"), draw("svg", { viewBox: `0 0 ${width} 112`, role: "img", "aria-label": `Writes a second and time of commits, with ${faults.length} faults` },
     ...bands, ...[RATE_FOOT, LATENCY_FOOT].map((y) => draw("line", { class: "grid", x1: LEFT, x2: width, y1: y, y2: y })),
     label(RATE_TOP + 8, count(rateMax)), label(RATE_FOOT - 8, "writes/s"), label(LATENCY_TOP + 10, `${count(slowMax)} ms`), label(LATENCY_FOOT - 2, "commit"),
-    ...areas, ...lines, ...elections, ...deploys, isPast && draw("line", { class: "cursor", x1: x(now.at), x2: x(now.at), y1: 0, y2: LATENCY_FOOT }),
+    ...areas, ...lines, ...elections, ...deploys, cursor !== null && draw("line", { class: "cursor", x1: x(cursor), x2: x(cursor), y1: 0, y2: LATENCY_FOOT }),
     draw("text", { x: LEFT, y: 110 }, clock(from)), draw("text", { x: width, y: 110, "text-anchor": "end" }, clock(to))));
   const latency = now.latency ? `; commit: median ${took(now.latency[0])}, 99 % (dotted) ${took(now.latency[1])}` : "";
   setText(byId("figures"), `${count(sum(now, 3))} writes/s${latency}`);

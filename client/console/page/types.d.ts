@@ -63,8 +63,11 @@ interface LabStep {
   node: string | null; sql: string | null; asks: boolean;
 }
 
+type Piece = { is: "open"; tag: keyof HTMLElementTagNameMap; href: string | null; start: number | null }
+  | { is: "text"; text: string } | { is: "close" };
+
 interface LabHere {
-  id: string; number: number | null; title: string; text: string; began: number;
+  id: string; number: number | null; title: string; markup: Piece[]; began: number;
   question: { text: string; answers: string[] }; prediction: number | null; steps: LabStep[];
   hints: string[]; hints_left: number;
 }

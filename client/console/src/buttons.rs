@@ -12,7 +12,8 @@ use std::time::Duration;
 const DELAY: Duration = Duration::from_millis(30);
 const LOSS_PER_MILLE: u32 = 200;
 const HOUR_MS: i64 = 3_600_000;
-const LOAD: Work = Work::Shop { span_ms: 30_000, rate: 100 };
+/// The load runs until it is ended, but at most for an hour.
+const LOAD: Work = Work::Shop { span_ms: 3_600_000, rate: 100 };
 const UNIT_DEEDS: [Deed; 4] = [Deed::Kill, Deed::Pause, Deed::Resume, Deed::Start];
 
 #[derive(Debug, Clone)]

@@ -43,6 +43,7 @@ async fn describe(ctx: &Context) -> Res<Value> {
             let lab = &sitting.lab;
             state["here"] = json!({
                 "id": lab.id, "number": lab.number(), "title": lab.title(), "text": lab.text, "question": lab.question(),
+                "markup": plait_labs::markup::pieces(&lab.text),
                 "prediction": sitting.prediction(), "steps": sitting.steps().await?, "began": sitting.began_us(),
                 "hints": sitting.hints_given(), "hints_left": lab.hints().len() - sitting.hints_given().len(),
             });

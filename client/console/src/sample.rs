@@ -11,6 +11,7 @@ use plait_control::slot::Slot;
 use plait_control::supervise::talk::{NodeState, View};
 use plait_control::text::{self, counted};
 use plait_library::Admin;
+use plait_site::status::Trouble;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
@@ -64,8 +65,19 @@ pub async fn trails(place: &Place) -> [Value; 3] {
     tokio::join!(one(n1), one(n2), one(n3)).into()
 }
 
+/// Adds the site to the sentence about the nodes. The worse of the two comes first, and gives the level.
+fn with_site((level, nodes): (status::Level, String), site: Option<Trouble>) -> (status::Level, String) {
+    match site.filter(|_| level != status::Level::Down) {
+        None => (level, nodes),
+        Some(site) if site.serves => (status::Level::Impaired, format!("{nodes} {}", site.sentence)),
+        Some(site) => {
+            (status::Level::Down, format!("{} The database, the cache and the files work.", site.sentence))
+        }
+    }
+}
+
 impl Sampler {
-    pub async fn frame(&mut self, place: &Place, view: &View) -> Frame {
+    pub async fn frame(&mut self, place: &Place, view: &View, site: Option<Trouble>) -> Frame {
         let ([n1, n2, n3], [a, b, c]) = (Slot::ALL, &mut self.admins);
         let accounts: [Account; 3] = tokio::join!(
             status_of(place, view, n1, a),
@@ -85,7 +97,7 @@ impl Sampler {
         let now = Sample { at: Instant::now(), accounts, trails };
         let last = last.filter(|last| last.at.elapsed() < GAP_MAX);
         let point = last.as_ref().map_or_else(Point::default, |last| point(last, &now));
-        let (level, sentence) = status::notice(view, &now.accounts);
+        let (level, sentence) = with_site(status::notice(view, &now.accounts), site);
         let cluster = json!({
             "level": level,
             "sentence": sentence,
@@ -189,7 +201,7 @@ fn node(view: &View, account: &Account) -> Value {
     };
     let shift = faults::shift(&view.faults, slot);
     json!({
-        "name": slot, "process": state, "word": if state == NodeState::Paused { "frozen" } else { state.word() },
+        "name": slot, "process": state, "word": state.word(),
         "leads": account.leads(), "term": account.number("term"), "serves": serves,
         "cut_off": faults::is_cut_off(&view.faults, slot), "front": view.front().main == Some(slot),
         "clock": (shift != 0).then(|| faults::signed_text(shift)),

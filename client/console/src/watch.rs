@@ -90,7 +90,8 @@ impl Watch {
         let mut sampler = Sampler::default();
         while self.is_wanted() {
             let began = Instant::now();
-            let frame = sampler.frame(&self.ctx.place, &overview.view).await;
+            let site = plait_site::status::trouble(&self.ctx, &overview.view, &overview.units);
+            let frame = sampler.frame(&self.ctx.place, &overview.view, site).await;
             {
                 let mut seen = self.seen();
                 seen.history.push(frame);

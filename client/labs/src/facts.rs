@@ -45,8 +45,17 @@ pub(crate) fn leaves(value: &Value) -> Vec<(String, &Value)> {
     value.as_object().into_iter().flatten().flat_map(below).collect()
 }
 
-/// The value at a dotted path. After a list, `count` is its length.
-fn get(document: &Value, path: &str) -> Value {
+/// The value at a dotted path. After a list, `count` is its length, and `*` gives the distinct values of its items.
+pub(crate) fn get(document: &Value, path: &str) -> Value {
+    if let Some((list, inner)) = path.split_once(".*.") {
+        let mut distinct = Vec::new();
+        for value in get(document, list).as_array().into_iter().flatten().map(|item| get(item, inner)) {
+            if !distinct.contains(&value) {
+                distinct.push(value);
+            }
+        }
+        return distinct.into();
+    }
     let pointer = |path: &str| document.pointer(&format!("/{}", path.replace('.', "/")));
     let count = || Some(pointer(path.strip_suffix(".count")?)?.as_array()?.len().into());
     pointer(path).cloned().or_else(count).unwrap_or_default()
@@ -96,19 +105,26 @@ pub(crate) fn meets(check: &Check, document: &Value) -> Result<String, String> {
     Ok(seen.join("; "))
 }
 
+/// True if `given` has the words of `wanted`, in any order, and no others. With `any`, one of them is enough.
+pub(crate) fn answers(given: &str, wanted: &str, any: bool) -> bool {
+    let words = |text: &str| {
+        let mut words: Vec<String> =
+            text.split(|c: char| !c.is_alphanumeric()).map(str::to_lowercase).collect();
+        words.retain(|word| !word.is_empty() && word != "and");
+        words.sort();
+        words
+    };
+    let (given, wanted) = (words(given), words(wanted));
+    given == wanted || any && !given.is_empty() && given.iter().all(|word| wanted.contains(word))
+}
+
 /// Judges a check, and adds the figures that it keeps. Both results say what was seen, and where.
 pub(crate) async fn judge(sitting: &Sitting, check: &Check, figures: &mut Figures) -> Result<String, String> {
     if let Some(wanted) = &check.answer {
-        let words = |text: &str| {
-            let mut words: Vec<String> =
-                text.split(|c: char| !c.is_alphanumeric()).map(str::to_lowercase).collect();
-            words.retain(|word| !word.is_empty() && word != "and");
-            words.sort();
-            words
-        };
         let given = sitting.state.answer.as_deref().ok_or("no answer is written down")?;
         let is_known = crate::rules::names(wanted).all(|name| figures.contains_key(name));
-        let is_right = is_known && words(given) == words(&fill(wanted, |name| figures.get(name).cloned()));
+        let is_right =
+            is_known && answers(given, &fill(wanted, |name| figures.get(name).cloned()), check.any);
         return if is_right {
             Ok(format!("your answer is '{given}'"))
         } else {

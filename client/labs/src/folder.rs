@@ -108,7 +108,8 @@ pub(crate) fn read(dir: &Path, id: Option<&str>) -> Res<Lab> {
         files.insert(name(&path), bytes);
     }
     let own = name(&dir.canonicalize().map_err(|e| unreadable(dir, e.to_string()))?);
-    parse(id.unwrap_or(&own), dir, files)
+    let named = id.map_or_else(|| Path::new(".").join(dir).display().to_string(), str::to_owned);
+    Ok(Lab { named, ..parse(id.unwrap_or(&own), dir, files)? })
 }
 
 pub(crate) fn parse(id: &str, dir: &Path, files: BTreeMap<String, Vec<u8>>) -> Res<Lab> {
@@ -138,5 +139,5 @@ pub(crate) fn parse(id: &str, dir: &Path, files: BTreeMap<String, Vec<u8>>) -> R
     let plan: Plan =
         toml::from_str(&source).map_err(|e| at(e.span().map_or(0, |span| span.start), e.message()))?;
     rules::check(&plan).map_err(|(byte, why)| at(byte, &why))?;
-    Ok(Lab { id: id.to_owned(), text: text.trim().to_owned(), files, plan })
+    Ok(Lab { id: id.to_owned(), text: text.trim().to_owned(), files, plan, named: id.to_owned() })
 }

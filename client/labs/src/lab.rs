@@ -15,6 +15,8 @@ pub struct Lab {
     /// All files of the folder, by name.
     pub(crate) files: BTreeMap<String, Vec<u8>>,
     pub(crate) plan: Plan,
+    /// The argument with which `plait lab start` finds this lab: its id or its folder.
+    pub(crate) named: String,
 }
 
 impl Lab {
@@ -126,6 +128,8 @@ pub(crate) struct Check {
     pub fault: Option<String>,
     pub write: Option<String>,
     pub answer: Option<String>,
+    /// True if one of the words of `answer` is enough.
+    pub any: bool,
     pub node: Option<Slot>,
     /// True if `sql` is asked of the lab's second cluster.
     pub integration: bool,

@@ -2,12 +2,13 @@
 //!
 //! A lab is a folder of text and data (docs/labs.md). `folder` reads it, and `lab` and `rules` say what it may
 //! contain. `sitting` is the one lab under way, with its cluster. `runner` carries out steps, `facts` finds what checks
-//! ask for, and `record` keeps the results. Nothing here prints.
+//! ask for, and `record` keeps the results. `markup` lays out the introduction. Nothing here prints.
 
 mod facts;
 mod folder;
 pub mod journal;
 mod lab;
+pub mod markup;
 mod record;
 mod rules;
 mod runner;

@@ -205,6 +205,9 @@ fn fact(check: &Check) -> Result<(), String> {
                 .to_owned(),
         );
     }
+    if check.any && answer.is_none() {
+        return Err("`any` is only for a check with `answer`".to_owned());
+    }
     if let Some(kind) = fault.iter().chain(&check.during).find(|kind| !FAULTS.contains(&kind.as_str())) {
         return Err(format!("'{kind}' is no kind of fault; write one of {}", FAULTS.join(", ")));
     }

@@ -122,8 +122,12 @@ impl Sitting {
             base.filter(|block| block.is_free()).map_or_else(|| free_base(ctx), |block| Ok(block.base()))?;
         let mut sitting =
             Sitting { state: State { id: lab.id.clone(), ..State::default() }, lab, ctx: quiet };
-        if let Err(fail) = sitting.prepare(base, token).await {
+        if let Err(mut fail) = sitting.prepare(base, token).await {
             remove(&sitting.ctx).await?;
+            // No lab is under way now, so the command must name it.
+            for next in fail.next.iter_mut().filter(|next| next.ends_with("plait lab start")) {
+                *next += &format!(" {}", text::quoted(&sitting.lab.named));
+            }
             return Err(fail);
         }
         step.done("");
@@ -151,7 +155,7 @@ impl Sitting {
                 let why = format!("n1 did not become the leader within {} s", HANDOVERS_MAX.as_secs());
                 return Err(Fail::timeout("the lab can't begin", why).next("try again: plait lab start"));
             }
-            if failover::cache(&self.ctx).await.is_err() {
+            if failover::cache_to(&self.ctx, Some(Slot::ALL[0])).await.is_err() {
                 tokio::time::sleep(HANDOVER_PAUSE).await;
             }
         }

@@ -123,3 +123,35 @@ fn a_report_keeps_a_learners_text_as_text() {
     let report = crate::report(&[record]);
     assert!(report.contains("\n    a\n    <script>\n    # b\n"), "{report}");
 }
+
+#[test]
+fn the_example_of_the_manual_is_a_lab() {
+    let page = include_str!("../../../docs/labs.md");
+    let example = page.split("```toml").nth(1).and_then(|rest| rest.split("```").next()).expect("an example");
+    assert_eq!(parse(example.as_bytes()).map(|lab| lab.plan.checks.len()), Ok(1));
+}
+
+#[test]
+fn no_letter_is_right_in_more_than_a_third_of_the_labs() {
+    let labs = folder::all(None).expect("they can be read");
+    for letter in 'a'..='d' {
+        let right = labs.iter().filter(|lab| lab.question().right == letter).count();
+        assert!((3..=labs.len() / 3).contains(&right), "({letter}) is right in {right} labs");
+    }
+}
+
+#[test]
+fn an_answer_may_name_any_of_the_promises_that_a_run_breaks() {
+    let run = json!({ "violations": [{ "name": "count" }, { "name": "lease" }, { "name": "count" }] });
+    assert_eq!(facts::get(&run, "violations.*.name"), json!(["count", "lease"]));
+    for (given, with_any, without) in [
+        ("lease", true, false),
+        ("Count", true, false),
+        ("lease and count", true, true),
+        ("lease ack", false, false),
+        ("", false, false),
+    ] {
+        let taken = [true, false].map(|any| facts::answers(given, "count, lease", any));
+        assert_eq!(taken, [with_any, without], "{given}");
+    }
+}

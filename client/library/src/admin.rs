@@ -95,7 +95,13 @@ impl Admin {
 
     /// Asks the leader to let another node take over.
     pub async fn hand_over(&self) -> Result<(), String> {
-        self.call(self.client.clone().hand_over(wire::HandOverRequest {})).await.map(drop)
+        self.hand_over_to(None).await
+    }
+
+    /// Asks the leader to let the node in this slot take over. `None` leaves the choice to the leader.
+    pub async fn hand_over_to(&self, slot: Option<u8>) -> Result<(), String> {
+        let request = wire::HandOverRequest { to_slot: slot.map_or(0, u32::from) };
+        self.call(self.client.clone().hand_over(request)).await.map(drop)
     }
 
     pub async fn checkpoint(&self) -> Result<(), String> {

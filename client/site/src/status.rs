@@ -1,9 +1,11 @@
 //! The state of a site: its units with their health and traffic, its routes, and what its nodes use.
 
 pub(crate) mod balance;
+mod headline;
 mod routes;
 mod usage;
 
+pub use headline::{Trouble, trouble};
 pub use routes::{Line, Route};
 pub use usage::{Statement, Usage};
 

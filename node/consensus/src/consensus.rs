@@ -142,6 +142,8 @@ impl Consensus {
         /// Leader: asks the follower with the longest log to become leader. The follower's last index must be greater
         /// than `beyond`. Returns false if there is no such follower.
         fn hand_over(&mut self, beyond: Index, why: &'static str) -> bool;
+        /// Like `hand_over`. If `wanted` names a node, no other node is asked.
+        fn hand_over_to(&mut self, wanted: Option<Slot>, beyond: Index, why: &'static str) -> bool;
         /// Reports that two checkpoints of this node cover all entries before the index `below`. A later tick removes
         /// these entries from the log, once no other member needs them.
         fn cut(&mut self, below: Index);

@@ -92,8 +92,8 @@ pub enum Control {
         wall_us: i64,
     },
     Heal,
-    /// If this node is the leader, it transfers the leadership to another node.
-    HandOver,
+    /// If this node is the leader, it transfers the leadership to the named node, or else to any other.
+    HandOver(Option<Slot>),
     Dead {
         peer: Slot,
         epoch: BootEpoch,

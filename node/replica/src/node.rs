@@ -47,7 +47,7 @@ pub struct Replica {
     leads: Option<Term>,
     /// Set while this leader waits for the cache before it transfers leadership. Holds the reason and the
     /// deadline.
-    resigning: Option<(&'static str, Mono)>,
+    resigning: Option<(Option<Slot>, &'static str, Mono)>,
     pub(crate) started: Mono,
     pub(crate) checkpoints: Checkpoints,
     pub(crate) prepared: Option<Prepared>,
@@ -342,15 +342,22 @@ impl Replica {
     /// until the cache's changes are committed, and asks another node to take over. The transfer has ended when
     /// [`hands_over`](Self::hands_over) returns false.
     pub fn resign(&mut self, now: Now, why: &'static str) {
+        self.resign_to(now, None, why);
+    }
+
+    /// Like [`resign`](Self::resign). If `to` names a node, no other node is asked to take over.
+    pub fn resign_to(&mut self, now: Now, to: Option<Slot>, why: &'static str) {
         if self.consensus.leads() {
-            self.resigning.get_or_insert((why, now.mono + plait_cache::OPEN_TIME_MAX));
+            self.resigning.get_or_insert((to, why, now.mono + plait_cache::OPEN_TIME_MAX));
         }
     }
 
     fn go_on_resigning(&mut self, now: Now) {
-        if let Some((why, _)) = self.resigning.filter(|(_, deadline)| self.may_leave_cache(now, *deadline)) {
+        if let Some((to, why, _)) =
+            self.resigning.filter(|(.., deadline)| self.may_leave_cache(now, *deadline))
+        {
             self.resigning = None;
-            self.consensus.hand_over(Index::ZERO, why);
+            self.consensus.hand_over_to(to, Index::ZERO, why);
         }
     }
 

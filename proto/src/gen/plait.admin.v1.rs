@@ -67,7 +67,11 @@ pub struct Death {
     pub boot_epoch: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct HandOverRequest {}
+pub struct HandOverRequest {
+    /// The node that is to lead. 0: the follower with the longest log.
+    #[prost(uint32, tag = "1")]
+    pub to_slot: u32,
+}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CheckpointRequest {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

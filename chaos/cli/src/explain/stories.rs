@@ -74,6 +74,15 @@ pub fn add(data: &mut Value) {
         };
         events.iter_mut().filter(is_end).for_each(|event| event.name = "process_ended".into());
     }
-    let tell = |at: usize| plait_story::tell(&faults, at, &events, Some(answers(data, &faults[at])));
+    let causes: Vec<Incident> =
+        list(data, "faults").filter(|fault| fault["needed"] == true).map(incident).collect();
+    let tell = |at: usize| {
+        let mut story = plait_story::tell(&faults, at, &events, Some(answers(data, &faults[at])));
+        if causes.contains(&faults[at]) {
+            story.safe =
+                vec!["This run breaks a promise. The same run without this fault breaks none.".to_owned()];
+        }
+        story
+    };
     data["stories"] = json!((0..faults.len().min(STORIES_MAX)).map(tell).collect::<Vec<_>>());
 }

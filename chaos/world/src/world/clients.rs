@@ -51,6 +51,8 @@ struct Running {
     arrived: bool,
     /// Seqno of the write-set, once a node has returned it.
     seqno: Option<u64>,
+    /// The newest request as text. It is kept only for a diagram.
+    request: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -230,6 +232,7 @@ impl World {
             waiting: None,
             arrived: false,
             seqno: None,
+            request: String::new(),
         };
         self.clients[c].running = Some(running);
         let request = match form {
@@ -283,6 +286,9 @@ impl World {
             }
         };
         let running = self.clients[c].running.as_mut().expect("a transaction is under way");
+        if self.diagram.is_some() {
+            running.request = super::diagram::request_text(&request);
+        }
         running.waiting = Some(ticket);
         running.arrived = false;
         running.asked_ns = self.now_ns + think_ns;
@@ -610,6 +616,8 @@ impl World {
                 client: c,
                 slot: running.at.slot,
                 form: format!("{:?}{}", running.form, if running.writes { "" } else { ", reads only" }),
+                request: running.request.clone(),
+                reply: reply.map(super::diagram::reply_text).unwrap_or_default(),
                 from_ns: if running.begun_ns == u64::MAX { running.asked_ns } else { running.begun_ns },
                 to_ns: now_ns,
                 outcome,

@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use plait_base::{Outcome, ProposalId, Slot};
 use plait_consensus::{Message as Said, Sign};
-use plait_replica::Frame;
+use plait_replica::{Frame, Reply, Request, TallyRequest};
 use std::collections::BTreeMap;
 
 /// A frame sent between two nodes, with its send and arrival times.
@@ -31,6 +31,9 @@ pub struct Op {
     pub client: usize,
     pub slot: Slot,
     pub form: String,
+    /// The last request and its reply, as people read them. Both are empty for the SQL store.
+    pub request: String,
+    pub reply: String,
     pub from_ns: u64,
     pub to_ns: u64,
     pub outcome: Outcome,
@@ -38,6 +41,33 @@ pub struct Op {
     /// Seqno of the transaction's write-set. `None` if there is no write-set, or if the client never received the
     /// seqno.
     pub seqno: Option<u64>,
+}
+
+/// Describes a request to the cache, the files or the counters. Any other request gives an empty text.
+pub(super) fn request_text(request: &Request) -> String {
+    match request {
+        Request::Cache { commands: pipeline, .. } => {
+            let word = |(from, to): &(u32, u32)| {
+                pipeline.bytes[*from as usize..*to as usize].escape_ascii().to_string()
+            };
+            pipeline.commands.arguments.iter().map(word).collect::<Vec<_>>().join(" ")
+        }
+        Request::Tally(TallyRequest::Add { name, n }) => format!("add {n} to {}", name.escape_ascii()),
+        Request::Tally(TallyRequest::Read { name }) => format!("read {}", name.escape_ascii()),
+        Request::Files(request) => format!("{request:?}"),
+        _ => String::new(),
+    }
+}
+
+/// Describes the reply to such a request.
+pub(super) fn reply_text(reply: &Reply) -> String {
+    match reply {
+        Reply::Cache(bytes) => bytes.escape_ascii().to_string().replace("\\r\\n", " ").trim_end().to_owned(),
+        Reply::Tally(n) => n.to_string(),
+        Reply::Files(Ok(answer)) => format!("{answer:?}"),
+        Reply::Files(Err(errno)) => format!("{errno:?}"),
+        _ => String::new(),
+    }
 }
 
 /// Maximum number of recorded frames. Above this limit, the oldest frames are dropped.

@@ -4,6 +4,7 @@ use crate::cli::Ctx;
 use crate::say;
 use plait_control::fail::Res;
 use plait_control::ops::failover::{self, Moved};
+use plait_control::slot::Slot;
 use serde_json::json;
 
 /// The services that have a primary. SQL and the files take writes on every node.
@@ -13,8 +14,16 @@ pub enum Service {
 }
 
 pub async fn cache(ctx: &Ctx) -> Res<()> {
-    let Moved { from: old, to: new, took } = failover::cache(&ctx.control()).await?;
+    cache_to(ctx, None).await
+}
+
+/// Makes `wanted` the primary, or any other node if it is `None`.
+pub async fn cache_to(ctx: &Ctx, wanted: Option<Slot>) -> Res<()> {
+    let Moved { from: old, to: new, took } = failover::cache_to(&ctx.control(), wanted).await?;
     ctx.say.result("failover", json!({ "from": old, "to": new, "took_s": took.as_secs_f64() }), || {
+        if old == new {
+            return format!("{} {new} is the cache's primary already.", ctx.say.tick());
+        }
         format!("{} The cache's primary moved from {old} to {new} in {}.", ctx.say.tick(), say::span(took))
     });
     Ok(())

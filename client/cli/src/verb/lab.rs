@@ -5,13 +5,20 @@ use crate::say::{self, print_line};
 use clap::{Args, Subcommand};
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::ops::console;
-use plait_labs::{Ran, Record, Shown, Sitting, letter};
+use plait_labs::{Ran, Record, Shown, Sitting, letter, markup};
 use serde_json::json;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-const WIDTH: usize = 96;
+/// Bounds for the width of texts, in characters. Between them, the terminal's width counts.
+const WIDTH_MIN: usize = 30;
+const WIDTH_MAX: usize = 96;
+
+fn width() -> usize {
+    let columns = rustix::termios::tcgetwinsize(std::io::stdout()).map_or(0, |size| size.ws_col.into());
+    if columns == 0 { WIDTH_MAX } else { usize::clamp(columns, WIDTH_MIN, WIDTH_MAX) }
+}
 
 #[derive(Debug, Args)]
 pub struct LabArgs {
@@ -98,7 +105,7 @@ pub async fn run(ctx: &Ctx, LabArgs { labs, verb }: LabArgs) -> Res<ExitCode> {
                 let hints = given
                     .iter()
                     .zip(1..)
-                    .map(|(hint, n)| say::wrap(&format!("Hint {n} of {all}: {hint}"), WIDTH) + "\n");
+                    .map(|(hint, n)| say::wrap(&format!("Hint {n} of {all}: {hint}"), width()) + "\n");
                 hints
                     .chain((given.len() == all).then(|| "To see the solution: plait lab solve".into()))
                     .collect()
@@ -148,7 +155,7 @@ fn ls(ctx: &Ctx, more: Option<&Path>) -> Res<()> {
 }
 
 fn step_text(step: &Shown, opens: bool) -> String {
-    let say = say::wrap(&step.say, WIDTH - 4).replace('\n', "\n    ");
+    let say = say::wrap(&step.say, width() - 4).replace('\n', "\n    ");
     let command = step.command.as_deref().unwrap_or_default();
     let how = match (&step.session, &step.sql) {
         (Some(name), Some(sql)) => {
@@ -185,9 +192,10 @@ async fn show(ctx: &Ctx, sitting: &Sitting) -> Res<()> {
         let head = ctx.say.strong(&format!("Lab {}: {}", lab.id, lab.title()));
         let watch = address.as_ref().map_or(String::new(), |address| format!("Watch its cluster, or do the lab there: {address}\n"));
         let Some(chosen) = sitting.prediction() else {
-            let answers: String = question.answers.iter().enumerate().map(|(at, text)| format!("  ({}) {text}\n", letter(at))).collect();
-            let asked = ctx.say.strong(&say::wrap(&question.text, WIDTH));
-            return format!("{head}\n\n{}\n\n{asked}\n{answers}\n{watch}Your prediction comes first: plait lab predict LETTER", lab.text);
+            let answer = |(at, text): (usize, &String)| format!("  ({}) {}\n", letter(at), say::wrap(text, width() - 6).replace('\n', "\n      "));
+            let answers: String = question.answers.iter().enumerate().map(answer).collect();
+            let asked = ctx.say.strong(&say::wrap(&question.text, width()));
+            return format!("{head}\n\n{}\n\n{asked}\n{answers}\n{watch}Your prediction comes first: plait lab predict LETTER", markup::plain(&lab.text, width()));
         };
         let is_new = |step: &Shown| !steps[..step.number - 1].iter().any(|s| (&s.session, s.node) == (&step.session, step.node));
         let list: String = steps.iter().map(|step| step_text(step, is_new(step))).collect();
@@ -224,8 +232,8 @@ fn checked(ctx: &Ctx, record: &Record) -> String {
     };
     format!(
         "{text}\n{}\n\n{}\n\nEnd the lab: plait lab reset",
-        say::wrap(&judged, WIDTH),
-        ctx.say.strong(&say::wrap(ending, WIDTH))
+        say::wrap(&judged, width()),
+        ctx.say.strong(&say::wrap(ending, width()))
     )
 }
 

@@ -44,11 +44,19 @@ async fn once(ctx: &Ctx) -> Res<()> {
     let mut document = status.json(&ctx.control());
     let units = talk::units(&ctx.place).await.unwrap_or_default();
     document["units"] = serde_json::json!(units);
+    let trouble = plait_site::status::trouble(&ctx.control(), &status.view, &units);
+    document["site_trouble"] = serde_json::json!(trouble);
+    // If the nodes are not available, that is the cause, and comes first.
+    let trouble = trouble.filter(|_| document["available"] == true);
     ctx.say.result("status", document, || {
+        let headline = trouble.as_ref().map_or(String::new(), |site| {
+            let sentence = say::wrap(&site.sentence, WIDTH);
+            (if site.serves { ctx.say.warn(&sentence) } else { ctx.say.bad(&sentence) }) + "\n"
+        });
         let record = plait_control::backups::Record::of(&ctx.place, &status.view.cluster);
         let backups = Some(record.sentences(plait_control::events::now_us())).filter(|text| !text.is_empty());
         let backups = backups.map(|text| format!("\n{}\n", say::wrap(&text, WIDTH))).unwrap_or_default();
-        Page(&status).text(ctx) + &backups + &site(ctx, &units)
+        headline + &Page(&status).text(ctx) + &backups + &site(ctx, &units)
     });
     Ok(())
 }

@@ -104,7 +104,6 @@ pub fn notice(view: &View, accounts: &[Account; 3]) -> (Level, String) {
         NodeState::Running if faults::is_cut_off(&view.faults, *slot) => format!("{slot} is cut off"),
         NodeState::Running if accounts[slot.at()].answered() => format!("{slot} refuses"),
         NodeState::Running => format!("{slot} does not answer"),
-        NodeState::Paused => format!("{slot} is frozen"),
         NodeState::Crashed => format!("{slot} has crashed"),
         state => format!("{slot} is {}", state.word()),
     };
@@ -145,7 +144,10 @@ pub fn notice(view: &View, accounts: &[Account; 3]) -> (Level, String) {
             let missing: Vec<String> = Slot::ALL.iter().filter(|slot| !reach(slot)).map(why).collect();
             (
                 Level::Down,
-                format!("Your application can't write: {}, so there is no majority.", missing.join(", ")),
+                format!(
+                    "Your application can't read or write: {}, so there is no majority.",
+                    missing.join(", ")
+                ),
             )
         }
     }

@@ -71,6 +71,11 @@ impl Member {
     /// Leader: asks the follower with the longest log to become leader. The follower's last index must be greater
     /// than `beyond`. Returns false if there is no such follower.
     pub fn hand_over(&mut self, beyond: Index, why: &'static str) -> bool {
+        self.hand_over_to(None, beyond, why)
+    }
+
+    /// Like [`hand_over`](Self::hand_over). If `wanted` names a node, no other node is asked.
+    pub fn hand_over_to(&mut self, wanted: Option<Slot>, beyond: Index, why: &'static str) -> bool {
         if !self.leads() {
             return false;
         }
@@ -84,7 +89,9 @@ impl Member {
             (answers(progress) && progress.matched > beyond.0)
                 .then_some((progress.recent_active, progress.matched))
         };
-        let others = group.members.voters.iter().filter(|member| member.slot != me);
+        let may_lead =
+            |member: &&MemberId| member.slot != me && wanted.is_none_or(|slot| slot == member.slot);
+        let others = group.members.voters.iter().filter(may_lead);
         let best = others.filter_map(|member| Some((fitness(member)?, *member))).max();
         let Some((_, to)) = best else { return false };
         // Move all queued operations into the log, which the next leader receives before it takes over. Operations

@@ -42,7 +42,7 @@ impl Drive {
                 self.parts.events.set_shift(0);
                 self.parts.events.note(self.parts.clock.now(), "faults_healed", Vec::new());
             }
-            Control::HandOver => self.parts.replica.resign(now, "plait failover"),
+            Control::HandOver(to) => self.parts.replica.resign_to(now, to, "plait failover"),
             Control::Dead { peer, epoch } => {
                 let fields = vec![("peer", peer.to_string()), ("epoch", format!("{:x}", epoch.0))];
                 self.parts.events.note(now, "death_reported", fields);

@@ -152,8 +152,9 @@ impl Admin for AdminDoor {
         self.tell(Control::Dead { peer: self.other(slot)?, epoch: BootEpoch(boot_epoch) }).await
     }
 
-    async fn hand_over(&self, _: Request<wire::HandOverRequest>) -> Answered<wire::Done> {
-        self.tell(Control::HandOver).await
+    async fn hand_over(&self, request: Request<wire::HandOverRequest>) -> Answered<wire::Done> {
+        let to = Some(request.into_inner().to_slot).filter(|slot| *slot != 0);
+        self.tell(Control::HandOver(to.map(|slot| self.other(slot)).transpose()?)).await
     }
 
     async fn checkpoint(&self, _: Request<wire::CheckpointRequest>) -> Answered<wire::Done> {

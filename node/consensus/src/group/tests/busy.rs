@@ -157,14 +157,9 @@ fn a_slow_disk_makes_a_node_hand_over_at_most_once_a_minute() {
         table.slow.clear();
         table.pass(Duration::from_secs(rest));
         if table.leader() != slot(1) {
-            // With the other follower behind, only n1 can take over.
             let leader = table.leader();
-            let other = leader.others().find(|other| *other != slot(1)).expect("there are three");
-            table.kill(other);
-            table.propose(leader, "ahead");
-            table.pass(Duration::from_millis(100));
-            table.nodes.get_mut(&leader).expect("it is up").hand_over(plait_base::Index::ZERO, "a test");
-            table.start(other);
+            let leader = table.nodes.get_mut(&leader).expect("it is up");
+            leader.hand_over_to(Some(slot(1)), plait_base::Index::ZERO, "a test");
             table.pass(Duration::from_secs(1));
         }
         assert_eq!(table.leader(), slot(1));
@@ -173,4 +168,22 @@ fn a_slow_disk_makes_a_node_hand_over_at_most_once_a_minute() {
         table.pass(Duration::from_secs(1));
         assert_eq!(table.leader() != slot(1), hands_over);
     }
+}
+
+#[test]
+fn the_lead_goes_to_the_named_node_or_stays() {
+    let mut table = Table::running();
+    let hand_over = |table: &mut Table, to| {
+        let leader = table.leader();
+        let leader = table.nodes.get_mut(&leader).expect("it is up");
+        leader.hand_over_to(Some(slot(to)), plait_base::Index::ZERO, "a test");
+        table.pass(Duration::from_secs(2));
+        table.leader()
+    };
+    for to in [2, 1, 3, 1, 2, 3, 2, 2] {
+        assert_eq!(hand_over(&mut table, to), slot(to));
+    }
+    table.kill(slot(1));
+    table.pass(Duration::from_secs(2));
+    assert_eq!(hand_over(&mut table, 1), slot(2));
 }

@@ -1,0 +1,77 @@
+//! Tells the stories of faults of the site's units.
+//!
+//! The site records what was done to a unit, but not the requests of visitors. So these stories say only what follows
+//! from the units that were out.
+
+use crate::event::Event;
+use crate::incident::{Incident, Kind, NODES, list};
+use crate::tell::{Story, span};
+
+/// The two units of each level that all requests pass, and the result if both are out.
+const PAIRS: [([&str; 2], &str); 2] = [
+    (["cdn1", "cdn2"], "No point of the CDN was left, so nobody could reach the site."),
+    (["lb1", "lb2"], "No balancer was left, so no request could reach the application."),
+];
+
+fn incident(event: &Event, later: &[Event]) -> Option<Incident> {
+    let (kind, was) = match event.name.as_str() {
+        _ if event.who == "cluster" || NODES.contains(&event.who.as_str()) => return None,
+        "killed" => (Kind::Down, "was killed"),
+        "stopped" => (Kind::Down, "was stopped in order"),
+        "paused" => (Kind::Frozen, "was paused"),
+        _ => return None,
+    };
+    let node = event.who.split_once('/').map(|(node, _)| node);
+    let web_node = node.and_then(|node| node.strip_prefix('w')?.parse::<u8>().ok());
+    let ends = |e: &&Event| match e.name.as_str() {
+        "site_up" | "site_down" | "cluster_down" => true,
+        "site_scaled" => web_node.zip(e.fact("web").parse().ok()).is_some_and(|(own, left)| own > left),
+        "unit_started" => e.who == event.who,
+        // A unit is started and resumed with its node.
+        "process_started" => Some(e.who.as_str()) == node,
+        "resumed" => kind == Kind::Frozen && (e.who == event.who || Some(e.who.as_str()) == node),
+        _ => false,
+    };
+    Some(Incident {
+        kind,
+        say: format!("{} {was}", event.who),
+        nodes: vec![event.who.clone()],
+        from_us: event.wall_us,
+        to_us: later.iter().find(ends).map(|e| e.wall_us),
+    })
+}
+
+fn tell(it: &Incident, earlier: &[Incident]) -> Story {
+    let beside: Vec<&Incident> = earlier.iter().filter(|other| other.stands_at(it.from_us)).collect();
+    let mut happened = vec![match it.to_us {
+        Some(to) => format!("{}, for {}.", it.say, span(to - it.from_us)),
+        None => format!("{}. This has not ended.", it.say),
+    }];
+    let others: Vec<&str> = beside.iter().map(|other| other.say.as_str()).collect();
+    happened.extend((!others.is_empty()).then(|| format!("At the same time {}.", list(&others))));
+    let is_out = |name: &&str| beside.iter().chain([&it]).any(|fault| fault.nodes[0] == *name);
+    let level =
+        PAIRS.iter().find(|(pair, _)| pair.contains(&it.nodes[0].as_str()) && pair.iter().all(is_out));
+    let noticed =
+        level.map_or("The requests of visitors are not recorded; plait site drill measures them.", |it| it.1);
+    Story {
+        kind: it.kind,
+        title: it.say.clone(),
+        nodes: it.nodes.clone(),
+        from_us: it.from_us,
+        to_us: it.to_us,
+        happened,
+        concluded: Vec::new(),
+        noticed: vec![noticed.to_owned()],
+        safe: vec![
+            "A unit of the site has no vote, and no copy of the database, the cache or the files.".to_owned(),
+        ],
+    }
+}
+
+/// The stories of the units that were killed, stopped or paused, oldest first.
+pub(crate) fn stories(events: &[Event]) -> Vec<Story> {
+    let all: Vec<Incident> =
+        (0..events.len()).filter_map(|at| incident(&events[at], &events[at..])).collect();
+    (0..all.len()).map(|at| tell(&all[at], &all[..at])).collect()
+}
