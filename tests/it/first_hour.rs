@@ -156,3 +156,34 @@ fn a_bare_command_says_where_to_begin() {
     let ran = cluster.plait(&[]).refused(2);
     assert!(ran.err.contains("begin with: plait up"), "{ran}");
 }
+
+#[test]
+fn what_people_type_works() {
+    let cluster = Cluster::up("typed");
+    let script = cluster.home.join("my dump.sql");
+    std::fs::write(&script, "CREATE TABLE t (a INT PRIMARY KEY);\nINSERT INTO t VALUES (41);\n")
+        .expect("written");
+    cluster.plait(&["sql", script.to_str().expect("UTF-8")]).ok();
+    let read = cluster.plait(&["sql", "follower", "SELECT a + 1 FROM t"]).ok();
+    assert_eq!(read.out.lines().last(), Some("42"), "{read}");
+    assert!(cluster.plait(&["sql", "missing.sql"]).refused(2).err.contains("can't read 'missing.sql'"));
+
+    cluster.plait(&["cut", "leader"]).refused(2);
+    let leader = cluster.leader();
+    assert_eq!(cluster.plait(&["kill", "leader", "--json"]).ok().json()["node"], format!("n{leader}"));
+    // The dead node is refused, and the two others are killed all the same.
+    let killed = cluster.plait(&["kill", "n1", "n2", "n3", "--json"]);
+    let results = killed.json()["results"].as_array().expect("a list").clone();
+    let refused: Vec<bool> = results.iter().map(|result| result["schema"] == "plait.error/1").collect();
+    assert_eq!((killed.code, refused), (Some(6), [1, 2, 3].map(|node| node == leader).to_vec()), "{killed}");
+    assert!(cluster.plait(&["pause", "leader"]).refused(6).err.contains("no node leads"));
+    cluster.plait(&["start", "n1,n2", "n3"]).ok();
+    cluster.note();
+    cluster.whole();
+
+    let live = ["chaos", "live", "--for", "1s", "--faults", "none", "--json"];
+    let live = run(cluster.command(&live).current_dir(&cluster.home), LOAD_MAX);
+    let out = std::path::PathBuf::from(live.json()["workloads"][0]["out"].as_str().expect("a directory"));
+    assert!(out.starts_with(cluster.dir().join("runs")) && out.join("report.html").exists(), "{live}");
+    cluster.down();
+}

@@ -5,6 +5,7 @@
 //! This test makes the same list from the current programs. It may be longer, but must lack no line.
 //! docs/upgrading.md says how the list of a release is written.
 
+use crate::commands::{aliases, listed};
 use plait_tests::cluster::{Cluster, binary, run};
 use plait_tests::need;
 use plait_tests::tree::root;
@@ -50,19 +51,17 @@ fn commands(words: &[&str], above: &Surface, surface: &mut Surface) {
     for line in help.lines().map(str::trim) {
         let names =
             line.split([' ', ',']).filter(|word| !word.is_empty()).take_while(|word| word.starts_with('-'));
+        let names = names.chain(aliases(line).filter(|name| name.starts_with('-')));
         for name in names.filter(|name| name.len() > 1 && options.insert((*name).to_owned())) {
             surface.insert(format!("command {command} {name}"));
         }
         let after = |start: &str, end: char| Some(line.split_once(start)?.1.split_once(end)?.0);
         surface.extend(after("[env: ", '=').map(|name| format!("variable {name}")));
-        let listed = after("[possible values: ", ']').into_iter().flat_map(|values| values.split(", "));
-        let values = listed.chain(after("- ", ':').filter(|_| line.starts_with("- ")));
+        let possible = after("[possible values: ", ']').into_iter().flat_map(|values| values.split(", "));
+        let values = possible.chain(after("- ", ':').filter(|_| line.starts_with("- ")));
         surface.extend(values.map(|value| format!("value {} {value}", words[0])));
     }
-    let list =
-        help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
-    for name in list.filter(|line| !line.starts_with("   ")).filter_map(|line| line.split_whitespace().next())
-    {
+    for name in listed(&help).flat_map(|(name, line)| aliases(line).chain([name])) {
         surface.insert(format!("command {command} {name}"));
         if !["help", "chaos"].contains(&name) {
             commands(&[words, &[name]].concat(), &options, surface);

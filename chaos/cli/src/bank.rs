@@ -1,4 +1,4 @@
-//! `plait chaos bank` runs plans that failed once and must not fail again.
+//! `plait chaos regress` runs plans that failed once and must not fail again.
 
 use crate::cli::{Usage, read_plan};
 use crate::replay::plans_in;

@@ -6,6 +6,7 @@
 //! hunt fails if its coverage is incomplete.
 
 use crate::cli::ToDraw;
+use crate::progress::Progress;
 use crate::replay;
 use plait_world::marks::Mark;
 use plait_world::plan::{FaultKind, Plan, Point, RECOVERIES};
@@ -144,6 +145,7 @@ pub fn hunt(hunt: &Hunt, as_json: bool) -> Result<Verdict, OurBug> {
     let next = AtomicU64::new(hunt.seeds.start);
     let stop = AtomicBool::new(false);
     let sum = Mutex::new(Sum { of_recoveries: hunt.what.profile == RECOVERIES, ..Sum::default() });
+    let (progress, all) = (Progress::begin(), hunt.seeds.end - hunt.seeds.start);
     std::thread::scope(|scope| {
         for _ in 0..hunt.jobs.max(1) {
             scope.spawn(|| {
@@ -158,6 +160,11 @@ pub fn hunt(hunt: &Hunt, as_json: bool) -> Result<Verdict, OurBug> {
                     match result {
                         Ok(report) => {
                             sum.take(&report);
+                            progress.now(format_args!(
+                                "{} of {all} seeds, {} failed",
+                                sum.seeds,
+                                sum.failed.len()
+                            ));
                             if report.verdict == Verdict::Invalid {
                                 stop.store(!hunt.all, Ordering::Relaxed);
                                 if !as_json && sum.failed.len() <= SHOWN_MAX {
@@ -186,6 +193,7 @@ pub fn hunt(hunt: &Hunt, as_json: bool) -> Result<Verdict, OurBug> {
             });
         }
     });
+    drop(progress);
     let took = begun.elapsed();
     let mut sum = sum.into_inner().expect("no hunter panics while it adds up");
     if let Some(why) = sum.our_bug.take() {

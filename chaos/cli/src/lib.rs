@@ -2,11 +2,12 @@
 
 /// Prints a line. If the reader has closed the pipe (`plait chaos hunt … | head`), the program ends without an error.
 macro_rules! println {
-    ($($text:tt)*) => {
+    ($($text:tt)*) => {{
+        $crate::progress::erase();
         if std::io::Write::write_fmt(&mut std::io::stdout(), format_args!("{}\n", format_args!($($text)*))).is_err() {
             std::process::exit(0);
         }
-    };
+    }};
 }
 
 mod bank;
@@ -15,6 +16,7 @@ mod cli;
 mod explain;
 mod hunt;
 mod live;
+mod progress;
 mod replay;
 mod report;
 mod shrink;

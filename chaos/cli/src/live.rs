@@ -17,7 +17,7 @@ pub struct LiveArgs {
     /// Workloads, with commas between them; they share the time [default: bank; cache-register for redis://]
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     workload: Vec<String>,
-    /// Faults: kill, pause, cut, slow, drop, throttle, clock, power, or none [default: kill,pause,cut,slow]
+    /// Faults: kill, stop, pause, power-off, cut, slow, drop, throttle, clock, or none [default: kill,pause,cut,slow]
     #[arg(long, value_name = "LIST", value_delimiter = ',', conflicts_with = "plan")]
     faults: Option<Vec<String>>,
     /// One fault in each period of this length
@@ -62,7 +62,7 @@ pub struct LiveArgs {
     /// Longest time for one statement
     #[arg(long, value_name = "SPAN", value_parser = span, default_value = "5s")]
     deadline: Duration,
-    /// Directory for history, plan, verdict and report [default: ./chaos-live-WORKLOAD-SEED]
+    /// Directory for history, plan, verdict and report [default: a new one in the cluster's runs/; with --target, ./chaos-live-WORKLOAD-SEED]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// A foreign cluster: mysql://user:password@host:port,host:port/db, or redis://:password@host:port

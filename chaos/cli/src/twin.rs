@@ -105,6 +105,7 @@ pub fn twin(
     let mut pair =
         [spawn(Child::Hashes, &seeds, draw, None)?, spawn(Child::NoisyHashes, &seeds, draw, other)?];
     let [mut a, mut b] = pair.each_mut().map(lines);
+    let (progress, all) = (crate::progress::Progress::begin(), seeds.end - seeds.start);
     let mut compared = 0;
     let mut differing = None;
     for seed in seeds.clone() {
@@ -116,6 +117,7 @@ pub fn twin(
             break;
         }
         compared += 1;
+        progress.now(format_args!("{compared} of {all} seeds compared"));
     }
     for process in &mut pair {
         // If a difference was found, the remaining seeds are not needed. If not, both processes have already exited.

@@ -2,6 +2,7 @@
 //! seeds needed to detect that bug.
 
 use crate::cli::ToDraw;
+use crate::progress::Progress;
 use plait_world::run::{OurBug, Verdict, run};
 use plait_world::zoo::{self, Bug};
 use serde_json::json;
@@ -101,6 +102,7 @@ fn one(bug: Bug, seeds: u64, ranges: u64, jobs: usize, profile: &str) -> Result<
     let draw =
         ToDraw { profile: bug.profile(profile).to_owned(), workload: None, bug: Some(bug.name().to_owned()) };
     let begun = Instant::now();
+    let progress = Progress::begin();
     let next = AtomicU64::new(0);
     let row = Mutex::new((vec![None; ranges as usize], BTreeMap::new(), None, BTreeMap::new()));
     std::thread::scope(|scope| {
@@ -112,7 +114,7 @@ fn one(bug: Bug, seeds: u64, ranges: u64, jobs: usize, profile: &str) -> Result<
                         return;
                     }
                     let mut others = BTreeMap::new();
-                    let found = search(bug, range, seeds, &draw, &mut others);
+                    let found = search(bug, range, seeds, &draw, &mut others, &progress);
                     let mut row = row.lock().expect("no searcher panics while it adds up");
                     for (name, n) in others {
                         *row.3.entry(name).or_default() += n;
@@ -143,8 +145,10 @@ fn search(
     seeds: u64,
     draw: &ToDraw,
     others: &mut BTreeMap<String, u64>,
+    progress: &Progress,
 ) -> Result<Option<(u64, String)>, OurBug> {
     for n in 1..=seeds {
+        progress.now(format_args!("{}: seed {n} of at most {seeds} in range {}", bug.name(), range + 1));
         let plan = draw.plan(range * RANGE + n);
         let twins = bug.needs_twins();
         let report = run(&plan, twins, None)?;

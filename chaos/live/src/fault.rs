@@ -13,7 +13,19 @@ use std::time::Duration;
 pub const SCHEMA: &str = "plait.live-plan/1";
 
 /// Names of the faults that `--faults` accepts.
-pub const WORDS: [&str; 8] = ["kill", "pause", "cut", "slow", "drop", "throttle", "clock", "power"];
+pub const WORDS: [&str; 9] =
+    ["kill", "stop", "pause", "power-off", "cut", "slow", "drop", "throttle", "clock"];
+
+/// Translates the other names of a fault into the one in [`WORDS`].
+fn named(word: &str) -> &str {
+    match word {
+        "power" | "crash" | "unplug" => "power-off",
+        "freeze" => "pause",
+        "partition" => "cut",
+        "lossy" | "loss" => "drop",
+        other => other,
+    }
+}
 
 /// Number of nodes in a cluster of Plait.
 const NODES: u64 = 3;
@@ -33,6 +45,15 @@ pub enum Kind {
     /// A fault that the simulator has too.
     World(FaultKind),
     Node(NodeLinks),
+    Process(Process),
+}
+
+/// A fault of a process that the simulator does not have.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum Process {
+    /// The node is stopped in order.
+    Stop { node: u8 },
 }
 
 /// A fault on all links of one node, in both directions.
@@ -106,6 +127,7 @@ impl Kind {
     pub fn name(&self) -> String {
         match self {
             Kind::World(kind) => kind.name().to_owned(),
+            Kind::Process(Process::Stop { .. }) => "stop".to_owned(),
             Kind::Node(NodeLinks::Slow { .. }) => "slow_node".to_owned(),
             Kind::Node(NodeLinks::Lossy { .. }) => "lossy_node".to_owned(),
             Kind::Node(NodeLinks::Throttled { .. }) => "throttled_node".to_owned(),
@@ -117,6 +139,9 @@ impl Kind {
         let none: &[String] = &[];
         let kind = match self {
             Kind::World(kind) => kind,
+            Kind::Process(Process::Stop { node }) => {
+                return Ok(strike("stop", format!("n{node}"), none, Undo::Start(*node)));
+            }
             Kind::Node(NodeLinks::Slow { node, delay_ms, jitter_ms }) => {
                 return Ok(slow(around(*node), *delay_ms, *jitter_ms));
             }
@@ -182,7 +207,7 @@ impl Kind {
             FaultKind::Reorder { .. } => return Err("TCP delivers in order"),
             FaultKind::Torn { .. } | FaultKind::CrashOn { .. } => {
                 return Err(
-                    "a real process can't be stopped at a certain output; for a power loss at a certain time use `crash`",
+                    "a real process can't be stopped at a certain output; for a power loss at a certain time use `power-off` with a node",
                 );
             }
             FaultKind::SlowCpu { .. } => return Err("a real process can't be slowed"),
@@ -219,7 +244,7 @@ impl Kind {
 
 /// Chooses the faults for a run of length `span`: one fault per interval of length `every`.
 pub fn draw(seed: u64, words: &[String], every: Duration, span: Duration) -> Res<Vec<Fault>> {
-    if let Some(word) = words.iter().find(|word| !WORDS.contains(&word.as_str())) {
+    if let Some(word) = words.iter().find(|word| !WORDS.contains(&named(word))) {
         return Err(Fail::usage(
             format!("there is no fault '{word}'"),
             format!("the faults for real processes are {}", WORDS.join(", ")),
@@ -243,7 +268,7 @@ pub fn draw(seed: u64, words: &[String], every: Duration, span: Duration) -> Res
         if until_ms > span.as_millis() as u64 {
             return Ok(faults);
         }
-        faults.push(Fault { id, at_ms, until_ms, kind: kind(&word, &mut draws) });
+        faults.push(Fault { id, at_ms, until_ms, kind: kind(named(&word), &mut draws) });
     }
     unreachable!("each period begins later than the one before")
 }
@@ -253,7 +278,8 @@ fn kind(word: &str, draws: &mut Draws) -> Kind {
     let other = (node - 1 + draws.between(1, NODES - 1) as u8) % NODES as u8 + 1;
     Kind::World(match word {
         "kill" => FaultKind::Kill { node },
-        "power" => FaultKind::Crash { node },
+        "stop" => return Kind::Process(Process::Stop { node }),
+        "power-off" => FaultKind::Crash { node },
         "pause" => FaultKind::Pause { node },
         "cut" => match draws.below(4) {
             0 => FaultKind::Cut { a: node, b: other },

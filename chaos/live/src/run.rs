@@ -197,7 +197,7 @@ async fn all(options: &Options) -> Res<Summary> {
         };
         let schedule = schedule(&options.faults, plan.as_deref(), seed, span)?;
         let workload = plait_load::make(name, &options.settings).expect("the name was checked");
-        let out = directory(options, name)?;
+        let out = directory(options, target, name)?;
         ended.push(one(options, workload, target, schedule, seed, span, &out, stopped.clone()).await?);
     }
     Ok(summary(options, &ended))
@@ -239,9 +239,15 @@ fn schedule(faults: &Faults, plan: Option<&[Fault]>, seed: u64, span: Duration) 
 }
 
 /// Creates the directory for one workload's files.
-fn directory(options: &Options, workload: &str) -> Res<PathBuf> {
+fn directory(options: &Options, target: &Target, workload: &str) -> Res<PathBuf> {
     let dir = match (&options.out, options.workloads.len()) {
-        (None, _) => PathBuf::from(format!("chaos-live-{workload}-{}", options.seed)),
+        (None, _) => match &target.runs {
+            Some(runs) => {
+                let second = std::time::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_secs());
+                runs.join(format!("{second}-live-{workload}-{}", options.seed))
+            }
+            None => PathBuf::from(format!("chaos-live-{workload}-{}", options.seed)),
+        },
         (Some(out), 1) => out.clone(),
         (Some(out), _) => out.join(workload),
     };

@@ -41,6 +41,8 @@ pub struct Target {
     pub service: Service,
     /// Directory that contains each node's file system mount. Empty if the cluster is not Plait.
     pub mounts: PathBuf,
+    /// Directory in which the cluster keeps the files of its runs. `None` if the cluster is not Plait.
+    pub runs: Option<PathBuf>,
     pub nodes: Vec<Node>,
     pub login: Login,
     /// The program that injects and undoes faults. `None` if the cluster is not Plait.
@@ -75,7 +77,14 @@ impl Target {
             let login = Login { user: get("DB_USER"), password: get("DB_PASS"), database: get("DB_NAME") };
             (login, nodes(&get("PLAIT_SQL_NODES")).map_err(unfit)?)
         };
-        Ok(Target { service, mounts: get("PLAIT_FILES").into(), nodes, login, plait: Some(plait) })
+        Ok(Target {
+            service,
+            mounts: get("PLAIT_FILES").into(),
+            runs: env["runs"].as_str().map(PathBuf::from),
+            nodes,
+            login,
+            plait: Some(plait),
+        })
     }
 
     /// Reads the addresses of foreign servers: `mysql://user:password@host:port[,host:port…]/db`, or the same with
@@ -105,7 +114,7 @@ impl Target {
             Fail::usage("the address of a target can't be used", why).next("write it as host:port")
         })?;
         let service = if urls[0].starts_with("redis://") { Service::Cache } else { Service::Sql };
-        Ok(Target { service, mounts: PathBuf::new(), nodes, login, plait: None })
+        Ok(Target { service, mounts: PathBuf::new(), runs: None, nodes, login, plait: None })
     }
 }
 

@@ -6,6 +6,7 @@
 
 mod bad;
 mod draw;
+mod names;
 mod recoveries;
 mod written;
 

@@ -170,15 +170,15 @@ pub enum Verb {
         /// Nodes or units of the site, one or several: n2, leader, follower, all, n2/php, lb1
         node: Slot,
     },
-    /// Cut links: n1 from both others, n1-n2 both ways, 'n1>n3' one way
+    /// Cut links: 'n1|n2,n3' or leader-followers both ways, 'n1>n3' one way
     #[command(alias = "partition")]
     Cut {
-        /// One node for all its links, n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' for groups
+        /// n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' or leader-followers for groups
         links: String,
     },
     /// Delay everything on a link: n1-n2 --delay 80ms --jitter 20ms
     Slow {
-        /// One node for all its links, n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' for groups
+        /// n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' or leader-followers for groups
         links: String,
         /// Delay of each frame, as in 80ms
         #[arg(long, value_parser = faults::span)]
@@ -190,7 +190,7 @@ pub enum Verb {
     /// Lose a share of the frames on a link: 'n1>n3' --loss 5%
     #[command(alias = "lossy")]
     Drop {
-        /// One node for all its links, n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' for groups
+        /// n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' or leader-followers for groups
         links: String,
         /// Share of the frames that is lost, as in 5%
         #[arg(long, value_parser = faults::per_mille)]
@@ -198,7 +198,7 @@ pub enum Verb {
     },
     /// Limit the rate of a link: n1-n2 --rate 1mbit
     Throttle {
-        /// One node for all its links, n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' for groups
+        /// n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' or leader-followers for groups
         links: String,
         /// Highest rate, as in 1mbit
         #[arg(long, value_parser = faults::rate)]

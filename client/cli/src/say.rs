@@ -3,7 +3,10 @@
 //! On a terminal, the line of a step is updated while the step runs. Elsewhere each step prints one line at its end, so
 //! that a log stays readable. Every state has a word and a symbol, never only a colour.
 
+mod line;
+
 use clap::ValueEnum;
+use line::Shows;
 use plait_control::context::{News, Reporter};
 use std::io::{IsTerminal, Write};
 use std::time::Instant;
@@ -13,7 +16,6 @@ pub use plait_control::text::{bytes, count, lasting, span};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Progress {
-    /// `tty` on a terminal, otherwise `plain`.
     Auto,
     Tty,
     Plain,
@@ -35,15 +37,17 @@ pub struct Say {
     color: bool,
     ascii: bool,
     pub json: bool,
+    /// True if the JSON document is part of a larger one, which the caller prints.
+    is_part: bool,
 }
 
 thread_local! {
-    static LAST_RESULT: std::cell::Cell<serde_json::Value> = const { std::cell::Cell::new(serde_json::Value::Null) };
+    static LAST_RESULT: std::cell::RefCell<serde_json::Value> = const { std::cell::RefCell::new(serde_json::Value::Null) };
 }
 
-/// Takes the document of the last result, whether it was printed as JSON or as text.
+/// The document of the last result, whether it was printed as JSON or as text.
 pub(crate) fn last_result() -> serde_json::Value {
-    LAST_RESULT.take()
+    LAST_RESULT.with_borrow(Clone::clone)
 }
 
 /// True if this program runs in the background of its terminal, as with `plait load bank &`. Its output could
@@ -77,7 +81,18 @@ impl Say {
             .iter()
             .find_map(|name| std::env::var(name).ok().filter(|v| !v.is_empty()));
         let ascii = !locale.unwrap_or_default().to_ascii_lowercase().replace('-', "").contains("utf8");
-        Say { progress, color, ascii, json }
+        Say { progress, color, ascii, json, is_part: false }
+    }
+
+    /// The same form for one of several commands that share a JSON document.
+    pub(crate) fn as_part(&self) -> Say {
+        Say { is_part: true, ..*self }
+    }
+
+    /// Until the result is dropped, a terminal shows the time that has passed whenever nothing else is shown.
+    pub(crate) fn clock(&self) -> Option<line::Clock> {
+        (self.progress == Progress::Tty)
+            .then(|| line::Clock::start(format!("{} still working", self.arrow())))
     }
 
     fn paint(&self, code: u8, text: &str) -> String {
@@ -136,6 +151,9 @@ impl Say {
     /// Prints the result: one JSON document with `--json`, otherwise the text.
     pub fn result(&self, verb: &str, document: serde_json::Value, text: impl FnOnce() -> String) {
         LAST_RESULT.set(if document.is_object() { document.clone() } else { serde_json::Value::Null });
+        if self.json && self.is_part {
+            return;
+        }
         if self.json {
             let mut whole = serde_json::Map::new();
             whole.insert("schema".into(), format!("plait.{verb}/1").into());
@@ -159,6 +177,9 @@ impl Say {
     }
 
     pub fn failed(&self, fail: &plait_control::fail::Fail) {
+        if self.json && self.is_part {
+            return;
+        }
         if self.json {
             print_line(&fail.json().to_string());
         } else {
@@ -169,7 +190,7 @@ impl Say {
 
 /// Prints a line. If the reader has closed the pipe (`plait … | head`), the program ends without an error.
 pub fn print_line(text: &str) {
-    if writeln!(std::io::stdout(), "{text}").is_err() {
+    if line::print(Shows::Nothing, || writeln!(std::io::stdout(), "{text}")).is_err() {
         std::process::exit(0);
     }
 }
@@ -177,14 +198,12 @@ pub fn print_line(text: &str) {
 /// Prints a line to standard error. The program continues even if the pipe is closed
 /// (`plait up 2>&1 | head -1`).
 fn tell(text: impl std::fmt::Display) {
-    let _ = writeln!(std::io::stderr(), "{text}");
+    let _ = line::print(Shows::Nothing, || writeln!(std::io::stderr(), "{text}"));
 }
 
 /// Prints to standard error without ending the line.
 fn show(text: impl std::fmt::Display) {
-    let mut stderr = std::io::stderr();
-    let _ = write!(stderr, "{text}");
-    let _ = stderr.flush();
+    let _ = line::print(Shows::Step, || write!(std::io::stderr(), "{text}"));
 }
 
 impl Reporter for Say {

@@ -22,7 +22,7 @@ fn drawn_faults_come_one_after_the_other_and_can_all_be_done() {
         }
         seen.extend(faults.iter().map(|fault| fault.kind.strike().expect("it can be done").word));
     }
-    let wanted = ["clock", "cut", "drop", "kill", "pause", "power-off", "slow", "throttle"];
+    let wanted = ["clock", "cut", "drop", "kill", "pause", "power-off", "slow", "stop", "throttle"];
     assert_eq!(seen.into_iter().collect::<Vec<_>>(), wanted);
 }
 
@@ -30,6 +30,12 @@ fn drawn_faults_come_one_after_the_other_and_can_all_be_done() {
 fn a_longer_run_moves_no_fault() {
     assert_eq!(draw_all(7, 100)[..5], draw_all(7, 50)[..]);
     assert_ne!(draw_all(7, 50), draw_all(8, 50));
+}
+
+#[test]
+fn another_name_draws_the_same_faults() {
+    let drawn = |list| draw(1, &words(list), Duration::from_secs(1), Duration::from_secs(60)).expect("known");
+    assert_eq!(drawn("power,crash,freeze,partition,lossy"), drawn("power-off,power-off,pause,cut,drop"));
 }
 
 #[test]

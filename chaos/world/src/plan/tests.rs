@@ -80,3 +80,30 @@ fn a_bad_plan_is_refused_with_its_flaw() {
     assert!(spoil(&|p| p.span_ms = u64::MAX).contains("at most"));
     assert!(Plan::parse("{}").expect_err("it is empty").to_string().contains("missing field"));
 }
+
+#[test]
+fn a_plan_may_name_faults_as_the_commands_do() {
+    let plan = |faults: &str| Plan::parse(&format!(r#"{{ "faults": [{faults}] }}"#));
+    let typed = plan(
+        r#"{ "kind": "power-off", "node": "n1", "at_ms": 1 }, { "kind": "pause", "node": "n2", "at_ms": 1 },
+        { "kind": "cut", "node": "n3", "at_ms": 1 }, { "kind": "cut", "from": 1, "to": 2, "at_ms": 1, "until_ms": 9 },
+        { "kind": "drop", "per_mille": 5, "at_ms": 1 }, { "kind": "clock", "node": 1, "by_us": 7, "at_ms": 1 },
+        { "kind": "heal", "at_ms": 2 }, { "kind": "resume", "node": 2, "at_ms": 3 }, { "kind": "start", "at_ms": 4 }"#,
+    );
+    let strict = plan(
+        r#"{ "kind": "crash", "node": 1, "at_ms": 1, "until_ms": 4 }, { "kind": "pause", "node": 2, "at_ms": 1, "until_ms": 3 },
+        { "kind": "partition", "node": 3, "at_ms": 1, "until_ms": 2 },
+        { "kind": "one_way", "from": 1, "to": 2, "at_ms": 1, "until_ms": 9 },
+        { "kind": "loss", "per_mille": 5, "at_ms": 1, "until_ms": 2 },
+        { "kind": "wall_jump", "node": 1, "by_us": 7, "at_ms": 1, "until_ms": 2 }"#,
+    );
+    assert_eq!(typed.expect("the names of commands"), strict.expect("the simulator's names"));
+    for (faults, why) in [
+        (r#"{ "kind": "kill", "node": 1, "at_ms": 1 }, { "kind": "heal", "at_ms": 2 }"#, "ends nothing"),
+        (r#"{ "kind": "drop", "node": 1, "per_mille": 5, "at_ms": 1, "until_ms": 2 }"#, "all links"),
+        (r#"{ "kind": "stop", "node": 1, "at_ms": 1, "until_ms": 2 }"#, "use `kill`"),
+        ("7", "fault 0"),
+    ] {
+        assert!(plan(faults).expect_err(faults).to_string().contains(why), "{faults}");
+    }
+}

@@ -15,14 +15,13 @@ pub(super) fn complete(text: &str) -> Result<Plan, BadPlan> {
     let Some(Value::Array(faults)) = given.get_mut("faults") else {
         return Err(BadPlan::Json("missing field `faults`, which is a list".to_owned()));
     };
+    let fields = faults.iter_mut().filter_map(Value::as_object_mut).flatten();
+    fields.filter(|(name, _)| NODES.contains(&name.as_str())).for_each(|(_, node)| number(node));
+    super::names::translate(faults)?;
     let mut end_ms = 0;
     for (id, fault) in faults.iter_mut().enumerate() {
         if let Value::Object(fields) = fault {
             fields.entry("id").or_insert(id.into());
-            fields
-                .iter_mut()
-                .filter(|(name, _)| NODES.contains(&name.as_str()))
-                .for_each(|(_, node)| number(node));
         }
         let read: super::Fault = serde_json::from_value(fault.clone())
             .map_err(|why| BadPlan::Json(format!("fault {id}: {why}")))?;

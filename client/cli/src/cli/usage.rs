@@ -1,10 +1,18 @@
 //! Explains a wrong command line.
 
+use super::typed::operands;
+use clap::Command;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use plait_control::fail::{Fail, nearest};
+use std::ffi::OsString;
+
+/// Commands, options and values that stop something, or remove or replace data. People follow a suggestion without
+/// reading its help, so these are never suggested.
+const HARMFUL: &str = "kill stop pause power-off cut slow drop throttle clock wipe down bootstrap drill rotate deploy \
+    failover promote sync restore prune reset solve cancel rm mv put --wipe --refill --replace --i-accept-data-loss";
 
 /// Turns an error of the parser into a failure that says what happened, why, and what to do next.
-pub(super) fn explain(error: &clap::Error, grammar: &clap::Command) -> Fail {
+pub(super) fn explain(error: &clap::Error, grammar: &Command, words: &[OsString]) -> Fail {
     // Errors from our own functions are already of type `Fail`.
     if let Some(fail) = std::error::Error::source(error).and_then(|source| source.downcast_ref::<Fail>()) {
         return fail.clone();
@@ -46,17 +54,38 @@ pub(super) fn explain(error: &clap::Error, grammar: &clap::Command) -> Fail {
         (Some(usage), None) => format!("usage: {usage}"),
         (None, None) => "the command line has no meaning as it stands".to_owned(),
     };
-    let verbs: Vec<&str> = grammar.get_subcommands().map(clap::Command::get_name).collect();
+    let (command, path) = innermost(grammar, words);
     let near = match context(ContextKind::InvalidSubcommand).first() {
-        Some(word) => nearest(word, verbs).map(str::to_owned),
-        None => None,
+        Some(word) => nearest_command(word, command).map(str::to_owned),
+        None => [ContextKind::SuggestedArg, ContextKind::SuggestedValue].into_iter().flat_map(context).next(),
     };
-    let kinds = [ContextKind::SuggestedSubcommand, ContextKind::SuggestedArg, ContextKind::SuggestedValue];
-    let near = near.or_else(|| kinds.into_iter().flat_map(context).next());
+    let near = near.filter(|near| !HARMFUL.split_whitespace().any(|harmful| harmful == near));
     let fail = Fail::usage(what, why);
     let fail = match near {
         Some(near) => fail.next(format!("did you mean '{near}'?")),
         None => fail,
     };
-    fail.next("see all verbs and options: plait --help, plait VERB --help")
+    fail.next(format!("see the commands and options: {path} --help"))
+}
+
+/// The last command that the line names correctly, and the words that lead to it.
+fn innermost<'a>(grammar: &'a Command, words: &[OsString]) -> (&'a Command, String) {
+    let (mut path, mut command, mut from) = (vec![grammar], grammar, 0);
+    while let Some(at) = operands(words, from, &path).first()
+        && let Some(next) = command.find_subcommand(&words[*at]).filter(|next| !next.is_hide_set())
+    {
+        path.push(next);
+        (command, from) = (next, *at);
+    }
+    (command, path.iter().map(|command| command.get_name()).collect::<Vec<_>>().join(" "))
+}
+
+/// The subcommand whose name or alias begins with `word`, or else is most similar to it.
+fn nearest_command<'a>(word: &str, command: &'a Command) -> Option<&'a str> {
+    let shown = command.get_subcommands().filter(|verb| !verb.is_hide_set());
+    let names: Vec<&str> =
+        shown.flat_map(|verb| [verb.get_name()].into_iter().chain(verb.get_all_aliases())).collect();
+    let word = word.to_lowercase();
+    let begun = names.iter().copied().find(|name| word.len() > 2 && name.starts_with(&word));
+    command.find_subcommand(begun.or_else(|| nearest(&word, names))?).map(Command::get_name)
 }

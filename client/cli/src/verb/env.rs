@@ -8,11 +8,15 @@ pub fn run(ctx: &Ctx) -> Res<()> {
     let variables = plait_control::ops::env::variables(&ctx.control())?;
     let document: Map<String, Value> =
         variables.iter().map(|(name, value)| ((*name).to_owned(), value.as_str().into())).collect();
-    ctx.say.result("env", serde_json::json!({ "variables": document }), || {
-        variables
-            .iter()
-            .map(|(name, value)| format!("export {name}='{}'\n", value.replace('\'', "'\\''")))
-            .collect()
-    });
+    ctx.say.result(
+        "env",
+        serde_json::json!({ "variables": document, "runs": ctx.place.runs().to_string_lossy() }),
+        || {
+            variables
+                .iter()
+                .map(|(name, value)| format!("export {name}='{}'\n", value.replace('\'', "'\\''")))
+                .collect()
+        },
+    );
     Ok(())
 }

@@ -39,7 +39,7 @@ pub async fn cut(ctx: &Ctx, links: &str) -> Res<()> {
     let not_cut: Vec<&str> = ["search", "queue"].into_iter().filter(is_there).collect();
     if !not_cut.is_empty() {
         ctx.say.note(&format!(
-            "the site's {} servers are not cut off from each other; to lose one, freeze it: {}",
+            "the site's {} servers are not cut off from each other; to lose one, pause it: {}",
             not_cut.join(" and "),
             ctx.command(&format!("pause n1/{}", not_cut[0]))
         ));

@@ -62,7 +62,7 @@ pub async fn pause(ctx: &Ctx, slot: Slot) -> Res<()> {
         "pause",
         slot,
         &done,
-        format!(" It is frozen until {}.", ctx.command(&format!("resume {slot}"))),
+        format!(" It stays so until {}.", ctx.command(&format!("resume {slot}"))),
     );
     Ok(())
 }

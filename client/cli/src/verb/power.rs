@@ -10,7 +10,7 @@ pub async fn off(ctx: &Ctx, target: &str, before_answer: bool) -> Res<()> {
         "site" | "all" => None,
         node => Some(
             node.parse()
-                .map_err(|fail: Fail| fail.next("or cut the whole site's power: plait power-off site"))?,
+                .map_err(|fail: Fail| fail.next("cut the power of all nodes: plait power-off all"))?,
         ),
     };
     if before_answer {

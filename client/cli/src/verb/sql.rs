@@ -1,10 +1,11 @@
 //! `plait sql` runs SQL at the front door or on one node.
 //!
-//! On a terminal it starts the `mariadb` client, if that is installed. Statements from `-e` or from standard input are
-//! sent over gRPC and need no other program.
+//! On a terminal it starts the `mariadb` client, if that is installed. Statements from `-e`, a file or standard input
+//! are sent over gRPC and need no other program.
 
 mod file;
 mod input;
+mod prompt;
 
 use crate::cli::{Ctx, SqlArgs};
 use crate::say;
@@ -20,17 +21,35 @@ use plait_library::{Rows, Value};
 use plait_wire::mysql::literal;
 use plait_wire::mysql::split::{self, Splitter, Statement};
 use serde_json::json;
-use std::io::{IsTerminal, Write};
+use std::fs::File;
+use std::io::{BufRead, BufReader, IsTerminal};
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::time::Duration;
 
 const STATEMENT_MAX: Duration = Duration::from_secs(60);
 
 pub async fn run(ctx: &Ctx, args: &SqlArgs) -> Res<()> {
+    run_on(ctx, args, None).await
+}
+
+/// Runs the script in a file.
+pub(crate) async fn run_file(ctx: &Ctx, args: &SqlArgs, path: &Path) -> Res<()> {
+    let file = if path.is_dir() { Err(std::io::ErrorKind::IsADirectory.into()) } else { File::open(path) };
+    let file = file.map_err(|error| {
+        Fail::usage(format!("can't read '{}'", path.display()), error.to_string())
+            .next("correct the file's name; if it is a statement, put -e before it")
+    })?;
+    run_on(ctx, args, Some(file)).await
+}
+
+async fn run_on(ctx: &Ctx, args: &SqlArgs, file: Option<File>) -> Res<()> {
+    let is_typed = args.execute.is_none() && file.is_none() && std::io::stdin().is_terminal();
+    let _clock = if is_typed { None } else { ctx.say.clock() };
     let cluster = Cluster::load(&ctx.place)?;
     let view = talk::view(&ctx.place).await?;
     let block = cluster.block();
-    if args.execute.is_none() && std::io::stdin().is_terminal() && !ctx.say.json {
+    if is_typed && !ctx.say.json {
         let port = args.node.map_or(block.door(), |slot| block.sql(slot));
         let login = Login::told(&ctx.place)?;
         // The client replaces `\d` by the name of the current database.
@@ -58,8 +77,8 @@ pub async fn run(ctx: &Ctx, args: &SqlArgs) -> Res<()> {
     let policy = Policy::once(ctx.patience(STATEMENT_MAX));
     let clients = Login::told(&ctx.place)?.clients(block);
     let mut session = open(ctx, slot, &clients[slot.at()].with(policy)).await?;
-    match &args.execute {
-        Some(text) => {
+    match (&args.execute, file) {
+        (Some(text), _) => {
             let mut results = Vec::new();
             for statement in split::all(text.as_bytes()).map_err(unclear)? {
                 results.push(execute(ctx, &mut session, slot, statement, false).await?);
@@ -67,7 +86,9 @@ pub async fn run(ctx: &Ctx, args: &SqlArgs) -> Res<()> {
             show(ctx, slot, &results);
             Ok(())
         }
-        None => shell(ctx, session, slot, &prompt_name(args.node)).await,
+        (None, Some(file)) => script(ctx, session, slot, BufReader::new(file)).await,
+        (None, None) if is_typed => prompt::run(ctx, session, slot, &prompt_name(args.node)).await,
+        (None, None) => script(ctx, session, slot, std::io::stdin().lock()).await,
     }
 }
 
@@ -178,23 +199,13 @@ fn first_line(statement: &[u8]) -> String {
     }
 }
 
-async fn shell(ctx: &Ctx, mut session: Shell, slot: Slot, name: &str) -> Res<()> {
-    let prompt = std::io::stdin().is_terminal();
-    let (mut input, mut splitter) = (input::Lines::new(std::io::stdin().lock()), Splitter::default());
-    loop {
-        if prompt {
-            eprint!("{}", if splitter.is_inside() { "  -> ".into() } else { format!("{name}> ") });
-            let _ = std::io::stderr().flush();
-        }
-        let Some(line) = input.next()? else { break };
+async fn script(ctx: &Ctx, mut session: Shell, slot: Slot, input: impl BufRead) -> Res<()> {
+    let (mut input, mut splitter) = (input::Lines::new(input), Splitter::default());
+    while let Some(line) = input.next()? {
         let mut statements = Vec::new();
         let split = splitter.line(line, &mut statements);
         for statement in statements {
-            match execute(ctx, &mut session, slot, statement, input.is_decoded()).await {
-                Ok(results) => show(ctx, slot, &[results]),
-                Err(fail) if prompt && !session.gone() => ctx.say.failed(&fail),
-                Err(fail) => return Err(fail),
-            }
+            show(ctx, slot, &[execute(ctx, &mut session, slot, statement, input.is_decoded()).await?]);
         }
         split.map_err(unclear)?;
     }

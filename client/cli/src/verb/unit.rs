@@ -17,7 +17,7 @@ pub struct UnitArgs {
     no_wait: bool,
 }
 
-pub(crate) fn deed(word: &str) -> Result<Deed, serde_json::Error> {
+fn deed(word: &str) -> Result<Deed, serde_json::Error> {
     serde_json::from_value(word.into())
 }
 
@@ -37,7 +37,7 @@ pub async fn run(ctx: &Ctx, args: &UnitArgs) -> Res<()> {
     let (verb, hint) = match deed {
         Deed::Kill => ("kill", until("stays down", "start")),
         Deed::Stop => ("stop", until("stays down", "start")),
-        Deed::Pause => ("pause", until("is frozen", "resume")),
+        Deed::Pause => ("pause", until("stays so", "resume")),
         Deed::Resume => ("resume", String::new()),
         Deed::Start => ("start", String::new()),
     };

@@ -40,7 +40,7 @@ impl<R: BufRead> Lines<R> {
                 Err(Fail::new(Code::Invalid, "the rest of the script is not run", why)
                     .next("save the file as UTF-8"))
             }
-            Err(error) => Err(Fail::unfit("can't read standard input", error.to_string())),
+            Err(error) => Err(Fail::unfit("can't read the script", error.to_string())),
         }
     }
 

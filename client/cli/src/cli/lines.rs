@@ -1,0 +1,69 @@
+//! Runs the commands that one typed line stands for, and makes one result and one exit code of them.
+
+use super::typed::{self, Words};
+use super::{Cli, Verb, complete, finish, help, parse_words, refuse, run};
+use crate::say;
+use clap::Command;
+use plait_control::fail::{Fail, Res};
+use plait_control::ops::status;
+use plait_control::slot::Slot;
+use plait_control::supervise::talk;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+/// One command of the strict grammar.
+pub(super) struct Line {
+    pub cli: Cli,
+    pub words: Words,
+    /// The file that `sql` reads in place of standard input.
+    pub script: Option<PathBuf>,
+}
+
+pub(super) fn main() -> Result<ExitCode, ExitCode> {
+    let (words, grammar): (Words, _) = (std::env::args_os().collect(), help::grammar());
+    // Any leader will do to check the line, and to learn which cluster it means.
+    let (mut lines, names_a_role) = parse(&words, &grammar, Slot::ALL[0])?;
+    let say = lines[0].cli.global.say();
+    if names_a_role {
+        let leader = complete(leader(lines.swap_remove(0).cli)).map_err(|fail| finish(say, Err(fail)))?;
+        lines = parse(&words, &grammar, leader)?.0;
+    }
+    if lines.len() == 1 {
+        return Ok(finish(say, run(lines.swap_remove(0), say)));
+    }
+    let (mut results, mut code) = (Vec::new(), ExitCode::SUCCESS);
+    for line in lines {
+        // A node that did not start is not waited for.
+        if code != ExitCode::SUCCESS && matches!(line.cli.verb, Verb::Wait { .. }) {
+            break;
+        }
+        match run(line, say.as_part()) {
+            Ok(_) => results.push(say::last_result()),
+            Err(fail) => {
+                say.as_part().failed(&fail);
+                results.push(fail.json());
+                code = ExitCode::from(fail.code as u8);
+            }
+        }
+    }
+    let verb = typed::verb(&words, &grammar).map_or("", |(_, verb)| verb.get_name());
+    say.result(verb, serde_json::json!({ "results": results }), String::new);
+    Ok(code)
+}
+
+/// Parses all commands before any of them runs. The flag is true if they depend on `leader`.
+fn parse(words: &Words, grammar: &Command, leader: Slot) -> Result<(Vec<Line>, bool), ExitCode> {
+    let meant = typed::read(words, grammar, leader).map_err(|fail| refuse(&fail))?;
+    let line =
+        |words: Words| Ok(Line { cli: parse_words(grammar, &words)?, words, script: meant.script.clone() });
+    Ok((meant.lines.into_iter().map(line).collect::<Result<_, ExitCode>>()?, meant.names_a_role))
+}
+
+async fn leader(cli: Cli) -> Res<Slot> {
+    let ctx = cli.global.ctx()?;
+    talk::view(&ctx.place).await?;
+    status::leader(&ctx.place).await.ok_or_else(|| {
+        Fail::state("no node leads now", "an election is under way, or no two nodes reach each other")
+            .next(format!("see the nodes, and name one of them: {}", ctx.command("status")))
+    })
+}

@@ -1,0 +1,227 @@
+//! Turns what people type into command lines of the strict grammar: `kill leader`, `kill n1 n2`, `sql dump.sql`, `lab 1`.
+//!
+//! Invariant: a line that the strict grammar understands keeps its meaning. Words that are not recognised here stay as
+//! they are, so that the parser reports them.
+
+use clap::Command;
+use plait_control::fail::{Fail, Res};
+use plait_control::slot::Slot;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+pub(super) type Words = Vec<OsString>;
+
+#[derive(Debug)]
+pub(super) struct Meant {
+    /// The commands to run, in order. There is at least one, and each begins with the program's name.
+    pub lines: Vec<Words>,
+    /// The file that `sql` reads in place of standard input.
+    pub script: Option<PathBuf>,
+    /// True if the lines depend on which node leads.
+    pub names_a_role: bool,
+}
+
+/// Positions of the words after `from` that are neither options nor the values of options.
+pub(super) fn operands(words: &[OsString], from: usize, commands: &[&Command]) -> Vec<usize> {
+    let takes_value = |word: &str| {
+        let mut options = commands.iter().flat_map(|command| command.get_arguments());
+        options.any(|option| {
+            let is_long = word.strip_prefix("--").is_some_and(|long| option.get_long() == Some(long));
+            let is_short = !word.starts_with("--") && word.chars().last() == option.get_short();
+            (is_long || is_short) && option.get_action().takes_values()
+        })
+    };
+    let (mut found, mut rest) = (Vec::new(), from + 1..words.len());
+    while let Some(at) = rest.next() {
+        match &*words[at].to_string_lossy() {
+            "--" => found.extend(&mut rest),
+            word if !word.starts_with('-') => found.push(at),
+            word if takes_value(word) => drop(rest.next()),
+            _ => {}
+        }
+    }
+    found
+}
+
+/// The name of the command in a line, and its position.
+pub(super) fn verb<'a>(words: &[OsString], grammar: &'a Command) -> Option<(usize, &'a Command)> {
+    let at = *operands(words, 0, &[grammar]).first()?;
+    Some((at, grammar.find_subcommand(&words[at])?))
+}
+
+/// Reads a command line, given that `leader` leads.
+pub(super) fn read(words: &[OsString], grammar: &Command, leader: Slot) -> Res<Meant> {
+    let mut words = words.to_vec();
+    let Some((verb_at, command)) = verb(&words, grammar) else {
+        return Ok(Meant { lines: vec![words], script: None, names_a_role: false });
+    };
+    let (name, operands) = (command.get_name(), operands(&words, verb_at, &[grammar, command]));
+    words[verb_at] = name.into();
+    let (mut names_a_role, mut script) = (false, None);
+    let has_nodes = match name {
+        "kill" | "start" | "stop" | "pause" | "resume" | "power-off" => operands.len(),
+        "cut" | "slow" | "drop" | "throttle" | "clock" | "sql" | "logs" | "events" | "wait" => 1,
+        _ => 0,
+    };
+    for at in operands.iter().take(has_nodes) {
+        if let Some(named) = words[*at].to_str().and_then(|word| without_roles(word, leader)) {
+            (words[*at], names_a_role) = (named.into(), true);
+        }
+    }
+    let texts: Vec<String> = operands.iter().map(|at| words[*at].to_string_lossy().into_owned()).collect();
+    match (name, &texts[..]) {
+        ("kill" | "start" | "stop" | "pause" | "resume" | "power-off", [_, ..]) => {
+            let lines = for_each_target(&words, verb_at, &operands, &texts)?;
+            return Ok(Meant { lines, script, names_a_role });
+        }
+        // This is not read as all links of the node, because the shell also leaves it of `n1>n3` without quotes.
+        ("cut" | "slow" | "drop" | "throttle", [node]) => {
+            if let Ok(slot) = node.parse::<Slot>() {
+                let why =
+                    "a link has two ends, and the shell takes | and > away unless they are between quotes";
+                return Err(Fail::usage(format!("'{node}' is not a link"), why)
+                    .next(format!("all links of {slot}: {slot}-{}", listed(slot.others())))
+                    .next("all links of the leader: leader-followers")
+                    .next("one way only: 'n1>n3'"));
+            }
+        }
+        ("wipe", [_, _, ..]) => words = with_operand(&words, &operands, &texts.join(",")),
+        ("env", [word, ..])
+            if grammar
+                .find_subcommand("environment")
+                .is_some_and(|it| it.find_subcommand(word).is_some()) =>
+        {
+            words[verb_at] = "environment".into();
+        }
+        ("lab", [lab]) if command.find_subcommand(lab).is_none() && is_lab(lab) => {
+            words.insert(operands[0], "start".into());
+        }
+        ("sql", [first, ..]) => {
+            let nodes = usize::from(first.parse::<Slot>().is_ok());
+            script = statements(&mut words, &operands[nodes..])?;
+        }
+        _ => {}
+    }
+    Ok(Meant { lines: vec![words], script, names_a_role })
+}
+
+fn listed(nodes: impl Iterator<Item = Slot>) -> String {
+    nodes.map(|node| node.to_string()).collect::<Vec<_>>().join(",")
+}
+
+/// Replaces the roles in a node, a unit, a list or a link by nodes. `None` if the word names no role.
+fn without_roles(word: &str, leader: Slot) -> Option<String> {
+    const SIGNS: [char; 5] = [',', '|', '>', '-', '/'];
+    // These may be statements or files of `sql`.
+    if word.contains([' ', '.']) {
+        return None;
+    }
+    let named: String = word
+        .split_inclusive(SIGNS)
+        .map(|piece| {
+            let name = piece.trim_end_matches(SIGNS);
+            let nodes = match name {
+                "leader" => leader.to_string(),
+                "follower" => listed(leader.others().take(1)),
+                "followers" => listed(leader.others()),
+                _ => name.to_owned(),
+            };
+            nodes + &piece[name.len()..]
+        })
+        .collect();
+    (named != word).then_some(named)
+}
+
+/// The line with `operand` in place of all its operands.
+fn with_operand(words: &[OsString], operands: &[usize], operand: &str) -> Words {
+    let kept = words.iter().enumerate().filter(|(at, _)| !operands[1..].contains(at));
+    kept.map(|(at, word)| if at == operands[0] { operand.into() } else { word.clone() }).collect()
+}
+
+/// One line for each node or unit that is named.
+fn for_each_target(
+    words: &[OsString],
+    verb_at: usize,
+    operands: &[usize],
+    texts: &[String],
+) -> Res<Vec<Words>> {
+    let is_power = words[verb_at] == "power-off";
+    let mut targets: Vec<String> = Vec::new();
+    for name in texts.iter().flat_map(|text| text.split(',')) {
+        let named = match name.parse::<Slot>() {
+            Ok(node) => vec![node.to_string()],
+            Err(_) if is_power && texts == [name] => vec![name.to_owned()],
+            // The parser takes any word for `power-off`, and no node may lose power before the mistake is seen.
+            Err(fail) if is_power => return Err(fail),
+            Err(_) if name == "all" => Slot::ALL.map(|node| node.to_string()).to_vec(),
+            Err(_) => vec![name.to_owned()],
+        };
+        for target in named {
+            if !targets.contains(&target) {
+                targets.push(target);
+            }
+        }
+    }
+    // A node serves only with a majority. So all are started before the first one is waited for.
+    let starts_together =
+        words[verb_at] == "start" && !words.iter().any(|it| it == "--no-wait" || it == "--refill");
+    let last_node = targets.iter().rposition(|target| target.parse::<Slot>().is_ok());
+    let (mut lines, mut waits) = (Vec::new(), Vec::new());
+    for (at, target) in targets.iter().enumerate() {
+        let mut line = with_operand(words, operands, target);
+        if !is_power && plait_site::is_unit_name(target) {
+            line.insert(verb_at, "unit".into());
+        } else if starts_together && Some(at) < last_node {
+            let mut wait = line.clone();
+            wait[verb_at] = "wait".into();
+            waits.push(wait);
+            line.insert(verb_at + 1, "--no-wait".into());
+        }
+        lines.push(line);
+    }
+    lines.extend(waits);
+    Ok(lines)
+}
+
+fn is_lab(word: &str) -> bool {
+    word.starts_with(|c: char| c.is_ascii_digit())
+        || word.contains('/')
+        || plait_labs::find(word, None).is_ok()
+}
+
+/// Reads the operands of `sql` that follow its node: statements become the value of `-e`, and a file is returned.
+fn statements(words: &mut Words, operands: &[usize]) -> Res<Option<PathBuf>> {
+    let advised = |fail: Fail| {
+        fail.next("run statements: plait sql n2 \"SELECT 1\"").next("run a file: plait sql dump.sql")
+    };
+    let at = match operands {
+        [] => return Ok(None),
+        [at] => *at,
+        _ => {
+            let why = "it takes a node, and then one file or one text between quotes";
+            return Err(advised(Fail::usage("`plait sql` has too many words", why)));
+        }
+    };
+    if words
+        .iter()
+        .any(|word| word.to_str().is_some_and(|it| it.starts_with("-e") || it.starts_with("--execute")))
+    {
+        return Ok(None);
+    }
+    let text = words[at].to_string_lossy().into_owned();
+    let is_one_word = !text.contains(|c: char| c.is_whitespace() || c == ';');
+    let is_path = is_one_word && text.contains(['.', '/']);
+    if Path::new(&words[at]).is_file() || is_path {
+        return Ok(Some(words.remove(at).into()));
+    }
+    if is_one_word {
+        return Err(advised(Fail::usage(
+            format!("there is no node or file '{text}'"),
+            "a cluster has the nodes n1, n2 and n3",
+        )));
+    }
+    let mut option = OsString::from("--execute=");
+    option.push(words.remove(at));
+    words.insert(words.iter().position(|word| word == "--").unwrap_or(at), option);
+    Ok(None)
+}

@@ -1,0 +1,70 @@
+//! Checks that docs/commands.md says what the programs' help says. `PLAIT_GOLDEN=write` rewrites the page.
+
+use plait_tests::cluster::{binary, run};
+use plait_tests::tree::root;
+use std::process::Command;
+use std::time::Duration;
+
+const HEAD: &str = "# Commands
+
+This page is generated from the help of the programs. `plait help COMMAND` shows the same, and explains the values.
+
+A fault has one name. These other names work too: `freeze` for `pause`, `wake` for `resume`, `unplug` and `crash` for
+`power-off`, `partition` for `cut`, and `lossy` for `drop`.
+
+The commands for faults (except `wipe`), and `start`, `sql`, `logs`, `events` and `wait`, take `leader` or `follower` in
+place of a node. `follower` is the first of the two other nodes, and `followers` means both.
+
+`kill`, `stop`, `pause`, `resume`, `start` and `power-off` take several nodes, and go on if one of them is refused. With
+`--json` they then print one document, whose list `results` has an entry for each step.
+";
+
+/// The commands that a help text lists under any heading, each with its line.
+pub fn listed(help: &str) -> impl Iterator<Item = (&str, &str)> {
+    let lists = help.split("\n\n").filter(|part| part.lines().next().is_some_and(|head| head.ends_with(':')));
+    let lines = lists.flat_map(str::lines).filter_map(|line| line.strip_prefix("  "));
+    let lines = lines.filter(|line| line.starts_with(|c: char| c.is_ascii_lowercase()));
+    lines.filter_map(|line| Some((line.split(' ').next()?, line)))
+}
+
+/// The other names that a line of help gives to its command or option.
+pub fn aliases(line: &str) -> impl Iterator<Item = &str> {
+    let rest = line.split_once("[alias: ").or_else(|| line.split_once("[aliases: "));
+    rest.and_then(|(_, rest)| rest.split(']').next()).into_iter().flat_map(|names| names.split(", "))
+}
+
+/// Adds the section of a command, and those of its subcommands.
+fn describe(words: &[&str], page: &mut String) {
+    let mut plait = Command::new(binary("plait"));
+    plait.args(words).arg("-h").env_clear().env("PLAIT_HOME", "/");
+    let help = run(&mut plait, Duration::from_secs(30)).ok().out;
+    let help = help.replace("Usage: plait-", "Usage: plait ");
+    let (about, rest) = help.split_once("\n\n").expect("a summary and a usage");
+    let is_common =
+        |line: &&str| ["-h, --help", "help  ", "--json "].iter().any(|it| line.trim_start().starts_with(it));
+    let parts = rest.split("\n\n").filter(|part| words.is_empty() || !part.starts_with("Global options:"));
+    let parts =
+        parts.map(|part| part.lines().filter(|line| words.is_empty() || !is_common(line)).map(str::trim_end));
+    let parts = parts.map(|lines| lines.collect::<Vec<_>>().join("\n")).filter(|part| !part.ends_with(':'));
+    let (level, name) = ("#".repeat(words.len().max(1) + 1), [&["plait"], words].concat().join(" "));
+    *page +=
+        &format!("\n{level} {name}\n\n```text\n{about}\n\n{}\n```\n", parts.collect::<Vec<_>>().join("\n\n"));
+    for (name, _) in listed(&help).filter(|(name, _)| *name != "help") {
+        describe(&[words, &[name]].concat(), page);
+    }
+}
+
+#[test]
+fn the_reference_is_up_to_date() {
+    let (mut page, path) = (HEAD.to_owned(), root().join("docs/commands.md"));
+    describe(&[], &mut page);
+    assert!(page.contains("## plait backup restore\n") && page.contains("## plait chaos hunt\n"), "{page}");
+    if std::env::var_os("PLAIT_GOLDEN").is_some_and(|mode| mode == "write") {
+        std::fs::write(&path, &page).expect("the page can be written");
+    }
+    if std::fs::read_to_string(&path).ok().as_ref() != Some(&page) {
+        let fresh = std::env::temp_dir().join("plait-commands.md");
+        std::fs::write(&fresh, page).expect("a temporary file can be written");
+        panic!("docs/commands.md differs from {}; rewrite it with PLAIT_GOLDEN=write", fresh.display());
+    }
+}
