@@ -65,7 +65,13 @@ fn sit(learner: &Learner, id: &str) {
     learner.plait(&["lab", "solve", "--mistake"]).ok();
     let refused = learner.check(1, &format!("{id}, after its wrong solution"));
     assert!(refused["ending"].is_null() && refused["explanation"].is_null(), "{refused}");
-    learner.plait(&["lab", "solve"]).ok();
+    let solved = learner.plait(&["lab", "solve"]).ok();
+    if id == "20-no-spare" {
+        assert!(
+            solved.out.contains("finish the rotation: plait rotate") && !solved.out.contains("plait down"),
+            "{solved}"
+        );
+    }
     let passed = learner.check(0, id);
     let ending = passed["ending"].as_str().expect("an ending");
     let figures = passed["figures"].as_object().expect("figures");

@@ -99,6 +99,9 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
                 ctx.command("heal")
             ));
         }
+        if plait_control::ops::rotate::is_unfinished(&ctx.place) {
+            return text + &format!("  next    finish the rotation: {}", ctx.command("rotate"));
+        }
         text.push_str(&format!(
             "  next    {}    {}    plait lab ls    {}",
             ctx.command("status"),

@@ -83,6 +83,11 @@ pub(super) fn forget(place: &Place) -> Res<()> {
     }
 }
 
+/// True if a rotation has begun and has not finished.
+pub fn is_unfinished(place: &Place) -> bool {
+    Progress::of(place).is_ok_and(|progress| progress.is_some())
+}
+
 pub(super) fn finding(ctx: &Context) -> Option<Finding> {
     let done = match Progress::of(&ctx.place) {
         Ok(progress) => progress?.done.len(),

@@ -354,9 +354,7 @@ async fn resume(
     let asked = args.set.iter().any(|flag| !flag.starts_with("nodes=")) || args.timing_scale.is_some();
     // Lists only keys in the current settings, so a value from an earlier `--set` is not reported as changed.
     let edited = list(&mut changes.iter().filter(|change| settings.iter().any(|s| s.key == change.key)));
-    if !asked && super::rotate::finding(ctx).is_some() {
-        ctx.note(&format!("a rotation has not finished; continue it: {}", ctx.command("rotate")));
-    } else if !asked && !edited.is_empty() {
+    if !asked && !edited.is_empty() && !super::rotate::is_unfinished(place) {
         ctx.note(&format!(
             "the nodes get these values at their next start: {edited}; to restart them: {}, then {}",
             ctx.command("down"),

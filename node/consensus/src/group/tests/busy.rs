@@ -157,9 +157,14 @@ fn a_slow_disk_makes_a_node_hand_over_at_most_once_a_minute() {
         table.slow.clear();
         table.pass(Duration::from_secs(rest));
         if table.leader() != slot(1) {
+            // With the other follower behind, only n1 can take over.
             let leader = table.leader();
-            let leader = table.nodes.get_mut(&leader).expect("it is up");
-            leader.hand_over_to(Some(slot(1)), plait_base::Index::ZERO, "a test");
+            let other = leader.others().find(|other| *other != slot(1)).expect("there are three");
+            table.kill(other);
+            table.propose(leader, "ahead");
+            table.pass(Duration::from_millis(100));
+            table.nodes.get_mut(&leader).expect("it is up").hand_over(plait_base::Index::ZERO, "a test");
+            table.start(other);
             table.pass(Duration::from_secs(1));
         }
         assert_eq!(table.leader(), slot(1));
