@@ -3,7 +3,8 @@
 use plait_tests::cluster::{Cluster, Ran, binary, run};
 use plait_tests::wait;
 use serde_json::Value;
-use std::process::Command;
+use std::io::{Read, Write};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 const LOAD_MAX: Duration = Duration::from_secs(120);
@@ -168,6 +169,8 @@ fn what_people_type_works() {
     assert_eq!(read.out.lines().last(), Some("42"), "{read}");
     assert!(cluster.plait(&["sql", "missing.sql"]).refused(2).err.contains("can't read 'missing.sql'"));
 
+    the_prompt_edits_lines(&cluster);
+
     cluster.plait(&["cut", "leader"]).refused(2);
     let leader = cluster.leader();
     assert_eq!(cluster.plait(&["kill", "leader", "--json"]).ok().json()["node"], format!("n{leader}"));
@@ -186,4 +189,38 @@ fn what_people_type_works() {
     let out = std::path::PathBuf::from(live.json()["workloads"][0]["out"].as_str().expect("a directory"));
     assert!(out.starts_with(cluster.dir().join("runs")) && out.join("report.html").exists(), "{live}");
     cluster.down();
+}
+
+/// Types into `plait sql` on a terminal, without the `mariadb` client: Up recalls a line, and Backspace changes it.
+fn the_prompt_edits_lines(cluster: &Cluster) {
+    let mut script = Command::new("timeout")
+        .args(["60", "script", "-qec", "PATH=/none \"$PLAIT\" sql --name t", "/dev/null"])
+        .envs([("PLAIT", &binary("plait")), ("PLAIT_HOME", &cluster.home)])
+        .envs([("TERM", "xterm"), ("SHELL", "/bin/sh")])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("script runs");
+    let (mut keys, mut screen) = (script.stdin.take().expect("piped"), script.stdout.take().expect("piped"));
+    for (typed, awaited) in [("", ""), ("SELECT 6 * 7;\r", "42"), ("\x1b[A\x7f1;\r", "426")] {
+        keys.write_all(typed.as_bytes()).expect("it reads");
+        let mut seen = String::new();
+        while !seen.split_once(awaited).is_some_and(|(_, rest)| rest.contains("front door> ")) {
+            let mut byte = [0];
+            screen.read_exact(&mut byte).unwrap_or_else(|_| panic!("no {awaited} and prompt in {seen:?}"));
+            seen.push(byte[0].into());
+        }
+    }
+    keys.write_all(b"exit\r").expect("it reads");
+    assert!(script.wait().expect("our own child").success());
+}
+
+#[test]
+fn a_hunt_counts_its_seeds() {
+    let words = ["hunt", "--seeds", "1..1000001", "--for", "3s", "--jobs", "1", "--json"];
+    let ran = run(Command::new(binary("plait-chaos")).args(words), LOAD_MAX);
+    assert!(
+        ran.err.contains(" of 1000000 seeds, 0 failed") && ran.json()["seeds"].as_u64() > Some(0),
+        "{ran}"
+    );
 }

@@ -35,10 +35,11 @@ pub(super) fn translate(entries: &mut Vec<Value>) -> Result<(), BadPlan> {
                     _ => HEALED.split(' ').any(|healed| healed == kind),
                 }
         };
-        let ended = faults.iter_mut().filter(ends).map(|fault| fault["until_ms"] = now.into()).count();
-        if ended == 0 {
+        let ended: Vec<&mut Value> = faults.iter_mut().filter(ends).collect();
+        if ended.is_empty() {
             return Err(bad(&format!("`{word}` ends nothing; list its fault before it, without `until_ms`")));
         }
+        ended.into_iter().for_each(|fault| fault["until_ms"] = now.into());
     }
     *entries = faults;
     Ok(())

@@ -27,7 +27,7 @@ pub(super) fn operands(words: &[OsString], from: usize, commands: &[&Command]) -
         let mut options = commands.iter().flat_map(|command| command.get_arguments());
         options.any(|option| {
             let is_long = word.strip_prefix("--").is_some_and(|long| option.get_long() == Some(long));
-            let is_short = !word.starts_with("--") && word.chars().last() == option.get_short();
+            let is_short = !word.starts_with("--") && word.chars().next_back() == option.get_short();
             (is_long || is_short) && option.get_action().takes_values()
         })
     };
