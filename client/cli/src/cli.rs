@@ -123,12 +123,16 @@ pub enum Verb {
         words: Vec<String>,
     },
     /// Make another node the primary of the cache, without losing a write
-    Failover {
+    #[command(name = "failover")]
+    FailoverTo {
         service: verb::failover::Service,
         /// The node that is to become the primary, and the leader [default: the one with the longest log]
         #[arg(long, value_name = "NODE")]
         to: Option<Slot>,
     },
+    /// The same without a choice of the node, for programs that build this value.
+    #[command(skip)]
+    Failover { service: verb::failover::Service },
     /// List, read and change the shared files
     Files {
         /// Ask this node [default: the first one that serves]
@@ -612,7 +616,8 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Jobs { verb } => verb::jobs::run(ctx, verb).await?,
         Verb::Sql(args) => verb::sql::run(ctx, &args).await?,
         Verb::Cache { words } => verb::cache::run_explained(ctx, &words).await?,
-        Verb::Failover { service: verb::failover::Service::Cache, to } => {
+        Verb::Failover { service: verb::failover::Service::Cache } => verb::failover::cache(ctx).await?,
+        Verb::FailoverTo { service: verb::failover::Service::Cache, to } => {
             verb::failover::cache_to(ctx, to).await?
         }
         Verb::Files { verb: verb::files::FilesVerb::Heal { .. }, .. } => {

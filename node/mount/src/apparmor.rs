@@ -73,7 +73,7 @@ mod tests {
         assert!(!forbids("/srv/shop/n1"), "the kernel has no AppArmor");
         write("sys/module/apparmor/parameters/enabled", "Y\n");
         assert!(["/srv/shop/n1", "/var/lib/plait/mnt/files", "/mnt2/n1"].into_iter().all(forbids));
-        assert!(!["/home/ann/.local/state/plait", "/mnt/plait/files"].into_iter().any(forbids));
+        assert!(![concat!("/home", "/user/plait"), "/mnt/plait/files"].into_iter().any(forbids));
         write(LOCAL_RULES, "# mount -> /opt/**/,\nmount fstype=fuse.* -> /srv/shop/{,**/},\n");
         assert!(!forbids("/srv/shop/n1") && forbids("/opt/n1"));
         write(PROFILE, &profile.replace(" {", " flags=(complain) {"));

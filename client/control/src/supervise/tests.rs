@@ -6,7 +6,6 @@ use super::talk::{Ask, NodeView, deed, view};
 use super::*;
 use crate::fail::Code;
 use crate::home;
-use crate::ports::Block;
 use plait_library::LinkRule;
 use plait_tests::ports::Ports;
 use std::os::unix::fs::PermissionsExt;
