@@ -149,7 +149,7 @@ fn answers_of_redis(contents: &Path, port: u16) -> Vec<String> {
 #[test]
 fn everything_comes_back_in_plait_in_mariadb_and_in_redis() {
     let needed = ["mariadb", "mariadbd", "mariadb-install-db", "redis-cli", "python3"];
-    let Some(home) = needed.into_iter().all(has).then(|| Home::up()).flatten() else { return };
+    let Some(home) = needed.into_iter().all(has).then(Home::up).flatten() else { return };
     let data =
         std::fs::File::open(concat!(env!("CARGO_MANIFEST_DIR"), "/it/backup/data.sql")).expect("it is there");
     run_on(data.into(), plait_sql(home.base, "plait", "plait").arg("shop"), LIMIT).ok();

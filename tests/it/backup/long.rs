@@ -169,7 +169,7 @@ fn a_kill_a_full_disk_and_damage_harm_neither_the_cluster_nor_an_older_backup() 
 
 #[test]
 fn backups_go_to_s3_and_survive_the_loss_of_its_server() {
-    let Some(home) = has("rclone").then(|| Home::up()).flatten() else { return };
+    let Some(home) = has("rclone").then(Home::up).flatten() else { return };
     let address = format!("127.0.0.1:{}", home.base + 99);
     std::fs::create_dir_all(home.dir.join("s3/bucket")).expect("a directory");
     let serve = || {
