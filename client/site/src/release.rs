@@ -149,7 +149,17 @@ impl Release {
         balancers(ctx, layout, SERVING_MAX, |row| row[0] != "alive" || is_steady(row)).await?;
         open_gate(&ctx.place)?;
         let opened = Instant::now();
-        unit::follow(ctx, &all).await.map(|()| opened)
+        unit::follow(ctx, &all).await?;
+        // The network may have checked a new balancer or a new point of the CDN before it listened.
+        let is_reached = async || {
+            let units = talk::units(&ctx.place).await?;
+            let seen = balance::seen(layout, &units).await;
+            let in_front =
+                units.iter().filter(|unit| unit.name.starts_with("lb") || unit.name.starts_with("cdn"));
+            let mut running = in_front.filter(|unit| unit.state == NodeState::Running);
+            Ok(running.all(|unit| seen.get(&unit.name).is_some_and(|it| it.is_up)))
+        };
+        ctx.until_true(SERVING_MAX, is_reached).await.map(|_| opened)
     }
 }
 

@@ -485,7 +485,8 @@ fn the_files_of_a_project_configure_its_site() {
     }
     let url = project.url("integration");
     let get = |path: &str, host: &str| fetch(&format!("{url}{path}"), &["-H", &format!("Host: {host}")]);
-    assert_eq!(get("only-1.css", "b2b.localhost").header("x-note"), "a \"b\" $c;");
+    let first = get("only-1.css", "b2b.localhost");
+    assert_eq!(first.header("x-note"), "a \"b\" $c;", "{}\n{}", first.head, first.body);
     assert_eq!((get("a.secret", "localhost").status, get("release", "localhost").status), (404, 404));
     assert_eq!(get("tea?a=1", "localhost").header("location"), format!("{url}category/tea?a=1"));
     assert_eq!(get("cart", "www.localhost").header("location"), format!("{url}cart"));
