@@ -1,16 +1,16 @@
-//! One HTTP GET over loopback, with a deadline and a bound on the answer.
+//! One HTTP request over loopback, with a deadline and a bound on the answer. It is never sent twice.
 
 use bytes::Bytes;
-use http_body_util::{BodyExt, Empty, Limited};
-use hyper::header::{CONNECTION, HOST};
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::header::{CONNECTION, CONTENT_TYPE, HOST, HeaderMap};
 use hyper_util::rt::TokioIo;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::net::TcpStream;
 
-/// Longest answer that is read, in bytes.
-const ANSWER_BYTES_MAX: usize = 4 << 20;
+const BODY_BYTES_MAX: usize = 64 << 20;
 
+/// A [`Page`] without its headers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Answer {
     pub status: u16,
@@ -18,21 +18,73 @@ pub struct Answer {
 }
 
 pub async fn get(address: SocketAddr, path: &str, deadline: Duration) -> Result<Answer, String> {
-    match tokio::time::timeout(deadline, fetch(address, path)).await {
-        Ok(answer) => answer.map_err(|e| format!("{address}: {e}")),
-        Err(_) => Err(format!("{address} did not answer within {} ms", deadline.as_millis())),
+    let page = Request::get(path).send(address, deadline).await.map_err(|e| format!("{address}: {e}"))?;
+    Ok(Answer { status: page.status, body: page.body })
+}
+
+#[derive(Debug, Default, Clone)]
+pub struct Request {
+    pub path: String,
+    pub headers: Vec<(&'static str, String)>,
+    /// The type and the text of a POST. `None` for a GET.
+    pub body: Option<(&'static str, String)>,
+}
+
+#[derive(Debug, Clone)]
+pub struct Page {
+    pub status: u16,
+    headers: HeaderMap,
+    pub body: String,
+}
+
+impl Page {
+    /// A header's value, which is empty if there is none.
+    pub fn header(&self, name: &str) -> &str {
+        self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
     }
 }
 
-async fn fetch(address: SocketAddr, path: &str) -> Result<Answer, Box<dyn std::error::Error + Send + Sync>> {
-    let request = hyper::Request::get(path).header(HOST, address.to_string()).header(CONNECTION, "close");
-    let request = request.body(Empty::<Bytes>::new())?;
-    let stream = TokioIo::new(TcpStream::connect(address).await?);
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await?;
-    let answer = async move {
-        let (head, body) = sender.send_request(request).await?.into_parts();
-        let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await?.to_bytes();
-        Ok(Answer { status: head.status.as_u16(), body: String::from_utf8_lossy(&body).into_owned() })
-    };
-    tokio::join!(answer, connection).0
+impl Request {
+    pub fn get(path: &str) -> Request {
+        Request { path: path.to_owned(), ..Request::default() }
+    }
+
+    pub fn form(path: &str, fields: &[(&str, &str)]) -> Request {
+        let text = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
+        Request { body: Some(("application/x-www-form-urlencoded", text)), ..Request::get(path) }
+    }
+
+    pub fn with(mut self, name: &'static str, value: impl ToString) -> Request {
+        self.headers.push((name, value.to_string()));
+        self
+    }
+
+    pub async fn send(self, address: SocketAddr, patience: Duration) -> Result<Page, String> {
+        match tokio::time::timeout(patience, self.exchange(address)).await {
+            Ok(page) => page.map_err(|e| e.to_string()),
+            Err(_) => Err(format!("no answer within {} s", patience.as_secs_f64())),
+        }
+    }
+
+    async fn exchange(self, address: SocketAddr) -> Result<Page, Box<dyn std::error::Error + Send + Sync>> {
+        let mut request = hyper::Request::builder().uri(self.path).header(CONNECTION, "close");
+        if !self.headers.iter().any(|(name, _)| *name == HOST) {
+            request = request.header(HOST, address.to_string());
+        }
+        request =
+            self.headers.into_iter().fold(request, |request, (name, value)| request.header(name, value));
+        let request = match self.body {
+            Some((kind, text)) => request.method("POST").header(CONTENT_TYPE, kind).body(Full::from(text)),
+            None => request.body(Full::<Bytes>::default()),
+        }?;
+        let stream = TokioIo::new(TcpStream::connect(address).await?);
+        let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await?;
+        let page = async move {
+            let (head, body) = sender.send_request(request).await?.into_parts();
+            let body = Limited::new(body, BODY_BYTES_MAX).collect().await?.to_bytes();
+            let body = String::from_utf8_lossy(&body).into_owned();
+            Ok(Page { status: head.status.as_u16(), headers: head.headers, body })
+        };
+        tokio::join!(page, connection).0
+    }
 }
