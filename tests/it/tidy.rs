@@ -40,6 +40,7 @@ const MAY_SEE: &[(&str, &[&str])] = &[
     // The host uses a node through the types of `replica` and `sql`. It must not use consensus directly.
     ("plait-host", &["plait-base", "plait-sql", "plait-replica", "plait-wire", "plait-proto", "plait-mount"]),
     ("plait-library", &["plait-proto", "plait-wire"]),
+    ("plait-supervisor", &["plait-library", "plait-load", "plait-proto", "plait-story", "plait-wire"]),
     // It needs `plait-mount` to remove mounts left by dead nodes.
     (
         "plait-control",
@@ -49,7 +50,7 @@ const MAY_SEE: &[(&str, &[&str])] = &[
             "plait-load",
             "plait-mount",
             "plait-proto",
-            "plait-story",
+            "plait-supervisor",
             "plait-wire",
         ],
     ),

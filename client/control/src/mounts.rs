@@ -2,17 +2,14 @@
 //!
 //! Only its owner can enter a cluster's directory. So programs of other users need the mounts in another place.
 
+use crate::cluster::{MOUNTS, Setting};
 use crate::fail::{Fail, Res};
 use crate::home::Place;
-use crate::setting::Setting;
 use crate::slot::Slot;
 use std::path::{Path, PathBuf};
 
-/// For a cluster, this key names the directory with the mounts of all nodes. For a node, it names its own mount.
-pub const KEY: &str = "files.directory";
-
 fn chosen(settings: &[Setting]) -> Option<&toml::Value> {
-    settings.iter().find(|setting| setting.key == KEY).map(|setting| &setting.value)
+    settings.iter().find(|setting| setting.key == MOUNTS).map(|setting| &setting.value)
 }
 
 /// The place for nodes that start with these settings.
@@ -24,10 +21,10 @@ pub fn next(place: &Place, settings: &[Setting]) -> PathBuf {
 pub fn check(settings: &[Setting]) -> Res<()> {
     match chosen(settings) {
         Some(value) if !value.as_str().is_some_and(|path| Path::new(path).is_absolute()) => Err(Fail::usage(
-            format!("`{KEY}` can't be {value}"),
+            format!("`{MOUNTS}` can't be {value}"),
             "it names the directory for the mounts of all nodes, with a path that begins with /",
         )
-        .next(format!("write the whole path: --set {KEY}=/srv/shop"))),
+        .next(format!("write the whole path: --set {MOUNTS}=/srv/shop"))),
         _ => Ok(()),
     }
 }
@@ -37,7 +34,7 @@ pub fn prepare(place: &Place, slots: &[Slot], settings: &[Setting]) -> Res<Vec<S
     let (before, next) = (place.mounts(), next(place, settings));
     let unfit = |error: plait_mount::Error| {
         Fail::unfit(format!("the files can't be mounted in {}", next.display()), error.to_string())
-            .next(format!("choose another directory: --set {KEY}=DIR"))
+            .next(format!("choose another directory: --set {MOUNTS}=DIR"))
     };
     let mut notes = Vec::new();
     for slot in slots {

@@ -1,11 +1,9 @@
-//! A node's program, if a rotation has given it another one than the `plait-node` beside `plait`.
-//!
-//! The choice is a file in the run directory, so it also holds for a restart after a crash, and for a new supervisor.
+//! Checks that a program of another release can run a node of this cluster.
+
+pub use plait_supervisor::release::{of, set};
 
 use crate::account::Account;
 use crate::fail::{Fail, Res};
-use crate::home::{self, Place};
-use crate::slot::Slot;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -14,23 +12,6 @@ use std::time::Duration;
 /// Other commands find a node's process by this name.
 const NAME: &str = "plait-node";
 const ANSWER_MAX: Duration = Duration::from_secs(20);
-
-fn file(place: &Place, slot: Slot) -> PathBuf {
-    place.run().join(format!("{slot}.program"))
-}
-
-pub fn of(place: &Place, slot: Slot) -> Option<PathBuf> {
-    serde_json::from_slice(&std::fs::read(file(place, slot)).ok()?).ok()
-}
-
-/// Sets the program for a node's next start. `None` is the usual one.
-pub fn set(place: &Place, slot: Slot, program: Option<&Path>) -> Res<()> {
-    let file = file(place, slot);
-    match program {
-        Some(program) => home::replace(&file, &serde_json::json!(program).to_string()),
-        None => home::remove(&file),
-    }
-}
 
 /// Finds the program at `path` or in that directory, and checks that it can join the nodes that have answered.
 pub async fn check(path: &Path, accounts: &[Account; 3]) -> Res<PathBuf> {

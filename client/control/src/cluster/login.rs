@@ -1,10 +1,9 @@
 //! The logins that the nodes accept, as their configuration has them.
 
-use super::{USERS, flatten};
+use super::{Origin, Setting, USERS, flatten};
 use crate::fail::{Fail, Res};
 use crate::home::Place;
 use crate::ports::{self, Block};
-use crate::setting::{Origin, Setting};
 use crate::slot::Slot;
 use plait_library::Client;
 use std::collections::BTreeMap;

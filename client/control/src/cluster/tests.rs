@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::fail::Code;
+use crate::home;
 
 fn key(name: &str) -> Key {
     Key { key: name.into(), default: "1".into(), about: String::new() }
@@ -14,7 +15,7 @@ fn keys() -> Vec<Key> {
 }
 
 fn cluster(more: &str) -> Cluster {
-    let mut text = Cluster::new(13300).expect("randomness").text;
+    let mut text = Cluster::new(13300).expect("randomness").text().to_owned();
     text.push_str(more);
     Cluster::parse(&text).expect("it is well formed")
 }
@@ -29,7 +30,7 @@ fn a_new_cluster_reads_back_and_keeps_its_comments() {
     cluster.save(&place).expect("it can be written");
     let again = Cluster::load(&place).expect("it reads back");
     assert_eq!((again.born, again.base, &again.id), (true, 13400, &cluster.id));
-    assert!(again.text.contains("# mine") && again.text.contains("timing_scale = 4"));
+    assert!(again.text().contains("# mine") && again.text().contains("timing_scale = 4"));
     assert_ne!(again.id, Cluster::new(13300).expect("randomness").id, "each cluster has an id of its own");
     std::fs::remove_dir_all(dir).expect("it is ours");
 }
@@ -55,14 +56,14 @@ fn a_user_that_was_set_once_stays_set() {
         let flags = ["sql.users.ann=0123 #\"".to_owned(), "timing_scale=2".to_owned()];
         let told = settings(&first, &keys(), &flags, &|_| None).expect("all known");
         first.keep_users(&told);
-        let again = Cluster::parse(&first.text).expect("it is well formed");
+        let again = Cluster::parse(first.text()).expect("it is well formed");
         assert_eq!(again.rest, first.rest);
         let told = settings(&again, &keys(), &[], &|_| None).expect("all known");
         let find = |key: &str| told.iter().find(|s| s.key == key).and_then(|s| s.value.as_str());
         assert_eq!(find("sql.users.ann"), Some("0123 #\""));
         assert_eq!(find("sql.users.bob").is_some(), more.contains("bob"));
         assert!(!again.rest.contains_key("timing_scale"), "any other flag is for one start");
-        assert!(again.text.contains("# A cluster of Plait."), "comments stay");
+        assert!(again.text().contains("# A cluster of Plait."), "comments stay");
     }
 }
 
@@ -79,7 +80,7 @@ fn a_misspelt_key_is_refused_with_the_nearest() {
 
 #[test]
 fn an_unknown_format_is_refused_as_a_wrong_state() {
-    let text = cluster("").text.replace("format = 1", "format = 9");
+    let text = cluster("").text().replace("format = 1", "format = 9");
     assert_eq!(Cluster::parse(&text).expect_err("unknown").code, Code::WrongState);
 }
 
@@ -116,7 +117,7 @@ fn two_empty_nodes_are_refused_and_one_is_not() {
 
 #[test]
 fn a_kept_setting_replaces_its_line_in_any_spelling() {
-    let head = Cluster::new(13300).expect("a cluster").text;
+    let head = Cluster::new(13300).expect("a cluster").text().to_owned();
     let key = "host.inbox_max";
     for (line, kept) in [
         ("", "\"host.inbox_max\" = 9\n"),
@@ -128,6 +129,6 @@ fn a_kept_setting_replaces_its_line_in_any_spelling() {
     ] {
         let mut cluster = Cluster::parse(&format!("{head}{line}")).expect("it is valid");
         cluster.keep(&[Setting { key: key.into(), value: 9.into(), origin: Origin::Flag }]);
-        assert_eq!(cluster.text, format!("{head}{kept}"));
+        assert_eq!(cluster.text(), format!("{head}{kept}"));
     }
 }

@@ -4,6 +4,7 @@
 
 use crate::account::Account;
 use crate::context::Context;
+pub use crate::fail::Finding;
 use crate::home;
 use crate::slot::Slot;
 use crate::text::{self, counted};
@@ -16,17 +17,6 @@ const FREE_BYTES_MIN: u64 = 16 << 20;
 const MEMORY_WARNING_PERCENT: u64 = 80;
 /// Number of lost files that a finding names. `plait files heal` lists more.
 const NAMED_MAX: usize = 5;
-
-/// Something that an operator should know.
-#[derive(Debug, Clone, Serialize)]
-pub struct Finding {
-    /// `memory`, `cache`, `files`, `disk` or `rotation`.
-    pub about: &'static str,
-    /// True if data is lost or requests fail; false if the cluster mends it by itself.
-    pub serious: bool,
-    pub found: String,
-    pub next: Option<String>,
-}
 
 /// The files whose contents no node has.
 #[derive(Debug, Default, Clone, Serialize)]

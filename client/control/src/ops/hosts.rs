@@ -9,7 +9,7 @@ use crate::fail::{Code, Fail, Res};
 use crate::ports::Block;
 use crate::slot::Slot;
 use crate::text::quoted;
-use crate::{home, keys, mounts};
+use crate::{home, keys};
 use plait_proto::{doors, local};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -180,7 +180,7 @@ impl Plan<'_> {
         let mut put = |key: &str, text: String| all.push((key.to_owned(), text.into()));
         put("cluster", self.cluster.id.clone());
         put("data_dir", self.path("node/data"));
-        put(mounts::KEY, self.path("mnt/files"));
+        put(crate::cluster::MOUNTS, self.path("mnt/files"));
         put("listen.peers", format!("https://{any}:{}", self.peer_port(slot)));
         put("listen.admin", format!("{}{}", local::SCHEME, self.path("node/admin.sock")));
         for door in doors::served() {

@@ -6,9 +6,8 @@
 use super::{Note, Stored, Undo};
 use crate::cluster::Cluster;
 use crate::context::Context;
-use crate::fail::{Fail, Res};
+use crate::fail::{Fail, Finding, Res};
 use crate::home::{self, Place};
-use crate::ops::findings::Finding;
 use crate::process::Process;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -155,7 +154,7 @@ pub fn set_note<N: Note>(place: &Place, note: Option<&N>) -> Res<()> {
 }
 
 /// Removes the journal of a cluster that was wiped, unless an operation has something to undo.
-pub(crate) fn remove(place: &Place) -> Res<()> {
+pub fn remove(place: &Place) -> Res<()> {
     if Journal::of(place)
         .is_ok_and(|journal| journal.running.is_some_and(|running| !running.undos.is_empty()))
     {
@@ -170,13 +169,13 @@ pub fn is_busy(place: &Place) -> bool {
 }
 
 /// A failure as a finding of `plait status`.
-pub(crate) fn finding_of(about: &'static str, fail: Fail) -> Finding {
+pub fn finding_of(about: &'static str, fail: Fail) -> Finding {
     let found = format!("{}: {}.", fail.what, fail.why.lines().next().unwrap_or_default());
     Finding { about, serious: true, found, next: fail.next.into_iter().next() }
 }
 
 /// A damaged journal, or a killed operation that is not undone.
-pub(crate) fn finding(ctx: &Context) -> Option<Finding> {
+pub fn finding(ctx: &Context) -> Option<Finding> {
     match Journal::of(&ctx.place) {
         Err(fail) | Ok(Journal { not_undone: Some(fail), .. }) => Some(finding_of("operation", fail)),
         Ok(journal) => {

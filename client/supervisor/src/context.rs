@@ -122,11 +122,12 @@ impl Context {
     }
 
     /// The same context for tidying up. Only a further cancellation reaches it.
-    pub(crate) fn after_cancellation(&self) -> Context {
+    pub fn after_cancellation(&self) -> Context {
         Context { ignored: *self.cancellations.borrow(), ..self.clone() }
     }
 
-    pub(crate) fn interruption() -> Fail {
+    /// The error of work that was cancelled.
+    pub fn interruption() -> Fail {
         Fail::new(Code::Interrupted, "the command was interrupted", "Ctrl-C or another signal came")
             .next("run it again")
     }
@@ -144,7 +145,7 @@ impl Context {
     }
 
     /// Does `work`. Meanwhile Ctrl-C, SIGTERM and SIGHUP cancel this context.
-    pub(crate) async fn cancelled_by_signals<T>(&self, work: impl Future<Output = Res<T>>) -> Res<T> {
+    pub async fn cancelled_by_signals<T>(&self, work: impl Future<Output = Res<T>>) -> Res<T> {
         let listen = |kind| signal(kind).map_err(|e| Fail::unfit("can't listen for signals", e.to_string()));
         let [int, term, hup] =
             [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()].map(listen);

@@ -279,7 +279,7 @@ pub fn run(place: Place, birth: Birth) -> Res<()> {
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|e| Fail::unfit("can't start the supervisor", e.to_string()))?;
-    let program = crate::cluster::sibling("plait-node")?;
+    let program = crate::programs::sibling("plait-node")?;
     tokio::task::LocalSet::new()
         .block_on(&runtime, serve(place, program, std::env::current_exe().ok(), birth))
 }

@@ -148,6 +148,17 @@ pub fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
         .map(|(_, candidate)| candidate)
 }
 
+/// Something that an operator should know.
+#[derive(Debug, Clone, Serialize)]
+pub struct Finding {
+    /// `memory`, `cache`, `files`, `disk` or `rotation`.
+    pub about: &'static str,
+    /// True if data is lost or requests fail; false if the cluster mends it by itself.
+    pub serious: bool,
+    pub found: String,
+    pub next: Option<String>,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -228,7 +228,7 @@ pub fn close(path: &Path, except: &Path) -> Res<()> {
     close_except(path, &[except])
 }
 
-pub(crate) fn close_except(path: &Path, except: &[&Path]) -> Res<()> {
+pub fn close_except(path: &Path, except: &[&Path]) -> Res<()> {
     if except.contains(&path) {
         return Ok(());
     }
