@@ -55,7 +55,7 @@ fuzz *words:
 doc:
     cargo doc --no-deps --workspace --open
 
-# Generate proto/src/gen again after a change in proto/proto
+# Generate the code of all .proto files again, in proto/ and vendor/
 proto:
     cargo run --manifest-path proto/gen/Cargo.toml --target-dir target/proto-gen
 

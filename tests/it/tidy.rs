@@ -184,7 +184,8 @@ fn none(rule: &str, found: Vec<String>) {
 }
 
 fn manifests() -> Vec<(String, toml::Table)> {
-    let manifests = sources().into_iter().filter(|source| source.path.ends_with("Cargo.toml"));
+    let manifests =
+        sources().into_iter().filter(|source| source.path.ends_with("Cargo.toml") && !source.is_generated());
     manifests.map(|source| (source.path, source.text.parse().expect("a manifest is TOML"))).collect()
 }
 
@@ -269,9 +270,9 @@ fn pure_rooms_are_pure() {
 
 #[test]
 fn raft_stays_inside_consensus() {
-    let outside = |s: &&Source| {
-        s.is_rust() && !s.path.starts_with("node/consensus/") && !s.path.starts_with("tests/it/tidy")
-    };
+    let may =
+        |path: &str| ["node/consensus/", "proto/gen/", "tests/it/tidy"].iter().any(|p| path.starts_with(p));
+    let outside = |s: &&Source| s.is_rust() && !s.is_generated() && !may(&s.path);
     let mut found = Vec::new();
     for source in sources().iter().filter(outside) {
         for (number, line) in source.lines() {
@@ -283,7 +284,7 @@ fn raft_stays_inside_consensus() {
             }
         }
     }
-    for (path, manifest) in manifests().into_iter().filter(|(path, _)| path != "node/consensus/Cargo.toml") {
+    for (path, manifest) in manifests().into_iter().filter(|(path, _)| !may(path)) {
         let raft =
             names(&manifest, "dependencies").into_iter().filter(|name| name == "raft" || name == "protobuf");
         found.extend(raft.map(|name| format!("{path}: {name}")));

@@ -21,9 +21,11 @@ impl Source {
         self.path.ends_with(".rs")
     }
 
-    /// True for generated files. Style rules do not apply to them.
+    /// True for generated files and for copies of other people's code. Style rules do not apply to them.
     pub fn is_generated(&self) -> bool {
-        self.path.starts_with("proto/src/gen/") || self.path.ends_with("Cargo.lock")
+        self.path.starts_with("proto/src/gen/")
+            || self.path.starts_with("vendor/")
+            || self.path.ends_with("Cargo.lock")
     }
 
     /// True for code that is not part of a node: tests and examples.

@@ -1,7 +1,10 @@
-//! Writes `proto/src/gen` from `proto/proto`. With `--check`, only reports whether the two agree.
+//! Writes `proto/src/gen` from `proto/proto`, and the same for the copy of `raft-proto` in `vendor`. With `--check`,
+//! only reports whether the code agrees with its source.
 //!
 //! This needs no `protoc`, because protox reads the files. The generated code is committed, so that a normal build
 //! needs neither this program nor its dependencies. CI runs it with `--check`.
+
+mod raft;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -30,7 +33,7 @@ fn main() -> ExitCode {
         Ok(0) => ExitCode::SUCCESS,
         Ok(n) => {
             eprintln!(
-                "{n} generated files differ from proto/proto; run `cargo run --manifest-path proto/gen/Cargo.toml`"
+                "{n} generated files differ from their source; run `cargo run --manifest-path proto/gen/Cargo.toml`"
             );
             ExitCode::from(1)
         }
@@ -46,9 +49,18 @@ fn run(proto: &Path, check: bool) -> Result<usize, Box<dyn std::error::Error>> {
     let scratch = Scratch::new()?;
     let set = protox::compile(FILES, [proto.join("proto")])?;
     tonic_prost_build::configure().bytes(".").out_dir(&scratch.0).compile_fds(set)?;
-    let target = proto.join("src/gen");
-    let fresh = read(&scratch.0)?;
-    let stale = read(&target)?;
+    let ours = update(&scratch.0, &proto.join("src/gen"), check)?;
+    drop(scratch);
+
+    let (scratch, vendored) = (Scratch::new()?, proto.with_file_name("vendor/raft-proto-0.7.0"));
+    raft::generate(&vendored.join("proto"), &scratch.0)?;
+    Ok(ours + update(&scratch.0, &vendored.join("src/gen"), check)?)
+}
+
+/// Makes `target` equal to `generated`. With `check`, returns the number of files that differ instead.
+fn update(generated: &Path, target: &Path, check: bool) -> std::io::Result<usize> {
+    let fresh = read(generated)?;
+    let stale = read(target)?;
     let mut differing = 0;
     for (name, text) in &fresh {
         if stale.iter().any(|(old, was)| old == name && was == text) {
@@ -56,16 +68,16 @@ fn run(proto: &Path, check: bool) -> Result<usize, Box<dyn std::error::Error>> {
         }
         differing += 1;
         if check {
-            eprintln!("differs: proto/src/gen/{name}");
+            eprintln!("differs: {}", target.join(name).display());
         } else {
-            std::fs::create_dir_all(&target)?;
+            std::fs::create_dir_all(target)?;
             std::fs::write(target.join(name), text)?;
         }
     }
     for (name, _) in stale.iter().filter(|(old, _)| !fresh.iter().any(|(name, _)| name == old)) {
         differing += 1;
         if check {
-            eprintln!("has no proto file: proto/src/gen/{name}");
+            eprintln!("has no proto file: {}", target.join(name).display());
         } else {
             std::fs::remove_file(target.join(name))?;
         }
