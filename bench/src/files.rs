@@ -48,8 +48,11 @@ pub struct Args {
 
 pub async fn run(ctx: &Ctx, args: &Args) -> Res<ExitCode> {
     let [first, ..] = account::all(&ctx.place, ASK_MAX).await;
-    let Some(mount) = first.text("files_mounted_at") else {
-        let why = first.text("files_not_mounted_because").unwrap_or_else(|| first.why_not());
+    let Some(mount) = first.status().and_then(|it| it.files_mounted_at.clone()) else {
+        let why = first
+            .status()
+            .and_then(|it| it.files_not_mounted_because.clone())
+            .unwrap_or_else(|| first.why_not());
         return Err(Fail::state("n1 has not mounted the files", why).next(ctx.command("doctor")));
     };
     let own = Path::new(&mount).join("var");

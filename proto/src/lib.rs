@@ -9,6 +9,7 @@ pub mod doors;
 pub mod local;
 pub mod login;
 pub mod relay;
+pub mod status;
 
 // Our lints do not apply to generated code.
 #[allow(clippy::all)]

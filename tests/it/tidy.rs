@@ -36,7 +36,7 @@ const MAY_SEE: &[(&str, &[&str])] = &[
         &["plait-base", "plait-consensus", "plait-store", "plait-sql", "plait-cache", "plait-files"],
     ),
     ("plait-mount", &["plait-base", "plait-files"]),
-    ("plait-proto", &[]),
+    ("plait-proto", &["plait-base"]),
     // The host uses a node through the types of `replica` and `sql`. It must not use consensus directly.
     ("plait-host", &["plait-base", "plait-sql", "plait-replica", "plait-wire", "plait-proto", "plait-mount"]),
     ("plait-library", &["plait-proto", "plait-wire"]),

@@ -168,7 +168,7 @@ fn show(ctx: &Ctx, cases: &[Case], runs: &[[Vec<Times>; 3]]) {
 
 async fn newest_term(ctx: &Ctx) -> Option<u64> {
     let accounts = account::all(&ctx.place, WAIT_MAX).await;
-    accounts.iter().filter_map(|account| account.text("term")?.parse().ok()).max()
+    accounts.iter().filter_map(|account| Some(account.status()?.term)).max()
 }
 
 fn closed(why: impl ToString) -> Fail {

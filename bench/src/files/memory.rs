@@ -70,7 +70,7 @@ pub async fn run(ctx: &Ctx, own: &Path, lines: u32, files: u32) -> Res<()> {
     let text = log_of("log").map_err(&failed)?;
     let of_log = growth(ctx, &mut before).await?;
     let [first, ..] = account::all(&ctx.place, ASK_MAX).await;
-    let extents = first.number("files_extents");
+    let extents = first.status().map(|it| it.files_extents);
     fs::write(dir.join("whole"), &text).map_err(&failed)?;
     let read = |name: &str| read_time(&dir.join(name), &text).map_err(&failed);
     let read_ratio = read("log")?.as_secs_f64() / read("whole")?.as_secs_f64();

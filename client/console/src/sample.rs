@@ -2,7 +2,7 @@
 
 use crate::history::{Frame, Point};
 use crate::writes;
-use plait_control::account::Account;
+use plait_control::account::{Account, Reads};
 use plait_control::events::now_us;
 use plait_control::faults::{self, Way};
 use plait_control::home::Place;
@@ -86,7 +86,7 @@ impl Sampler {
         )
         .into();
         // All nodes are asked for the same writes: those that two of them know to be committed.
-        let mut commits = accounts.each_ref().map(|account| account.number("commit_index"));
+        let mut commits = accounts.each_ref().map(|account| account.status().map(|it| it.commit_index));
         commits.sort_unstable();
         let [a, b, c] =
             self.admins.each_ref().map(|admin| trail_of(admin.as_ref(), commits[1], writes::RIBBON));
@@ -115,7 +115,7 @@ impl Sampler {
     fn links(&mut self, view: &View, last: Option<&Sample>, now: &Sample) -> Value {
         let link = |(Way { from, to }, rule)| {
             let sent = |sample: &Sample| {
-                sample.accounts[from.at()].field(&format!("/peers/{to}/frames_sent"))?.as_u64()
+                Some(sample.accounts[from.at()].status()?.peers.get(&to.to_string())?.frames_sent)
             };
             let rate = last.and_then(|last| {
                 Some(sent(now)?.checked_sub(sent(last)?)? as f64 / (now.at - last.at).as_secs_f64())
@@ -133,10 +133,8 @@ impl Sampler {
 }
 
 fn point(last: &Sample, now: &Sample) -> Point {
-    let same_process = |node: &usize| {
-        now.accounts[*node].answered()
-            && now.accounts[*node].text("epoch") == last.accounts[*node].text("epoch")
-    };
+    let same_process =
+        |node: &usize| now.accounts[*node].is(|now| last.accounts[*node].is(|last| now.epoch == last.epoch));
     let grown = |node: usize, path: &str| {
         let number =
             |sample: &Sample| sample.trails[node].pointer(path).and_then(Value::as_u64).unwrap_or_default();
@@ -144,7 +142,7 @@ fn point(last: &Sample, now: &Sample) -> Point {
     };
     // A node that catches up applies old writes fast, and one that is cut off applies none. So the leader counts.
     let leaders = (0..3).filter(same_process).filter(|node| now.accounts[*node].leads());
-    let leader = leaders.max_by_key(|node| now.accounts[*node].number("term"));
+    let leader = leaders.max_by_key(|node| now.accounts[*node].status().map(|it| it.term));
     let rate = |path| leader.map_or(0.0, |node| grown(node, path) as f32 / (now.at - last.at).as_secs_f32());
     let bounds = now.trails.iter().find_map(|trail| trail["commit_bounds_us"].as_array());
     let bounds: Vec<f32> =
@@ -172,37 +170,35 @@ fn percentile(bounds: &[f32], counts: &[u64], share: f32) -> Option<f32> {
 
 fn node(view: &View, account: &Account) -> Value {
     let (slot, serves, state) = (account.slot, account.serves(), view.node(account.slot).state);
-    let number = |name: &str| account.number(name).unwrap_or_default();
+    let status = account.status();
     let service = |works: bool, text: String| match account.answered() {
         true => json!({ "works": works, "text": text }),
         false => json!({ "works": false, "text": "no answer" }),
     };
-    let reads_locally =
-        findings::is(account, "galera_compat") || account.text("read").is_some_and(|read| read == "local");
     let database = match (serves, account.lease()) {
         (false, _) if account.leader().is_none() => "refuses, has no leader".to_owned(),
         (false, _) => "refuses, is not up to date".to_owned(),
-        _ if reads_locally => "serves, reads may be old".to_owned(),
+        _ if account.is(|it| it.reads() == Reads::Local) => "serves, reads may be old".to_owned(),
         (true, true) => "serves, has a lease".to_owned(),
         (true, false) => "serves, without a lease".to_owned(),
     };
     let role = if account.is_cache_primary() { "primary" } else { "replica" };
-    let has_cache = serves || account.is_cache_primary() || findings::is(account, "cache_classic");
+    let has_cache = serves || account.is_cache_primary() || account.is(|it| it.cache_classic);
     let cache = if has_cache {
-        format!("{role}, {}", counted(number("cache_keys"), "key"))
+        format!("{role}, {}", counted(status.map_or(0, |it| it.cache_keys), "key"))
     } else {
         "refuses".to_owned()
     };
     let files = match (serves, findings::to_fetch(account)) {
         (false, _) => "refuses".to_owned(),
         (true, Some(n @ 1..)) => format!("fetches {}", counted(n, "content")),
-        _ if account.text("files_mounted_at").is_none() => "serves, not mounted".to_owned(),
-        _ => format!("mounted, {}", text::bytes(number("files_bytes"))),
+        _ if account.is(|it| it.files_mounted_at.is_none()) => "serves, not mounted".to_owned(),
+        _ => format!("mounted, {}", text::bytes(status.map_or(0, |it| it.files_bytes))),
     };
     let shift = faults::shift(&view.faults, slot);
     json!({
         "name": slot, "process": state, "word": state.word(),
-        "leads": account.leads(), "term": account.number("term"), "serves": serves,
+        "leads": account.leads(), "term": status.map(|it| it.term), "serves": serves,
         "cut_off": faults::is_cut_off(&view.faults, slot), "front": view.front().main == Some(slot),
         "clock": (shift != 0).then(|| faults::signed_text(shift)),
         "database": service(serves, database), "cache": service(has_cache, cache), "files": service(serves, files),

@@ -3,6 +3,7 @@
 use crate::home::Place;
 use crate::slot::Slot;
 use plait_library::Admin;
+pub use plait_proto::status::{CacheRole, Lease, NodeStatus, Reads};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,11 +13,22 @@ use std::time::Duration;
 pub struct Account {
     pub slot: Slot,
     fields: Result<Value, String>,
+    status: Option<Box<NodeStatus>>,
 }
 
 impl Account {
     pub fn new(slot: Slot, fields: Result<Value, String>) -> Account {
-        Account { slot, fields }
+        Account { slot, status: fields.as_ref().ok().map(NodeStatus::read).map(Box::new), fields }
+    }
+
+    /// `None` if the node did not answer.
+    pub fn status(&self) -> Option<&NodeStatus> {
+        self.status.as_deref()
+    }
+
+    /// True if the node has answered, and its status meets the condition.
+    pub fn is(&self, holds: impl FnOnce(&NodeStatus) -> bool) -> bool {
+        self.status().is_some_and(holds)
     }
 
     pub fn answered(&self) -> bool {
@@ -29,10 +41,7 @@ impl Account {
     }
 
     pub fn json(&self) -> Value {
-        match &self.fields {
-            Ok(fields) => fields.clone(),
-            Err(_) => Value::Null,
-        }
+        self.fields.clone().unwrap_or_default()
     }
 
     /// The value at a JSON pointer, as in `/peers/n2/up`.
@@ -55,22 +64,17 @@ impl Account {
 
     /// True if the node takes requests now.
     pub fn serves(&self) -> bool {
-        self.text("ready").is_some_and(|ready| ready == "true")
+        self.is(|it| it.ready)
     }
 
     /// Why the node does not serve: the reason that it reported, or the connection error.
     pub fn why_not(&self) -> String {
-        match &self.fields {
-            Err(why) => why.clone(),
-            Ok(_) => self
-                .text("unready_because")
-                .or_else(|| self.text("state"))
-                .unwrap_or_else(|| "not in step".into()),
-        }
+        let said = self.status().map(|it| it.unready_because.as_deref().unwrap_or(&it.state));
+        self.silence().or(said.filter(|why| !why.is_empty())).unwrap_or("not in step").to_owned()
     }
 
     pub fn leader(&self) -> Option<Slot> {
-        self.text("leader")?.parse().ok()
+        self.status()?.leader.parse().ok()
     }
 
     pub fn leads(&self) -> bool {
@@ -78,12 +82,17 @@ impl Account {
     }
 
     pub fn is_cache_primary(&self) -> bool {
-        self.text("cache_role").is_some_and(|role| role == "primary")
+        self.is(|it| it.cache_role == CacheRole::Primary)
     }
 
     pub fn lease(&self) -> bool {
-        self.text("lease").is_some_and(|lease| matches!(lease.as_str(), "usable" | "true"))
+        self.is(|it| it.lease == Lease::Usable)
     }
+}
+
+/// The statuses of the nodes that have answered.
+pub fn statuses(accounts: &[Account]) -> impl Iterator<Item = &NodeStatus> + Clone {
+    accounts.iter().filter_map(Account::status)
 }
 
 /// Requests the status of all three nodes.
@@ -103,13 +112,11 @@ pub async fn all(place: &Place, deadline: Duration) -> [Account; 3] {
 /// Compares the hash chains of nodes that are at the same seqno. `None` if no two nodes are at the same
 /// seqno.
 pub fn chains_agree(accounts: &[Account; 3]) -> Option<bool> {
-    let mut at: BTreeMap<u64, Vec<String>> = BTreeMap::new();
-    for account in accounts {
-        if let (Some(seqno), Some(chain)) = (account.number("seqno"), account.text("chain")) {
-            at.entry(seqno).or_default().push(chain);
-        }
+    let mut at: BTreeMap<u64, Vec<&str>> = BTreeMap::new();
+    for status in statuses(accounts).filter(|it| !it.chain.is_empty()) {
+        at.entry(status.seqno).or_default().push(&status.chain);
     }
-    let pairs: Vec<&Vec<String>> = at.values().filter(|chains| chains.len() > 1).collect();
+    let pairs: Vec<&Vec<&str>> = at.values().filter(|chains| chains.len() > 1).collect();
     (!pairs.is_empty()).then(|| pairs.iter().all(|chains| chains.iter().all(|chain| *chain == chains[0])))
 }
 

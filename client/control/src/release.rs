@@ -2,7 +2,7 @@
 
 pub use plait_supervisor::release::{of, set};
 
-use crate::account::Account;
+use crate::account::{self, Account};
 use crate::fail::{Fail, Res};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
@@ -31,13 +31,13 @@ pub async fn check(path: &Path, accounts: &[Account; 3]) -> Res<PathBuf> {
     let known: Value =
         serde_json::from_slice(&ran.map_err(|e| refusal(e.to_string()))?.stdout).unwrap_or_default();
     let at_once = "stop the cluster, and start it with that release: docs/upgrading.md";
-    for what in ["format", "protocol", "rules"] {
+    for (at, what) in ["format", "protocol", "rules"].into_iter().enumerate() {
         let Ok([oldest, newest]) = serde_json::from_value::<[u64; 2]>(known[what].clone()) else {
             return Err(refusal(
                 "it does not say which versions it knows, so it is too old or not Plait's".to_owned(),
             ));
         };
-        let mut used = accounts.iter().filter_map(|account| account.number(what));
+        let mut used = account::statuses(accounts).filter_map(|it| [it.format, it.protocol, it.rules][at]);
         if let Some(used) = used.find(|used| !(oldest..=newest).contains(used)) {
             let why = format!("the cluster uses {what} {used}, and the program knows {oldest} to {newest}");
             let next =

@@ -209,11 +209,7 @@ impl Sitting {
     }
 
     async fn seqno(&self) -> Option<u64> {
-        account::all(&self.ctx.place, ASK_MAX)
-            .await
-            .iter()
-            .filter_map(|account| account.number("seqno"))
-            .max()
+        account::statuses(&account::all(&self.ctx.place, ASK_MAX).await).map(|it| it.seqno).max()
     }
 
     /// The time at which the lab was ready, in microseconds since 1970.

@@ -57,7 +57,7 @@ pub(crate) fn open_gate(place: &Place) -> Res<()> {
 pub async fn serving_node(ctx: &Context) -> Res<Slot> {
     let look = async || {
         let accounts = account::all(&ctx.place, ASK_MAX).await;
-        let first = accounts.iter().find(|it| it.serves() && it.text("files_mounted_at").is_some());
+        let first = accounts.iter().find(|it| it.is(|it| it.ready && it.files_mounted_at.is_some()));
         let why = || accounts[0].text("files_not_mounted_because").unwrap_or_else(|| accounts[0].why_not());
         Ok(first.map(|account| account.slot).ok_or_else(why))
     };

@@ -16,6 +16,7 @@ pub mod login;
 pub mod mysql;
 pub mod places;
 pub mod sentinel;
+mod status;
 mod translate;
 
 use crate::config::Config;

@@ -3,7 +3,7 @@
 use crate::cli::Ctx;
 use crate::say;
 use crate::verb::up::ready::mending;
-use plait_control::account::Account;
+use plait_control::account::{Reads, statuses};
 use plait_control::fail::Res;
 use plait_control::faults::{self, Way};
 use plait_control::ops::findings;
@@ -96,37 +96,31 @@ impl Page<'_> {
         let mut rows = vec![head.map(str::to_owned).to_vec()];
         for account in self.0.view.own(&self.0.accounts) {
             let node = self.0.view.node(account.slot);
-            let get = |name: &str| account.text(name).unwrap_or_else(|| "-".into());
+            let status = account.status();
             let role = match (account.answered(), account.leads()) {
                 (false, _) => "-",
                 (true, true) => "leader",
                 (true, false) => "follower",
             };
-            // The way in which the node serves reads: by its lease, by asking the leader, or from its own state.
-            let read = if findings::is(account, "galera_compat") {
-                Some("local".into())
-            } else {
-                account.text("read")
-            };
-            let reads = match (account.lease(), account.answered(), read.as_deref()) {
-                (true, ..) => "lease",
-                (_, false, _) => "-",
-                (.., Some(way @ ("index" | "local"))) => way,
-                _ => "none",
+            let reads = match status.map(|it| it.reads()) {
+                None => "-",
+                _ if account.lease() => "lease",
+                Some(Reads::Lease) => "none",
+                Some(Reads::Index) => "index",
+                Some(Reads::Local) => "local",
             };
             let state = match node.state {
-                NodeState::Running if account.answered() => get("state"),
-                NodeState::Running => "silent".into(),
+                NodeState::Running => status.map_or("silent".into(), |it| it.state.clone()),
                 other => other.word().to_owned(),
             };
             rows.push(vec![
                 account.slot.to_string(),
                 state,
                 role.into(),
-                get("term"),
+                status.map_or("-".into(), |it| it.term.to_string()),
                 reads.into(),
                 self.0.lag(account).map_or_else(|| "-".into(), |lag| lag.to_string()),
-                get("seqno"),
+                status.map_or("-".into(), |it| it.seqno.to_string()),
                 self.0.chain_word(account).into(),
                 self.0.pss_bytes[account.slot.at()].map_or_else(|| "-".into(), say::bytes),
             ]);
@@ -196,19 +190,23 @@ impl Page<'_> {
 
     /// Describes the size of the shared files.
     fn files(&self) -> String {
-        let newest = self.0.accounts.iter().max_by_key(|account| account.number("cache_applied"));
-        let size = newest.and_then(|account| account.number("files").zip(account.number("files_bytes")));
-        let Some((inodes, bytes)) = size else { return String::new() };
-        format!("The shared files have {} inodes and {}.\n", say::count(inodes), say::bytes(bytes))
+        let Some(newest) = statuses(&self.0.accounts).max_by_key(|it| it.cache_applied) else {
+            return String::new();
+        };
+        format!(
+            "The shared files have {} inodes and {}.\n",
+            say::count(newest.files),
+            say::bytes(newest.files_bytes)
+        )
     }
 
     /// Describes the cache: its primary, and how far the replicas are behind.
     fn cache(&self, port: u16) -> String {
-        let number = |account: &Account, name| account.number(name).unwrap_or_default();
         let mut text = String::new();
         // In classic cache mode there may be two primaries.
         for primary in self.0.accounts.iter().filter(|account| account.is_cache_primary()) {
-            let (keys, bytes) = (number(primary, "cache_keys"), say::bytes(number(primary, "cache_bytes")));
+            let Some(status) = primary.status() else { continue };
+            let (keys, bytes) = (status.cache_keys, say::bytes(status.cache_bytes));
             text += &format!(
                 "The cache, port {port}, has its primary on {}: {keys} keys, {bytes}.\n",
                 primary.slot
@@ -217,12 +215,9 @@ impl Page<'_> {
         if text.is_empty() {
             text = format!("The cache, port {port}, has no primary now.\n");
         }
-        let newest =
-            self.0.accounts.iter().map(|account| number(account, "cache_applied")).max().unwrap_or_default();
-        for account in
-            self.0.accounts.iter().filter(|account| account.answered() && !account.is_cache_primary())
-        {
-            let lag = newest - number(account, "cache_applied");
+        let newest = statuses(&self.0.accounts).map(|it| it.cache_applied).max().unwrap_or_default();
+        for account in self.0.accounts.iter().filter(|account| !account.is_cache_primary()) {
+            let Some(lag) = account.status().map(|it| newest - it.cache_applied) else { continue };
             text += &format!("  {} is a replica, {lag} log entries behind.\n", account.slot);
         }
         text

@@ -4,7 +4,7 @@
 //! decision is [`plait_base::reach::way`].
 
 use super::ready;
-use crate::account::{self, Account};
+use crate::account::{self, Account, NodeStatus};
 use crate::cluster;
 use crate::context::Context;
 use crate::fail::{Code, Fail, Res};
@@ -31,12 +31,10 @@ enum Copy {
 }
 
 impl Copy {
-    /// Reads the status of a node, or the output of `plait-node check`.
+    /// Reads the status of a node, or the output of `plait-node check`, which has the same field `reach`.
     fn of(document: &Value) -> Copy {
-        match document.get("reach").cloned().map(serde_json::from_value::<Option<Reach>>) {
-            Some(Ok(reach)) => reach.map_or(Copy::Missing, Copy::Sound),
-            _ => Copy::Unknown,
-        }
+        let reach = NodeStatus::read(document).reach;
+        reach.map_or(Copy::Unknown, |reach| reach.map_or(Copy::Missing, Copy::Sound))
     }
 }
 

@@ -294,7 +294,7 @@ fn service_checks(
         put(if finding.serious { Mark::Bad } else { Mark::Warn }, finding.about, finding.found, finding.next);
     }
     for account in accounts {
-        if let Some(why) = account.text("files_not_mounted_because") {
+        if let Some(why) = account.status().and_then(|it| it.files_not_mounted_because.as_ref()) {
             put(Mark::Warn, "mounts", format!("{} has not mounted the files: {why}", account.slot), None);
         }
     }

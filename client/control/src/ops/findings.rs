@@ -2,14 +2,13 @@
 //!
 //! `plait status`, `plait doctor` and `plait files heal` all report from here, so that they can't disagree.
 
-use crate::account::Account;
+use crate::account::{Account, Reads, statuses};
 use crate::context::Context;
 pub use crate::fail::Finding;
 use crate::home;
 use crate::slot::Slot;
 use crate::text::{self, counted};
 use serde::Serialize;
-use serde_json::Value;
 
 /// A disk with less free space counts as full: the log needs this much for its next two segments.
 const FREE_BYTES_MIN: u64 = 16 << 20;
@@ -26,28 +25,21 @@ pub struct Lost {
     pub paths: Vec<String>,
 }
 
-pub fn is(account: &Account, name: &str) -> bool {
-    account.text(name).is_some_and(|value| value == "true")
-}
-
 /// True if the node's tree is up to date, so that its counts of contents mean something.
 pub fn knows_its_files(account: &Account) -> bool {
-    // A node of an older release does not report the field.
-    account.text("files_current").map_or(account.serves(), |current| current == "true")
+    account.is(|it| it.files_current.unwrap_or(it.ready))
 }
 
 /// The number of contents that a node lacks and can still get; `None` if it does not know.
 pub fn to_fetch(account: &Account) -> Option<u64> {
-    let missing = account.number("files_chunks_missing").filter(|_| knows_its_files(account))?;
-    Some(missing.saturating_sub(account.number("files_chunks_lost").unwrap_or_default()))
+    let status = account.status().filter(|_| knows_its_files(account))?;
+    Some(status.files_chunks_missing.saturating_sub(status.files_chunks_lost))
 }
 
 pub fn lost(accounts: &[Account]) -> Lost {
-    let worst = accounts.iter().filter(|a| knows_its_files(a)).max_by_key(|a| a.number("files_lost"));
-    worst.map_or_else(Lost::default, |account| Lost {
-        files: account.number("files_lost").unwrap_or_default(),
-        paths: serde_json::from_value(account.json()["files_lost_paths"].take()).unwrap_or_default(),
-    })
+    let knowing = accounts.iter().filter(|a| knows_its_files(a)).filter_map(Account::status);
+    let worst = knowing.max_by_key(|it| it.files_lost);
+    worst.map_or_else(Lost::default, |it| Lost { files: it.files_lost, paths: it.files_lost_paths.clone() })
 }
 
 /// Says what the failure of one node would cost, if all three serve.
@@ -57,16 +49,16 @@ pub fn outlook(accounts: &[Account]) -> String {
         0 if accounts.iter().filter(|a| to_fetch(a) > Some(0)).count() >= 2 => {
             sentences.push("Two nodes lack contents of files, so the next failure may lose some.".to_owned());
         }
-        0 => sentences.push(match accounts.iter().find_map(|a| a.text("cache_async_databases")).as_deref() {
+        0 => sentences.push(match statuses(accounts).next().map(|it| &*it.cache_async_databases) {
             None | Some("") => "If any one of them fails, nothing that was confirmed is lost.".to_owned(),
-            Some(_) if accounts.iter().any(|a| is(a, "cache_classic")) => {
+            Some(_) if statuses(accounts).any(|it| it.cache_classic) => {
                 "If any one of them fails, confirmed rows and files stay; the cache is classic, and may lose confirmed writes.".to_owned()
             }
             Some(_) => "If any one of them fails, confirmed writes stay, except the latest ones to the cache's async databases.".to_owned(),
         }),
         files => sentences.push(format!("But no node has the contents of {}.", counted(files, "file"))),
     }
-    if accounts.iter().any(|a| is(a, "galera_compat")) {
+    if statuses(accounts).any(|it| it.galera_compat) {
         sentences
             .push("With galera_compat, one transaction can overwrite another's confirmed update.".to_owned());
     }
@@ -76,10 +68,13 @@ pub fn outlook(accounts: &[Account]) -> String {
 /// The promise of each service, as its name and a sentence. If nodes differ, each sentence begins with its nodes.
 pub fn promises(accounts: &[Account]) -> Vec<(&'static str, String)> {
     let mut all = Vec::new();
-    for service in ["sql", "cache", "files"] {
+    for (at, service) in ["sql", "cache", "files"].into_iter().enumerate() {
         let mut different: Vec<(String, Vec<String>)> = Vec::new();
         for account in accounts {
-            let Value::String(promise) = account.json()["promises"][service].take() else { continue };
+            let promises = account.status().map(|it| &it.promises);
+            let Some(promise) = promises.and_then(|it| [&it.sql, &it.cache, &it.files][at].clone()) else {
+                continue;
+            };
             match different.iter_mut().find(|(known, _)| *known == promise) {
                 Some((_, nodes)) => nodes.push(account.slot.to_string()),
                 None => different.push((promise, vec![account.slot.to_string()])),
@@ -96,12 +91,11 @@ pub fn promises(accounts: &[Account]) -> Vec<(&'static str, String)> {
 
 /// The setting that weakens the promises most, or `default`.
 pub fn mode(accounts: &[Account]) -> &'static str {
-    let any = |holds: fn(&Account) -> bool| accounts.iter().any(holds);
-    if any(|a| is(a, "galera_compat")) {
+    if statuses(accounts).any(|it| it.galera_compat) {
         "galera_compat"
-    } else if any(|a| a.text("read").is_some_and(|read| read == "local")) {
+    } else if statuses(accounts).any(|it| it.read == Reads::Local) {
         "read=local"
-    } else if any(|a| is(a, "cache_classic")) {
+    } else if statuses(accounts).any(|it| it.cache_classic) {
         "cache.classic"
     } else {
         "default"
@@ -155,28 +149,29 @@ pub fn of_disk(ctx: &Context, account: &Account) -> Option<Finding> {
     let (slot, dir) = (account.slot, ctx.place.node(account.slot));
     let free = home::file_system(&dir).ok().map(|(_, free)| free);
     let left = free.map_or(String::new(), |free| format!(": {} free", text::bytes(free)));
-    let (found, next) = if is(account, "files_disk_full") || free.is_some_and(|free| free < FREE_BYTES_MIN) {
-        (
-            format!("The disk of {slot} is full{left}."),
-            format!("remove shared files, or make room on the disk of {}", dir.display()),
-        )
-    } else {
-        let why = account.text("files_disk_error")?;
-        (format!("The disk of {slot} refuses contents: {why}"), ctx.command(&format!("logs {slot}")))
-    };
+    let (found, next) =
+        if account.is(|it| it.files_disk_full) || free.is_some_and(|free| free < FREE_BYTES_MIN) {
+            (
+                format!("The disk of {slot} is full{left}."),
+                format!("remove shared files, or make room on the disk of {}", dir.display()),
+            )
+        } else {
+            let why = account.status()?.files_disk_error.as_ref()?;
+            (format!("The disk of {slot} refuses contents: {why}"), ctx.command(&format!("logs {slot}")))
+        };
     Some(Finding { about: "disk", serious: true, found, next: Some(next) })
 }
 
 /// The memory that the SQL store takes and its limit, as the node that is furthest knows them. `None` without a limit.
 pub fn memory(accounts: &[Account]) -> Option<(u64, u64)> {
-    let newest = accounts.iter().max_by_key(|account| account.number("seqno"))?;
-    newest.number("sql_memory_bytes").zip(newest.number("sql_memory_bytes_max").filter(|max| *max > 0))
+    let newest = statuses(accounts).max_by_key(|it| it.seqno)?;
+    (newest.sql_memory_bytes_max > 0).then_some((newest.sql_memory_bytes, newest.sql_memory_bytes_max))
 }
 
 fn of_memory(ctx: &Context, accounts: &[Account]) -> Option<Finding> {
     let (bytes, max) = memory(accounts)?;
     let is_nearly_full = bytes >= max / 100 * MEMORY_WARNING_PERCENT;
-    let has_refused = accounts.iter().any(|account| is(account, "sql_memory_full"));
+    let has_refused = statuses(accounts).any(|it| it.sql_memory_full);
     let state = match (has_refused, is_nearly_full) {
         (true, true) => "is full, and writes get error 1114",
         (true, false) => "has no room for a large write, which got error 1114",
@@ -208,13 +203,13 @@ fn of_cache(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
             ctx.command("heal"),
         );
     }
-    if accounts.iter().any(|a| a.is_cache_primary() && is(a, "cache_out_of_memory")) {
+    if accounts.iter().any(|a| a.is_cache_primary() && a.is(|it| it.cache_out_of_memory)) {
         let next =
             format!("delete keys, or raise the bound: {}", ctx.command("cache CONFIG SET maxmemory SIZE"));
         put(true, "The cache has reached its memory bound, and refuses writes.".to_owned(), next);
     }
     for account in accounts {
-        if let Some(lost @ 1..) = account.number("cache_writes_lost") {
+        if let Some(lost @ 1..) = account.status().map(|it| it.cache_writes_lost) {
             let found =
                 format!("{} has lost {} of the cache.", account.slot, counted(lost, "confirmed async write"));
             put(

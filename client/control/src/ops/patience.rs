@@ -41,18 +41,16 @@ struct Progress {
 impl Progress {
     /// Returns true if the node has come nearer to serving. `commit` is the highest commit index of any node.
     fn follow(&mut self, account: &Account, commit: u64) -> bool {
-        if !account.answered() {
-            return false;
-        }
-        let reads_back = account.text("snapshot_reads_back").is_some_and(|it| it == "true");
+        let Some(status) = account.status() else { return false };
+        let reads_back = status.snapshot_reads_back;
         self.read_backs = (self.read_backs.0 + u32::from(reads_back && !self.read_backs.1), reads_back);
-        if let Some(bytes) = account.number("snapshot_bytes") {
+        if let Some(bytes) = status.snapshot_bytes {
             self.lag = None;
             let before = self.snapshot_bytes;
             self.snapshot_bytes = before.max(bytes);
             return bytes > before || self.read_backs == (1, true);
         }
-        let lag = commit.saturating_sub(account.number("applied_index").unwrap_or_default());
+        let lag = commit.saturating_sub(status.applied_index);
         let before = self.lag.unwrap_or(lag);
         self.lag = Some(before.min(lag));
         lag < before && !account.serves() && self.read_backs.0 <= 1
@@ -71,7 +69,7 @@ impl Patience {
         if Instant::now() >= self.next_look {
             let accounts = account::all(&ctx.place, LOOK_EVERY).await;
             self.next_look = Instant::now() + LOOK_EVERY;
-            let commit = accounts.iter().filter_map(|it| it.number("commit_index")).max().unwrap_or_default();
+            let commit = account::statuses(&accounts).map(|it| it.commit_index).max().unwrap_or_default();
             for (progress, account) in self.progress.iter_mut().zip(&accounts) {
                 if progress.follow(account, commit) && ctx.timeout.is_none() {
                     self.deadline = self.deadline.max(Instant::now() + STANDSTILL_MAX);

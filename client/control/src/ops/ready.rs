@@ -267,7 +267,7 @@ pub async fn proof(
 
 async fn are_agreeing(ctx: &Context) -> bool {
     let accounts = crate::account::all(&ctx.place, ASK_MAX).await;
-    accounts.iter().any(|account| account.serves() && super::findings::is(account, "agreeing"))
+    crate::account::statuses(&accounts).any(|it| it.ready && it.agreeing)
 }
 
 /// Creates the table for the check. `IF NOT EXISTS` makes a retry after an unknown outcome safe.

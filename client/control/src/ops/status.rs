@@ -155,19 +155,18 @@ pub fn notice(view: &View, accounts: &[Account; 3]) -> (Level, String) {
 
 impl Status {
     pub fn chain_word(&self, account: &Account) -> &'static str {
-        let (Some(seqno), Some(chain)) = (account.number("seqno"), account.text("chain")) else { return "-" };
-        let peers =
-            self.accounts.iter().filter(|a| a.slot != account.slot && a.number("seqno") == Some(seqno));
-        let mut peers = peers.peekable();
+        let Some(own) = account.status() else { return "-" };
+        let others = self.accounts.iter().filter(|a| a.slot != account.slot).filter_map(Account::status);
+        let mut peers = others.filter(|it| it.seqno == own.seqno).peekable();
         if peers.peek().is_none() {
             return if self.view.nodes.len() == 1 { "-" } else { "moving" };
         }
-        if peers.all(|a| a.text("chain").as_deref() == Some(&chain)) { "equal" } else { "DIFFERS" }
+        if peers.all(|it| it.chain == own.chain) { "equal" } else { "DIFFERS" }
     }
 
     pub fn lag(&self, account: &Account) -> Option<u64> {
-        let most = self.accounts.iter().filter_map(|a| a.number("commit_index")).max()?;
-        Some(most.saturating_sub(account.number("applied_index")?))
+        let most = account::statuses(&self.accounts).map(|it| it.commit_index).max()?;
+        Some(most.saturating_sub(account.status()?.applied_index))
     }
 
     pub fn json(&self, ctx: &Context) -> Value {

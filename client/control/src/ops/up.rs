@@ -316,8 +316,13 @@ async fn prove(
 async fn mounted(place: &Place, serving: &[Slot]) -> Result<String, String> {
     let accounts = account::all(place, MOUNTED_MAX).await;
     let account = &accounts[serving.first().map_or(0, |slot| slot.at())];
-    let why = || account.text("files_not_mounted_because").unwrap_or_else(|| account.why_not());
-    account.text("files_mounted_at").ok_or_else(why)
+    let why = || {
+        account
+            .status()
+            .and_then(|it| it.files_not_mounted_because.clone())
+            .unwrap_or_else(|| account.why_not())
+    };
+    account.status().and_then(|it| it.files_mounted_at.clone()).ok_or_else(why)
 }
 
 fn scale(settings: &[Setting]) -> u32 {

@@ -108,15 +108,13 @@ async fn holds(ctx: &Context, what: What, node: Option<Slot>) -> Res<Result<(), 
         }
         What::Equal => {
             let accounts = account::all(&ctx.place, ASK_MAX).await;
-            let heads: Vec<(Option<u64>, Option<String>)> = accounts
-                .iter()
-                .filter(|a| a.answered())
-                .map(|a| (a.number("seqno"), a.text("chain")))
-                .collect();
+            let heads: Vec<_> = account::statuses(&accounts).map(|it| (it.seqno, &it.chain)).collect();
             let equal = 2 * heads.len() > cluster.slots().len() && heads.iter().all(|head| *head == heads[0]);
             let shown: Vec<String> = accounts
                 .iter()
-                .map(|a| format!("{} at {}", a.slot, a.text("seqno").unwrap_or_else(|| "?".into())))
+                .map(|a| {
+                    format!("{} at {}", a.slot, a.status().map_or("?".into(), |it| it.seqno.to_string()))
+                })
                 .collect();
             Ok(if equal { Ok(()) } else { Err(shown.join(", ")) })
         }

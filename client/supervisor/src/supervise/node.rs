@@ -11,6 +11,7 @@ use crate::faults::Way;
 use crate::process::Process;
 use crate::slot::Slot;
 use plait_library::{Admin, LinkRule};
+use plait_proto::status::NodeStatus;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
@@ -197,7 +198,7 @@ impl Supervisor {
         while self.read().still_runs(slot.into(), starts) {
             let asked = async {
                 let admin = Admin::connect(&socket, CALL_MAX).await?;
-                let epoch = epoch_of(&admin.status().await?);
+                let epoch = NodeStatus::read(&admin.status().await?).boot_epoch();
                 Ok::<_, String>((admin, epoch))
             };
             // Only one process can listen on this socket, and the old process has ended. So the answer is from the new
@@ -263,11 +264,4 @@ impl Supervisor {
         }
         Ok(text)
     }
-}
-
-/// Reads the boot epoch from a node's status, as a number or as hexadecimal text. Returns `None` if the
-/// status shows 0: the epoch is not on the node's disk yet, and the next start may get the same epoch.
-fn epoch_of(status: &serde_json::Value) -> Option<u64> {
-    let epoch = status.get("epoch").or_else(|| status.get("boot_epoch"))?;
-    epoch.as_u64().or_else(|| u64::from_str_radix(epoch.as_str()?, 16).ok()).filter(|epoch| *epoch != 0)
 }

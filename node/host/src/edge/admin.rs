@@ -1,14 +1,12 @@
 //! Administration over gRPC, for the supervisor and the commands of `plait`.
 
-use super::health::{self, Service};
 use super::http::ask;
 use crate::events::Ring;
-use crate::inbox::{Account, Control, Doors};
+use crate::inbox::{Control, Doors};
 use crate::shim::Rule;
 use plait_base::{BootEpoch, Slot};
 use plait_proto::admin::v1 as wire;
 use plait_proto::admin::v1::admin_server::Admin;
-use serde_json::{Map, Value, json};
 use std::pin::Pin;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -62,7 +60,8 @@ impl Admin for AdminDoor {
     async fn status(&self, _: Request<wire::StatusRequest>) -> Answered<wire::StatusReply> {
         let account = ask(&self.doors, self.answer_timeout, Control::Account).await;
         let account = account.map_err(Status::deadline_exceeded)?;
-        Ok(Response::new(wire::StatusReply { json: json(&account).to_string() }))
+        let json = serde_json::to_string(&super::status::of(&account)).expect("a status is JSON");
+        Ok(Response::new(wire::StatusReply { json }))
     }
 
     async fn trail(&self, request: Request<wire::TrailRequest>) -> Answered<wire::StatusReply> {
@@ -187,62 +186,4 @@ impl Admin for AdminDoor {
     async fn shutdown(&self, _: Request<wire::ShutdownRequest>) -> Answered<wire::Done> {
         self.tell(Control::Shutdown { why: "asked over gRPC".into() }).await
     }
-}
-
-/// Writes the node's state as one flat JSON object.
-pub fn json(account: &Account) -> Value {
-    let mut fields = Map::new();
-    fields.insert("schema".into(), "plait.node-status/1".into());
-    fields.insert("format".into(), plait_base::FORMAT.into());
-    fields.insert("slot".into(), account.slot.get().into());
-    for (name, text) in account.status.rows() {
-        // Epoch and hash chain are hexadecimal, so they stay text even if they have only digits.
-        let number = (!matches!(name, "epoch" | "chain")).then(|| text.parse::<u64>().ok()).flatten();
-        fields.insert(name.into(), number.map_or(Value::String(text), Value::from));
-    }
-    let unready = account.unready();
-    fields.insert("ready".into(), unready.is_none().into());
-    fields.insert("unready_because".into(), unready.map_or(Value::Null, Value::from));
-    fields.insert("reach".into(), json!(account.reach));
-    fields.insert("snapshot_bytes".into(), account.receiving.map(|it| it.bytes).into());
-    fields.insert("snapshot_reads_back".into(), account.receiving.is_some_and(|it| it.reads_back).into());
-    fields.insert("draining".into(), account.draining.into());
-    fields.insert("uptime_ms".into(), account.uptime_ms.into());
-    fields.insert("requests".into(), account.requests.into());
-    let (place, why) = match &account.mounted {
-        Ok(place) => (Value::String(place.display().to_string()), Value::Null),
-        Err(why) => (Value::Null, Value::String(why.clone())),
-    };
-    fields.insert("files_mounted_at".into(), place);
-    fields.insert("files_not_mounted_because".into(), why);
-    let (status, refusal) = (&account.status, account.status.files.refusal.as_ref());
-    fields.insert("files_current".into(), status.files.current.into());
-    fields.insert("files_lost_paths".into(), status.files.lost.paths.clone().into());
-    fields.insert("files_disk_full".into(), refusal.is_some_and(|refusal| refusal.full).into());
-    fields.insert("files_disk_error".into(), refusal.map(|refusal| refusal.why.clone()).into());
-    fields.insert("galera_compat".into(), status.galera_compat.into());
-    fields.insert("cache_classic".into(), status.cache_classic.into());
-    fields.insert("cache_async_databases".into(), health::async_databases(account).into());
-    fields.insert("cache_out_of_memory".into(), status.cache.out_of_memory.into());
-    let promises = Service::ALL.map(|service| (service.name().to_owned(), service.promise(account).into()));
-    fields.insert("promises".into(), Value::Object(promises.into_iter().collect()));
-    fields.insert("disk_syncs".into(), account.disk.syncs.into());
-    fields.insert("disk_groups".into(), account.disk.groups.into());
-    fields.insert("disk_queued_bytes".into(), account.disk.queued_bytes.into());
-    let peers: Map<String, Value> = account
-        .slot
-        .others()
-        .map(|slot| {
-            let peer = &account.peers[slot.at()];
-            let state = json!({
-                "up": peer.up,
-                "frames_sent": peer.frames,
-                "frames_dropped": peer.dropped,
-                "fault": peer.rule.to_string(),
-            });
-            (slot.to_string(), state)
-        })
-        .collect();
-    fields.insert("peers".into(), Value::Object(peers));
-    Value::Object(fields)
 }

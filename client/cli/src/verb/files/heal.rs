@@ -20,7 +20,7 @@ pub async fn heal(ctx: &Ctx) -> Res<ExitCode> {
     let all = account::all(&ctx.place, ASK_MAX).await;
     let accounts = &all[..cluster::slots(&ctx.place).len()];
     let missing = |account: &Account| {
-        account.number("files_chunks_missing").filter(|_| findings::knows_its_files(account))
+        account.status().map(|it| it.files_chunks_missing).filter(|_| findings::knows_its_files(account))
     };
     let missing: serde_json::Map<String, Value> =
         accounts.iter().map(|a| (a.slot.to_string(), missing(a).into())).collect();
@@ -29,7 +29,7 @@ pub async fn heal(ctx: &Ctx) -> Res<ExitCode> {
 }
 
 fn state(ctx: &Ctx, account: &Account) -> String {
-    let lost = account.number("files_chunks_lost").unwrap_or_default();
+    let lost = account.status().map_or(0, |it| it.files_chunks_lost);
     let state = match findings::to_fetch(account) {
         None if account.answered() => format!("is not up to date: {}", account.why_not()),
         None => "does not answer".to_owned(),
