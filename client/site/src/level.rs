@@ -22,6 +22,7 @@ use minijinja::{Environment, UndefinedBehavior};
 use plait_control::fail::{Fail, Res};
 use plait_control::home;
 use plait_control::slot::Slot;
+use plait_control::supervise::Role;
 use plait_control::supervise::plan::{self, Check, Program};
 use plait_control::version::Version;
 use rustix::fs::StatVfsMountFlags;
@@ -223,10 +224,11 @@ impl Planner<'_> {
         self.layout.balancers().iter().map(|copy| haproxy::balancer(self, *copy)).chain(prometheus).collect()
     }
 
-    fn unit(&self, name: &str, owner: Option<Slot>, program: &Path, arguments: &[&str]) -> Unit {
+    fn unit(&self, role: Role, name: &str, owner: Option<Slot>, program: &Path, arguments: &[&str]) -> Unit {
         let directory = self.layout.unit_dir(name);
         // A running site keeps the values with which it began. Otherwise a command from another shell would restart all of it.
-        let running = plan::read(&self.layout.place).into_iter().find(|program| program.name == "network");
+        let running =
+            plan::read(&self.layout.place).into_iter().find(|program| program.role == Role::Network);
         let inherited = inherited(|name| match &running {
             Some(program) => program.environment.get(name).cloned(),
             None => std::env::var(name).ok(),
@@ -235,6 +237,7 @@ impl Planner<'_> {
             [("HOME".to_owned(), directory.display().to_string()), ("LANG".to_owned(), "C.UTF-8".to_owned())];
         let program = Program {
             name: name.to_owned(),
+            role,
             owner,
             program: program.to_owned(),
             arguments: arguments.iter().map(|word| (*word).to_owned()).collect(),
@@ -258,11 +261,11 @@ impl Planner<'_> {
     }
 
     /// A unit that runs a command of `plait site` on this cluster.
-    fn own_unit(&self, name: &str, owner: Option<Slot>, words: &[&str]) -> Res<Unit> {
+    fn own_unit(&self, role: Role, name: &str, owner: Option<Slot>, words: &[&str]) -> Res<Unit> {
         let place = &self.layout.place;
         let home = place.home.display().to_string();
         let words = [&["site"], words, &["--name", &place.name, "--data-dir", &home]].concat();
-        Ok(self.unit(name, owner, &plait_control::programs::sibling("plait")?, &words))
+        Ok(self.unit(role, name, owner, &plait_control::programs::sibling("plait")?, &words))
     }
 
     /// The facts of a node or a web node, for a template.

@@ -43,7 +43,7 @@ impl WebNode {
 
     /// The names of its units, in the order in which a request passes them.
     pub fn units(self) -> [String; 3] {
-        ["gateway", "nginx", "php"].map(|level| format!("{self}/{level}"))
+        Machine::Web(self).units()
     }
 }
 
@@ -66,6 +66,11 @@ pub enum Machine {
 }
 
 impl Machine {
+    /// The names of the units that answer a request, in the order in which it passes them.
+    pub fn units(self) -> [String; 3] {
+        ["gateway", "nginx", "php"].map(|level| format!("{self}/{level}"))
+    }
+
     /// The three nodes, and then this many web nodes.
     pub fn all(web: u8) -> impl Iterator<Item = Machine> {
         Slot::ALL.into_iter().map(Machine::Node).chain(WebNode::first(web).map(Machine::Web))

@@ -18,6 +18,7 @@ use plait_control::fail::{Code, Fail, Res};
 use plait_control::home::{self, Lock, Place};
 use plait_control::ops::unit;
 use plait_control::slot::Slot;
+use plait_control::supervise::Role;
 use plait_control::supervise::plan::{self, Program};
 use plait_control::supervise::talk::{self, NodeState, UnitView};
 use std::os::unix::fs::symlink;
@@ -76,7 +77,7 @@ async fn balancers(
     let look = async || {
         let mut all = Vec::new();
         for unit in talk::units(&ctx.place).await? {
-            if unit.name.starts_with("lb") && unit.state == NodeState::Running {
+            if unit.role == Role::Balancer && unit.state == NodeState::Running {
                 all.push(balance::ask(layout, &unit.name, "show stat").await);
             }
         }
@@ -90,7 +91,7 @@ async fn balancers(
 
 /// True for the units that run the application by themselves, without a request.
 fn is_background(program: &Program) -> bool {
-    program.name.ends_with("/cron") || program.name.contains("/worker-")
+    matches!(program.role, Role::Cron | Role::Worker)
 }
 
 /// A description with its programs and its files.
@@ -139,7 +140,7 @@ impl Release {
         let units = talk::units(&ctx.place).await?;
         let runs = |name: String| units.iter().any(|it| it.name == name && it.state == NodeState::Running);
         for machine in layout.machines() {
-            if ["gateway", "nginx", "php"].iter().all(|level| runs(format!("{machine}/{level}"))) {
+            if machine.units().into_iter().all(runs) {
                 balance::ask(layout, &format!("{machine}/gateway"), "set server web/nginx health up").await;
             }
         }
@@ -154,8 +155,7 @@ impl Release {
         let is_reached = async || {
             let units = talk::units(&ctx.place).await?;
             let seen = balance::seen(layout, &units).await;
-            let in_front =
-                units.iter().filter(|unit| unit.name.starts_with("lb") || unit.name.starts_with("cdn"));
+            let in_front = units.iter().filter(|unit| matches!(unit.role, Role::Balancer | Role::Cdn));
             let mut running = in_front.filter(|unit| unit.state == NodeState::Running);
             Ok(running.all(|unit| seen.get(&unit.name).is_some_and(|it| it.is_up)))
         };
@@ -262,7 +262,7 @@ impl<'a> Switch<'a> {
             let units = talk::units(&self.ctx.place).await?;
             let seen = balance::seen(self.layout(), &units).await;
             let is_late = |unit: &UnitView| {
-                ["/proxy", "/search", "/queue"].iter().any(|level| unit.name.ends_with(level))
+                matches!(unit.role, Role::Proxy | Role::Search | Role::Queue)
                     && unit.state == NodeState::Running
                     && seen.get(&unit.name).is_some_and(|seen| !seen.is_up)
             };

@@ -13,6 +13,7 @@ use plait_control::ops::mend::Mend;
 use plait_control::ops::rotate::{Options, Progress, Rotation};
 use plait_control::ops::unit;
 use plait_control::slot::Slot;
+use plait_control::supervise::Role;
 use plait_control::supervise::plan;
 use plait_control::supervise::talk::{self, NodeState};
 
@@ -42,7 +43,7 @@ async fn resize(ctx: &Context, slot: Slot, workers: u32) -> Res<()> {
     let layout = Layout::load(ctx)?;
     let (tools, code) = (tools::find(&ctx.place, &layout.site)?, layout.code_digest());
     for unit in (Planner { layout: &layout, tools: &tools, code: &code }).units()? {
-        let is_resized = unit.program.owner == Some(slot) && unit.program.name.ends_with("/php");
+        let is_resized = unit.program.owner == Some(slot) && unit.program.role == Role::Php;
         if let Some(program) = programs.iter_mut().find(|it| is_resized && it.name == unit.program.name) {
             // The variables that PHP has inherited from `plait site up` stay.
             program.digest = unit.write()?.digest;

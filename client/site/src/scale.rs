@@ -15,6 +15,7 @@ use plait_control::fail::{Fail, Res};
 use plait_control::home::Lock;
 use plait_control::operation::{self, Run, Stored, Title, Undo};
 use plait_control::ops::unit;
+use plait_control::supervise::Role;
 use plait_control::supervise::plan::{self, Program};
 use plait_control::supervise::talk::{self, Deed, Done, NodeState, UnitView};
 use serde::{Deserialize, Serialize};
@@ -92,9 +93,10 @@ async fn refuse_faults(ctx: &Context, status: &Status, leaving: &[WebNode]) -> R
 async fn in_use(ctx: &Context, layout: &Layout) -> Res<Status> {
     let look = async || {
         let status = status::status(ctx, layout).await?;
-        let serves = |web: WebNode| {
-            status.units.iter().any(|unit| unit.name == format!("{}/gateway", web.node()) && unit.healthy)
-        };
+        let gateways =
+            status.units.iter().filter(|unit| unit.role == Role::Gateway && unit.web_node.is_none());
+        let serves =
+            |web: WebNode| gateways.clone().any(|unit| unit.node == Some(web.node()) && unit.healthy);
         let late =
             status.units.iter().find(|unit| !unit.healthy && unit.web_node.is_some_and(serves)).map(|unit| {
                 Fail::timeout(format!("{} gets no requests", unit.name), format!("it is {}", unit.word))

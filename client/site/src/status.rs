@@ -18,6 +18,7 @@ use plait_control::context::Context;
 use plait_control::events;
 use plait_control::fail::{Fail, Res};
 use plait_control::slot::Slot;
+use plait_control::supervise::Role;
 use plait_control::supervise::talk::{self, NodeState, UnitView};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,25 +27,26 @@ use std::time::Duration;
 /// Longest wait for a program that may be frozen.
 const ASK_MAX: Duration = Duration::from_millis(300);
 const WHOLE_MAX: Duration = Duration::from_secs(120);
-/// The levels in the order in which a request passes them.
-const LEVELS: [&str; 12] = [
-    "dns",
-    "cdn",
-    "lb",
-    "gateway",
-    "nginx",
-    "php",
-    "cron",
-    "worker",
-    "proxy",
-    "search",
-    "queue",
-    "monitoring",
+/// The levels with their roles, in the order in which a request passes them.
+const LEVELS: [(&str, &[Role]); 12] = [
+    ("dns", &[Role::Dns]),
+    ("cdn", &[Role::Cdn]),
+    ("lb", &[Role::Balancer]),
+    ("gateway", &[Role::Gateway]),
+    ("nginx", &[Role::Nginx]),
+    ("php", &[Role::Php]),
+    ("cron", &[Role::Cron]),
+    ("worker", &[Role::Worker]),
+    ("proxy", &[Role::Proxy]),
+    ("search", &[Role::Search]),
+    ("queue", &[Role::Queue]),
+    ("monitoring", &[Role::Prometheus, Role::Jaeger, Role::Traces]),
 ];
 
 #[derive(Debug, Clone, Serialize)]
 pub struct Unit {
     pub name: String,
+    pub role: Role,
     /// `outside` for a unit that is no part of the site.
     pub level: String,
     /// The node with which it fails. For a unit of a web node, that is the node from which it borrows.
@@ -106,13 +108,9 @@ pub struct Figures {
     pub usage: Vec<Usage>,
 }
 
-fn level_of(name: &str) -> &str {
-    match name.rsplit('/').next().unwrap_or(name).trim_end_matches(|c: char| c.is_ascii_digit()) {
-        "network" | "epmd" => "outside",
-        "prometheus" | "jaeger" | "traces" => "monitoring",
-        level if level.starts_with("worker-") => "worker",
-        level => level,
-    }
+/// The place of a role in [`LEVELS`]. `None` if it is no part of the site.
+fn level_of(role: Role) -> Option<usize> {
+    LEVELS.iter().position(|(_, roles)| roles.contains(&role))
 }
 
 fn addresses(layout: &Layout) -> BTreeMap<&'static str, String> {
@@ -141,7 +139,8 @@ fn unit(view: &UnitView, seen: Option<&balance::Seen>, address: Option<String>) 
     };
     Unit {
         name: view.name.clone(),
-        level: level_of(&view.name).to_owned(),
+        role: view.role,
+        level: level_of(view.role).map_or("outside", |at| LEVELS[at].0).to_owned(),
         node: view.owner,
         web_node: WebNode::of(&view.name),
         state: view.state,
@@ -155,18 +154,16 @@ fn unit(view: &UnitView, seen: Option<&balance::Seen>, address: Option<String>) 
 }
 
 fn sentence(layout: &Layout, units: &[Unit]) -> (bool, String) {
-    let has = |level: &str| units.iter().any(|u| u.level == level && u.healthy);
+    let has = |role| units.iter().any(|u| u.role == role && u.healthy);
     let is_healthy = |name: String| units.iter().any(|u| u.name == name && u.healthy);
-    let is_serving = |machine: Machine| {
-        ["gateway", "nginx", "php"].iter().all(|level| is_healthy(format!("{machine}/{level}")))
-    };
+    let is_serving = |machine: Machine| machine.units().into_iter().all(is_healthy);
     let is_held = layout.site.cloud().is_some() && !crate::release::is_open(&layout.place);
     let serves = !is_held
-        && (has("cdn") || layout.cdns().is_empty())
-        && has("lb")
+        && (has(Role::Cdn) || layout.cdns().is_empty())
+        && has(Role::Balancer)
         && Machine::all(WEB_MAX).any(is_serving);
     let ill: Vec<&str> = units.iter().filter(|unit| !unit.healthy).map(|unit| unit.name.as_str()).collect();
-    let text = match (serves, has("cdn")) {
+    let text = match (serves, has(Role::Cdn)) {
         _ if units.is_empty() => "The site is down.".to_owned(),
         _ if is_held => {
             "A deploy holds all requests. If none is running, `plait site up` lets them through.".to_owned()
@@ -200,8 +197,7 @@ pub async fn status(ctx: &Context, layout: &Layout) -> Res<Status> {
         |name: &str| Some(plan.iter().find(|program| program.name == name)?.listens.first()?.to_string());
     let mut units: Vec<Unit> =
         views.iter().map(|view| unit(view, seen.get(&view.name), address(&view.name))).collect();
-    let place = |unit: &Unit| LEVELS.iter().position(|level| *level == unit.level).unwrap_or(LEVELS.len());
-    units.sort_by_key(|unit| (place(unit), unit.name.clone()));
+    units.sort_by_key(|unit| (level_of(unit.role).unwrap_or(LEVELS.len()), unit.name.clone()));
     let (serves, sentence) = sentence(layout, &units);
     Ok(Status {
         url: layout.url(),
@@ -222,14 +218,13 @@ pub async fn status(ctx: &Context, layout: &Layout) -> Res<Status> {
 
 /// A unit that is not healthy, and can become so by itself. A machine gets no requests while one of its units is down.
 fn late(units: &[Unit]) -> Option<&Unit> {
-    fn machine(unit: &Unit) -> Option<&str> {
-        let (machine, level) = unit.name.split_once('/')?;
-        ["gateway", "nginx", "php"].contains(&level).then_some(machine)
-    }
+    let machine = |unit: &Unit| {
+        matches!(unit.role, Role::Gateway | Role::Nginx | Role::Php).then_some((unit.node, unit.web_node))
+    };
     let is_down = |unit: &&Unit| unit.state != NodeState::Running && unit.word != "restarting";
-    let incomplete: BTreeSet<&str> = units.iter().filter(is_down).filter_map(machine).collect();
+    let incomplete: BTreeSet<_> = units.iter().filter(is_down).filter_map(machine).collect();
     units.iter().find(|unit| {
-        !unit.healthy && !is_down(unit) && machine(unit).is_none_or(|machine| !incomplete.contains(machine))
+        !unit.healthy && !is_down(unit) && machine(unit).is_none_or(|machine| !incomplete.contains(&machine))
     })
 }
 

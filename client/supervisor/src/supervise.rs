@@ -18,12 +18,14 @@ mod links;
 mod node;
 pub mod plan;
 mod programs;
+mod role;
 mod schedule;
 mod server;
 pub mod start;
 pub mod talk;
 mod unit;
 
+pub use role::Role;
 pub use unit::CONSOLE;
 
 use crate::cluster::Cluster;

@@ -4,8 +4,8 @@ use crate::context::Context;
 use crate::fail::{Fail, Res};
 use crate::home::{self, Place};
 use crate::ports::Block;
-use crate::supervise::CONSOLE;
 use crate::supervise::talk::{self, Ask};
+use crate::supervise::{CONSOLE, Role};
 use crate::tail;
 use std::time::{Duration, Instant};
 
@@ -37,7 +37,7 @@ pub async fn address(ctx: &Context) -> Res<String> {
     talk::deed(place, &Ask::StartUnit { name: CONSOLE.into() }, talk::ANSWER_MAX).await?;
     let deadline = Instant::now() + ctx.patience(READY_MAX);
     loop {
-        let unit = talk::units(place).await?.into_iter().find(|unit| unit.name == CONSOLE);
+        let unit = talk::units(place).await?.into_iter().find(|unit| unit.role == Role::Console);
         match (unit, token(place)) {
             (Some(unit), Some(token)) if unit.ready => {
                 return Ok(format!("http://127.0.0.1:{}/?token={token}", block.console()));

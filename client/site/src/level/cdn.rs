@@ -1,6 +1,6 @@
 //! Varnish as a point of the CDN.
 
-use super::{Planner, Unit};
+use super::{Planner, Role, Unit};
 use crate::layout::{Host, port};
 use plait_control::supervise::plan::Check;
 use serde_json::json;
@@ -27,7 +27,8 @@ pub fn varnish(planner: &Planner<'_>, copy: u8) -> Unit {
     words.extend(["-s", "malloc,128m", "-f", &rules]);
     words.extend(PARAMETERS.iter().flat_map(|parameter| ["-p", parameter]));
     let text = planner.fill(include_str!("../../templates/default.vcl"), json!({}));
-    let mut unit = planner.unit(&name, None, &planner.tools["varnishd"], &words).listening(vec![address]);
+    let mut unit =
+        planner.unit(Role::Cdn, &name, None, &planner.tools["varnishd"], &words).listening(vec![address]);
     unit.program.check = Check::Http(address, "/.plait/health".to_owned());
     if planner.layout.site.cloud().is_none() {
         // A deploy purges the pages instead, and so ends no connection.

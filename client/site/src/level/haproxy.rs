@@ -1,6 +1,6 @@
 //! HAProxy in its three roles: the gateway of each node, the two balancers, and the network between the levels.
 
-use super::{Planner, Unit};
+use super::{Planner, Role, Unit};
 use crate::description::{Kind, Service};
 use crate::layout::{Host, port};
 use crate::machine::{Machine, WEB_MAX, WebNode};
@@ -15,9 +15,9 @@ const NOTICE: Duration = Duration::from_millis(500);
 /// The answer of a gateway that could not pass a request on. A balancer may send such a request to another node.
 const NOT_DELIVERED: &str = "HTTP/1.1 425 Too Early\r\nContent-Length: 0\r\nCache-Control: no-store\r\n\r\n";
 
-fn haproxy(planner: &Planner<'_>, name: &str, owner: Option<Slot>, text: String) -> Unit {
+fn haproxy(planner: &Planner<'_>, role: Role, name: &str, owner: Option<Slot>, text: String) -> Unit {
     planner
-        .unit(name, owner, &planner.tools["haproxy"], &["-db", "-f", "haproxy.cfg"])
+        .unit(role, name, owner, &planner.tools["haproxy"], &["-db", "-f", "haproxy.cfg"])
         .file("haproxy.cfg", text)
 }
 
@@ -41,7 +41,7 @@ pub fn gateway(planner: &Planner<'_>, machine: Machine) -> Unit {
     ];
     let addresses =
         ports.iter().filter(|one| one.0).map(|(_, port)| planner.layout.at(machine.gateway(), *port));
-    let unit = haproxy(planner, &format!("{machine}/gateway"), Some(machine.node()), text)
+    let unit = haproxy(planner, Role::Gateway, &format!("{machine}/gateway"), Some(machine.node()), text)
         .listening(addresses.chain(usual_sql).collect());
     let first = planner.fill(include_str!("../../templates/gateway.state"), facts);
     draining(planner, unit).file("first.state", first).file("not-delivered.http", NOT_DELIVERED.to_owned())
@@ -55,7 +55,7 @@ pub fn balancer(planner: &Planner<'_>, copy: u8) -> Unit {
             json!({ "name": format!("lb{copy}"), "ip": host.ip(), "web_nodes": possible, "web": web });
         planner.fill(include_str!("../../templates/balancer.cfg"), facts)
     };
-    let unit = haproxy(planner, &format!("lb{copy}"), None, text(0));
+    let unit = haproxy(planner, Role::Balancer, &format!("lb{copy}"), None, text(0));
     let unit = unit.live_file("haproxy.cfg", text(planner.layout.site.web));
     draining(planner, unit.listening(vec![planner.layout.at(host, port::HTTP)]))
 }
@@ -70,7 +70,7 @@ pub fn network(planner: &Planner<'_>) -> Unit {
     if layout.site.has(Service::Monitoring) {
         addresses.extend([port::PROMETHEUS, port::JAEGER].map(|port| layout.at(Host::Front, port)));
     }
-    let mut unit = haproxy(planner, "network", None, text).listening(addresses);
+    let mut unit = haproxy(planner, Role::Network, "network", None, text).listening(addresses);
     unit.program.spared = Some("it stands for the Internet, and is no part of the site".to_owned());
     unit
 }

@@ -3,7 +3,7 @@
 //! Jaeger has no passwords. So both servers answer only a client with the site's certificate, and the unit `network`
 //! shows their pages behind the site's password.
 
-use super::{Planner, Unit};
+use super::{Planner, Role, Unit};
 use crate::layout::{Host, Layout, port};
 use crate::machine::{WEB_MAX, WebNode};
 use plait_control::fail::{Fail, Res};
@@ -58,7 +58,7 @@ pub fn prometheus(planner: &Planner<'_>) -> Unit {
     };
     let web_nodes: serde_json::Value = WebNode::first(planner.layout.site.web).map(target).collect();
     planner
-        .unit("prometheus", None, &planner.tools["prometheus"], &words)
+        .unit(Role::Prometheus, "prometheus", None, &planner.tools["prometheus"], &words)
         .listening(vec![address])
         .file("prometheus.yml", planner.fill(include_str!("../../templates/prometheus.yml"), json!({})))
         .file("web.yml", include_str!("../../templates/prometheus-web.yml").to_owned())
@@ -87,13 +87,13 @@ fn jaeger(planner: &Planner<'_>) -> Unit {
     }
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     planner
-        .unit("jaeger", None, &planner.tools["jaeger-all-in-one"], &words)
+        .unit(Role::Jaeger, "jaeger", None, &planner.tools["jaeger-all-in-one"], &words)
         .listening((0..addresses.len()).map(at).collect())
 }
 
 pub fn units(planner: &Planner<'_>) -> Res<[Unit; 3]> {
     make_keys(planner.layout)?;
-    let mut traces = planner.own_unit("traces", None, &["traces"])?;
+    let mut traces = planner.own_unit(Role::Traces, "traces", None, &["traces"])?;
     traces.program.digest =
         format!("{:?} {} {WEB_MAX}", planner.layout.site.otlp, planner.layout.block.base());
     Ok([prometheus(planner), jaeger(planner), traces])

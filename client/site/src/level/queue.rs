@@ -1,6 +1,6 @@
 //! RabbitMQ, with one server on each node, and the name server of Erlang through which they find each other.
 
-use super::{Planner, Unit};
+use super::{Planner, Role, Unit};
 use crate::layout::{Host, port};
 use plait_control::slot::Slot;
 use serde_json::json;
@@ -8,7 +8,8 @@ use serde_json::json;
 pub fn epmd(planner: &Planner<'_>) -> Unit {
     let address = planner.layout.at(Host::Front, port::EPMD);
     let words = ["-address", "127.0.0.1", "-port", &address.port().to_string()];
-    let mut unit = planner.unit("epmd", None, &planner.tools["epmd"], &words).listening(vec![address]);
+    let mut unit =
+        planner.unit(Role::Epmd, "epmd", None, &planner.tools["epmd"], &words).listening(vec![address]);
     unit.program.spared =
         Some("on separate machines, each server of the queue would have its own".to_owned());
     unit
@@ -24,7 +25,7 @@ pub fn rabbitmq(planner: &Planner<'_>, slot: Slot) -> Unit {
     let erlang = "+S 1:1 +sbwt none +sbwtdcpu none +sbwtdio none +P 65536 +Q 8192 \
         -start_epmd false -kernel inet_dist_use_interface {127,0,0,1}";
     planner
-        .unit(&format!("{slot}/queue"), Some(slot), &script, &[])
+        .unit(Role::Queue, &format!("{slot}/queue"), Some(slot), &script, &[])
         .slow()
         .listening(vec![layout.at(Host::Node(slot), port::QUEUE), peers])
         .file(

@@ -3,7 +3,7 @@
 //! Java is started directly, in a home of the unit's own: the package's script needs a directory `plugins` that the
 //! package lacks, and starts three more virtual machines before the server.
 
-use super::{Planner, Unit};
+use super::{Planner, Role, Unit};
 use crate::layout::{Host, port};
 use plait_control::fail::{Fail, Res};
 use plait_control::slot::Slot;
@@ -107,9 +107,9 @@ pub fn opensearch(planner: &Planner<'_>, slot: Slot) -> Res<Unit> {
     let unit = if is_root {
         let [top, java] = [&top, &seen(&java)].map(|path| path.display().to_string());
         let before = ["--mount", "sh", "-c", AS_NOBODY, "sh", &top, &java];
-        planner.unit(&name, Some(slot), Path::new("unshare"), &[&before[..], &words].concat())
+        planner.unit(Role::Search, &name, Some(slot), Path::new("unshare"), &[&before[..], &words].concat())
     } else {
-        planner.unit(&name, Some(slot), &java, &words)
+        planner.unit(Role::Search, &name, Some(slot), &java, &words)
     };
     let addresses = [port::SEARCH, port::SEARCH_PEERS].map(|port| layout.at(Host::Node(slot), port));
     let mut unit = unit.slow().listening(addresses.into());

@@ -1,6 +1,6 @@
 //! The programs of each node that serve the application: NGINX, PHP-FPM, the outgoing proxy, cron and workers.
 
-use super::{Planner, Unit, locations};
+use super::{Planner, Role, Unit, locations};
 use crate::description::Kind;
 use crate::layout::{Host, port};
 use crate::machine::Machine;
@@ -25,7 +25,7 @@ pub fn nginx(planner: &Planner<'_>, machine: Machine) -> Res<Unit> {
     let words = ["-e", "stderr", "-p", ".", "-c", "nginx.conf"];
     // An NGINX without `-e` complains that it can't open the system's log, and goes on.
     let words = &words[if planner.tools.is_before("nginx", Version(1, 19, 5)) { 2 } else { 0 }..];
-    let mut unit = planner.unit(&name, Some(slot), &planner.tools["nginx"], words);
+    let mut unit = planner.unit(Role::Nginx, &name, Some(slot), &planner.tools["nginx"], words);
     unit.directories = vec!["temp"];
     unit.links = layout.site.cloud().map(|cloud| locations::links(layout, cloud, slot)).unwrap_or_default();
     let unit = unit.listening(vec![layout.at(machine.host(), port::HTTP)]).file("nginx.conf", text);
@@ -42,8 +42,13 @@ fn with_application(planner: &Planner<'_>, machine: Machine, mut unit: Unit) -> 
 pub fn php(planner: &Planner<'_>, machine: Machine) -> Unit {
     let site = &planner.layout.site;
     let words = ["--nodaemonize", "--allow-to-run-as-root", "--prefix", ".", "--fpm-config", "php-fpm.conf"];
-    let mut unit =
-        planner.unit(&format!("{machine}/php"), Some(machine.node()), &planner.tools["php-fpm"], &words);
+    let mut unit = planner.unit(
+        Role::Php,
+        &format!("{machine}/php"),
+        Some(machine.node()),
+        &planner.tools["php-fpm"],
+        &words,
+    );
     unit.program.check = Check::Socket(unit.program.directory.join("ping.sock"));
     let own = site.cloud().map(|cloud| cloud.ini.clone()).unwrap_or_default();
     let facts = json!({ "workers": site.workers, "has_memory_limit": own.contains_key("memory_limit") });
@@ -65,8 +70,9 @@ pub fn tinyproxy(planner: &Planner<'_>, slot: Slot) -> Unit {
     let text = planner.fill(include_str!("../../templates/tinyproxy.conf"), json!({ "slot": slot }));
     let words = ["-d", "-c", "tinyproxy.conf"];
     // Ubuntu's AppArmor profile lets `/usr/bin/tinyproxy` read only the configuration of the system's own proxy.
-    let unit =
-        planner.unit(&format!("{slot}/proxy"), Some(slot), &planner.tools["tinyproxy"], &words).copied();
+    let unit = planner
+        .unit(Role::Proxy, &format!("{slot}/proxy"), Some(slot), &planner.tools["tinyproxy"], &words)
+        .copied();
     unit.listening(vec![planner.layout.at(Host::Node(slot), port::PROXY)]).file("tinyproxy.conf", text)
 }
 
@@ -76,7 +82,8 @@ pub fn cron(planner: &Planner<'_>, slot: Slot) -> Res<Option<Unit>> {
     if jobs.is_empty() {
         return Ok(None);
     }
-    let unit = planner.own_unit(&format!("{slot}/cron"), Some(slot), &["cron", &slot.to_string()])?;
+    let unit =
+        planner.own_unit(Role::Cron, &format!("{slot}/cron"), Some(slot), &["cron", &slot.to_string()])?;
     let table = jobs.iter().map(|job| format!("{}\n", job.line)).collect();
     Ok(Some(with_application(planner, Machine::Node(slot), unit).file(crate::cron::TABLE, table)))
 }
@@ -86,7 +93,13 @@ pub fn workers(planner: &Planner<'_>, slot: Slot) -> Vec<Unit> {
     let again = r#"cd "$MAGENTO_CLOUD_APP_DIR" && while :; do /bin/sh -c "$1"; sleep 1; done"#;
     let unit = |(name, command): (&String, &String)| {
         let words = ["-c", again, "sh", command];
-        let unit = planner.unit(&format!("{slot}/worker-{name}"), Some(slot), "/bin/sh".as_ref(), &words);
+        let unit = planner.unit(
+            Role::Worker,
+            &format!("{slot}/worker-{name}"),
+            Some(slot),
+            "/bin/sh".as_ref(),
+            &words,
+        );
         with_application(planner, Machine::Node(slot), unit)
     };
     planner.layout.site.cloud().into_iter().flat_map(|cloud| &cloud.workers).map(unit).collect()

@@ -2,6 +2,7 @@
 
 use super::ASK_MAX;
 use crate::layout::Layout;
+use plait_control::supervise::Role;
 use plait_control::supervise::talk::{NodeState, UnitView};
 use std::collections::BTreeMap;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -41,9 +42,9 @@ fn units_of(haproxy: &str, backend: &str, server: &str) -> Vec<String> {
 }
 
 pub async fn seen(layout: &Layout, units: &[UnitView]) -> BTreeMap<String, Seen> {
-    let is_haproxy = |name: &str| name == "network" || name.starts_with("lb") || name.ends_with("/gateway");
+    let is_haproxy = |role| matches!(role, Role::Network | Role::Balancer | Role::Gateway);
     let mut asked = tokio::task::JoinSet::new();
-    for unit in units.iter().filter(|unit| unit.state == NodeState::Running && is_haproxy(&unit.name)) {
+    for unit in units.iter().filter(|unit| unit.state == NodeState::Running && is_haproxy(unit.role)) {
         let (name, answer) = (unit.name.clone(), ask(layout, &unit.name, "show stat"));
         asked.spawn(async move { (name, answer.await) });
     }

@@ -2,6 +2,7 @@
 //!
 //! Its author writes it to a file, and asks the supervisor to follow it. A supervisor's successor reads the same file.
 
+use super::role::{self, Role};
 use super::talk::NodeState;
 use crate::fail::{Fail, Res};
 use crate::home::{self, Place};
@@ -20,7 +21,9 @@ const CHECK_MAX: Duration = Duration::from_secs(2);
 pub struct Program {
     /// Name of the unit, as in `n2/php` or `lb1`.
     pub name: String,
-    /// The node with which the program starts, freezes and ends.
+    #[serde(default)]
+    pub role: Role,
+    /// The node with which the program starts, pauses and ends.
     pub owner: Option<Slot>,
     pub program: PathBuf,
     pub arguments: Vec<String>,
@@ -103,7 +106,7 @@ pub fn read(place: &Place) -> Vec<Program> {
 
 pub(super) fn load(place: &Place) -> Res<Vec<Program>> {
     let text = std::fs::read_to_string(place.plan()).map_err(|e| Fail::file("read", &place.plan(), &e))?;
-    serde_json::from_str(&text).map_err(|e| {
+    role::units(&mut serde_json::Deserializer::from_str(&text)).map_err(|e| {
         Fail::state("the supervisor does not understand the plan of the programs", e.to_string())
             .next("it may be of another version: plait down, and then this command again")
     })

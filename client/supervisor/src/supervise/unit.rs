@@ -3,9 +3,9 @@
 //! Each has a command, a readiness probe and a restart rule. `child.rs` runs all of them in the same way; `node.rs`,
 //! `jobs.rs` and `programs.rs` add what only their kind needs.
 
-use super::now;
 use super::plan::Program;
 use super::talk::{NodeState, UnitView};
+use super::{Role, now};
 use crate::home::Place;
 use crate::process::Process;
 use crate::slot::Slot;
@@ -164,6 +164,12 @@ impl Unit {
     pub fn view(&self) -> UnitView {
         UnitView {
             name: self.spec.name.clone(),
+            role: match self.spec.probe {
+                Probe::Node(_) => Role::Node,
+                Probe::Http { .. } => Role::Console,
+                Probe::Steps => Role::Job,
+                Probe::Planned => self.spec.planned.as_ref().map_or(Role::Other, |program| program.role),
+            },
             owner: self.spec.owner,
             state: self.state,
             ready: self.ready,

@@ -5,6 +5,7 @@ use crate::fail::{Fail, Res};
 use crate::home::Place;
 use crate::process::Process;
 use crate::slot::Slot;
+use crate::supervise::role::{self, Role};
 use plait_proto::local;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -14,6 +15,7 @@ use tokio::net::UnixStream;
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Overview {
     pub view: View,
+    #[serde(deserialize_with = "role::units")]
     pub units: Vec<UnitView>,
     /// The newest jobs, oldest first.
     pub jobs: Vec<JobView>,
@@ -22,6 +24,8 @@ pub struct Overview {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct UnitView {
     pub name: String,
+    #[serde(default)]
+    pub role: Role,
     /// The node to which the unit belongs; `None` if it belongs to the cluster.
     pub owner: Option<Slot>,
     pub state: NodeState,
