@@ -36,7 +36,7 @@ pub struct Created {
     pub has_new_key: bool,
 }
 
-/// Runs a verb of `plait-node backup` on a node that serves, a follower if possible. If that fails, another node is asked.
+/// Runs a verb of `plait-node backup` on a node that serves, a follower if possible. If that node fails, another is asked.
 /// `dir` is empty at each attempt.
 pub(crate) async fn from_a_node(
     repository: &Repository,
@@ -58,7 +58,7 @@ pub(crate) async fn from_a_node(
             failures[slot.at()] += 1;
             match repository.node(what, &words).await {
                 Ok(result) => return Ok(Ok((slot, result))),
-                Err(fail) if fail.why.contains("the node") || fail.why.contains("transport") => {
+                Err(fail) if fail.code == Code::TimedOut => {
                     Fail { code: Code::WrongState, why: format!("{slot}: {}", fail.why), ..fail }
                 }
                 Err(fail) => return Err(fail),

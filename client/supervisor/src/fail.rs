@@ -66,6 +66,7 @@ impl Fail {
     pub fn of_node(code: Option<i32>, what: impl Into<String>, why: impl Into<String>) -> Fail {
         let code = match code {
             Some(2) => Code::Usage,
+            Some(4) => Code::TimedOut,
             Some(5) => Code::Unfit,
             Some(7) => Code::Unsafe,
             Some(70) => Code::Bug,

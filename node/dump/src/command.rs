@@ -1,7 +1,7 @@
 //! `plait-node backup`: prints the result of one step as JSON. `plait backup` runs it.
 
 use crate::manifest::{FORMAT, Ids, Manifest};
-use crate::source::Source;
+use crate::source::{NodeLost, Source};
 use crate::{cache, compare, files, sql};
 use anyhow::{Context, Result};
 use clap::Parser;
@@ -15,6 +15,9 @@ use plait_upgrade::Fresh;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
+
+/// Exit code after a [`NodeLost`]. `plait backup` then asks another node.
+const NODE_LOST: i32 = 4;
 
 /// Writes and reads the contents of a backup. `plait backup` runs this.
 #[derive(Parser)]
@@ -48,6 +51,9 @@ pub fn main() -> i32 {
         }
         Err(error) => {
             eprintln!("{error:#}");
+            if error.is::<NodeLost>() {
+                return NODE_LOST;
+            }
             let is_disk = error.chain().any(|cause| cause.is::<std::io::Error>());
             if is_disk { Exit::Environment(String::new()) } else { Exit::WrongState(String::new()) }.code()
         }

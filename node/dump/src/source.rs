@@ -15,6 +15,18 @@ use tonic::transport::Endpoint;
 /// Longest wait for one answer of the node.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 
+/// The node was not reached, or has failed on the way. Another node may do better.
+#[derive(Debug)]
+pub struct NodeLost(String);
+
+impl std::error::Error for NodeLost {}
+
+impl std::fmt::Display for NodeLost {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
 /// The node keeps its pin until this is dropped.
 pub struct Source {
     steps: mpsc::Sender<BackupStep>,
@@ -24,7 +36,9 @@ pub struct Source {
 
 fn patiently<T>(runtime: &Runtime, work: impl Future<Output = Result<T>>) -> Result<T> {
     let answer = runtime.block_on(async { tokio::time::timeout(ANSWER_MAX, work).await });
-    answer.map_err(|_| anyhow!("the node has not answered for {} s", ANSWER_MAX.as_secs()))?
+    let answer =
+        answer.unwrap_or_else(|_| Err(anyhow!("the node has not answered for {} s", ANSWER_MAX.as_secs())));
+    answer.map_err(|error| NodeLost(format!("{error:#}")).into())
 }
 
 fn said(status: tonic::Status) -> anyhow::Error {
@@ -73,7 +87,7 @@ impl Source {
     pub fn contents(&mut self, names: &[Digest]) -> Result<Vec<Bytes>> {
         let contents = names.iter().map(|name| Bytes::copy_from_slice(&name.0)).collect();
         let contents = self.part(Some(BackupStep { contents }))?.contents;
-        ensure!(contents.len() == names.len(), "the node has not sent all contents");
+        ensure!(contents.len() == names.len(), NodeLost("the node has not sent all contents".into()));
         Ok(contents)
     }
 }
