@@ -180,8 +180,7 @@ pub fn flags(place: &Place, cluster: &Cluster, keys: &[Key]) -> Vec<String> {
     };
     all.retain(|key, value| keys.iter().any(|it| it.key == *key) && !is_made(key, value));
     all.retain(|key, _| key == "timing_scale" || !cluster.rest.contains_key(key));
-    let text = |value: &toml::Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    all.iter().map(|(key, value)| format!("{key}={}", text(value))).collect()
+    all.iter().map(|(key, value)| format!("{key}={}", plain(value))).collect()
 }
 
 #[cfg(test)]

@@ -123,7 +123,7 @@ impl Sitting {
         let mut sitting =
             Sitting { state: State { id: lab.id.clone(), ..State::default() }, lab, ctx: quiet };
         if let Err(mut fail) = sitting.prepare(base, token).await {
-            remove(&sitting.ctx).await?;
+            remove(&sitting.ctx.after_cancellation()).await?;
             // No lab is under way now, so the command must name it.
             for next in fail.next.iter_mut().filter(|next| next.ends_with("plait lab start")) {
                 *next += &format!(" {}", text::quoted(&sitting.lab.named));

@@ -5,8 +5,8 @@
 //! A node that wakes from a freeze may go on with a job for a moment, until it has seen that its lease is over.
 
 use crate::layout::{Host, Layout, port};
-use crate::web::Request;
 use plait_control::fail::{Fail, Res};
+use plait_control::http::Request;
 use plait_control::ports::local;
 use plait_control::process::Process;
 use plait_control::process::tree::Table;

@@ -9,11 +9,11 @@ use crate::layout::{Host, Layout, USUAL_SQL_PORT, port};
 use crate::level::{Planner, Unit};
 use crate::status::{self, Status};
 use crate::tools::{self, Tools};
-use crate::web::Request;
 use crate::{preset, scale, seed, variables};
 use plait_control::context::Context;
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::home::{self, Lock};
+use plait_control::http::Request;
 use plait_control::ops::{down, unit, up};
 use plait_control::slot::Slot;
 use plait_control::supervise::plan::{self, Program};
@@ -222,21 +222,10 @@ pub(crate) async fn start(ctx: &Context, programs: &[Program], late: impl Fn(&st
         let ready =
             unit::ready(ctx, |unit| unit.owner.is_none_or(|slot| before.contains(&slot)), &late).await;
         // A node that fails meanwhile takes its units along. They end first, and the node a moment later.
-        if ready.is_ok() || has_lost_none(&before, running).await? {
+        if ready.is_ok() || !ctx.until_true(NODE_END_MAX, async || Ok(running().await? != before)).await? {
             return ready;
         }
     }
-}
-
-async fn has_lost_none(before: &[Slot], running: impl AsyncFn() -> Res<Vec<Slot>>) -> Res<bool> {
-    let deadline = Instant::now() + NODE_END_MAX;
-    while Instant::now() < deadline {
-        if running().await? != before {
-            return Ok(false);
-        }
-        tokio::time::sleep(NODE_END_MAX / 50).await;
-    }
-    Ok(true)
 }
 
 /// The first node that runs. Installers expect the first generated id to be 1, which it is only on n1.

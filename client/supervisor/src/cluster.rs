@@ -262,6 +262,11 @@ fn written<'a>(table: &'a mut dyn toml_edit::TableLike, key: &str) -> Option<&'a
     })
 }
 
+/// A value as text, without the quotes of a string.
+pub fn plain(value: &toml::Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
 /// Puts the values of a table into `out`, by dotted key.
 pub fn flatten(prefix: &str, table: toml::Table, out: &mut BTreeMap<String, toml::Value>) {
     for (name, value) in table {
@@ -289,5 +294,5 @@ fn number(place: &Place, slot: Slot, key: &[&str]) -> Option<u32> {
     let text = std::fs::read_to_string(place.node_config(slot)).ok()?;
     let table = toml::Value::Table(text.parse().ok()?);
     let value = key.iter().try_fold(&table, |value, part| value.get(part))?;
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned).parse().ok()
+    plain(value).parse().ok()
 }

@@ -21,7 +21,6 @@ use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
-use tokio::signal::unix::{SignalKind, signal};
 
 const PAGE_MAX: Duration = Duration::from_secs(120);
 
@@ -115,16 +114,11 @@ pub struct SiteArgs {
 
 /// Ends the program at Ctrl-C, even in the middle of a long copy. No step of `plait site up` is harmed by that.
 fn exit_on_interrupt(ctx: &Ctx) {
-    let (say, again) = (ctx.say, ctx.command("site up"));
+    let (say, again, own) = (ctx.say, ctx.command("site up"), ctx.control());
     let wait = async move {
-        let kinds = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()];
-        let [Ok(mut int), Ok(mut term), Ok(mut hup)] = kinds.map(signal) else {
+        let _ = own.cancelled_by_signals(own.unless_cancelled(std::future::pending::<Res<()>>())).await;
+        if !own.is_cancelled() {
             return Ok(ExitCode::SUCCESS);
-        };
-        tokio::select! {
-            _ = int.recv() => {}
-            _ = term.recv() => {}
-            _ = hup.recv() => {}
         }
         let fail =
             Fail::new(Code::Interrupted, "`plait site up` was interrupted", "a part of the site may run");
@@ -217,7 +211,7 @@ fn config(ctx: &Ctx, unit: Option<&str>) -> Res<()> {
 async fn get(ctx: &Ctx, typed: &str) -> Res<ExitCode> {
     let layout = Layout::load(&ctx.control())?;
     let (path, began) = (web::path_of(&layout, typed)?, std::time::Instant::now());
-    let page = web::Request::get(&path).send(layout.front(), ctx.patience(PAGE_MAX)).await;
+    let page = plait_control::http::Request::get(&path).send(layout.front(), ctx.patience(PAGE_MAX)).await;
     let page =
         page.map_err(|why| Fail::state("the site does not answer", why).next(ctx.command("site status")))?;
     let (took, cache, cdn, node) =

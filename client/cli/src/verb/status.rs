@@ -152,8 +152,7 @@ impl Page<'_> {
         }
         if !view.faults.is_empty() {
             text.push_str(&format!("\nfaults (undo all: {})\n", ctx.command("heal")));
-            let now =
-                std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).map_or(0, |d| d.as_secs());
+            let now = plait_control::events::now_us() / 1_000_000;
             let mut rows: Vec<Vec<String>> = Vec::new();
             for fault in &view.faults {
                 let age = say::lasting(Duration::from_secs(now.saturating_sub(fault.since)));

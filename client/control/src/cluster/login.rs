@@ -1,6 +1,6 @@
 //! The logins that the nodes accept, as their configuration has them.
 
-use super::{Origin, Setting, USERS, flatten};
+use super::{Origin, Setting, USERS, flatten, plain};
 use crate::fail::{Fail, Res};
 use crate::home::Place;
 use crate::ports::{self, Block};
@@ -36,12 +36,9 @@ impl Login {
     /// Password of the cache user `default`; `None` if the cache requires no password.
     pub fn of_cache(place: &Place) -> Res<Option<String>> {
         let settings = Login::settings(place)?;
-        let text = |key: &str| settings.iter().find(|s| s.key == key).map(|s| s.value.clone());
-        let auth = text("cache.auth")
-            .is_none_or(|auth| !matches!(auth.to_string().trim_matches('"'), "off" | "false"));
-        let password =
-            text("cache.password").map(|text| text.as_str().map_or_else(|| text.to_string(), str::to_owned));
-        Ok(auth.then(|| password.unwrap_or_else(|| "plait".to_owned())))
+        let text = |key: &str| settings.iter().find(|s| s.key == key).map(|s| plain(&s.value));
+        let auth = !matches!(text("cache.auth").as_deref(), Some("off" | "false"));
+        Ok(auth.then(|| text("cache.password").unwrap_or_else(|| "plait".to_owned())))
     }
 
     /// Creates one client for each node, using this login.
@@ -50,10 +47,9 @@ impl Login {
     }
 
     pub fn of(settings: &[Setting]) -> Login {
-        let text = |value: &toml::Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let user =
-            settings.iter().find_map(|s| Some((s.key.strip_prefix(USERS)?.to_owned(), text(&s.value))));
-        let database = settings.iter().find(|s| s.key == "sql.database").map(|s| text(&s.value));
+            settings.iter().find_map(|s| Some((s.key.strip_prefix(USERS)?.to_owned(), plain(&s.value))));
+        let database = settings.iter().find(|s| s.key == "sql.database").map(|s| plain(&s.value));
         let (user, password) = user.unwrap_or_else(|| ("plait".into(), "plait".into()));
         Login { user, password, database: database.unwrap_or_else(|| "shop".into()) }
     }

@@ -85,9 +85,8 @@ fn lines(
     for key in keys {
         let Some(Value { set, effective }) = values.get(&key.key) else { continue };
         let told = settings.iter().find(|setting| setting.key == key.key);
-        let plain = |value: &toml::Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let origin = match told {
-            Some(setting) if same(&plain(&setting.value), set) => setting.origin.clone(),
+            Some(setting) if same(&cluster::plain(&setting.value), set) => setting.origin.clone(),
             // `plait up` sets `power` for a local cluster, unless the user has set it.
             None if *set == key.default || key.key == "power" => Origin::Default,
             _ => Origin::Flag,

@@ -8,7 +8,6 @@ use crate::slot::Slot;
 use plait_proto::files::v1::{self as wire, files_client::FilesClient};
 use std::path::Path;
 use std::time::Duration;
-use std::time::Instant;
 use tonic::transport::Channel;
 
 /// Bytes of content in one message.
@@ -18,7 +17,6 @@ pub const ASK_MAX: Duration = Duration::from_millis(700);
 
 /// After a scrub, the nodes get this long to fetch each damaged content, or to find that nobody has it.
 const REPAIR_MAX: Duration = Duration::from_secs(5);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 pub type Client = FilesClient<Channel>;
 
@@ -103,19 +101,11 @@ pub async fn scrub(ctx: &Context) -> Res<Scrubbed> {
         let reply = client(ctx, account.slot).await?.scrub(wire::ScrubRequest {}).await;
         found.push((account.slot, reply.map_err(|status| refused(&status))?.into_inner()));
     }
-    let accounts = repaired(ctx).await;
-    Ok(Scrubbed { found, accounts })
-}
-
-/// Returns the nodes' reports as soon as none of them has contents to fetch, or when the time is up.
-async fn repaired(ctx: &Context) -> [Account; 3] {
-    let deadline = Instant::now() + ctx.patience(REPAIR_MAX);
-    loop {
+    let look = async || {
         let accounts = account::all(&ctx.place, ASK_MAX).await;
-        if accounts.iter().all(|account| findings::to_fetch(account) <= Some(0)) || Instant::now() >= deadline
-        {
-            return accounts;
-        }
-        tokio::time::sleep(LOOK_EVERY).await;
-    }
+        let is_whole = accounts.iter().all(|account| findings::to_fetch(account) <= Some(0));
+        Ok(if is_whole { Ok(accounts) } else { Err(accounts) })
+    };
+    let (Ok(accounts) | Err(accounts)) = ctx.until(ctx.patience(REPAIR_MAX), look).await?;
+    Ok(Scrubbed { found, accounts })
 }

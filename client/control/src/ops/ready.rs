@@ -2,6 +2,7 @@
 
 use super::patience::Patience;
 use super::refusal;
+use crate::account;
 use crate::cluster::{Cluster, Login};
 use crate::context::Context;
 use crate::fail::{Fail, Res};
@@ -258,16 +259,12 @@ pub async fn proof(
         })?;
     }
     // The limit on memory and the newest rules hold only once the nodes have agreed on them.
-    while Instant::now() < deadline && are_agreeing(ctx).await {
-        tokio::time::sleep(ASK_EVERY).await;
-    }
+    let have_agreed = async || {
+        Ok(!account::statuses(&account::all(&ctx.place, ASK_MAX).await).any(|it| it.ready && it.agreeing))
+    };
+    ctx.until_true(deadline.saturating_duration_since(Instant::now()), have_agreed).await?;
     step.done("");
     Ok(())
-}
-
-async fn are_agreeing(ctx: &Context) -> bool {
-    let accounts = crate::account::all(&ctx.place, ASK_MAX).await;
-    crate::account::statuses(&accounts).any(|it| it.ready && it.agreeing)
 }
 
 /// Creates the table for the check. `IF NOT EXISTS` makes a retry after an unknown outcome safe.

@@ -157,9 +157,8 @@ impl<'a> Rotation<'a> {
         let reader = program.clone().or_else(|| release::of(&ctx.place, Slot::ALL[0]));
         let reader = reader.map_or_else(|| cluster::sibling("plait-node"), Ok)?;
         let settings = read(ctx, &cluster, &reader, &flags)?;
-        let text = |value: &toml::Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let mut progress = Progress {
-            settings: settings.iter().map(|it| (it.key.clone(), text(&it.value))).collect(),
+            settings: settings.iter().map(|it| (it.key.clone(), cluster::plain(&it.value))).collect(),
             workers: options.size.map(Size::workers).or(before.workers),
             program,
             ..before.clone()

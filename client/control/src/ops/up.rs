@@ -23,7 +23,6 @@ use crate::supervise::talk::{self, Ask, NodeState, View};
 use crate::text;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
-use tokio::signal::unix::{SignalKind, signal};
 
 /// Timeout for the nodes to become ready, at a timing scale of 1.
 const READY_MAX: Duration = Duration::from_secs(30);
@@ -81,55 +80,36 @@ fn variable(place: &Place) -> impl Fn(&str) -> Option<String> {
 
 /// Starts the cluster. With `from`, it starts from the data of that node, and the others join with no data.
 pub async fn up(ctx: &Context, args: &Options, from: Option<Slot>) -> Res<Up> {
-    let began = Instant::now();
-    let unfit = |e: std::io::Error| Fail::unfit("can't listen for signals", e.to_string());
-    let mut interrupts = [
-        signal(SignalKind::interrupt()).map_err(unfit)?,
-        signal(SignalKind::terminate()).map_err(unfit)?,
-        signal(SignalKind::hangup()).map_err(unfit)?,
-    ];
-    let [int, term, hup] = &mut interrupts;
-    let mut mine = Mine::default();
-    let existed = ctx.place.dir().exists();
-    let result = tokio::select! {
-        biased;
-        _ = int.recv() => Err(interrupted("Ctrl-C")),
-        _ = term.recv() => Err(interrupted("SIGTERM")),
-        _ = hup.recv() => Err(interrupted("a hang-up")),
-        result = bring_up(ctx, args, from, &mut mine) => result,
-    };
-    match result {
-        Ok(up) => Ok(Up { took: began.elapsed(), ..up }),
-        Err(mut fail) => {
-            if mine.started {
-                // A second Ctrl-C only interrupts this wait. The cluster still stops, because the pipe to the supervisor
-                // closes.
-                let step = ctx.step("undo", "ending what was started");
-                tokio::select! {
-                    biased;
-                    _ = int.recv() => {}
-                    ended = mine.undo(ctx) => match ended {
-                        Ok(()) => step.done(""),
-                        Err(second) => fail = fail.next(second.to_string()),
-                    },
-                }
+    let (began, ctx) = (Instant::now(), &ctx.after_cancellation());
+    let (mut mine, existed) = (Mine::default(), ctx.place.dir().exists());
+    let work = async {
+        let mut fail = match ctx.unless_cancelled(bring_up(ctx, args, from, &mut mine)).await {
+            Ok(up) => return Ok(Up { took: began.elapsed(), ..up }),
+            Err(_) if ctx.is_cancelled() => interrupted(),
+            Err(fail) => fail,
+        };
+        if mine.started {
+            // A second Ctrl-C only interrupts this wait. The cluster still stops, because the pipe to the supervisor closes.
+            let (step, ctx) = (ctx.step("undo", "ending what was started"), ctx.after_cancellation());
+            match ctx.unless_cancelled(mine.undo(&ctx)).await {
+                Ok(()) => step.done(""),
+                Err(_) if ctx.is_cancelled() => {}
+                Err(second) => fail = fail.next(second.to_string()),
             }
-            if !existed && !ctx.place.exists() {
-                // The directory has only files of this failed attempt.
-                let _ = std::fs::remove_dir_all(ctx.place.dir());
-            }
-            Err(fail)
         }
-    }
+        if !existed && !ctx.place.exists() {
+            // The directory has only files of this failed attempt.
+            let _ = std::fs::remove_dir_all(ctx.place.dir());
+        }
+        Err(fail)
+    };
+    ctx.cancelled_by_signals(work).await
 }
 
-fn interrupted(by: &str) -> Fail {
-    Fail::new(
-        Code::Interrupted,
-        "`plait up` was interrupted",
-        format!("{by} came before the cluster was ready"),
-    )
-    .next("nothing runs now, and data that was there is as it was; try again: plait up")
+fn interrupted() -> Fail {
+    let why = "Ctrl-C or another signal came before the cluster was ready";
+    Fail::new(Code::Interrupted, "`plait up` was interrupted", why)
+        .next("nothing runs now, and data that was there is as it was; try again: plait up")
 }
 
 /// Processes started by this command. They must be stopped if the command fails.

@@ -12,7 +12,6 @@ use crate::text;
 use std::time::{Duration, Instant};
 
 const WAIT_MAX: Duration = Duration::from_secs(60);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
 const ASK_MAX: Duration = Duration::from_millis(700);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,23 +45,18 @@ pub async fn wait(ctx: &Context, what: What, node: Option<Slot>) -> Res<Duration
     let word = what.word();
     let step = ctx.step("wait", format!("waiting for {word}"));
     let mut seen = String::new();
-    loop {
-        match holds(ctx, what, node).await? {
-            Ok(()) => break,
-            Err(why) if began.elapsed() >= patience => {
-                let fail = Fail::timeout(format!("not {word} after {}", text::span(patience)), why);
-                return Err(name_way_out(ctx, what, fail)
-                    .await
-                    .next(ctx.command("status"))
-                    .next("wait longer: --timeout 5m"));
-            }
-            Err(why) if why != seen => {
-                step.now(&why);
-                seen = why;
-            }
-            Err(_) => {}
+    let look = async || {
+        let held = holds(ctx, what, node).await?;
+        if let Some(why) = held.as_ref().err().filter(|why| **why != seen) {
+            step.now(why);
+            seen.clone_from(why);
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        Ok(held)
+    };
+    if let Err(why) = ctx.until(patience, look).await? {
+        let fail = Fail::timeout(format!("not {word} after {}", text::span(patience)), why);
+        let fail = name_way_out(ctx, what, fail).await;
+        return Err(fail.next(ctx.command("status")).next("wait longer: --timeout 5m"));
     }
     step.done("");
     Ok(began.elapsed())
