@@ -135,7 +135,7 @@ pub(crate) async fn judge(sitting: &Sitting, check: &Check, figures: &mut Figure
     let (place, mut found) = documents(sitting, check, &events).await?;
     if let Some(kind) = &check.during {
         let faults: Vec<_> =
-            plait_story::incidents(&events).into_iter().filter(|one| json!(one.kind) == *kind).collect();
+            plait_story::incidents(&events).into_iter().filter(|one| is_of_kind(one, kind)).collect();
         let any = !found.is_empty();
         found.retain(|f| {
             faults
@@ -158,6 +158,11 @@ pub(crate) async fn judge(sitting: &Sitting, check: &Check, figures: &mut Figure
         }
     }
     Err(format!("{place}: {}", newest.as_deref().unwrap_or("none so far")))
+}
+
+/// The JSON of stories calls a pause `frozen`, and a lab may do so too.
+fn is_of_kind(fault: &plait_story::Incident, kind: &str) -> bool {
+    json!(fault.kind) == if kind == "paused" { "frozen" } else { kind }
 }
 
 /// The name of a check's source, and its documents, oldest first.
@@ -202,7 +207,7 @@ async fn documents(
         Ok((format!("events `{name}`"), found.collect()))
     } else if let Some(kind) = &check.fault {
         let found =
-            plait_story::incidents(events).into_iter().filter(|one| json!(one.kind) == *kind).map(|one| {
+            plait_story::incidents(events).into_iter().filter(|one| is_of_kind(one, kind)).map(|one| {
                 let seconds = one.to_us.map(|to| (to - one.from_us) as f64 / 1e6);
                 let document =
                     json!({ "nodes": one.nodes, "ended": one.to_us.is_some(), "seconds": seconds });

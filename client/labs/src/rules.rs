@@ -43,7 +43,7 @@ const SITE_OPTIONS: [&str; 6] = ["--preset", "--with", "--workers", "--unsafe", 
 const OTHER_CLUSTER: [&str; 3] = ["--name", "--data-dir", "--port-base"];
 /// The names that commands may have in braces.
 const PLACES: [&str; 4] = ["dir", "url", "leader", "others"];
-const FAULTS: [&str; 6] = ["down", "power-off", "frozen", "cut-off", "links", "clock"];
+const FAULTS: [&str; 6] = ["down", "power-off", "paused", "cut-off", "links", "clock"];
 
 /// The names in braces in a text, as `dir` in `{dir}/a.txt`.
 pub(crate) fn names(text: &str) -> impl Iterator<Item = &str> {
@@ -208,7 +208,9 @@ fn fact(check: &Check) -> Result<(), String> {
     if check.any && answer.is_none() {
         return Err("`any` is only for a check with `answer`".to_owned());
     }
-    if let Some(kind) = fault.iter().chain(&check.during).find(|kind| !FAULTS.contains(&kind.as_str())) {
+    if let Some(kind) =
+        fault.iter().chain(&check.during).find(|kind| !FAULTS.contains(&kind.as_str()) && *kind != "frozen")
+    {
         return Err(format!("'{kind}' is no kind of fault; write one of {}", FAULTS.join(", ")));
     }
     if [&check.is, &check.above, &check.below].into_iter().flatten().any(|table| !table.is_object()) {

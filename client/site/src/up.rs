@@ -232,7 +232,7 @@ pub(crate) async fn start(ctx: &Context, programs: &[Program], late: impl Fn(&st
 pub async fn running_node(ctx: &Context) -> Res<Slot> {
     let nodes = talk::view(&ctx.place).await?.nodes;
     let first = nodes.iter().find(|node| node.state == NodeState::Running).map(|node| node.slot);
-    first.ok_or_else(|| Fail::state("no node runs", "all three are down or frozen").next(ctx.command("up")))
+    first.ok_or_else(|| Fail::state("no node runs", "all three are down or paused").next(ctx.command("up")))
 }
 
 /// A command that runs in a node's copy of the application, with that node's variables.

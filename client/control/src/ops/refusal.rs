@@ -33,7 +33,7 @@ pub(super) fn name_obstacle(ctx: &Context, view: &View, slot: Slot, fail: Fail) 
 fn cause(view: &View, slot: Slot) -> Option<(String, String)> {
     match view.node(slot).state {
         NodeState::Running => {}
-        NodeState::Paused => return Some((format!("{slot} is frozen"), format!("resume {slot}"))),
+        NodeState::Paused => return Some((format!("{slot} is paused"), format!("resume {slot}"))),
         state => return Some((format!("{slot} is {}", state.word()), format!("start {slot}"))),
     }
     let cuts = |other: Slot| {

@@ -198,7 +198,7 @@ impl Supervisor {
                 format!("{} did not end", self.planned(*id).name),
                 format!("one of its processes is there {} s after SIGKILL", KILL_MAX.as_secs()),
             )
-            .next("it may wait in the kernel for the mount of a frozen node: plait resume NODE")),
+            .next("it may wait in the kernel for the mount of a paused node: plait resume NODE")),
         }
     }
 
