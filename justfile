@@ -10,12 +10,16 @@ target := env_var_or_default("CARGO_TARGET_DIR", "target")
 default:
     @just --list --unsorted
 
-# Build the programs
+# Build all four programs
 build:
     cargo build --release
 
+# Build only what a cluster needs; `plait chaos` and `plait bench` build their programs when they are first used
+build-cluster:
+    cargo build-cluster
+
 # Run `plait` with these arguments: `just cluster up`, `just cluster status`, `just cluster kill n2`
-cluster *words: build
+cluster *words: build-cluster
     {{ quote(target / "release/plait") }} "$@"
 
 # Pack the programs, manual pages, completions and licences into an archive and a .deb in target/dist
@@ -64,7 +68,7 @@ golden:
     PLAIT_GOLDEN=write cargo test --workspace --exclude plait-tests -- scripts sql::tests format reference
 
 # Run a benchmark on a running cluster: `just bench txn`, `just bench sql --quick`
-bench *words: build
+bench *words: build-cluster
     {{ quote(target / "release/plait") }} bench "$@"
 
 # Measure the console: time until the page is ready, cost of four viewers, memory of its history

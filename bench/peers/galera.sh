@@ -17,7 +17,6 @@ BASE=${PEER_BASE:-24300}
 FLUSH=${PEER_FLUSH:-0}
 START_MAX_S=120
 STOP_MAX_S=60
-APT='apt-get install mariadb-server galera-4 rsync lsof'
 
 sql_port() { echo $((BASE + 10 + $1)); }
 group_port() { echo $((BASE + 20 + $1)); }
@@ -35,10 +34,11 @@ find_programs() {
     done
     # rsync and lsof carry the state to a node that joins.
     for program in mariadb mariadb-install-db rsync lsof; do
-        command -v "$program" >/dev/null || fail "$program is not installed: $APT" 5
+        command -v "$program" >/dev/null || fail "$program is not installed" 5
     done
-    [ -n "$MARIADBD" ] || fail "mariadbd is not installed: $APT" 5
-    [ -n "$PROVIDER" ] || fail "libgalera_smm.so is not installed: $APT" 5
+    [ -n "$MARIADBD" ] || fail "mariadbd is not installed" 5
+    [ -n "$PROVIDER" ] || fail "libgalera_smm.so is not installed" 5
+    [ "$(id -u)" != 0 ] || id mysql &>/dev/null || fail "the user mysql, as whom root runs the server, does not exist" 5
 }
 
 # Galera's state transfer runs as the server's user and refuses to be root.

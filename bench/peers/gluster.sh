@@ -32,7 +32,7 @@ peers_are_connected() { [ "$(ask 1 peer status | grep -c 'Peer in Cluster (Conne
 
 up() {
     local n node bricks=()
-    command -v glusterd >/dev/null || { echo "glusterd is missing: apt-get install glusterfs-server glusterfs-client" >&2; exit 5; }
+    command -v glusterd >/dev/null || { echo "glusterd is missing: install the server and the FUSE client of GlusterFS" >&2; exit 5; }
     [ ! -e "$DIR/node1" ] || { echo "$DIR has a volume already; name an empty directory" >&2; exit 6; }
     for n in 1 2 3; do
         node="$DIR/node$n"

@@ -236,7 +236,7 @@ impl Side {
 
 fn missing(why: std::io::Error) -> Fail {
     Fail::unfit("can't run the programs of Redis", why.to_string())
-        .next("install them: apt-get install redis-server")
+        .next(plait_client::distribution::advice_for_all(&["redis-server", "redis-tools"]))
 }
 
 /// Starts a Redis primary and two replicas. Dropping the returned `Child` handles stops the servers.

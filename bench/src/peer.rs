@@ -95,3 +95,8 @@ fn last_words(output: &Output) -> String {
     let lines: Vec<&str> = text.trim().lines().collect();
     lines[lines.len().saturating_sub(8)..].join("\n")
 }
+
+/// Tells the user how to install the peer on this machine.
+pub(crate) fn advice() -> String {
+    plait_client::distribution::advice_for_all(&["mariadb-server", "galera-4", "rsync", "lsof"])
+}

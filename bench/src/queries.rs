@@ -169,8 +169,7 @@ pub async fn run(ctx: &Ctx, args: &Args) -> Res<ExitCode> {
         connect(cluster.block().sql(Slot::ALL[0]), [&login.user, &login.password, &login.database]).await?;
     let step = ctx.say.step("peer", "three nodes of MariaDB Galera");
     let peer = Peer::up(ctx, args.peer_base).await?.map_err(|why| {
-        Fail::unfit("`plait-bench queries` needs MariaDB Galera", why)
-            .next("install it: apt-get install mariadb-server galera-4 rsync lsof")
+        Fail::unfit("`plait-bench queries` needs MariaDB Galera", why).next(crate::peer::advice())
     })?;
     step.done("synced");
     let both = async {

@@ -143,11 +143,11 @@ async fn start_peer(ctx: &Ctx, args: &SqlBenchArgs) -> Res<Option<Peer>> {
         }
         Err(why) if args.peer == PeerKind::Auto => {
             step.done("not installed");
-            ctx.say.note(&format!("Plait is measured alone: {why}"));
+            ctx.say.note(&format!("Plait is measured alone: {why}; {}", crate::peer::advice()));
             Ok(None)
         }
         Err(why) => Err(Fail::unfit("`--peer galera` needs MariaDB Galera", why)
-            .next("install it: apt-get install mariadb-server galera-4 rsync lsof")
+            .next(crate::peer::advice())
             .next("measure Plait alone: --peer none")),
     }
 }

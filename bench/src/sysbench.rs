@@ -65,7 +65,7 @@ impl Sysbench {
                 "`plait-bench sql` needs sysbench",
                 "it is not installed, or can't be run",
             )
-            .next("install it: apt-get install sysbench")
+            .next(plait_client::distribution::advice("sysbench"))
             .next("measure without it: plait-bench txn"));
         }
         home::make_dir(&place.run())?;

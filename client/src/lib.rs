@@ -12,4 +12,6 @@ pub use plait_library::{
 #[cfg(feature = "program")]
 pub use plait_cli::{cli, say, verb};
 #[cfg(feature = "program")]
-pub use plait_control::{account, cluster, fail, faults, home, http, mysql, ports, process, slot, supervise};
+pub use plait_control::{
+    account, cluster, distribution, fail, faults, home, http, mysql, ports, process, slot, supervise,
+};

@@ -5,6 +5,7 @@ mod accounts;
 mod backup;
 mod busy;
 mod cache;
+mod checkout;
 mod commands;
 mod contents;
 mod crowd;

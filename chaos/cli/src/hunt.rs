@@ -253,6 +253,8 @@ fn show(hunt: &Hunt, sum: &Sum, took: Duration, (verdict, thin): (Verdict, bool)
         println!(
             "These happened never or too rarely for a hunt of this length, so it proves nothing about them:"
         );
+        let seldom: Vec<String> = seldom.iter().map(|name| FaultKind::label(name)).collect();
+        let seldom: Vec<&str> = seldom.iter().map(String::as_str).collect();
         println!("  faults in effect in less than {EFFECT_PERCENT_MIN} % of the seeds: {}", listed(&seldom));
         println!("  marks never reached: {}", listed(&unreached));
     }
@@ -301,7 +303,7 @@ fn coverage(sum: &Sum, cpu: f64) {
     let (seldom, unreached) = (sum.seldom(), sum.unreached());
     for (name, n) in FaultKind::NAMES.iter().zip(&sum.with_fault) {
         let few = if seldom.contains(name) { "  too seldom" } else { "" };
-        println!("  {name:<18} {n:>7} {:>7.1}{few}", each(*n) * 100.0);
+        println!("  {:<18} {n:>7} {:>7.1}{few}", FaultKind::label(name), each(*n) * 100.0);
     }
     println!("  struck at point      times");
     for (name, n) in Point::NAMES.iter().zip(sum.at_point) {

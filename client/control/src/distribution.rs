@@ -14,9 +14,11 @@ pub enum Distribution {
 }
 
 /// The names in Fedora, openSUSE, Arch and Alpine, where any differs from Debian's. Empty: no fitting package is known.
-const NAMES: [(&str, [&str; 4]); 20] = [
+const NAMES: [(&str, [&str; 4]); 24] = [
     ("erlang-base", ["erlang-erts", "erlang-epmd", "erlang", "erlang"]),
+    ("galera-4", ["galera", "galera-4", "galera", ""]),
     ("gdnsd", ["", "", "", "gdnsd"]),
+    ("mariadb-server", ["mariadb-server", "mariadb", "mariadb", "mariadb"]),
     ("php-amqp", ["php-pecl-amqp", "", "", ""]),
     ("php-bcmath", ["php-bcmath", "php8-bcmath", "", ""]),
     ("php-cli", ["php-cli", "php8-cli", "php", ""]),
@@ -35,6 +37,8 @@ const NAMES: [(&str, [&str; 4]); 20] = [
         ["golang-github-prometheus", "golang-github-prometheus-prometheus", "prometheus", "prometheus"],
     ),
     ("rabbitmq-server", ["rabbitmq-server", "rabbitmq-server", "rabbitmq", "rabbitmq-server"]),
+    ("redis-server", ["redis", "redis", "", "redis"]),
+    ("redis-tools", ["redis", "redis", "", "redis"]),
     ("tinyproxy-bin", ["tinyproxy"; 4]),
     ("wordpress", [""; 4]),
     ("wordpress-theme-twentytwentythree", [""; 4]),
@@ -111,6 +115,13 @@ pub fn advice(package: &str) -> String {
         (Some(command), _) => format!("install it: {command}"),
         (None, _) => format!("install {package} with your package manager"),
     }
+}
+
+/// Tells the user how to install several packages on this machine.
+pub fn advice_for_all(packages: &[&str]) -> String {
+    let (command, rest) = Distribution::here().install(packages);
+    let command = command.map(|command| format!("install them: {command}"));
+    command.into_iter().chain(rest).collect::<Vec<_>>().join("; ")
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 //! them. Long operations go through [`operation::run`], and report their steps to a [`context::Reporter`].
 
 pub mod account;
+pub mod checkout;
 pub mod cluster;
 pub mod distribution;
 mod keys;

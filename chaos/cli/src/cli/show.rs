@@ -97,7 +97,13 @@ pub fn list(as_json: bool) {
     }
     println!("profiles   {}", PROFILES.join(", "));
     println!("workloads  {}", plait_world::workload::names().join(", "));
-    println!("faults     {}", FaultKind::NAMES.join(", "));
+    let mut faults = Vec::new();
+    for word in FaultKind::NAMES.iter().map(|name| FaultKind::word(name)) {
+        if !faults.contains(&word) {
+            faults.push(word);
+        }
+    }
+    println!("faults     {}", faults.join(", "));
     println!("points     {}", Point::NAMES.join(", "));
     println!("bugs");
     for bug in bugs {

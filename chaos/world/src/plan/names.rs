@@ -1,11 +1,36 @@
 //! Lets a plan name its faults as the commands of `plait` do. The simulator's own names are finer, and stay valid.
 
-use super::BadPlan;
+use super::{BadPlan, FaultKind};
 use serde_json::{Map, Value};
 
 /// The kinds that `heal` ends: faults of links and clocks.
 const HEALED: &str =
     "partition cut one_way clog slow throttle loss duplicate reorder flip clock_rate wall_jump";
+
+/// The simulator's names that differ from the commands: each with its command, and with what tells it from the other
+/// kinds of that command.
+const COMMANDS: [(&str, &str, &str); 7] = [
+    ("partition", "cut", " (a node)"),
+    ("cut", "cut", " (a link)"),
+    ("one_way", "cut", " (one way)"),
+    ("crash", "power-off", " (a node)"),
+    ("power_off", "power-off", " (all)"),
+    ("loss", "drop", ""),
+    ("wall_jump", "clock", ""),
+];
+
+impl FaultKind {
+    /// The word that commands and plans use for one of [`NAMES`](Self::NAMES). Several names may share it.
+    pub fn word(name: &str) -> &str {
+        COMMANDS.iter().find(|row| row.0 == name).map_or(name, |row| row.1)
+    }
+
+    /// The [`word`](Self::word) of a name, with a remark if other names share it.
+    pub fn label(name: &str) -> String {
+        let remark = COMMANDS.iter().find(|row| row.0 == name).map_or("", |row| row.2);
+        format!("{}{remark}", FaultKind::word(name))
+    }
+}
 
 /// Rewrites the faults with the simulator's names. An entry `start`, `resume` or `heal` is removed, and gives its
 /// time to the earlier faults that it ends and that have no `until_ms`.
@@ -67,4 +92,23 @@ fn rename(word: &str, fields: &mut Map<String, Value>) -> Result<(), &'static st
     };
     fields.insert("kind".to_owned(), kind.into());
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_word_that_is_shown_can_be_written_in_a_plan() {
+        for &name in FaultKind::NAMES {
+            let read = |field: &str| {
+                let mut entries = vec![serde_json::json!({ "kind": FaultKind::word(name), field: 1 })];
+                translate(&mut entries).is_ok() && entries[0]["kind"] == name
+            };
+            assert!(["node", "a", "from", "at_ms"].into_iter().any(read), "{name}");
+        }
+        let labels: std::collections::BTreeSet<_> =
+            FaultKind::NAMES.iter().map(|name| FaultKind::label(name)).collect();
+        assert_eq!(labels.len(), FaultKind::NAMES.len());
+    }
 }

@@ -163,7 +163,7 @@ impl World {
         self.judge.stalls.fault_off(&kind, now_ns);
         if self.tells(Level::Story) {
             let id = self.plan.faults[fault].id;
-            self.tell("world", format!("fault {id} is over ({})", kind.name()), Some(id));
+            self.tell("world", format!("fault {id} is over ({})", FaultKind::word(kind.name())), Some(id));
         }
         match kind {
             FaultKind::Partition { .. }

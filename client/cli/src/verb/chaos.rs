@@ -3,16 +3,29 @@
 
 use crate::cli::Cli;
 use clap::CommandFactory;
+use plait_control::checkout::Checkout;
 use plait_control::cluster;
 use plait_control::fail::{Fail, Res};
 use plait_control::home::Place;
 use std::ffi::OsStr;
 use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+
+/// Finds one of the two programs. In a checkout, it is built first if it is missing or out of date.
+fn tool(name: &str) -> Res<PathBuf> {
+    if let Some(checkout) = Checkout::of_this_program()
+        && let Some(why) = checkout.lacks(name)
+    {
+        eprintln!("{name} {why}, so cargo builds it now. That may take a few minutes.");
+        checkout.build(name)?;
+    }
+    cluster::sibling(name)
+}
 
 /// Replaces this process with the simulator, passing on the cluster and the output format. Returns only on
 /// failure.
 pub fn exec(args: &[String], place: &Place, json: bool) -> Fail {
-    let program: Res<_> = cluster::sibling("plait-chaos");
+    let program: Res<_> = tool("plait-chaos");
     match program {
         Ok(program) => {
             let mut command = std::process::Command::new(&program);
@@ -28,7 +41,7 @@ pub fn exec(args: &[String], place: &Place, json: bool) -> Fail {
 /// Replaces this process with `plait-bench`. `args` are the last words of the command line, after `bench`. That
 /// program has the same global options, so it gets all other words too. Returns only on failure.
 pub fn exec_bench(args: &[String]) -> Fail {
-    let program = match cluster::sibling("plait-bench") {
+    let program = match tool("plait-bench") {
         Ok(program) => program,
         Err(fail) => return fail,
     };

@@ -1,6 +1,7 @@
 //! Checks the machine and the cluster.
 
 use crate::account;
+use crate::checkout::Checkout;
 use crate::cluster::{self, Cluster};
 use crate::context::Context;
 use crate::fail::{Fail, Res};
@@ -41,6 +42,9 @@ pub async fn checks(ctx: &Context) -> Res<Vec<Check>> {
     for program in ["plait-node", "plait-chaos"] {
         match cluster::sibling(program) {
             Ok(path) => put(Mark::Good, "program", format!("{} is there", path.display()), None),
+            Err(_) if program != "plait-node" && Checkout::of_this_program().is_some() => {
+                put(Mark::Good, "program", format!("{program} is built when it is first needed"), None)
+            }
             Err(fail) => {
                 put(Mark::Bad, "program", format!("{}: {}", fail.what, fail.why), fail.next.first().cloned())
             }

@@ -1,0 +1,59 @@
+//! In a checkout, `plait` builds its tools when they are first needed. The checkout here is a tiny one, built by the
+//! real cargo, into which the real `plait` is copied.
+
+use plait_tests::cluster::{Cluster, binary, run};
+use std::fs;
+use std::process::Command;
+use std::time::Duration;
+
+const LIMIT: Duration = Duration::from_secs(120);
+
+#[test]
+fn a_missing_or_stale_tool_is_built_and_plait_is_left_alone() {
+    let cluster = Cluster::new("checkout");
+    let (root, target) = (cluster.home.join("a checkout"), cluster.home.join("other target"));
+    fs::create_dir_all(root.join("client/programs/src")).expect("a directory");
+    let write = |name: &str, body: &str| {
+        let path = root.join(format!("client/programs/src/{name}.rs"));
+        fs::write(path, format!("fn main() {{ {body} }}")).expect("a source");
+    };
+    let mut manifest = "[workspace]\n[package]\nname = 'plait'\nedition = '2024'\n".to_owned();
+    for name in ["plait", "plait-chaos", "plait-bench"] {
+        manifest += &format!("[[bin]]\nname = '{name}'\npath = 'client/programs/src/{name}.rs'\n");
+        write(name, &format!("print!(\"{name}\")"));
+    }
+    fs::write(root.join("Cargo.toml"), manifest).expect("a manifest");
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.args(["build", "--release", "--bin", "plait", "--target-dir"]).arg(&target);
+    run(cargo.current_dir(&root), LIMIT).ok();
+    let program = target.join("release/plait");
+    run(Command::new("cp").arg("--remove-destination").arg(binary("plait")).arg(&program), LIMIT).ok();
+    let plait = |cargo: &str, words: &[&str]| {
+        let mut plait = Command::new(&program);
+        run(plait.args(words).env("CARGO", cargo).env("PLAIT_HOME", &cluster.home).current_dir("/"), LIMIT)
+    };
+    let (real, none) = (env!("CARGO"), "no-such-cargo");
+
+    assert!(plait(none, &["doctor"]).out.contains("plait-chaos is built when it is first needed"));
+    assert!(
+        plait(none, &["chaos", "list"])
+            .refused(5)
+            .err
+            .contains("cargo build --profile release --bin plait-chaos")
+    );
+    let first = plait(real, &["chaos", "list"]).ok();
+    assert_eq!(first.out, "plait-chaos");
+    assert!(first.err.contains("is not built yet") && first.err.contains("Compiling"), "{}", first.err);
+    assert_eq!(plait(none, &["chaos", "list"]).ok().err, "");
+    assert!(!target.join("release/plait-bench").exists());
+    assert_eq!(plait(real, &["bench", "txn"]).ok().out, "plait-bench");
+
+    write("plait-chaos", "no Rust");
+    assert!(plait(real, &["chaos", "list"]).refused(5).err.contains("can't build plait-chaos"));
+    write("plait-chaos", "print!(\"changed\")");
+    assert_eq!(plait(real, &["chaos", "list"]).ok().out, "changed");
+
+    fs::remove_file(target.join("release/plait-chaos")).expect("it was built");
+    fs::remove_dir_all(&root).expect("the checkout goes");
+    assert!(plait(real, &["chaos", "list"]).refused(5).err.contains("must be beside plait"));
+}
