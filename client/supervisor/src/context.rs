@@ -133,14 +133,17 @@ impl Context {
     }
 
     /// Does `work`, or drops it at a cancellation.
-    pub async fn unless_cancelled<T>(&self, work: impl Future<Output = Res<T>>) -> Res<T> {
-        // A signal that came while this thread was busy is noticed here.
-        tokio::task::yield_now().await;
-        let mut cancellations = self.cancellations.subscribe();
-        tokio::select! {
-            biased;
-            _ = cancellations.wait_for(|count| *count > self.ignored) => Err(Context::interruption()),
-            done = work => done,
+    pub fn unless_cancelled<T>(&self, work: impl Future<Output = Res<T>>) -> impl Future<Output = Res<T>> {
+        // An `async fn` would hold `work` twice, and nested calls would overflow the stack.
+        let (work, mut cancellations) = (Box::pin(work), self.cancellations.subscribe());
+        async move {
+            // A signal that came while this thread was busy is noticed here.
+            tokio::task::yield_now().await;
+            tokio::select! {
+                biased;
+                _ = cancellations.wait_for(|count| *count > self.ignored) => Err(Context::interruption()),
+                done = work => done,
+            }
         }
     }
 
@@ -254,5 +257,16 @@ impl Drop for Step<'_> {
         if !self.over {
             self.end(false, "");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cancellable_work_takes_no_room_in_its_caller() {
+        let ctx = Context::new(Place::new("/srv/plait".into(), "a").expect("a name"), None);
+        assert!(size_of_val(&ctx.unless_cancelled(std::future::ready(Ok([0_u8; 4096])))) < 1024);
     }
 }
