@@ -57,3 +57,18 @@ fn a_missing_or_stale_tool_is_built_and_plait_is_left_alone() {
     fs::remove_dir_all(&root).expect("the checkout goes");
     assert!(plait(real, &["chaos", "list"]).refused(5).err.contains("must be beside plait"));
 }
+
+#[test]
+fn a_cluster_is_built_without_the_tools_and_without_protoc() {
+    let crates = |words: &[&str]| {
+        let mut tree = Command::new(env!("CARGO"));
+        tree.args(["tree", "--locked", "--offline", "-p", "plait", "-e", "normal,build", "--prefix", "none"]);
+        let listed = run(tree.args(words).current_dir(plait_tests::tree::root()), LIMIT).ok().out;
+        move |name: &str| listed.lines().any(|line| line.split(' ').next() == Some(name))
+    };
+    let (all_has, cluster_has) = (crates(&[]), crates(&["--no-default-features"]));
+    for name in ["plait-world", "plait-live", "plait-chaos", "plait-bench"] {
+        assert!(all_has(name) && !cluster_has(name), "{name}");
+    }
+    assert!(cluster_has("raft-proto") && !all_has("protobuf-build") && !all_has("prost-build"));
+}
