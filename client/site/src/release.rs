@@ -59,7 +59,8 @@ pub async fn serving_node(ctx: &Context) -> Res<Slot> {
     let look = async || {
         let accounts = account::all(&ctx.place, ASK_MAX).await;
         let first = accounts.iter().find(|it| it.is(|it| it.ready && it.files_mounted_at.is_some()));
-        let why = || accounts[0].text("files_not_mounted_because").unwrap_or_else(|| accounts[0].why_not());
+        let unmounted = accounts[0].status().and_then(|it| it.files_not_mounted_because.clone());
+        let why = || unmounted.unwrap_or_else(|| accounts[0].why_not());
         Ok(first.map(|account| account.slot).ok_or_else(why))
     };
     ctx.until(ctx.patience(SERVING_MAX), look).await?.map_err(|why| {

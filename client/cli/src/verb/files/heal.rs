@@ -44,7 +44,7 @@ fn state(ctx: &Ctx, account: &Account) -> String {
 pub async fn scrub(ctx: &Ctx) -> Res<ExitCode> {
     let Scrubbed { found, accounts } = files::scrub(&ctx.control()).await?;
     let documents = found.iter().map(|(slot, scrubbed)| {
-        let missing = accounts[slot.at()].number("files_chunks_missing");
+        let missing = accounts[slot.at()].status().map(|it| it.files_chunks_missing);
         json!({ "node": slot, "contents": scrubbed.chunks, "damaged": scrubbed.damaged, "missing": missing })
     });
     let row = |slot: Slot| {
