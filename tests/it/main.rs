@@ -40,6 +40,7 @@ mod stories;
 mod surface;
 mod tidy;
 mod tools;
+mod trials;
 mod turns;
 mod units;
 mod upgrade;

@@ -11,9 +11,6 @@ use serde_json::{Value, json};
 use std::process::Command;
 use std::time::Duration;
 
-#[path = "../../chaos/cli/src/report.rs"]
-mod pages;
-
 /// Time limit for the browser to start and show a page, allowing for a busy machine.
 const OPENED: Duration = Duration::from_secs(90);
 
@@ -128,7 +125,9 @@ fn an_invalid_run_opens_on_its_anomaly() {
         edges: all('.cycle .edge').map((e) => e.getAttribute('aria-label')), between: all('.diagram .edge').length,
         rows: all('#operations tbody tr').length, faults: all('.diagram .fault[data-fault]').length, open: all('.diagram .op.never').length,
         lost: all('.diagram .message.lost').length, left: text('#left-out'), command: text('#command-text') };";
-    let Some(seen) = look("anomaly", &pages::page(&invalid()), &format!("{TOOLS}{script}")) else { return };
+    let Some(seen) = look("anomaly", &plait_report::page(&invalid()), &format!("{TOOLS}{script}")) else {
+        return;
+    };
     assert_eq!(seen["errors"], "", "{seen}");
     let verdict = seen["verdict"].as_str().unwrap();
     assert!(
@@ -168,7 +167,9 @@ fn an_edge_lights_up_what_belongs_to_it() {
         const kept = { ...lit(), pressed: edge.getAttribute('aria-pressed'), note: text('.light-note') };
         does(edge, 'keydown', { key: 'Enter' });
         return { before, over, after, kept, gone: lit() };";
-    let Some(seen) = look("edge", &pages::page(&invalid()), &format!("{TOOLS}{script}")) else { return };
+    let Some(seen) = look("edge", &plait_report::page(&invalid()), &format!("{TOOLS}{script}")) else {
+        return;
+    };
     assert_eq!(seen["errors"], "", "{seen}");
     let dark = json!({ "ops": [], "faults": [], "messages": 0, "edges": 0, "dimmed": false });
     // The later fault and the message to a third node are not highlighted.
@@ -195,7 +196,7 @@ fn where_the_messages_of_a_write_set_are_known_they_alone_light_up() {
         const edge = document.querySelector('.cycle [data-edge=\"0\"]');
         does(edge, 'keydown', { key: 'Enter' });
         return { ...lit(), to: [...diagram.state.light.way].map((m) => m.to).sort(), note: text('.light-note'), member: text('.members') };";
-    let Some(seen) = look("way", &pages::page(&data), &format!("{TOOLS}{script}")) else { return };
+    let Some(seen) = look("way", &plait_report::page(&data), &format!("{TOOLS}{script}")) else { return };
     assert_eq!(seen["errors"], "", "{seen}");
     assert_eq!((&seen["messages"], &seen["to"]), (&json!(2), &json!(["n2", "n3"])), "{seen}");
     let note = seen["note"].as_str().unwrap();
@@ -218,7 +219,9 @@ fn keys_step_through_what_happened_and_change_the_window() {
         const whole = [diagram.state.a <= 0, diagram.state.b >= 10000, all('.diagram .op').length];
         key('a');
         return { said, back, closer: nearer < near, whole, again: diagram.state.b - diagram.state.a < 200 };";
-    let Some(seen) = look("keys", &pages::page(&invalid()), &format!("{TOOLS}{script}")) else { return };
+    let Some(seen) = look("keys", &plait_report::page(&invalid()), &format!("{TOOLS}{script}")) else {
+        return;
+    };
     assert_eq!(seen["errors"], "", "{seen}");
     let said: Vec<&str> = seen["said"].as_array().unwrap().iter().map(|s| s.as_str().unwrap()).collect();
     let expected = [
@@ -265,7 +268,9 @@ fn wheel_drag_and_the_kinds_of_messages() {
         const shown = messages();
         document.querySelector('#kinds input').click();
         return { later, nearer, back, shown, hidden: messages(), kinds: text('#kinds label') };";
-    let Some(seen) = look("mouse", &pages::page(&invalid()), &format!("{TOOLS}{script}")) else { return };
+    let Some(seen) = look("mouse", &plait_report::page(&invalid()), &format!("{TOOLS}{script}")) else {
+        return;
+    };
     assert_eq!(seen["errors"], "", "{seen}");
     assert_eq!(seen["later"], true, "a drag to the left shows what is later: {seen}");
     assert_eq!((&seen["nearer"], &seen["back"]), (&json!(true), &json!(true)), "{seen}");
@@ -296,7 +301,7 @@ fn a_large_valid_run_can_be_searched() {
         search.dispatchEvent(new Event('input'));
         return { first, count, marks, found: rows(), which: text('#operations tbody tr th'), verdict: text('#verdict'), tried: text('.tried'),
             outages: all('#outages tbody tr').length };";
-    let Some(seen) = look("large", &pages::page(&data), &format!("{TOOLS}{script}")) else { return };
+    let Some(seen) = look("large", &plait_report::page(&data), &format!("{TOOLS}{script}")) else { return };
     assert_eq!(seen["errors"], "", "{seen}");
     assert_eq!((&seen["first"], &seen["count"]), (&json!(500), &json!("1 to 500 of 4,000")));
     assert_eq!(seen["marks"], "canvas", "too many bars to be elements");
@@ -311,7 +316,7 @@ fn no_data_is_a_page_and_bad_data_is_only_text() {
     let script =
         "return { verdict: text('#verdict'), tables: all('#tables details').length, title: document.title };";
     let script = format!("{TOOLS}{script}");
-    let Some(seen) = look("empty", &pages::page(&json!({})), &script) else { return };
+    let Some(seen) = look("empty", &plait_report::page(&json!({})), &script) else { return };
     assert_eq!(seen["errors"], "", "{seen}");
     assert!(seen["verdict"].as_str().unwrap().contains("?Unknown"), "{seen}");
     assert_eq!(seen["tables"], 4);
@@ -319,7 +324,7 @@ fn no_data_is_a_page_and_bad_data_is_only_text() {
     let bad = "</script><img src=x onerror=\"wrong('ran')\"><!-- ]]>";
     let mut data = invalid();
     spoil(&mut data, bad);
-    let seen = look("bad", &pages::page(&data), &script).expect("the browser was there");
+    let seen = look("bad", &plait_report::page(&data), &script).expect("the browser was there");
     assert_eq!(seen["errors"], "", "{seen}");
     assert_eq!(seen["title"], bad);
 
@@ -327,7 +332,7 @@ fn no_data_is_a_page_and_bad_data_is_only_text() {
     let data = json!({ "verdicts": [null, 3, { "valid": "maybe", "counts": 7 }], "violations": [null, {}], "nodes": [1, null],
         "faults": [null, { "nodes": "n1" }], "operations": [null, {}, 4], "events": [null, {}], "messages": [null, {}],
         "anomalies": [null, { "operations": [null], "cycle": [null, { "from": "T9" }] }], "outages": [null, {}], "left_out": 3 });
-    let seen = look("wrong", &pages::page(&data), &script).expect("the browser was there");
+    let seen = look("wrong", &plait_report::page(&data), &script).expect("the browser was there");
     assert_eq!(seen["errors"], "", "{seen}");
 }
 
@@ -353,7 +358,7 @@ fn the_page_is_not_allowed_to_ask_a_network() {
         document.head.append(style);
         fetch('https://plait.invalid/').catch(() => 0);
         return {};";
-    let Some(seen) = look("network", &pages::page(&invalid()), script) else { return };
+    let Some(seen) = look("network", &plait_report::page(&invalid()), script) else { return };
     let errors = seen["errors"].as_str().unwrap();
     for blocked in ["x.png img-src", "x.css style-src-elem", "plait.invalid/ connect-src"] {
         assert!(errors.contains(blocked), "{blocked}: {errors}");

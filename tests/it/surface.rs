@@ -58,7 +58,8 @@ fn commands(words: &[&str], above: &Surface, surface: &mut Surface) {
         let after = |start: &str, end: char| Some(line.split_once(start)?.1.split_once(end)?.0);
         surface.extend(after("[env: ", '=').map(|name| format!("variable {name}")));
         let possible = after("[possible values: ", ']').into_iter().flat_map(|values| values.split(", "));
-        let values = possible.chain(after("- ", ':').filter(|_| line.starts_with("- ")));
+        let values = possible
+            .chain(after("- ", ':').into_iter().chain(aliases(line)).filter(|_| line.starts_with("- ")));
         surface.extend(values.map(|value| format!("value {} {value}", words[0])));
     }
     for name in listed(&help).flat_map(|(name, line)| aliases(line).chain([name])) {

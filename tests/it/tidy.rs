@@ -54,7 +54,8 @@ const MAY_SEE: &[(&str, &[&str])] = &[
             "plait-wire",
         ],
     ),
-    ("plait-site", &["plait-control", "plait-library", "plait-proto"]),
+    ("plait-trial", &["plait-control", "plait-load", "plait-proto", "plait-report", "plait-wire"]),
+    ("plait-site", &["plait-control", "plait-library", "plait-load", "plait-proto", "plait-trial"]),
     ("plait-backup", &["plait-control", "plait-site"]),
     ("plait-project", &["plait-backup", "plait-control", "plait-site"]),
     ("plait-labs", &["plait-control", "plait-library", "plait-story"]),
@@ -74,11 +75,13 @@ const MAY_SEE: &[(&str, &[&str])] = &[
             "plait-proto",
             "plait-site",
             "plait-story",
+            "plait-trial",
             "plait-wire",
         ],
     ),
     ("plait-client", &["plait-cli", "plait-control", "plait-library"]),
     ("plait-story", &[]),
+    ("plait-report", &["plait-story"]),
     ("plait", &["plait-bench", "plait-chaos", "plait-client", "plait-dump", "plait-host", "plait-upgrade"]),
     (
         "plait-dump",
@@ -117,8 +120,23 @@ const MAY_SEE: &[(&str, &[&str])] = &[
             "plait-wire",
         ],
     ),
-    ("plait-live", &["plait-base", "plait-check", "plait-load", "plait-wire", "plait-world"]),
-    ("plait-chaos", &["plait-base", "plait-check", "plait-load", "plait-live", "plait-story", "plait-world"]),
+    (
+        "plait-live",
+        &["plait-base", "plait-check", "plait-control", "plait-load", "plait-trial", "plait-world"],
+    ),
+    (
+        "plait-chaos",
+        &[
+            "plait-base",
+            "plait-check",
+            "plait-cli",
+            "plait-control",
+            "plait-load",
+            "plait-live",
+            "plait-report",
+            "plait-world",
+        ],
+    ),
     (
         "plait-tests",
         &[
@@ -131,6 +149,7 @@ const MAY_SEE: &[(&str, &[&str])] = &[
             "plait-proto",
             "plait-client",
             "plait-chaos",
+            "plait-report",
         ],
     ),
 ];

@@ -6,7 +6,7 @@
 mod show;
 
 use crate::hunt::{self, Hunt};
-use crate::{bank, explain, live, replay, report, shrink, twin, zoo_table};
+use crate::{bank, explain, live, replay, shrink, twin, zoo_table};
 use clap::{Args, Parser, Subcommand};
 use plait_load::span;
 use plait_world::plan::{self, Plan};
@@ -180,9 +180,6 @@ enum Verb {
     List,
     /// Run workloads and faults on real processes: a cluster that `plait up` started, or any MySQL servers.
     Live(Box<live::LiveArgs>),
-    /// A child process of `live` that runs its commands.
-    #[command(hide = true)]
-    Launcher { program: PathBuf },
 }
 
 fn seeds(text: &str) -> Result<Range<u64>, String> {
@@ -247,9 +244,6 @@ pub fn main() -> ExitCode {
             Ok(ExitCode::SUCCESS)
         }
         Verb::Live(args) => Ok(live::live(*args, json)),
-        Verb::Launcher { program } => {
-            plait_live::launcher(&program).map(|()| ExitCode::SUCCESS).map_err(|why| Usage(why.to_string()))
-        }
     };
     answer.unwrap_or_else(|Usage(why)| {
         if json {
@@ -263,7 +257,7 @@ pub fn main() -> ExitCode {
 fn print_usage_as_json(why: &str) {
     println!(
         "{}",
-        plait_live::Fail::usage("the command can't be run", why).next("plait chaos --help").json()
+        plait_control::fail::Fail::usage("the command can't be run", why).next("plait chaos --help").json()
     );
 }
 
@@ -448,7 +442,7 @@ fn report_verb(
     out: Option<PathBuf>,
 ) -> Answer {
     if let Some(dir) = path.as_deref().filter(|path| path.is_dir()) {
-        let data = explain::of_directory(dir)?;
+        let data = plait_report::of_directory(dir).map_err(Usage)?;
         write_report(&data, &out.unwrap_or_else(|| dir.join("report.html")))?;
         return Ok(ExitCode::SUCCESS);
     }
@@ -479,7 +473,7 @@ fn report_verb(
 
 /// Writes the report and prints its name.
 pub fn write_report(data: &serde_json::Value, to: &std::path::Path) -> Result<(), Usage> {
-    std::fs::write(to, report::page(data)).map_err(|why| Usage(format!("{}: {why}", to.display())))?;
+    std::fs::write(to, plait_report::page(data)).map_err(|why| Usage(format!("{}: {why}", to.display())))?;
     println!("report: {}", to.display());
     Ok(())
 }

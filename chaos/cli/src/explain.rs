@@ -1,34 +1,25 @@
 //! Collects the data for a report: operations, faults, messages, events and anomalies.
 //!
-//! A simulated run is repeated to record its messages. For a run on real processes, the data is read from the
-//! run's output files.
+//! A simulated run is repeated to record its messages.
 
 mod bare;
 mod cause;
-mod stories;
 
 pub use bare::{is_history, of_history};
 
-use crate::cli::Usage;
 use plait_base::Outcome;
 use plait_check::{Ask, Format, Model, Verdict, Workload};
+use plait_report::{SCHEMA, anomalies_of, ms, operations_of, stories};
 use plait_world::plan::{Fault, Plan};
 use plait_world::run::{Report, Verdict as Judged};
 use plait_world::world::diagram::Diagram;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
-
-pub const SCHEMA: &str = "plait.report/1";
 
 /// Size of the range of operation numbers reserved for each history.
 const HISTORY: u64 = 10_000_000;
 /// Operations that belong to no history are numbered starting at this value.
 const OTHERS: u64 = 1_000_000_000;
-
-fn ms(ns: u64) -> f64 {
-    (ns as f64 / 1e3).round() / 1e3
-}
 
 /// Builds the report data for a simulated run with recorded messages.
 pub fn of_run(plan: &Plan, report: &Report, command: &str) -> Value {
@@ -193,147 +184,16 @@ fn ways(
     of
 }
 
-/// Builds the report data for a run on real processes, from the files in `dir`.
-pub fn of_directory(dir: &Path) -> Result<Value, Usage> {
-    let read = |name: &str| {
-        let path = dir.join(name);
-        std::fs::read_to_string(&path).map_err(|why| {
-            Usage(format!("{}: {why}; name a directory that `live` wrote, or a plan", path.display()))
-        })
-    };
-    let history = read("history.jsonl")?;
-    // The events file is missing if the cluster is not Plait, or if an older build recorded the run.
-    let events = std::fs::read_to_string(dir.join("events.jsonl")).unwrap_or_default();
-    let events: Vec<Value> = events.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
-    let document: Value = serde_json::from_str(&read("verdict.json")?)
-        .map_err(|why| Usage(format!("{}: not a verdict: {why}", dir.join("verdict.json").display())))?;
-    let workload = document["workload"].as_str().unwrap_or("history").to_owned();
-    let mut operations = operations_of(&history, &workload, 0);
-    // The last reads have one more process for each node. They are no clients of their own.
-    if let Some((clients, nodes)) =
-        document["clients"].as_u64().filter(|n| *n > 0).zip(document["nodes"].as_object())
-    {
-        for op in &mut operations {
-            op["client"] = json!(
-                op["process"].as_u64().map(|process| process % (clients + nodes.len() as u64) % clients)
-            );
-        }
-    }
-    let judged = &document["judged"];
-    let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
-    let end = operations
-        .iter()
-        .filter_map(|op| op["to_ms"].as_f64().or(op["from_ms"].as_f64()))
-        .fold(0.0, f64::max);
-    let mut nodes: Vec<String> =
-        operations.iter().filter_map(|op| op["node"].as_str().map(str::to_owned)).collect();
-    nodes.sort();
-    nodes.dedup();
-    let faults: Vec<Value> = list(&document["outages"])
-        .iter()
-        .map(|o| {
-            let on = o["on"].as_str().unwrap_or_default();
-            let named: Vec<&String> = nodes.iter().filter(|n| on.contains(n.as_str())).collect();
-            json!({ "id": o["id"], "kind": o["fault"], "say": format!("{} {on}", o["fault"].as_str().unwrap_or_default()),
-                "nodes": named, "from_ms": o["begun_ms"], "to_ms": o["ended_ms"] })
-        })
-        .collect();
-    let outages: Vec<Value> = list(&document["outages"])
-        .iter()
-        .map(|o| {
-            json!({ "fault": o["id"], "what": format!("{} {}", o["fault"].as_str().unwrap_or_default(), o["on"].as_str().unwrap_or_default()),
-                "longest_ms": o["longest_gap_ms"], "node_ms": o["node_gap_ms"] })
-        })
-        .collect();
-    let (source, on) = match document["target"] == "plait" {
-        true => ("live", "on real processes"),
-        false => ("foreign", "on a foreign cluster"),
-    };
-    let model = document["model"].as_str().unwrap_or_default();
-    // Anomalies have their own explanations, so a reason is needed only for the verdict *unknown*.
-    let why = if document["verdict"] == "unknown" { document["why"].clone() } else { Value::Null };
-    let mut data = json!({
-        "schema": SCHEMA, "title": format!("{workload} {on}, seed {}", document["seed"]), "source": source,
-        "command": format!(
-            "plait chaos check {} --workload {workload} --model {model}",
-            dir.join("history.jsonl").display()
-        ),
-        "verdict": document["verdict"], "why": why,
-        "verdicts": [{ "workload": workload, "model": document["model"], "valid": judged["valid"],
-            "why": why, "counts": judged["counts"] }],
-        "violations": [], "from_ms": 0, "to_ms": end, "nodes": nodes, "faults": faults, "operations": operations,
-        "events": events, "messages": [], "anomalies": anomalies_of(judged, &workload, 0), "outages": outages,
-        "left_out": { "messages": 0, "operations": 0 },
-    });
-    stories::add(&mut data);
-    Ok(data)
-}
-
 fn verdict_of(verdict: &Verdict, workload: &str) -> Value {
     let judged = verdict.json();
     json!({ "workload": workload, "model": judged["model"], "valid": judged["valid"], "why": judged["why"],
         "counts": judged["counts"] })
 }
 
-/// Pairs each invocation in a history with its completion. Operations are numbered in the same way as in the
-/// judge.
-fn operations_of(history: &str, workload: &str, base: u64) -> Vec<Value> {
-    let mut open: BTreeMap<u64, usize> = BTreeMap::new();
-    let mut operations: Vec<Value> = Vec::new();
-    // After an unknown outcome, a client goes on under a new process number. `retired` has the clients that will.
-    let (mut clients, mut retired) = (BTreeMap::new(), BTreeMap::new());
-    let lines = history.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    for line in lines {
-        let Some(process) = line["process"].as_u64() else { continue };
-        let (index, at_ms) =
-            (base + line["index"].as_u64().unwrap_or(0), ms(line["time"].as_u64().unwrap_or(0)));
-        if line["type"] == "invoke" {
-            open.insert(process, operations.len());
-            let client: u64 = *clients.entry(process).or_insert_with(|| successor(&mut retired, process));
-            operations.push(json!({
-                "id": index, "workload": workload, "process": process, "client": client, "node": line["node"],
-                "f": line["f"], "asked": line["value"].to_string(), "got": "", "outcome": "info", "error": null,
-                "from_ms": at_ms, "to_ms": null,
-            }));
-        } else if let Some(at) = open.remove(&process) {
-            let op = &mut operations[at];
-            op["id"] = index.into();
-            op["outcome"] = line["type"].clone();
-            op["got"] = if line["type"] == "ok" { line["value"].to_string().into() } else { "".into() };
-            op["error"] = line["error"].clone();
-            // An operation with an unknown outcome has no known end.
-            if line["type"] != "info" {
-                op["to_ms"] = at_ms.into();
-            } else {
-                retired.insert(process, clients[&process]);
-            }
-        }
-    }
-    operations
-}
-
-/// The client that a new process continues, or its own number. Jepsen adds the number of clients to a process, so the
-/// new number is above the old one.
-fn successor(retired: &mut BTreeMap<u64, u64>, process: u64) -> u64 {
-    let before = retired.keys().next().copied().filter(|old| *old < process);
-    before.and_then(|old| retired.remove(&old)).unwrap_or(process)
-}
-
-/// Returns the anomalies that the judge found, with their operations renumbered for the report.
-fn anomalies_of(judged: &Value, workload: &str, base: u64) -> Vec<Value> {
-    let mut anomalies = judged["anomalies"].as_array().cloned().unwrap_or_default();
-    for anomaly in &mut anomalies {
-        anomaly["workload"] = workload.into();
-        for op in anomaly["operations"].as_array_mut().into_iter().flatten() {
-            op["id"] = (base + op["index"].as_u64().unwrap_or(0)).into();
-        }
-    }
-    anomalies
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::path::Path;
 
     #[test]
     fn a_report_has_the_verdict_of_its_run() {
@@ -378,21 +238,5 @@ mod tests {
             assert!(members.iter().all(|member| drawn(member) == Some(&member["outcome"])), "{data}");
         }
         assert!(!is_history(b"{\"schema\": \"plait.plan/1\"}"));
-    }
-
-    #[test]
-    fn a_run_on_real_processes_shows_what_its_nodes_wrote() {
-        let dir = std::env::temp_dir().join(format!("plait-explain-{}", std::process::id()));
-        std::fs::create_dir_all(&dir).expect("a temporary directory");
-        let write = |name: &str, text: &str| std::fs::write(dir.join(name), text).expect("a temporary file");
-        write("history.jsonl", "");
-        write("verdict.json", "{\"workload\":\"bank\"}");
-        write("events.jsonl", "{\"node\":\"n1\",\"at_ms\":5,\"what\":\"elected term=2\"}\n");
-        let Ok(data) = of_directory(&dir) else { panic!("it can be read") };
-        assert_eq!(
-            data["events"],
-            json!([{ "node": "n1", "at_ms": 5, "what": "elected term=2", "say": "leads now (term 2)" }])
-        );
-        std::fs::remove_dir_all(&dir).expect("it is ours");
     }
 }

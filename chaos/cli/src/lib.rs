@@ -18,7 +18,6 @@ mod hunt;
 mod live;
 mod progress;
 mod replay;
-mod report;
 mod shrink;
 mod twin;
 mod zoo_table;

@@ -1,10 +1,14 @@
 //! `plait chaos live` runs workloads and faults on real processes.
 
-use crate::cli::Usage;
-use crate::{explain, report};
 use clap::Args;
-use plait_live::{Cluster, Fail, Faults, Options, Summary};
+use plait_cli::say::{Color, Progress, Say};
+use plait_cli::verb::trial::{self, Own};
+use plait_control::context::Context;
+use plait_control::fail::{Code, Fail, Res};
+use plait_control::home::{self, Place};
+use plait_live::{Faults, Judged, Options};
 use plait_load::{Choice, Isolation, Lock, Settings};
+use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -101,6 +105,18 @@ fn lock(text: &str) -> Result<Lock, String> {
 }
 
 impl LiveArgs {
+    fn context(&self, say: Say) -> Res<Context> {
+        let name =
+            self.name.clone().or_else(|| std::env::var("PLAIT_NAME").ok().filter(|name| !name.is_empty()));
+        // Foreign servers need no directory of clusters.
+        let home =
+            if self.target.is_empty() { home::home(self.data_dir.as_deref())? } else { PathBuf::new() };
+        let mut ctx =
+            Context::new(Place::new(home, name.as_deref().unwrap_or("default"))?, self.data_dir.as_deref());
+        ctx.reporter = std::sync::Arc::new(say);
+        Ok(ctx)
+    }
+
     fn options(mut self) -> Options {
         if self.workload.is_empty() {
             let is_cache = self.target.iter().any(|url| url.starts_with("redis://"));
@@ -116,10 +132,6 @@ impl LiveArgs {
                 every: self.every,
             },
         };
-        let cluster = match foreign {
-            true => Cluster::Foreign(self.target),
-            false => Cluster::Ours { name: self.name, data_dir: self.data_dir },
-        };
         Options {
             workloads: self.workload,
             settings: Settings {
@@ -132,7 +144,7 @@ impl LiveArgs {
                 ..Settings::default()
             },
             model: self.model,
-            cluster,
+            targets: self.target,
             faults,
             span: self.time,
             rate: self.rate,
@@ -150,46 +162,64 @@ fn from_the_clock() -> u64 {
     now.map_or(0, |now| now.as_nanos() as u64 % 1_000_000_000)
 }
 
+fn run(args: LiveArgs, say: Say) -> Res<(u64, Vec<Judged>)> {
+    let (ctx, options) = (args.context(say)?, args.options());
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(|why| Fail::unfit("can't make a runtime", why.to_string()))?;
+    let all = runtime.block_on(plait_live::run(&ctx, &options));
+    // Threads may still be blocked on a mount.
+    runtime.shutdown_background();
+    Ok((options.seed, all?))
+}
+
+/// The outage of each fault, for all servers together and for each.
+fn own(one: &Judged) -> Own {
+    let document = &one.ended.document;
+    let nodes: Vec<&str> =
+        document["nodes"].as_object().into_iter().flatten().map(|(name, _)| &**name).collect();
+    let seconds = |ms: &Value| format!("{:.2} s", ms.as_f64().unwrap_or_default() / 1e3);
+    let rows = document["outages"].as_array().into_iter().flatten().map(|outage| {
+        let words = ["fault", "on"].map(|name| outage[name].as_str().unwrap_or_default().to_owned());
+        let times = ["begun_ms", "ended_ms", "longest_gap_ms"].map(|name| seconds(&outage[name]));
+        words
+            .into_iter()
+            .chain(times)
+            .chain(nodes.iter().map(|node| seconds(&outage["node_gap_ms"][node])))
+            .collect()
+    });
+    let head = [&["fault", "on", "from", "to", "longest pause"], &nodes[..]].concat();
+    Own { figures: one.notes.iter().map(|note| ("note", note.clone())).collect(), ..Own::table(&head, rows) }
+}
+
+/// The verdict on several workloads is the worst of theirs.
 pub fn live(args: LiveArgs, json: bool) -> ExitCode {
-    match plait_live::run(&args.options()) {
-        Ok(Summary { document, text, exit }) => {
-            let text = text + &reports(&document);
-            match json {
-                true => println!("{}", serde_json::to_string_pretty(&document).expect("JSON prints")),
-                false => println!("{}", text.trim_end()),
-            }
-            ExitCode::from(exit)
-        }
+    let say = Say::new(Progress::Auto, Color::Auto, json);
+    let (seed, all) = match run(args, say) {
+        Ok(ran) => ran,
         Err(fail) => {
             if json {
                 println!("{}", fail.json());
             }
             eprintln!("plait-chaos: {fail}");
-            ExitCode::from(code(&fail))
+            return ExitCode::from(fail.code as u8);
         }
+    };
+    let any = |code| all.iter().any(|one| one.ended.verdict.code() == Some(code));
+    let (word, exit) = match () {
+        () if any(Code::Invalid) => ("invalid", Code::Invalid as u8),
+        () if all.iter().any(|one| one.timed_out) => ("unknown", Code::TimedOut as u8),
+        () if any(Code::Unknown) || all.is_empty() => ("unknown", Code::Unknown as u8),
+        () => ("valid", 0),
+    };
+    let workloads: Vec<&Value> = all.iter().map(|one| &one.ended.document).collect();
+    match json {
+        true => println!(
+            "{:#}",
+            json!({ "schema": "plait.live/1", "verdict": word, "seed": seed, "workloads": workloads })
+        ),
+        false => all.iter().for_each(|one| println!("{}", trial::text(&say, &one.ended, own(one)))),
     }
-}
-
-/// Writes each workload's report next to its history file. Returns the file names of the reports.
-fn reports(document: &serde_json::Value) -> String {
-    let all = document["workloads"].as_array().into_iter().flatten();
-    let dirs = all.filter_map(|one| one["out"].as_str().map(PathBuf::from));
-    dirs.map(|dir| {
-        let page = explain::of_directory(&dir).map_err(|Usage(why)| why).and_then(|data| {
-            let file = dir.join("report.html");
-            std::fs::write(&file, report::page(&data)).map_err(|why| format!("{}: {why}", file.display()))?;
-            Ok(file)
-        });
-        match page {
-            Ok(file) => format!("report: {}\n", file.display()),
-            Err(why) => format!("no report: {why}\n"),
-        }
-    })
-    .collect()
-}
-
-fn code(fail: &Fail) -> u8 {
-    fail.code as u8
+    ExitCode::from(exit)
 }
 
 #[cfg(test)]

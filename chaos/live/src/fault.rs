@@ -3,8 +3,11 @@
 //! Invariant: faults from a seed affect one node at a time, and each is undone before the next begins. The `n`th fault
 //! has its own random numbers, so it stays the same if the run becomes longer or an earlier fault changes.
 
-use crate::fail::{Fail, Res};
 use plait_base::Draws;
+use plait_control::fail::{Fail, Res};
+use plait_control::ops::fault::{Fault as Real, Target, around};
+use plait_control::slot::Slot;
+use plait_trial::schedule::Strike;
 use plait_world::plan::{Fault as WorldFault, FaultKind, Plan};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -68,28 +71,6 @@ pub enum NodeLinks {
     Throttled { node: u8, bytes_per_s: u64 },
 }
 
-/// The way to undo a fault.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Undo {
-    Start(u8),
-    /// Starts the whole cluster.
-    Up,
-    Resume(u8),
-    /// Heals the faults, using the fault names that `plait` returned.
-    Heal,
-}
-
-/// The `plait` commands that inject and undo a fault.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Strike {
-    /// Name of the fault in the history (`f`).
-    pub word: &'static str,
-    /// Affected nodes or links, as written in the history.
-    pub on: String,
-    pub deeds: Vec<Vec<String>>,
-    pub undo: Undo,
-}
-
 /// A planned fault that can't be injected into real processes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct LeftOut {
@@ -98,29 +79,13 @@ pub struct LeftOut {
     pub why: &'static str,
 }
 
-fn others(node: u8) -> String {
-    let names: Vec<String> = (1..=NODES as u8).filter(|n| *n != node).map(|n| format!("n{n}")).collect();
-    names.join(",")
+fn slot(node: u8) -> Result<Slot, &'static str> {
+    Slot::ALL.get(usize::from(node).wrapping_sub(1)).copied().ok_or("there is no such node")
 }
 
-/// The links between one node and the two others.
-fn around(node: u8) -> String {
-    format!("n{node}|{}", others(node))
-}
-
-fn strike(word: &'static str, on: String, more: &[String], undo: Undo) -> Strike {
-    let deed = [word.to_owned(), on.clone()].into_iter().chain(more.iter().cloned()).collect();
-    Strike { word, on, deeds: vec![deed], undo }
-}
-
-fn slow(on: String, delay_ms: u64, jitter_ms: u64) -> Strike {
-    let more =
-        ["--delay".to_owned(), format!("{delay_ms}ms"), "--jitter".to_owned(), format!("{jitter_ms}ms")];
-    strike("slow", on, &more, Undo::Heal)
-}
-
-fn loss(per_mille: u64) -> [String; 2] {
-    ["--loss".to_owned(), format!("{}.{}%", per_mille / 10, per_mille % 10)]
+/// Several faults that count as one.
+fn several(word: &'static str, on: &str, faults: impl Into<Vec<Real>>) -> Strike {
+    Strike { word, on: on.to_owned(), faults: faults.into(), ..Strike::default() }
 }
 
 impl Kind {
@@ -134,68 +99,65 @@ impl Kind {
         }
     }
 
-    /// Returns the commands for this fault, or the reason why it can't be injected into real processes.
+    /// Returns this fault for real processes, or the reason why they can't have it.
     pub fn strike(&self) -> Result<Strike, &'static str> {
-        let none: &[String] = &[];
-        let kind = match self {
-            Kind::World(kind) => kind,
-            Kind::Process(Process::Stop { node }) => {
-                return Ok(strike("stop", format!("n{node}"), none, Undo::Start(*node)));
-            }
+        let (ms, one) = (Duration::from_millis, |node| slot(node).map(Target::Node));
+        let each = |fault: fn(Target) -> Real| Slot::ALL.map(|slot| fault(Target::Node(slot)));
+        let lossy = |links, per_mille: u64| Real::Drop { links, per_mille: per_mille.min(1_000) as u32 };
+        let fault = match *self {
+            Kind::Process(Process::Stop { node }) => Real::Stop(one(node)?),
             Kind::Node(NodeLinks::Slow { node, delay_ms, jitter_ms }) => {
-                return Ok(slow(around(*node), *delay_ms, *jitter_ms));
+                Real::Slow { links: around(slot(node)?), delay: ms(delay_ms), jitter: ms(jitter_ms) }
             }
-            Kind::Node(NodeLinks::Lossy { node, per_mille }) => {
-                return Ok(strike("drop", around(*node), &loss(*per_mille), Undo::Heal));
-            }
+            Kind::Node(NodeLinks::Lossy { node, per_mille }) => lossy(around(slot(node)?), per_mille),
             Kind::Node(NodeLinks::Throttled { node, bytes_per_s }) => {
-                let more = ["--rate".to_owned(), format!("{bytes_per_s}B")];
-                return Ok(strike("throttle", around(*node), &more, Undo::Heal));
+                Real::Throttle { links: around(slot(node)?), bytes_per_s }
             }
+            Kind::World(FaultKind::Loss { per_mille }) => {
+                return Ok(several(
+                    "drop",
+                    "all links",
+                    ["n1|n2,n3", "n2-n3"].map(|it| lossy(it.to_owned(), per_mille)),
+                ));
+            }
+            Kind::World(FaultKind::KillAll {}) => return Ok(several("kill", "n1,n2,n3", each(Real::Kill))),
+            Kind::World(FaultKind::Upgrade { clean, .. }) => {
+                let faults = each(if clean { Real::Stop } else { Real::Kill });
+                return Ok(Strike { in_turn: true, ..several("upgrade", "n1,n2,n3", faults) });
+            }
+            Kind::World(ref kind) => Kind::real(kind)?,
         };
+        Ok(Strike::of(fault))
+    }
+
+    fn real(kind: &FaultKind) -> Result<Real, &'static str> {
         Ok(match *kind {
-            FaultKind::Partition { node } => strike("cut", around(node), none, Undo::Heal),
-            FaultKind::Cut { a, b } => strike("cut", format!("n{a}-n{b}"), none, Undo::Heal),
-            FaultKind::OneWay { from, to } => strike("cut", format!("n{from}>n{to}"), none, Undo::Heal),
+            FaultKind::Partition { node } => Real::Cut(around(slot(node)?)),
+            FaultKind::Cut { a, b } => Real::Cut(format!("n{a}-n{b}")),
+            FaultKind::OneWay { from, to } => Real::Cut(format!("n{from}>n{to}")),
+            FaultKind::Slow { delay_us, jitter_us, .. } if delay_us + jitter_us < 1_000 => {
+                return Err("a delay between real nodes is at least 1 ms");
+            }
             FaultKind::Slow { from, to, delay_us, jitter_us } => {
-                if delay_us + jitter_us < 1_000 {
-                    return Err("a delay between real nodes is at least 1 ms");
-                }
-                slow(format!("n{from}>n{to}"), delay_us / 1_000, jitter_us.div_ceil(1_000))
+                let [delay, jitter] =
+                    [delay_us / 1_000, jitter_us.div_ceil(1_000)].map(Duration::from_millis);
+                Real::Slow { links: format!("n{from}>n{to}"), delay, jitter }
             }
             FaultKind::Throttle { from, to, bytes_per_s } => {
-                let more = ["--rate".to_owned(), format!("{bytes_per_s}B")];
-                strike("throttle", format!("n{from}>n{to}"), &more, Undo::Heal)
+                Real::Throttle { links: format!("n{from}>n{to}"), bytes_per_s }
             }
-            FaultKind::Loss { per_mille } => {
-                let links = [around(1), "n2-n3".to_owned()];
-                let deed = |on: &String| {
-                    ["drop".to_owned(), on.clone()].into_iter().chain(loss(per_mille)).collect()
-                };
-                let deeds = links.iter().map(deed).collect();
-                Strike { word: "drop", on: "all links".to_owned(), deeds, undo: Undo::Heal }
+            FaultKind::Kill { node } => Real::Kill(Target::Node(slot(node)?)),
+            FaultKind::Crash { node } => Real::PowerOff(Some(slot(node)?)),
+            FaultKind::PowerOff { .. } => Real::PowerOff(None),
+            FaultKind::Pause { node } => Real::Pause(Target::Node(slot(node)?)),
+            FaultKind::WallJump { by_us, .. } if by_us.abs() < 1_000 => {
+                return Err("a shift of a real clock is at least 1 ms");
             }
-            FaultKind::Kill { node } => strike("kill", format!("n{node}"), none, Undo::Start(node)),
-            FaultKind::Crash { node } => strike("power-off", format!("n{node}"), none, Undo::Start(node)),
-            FaultKind::KillAll {} => {
-                let deeds = (1..=NODES).map(|n| vec!["kill".to_owned(), format!("n{n}")]).collect();
-                Strike { word: "kill", on: "n1,n2,n3".to_owned(), deeds, undo: Undo::Up }
-            }
-            FaultKind::PowerOff { .. } => strike("power-off", "site".to_owned(), none, Undo::Up),
-            FaultKind::Pause { node } => strike("pause", format!("n{node}"), none, Undo::Resume(node)),
             FaultKind::WallJump { node, by_us } => {
-                if by_us.abs() < 1_000 {
-                    return Err("a shift of a real clock is at least 1 ms");
-                }
-                strike("clock", format!("n{node}"), &[format!("{:+}ms", by_us / 1_000)], Undo::Heal)
+                Real::Clock { nodes: vec![slot(node)?], by_ms: by_us / 1_000 }
             }
-            // Restart the nodes one at a time. Each command returns when its node is serving again.
-            FaultKind::Upgrade { clean, .. } => {
-                let stop = if clean { "stop" } else { "kill" };
-                let deeds = (1..=NODES)
-                    .flat_map(|n| [stop, "start"].map(|verb| vec![verb.to_owned(), format!("n{n}")]))
-                    .collect();
-                Strike { word: "upgrade", on: "n1,n2,n3".to_owned(), deeds, undo: Undo::Up }
+            FaultKind::Loss { .. } | FaultKind::KillAll {} | FaultKind::Upgrade { .. } => {
+                unreachable!("each is several faults")
             }
             FaultKind::Sleep {} => return Err("real nodes are paused one at a time; use `pause`"),
             FaultKind::Flip { .. } => return Err("TCP does not deliver changed bits"),
@@ -340,7 +302,10 @@ pub fn sort_out(faults: Vec<Fault>, span: Duration) -> (Vec<(Fault, Strike)>, Ve
             other => other,
         };
         match strike {
-            Ok(strike) => done.push((fault, strike)),
+            Ok(strike) => {
+                let [at, until] = [fault.at_ms, fault.until_ms].map(Duration::from_millis);
+                done.push((fault.clone(), Strike { id: fault.id, at, until, ..strike }));
+            }
             Err(why) => left_out.push(LeftOut { id: fault.id, kind: fault.kind.name(), why }),
         }
     }

@@ -71,6 +71,11 @@ impl History {
         with_node(line, node)
     }
 
+    /// Names the node of the client's open operation, if only its answer tells which one that was.
+    pub fn answered_by(&mut self, client: usize, node: &str) {
+        self.clients[client].open.iter_mut().for_each(|(_, name)| *name = node.to_owned());
+    }
+
     /// Writes the completion of the client's operation. Panics if the client has no open operation.
     pub fn complete(&mut self, time_ns: u64, client: usize, end: &End) -> String {
         let (f, node) = self.clients[client].open.take().expect("what ends has begun");

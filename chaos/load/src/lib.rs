@@ -1,7 +1,7 @@
 //! Workloads generate the clients' transactions as SQL statements or commands. They do not open connections.
 //!
 //! A workload chooses each statement based on the previous answer. Any program that can execute statements
-//! can run a workload: `plait load` over gRPC, `plait chaos live` over the MySQL protocol, and the simulator
+//! can run a workload: a trial over the protocols of real servers, and the simulator
 //! on its own store. So these programs run the same transactions, and their histories can be compared.
 //! Invariant: the statements depend only on the random numbers and on the answers. An unknown outcome is
 //! never reported as a refusal.

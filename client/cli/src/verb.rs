@@ -34,6 +34,7 @@ pub mod shop;
 pub mod site;
 pub mod sql;
 pub mod status;
+pub mod trial;
 pub(crate) mod undo;
 pub mod unit;
 pub mod up;

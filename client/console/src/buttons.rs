@@ -2,10 +2,10 @@
 
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
-use plait_control::ops::{fault, node, unit};
+use plait_control::ops::fault::{self, Fault, Target, around};
+use plait_control::ops::{mend, node, unit};
 use plait_control::slot::Slot;
 use plait_control::supervise::talk::{self, Ask, Deed, NodeState, Overview, UnitView, Work};
-use plait_control::text::quoted;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -14,22 +14,15 @@ const LOSS_PER_MILLE: u32 = 200;
 const HOUR_MS: i64 = 3_600_000;
 /// The load runs until it is ended, but at most for an hour.
 const LOAD: Work = Work::Shop { span_ms: 3_600_000, rate: 100 };
-const UNIT_DEEDS: [Deed; 4] = [Deed::Kill, Deed::Pause, Deed::Resume, Deed::Start];
+const UNIT_VERBS: [&str; 4] = ["kill", "pause", "resume", "start"];
 
 #[derive(Debug, Clone)]
 enum Action {
-    Kill(Slot),
-    Stop(Slot),
-    Pause(Slot),
+    Make(Fault),
     Resume(Slot),
     Start(Slot),
-    PowerOff(Option<Slot>),
-    Clock(Slot),
-    Cut(String),
-    Slow(String),
-    Drop(String),
     Heal(Option<String>),
-    /// Acts on one unit of the site.
+    /// Resumes or starts one unit of the site.
     Unit(Deed, String),
     /// Heals all faults, and starts or resumes all nodes and all units of the site.
     Mend,
@@ -39,47 +32,36 @@ enum Action {
 
 /// The name of each button, with its action.
 fn all() -> Vec<(String, Action)> {
-    let mut all: Vec<(String, Action)> = [
-        ("mend", Action::Mend),
-        ("power-off site", Action::PowerOff(None)),
-        ("load", Action::Load),
-        ("end-load", Action::EndLoad),
-    ]
-    .map(|(name, action)| (name.to_owned(), action))
-    .into();
+    let plain = [("mend", Action::Mend), ("load", Action::Load), ("end-load", Action::EndLoad)];
+    let mut all: Vec<(String, Action)> = plain.map(|(name, action)| (name.to_owned(), action)).into();
+    let mut faults = vec![Fault::PowerOff(None)];
     for slot in Slot::ALL {
-        let others: Vec<String> = slot.others().map(|other| other.to_string()).collect();
-        let actions = [
-            ("kill", Action::Kill(slot)),
-            ("stop", Action::Stop(slot)),
-            ("pause", Action::Pause(slot)),
-            ("resume", Action::Resume(slot)),
-            ("start", Action::Start(slot)),
-            ("power-off", Action::PowerOff(Some(slot))),
-            ("clock", Action::Clock(slot)),
-            ("cut", Action::Cut(format!("{slot}|{}", others.join(",")))),
-        ];
-        all.extend(actions.map(|(verb, action)| (format!("{verb} {slot}"), action)));
-        for link in slot.others().filter(|other| *other > slot).map(|other| format!("{slot}-{other}")) {
-            let actions = [
-                ("cut", Action::Cut(link.clone())),
-                ("slow", Action::Slow(link.clone())),
-                ("drop", Action::Drop(link.clone())),
-            ];
-            all.extend(actions.map(|(verb, action)| (format!("{verb} {link}"), action)));
+        all.push((format!("resume {slot}"), Action::Resume(slot)));
+        all.push((format!("start {slot}"), Action::Start(slot)));
+        all.push((format!("cut {slot}"), Action::Make(Fault::Cut(around(slot)))));
+        faults.extend([Fault::Kill, Fault::Stop, Fault::Pause].map(|fault| fault(Target::Node(slot))));
+        faults.extend([Fault::PowerOff(Some(slot)), Fault::Clock { nodes: vec![slot], by_ms: HOUR_MS }]);
+        for links in slot.others().filter(|other| *other > slot).map(|other| format!("{slot}-{other}")) {
+            faults.push(Fault::Slow { links: links.clone(), delay: DELAY, jitter: Duration::ZERO });
+            faults.extend([Fault::Cut(links.clone()), Fault::Drop { links, per_mille: LOSS_PER_MILLE }]);
         }
     }
+    all.extend(
+        faults.into_iter().map(|fault| (format!("{} {}", fault.word(), fault.on()), Action::Make(fault))),
+    );
     all
 }
 
-fn verb_of(deed: Deed) -> &'static str {
-    match deed {
-        Deed::Kill => "kill",
-        Deed::Stop => "stop",
-        Deed::Pause => "pause",
-        Deed::Resume => "resume",
-        Deed::Start => "start",
-    }
+/// The action of a button for one unit of the site.
+fn on_unit(verb: &str, name: &str) -> Option<Action> {
+    let target = Target::Units(plait_site::scale::units(name));
+    Some(match verb {
+        "kill" => Action::Make(Fault::Kill(target)),
+        "pause" => Action::Make(Fault::Pause(target)),
+        "resume" => Action::Unit(Deed::Resume, name.to_owned()),
+        "start" => Action::Unit(Deed::Start, name.to_owned()),
+        _ => return None,
+    })
 }
 
 /// The deeds that bring back the site's units. A unit that has failed with its node comes back with it.
@@ -107,20 +89,12 @@ async fn mend_units(ctx: &Context) -> Res<()> {
 impl Action {
     fn command(&self, ctx: &Context) -> String {
         ctx.command(&match self {
-            Action::Kill(slot) => format!("kill {slot}"),
-            Action::Stop(slot) => format!("stop {slot}"),
-            Action::Pause(slot) => format!("pause {slot}"),
+            Action::Make(fault) => fault.command(),
             Action::Resume(slot) => format!("resume {slot}"),
             Action::Start(slot) => format!("start {slot}"),
-            Action::PowerOff(slot) => {
-                format!("power-off {}", slot.map_or("site".to_owned(), |slot| slot.to_string()))
-            }
-            Action::Clock(slot) => format!("clock {slot} {}", plait_control::faults::signed_text(HOUR_MS)),
-            Action::Cut(links) => format!("cut {}", quoted(links)),
-            Action::Slow(link) => format!("slow {link} --delay {}ms", DELAY.as_millis()),
-            Action::Drop(link) => format!("drop {link} --loss {}%", LOSS_PER_MILLE / 10),
             Action::Heal(id) => ["heal"].into_iter().chain(id.as_deref()).collect::<Vec<_>>().join(" "),
-            Action::Unit(deed, name) => format!("{} {name}", verb_of(*deed)),
+            Action::Unit(Deed::Resume, name) => format!("resume {name}"),
+            Action::Unit(_, name) => format!("start {name}"),
             Action::Mend => return format!("{} && {}", ctx.command("heal"), ctx.command("up")),
             Action::Load => LOAD.words().join(" "),
             Action::EndLoad => "jobs cancel".to_owned(),
@@ -129,27 +103,13 @@ impl Action {
 
     async fn run(self, ctx: &Context) -> Res<String> {
         let done = match self {
-            Action::Kill(slot) => node::kill(ctx, slot).await?,
-            Action::Stop(slot) => node::stop(ctx, slot).await?,
-            Action::Pause(slot) => node::pause(ctx, slot).await?,
+            Action::Make(fault) => fault.make(ctx).await?,
             Action::Resume(slot) => node::resume(ctx, slot).await?,
             Action::Start(slot) => node::start(ctx, slot, false, false).await?,
-            Action::PowerOff(slot) => node::power_off(ctx, slot).await?.1,
-            Action::Clock(slot) => fault::clock(ctx, &[slot], HOUR_MS).await?,
-            Action::Cut(links) => fault::cut(ctx, &links).await?,
-            Action::Slow(link) => fault::slow(ctx, &link, DELAY, Duration::ZERO).await?,
-            Action::Drop(link) => fault::drop(ctx, &link, LOSS_PER_MILLE).await?,
             Action::Heal(id) => fault::heal(ctx, id).await?,
-            Action::Unit(deed, name) => unit::act(ctx, &name, deed).await?,
+            Action::Unit(deed, name) => plait_site::scale::units(&name).act(ctx, deed).await?,
             Action::Mend => {
-                fault::heal(ctx, None).await?;
-                for seen in talk::view(&ctx.place).await?.nodes {
-                    match seen.state {
-                        NodeState::Running => {}
-                        NodeState::Paused => drop(node::resume(ctx, seen.slot).await?),
-                        _ => drop(node::start(ctx, seen.slot, false, false).await?),
-                    }
-                }
+                mend::all(ctx).await?;
                 mend_units(ctx).await?;
                 return Ok("no fault stands, and all nodes run".to_owned());
             }
@@ -171,7 +131,7 @@ impl Action {
 pub fn commands(ctx: &Context) -> Value {
     let heal = ("heal".to_owned(), Action::Heal(Some("ID".to_owned())));
     let units =
-        UNIT_DEEDS.map(|deed| (format!("{} UNIT", verb_of(deed)), Action::Unit(deed, "UNIT".to_owned())));
+        UNIT_VERBS.into_iter().filter_map(|verb| Some((format!("{verb} UNIT"), on_unit(verb, "UNIT")?)));
     all().into_iter().chain([heal]).chain(units).map(|(name, action)| (name, action.command(ctx))).collect()
 }
 
@@ -187,8 +147,7 @@ fn aimed(name: &str) -> Option<Action> {
     if verb == "heal" {
         return Some(Action::Heal(Some(target.to_owned())));
     }
-    let deed = UNIT_DEEDS.into_iter().find(|deed| verb_of(*deed) == verb)?;
-    plait_site::is_unit_name(target).then(|| Action::Unit(deed, target.to_owned()))
+    on_unit(verb, target).filter(|_| plait_site::is_unit_name(target))
 }
 
 /// Carries out a button's action, and says what was done.

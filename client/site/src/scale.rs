@@ -1,4 +1,4 @@
-//! `plait site scale` adds and removes web nodes while the site serves, and [`act`] makes a whole web node fail.
+//! `plait site scale` adds and removes web nodes while the site serves.
 //!
 //! Each balancer has a server for every possible web node, and those of absent ones are disabled. So no balancer starts
 //! again: a running one is told through its socket, and its file is rewritten for its next start.
@@ -17,7 +17,7 @@ use plait_control::operation::{self, Run, Stored, Title, Undo};
 use plait_control::ops::unit;
 use plait_control::supervise::Role;
 use plait_control::supervise::plan::{self, Program};
-use plait_control::supervise::talk::{self, Deed, Done, NodeState, UnitView};
+use plait_control::supervise::talk::{self, NodeState, UnitView};
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 
@@ -208,37 +208,8 @@ async fn steps(run: &Run<'_>, change: Change, began: Instant) -> Res<Scaled> {
     Ok(Scaled { status: status.await?, added, removed, took: began.elapsed() })
 }
 
-/// Kills, stops, pauses, resumes or starts a unit, or all units of a web node such as `w2`.
-pub async fn act(ctx: &Context, name: &str, deed: Deed) -> Res<Done> {
-    let Some(web) = WebNode::named(name) else { return unit::act(ctx, name, deed).await };
-    let (views, mut names) = (talk::units(&ctx.place).await?, web.units());
-    let own = || views.iter().filter(|view| WebNode::of(&view.name) == Some(web));
-    if own().count() == 0 {
-        return Err(Fail::state(format!("there is no web node {web}"), "the site has fewer, or is down")
-            .next(ctx.command("site status")));
-    }
-    let changes = |view: &&UnitView| match deed {
-        Deed::Kill | Deed::Stop => view.state.up() || view.restarts,
-        Deed::Pause => view.state == NodeState::Running,
-        Deed::Resume => view.state == NodeState::Paused,
-        Deed::Start => view.state != NodeState::Running,
-    };
-    // The gateway fails first and comes back last. If nothing is to change, its answer says why.
-    let gateway = names[0].clone();
-    if matches!(deed, Deed::Start | Deed::Resume) {
-        names.reverse();
-    }
-    let mut chosen = names.iter().filter(|name| own().filter(changes).any(|view| view.name == **name));
-    let first = chosen.next().unwrap_or(&gateway);
-    let rename = |text: &String| text.replace(first, name);
-    let mut done = unit::act(ctx, first, deed).await.map_err(|fail| Fail {
-        what: rename(&fail.what),
-        next: fail.next.iter().map(rename).collect(),
-        ..fail
-    })?;
-    for name in chosen {
-        unit::act(ctx, name, deed).await?;
-    }
-    done.text = rename(&done.text);
-    Ok(done)
+/// The unit with this name, or the units of a web node such as `w2`.
+pub fn units(name: &str) -> unit::Units {
+    let members = WebNode::named(name).map_or_else(|| vec![name.to_owned()], |web| web.units().into());
+    unit::Units { name: name.to_owned(), members }
 }

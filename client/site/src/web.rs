@@ -2,7 +2,6 @@
 
 use crate::layout::Layout;
 use plait_control::fail::{Fail, Res};
-pub use plait_control::http::{Page, Request};
 
 /// Reads an address that a user has typed: a path, or a whole address of this site. Returns its path and query.
 pub fn path_of(layout: &Layout, typed: &str) -> Res<String> {

@@ -5,7 +5,7 @@ use crate::home::{self, Lock, Place};
 use crate::operation::Undoer;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
@@ -13,6 +13,14 @@ use tokio::sync::watch;
 /// Pause between two looks at a condition. It grows with the time that the wait has taken.
 const LOOK_EVERY_MIN: Duration = Duration::from_millis(10);
 const LOOK_EVERY_MAX: Duration = Duration::from_millis(100);
+
+/// True if the program was started with SIGHUP ignored, as by `nohup`. It is read before any handler replaces that.
+static IGNORES_HANGUP: LazyLock<bool> = LazyLock::new(|| {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let ignored =
+        status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    ignored.is_some_and(|mask| mask & 1 == 1)
+});
 
 /// A change of a step.
 #[derive(Debug, Clone, Copy)]
@@ -150,6 +158,7 @@ impl Context {
     /// Does `work`. Meanwhile Ctrl-C, SIGTERM and SIGHUP cancel this context.
     pub async fn cancelled_by_signals<T>(&self, work: impl Future<Output = Res<T>>) -> Res<T> {
         let listen = |kind| signal(kind).map_err(|e| Fail::unfit("can't listen for signals", e.to_string()));
+        let outlives_terminal = *IGNORES_HANGUP;
         let [int, term, hup] =
             [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()].map(listen);
         let (mut int, mut term, mut hup, mut work) = (int?, term?, hup?, std::pin::pin!(work));
@@ -158,7 +167,7 @@ impl Context {
                 biased;
                 _ = int.recv() => self.cancel(),
                 _ = term.recv() => self.cancel(),
-                _ = hup.recv() => self.cancel(),
+                _ = hup.recv(), if !outlives_terminal => self.cancel(),
                 done = &mut work => return done,
             }
         }

@@ -73,18 +73,21 @@ fn of_a_plan_of_the_world_what_exists_is_done_and_the_rest_named() {
 fn deeds_are_words_of_plait() {
     let said = |kind: FaultKind| {
         let strike = Kind::World(kind).strike().expect("it can be done");
-        strike.deeds.iter().map(|deed| deed.join(" ")).collect::<Vec<_>>().join("; ")
+        strike.faults.iter().map(Real::command).collect::<Vec<_>>().join("; ")
     };
-    assert_eq!(said(FaultKind::Partition { node: 2 }), "cut n2|n1,n3");
-    assert_eq!(said(FaultKind::OneWay { from: 1, to: 3 }), "cut n1>n3");
-    assert_eq!(said(FaultKind::WallJump { node: 1, by_us: -2_500_000 }), "clock n1 -2500ms");
-    assert_eq!(said(FaultKind::Loss { per_mille: 55 }), "drop n1|n2,n3 --loss 5.5%; drop n2-n3 --loss 5.5%");
+    assert_eq!(said(FaultKind::Partition { node: 2 }), "cut 'n2|n1,n3'");
+    assert_eq!(said(FaultKind::OneWay { from: 1, to: 3 }), "cut 'n1>n3'");
+    assert_eq!(said(FaultKind::WallJump { node: 1, by_us: -2_500_000 }), "clock n1 -2s500ms");
+    assert_eq!(
+        said(FaultKind::Loss { per_mille: 55 }),
+        "drop 'n1|n2,n3' --loss 5.5%; drop n2-n3 --loss 5.5%"
+    );
     assert_eq!(
         said(FaultKind::Slow { from: 1, to: 2, delay_us: 80_000, jitter_us: 500 }),
-        "slow n1>n2 --delay 80ms --jitter 1ms"
+        "slow 'n1>n2' --delay 80ms --jitter 1ms"
     );
     assert_eq!(
         said(FaultKind::Throttle { from: 3, to: 1, bytes_per_s: 20_000 }),
-        "throttle n3>n1 --rate 20000B"
+        "throttle 'n3>n1' --rate 20000B"
     );
 }

@@ -3,16 +3,26 @@
 
 use crate::cli::Ctx;
 use plait_control::fail::Res;
-use plait_control::ops::fault;
+use plait_control::ops::fault::{self, Fault, Target};
 use plait_control::slot::Slot;
 use plait_control::supervise::talk::{self, Done, NodeState};
 use serde_json::json;
 use std::time::Duration;
 
-fn stands(ctx: &Ctx, verb: &str, done: Done) -> Res<()> {
-    let id = done.faults.first().cloned().unwrap_or_default();
-    let undo = ctx.command(&format!("heal {id}"));
-    shown(ctx, verb, &done, format!(" Undo it: {undo}"));
+/// Makes a fault, and says how to undo it.
+pub(crate) async fn make(ctx: &Ctx, fault: Fault) -> Res<()> {
+    let done = fault.make(&ctx.control()).await?;
+    let Some(target) = fault.target() else {
+        let undo = ctx.command(&format!("heal {}", done.faults.first().cloned().unwrap_or_default()));
+        shown(ctx, fault.word(), &done, format!(" Undo it: {undo}"));
+        return Ok(());
+    };
+    let (on, kind) = (fault.on(), if let Target::Node(_) = target { "node" } else { "unit" });
+    ctx.say.result(fault.word(), json!({ kind: on, "done": done.text }), || {
+        let stays = if let Fault::Pause(_) = fault { "so" } else { "down" };
+        let cure = ctx.command(&format!("{} {on}", fault.cure()));
+        format!("{} {}. It stays {stays} until {cure}.", ctx.say.tick(), done.text)
+    });
     Ok(())
 }
 
@@ -33,7 +43,7 @@ fn shown(ctx: &Ctx, verb: &str, done: &Done, hint: String) {
 }
 
 pub async fn cut(ctx: &Ctx, links: &str) -> Res<()> {
-    let done = fault::cut(&ctx.control(), links).await?;
+    make(ctx, Fault::Cut(links.to_owned())).await?;
     let plan = plait_control::supervise::plan::read(&ctx.place);
     let is_there = |service: &&str| plan.iter().any(|program| program.name.ends_with(&format!("/{service}")));
     let not_cut: Vec<&str> = ["search", "queue"].into_iter().filter(is_there).collect();
@@ -44,23 +54,23 @@ pub async fn cut(ctx: &Ctx, links: &str) -> Res<()> {
             ctx.command(&format!("pause n1/{}", not_cut[0]))
         ));
     }
-    stands(ctx, "cut", done)
+    Ok(())
 }
 
 pub async fn slow(ctx: &Ctx, links: &str, delay: Duration, jitter: Duration) -> Res<()> {
-    stands(ctx, "slow", fault::slow(&ctx.control(), links, delay, jitter).await?)
+    make(ctx, Fault::Slow { links: links.to_owned(), delay, jitter }).await
 }
 
 pub async fn drop(ctx: &Ctx, links: &str, loss_per_mille: u32) -> Res<()> {
-    stands(ctx, "drop", fault::drop(&ctx.control(), links, loss_per_mille).await?)
+    make(ctx, Fault::Drop { links: links.to_owned(), per_mille: loss_per_mille }).await
 }
 
 pub async fn throttle(ctx: &Ctx, links: &str, rate: u64) -> Res<()> {
-    stands(ctx, "throttle", fault::throttle(&ctx.control(), links, rate).await?)
+    make(ctx, Fault::Throttle { links: links.to_owned(), bytes_per_s: rate }).await
 }
 
 pub async fn clock(ctx: &Ctx, nodes: &[Slot], wall_ms: i64) -> Res<()> {
-    stands(ctx, "clock", fault::clock(&ctx.control(), nodes, wall_ms).await?)
+    make(ctx, Fault::Clock { nodes: nodes.to_vec(), by_ms: wall_ms }).await
 }
 
 pub async fn heal(ctx: &Ctx, id: Option<String>) -> Res<()> {

@@ -1,42 +1,21 @@
 //! `plait kill`, `start`, `stop`, `pause`, `resume` and `wipe`: commands for one node's process and disk.
 
+use super::fault::make;
 use crate::cli::Ctx;
 use crate::say;
 use plait_control::fail::Res;
+use plait_control::ops::fault::{Fault, Target};
 use plait_control::ops::node;
 use plait_control::slot::Slot;
-use plait_control::supervise::talk::Done;
 use serde_json::json;
 use std::time::Instant;
 
-fn told(ctx: &Ctx, verb: &str, slot: Slot, done: &Done, hint: String) {
-    ctx.say.result(verb, json!({ "node": slot, "done": done.text }), || {
-        format!("{} {}.{hint}", ctx.say.tick(), done.text)
-    });
-}
-
 pub async fn kill(ctx: &Ctx, slot: Slot) -> Res<()> {
-    let done = node::kill(&ctx.control(), slot).await?;
-    told(
-        ctx,
-        "kill",
-        slot,
-        &done,
-        format!(" It stays down until {}.", ctx.command(&format!("start {slot}"))),
-    );
-    Ok(())
+    make(ctx, Fault::Kill(Target::Node(slot))).await
 }
 
 pub async fn stop(ctx: &Ctx, slot: Slot) -> Res<()> {
-    let done = node::stop(&ctx.control(), slot).await?;
-    told(
-        ctx,
-        "stop",
-        slot,
-        &done,
-        format!(" It stays down until {}.", ctx.command(&format!("start {slot}"))),
-    );
-    Ok(())
+    make(ctx, Fault::Stop(Target::Node(slot))).await
 }
 
 pub async fn start(ctx: &Ctx, slot: Slot, no_wait: bool, refill: bool) -> Res<()> {
@@ -56,20 +35,14 @@ pub async fn start(ctx: &Ctx, slot: Slot, no_wait: bool, refill: bool) -> Res<()
 }
 
 pub async fn pause(ctx: &Ctx, slot: Slot) -> Res<()> {
-    let done = node::pause(&ctx.control(), slot).await?;
-    told(
-        ctx,
-        "pause",
-        slot,
-        &done,
-        format!(" It stays so until {}.", ctx.command(&format!("resume {slot}"))),
-    );
-    Ok(())
+    make(ctx, Fault::Pause(Target::Node(slot))).await
 }
 
 pub async fn resume(ctx: &Ctx, slot: Slot) -> Res<()> {
     let done = node::resume(&ctx.control(), slot).await?;
-    told(ctx, "resume", slot, &done, String::new());
+    ctx.say.result("resume", json!({ "node": slot, "done": done.text }), || {
+        format!("{} {}.", ctx.say.tick(), done.text)
+    });
     Ok(())
 }
 

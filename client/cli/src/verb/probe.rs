@@ -1,17 +1,14 @@
 //! `plait probe` runs a small experiment on one promise, and shows its figures.
 
+use super::trial::{self, Own};
 use crate::cli::Ctx;
-use crate::say::{self, count};
+use crate::say::count;
 use clap::Subcommand;
-use plait_control::account;
 use plait_control::fail::Res;
 use plait_control::faults;
-use plait_control::ops::{findings, probe};
 use plait_control::slot::Slot;
-use serde_json::json;
+use plait_trial::preset::probe;
 use std::time::Duration;
-
-const ASK_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Subcommand)]
 pub enum ProbeVerb {
@@ -41,40 +38,30 @@ pub enum ProbeVerb {
     },
 }
 
+/// The exit code does not depend on the verdict, because a weaker mode breaks its promise on purpose.
 pub async fn run(ctx: &Ctx, verb: &ProbeVerb) -> Res<()> {
     let control = ctx.control();
-    let (mut document, text) = match *verb {
+    let (ended, own) = match *verb {
         ProbeVerb::Reads { write, read, rounds } => {
-            let it = probe::reads(&control, write, read, rounds).await?;
-            let text = format!(
-                "{} of {rounds} reads on {read} did not show the write that {write} had just confirmed.\n\
-                 Half of the writes took up to {} ms, and half of the reads up to {} ms.",
-                it.stale, it.write_ms, it.read_ms
-            );
-            (json!(it), text)
+            let ended = probe::reads(&control, write, read, rounds).await?;
+            let half = |name: &str| format!("half took up to {} ms", ended.document[name]);
+            let figures = vec![("writes", half("write_ms")), ("reads", half("read_ms"))];
+            (ended, Own { figures, ..Own::default() })
         }
         ProbeVerb::Cashiers { first, second, tries } => {
-            let it = probe::cashiers(&control, [first, second], tries).await?;
-            let text = format!(
-                "Of {} tries, {} were confirmed and {} refused. The counter shows {}, so {} updates were lost.",
-                it.tries, it.confirmed, it.refused, it.shown, it.lost
-            );
-            (json!(it), text)
+            (probe::cashiers(&control, [first, second], tries).await?, Own::default())
         }
         ProbeVerb::Cache { span } => {
-            let databases = probe::cache(&control, span).await?;
-            let mut rows = vec![
-                ["database", "confirmed", "without answer", "the counter shows", "lost"]
-                    .map(str::to_owned)
-                    .to_vec(),
-            ];
-            rows.extend(databases.iter().map(|it| {
-                [it.database.into(), it.confirmed, it.unknown, it.shown, it.lost].map(count).to_vec()
-            }));
-            (json!({ "databases": databases }), say::table(&rows))
+            let (ended, both) = probe::cache(&control, span).await?;
+            let rows = both
+                .iter()
+                .map(|it| [it.database, it.confirmed, it.unknown, it.shown, it.lost].map(count).to_vec());
+            (
+                ended,
+                Own::table(&["database", "confirmed", "without answer", "the counter shows", "lost"], rows),
+            )
         }
     };
-    document["mode"] = findings::mode(&account::all(&ctx.place, ASK_MAX).await).into();
-    ctx.say.result("probe", document, || text);
+    trial::show(&ctx.say, "probe", &ended, own);
     Ok(())
 }

@@ -1,12 +1,13 @@
 //! `plait load shop` writes to all three services, and shows the verdict.
 
+use super::trial::{self, Own};
 use crate::cli::Ctx;
-use crate::say::{self, count};
+use crate::say::count;
 use clap::Args;
-use plait_control::fail::{Code, Res};
+use plait_control::fail::Res;
 use plait_control::faults;
-use plait_control::ops::shop::{self, Report};
 use plait_control::supervise::talk::Work;
+use plait_trial::preset::shop;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -28,25 +29,12 @@ pub async fn run(ctx: &Ctx, args: &ShopArgs) -> Res<ExitCode> {
         let work = Work::Shop { span_ms: args.span.as_millis() as u64, rate: args.rate };
         return super::jobs::start(ctx, work).await.map(|()| ExitCode::SUCCESS);
     }
-    let shop = shop::shop(&ctx.control(), args.span, args.rate).await?;
-    let mut document = serde_json::json!(shop);
-    document["workload"] = "shop".into();
-    ctx.say.result("load", document, || {
-        let head = match shop.code() {
-            None => ctx.say.good(&format!("{} Valid. {}", ctx.say.tick(), shop.sentence)),
-            Some(Code::Unknown) => ctx.say.warn(&format!("! Unknown. {}", shop.sentence)),
-            Some(_) => ctx.say.bad(&format!("{} Invalid. {}", ctx.say.cross(), shop.sentence)),
-        };
-        let row = |it: &Report| {
-            let because =
-                it.longest_pause_because.as_ref().map_or(String::new(), |cause| format!(", when {cause}"));
-            let pause = say::span(Duration::from_secs_f64(it.longest_pause_s)) + &because;
-            vec![format!("  {}", it.service), count(it.yes), count(it.no), count(it.unknown), pause]
-        };
-        let mut rows =
-            vec![["", "confirmed", "refused", "without answer", "longest pause"].map(str::to_owned).to_vec()];
-        rows.extend(shop.services.iter().map(row));
-        format!("{head}\n{}", say::table(&rows))
+    let (ended, services) = shop::shop(&ctx.control(), args.span, args.rate).await?;
+    let rows = services.iter().map(|it| {
+        let pause =
+            trial::pause(Duration::from_secs_f64(it.longest_pause_s), it.longest_pause_because.as_ref());
+        vec![it.service.to_owned(), count(it.yes), count(it.no), count(it.unknown), pause]
     });
-    Ok(shop.code().map_or(ExitCode::SUCCESS, |code| ExitCode::from(code as u8)))
+    let head = ["service", "confirmed", "refused", "without answer", "longest pause"];
+    Ok(trial::show(&ctx.say, "load", &ended, Own::table(&head, rows)))
 }

@@ -9,13 +9,13 @@ use plait_control::operation::journal::Entry;
 use plait_control::operation::{self, Stored, Title, guard};
 use plait_control::ops::mend::Mend;
 use plait_project::deploy::GoBack;
-use plait_site::drill::Revive;
+use plait_site::drill::LetPay;
 use plait_site::scale::Rebalance;
 
 pub(crate) async fn entry(ctx: &Context, entry: &Entry) -> Res<String> {
     match entry.name.as_str() {
         Mend::NAME => entry.undo_as::<Mend>(ctx).await,
-        Revive::NAME => entry.undo_as::<Revive>(ctx).await,
+        LetPay::NAME => entry.undo_as::<LetPay>(ctx).await,
         Rebalance::NAME => entry.undo_as::<Rebalance>(ctx).await,
         Clear::NAME => entry.undo_as::<Clear>(ctx).await,
         Replace::NAME => entry.undo_as::<Replace>(ctx).await,

@@ -1,7 +1,9 @@
 //! `plait kill`, `start`, `stop`, `pause` and `resume` for one unit or one web node of the site.
 
+use super::fault::make;
 use crate::cli::Ctx;
 use plait_control::fail::Res;
+use plait_control::ops::fault::{Fault, Target};
 use plait_control::ops::unit;
 use plait_control::supervise::talk::Deed;
 use serde_json::json;
@@ -26,23 +28,19 @@ fn name(word: &str) -> Result<String, &'static str> {
 }
 
 pub async fn run(ctx: &Ctx, args: &UnitArgs) -> Res<()> {
-    let (name, deed) = (args.unit.as_str(), args.deed);
-    let done = plait_site::scale::act(&ctx.control(), name, deed).await?;
-    if deed == Deed::Start && !args.no_wait {
-        let is_meant = |unit: &str| unit == name || unit.split('/').next() == Some(name);
-        unit::ready(&ctx.control(), |unit| is_meant(&unit.name), |_| {}).await?;
-    }
-    let until =
-        |state: &str, verb: &str| format!(" It {state} until {}.", ctx.command(&format!("{verb} {name}")));
-    let (verb, hint) = match deed {
-        Deed::Kill => ("kill", until("stays down", "start")),
-        Deed::Stop => ("stop", until("stays down", "start")),
-        Deed::Pause => ("pause", until("stays so", "resume")),
-        Deed::Resume => ("resume", String::new()),
-        Deed::Start => ("start", String::new()),
+    let units = plait_site::scale::units(&args.unit);
+    let verb = match args.deed {
+        Deed::Kill => return make(ctx, Fault::Kill(Target::Units(units))).await,
+        Deed::Stop => return make(ctx, Fault::Stop(Target::Units(units))).await,
+        Deed::Pause => return make(ctx, Fault::Pause(Target::Units(units))).await,
+        Deed::Resume => "resume",
+        Deed::Start => "start",
     };
-    ctx.say.result(verb, json!({ "unit": name, "done": done.text }), || {
-        format!("{} {}.{hint}", ctx.say.tick(), done.text)
-    });
+    let done = units.act(&ctx.control(), args.deed).await?;
+    if args.deed == Deed::Start && !args.no_wait {
+        unit::ready(&ctx.control(), |unit| units.members.contains(&unit.name), |_| {}).await?;
+    }
+    let document = json!({ "unit": units.name, "done": done.text });
+    ctx.say.result(verb, document, || format!("{} {}.", ctx.say.tick(), done.text));
     Ok(())
 }

@@ -1,11 +1,13 @@
-//! The undo of a fault that an operation makes at a node: a drill's, or the stop in a rotation.
+//! The undo of a fault that an operation or a trial makes.
 
-use super::{fault, node, ready};
+use super::fault::{self, Fault, Target};
+use super::{node, ready};
 use crate::cluster::{self, Cluster};
 use crate::context::Context;
 use crate::fail::Res;
 use crate::operation::{Stored, Undo};
 use crate::slot::Slot;
+use crate::supervise::plan;
 use crate::supervise::talk::{self, NodeState};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -13,54 +15,81 @@ use std::time::Duration;
 /// Longest wait for the node to serve, at a timing scale of 1. It never does while the two others are down.
 const SERVES_MAX: Duration = Duration::from_secs(10);
 
-/// Lets a node run again, and heals the cut that [`Mend::cut`] has made.
-#[derive(Debug, Serialize, Deserialize)]
+/// Undoes a fault, which may have been made wholly, partly or not at all.
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Mend {
-    slot: Slot,
-    /// The faults that stood before, which are the user's.
+    pub fault: Fault,
+    /// The faults of links and clocks that stood before, which are somebody else's.
     others: Vec<String>,
 }
 
-fn around(slot: Slot) -> String {
-    format!("{slot}|{}", slot.others().map(|other| other.to_string()).collect::<Vec<_>>().join(","))
+/// Lets a node run again. It does not wait until the node serves.
+async fn revive(ctx: &Context, slot: Slot) -> Res<()> {
+    if talk::view(&ctx.place).await?.node(slot).state == NodeState::Paused {
+        node::resume(ctx, slot).await?;
+    }
+    // A node that runs may be stopping. The supervisor starts it when that is over.
+    node::start(ctx, slot, false, false).await.map(drop)
+}
+
+async fn revive_all(ctx: &Context) -> Res<()> {
+    for node in talk::view(&ctx.place).await?.nodes.iter().filter(|node| node.state != NodeState::Running) {
+        revive(ctx, node.slot).await?;
+    }
+    Ok(())
+}
+
+/// Heals all faults of links and clocks, and lets all nodes run. It does not wait until they serve.
+pub async fn all(ctx: &Context) -> Res<()> {
+    fault::heal(ctx, None).await?;
+    revive_all(ctx).await
 }
 
 impl Mend {
     /// Call it before the fault is made.
+    pub async fn before(ctx: &Context, fault: Fault) -> Res<Mend> {
+        Ok(Mend { fault, others: talk::view(&ctx.place).await?.faults.into_iter().map(|it| it.id).collect() })
+    }
+
+    /// The undo of a node's stop.
     pub async fn of(ctx: &Context, slot: Slot) -> Res<Mend> {
-        Ok(Mend { slot, others: talk::view(&ctx.place).await?.faults.into_iter().map(|it| it.id).collect() })
+        Mend::before(ctx, Fault::Stop(Target::Node(slot))).await
     }
 
-    /// Cuts a node off from the two others.
-    pub async fn cut(ctx: &Context, slot: Slot) -> Res<talk::Done> {
-        fault::cut(ctx, &around(slot)).await
-    }
-
-    /// Ends the fault. It does not wait until the node serves.
+    /// Ends the fault. It does not wait until anything serves.
     pub async fn now(&self, ctx: &Context) -> Res<()> {
-        let (view, text) = (talk::view(&ctx.place).await?, format!("cut {}", around(self.slot)));
-        for own in view.faults.iter().filter(|it| it.text == text && !self.others.contains(&it.id)) {
-            fault::heal(ctx, Some(own.id.clone())).await?;
+        match self.fault.target() {
+            Some(Target::Node(slot)) => revive(ctx, slot).await,
+            Some(Target::Units(units)) => units.revive(ctx).await,
+            None if self.fault == Fault::PowerOff(None) => revive_all(ctx).await,
+            None => {
+                let (all, text) = (talk::view(&ctx.place).await?.faults, self.fault.text());
+                match all.into_iter().find(|it| it.text == text && !self.others.contains(&it.id)) {
+                    Some(own) => fault::heal(ctx, Some(own.id)).await.map(drop),
+                    None => Ok(()),
+                }
+            }
         }
-        if view.node(self.slot).state == NodeState::Paused {
-            node::resume(ctx, self.slot).await?;
-        }
-        // A node that runs may be stopping. The supervisor starts it when that is over.
-        node::start(ctx, self.slot, false, false).await.map(drop)
     }
 }
 
 impl Stored for Mend {
-    const NAME: &str = "node";
+    const NAME: &str = "fault";
 }
 
 impl Undo for Mend {
     async fn undo(self, ctx: &Context) -> Res<String> {
-        let (place, slot) = (&ctx.place, self.slot);
-        if talk::view(place).await.is_err_and(|fail| fail == talk::down(place)) {
+        let (place, target) = (&ctx.place, self.fault.target());
+        let lacks_units = matches!(target, Some(Target::Units(_))) && plan::read(place).is_empty();
+        if lacks_units || talk::view(place).await.is_err_and(|fail| fail == talk::down(place)) {
             return Ok(String::new());
         }
         self.now(ctx).await?;
+        let slot = match target {
+            Some(Target::Node(slot)) => slot,
+            Some(Target::Units(units)) => return Ok(format!("{} runs again.", units.name)),
+            None => return Ok(format!("The fault `{}` is undone.", self.fault.command())),
+        };
         let (block, patience) =
             (Cluster::load(place)?.block(), SERVES_MAX * cluster::timing_scale(place, slot));
         let look = async || {

@@ -3,14 +3,17 @@
 use super::{Options, shoppers};
 use crate::description::Service;
 use crate::layout::{DOMAIN, Host, Layout, PAIR, port};
-use crate::web::{self, Page, Request};
+use crate::web;
 use plait_control::fail::Res;
+use plait_control::http::{Page, Request};
+use plait_load::{Cause, End, Outcome};
+use plait_trial::{ALL, Ledger};
 use simple_dns::rdata::RData;
 use simple_dns::{CLASS, Name, Packet, Question, TYPE};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::Stdio;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -22,18 +25,19 @@ const PAUSE: Duration = Duration::from_millis(50);
 const NEXT_ADDRESS_AFTER: Duration = Duration::from_secs(1);
 const READERS: usize = 3;
 const COMMANDS: usize = 2;
+pub const CLIENTS_MAX: usize = READERS + shoppers::BUYERS + COMMANDS + 1;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub enum Method {
+    #[default]
     Get,
     Post,
     Command,
 }
 
 /// One request. Its times count from the start of the drill.
-#[derive(Debug, Clone)]
+#[derive(Debug, Default, Clone)]
 pub struct Visit {
-    pub client: String,
     pub method: Method,
     pub what: String,
     pub from: Duration,
@@ -60,10 +64,9 @@ pub struct Record {
 /// One client's view of the drill.
 #[derive(Clone)]
 pub struct Client {
-    pub name: String,
     number: usize,
     pub layout: Arc<Layout>,
-    began: Instant,
+    ledger: Ledger,
     record: watch::Sender<Record>,
     names: u64,
 }
@@ -82,26 +85,27 @@ impl Client {
     }
 
     pub fn begin(&self, method: Method, what: String) -> Visit {
-        let (client, from) = (self.name.clone(), self.began.elapsed());
-        let node = String::new();
-        Visit {
-            client,
-            method,
-            what,
-            from,
-            to: from,
-            failure: None,
-            node,
-            is_cached: false,
-            lost_session: false,
-            order: None,
-        }
+        let f = if method == Method::Get { "visit" } else { "buy" };
+        let from = self.ledger.begin(self.number, "", f, &what.as_str().into());
+        Visit { method, what, from, ..Visit::default() }
     }
 
     pub fn end(&self, visit: Visit) {
+        // A form or a command that has failed may have done its work.
+        let failed = if visit.method == Method::Get { Outcome::No } else { Outcome::Unknown };
+        let order =
+            visit.order.as_ref().map_or(String::new(), |(order, _)| format!(" for the order {order}"));
+        let end = End {
+            outcome: visit.failure.as_ref().map_or(Outcome::Yes, |_| failed),
+            value: format!("{}{order}", if visit.is_cached { "from the CDN" } else { "an answer" }).into(),
+            error: visit.failure.as_ref().map(|why| format!("{why}{order}")),
+            cause: visit.failure.as_ref().map(|_| Cause::Declined),
+            reusable: true,
+        };
+        let to = self.ledger.end(self.number, &visit.node, visit.from, &[ALL], &end);
         self.record.send_modify(|record| {
             record.newest[self.number] = Some(visit.from);
-            record.visits.push(Visit { to: self.began.elapsed(), ..visit });
+            record.visits.push(Visit { to, ..visit });
         });
     }
 
@@ -196,44 +200,45 @@ async fn run_command(mut client: Client, command: String) {
 
 /// All clients. They end when this is dropped.
 pub struct Crowd {
-    began: Instant,
+    ledger: Ledger,
     record: watch::Sender<Record>,
     tasks: JoinSet<()>,
 }
 
 impl Crowd {
-    pub fn gather(layout: &Layout, options: &Options, has_shoppers: bool) -> Res<Crowd> {
+    pub fn gather(ledger: &Ledger, layout: &Layout, options: &Options, has_shoppers: bool) -> Res<Crowd> {
         let paths: Vec<String> =
             options.addresses.iter().map(|typed| web::path_of(layout, typed)).collect::<Res<_>>()?;
         let mark = format!("drill{}", &plait_control::home::secret()?[..10]);
         let record = watch::Sender::new(Record { mark, ..Record::default() });
-        let (began, mut tasks, layout) = (Instant::now(), JoinSet::new(), Arc::new(layout.clone()));
-        let client = |role: &str| {
+        let (mut tasks, layout) = (JoinSet::new(), Arc::new(layout.clone()));
+        let client = || {
             let number = record.borrow().newest.len();
             record.send_modify(|record| record.newest.push(None));
-            let name = format!("{role} {}", number + 1);
-            Client { name, number, layout: layout.clone(), began, record: record.clone(), names: 0 }
+            Client {
+                number,
+                layout: layout.clone(),
+                ledger: ledger.clone(),
+                record: record.clone(),
+                names: 0,
+            }
         };
         for _ in 0..READERS {
             match has_shoppers {
-                true => tasks.spawn(shoppers::browse(client("visitor"))),
-                false => tasks.spawn(read(client("visitor"), paths.clone())),
+                true => tasks.spawn(shoppers::browse(client())),
+                false => tasks.spawn(read(client(), paths.clone())),
             };
         }
         for _ in (0..shoppers::BUYERS).filter(|_| has_shoppers) {
-            tasks.spawn(shoppers::buy(client("buyer")));
+            tasks.spawn(shoppers::buy(client()));
         }
         for command in std::iter::repeat_n(&options.command, COMMANDS).flatten() {
-            tasks.spawn(run_command(client("buyer"), command.clone()));
+            tasks.spawn(run_command(client(), command.clone()));
         }
         if layout.site.has(Service::Dns) {
-            tasks.spawn(look_up(client("resolver")));
+            tasks.spawn(look_up(client()));
         }
-        Ok(Crowd { began, record, tasks })
-    }
-
-    pub fn now(&self) -> Duration {
-        self.began.elapsed()
+        Ok(Crowd { ledger: ledger.clone(), record, tasks })
     }
 
     pub fn size(&self) -> usize {
@@ -246,7 +251,7 @@ impl Crowd {
 
     /// Waits until each client has finished a request that it has not begun yet, but at most for `patience`.
     pub async fn each_finishes_one(&self, patience: Duration) {
-        let (now, mut record) = (Some(self.now()), self.record.subscribe());
+        let (now, mut record) = (Some(self.ledger.now()), self.record.subscribe());
         let finished = record.wait_for(|record| record.newest.iter().all(|from| *from >= now));
         drop(tokio::time::timeout(patience, finished).await);
     }

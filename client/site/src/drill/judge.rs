@@ -3,11 +3,12 @@
 //! A request belongs to the newest fault that had begun when it ended. An order belongs to its first attempt.
 
 use super::crowd::{Method, Record, Visit};
-use super::{Drill, Fault, Made};
+use super::{Drill, Made, goal, is_silent};
 use plait_control::text::counted;
+use plait_trial::preset::drill::Deed;
 use serde::Serialize;
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 
 /// The rows of the application, each as one text.
 #[derive(Debug, Default, Clone)]
@@ -20,10 +21,13 @@ pub struct Stored {
 }
 
 /// What the clients noticed of one fault.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Default, Clone, PartialEq, Serialize)]
 pub struct Row {
     pub target: String,
-    pub fault: Fault,
+    /// The fault as scripts know it, and as a sentence has it.
+    fault: &'static str,
+    #[serde(skip)]
+    pub was: &'static str,
     pub requests: usize,
     pub failed_pages: usize,
     /// POSTs and commands that failed, and those of them that began when the fault should have been noticed.
@@ -50,8 +54,8 @@ fn tally<'a>(rows: &'a [String], mark: &str) -> BTreeMap<&'a str, usize> {
 }
 
 fn count_visit(row: &mut Row, visit: &Visit, made: &Made, scale: u32) {
-    let goal = made.fault.goal() * scale;
-    let noticed = made.standing + if made.fault.is_silent() { goal } else { std::time::Duration::ZERO };
+    let goal = goal(made.deed) * scale;
+    let noticed = made.standing + if is_silent(made.deed) { goal } else { std::time::Duration::ZERO };
     row.requests += 1;
     row.lost_sessions += usize::from(visit.lost_session);
     if visit.failure.is_some() {
@@ -76,19 +80,12 @@ fn findings(row: &Row) -> impl Iterator<Item = String> {
         (row.failed_later_posts, "POST", "failed that began after the fault"),
         (row.partner_missed, "order", "did not reach the partner"),
     ];
-    let told = |(n, noun, what)| {
-        format!("{} {what} when {} was {}", counted(n as u64, noun), row.target, row.fault.words())
-    };
+    let told =
+        |(n, noun, what)| format!("{} {what} when {} was {}", counted(n as u64, noun), row.target, row.was);
     all.into_iter().filter(|(n, ..)| *n > 0).map(told).collect::<Vec<_>>().into_iter()
 }
 
-pub(super) fn judge(
-    record: &Record,
-    made: &[Made],
-    stored: Option<&Stored>,
-    scale: u32,
-    report: PathBuf,
-) -> Drill {
+pub(super) fn judge(record: &Record, made: &[Made], stored: Option<&Stored>, scale: u32) -> Drill {
     let mut rows: Vec<Row> = made.iter().map(Row::of).collect();
     let place = |visit: &Visit| made.partition_point(|fault| fault.from <= visit.to).saturating_sub(1);
     let none = Stored::default();
@@ -136,27 +133,35 @@ pub(super) fn judge(
         cached_pages: pages().filter(|visit| visit.is_cached).count(),
         confirmed_orders,
         orders_checked: stored.is_some(),
-        report,
     }
 }
 
 impl Row {
     fn of(made: &Made) -> Row {
-        Row {
-            target: made.target.clone(),
-            fault: made.fault,
-            requests: 0,
-            failed_pages: 0,
-            failed_posts: 0,
-            failed_later_posts: 0,
-            longest_wait_s: 0.0,
-            slow: false,
-            lost_sessions: 0,
-            lost_orders: 0,
-            doubled_orders: 0,
-            doubled_posts: 0,
-            partner_missed: 0,
-        }
+        let fault = match made.deed {
+            Deed::Kill => "kill",
+            Deed::Stop => "stop",
+            Deed::Cut => "cut",
+            Deed::Pause => "freeze",
+        };
+        Row { target: made.target.clone(), fault, was: made.deed.words(), ..Row::default() }
+    }
+
+    /// The story of the fault, for the report.
+    pub(super) fn story(&self, made: &Made) -> Value {
+        let title = format!("{} was {}", self.target, self.was);
+        json!({
+            "title": title, "from_us": made.from.as_micros() as u64,
+            "happened": [format!("{title} for {:.1} s.", (made.undone - made.from).as_secs_f64())],
+            "noticed": [format!(
+                "Requests: {}. Failed pages: {}. Failed POSTs: {}. Longest wait: {:.2} s. Lost sessions: {}.",
+                self.requests, self.failed_pages, self.failed_posts, self.longest_wait_s, self.lost_sessions
+            )],
+            "safe": [format!(
+                "Lost orders: {}. Doubled orders: {}. POSTs that ran twice: {}.",
+                self.lost_orders, self.doubled_orders, self.doubled_posts
+            )],
+        })
     }
 }
 
@@ -165,12 +170,12 @@ mod tests {
     use super::*;
     use std::time::Duration;
 
-    /// A kill at 10 s, and a freeze at 20 s. Each visit is its method, its start, whether it failed, and its order.
+    /// A kill at 10 s, and a pause at 20 s. Each visit is its method, its start, whether it failed, and its order.
     fn found(visits: &[(Method, u64, bool, &str)], stored: [&[&str]; 3]) -> Vec<String> {
         let at = Duration::from_secs;
-        let made = [(Fault::Kill, 10), (Fault::Freeze, 20)].map(|(fault, s)| Made {
+        let made = [(Deed::Kill, 10), (Deed::Pause, 20)].map(|(deed, s)| Made {
             target: "n1".into(),
-            fault,
+            deed,
             from: at(s),
             standing: at(s),
             undone: at(s + 8),
@@ -178,7 +183,6 @@ mod tests {
         let mut record = Record::default();
         record.mark = "m".into();
         record.visits.extend(visits.iter().map(|(method, from, failed, order)| Visit {
-            client: String::new(),
             method: *method,
             what: String::new(),
             from: at(*from),
@@ -191,7 +195,7 @@ mod tests {
         }));
         let [orders, unpaid, attempts] =
             stored.map(|rows| rows.iter().map(|row| (*row).to_owned()).collect());
-        judge(&record, &made, Some(&Stored { orders, unpaid, attempts }), 1, PathBuf::new()).findings
+        judge(&record, &made, Some(&Stored { orders, unpaid, attempts }), 1).findings
     }
 
     #[test]
@@ -205,7 +209,7 @@ mod tests {
         let late = found(&[(Method::Post, 11, true, ""), (Method::Command, 26, true, "")], [&[]; 3]);
         assert_eq!(
             late,
-            ["killed", "frozen"]
+            ["killed", "paused"]
                 .map(|it| format!("1 POST failed that began after the fault when n1 was {it}"))
         );
     }

@@ -5,8 +5,8 @@ use super::judge::Stored;
 use super::rows;
 use crate::layout::{Host, Layout};
 use crate::status::balance;
-use crate::web::{Page, Request};
 use plait_control::fail::Res;
+use plait_control::http::{Page, Request};
 use plait_control::slot::Slot;
 use std::time::Duration;
 

@@ -2,9 +2,11 @@
 
 use crate::cli::Ctx;
 use crate::say::{self, count};
+use crate::verb::trial::{self, Own};
 use clap::Args;
-use plait_control::fail::{Code, Fail, Res};
-use plait_site::drill::{self, Drill, Fault, Options};
+use plait_control::fail::{Fail, Res};
+use plait_site::drill::{self, Drill, Options};
+use plait_trial::preset::drill::Deed;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -15,9 +17,9 @@ const LIST_BYTES_MAX: u64 = 1 << 20;
 pub struct DrillArgs {
     /// Only these units and nodes, as in lb1 n2/php n3 [default: all]
     targets: Vec<String>,
-    /// How each one fails [default: kill,freeze]
+    /// How each one fails [default: kill,pause]
     #[arg(long, value_delimiter = ',')]
-    fault: Vec<Fault>,
+    fault: Vec<Deed>,
     /// An address that the visitors ask for, as in /category/tea
     #[arg(long, value_name = "PATH")]
     url: Vec<String>,
@@ -30,7 +32,7 @@ pub struct DrillArgs {
     /// A query with one row for each order, which has the order's name in it
     #[arg(long, value_name = "SQL", requires = "command")]
     orders: Option<String>,
-    /// The file for the HTML report [default: in the cluster's directory]
+    /// A file for a copy of the HTML report
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
 }
@@ -55,7 +57,7 @@ fn listed(path: &Path) -> Res<Vec<String>> {
     if addresses.is_empty() { Err(unusable("it has none".into())) } else { Ok(addresses) }
 }
 
-fn text(ctx: &Ctx, drill: &Drill) -> String {
+fn own(drill: &Drill) -> Own {
     let head = [
         "fault",
         "failed pages",
@@ -65,11 +67,10 @@ fn text(ctx: &Ctx, drill: &Drill) -> String {
         "lost orders",
         "doubled orders",
     ];
-    let mut table = vec![head.map(str::to_owned).to_vec()];
-    table.extend(drill.faults.iter().map(|row| {
+    let rows = drill.faults.iter().map(|row| {
         let orders = |n: usize| if drill.orders_checked { n.to_string() } else { "-".to_owned() };
         vec![
-            format!("{} {}", row.target, row.fault.words()),
+            format!("{} {}", row.target, row.was),
             row.failed_pages.to_string(),
             row.failed_posts.to_string(),
             format!("{:.2} s{}", row.longest_wait_s, if row.slow { " (slow)" } else { "" }),
@@ -77,25 +78,20 @@ fn text(ctx: &Ctx, drill: &Drill) -> String {
             orders(row.lost_orders),
             orders(row.doubled_orders),
         ]
-    }));
-    let verdict = match drill.valid {
-        true => ctx.say.good(&format!("{} Valid: {}.", ctx.say.tick(), drill.sentence)),
-        false => ctx.say.bad(&format!("{} Invalid: {}.", ctx.say.cross(), drill.findings.join(";\n  "))),
-    };
-    let (pages, cached) = (count(drill.pages as u64), count(drill.cached_pages as u64));
-    let report = drill.report.display();
-    format!(
-        "{}\n{verdict}\n  pages   {pages}, and the CDN had {cached} of them\n  report  {report}",
-        say::table(&table)
-    )
+    });
+    let pages = format!(
+        "{}, and the CDN had {} of them",
+        count(drill.pages as u64),
+        count(drill.cached_pages as u64)
+    );
+    Own { figures: vec![("pages", pages)], ..Own::table(&head, rows) }
 }
 
 pub async fn run(ctx: &Ctx, args: DrillArgs) -> Res<ExitCode> {
     let DrillArgs { targets, fault, url, urls, command, orders, out } = args;
     let addresses = [url, urls.as_deref().map(listed).transpose()?.unwrap_or_default()].concat();
-    let drill =
+    let (ended, drill) =
         drill::drill(&ctx.control(), &Options { targets, faults: fault, addresses, command, orders, out })
             .await?;
-    ctx.say.result("site-drill", serde_json::json!(drill), || text(ctx, &drill));
-    Ok(if drill.valid { ExitCode::SUCCESS } else { ExitCode::from(Code::Invalid as u8) })
+    Ok(trial::show(&ctx.say, "site-drill", &ended, own(&drill)))
 }

@@ -1,0 +1,116 @@
+//! Collects a report's data from the directory of a trial: its history, its events and its verdict.
+
+use crate::{SCHEMA, anomalies_of, operations_of, stories};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::io::{Read, Seek, SeekFrom};
+use std::path::Path;
+
+/// Reads a file, or those bytes of it that `range` names.
+fn read(path: &Path, range: &Value) -> Result<String, String> {
+    let (from, to) = (range[0].as_u64().unwrap_or(0), range[1].as_u64().unwrap_or(u64::MAX));
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(path).and_then(|mut file| {
+        file.seek(SeekFrom::Start(from))?;
+        file.take(to.saturating_sub(from)).read_to_end(&mut bytes)
+    });
+    read.map_err(|why| format!("{}: {why}; name the directory of a trial, or a plan", path.display()))?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// Gives each operation its client. A client gets a new process number after each unknown outcome.
+fn name_clients(operations: &mut [Value], document: &Value) {
+    // The last reads of `chaos live` have one more process for each node. They are no clients of their own.
+    let (clients, processes) = match (document["clients"].as_u64(), document["nodes"].as_object()) {
+        (Some(clients), Some(nodes)) => (clients, clients + nodes.len() as u64),
+        _ => document["processes"].as_u64().map_or((0, 0), |all| (all, all)),
+    };
+    for op in operations.iter_mut().filter(|_| clients > 0) {
+        op["client"] = json!(op["process"].as_u64().map(|process| process % processes % clients));
+    }
+}
+
+pub fn of_directory(dir: &Path) -> Result<Value, String> {
+    let (history, verdict) = (dir.join("history.jsonl"), dir.join("verdict.json"));
+    let document: Value = serde_json::from_str(&read(&verdict, &Value::Null)?)
+        .map_err(|why| format!("{}: not a verdict: {why}", verdict.display()))?;
+    // The events file is missing if the servers are foreign.
+    let events = std::fs::read_to_string(dir.join("events.jsonl")).unwrap_or_default();
+    let events: Vec<Value> = events.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+    let workload = document["workload"].as_str().unwrap_or("history");
+    let mut operations = operations_of(&read(&history, &document["drawn_bytes"])?, workload, 0);
+    name_clients(&mut operations, &document);
+    let left_out = document["requests"].as_u64().unwrap_or(0).saturating_sub(operations.len() as u64);
+    let nodes: BTreeSet<&str> = operations.iter().filter_map(|op| op["node"].as_str()).collect();
+    let nodes: Vec<&str> = nodes.into_iter().filter(|node| !node.is_empty()).collect();
+    let (mut faults, mut outages) = (Vec::new(), Vec::new());
+    for outage in document["outages"].as_array().into_iter().flatten() {
+        let on = outage["on"].as_str().unwrap_or_default();
+        let say = format!("{} {on}", outage["fault"].as_str().unwrap_or_default());
+        let named: Vec<&&str> = nodes.iter().filter(|node| on.contains(**node)).collect();
+        faults.push(json!({ "id": outage["id"], "kind": outage["fault"], "say": say, "nodes": named,
+            "from_ms": outage["begun_ms"], "to_ms": outage["ended_ms"] }));
+        outages.push(json!({ "fault": outage["id"], "what": say, "longest_ms": outage["longest_gap_ms"],
+            "node_ms": outage["node_gap_ms"] }));
+    }
+    let (source, on) = match document["target"] == "foreign" {
+        true => ("foreign", "on a foreign cluster"),
+        false => ("live", "on real processes"),
+    };
+    let (judged, model) = (&document["judged"], document["model"].as_str());
+    let valid = match document["verdict"].as_str() {
+        Some(word @ ("valid" | "invalid")) => json!(word == "valid"),
+        _ => json!("unknown"),
+    };
+    // Anomalies have their own explanations, so a judged history needs a reason only for the verdict *unknown*.
+    let (why, counts) = match model {
+        Some(_) => (json!((valid == "unknown").then(|| &document["why"])), judged["counts"].clone()),
+        None => {
+            let counts =
+                json!({ "ok": document["yes"], "fail": document["no"], "info": document["unknown"] });
+            (document["sentence"].clone(), counts)
+        }
+    };
+    let seed = document["seed"].as_u64().map_or(String::new(), |seed| format!(", seed {seed}"));
+    let check =
+        |model| format!("plait chaos check {} --workload {workload} --model {model}", history.display());
+    let mut data = json!({
+        "schema": SCHEMA, "title": format!("{workload} {on}{seed}"), "source": source, "command": model.map(check),
+        "verdict": document["verdict"], "why": why,
+        "verdicts": [{ "workload": workload, "model": model, "valid": valid, "why": why, "counts": counts }],
+        "violations": [], "from_ms": 0, "nodes": nodes, "faults": faults, "events": events, "messages": [],
+        "anomalies": anomalies_of(judged, workload, 0), "outages": outages,
+        "left_out": { "messages": 0, "operations": left_out },
+    });
+    data["operations"] = operations.into();
+    stories::add(&mut data);
+    if document["stories"].is_array() {
+        data["stories"] = document["stories"].clone();
+    }
+    Ok(data)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_trial_shows_what_its_nodes_wrote_and_the_chosen_part_of_its_history() {
+        let dir = std::env::temp_dir().join(format!("plait-explain-{}", std::process::id()));
+        std::fs::create_dir_all(&dir).expect("a temporary directory");
+        let write = |name: &str, text: &str| std::fs::write(dir.join(name), text).expect("a temporary file");
+        let line = |process| format!("{{\"process\":{process},\"type\":\"invoke\"}}\n");
+        write("history.jsonl", &[0, 1, 4, 2].map(line).concat());
+        let drawn = [5, 3 * line(0).len() + 5];
+        write("verdict.json", &json!({ "drawn_bytes": drawn, "requests": 4, "processes": 4 }).to_string());
+        write("events.jsonl", "{\"node\":\"n1\",\"at_ms\":5,\"what\":\"elected term=2\"}\n");
+        let data = of_directory(&dir).expect("it can be read");
+        assert_eq!(
+            data["events"],
+            json!([{ "node": "n1", "at_ms": 5, "what": "elected term=2", "say": "leads now (term 2)" }])
+        );
+        assert_eq!([&data["operations"][0]["client"], &data["operations"][1]["client"]], [1, 0]);
+        assert_eq!(data["left_out"]["operations"], 2);
+        std::fs::remove_dir_all(&dir).expect("it is ours");
+    }
+}

@@ -1,0 +1,14 @@
+//! Draws a run as one HTML file, from data in the form `plait.report/1` (docs/report.md).
+//!
+//! [`of_directory`] collects that data from the files of a trial. `plait-chaos` collects it from a simulated run.
+
+mod directory;
+mod history;
+mod page;
+pub mod stories;
+
+pub use directory::of_directory;
+pub use history::{anomalies_of, ms, operations_of};
+pub use page::page;
+
+pub const SCHEMA: &str = "plait.report/1";

@@ -1,0 +1,89 @@
+//! Adds sentences to a report's data: one for each event, and the story of each fault.
+
+use plait_story::{Answers, Event, Incident, Kind};
+use serde_json::{Value, json};
+
+/// Number of faults whose stories are told, from the first on.
+const STORIES_MAX: usize = 100;
+
+fn us(ms: &Value) -> Option<u64> {
+    ms.as_f64().map(|ms| (ms * 1e3) as u64)
+}
+
+fn list<'a>(data: &'a Value, name: &str) -> impl Iterator<Item = &'a Value> {
+    data[name].as_array().into_iter().flatten()
+}
+
+fn event(line: &Value) -> Event {
+    let (who, what) = (line["node"].as_str().unwrap_or_default(), line["what"].as_str().unwrap_or_default());
+    Event::of_line(who, us(&line["at_ms"]).unwrap_or_default(), what)
+}
+
+/// A fault of the simulator.
+fn incident(fault: &Value) -> Incident {
+    let mut nodes: Vec<String> = list(fault, "nodes").filter_map(Value::as_str).map(str::to_owned).collect();
+    let kind = match fault["kind"].as_str().unwrap_or_default() {
+        "kill" | "kill_all" | "wipe" => Kind::Down,
+        "crash" => Kind::PowerOff,
+        "pause" => Kind::Frozen,
+        "partition" => Kind::CutOff,
+        "cut" | "one_way" | "clog" | "slow" | "loss" | "duplicate" | "reorder" | "throttle" => Kind::Links,
+        "wall_jump" => Kind::Clock,
+        _ => Kind::Other,
+    };
+    if fault["kind"] == "kill_all" {
+        nodes = ["n1", "n2", "n3"].map(str::to_owned).into();
+    }
+    let say = fault["say"].as_str().unwrap_or_default().to_owned();
+    Incident {
+        kind,
+        say,
+        nodes,
+        from_us: us(&fault["from_ms"]).unwrap_or_default(),
+        to_us: us(&fault["to_ms"]),
+    }
+}
+
+/// Counts the operations that began while a fault stood.
+fn answers(data: &Value, fault: &Incident) -> Answers {
+    let during = fault.from_us..=fault.to_us.unwrap_or(u64::MAX);
+    let began =
+        || list(data, "operations").filter(|op| us(&op["from_ms"]).is_some_and(|at| during.contains(&at)));
+    let count = |outcome: &str| began().filter(|op| op["outcome"] == outcome).count() as u64;
+    Answers {
+        confirmed: count("ok"),
+        refused: count("fail"),
+        unknown: count("info"),
+        valid: data["verdict"] == "valid",
+    }
+}
+
+pub fn add(data: &mut Value) {
+    for line in data["events"].as_array_mut().into_iter().flatten() {
+        line["say"] = event(line).words().into();
+    }
+    let mut events: Vec<Event> = list(data, "events").map(event).collect();
+    events.sort_by_key(|event| event.wall_us);
+    // On real processes, the supervisor has recorded the faults with their real times.
+    let mut faults = plait_story::incidents(&events);
+    if data["source"] == "simulated" {
+        faults = list(data, "faults").map(incident).collect();
+        faults.sort_by_key(|fault| fault.from_us);
+        let is_end = |event: &&mut Event| {
+            ["its process is gone", "its machine has no power"].iter().any(|end| event.name.starts_with(end))
+        };
+        events.iter_mut().filter(is_end).for_each(|event| event.name = "process_ended".into());
+    }
+    let causes: Vec<Incident> =
+        list(data, "faults").filter(|fault| fault["needed"] == true).map(incident).collect();
+    let has_all = data["left_out"]["operations"].as_u64().unwrap_or_default() == 0;
+    let tell = |at: usize| {
+        let mut story = plait_story::tell(&faults, at, &events, has_all.then(|| answers(data, &faults[at])));
+        if causes.contains(&faults[at]) {
+            story.safe =
+                vec!["This run breaks a promise. The same run without this fault breaks none.".to_owned()];
+        }
+        story
+    };
+    data["stories"] = json!((0..faults.len().min(STORIES_MAX)).map(tell).collect::<Vec<_>>());
+}

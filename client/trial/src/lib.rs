@@ -1,0 +1,24 @@
+//! A trial is a workload, some faults, a ledger of every request with its yes, no or unknown, and a verdict.
+//!
+//! `plait drill`, `load` and `probe` are in [`preset`]. `plait site drill` and `plait chaos live` are presets too, in
+//! their own crates. A trial knows its servers only by their addresses, so they may be Plait's or any others.
+//!
+//! Invariants:
+//! - Each request that was due is counted once: as yes, no, unknown, or not sent. None is sent twice.
+//! - Each request that was sent has a beginning and an end in the history.
+
+mod conn;
+mod ledger;
+mod load;
+mod orders;
+pub mod preset;
+pub mod schedule;
+mod server;
+mod trial;
+mod verdict;
+
+pub use ledger::{ALL, Ledger, Mark, Tally};
+pub use load::{Load, Pace};
+pub use server::{Address, Server};
+pub use trial::{Ended, Setup, Trial};
+pub use verdict::Verdict;

@@ -1,0 +1,9 @@
+//! The trials that have a command of their own.
+
+pub mod drill;
+pub mod load;
+pub mod probe;
+pub mod shop;
+
+/// The schema of their `verdict.json`.
+pub const SCHEMA: &str = "plait.verdict/1";

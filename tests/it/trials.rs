@@ -1,0 +1,63 @@
+//! What all trials have in common: their verdict's fields, their directory, and their end at a signal.
+
+use plait_tests::cluster::{Cluster, Process, binary, run};
+use plait_tests::wait;
+use serde_json::Value;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+const LIMIT: Duration = Duration::from_secs(60);
+
+#[test]
+fn every_trial_leaves_the_same_files_and_counts_each_request_once() {
+    let cluster = Cluster::up("trials");
+    let all = [
+        ("drill cut", Some("set")),
+        ("load counter --for 1s", Some("counter")),
+        ("load shop --for 1s", None),
+        ("probe reads --rounds 5", None),
+        ("probe cashiers --tries 5", Some("counter")),
+        ("probe cache --for 300ms", None),
+    ];
+    for (command, judge) in all {
+        let ran = cluster.plait(&command.split(' ').chain(["--json"]).collect::<Vec<_>>()).ok();
+        let (mut printed, latest) = (ran.json(), cluster.home.join("default/runs/latest"));
+        let dir = Path::new(printed["run"].as_str().expect("a directory")).to_owned();
+        assert_eq!(latest.canonicalize().expect("a link"), dir.canonicalize().expect("a directory"));
+        let read = |name: &str| std::fs::read_to_string(dir.join(name)).expect("a file of each trial");
+        printed["schema"] = "plait.verdict/1".into();
+        assert_eq!(serde_json::from_str::<Value>(&read("verdict.json")).expect("JSON"), printed);
+        assert!(printed["verdict"] == "valid" && printed["yes"].as_u64() > Some(0), "{ran}");
+        assert!(read("report.html").contains(printed["sentence"].as_str().expect("a sentence")), "{command}");
+        assert!(read("events.jsonl").contains("elected"), "{command}");
+        let history = read("history.jsonl");
+        assert_eq!(printed["requests"], history.matches("\"type\":\"invoke\"").count(), "{command}");
+        // A second judge, which shares no code with the trial's own.
+        if let Some(workload) = judge {
+            let mut check = Command::new(binary("plait-chaos"));
+            check.arg("check").arg(dir.join("history.jsonl")).args(["--workload", workload]);
+            assert_eq!(run(&mut check, LIMIT).ok().json()["valid"], true, "{command}");
+        }
+    }
+    a_hangup_ends_no_load_under_nohup(&cluster);
+    cluster.down();
+}
+
+fn a_hangup_ends_no_load_under_nohup(cluster: &Cluster) {
+    let mut nohup = Command::new("nohup");
+    nohup
+        .arg(binary("plait"))
+        .args(["load", "bank", "--for", "3s", "--json"])
+        .env("PLAIT_HOME", &cluster.home);
+    let load =
+        nohup.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("it starts");
+    wait::until("the load has begun", LIMIT, || {
+        let latest = cluster.home.join("default/runs/latest").read_link().unwrap_or_default();
+        if latest.to_string_lossy().ends_with("-bank") { Ok(()) } else { Err(format!("{latest:?}")) }
+    });
+    Process::of(load.id()).expect("it runs").signal(libc::SIGHUP);
+    let verdict: Value =
+        serde_json::from_slice(&load.wait_with_output().expect("it ends").stdout).expect("JSON");
+    assert_eq!(verdict["span_s"], 3.0, "{verdict}");
+}
