@@ -22,7 +22,7 @@ fn every_trial_leaves_the_same_files_and_counts_each_request_once() {
     ];
     for (command, judge) in all {
         let ran = cluster.plait(&command.split(' ').chain(["--json"]).collect::<Vec<_>>()).ok();
-        let (mut printed, latest) = (ran.json(), cluster.home.join("default/runs/latest"));
+        let (mut printed, latest) = (ran.json(), cluster.dir().join("runs/latest"));
         let dir = Path::new(printed["run"].as_str().expect("a directory")).to_owned();
         assert_eq!(latest.canonicalize().expect("a link"), dir.canonicalize().expect("a directory"));
         let read = |name: &str| std::fs::read_to_string(dir.join(name)).expect("a file of each trial");
@@ -48,12 +48,12 @@ fn a_hangup_ends_no_load_under_nohup(cluster: &Cluster) {
     let mut nohup = Command::new("nohup");
     nohup
         .arg(binary("plait"))
-        .args(["load", "bank", "--for", "3s", "--json"])
+        .args(["load", "bank", "--for", "3s", "--json", "--name", "t"])
         .env("PLAIT_HOME", &cluster.home);
     let load =
         nohup.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("it starts");
     wait::until("the load has begun", LIMIT, || {
-        let latest = cluster.home.join("default/runs/latest").read_link().unwrap_or_default();
+        let latest = cluster.dir().join("runs/latest").read_link().unwrap_or_default();
         if latest.to_string_lossy().ends_with("-bank") { Ok(()) } else { Err(format!("{latest:?}")) }
     });
     Process::of(load.id()).expect("it runs").signal(libc::SIGHUP);

@@ -1,6 +1,6 @@
 //! Collects a report's data from the directory of a trial: its history, its events and its verdict.
 
-use crate::{SCHEMA, anomalies_of, operations_of, stories};
+use crate::{FRONT_DOOR, SCHEMA, anomalies_of, operations_of, stories};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::io::{Read, Seek, SeekFrom};
@@ -41,14 +41,22 @@ pub fn of_directory(dir: &Path) -> Result<Value, String> {
     let mut operations = operations_of(&read(&history, &document["drawn_bytes"])?, workload, 0);
     name_clients(&mut operations, &document);
     let left_out = document["requests"].as_u64().unwrap_or(0).saturating_sub(operations.len() as u64);
-    let nodes: BTreeSet<&str> = operations.iter().filter_map(|op| op["node"].as_str()).collect();
-    let nodes: Vec<&str> = nodes.into_iter().filter(|node| !node.is_empty()).collect();
+    operations.iter_mut().filter(|op| op["node"] == FRONT_DOOR).for_each(|op| op["node"] = "".into());
+    let nodes = operations.iter().chain(&events).filter_map(|line| line["node"].as_str());
+    let nodes: BTreeSet<&str> = nodes.filter(|node| !["", "cluster"].contains(node)).collect();
     let (mut faults, mut outages) = (Vec::new(), Vec::new());
     for outage in document["outages"].as_array().into_iter().flatten() {
         let on = outage["on"].as_str().unwrap_or_default();
         let say = format!("{} {on}", outage["fault"].as_str().unwrap_or_default());
         let named: Vec<&&str> = nodes.iter().filter(|node| on.contains(**node)).collect();
-        faults.push(json!({ "id": outage["id"], "kind": outage["fault"], "say": say, "nodes": named,
+        // The page draws a killed node as down, and a unit is not its node.
+        let is_unit = on.contains('/') || (named.is_empty() && !["site", "all links"].contains(&on));
+        let kind = format!(
+            "{}{}",
+            outage["fault"].as_str().unwrap_or_default(),
+            if is_unit { " of a unit" } else { "" }
+        );
+        faults.push(json!({ "id": outage["id"], "kind": kind, "say": say, "nodes": named,
             "from_ms": outage["begun_ms"], "to_ms": outage["ended_ms"] }));
         outages.push(json!({ "fault": outage["id"], "what": say, "longest_ms": outage["longest_gap_ms"],
             "node_ms": outage["node_gap_ms"] }));
@@ -71,6 +79,8 @@ pub fn of_directory(dir: &Path) -> Result<Value, String> {
             (document["sentence"].clone(), counts)
         }
     };
+    let broken = document["violations"].as_array().into_iter().flatten().filter(|_| model.is_none());
+    let violations: Value = broken.map(|what| json!({ "invariant": workload, "what": what })).collect();
     let seed = document["seed"].as_u64().map_or(String::new(), |seed| format!(", seed {seed}"));
     let check =
         |model| format!("plait chaos check {} --workload {workload} --model {model}", history.display());
@@ -78,7 +88,7 @@ pub fn of_directory(dir: &Path) -> Result<Value, String> {
         "schema": SCHEMA, "title": format!("{workload} {on}{seed}"), "source": source, "command": model.map(check),
         "verdict": document["verdict"], "why": why,
         "verdicts": [{ "workload": workload, "model": model, "valid": valid, "why": why, "counts": counts }],
-        "violations": [], "from_ms": 0, "nodes": nodes, "faults": faults, "events": events, "messages": [],
+        "violations": violations, "from_ms": 0, "nodes": nodes, "faults": faults, "events": events, "messages": [],
         "anomalies": anomalies_of(judged, workload, 0), "outages": outages,
         "left_out": { "messages": 0, "operations": left_out },
     });
@@ -102,7 +112,9 @@ mod tests {
         let line = |process| format!("{{\"process\":{process},\"type\":\"invoke\"}}\n");
         write("history.jsonl", &[0, 1, 4, 2].map(line).concat());
         let drawn = [5, 3 * line(0).len() + 5];
-        write("verdict.json", &json!({ "drawn_bytes": drawn, "requests": 4, "processes": 4 }).to_string());
+        let outages = ["n1", "n1/php", "lb1"].map(|on| json!({ "fault": "kill", "on": on }));
+        let verdict = json!({ "drawn_bytes": drawn, "requests": 4, "processes": 4, "outages": outages });
+        write("verdict.json", &verdict.to_string());
         write("events.jsonl", "{\"node\":\"n1\",\"at_ms\":5,\"what\":\"elected term=2\"}\n");
         let data = of_directory(&dir).expect("it can be read");
         assert_eq!(
@@ -111,6 +123,11 @@ mod tests {
         );
         assert_eq!([&data["operations"][0]["client"], &data["operations"][1]["client"]], [1, 0]);
         assert_eq!(data["left_out"]["operations"], 2);
+        assert_eq!(
+            [0, 1, 2].map(|at| &data["faults"][at]["kind"]),
+            ["kill", "kill of a unit", "kill of a unit"]
+        );
+        assert_eq!(data["faults"][0]["nodes"], json!(["n1"]));
         std::fs::remove_dir_all(&dir).expect("it is ours");
     }
 }

@@ -12,3 +12,5 @@ pub use history::{anomalies_of, ms, operations_of};
 pub use page::page;
 
 pub const SCHEMA: &str = "plait.report/1";
+/// Stands for the node in a history if the client can't know it.
+pub const FRONT_DOOR: &str = "front door";

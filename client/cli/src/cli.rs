@@ -304,7 +304,7 @@ pub enum Verb {
     /// Print a node's files as text
     #[command(subcommand)]
     Debug(DebugVerb),
-    /// Show what an application notices when its node is killed, stopped, cut off or frozen
+    /// Show what an application notices when its node is killed, stopped, cut off or paused
     Drill {
         /// Only these failures [default: all four]
         what: Vec<verb::drill::Deed>,

@@ -10,6 +10,7 @@ pub fn span(d: Duration) -> String {
         1_000..10_000 => format!("{:.1} ms", micros as f64 / 1e3),
         10_000..1_000_000 => format!("{} ms", micros / 1000),
         1_000_000..120_000_000 => format!("{:.1} s", micros as f64 / 1e6),
+        _ if d.as_secs().is_multiple_of(60) => format!("{} min", d.as_secs() / 60),
         _ => format!("{} min {} s", d.as_secs() / 60, d.as_secs() % 60),
     }
 }

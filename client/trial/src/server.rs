@@ -62,7 +62,10 @@ impl Server {
             (Service::Files, Some(slot)) => Address::Mount(ctx.place.mount(slot), Arc::default()),
             (Service::Files, None) => Address::Files(ctx.clone(), None),
         };
-        Ok(Server { name: node.map_or("front door".to_owned(), |slot| slot.to_string()), address })
+        Ok(Server {
+            name: node.map_or(plait_report::FRONT_DOOR.to_owned(), |slot| slot.to_string()),
+            address,
+        })
     }
 
     /// A service of each node.

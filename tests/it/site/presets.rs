@@ -21,7 +21,7 @@ fn the_shop_passes_its_drill() {
         "{killed}"
     );
     let report = std::fs::read_to_string(killed["report"].as_str().expect("a path")).expect("a report");
-    assert!(report.contains("n2/php is killed") && report.contains("POST /checkout"));
+    assert!(report.contains("n2/php was killed") && report.contains("POST /checkout"));
     site.drill(&["n2", "lb2", "--fault", "freeze"]);
     site.drill(&["n3", "--fault", "stop"]);
     let stopped = site.drill(&["n3/gateway", "lb1", "--fault", "stop"]);

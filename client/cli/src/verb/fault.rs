@@ -5,6 +5,7 @@ use crate::cli::Ctx;
 use plait_control::fail::Res;
 use plait_control::ops::fault::{self, Fault, Target};
 use plait_control::slot::Slot;
+use plait_control::supervise::Role;
 use plait_control::supervise::talk::{self, Done, NodeState};
 use serde_json::json;
 use std::time::Duration;
@@ -45,8 +46,9 @@ fn shown(ctx: &Ctx, verb: &str, done: &Done, hint: String) {
 pub async fn cut(ctx: &Ctx, links: &str) -> Res<()> {
     make(ctx, Fault::Cut(links.to_owned())).await?;
     let plan = plait_control::supervise::plan::read(&ctx.place);
-    let is_there = |service: &&str| plan.iter().any(|program| program.name.ends_with(&format!("/{service}")));
-    let not_cut: Vec<&str> = ["search", "queue"].into_iter().filter(is_there).collect();
+    let is_there = |(role, _): &(Role, &str)| plan.iter().any(|program| program.role == *role);
+    let servers = [(Role::Search, "search"), (Role::Queue, "queue")].into_iter().filter(is_there);
+    let not_cut: Vec<&str> = servers.map(|(_, name)| name).collect();
     if !not_cut.is_empty() {
         ctx.say.note(&format!(
             "the site's {} servers are not cut off from each other; to lose one, pause it: {}",

@@ -88,7 +88,7 @@ pub async fn shop(ctx: &Context, time: Duration, rate: u32) -> Res<(Ended, Vec<R
         let trial = Trial::begin(ctx, Setup { name: "shop", processes: 5, ..Setup::default() })?;
         let sell = async |part: &Part| part.load.run(&trial, &|end| part.book.note(end)).await;
         let text = format!("{rate} orders a second for {}", span(time));
-        trial.run_for(text, time, join_all(parts.iter().map(|part| sell(part)))).await;
+        trial.run_for(text, time, join_all(parts.iter().map(sell))).await;
 
         let ctx = &ctx.after_cancellation();
         let step = ctx.step("check", "comparing the answers with what the cluster holds");
