@@ -6,12 +6,12 @@
 
 pub use plait_library::resp;
 pub use plait_library::{
-    Admin, Client, Done, Error, Isolation, LinkRule, Outcome, Policy, Rows, Script, Session, Value,
+    Admin, Client, DiskRule, Done, Error, Isolation, LinkRule, Outcome, Policy, Rows, Script, Session, Value,
 };
 
 #[cfg(feature = "program")]
 pub use plait_cli::{cli, say, verb};
 #[cfg(feature = "program")]
 pub use plait_control::{
-    account, cluster, distribution, fail, faults, home, http, mysql, ports, process, slot, supervise,
+    account, cluster, distribution, fail, faults, home, http, mysql, ports, process, real, slot, supervise,
 };

@@ -150,6 +150,7 @@ impl One<'_> {
         let One { options, load, span, .. } = *self;
         let (faults, left_out) = fault::sort_out(faults, span);
         let (faults, mut strikes): (Vec<Fault>, Vec<Strike>) = faults.into_iter().unzip();
+        strikes.iter().flat_map(|strike| &strike.faults).try_for_each(|fault| fault.check(self.ctx))?;
         let (trial, began_s) = (self.begin().await?, events::now_us() / 1_000_000);
         let nemesis = schedule::run(&trial, &mut strikes, !matches!(options.faults, Faults::Plan(_)));
         let text = format!(

@@ -171,6 +171,9 @@ impl Event {
             }
             "clock_set" if fact("wall_ms") == "0" => "has the right time again".into(),
             "clock_set" => format!("has a clock that is wrong by {} ms", fact("wall_ms")),
+            "disk_set" if fact("full") == "true" => "has a full disk".into(),
+            "disk_set" if fact("sync_ms") == "0" => "has a sound disk again".into(),
+            "disk_set" => format!("has a slow disk: each sync takes {} ms longer", fact("sync_ms")),
             "fault_set" => match fact("rule") {
                 "none" => format!("has a sound link to {} again", fact("to")),
                 "cut" => format!("can no longer send to {}", fact("to")),
@@ -202,6 +205,7 @@ impl Event {
             ),
             "site_down" => "the site is brought down: plait site down".into(),
             "unit_started" => "is started: plait start".into(),
+            crate::real::EVENT => format!("its {}", crate::real::words(self)),
             "unit_crashed" => format!("has crashed: {}", self.fact("how")),
             name => self.facts.iter().fold(name.to_owned(), |text, (name, value)| {
                 let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);

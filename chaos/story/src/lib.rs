@@ -7,6 +7,7 @@
 
 mod event;
 mod incident;
+mod real;
 mod site;
 mod tell;
 

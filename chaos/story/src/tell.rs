@@ -135,7 +135,7 @@ pub fn tell(incidents: &[Incident], at: usize, events: &[Event], answers: Option
     if !NODES.iter().any(|node| title.starts_with(node)) {
         title.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
     }
-    Story {
+    let story = Story {
         kind: it.kind,
         nodes: it.nodes.clone(),
         from_us: it.from_us,
@@ -145,7 +145,9 @@ pub fn tell(incidents: &[Incident], at: usize, events: &[Event], answers: Option
         noticed: scene.noticed(answers),
         safe: scene.safe(answers),
         title,
-    }
+    };
+    let until = later.last().map_or(end, |event| event.wall_us + 1).min(next(0));
+    crate::real::add(story, events, between(events, it.from_us, until))
 }
 
 impl Scene<'_> {
@@ -189,6 +191,14 @@ impl Scene<'_> {
         let during = self.during;
         let mut all: Vec<(u64, String)> = Vec::new();
         let mut put = |event: &Event, text: String| all.push((event.wall_us, text));
+        for e in self
+            .it
+            .nodes
+            .iter()
+            .filter_map(|node| during.iter().find(|e| e.who == *node && self.it.has_ended(e)))
+        {
+            put(e, format!("After {}, {} could not write its log, and ended.", self.since(e), e.who));
+        }
         let mut told: Vec<&Event> = named(during, "death_reported").collect();
         told.retain(|event| self.left().contains(&event.who.as_str()));
         if let Some(last) = told.last() {
@@ -336,7 +346,8 @@ impl Scene<'_> {
             let writes = counted(e.fact("writes").parse().unwrap_or_default(), "confirmed write");
             all.push(format!("{} had to undo {writes} of the cache.", e.who));
         }
-        if matches!(self.it.kind, Kind::Down | Kind::PowerOff) && answers.is_none() {
+        let is_ended = self.during.iter().any(|event| self.it.has_ended(event));
+        if (is_ended || matches!(self.it.kind, Kind::Down | Kind::PowerOff)) && answers.is_none() {
             all.push(format!(
                 "Clients that were connected to {} lost their connections.",
                 list(&self.it.nodes)
@@ -365,9 +376,11 @@ impl Scene<'_> {
         let mut all = vec![match self.it.kind {
             Kind::Clock => "The log, not a clock, decides the order of writes, and leases use a clock that is never set. Only times that SQL stores are wrong.",
             Kind::PowerOff => "A write is confirmed only after two disks have synced it, so a power cut loses no confirmed row or file.",
+            Kind::FullDisk => "A node confirms only what its disk has stored. It ends when the disk refuses a write, and later goes on from what is on the disk.",
             _ if self.left().len() < 2 => "A node without a majority refuses, so no two nodes can go different ways. Confirmed rows and files stay on two disks.",
             Kind::Down => "Each confirmed row and file is on two disks, so the remaining nodes have it, and only a node that has it can be elected.",
             Kind::CutOff | Kind::Frozen => "A write needs two disks, so one node alone can confirm none.",
+            Kind::SlowDisk => "A write is still confirmed only when two disks have it. It need not wait for a slow follower, and a slow leader hands over.",
             Kind::Links | Kind::Other => "A write is confirmed only when two disks have it, however late or often its messages arrive.",
         }.to_owned()];
         if self.runs_with("reads_locally") {

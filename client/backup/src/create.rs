@@ -44,6 +44,8 @@ pub(crate) async fn from_a_node(
     verb: &str,
     dir: Option<&Path>,
 ) -> Res<(Slot, Value)> {
+    let why = "it would have the data of Plait's own services, which no client uses";
+    plait_control::real::refuse(&ctx.place, &plait_control::real::choice::OFFERED, "a backup", why)?;
     talk::view(&ctx.place).await?;
     let (what, mut first_failure, mut failures) = ("the state of the cluster was not read", None, [0; 3]);
     let look = async || {

@@ -9,6 +9,7 @@ mod up;
 mod usage;
 
 pub use bench::{BenchVerb, Over, PeerKind, SqlBenchArgs};
+pub(crate) use up::RealArgs;
 pub use up::UpArgs;
 
 use crate::say::{Color, Progress, Say};
@@ -216,7 +217,20 @@ pub enum Verb {
         #[arg(value_parser = faults::signed_span, allow_hyphen_values = true)]
         by: i64,
     },
-    /// Undo one fault of links and clocks, or all of them
+    /// Let a node's disk refuse all writes; the real disk is not filled
+    FullDisk {
+        /// One node or several: n2, leader, or n2,n3
+        nodes: faults::Nodes,
+    },
+    /// Delay each sync of a node's disk: n2 --delay 300ms
+    SlowDisk {
+        /// One node or several: n2, leader, or n2,n3
+        nodes: faults::Nodes,
+        /// Time that is added to each sync
+        #[arg(long, value_parser = faults::span, default_value = "300ms")]
+        delay: Duration,
+    },
+    /// Undo one fault of links, clocks or disks, or all of them
     Heal {
         /// A fault as `status` lists it, as in f1 [default: all]
         id: Option<String>,
@@ -294,6 +308,8 @@ pub enum Verb {
     Rotate(verb::rotate::RotateArgs),
     /// Write the configuration, keys and systemd units for a new cluster on three machines
     Hosts(verb::hosts::HostsArgs),
+    /// List what would hurt on MariaDB Galera, from what ran on this cluster or from a dump
+    Risks(verb::risks::RisksArgs),
     /// Check the machine and the cluster
     Doctor,
     /// Print addresses and credentials as variables for a shell
@@ -356,6 +372,9 @@ pub enum Verb {
         #[arg(long)]
         successor: bool,
     },
+    /// The process that runs one real server
+    #[command(hide = true)]
+    Keep { unit: String },
 }
 
 impl Verb {
@@ -559,6 +578,9 @@ fn run(lines::Line { cli, words, script }: lines::Line, say: Say) -> Res<ExitCod
             let birth = if successor { Birth::Successor } else { Birth::Up };
             return plait_control::supervise::run(ctx.place, birth).map(|()| ExitCode::SUCCESS);
         }
+        Verb::Keep { unit } => {
+            return plait_control::real::keeper::run(ctx.place, &unit).map(|()| ExitCode::SUCCESS);
+        }
         Verb::Chaos { args } => return Err(verb::chaos::exec(&args, &ctx.place, ctx.say.json)),
         Verb::Bench { args } => return Err(verb::chaos::exec_bench(&args)),
         Verb::Completion { shell } => {
@@ -640,6 +662,8 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Slow { links, delay, jitter } => verb::fault::slow(ctx, &links, delay, jitter).await?,
         Verb::Drop { links, loss } => verb::fault::drop(ctx, &links, loss).await?,
         Verb::Throttle { links, rate } => verb::fault::throttle(ctx, &links, rate).await?,
+        Verb::FullDisk { nodes } => verb::fault::full_disk(ctx, &nodes.0).await?,
+        Verb::SlowDisk { nodes, delay } => verb::fault::slow_disk(ctx, &nodes.0, delay).await?,
         Verb::Heal { id } => verb::fault::heal(ctx, id).await?,
         Verb::PowerOff { target, before_answer } => verb::power::off(ctx, &target, before_answer).await?,
         Verb::Bootstrap { node, i_accept_data_loss } => {
@@ -654,6 +678,7 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
             verb::events::run(ctx, &verb::events::Wanted { node, since, lines, follow }).await?
         }
         Verb::Wait { what, node } => verb::wait::run(ctx, what, node).await?,
+        Verb::Risks(args) => return verb::risks::run(ctx, &args).await,
         Verb::Doctor => return verb::doctor::run(ctx).await,
         Verb::Env => verb::env::run(ctx)?,
         Verb::Rotate(args) => verb::rotate::run(ctx, args).await?,
@@ -667,6 +692,7 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         | Verb::Completion { .. }
         | Verb::ManualPages { .. }
         | Verb::Version
+        | Verb::Keep { .. }
         | Verb::Supervise { .. } => {
             unreachable!("done before the runtime was made")
         }

@@ -6,7 +6,9 @@ use plait_control::account::{Account, Reads};
 use plait_control::events::now_us;
 use plait_control::faults::{self, Way};
 use plait_control::home::Place;
-use plait_control::ops::{findings, status};
+use plait_control::ops::{findings, real, status};
+use plait_control::real::health::Report;
+use plait_control::real::{Service, program};
 use plait_control::slot::Slot;
 use plait_control::supervise::talk::{NodeState, View};
 use plait_control::text::{self, counted};
@@ -79,12 +81,13 @@ fn with_site((level, nodes): (status::Level, String), site: Option<Trouble>) -> 
 impl Sampler {
     pub async fn frame(&mut self, place: &Place, view: &View, site: Option<Trouble>) -> Frame {
         let ([n1, n2, n3], [a, b, c]) = (Slot::ALL, &mut self.admins);
-        let accounts: [Account; 3] = tokio::join!(
+        let (a, b, c, reports) = tokio::join!(
             status_of(place, view, n1, a),
             status_of(place, view, n2, b),
-            status_of(place, view, n3, c)
-        )
-        .into();
+            status_of(place, view, n3, c),
+            real::reports(place)
+        );
+        let accounts = [a, b, c];
         // All nodes are asked for the same writes: those that two of them know to be committed.
         let mut commits = accounts.each_ref().map(|account| account.status().map(|it| it.commit_index));
         commits.sort_unstable();
@@ -97,13 +100,15 @@ impl Sampler {
         let now = Sample { at: Instant::now(), accounts, trails };
         let last = last.filter(|last| last.at.elapsed() < GAP_MAX);
         let point = last.as_ref().map_or_else(Point::default, |last| point(last, &now));
-        let (level, sentence) = with_site(status::notice(view, &now.accounts), site);
+        let notice = real::notice(view, &now.accounts, &reports)
+            .unwrap_or_else(|| status::notice(view, &now.accounts));
+        let (level, sentence) = with_site(notice, site);
         let cluster = json!({
             "level": level,
             "sentence": sentence,
             "mode": findings::mode(&now.accounts),
             "backups": plait_control::backups::Record::of(place, &view.cluster).sentences(now_us()),
-            "nodes": now.accounts.each_ref().map(|account| node(view, account)),
+            "nodes": now.accounts.each_ref().map(|account| with_real(node(view, account), account.slot, &reports)),
             "links": self.links(view, last.as_ref(), &now),
             "faults": view.faults.iter().map(|fault| json!({ "id": fault.id, "text": fault.text })).collect::<Value>(),
         });
@@ -168,6 +173,21 @@ fn percentile(bounds: &[f32], counts: &[u64], share: f32) -> Option<f32> {
     None
 }
 
+/// Puts the real servers of a node in the place of Plait's own services.
+fn with_real(mut node: Value, slot: Slot, reports: &[Report]) -> Value {
+    for Report { service, nodes } in reports {
+        let key = match service {
+            Service::Sql => "database",
+            Service::Cache => "cache",
+            Service::Files => "files",
+        };
+        let health = &nodes[slot.at()];
+        node[key] =
+            json!({ "works": health.serves, "text": format!("{}: {}", program(*service), health.text) });
+    }
+    node
+}
+
 fn node(view: &View, account: &Account) -> Value {
     let (slot, serves, state) = (account.slot, account.serves(), view.node(account.slot).state);
     let status = account.status();
@@ -196,11 +216,13 @@ fn node(view: &View, account: &Account) -> Value {
         _ => format!("mounted, {}", text::bytes(status.map_or(0, |it| it.files_bytes))),
     };
     let shift = faults::shift(&view.faults, slot);
+    let disk = faults::disk(&view.faults, slot);
+    let disk = if disk.full { Some("full") } else { (disk.sync_ms > 0).then_some("slow") };
     json!({
         "name": slot, "process": state, "word": state.word(),
         "leads": account.leads(), "term": status.map(|it| it.term), "serves": serves,
         "cut_off": faults::is_cut_off(&view.faults, slot), "front": view.front().main == Some(slot),
-        "clock": (shift != 0).then(|| faults::signed_text(shift)),
+        "clock": (shift != 0).then(|| faults::signed_text(shift)), "disk": disk,
         "database": service(serves, database), "cache": service(has_cache, cache), "files": service(serves, files),
     })
 }

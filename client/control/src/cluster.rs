@@ -100,7 +100,7 @@ pub fn settings(
         };
         fail.next("list all keys: plait config show")
     };
-    for (key, value) in &cluster.rest {
+    for (key, value) in cluster.rest.iter().filter(|(key, _)| *key != REAL) {
         if !known(key) {
             return Err(unknown(key, "cluster.toml"));
         }
@@ -145,8 +145,11 @@ pub fn node_toml(place: &Place, cluster: &Cluster, settings: &[Setting], slot: S
     put("listen.peers", unix(place.peer_socket(slot)));
     put("listen.admin", unix(place.admin_socket(slot)));
     for door in doors::served() {
-        let address = ports::local(block.port(door, slot));
-        put(&format!("listen.{}", door.name), quote(address.to_string()));
+        // A real server has the ports of its service.
+        let is_taken =
+            cluster.real().into_iter().any(|service| crate::real::doors(service).contains(&door.name));
+        let address = if is_taken { String::new() } else { ports::local(block.port(door, slot)).to_string() };
+        put(&format!("listen.{}", door.name), quote(address));
     }
     for peer in Slot::ALL {
         put(&format!("peers.{peer}"), unix(place.peer_socket(peer)));

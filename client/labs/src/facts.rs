@@ -232,7 +232,8 @@ async fn read(sitting: &Sitting, check: &Check, slot: Slot) -> Result<Value, Str
             .map_err(why)?;
         return Ok(json!({ "text": String::from_utf8_lossy(&bytes).trim(), "bytes": bytes.len() }));
     }
-    let mut session = sessions::open(&sitting.cluster(check.integration).place, slot).await.map_err(why)?;
+    let mut session =
+        sessions::SqlSession::open(&sitting.cluster(check.integration).place, slot).await.map_err(why)?;
     let done = session.sql(check.sql.as_deref().unwrap_or_default()).await.map_err(|e| e.to_string())?;
     let rows = done.results.iter().flat_map(|result| &result.rows);
     let rows: Value = rows.map(|row| row.iter().map(plait_library::Value::json).collect::<Value>()).collect();

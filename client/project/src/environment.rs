@@ -43,6 +43,8 @@ pub struct Project {
     pub name: String,
     /// The first port at which a new environment looks for a free block.
     pub port_base: Option<u16>,
+    /// `--real` and its files, as settings for the clusters that are started.
+    pub real: Vec<String>,
     pub(crate) git: Git,
     pub(crate) dir: PathBuf,
     ctx: Context,
@@ -157,7 +159,7 @@ impl Project {
             .next("give this one a name of its own: add --name NAME"));
         }
         stored.repository.clone_from(&git.top);
-        Ok(Project { name, port_base: None, git, dir, ctx: ctx.clone(), stored })
+        Ok(Project { name, real: Vec::new(), port_base: None, git, dir, ctx: ctx.clone(), stored })
     }
 
     /// The project to which the cluster of `ctx` belongs, and the name of its environment.
@@ -165,7 +167,8 @@ impl Project {
         known(&ctx.place).find_map(|(name, stored)| {
             let (git, dir) =
                 (Git { top: stored.repository.clone() }, ctx.place.home.join(".projects").join(&name));
-            let project = Project { name, port_base: None, git, dir, ctx: ctx.clone(), stored };
+            let project =
+                Project { name, real: Vec::new(), port_base: None, git, dir, ctx: ctx.clone(), stored };
             let own = project.environments().into_iter().find(|it| it.ctx.place == ctx.place)?.name;
             Some((project, own))
         })
@@ -339,13 +342,13 @@ impl Environment<'_> {
     /// Starts the cluster, unless it runs. It starts no node that the user has stopped.
     pub(crate) async fn start_cluster(&self, run: &Run<'_>) -> Res<()> {
         if self.is_up().await {
-            return Ok(());
+            return plait_control::ops::real::confirm(&self.ctx, &self.project.real);
         }
         let _only = self.project.only_me().await?;
         self.may_start().await.and_then(|()| self.project.note(&self.name, true))?;
         let port_base = (!self.ctx.place.exists()).then(|| self.free_base()).transpose()?;
-        let options =
-            up::Options { port_base, timing_scale: None, set: vec![format!("nodes={}", self.tier.nodes)] };
+        let set = [&[format!("nodes={}", self.tier.nodes)], &self.project.real[..]].concat();
+        let options = up::Options { port_base, timing_scale: None, set };
         let text = format!("starting the cluster {}", self.ctx.place.name);
         run.step("cluster", text, async |_| up::up(&self.ctx.silent(), &options, None).await.map(drop)).await
     }

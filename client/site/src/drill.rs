@@ -85,6 +85,8 @@ pub struct Drill {
     pub pages: usize,
     /// The pages that the CDN had.
     pub cached_pages: usize,
+    /// The sum of [`Row::hidden_errors`].
+    pub hidden_errors: usize,
     pub confirmed_orders: usize,
     /// False if nothing told the drill where the orders are stored.
     pub orders_checked: bool,
@@ -197,7 +199,7 @@ fn check_out(path: &Path) -> Res<()> {
 
 /// Runs a query on the first node that answers, and returns each row as one text.
 async fn rows(layout: &Layout, query: &str) -> Res<Vec<String>> {
-    let mut session = sessions::open(&layout.place, Slot::ALL[0]).await?;
+    let mut session = sessions::SqlSession::open(&layout.place, Slot::ALL[0]).await?;
     let done = session.sql(query).await.map_err(|e| {
         Fail::usage("the orders can't be read", format!("{query}: {e}"))
             .next("try that query with: plait sql")

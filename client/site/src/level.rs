@@ -1,8 +1,8 @@
 //! Turns a site into the supervisor's plan. Each program has one module here, and its templates in `templates/`.
 //!
 //! Invariant: no text of the user's goes into a configuration file. The files name paths relative to their unit's
-//! directory, and everything else reaches a program as an argument, a variable or a symbolic link. The one
-//! exception are a project's locations and routes, which `locations` writes as quoted strings.
+//! directory, and everything else reaches a program as an argument, a variable or a symbolic link. The
+//! exceptions are a project's locations and routes, which are written as quoted strings, and its `php.ini`.
 
 mod cdn;
 mod dns;
@@ -21,6 +21,7 @@ use crate::tools::Tools;
 use minijinja::{Environment, UndefinedBehavior};
 use plait_control::fail::{Fail, Res};
 use plait_control::home;
+use plait_control::real::{Service::Sql, is_real};
 use plait_control::slot::Slot;
 use plait_control::supervise::Role;
 use plait_control::supervise::plan::{self, Check, Program};
@@ -273,6 +274,8 @@ impl Planner<'_> {
         json!({
             "name": machine.to_string(), "node": machine.node(), "ip": machine.host().ip(),
             "gateway": machine.gateway().ip(), "status": self.layout.block.http(machine.node()),
+            "galera": is_real(&self.layout.place, Sql).then(|| self.layout.block.health(Sql, machine.node())),
+            "sql": self.layout.block.sql(machine.node()),
         })
     }
 
@@ -300,7 +303,7 @@ impl Planner<'_> {
             "port": {
                 "http": number(port::HTTP), "proxy": number(port::PROXY), "dns": number(port::DNS),
                 "search": number(port::SEARCH), "search_peers": number(port::SEARCH_PEERS), "queue": number(port::QUEUE),
-                "prometheus": number(port::PROMETHEUS), "jaeger": number(port::JAEGER),
+                "prometheus": number(port::PROMETHEUS), "jaeger": number(port::JAEGER), "readers": number(port::READERS),
             },
         });
         for (name, value) in own.as_object().into_iter().flatten() {
@@ -316,6 +319,7 @@ impl Planner<'_> {
         let common = templates.add_template("haproxy", include_str!("../templates/haproxy.cfg"));
         common
             .and_then(|()| templates.add_template("fastcgi", include_str!("../templates/fastcgi.conf")))
+            .and_then(|()| templates.add_template("types", include_str!("../templates/types.conf")))
             .and_then(|()| templates.add_template("locations", include_str!("../templates/locations.conf")))
             .and_then(|()| templates.render_str(template, facts))
             .expect("the templates are part of the program")

@@ -16,6 +16,7 @@ use crate::fail::{Fail, Res};
 use crate::home::{self, Place};
 use crate::ports::Block;
 use crate::slot::Slot;
+use plait_load::Service;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::io::Read;
@@ -29,6 +30,8 @@ const CACHE_MEMORY: &str = "1GiB";
 const COLLATION: (&str, &str) = ("sql.collation", "utf8mb4_general_ci");
 /// The key with the number of nodes. Without it, a cluster has three.
 const NODES: &str = "nodes";
+/// The key with the services that real programs provide, as in `sql,cache`. It is not passed to the nodes.
+pub const REAL: &str = "real";
 /// Prefix of the keys that set the passwords of SQL users.
 pub const USERS: &str = "sql.users.";
 /// For a cluster, this key names the directory with the mounts of all nodes. For a node, it names its own mount.
@@ -160,6 +163,13 @@ impl Cluster {
         if is_single { &Slot::ALL[..1] } else { &Slot::ALL }
     }
 
+    /// The services that real programs provide.
+    pub fn real(&self) -> Vec<Service> {
+        let list = self.rest.get(REAL).map(plain).unwrap_or_default();
+        let is_named = |service: &Service| list.split(',').any(|word| word.trim() == service_word(*service));
+        [Service::Sql, Service::Cache, Service::Files].into_iter().filter(is_named).collect()
+    }
+
     /// Gives a new cluster the number of nodes that the settings name. For an existing one, refuses another number.
     pub fn keep_nodes(&mut self, place: &Place, settings: &[Setting]) -> Res<()> {
         let had = if self.born && !place.is_empty(Slot::ALL[1]) || !place.is_empty(Slot::ALL[2]) {
@@ -237,6 +247,15 @@ impl Cluster {
         self.text = lines.join("\n") + "\n";
         home::make_dir(&place.dir())?;
         home::replace(&place.config(), &self.text)
+    }
+}
+
+/// The name of a service in `--real`.
+pub fn service_word(service: Service) -> &'static str {
+    match service {
+        Service::Sql => "sql",
+        Service::Cache => "cache",
+        Service::Files => "files",
     }
 }
 

@@ -145,7 +145,17 @@ impl Place {
         self.run().join("plan.json")
     }
 
-    /// File with the processes of those programs.
+    /// File with the units of the real services.
+    pub fn services_plan(&self) -> PathBuf {
+        self.run().join("services.json")
+    }
+
+    /// Directory with the data and the configuration of the real servers.
+    pub fn real(&self) -> PathBuf {
+        self.dir().join("real")
+    }
+
+    /// File with the processes of the programs and of the real servers.
     pub fn program_pids(&self) -> PathBuf {
         self.run().join("programs.json")
     }

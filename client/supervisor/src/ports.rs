@@ -10,6 +10,7 @@ use crate::fail::{Fail, Res};
 use crate::home::{self, Place};
 use crate::process;
 use crate::slot::Slot;
+use plait_load::Service;
 use plait_proto::doors::{self, DOORS, Door, Kind};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::ops::RangeInclusive;
@@ -67,6 +68,16 @@ impl Block {
     /// The node's HTTP port, for `/metrics`, `/livez` and `/readyz`.
     pub fn http(self, slot: Slot) -> u16 {
         self.port(&doors::HTTP, slot)
+    }
+
+    /// The port at which a node's real server answers `/readyz` and `/primaryz`.
+    pub fn health(self, service: Service, slot: Slot) -> u16 {
+        let offset = match service {
+            Service::Sql => 43,
+            Service::Cache => 46,
+            Service::Files => 53,
+        };
+        self.0 + offset + u16::from(slot.get())
     }
 
     pub fn grpc(self, slot: Slot) -> u16 {

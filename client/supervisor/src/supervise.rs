@@ -329,6 +329,8 @@ async fn serve(place: Place, program: PathBuf, plait: Option<PathBuf>, birth: Bi
     if birth == Birth::Successor {
         supervisor.adopt(talk::Pids::read(&place));
         supervisor.adopt_programs();
+    } else {
+        supervisor.add_services()?;
     }
     supervisor.record();
     if let Some(Err(fail)) = console.map(|id| supervisor.spawn(id)) {

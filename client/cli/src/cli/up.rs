@@ -1,4 +1,4 @@
-//! The options of `plait up`. `--nodes` is one of the settings.
+//! The options of `plait up`. `--nodes`, `--real` and its files are among the settings.
 
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 
@@ -24,12 +24,43 @@ struct Typed {
     /// Number of nodes of a new cluster: 3, or 1 [default: 3]
     #[arg(long, value_name = "N")]
     nodes: Option<u8>,
+    #[command(flatten)]
+    real: RealArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RealArgs {
+    /// Services of a new cluster that real programs provide: sql (MariaDB Galera), cache (Redis), or both
+    #[arg(long, value_name = "SERVICES")]
+    real: Option<String>,
+    /// Your own settings for MariaDB; the cluster keeps a copy
+    #[arg(long, value_name = "FILE")]
+    my_cnf: Option<String>,
+    /// Your own settings for Redis; the cluster keeps a copy
+    #[arg(long, value_name = "FILE")]
+    redis_conf: Option<String>,
+    /// Your own settings for Redis Sentinel; the cluster keeps a copy
+    #[arg(long, value_name = "FILE")]
+    sentinel_conf: Option<String>,
+}
+
+impl RealArgs {
+    /// The options as `KEY=VALUE`.
+    pub(crate) fn settings(&self) -> Vec<String> {
+        let keys = ["real", "real.my.cnf", "real.redis.conf", "real.sentinel.conf"];
+        let values = [&self.real, &self.my_cnf, &self.redis_conf, &self.sentinel_conf];
+        keys.iter()
+            .zip(values)
+            .filter_map(|(key, value)| Some(format!("{key}={}", value.as_ref()?)))
+            .collect()
+    }
 }
 
 impl FromArgMatches for UpArgs {
     fn from_arg_matches(matches: &ArgMatches) -> Result<UpArgs, clap::Error> {
-        let Typed { port_base, timing_scale, mut set, nodes } = Typed::from_arg_matches(matches)?;
+        let Typed { port_base, timing_scale, mut set, nodes, real } = Typed::from_arg_matches(matches)?;
         set.extend(nodes.map(|nodes| format!("nodes={nodes}")));
+        set.extend(real.settings());
         Ok(UpArgs { port_base, timing_scale, set })
     }
 

@@ -37,6 +37,8 @@ enum EnvironmentVerb {
     Up {
         /// Branches [default: the one that is checked out]
         environments: Vec<String>,
+        #[command(flatten)]
+        real: crate::cli::RealArgs,
     },
     /// Stop environments
     Down {
@@ -108,7 +110,11 @@ fn named<'a>(project: &'a Project, names: &[String]) -> Res<Vec<Environment<'a>>
 }
 
 pub async fn run(ctx: &Ctx, args: EnvironmentArgs) -> Res<()> {
-    let project = &args.which.open(ctx)?;
+    let mut project = args.which.open(ctx)?;
+    if let EnvironmentVerb::Up { real, .. } = &args.verb {
+        project.real = real.settings();
+    }
+    let project = &project;
     match args.verb {
         EnvironmentVerb::Ls => {
             let views = project.views().await;
@@ -116,7 +122,7 @@ pub async fn run(ctx: &Ctx, args: EnvironmentArgs) -> Res<()> {
             let document = json!({ "project": project.name, "environments": views });
             ctx.say.result("environment-ls", document, || format!("{}\n{}", table(&views), tiers()));
         }
-        EnvironmentVerb::Up { environments } => {
+        EnvironmentVerb::Up { environments, .. } => {
             let mut views = Vec::new();
             for environment in named(project, &environments)? {
                 environment.up().await?;

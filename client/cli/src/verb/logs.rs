@@ -17,8 +17,9 @@ pub async fn run(ctx: &Ctx, who: Option<&str>, lines: usize, follow: bool) -> Re
     if !ctx.place.dir().exists() {
         return Err(ctx.place.missing());
     }
-    let chosen: Vec<&str> = match who {
-        None => WHO.to_vec(),
+    let servers = plait_control::real::plan::servers(&ctx.place);
+    let mut chosen: Vec<&str> = match who {
+        None => WHO.into_iter().chain(servers.iter().map(String::as_str)).collect(),
         Some(unit) if unit == "console" || plait_site::is_unit_name(unit) && ctx.place.log(unit).exists() => {
             vec![unit]
         }
@@ -33,6 +34,7 @@ pub async fn run(ctx: &Ctx, who: Option<&str>, lines: usize, follow: bool) -> Re
             }
         })?],
     };
+    chosen.extend(servers.iter().map(String::as_str).filter(|name| name.split('/').next() == who));
     show(ctx, &chosen, lines, follow).await
 }
 

@@ -1,11 +1,12 @@
 //! `plait sql` runs SQL at the front door or on one node.
 //!
 //! On a terminal it starts the `mariadb` client, if that is installed. Statements from `-e`, a file or standard input
-//! are sent over gRPC and need no other program.
+//! need no other program.
 
 mod file;
-mod input;
+pub(super) mod input;
 mod prompt;
+mod session;
 
 use crate::cli::{Ctx, SqlArgs};
 use crate::say;
@@ -15,12 +16,12 @@ use plait_control::ops::refusal;
 use plait_control::slot::Slot;
 use plait_control::supervise::talk;
 use plait_control::text::counted;
-use plait_library::{Answer, Client, Policy, Shell, Warning};
+use plait_library::{Answer, Warning};
 use plait_library::{Error, Outcome};
 use plait_library::{Rows, Value};
-use plait_wire::mysql::literal;
 use plait_wire::mysql::split::{self, Splitter, Statement};
 use serde_json::json;
+use session::Session;
 use std::fs::File;
 use std::io::{BufRead, BufReader, IsTerminal};
 use std::os::unix::process::CommandExt;
@@ -74,9 +75,7 @@ async fn run_on(ctx: &Ctx, args: &SqlArgs, file: Option<File>) -> Res<()> {
     }
     // gRPC has no forwarding port (front door), so by default use the node that the SQL front door forwards to.
     let slot = args.node.or(view.front().main).unwrap_or(Slot::ALL[0]);
-    let policy = Policy::once(ctx.patience(STATEMENT_MAX));
-    let clients = Login::told(&ctx.place)?.clients(block);
-    let mut session = open(ctx, slot, &clients[slot.at()].with(policy)).await?;
+    let mut session = open(ctx, &cluster, slot).await?;
     match (&args.execute, file) {
         (Some(text), _) => {
             let mut results = Vec::new();
@@ -101,11 +100,12 @@ async fn explained(ctx: &Ctx, slot: Slot, fail: Fail) -> Fail {
     refusal::explain(&ctx.control(), slot, fail, |other| format!("sql {other}")).await
 }
 
-async fn open(ctx: &Ctx, slot: Slot, client: &Client) -> Res<Shell> {
-    let error = match async { Shell::open(client.session().await?).await }.await {
-        Ok(session) => return Ok(session),
-        Err(error) => error,
-    };
+async fn open(ctx: &Ctx, cluster: &Cluster, slot: Slot) -> Res<Session> {
+    let error =
+        match Session::open(cluster, slot, &Login::told(&ctx.place)?, ctx.patience(STATEMENT_MAX)).await {
+            Ok(session) => return Ok(session),
+            Err(error) => error,
+        };
     let other = slot.others().next().expect("there are three nodes");
     let fail =
         Fail::state(format!("{slot} accepts no session"), error.to_string()).next(ctx.command("status"));
@@ -131,34 +131,15 @@ fn unclear(error: split::Error) -> Fail {
 /// Runs a statement. `is_decoded` is true if its script has said by a byte order mark what it is written in.
 async fn execute(
     ctx: &Ctx,
-    session: &mut Shell,
+    session: &mut Session,
     slot: Slot,
     Statement { line, bytes }: Statement,
     is_decoded: bool,
 ) -> Res<Answer> {
-    let (shown, named) = (first_line(&bytes), literal::local_file(&bytes));
+    let shown = first_line(&bytes);
     // After DELIMITER, one text may have several statements.
-    let is_alone = !session.in_transaction() && !bytes.contains(&b';');
-    let mut answer = if session.is_latin1() && !is_decoded {
-        session.run_latin1(bytes).await
-    } else {
-        let text = literal::text(bytes).map_err(|at| {
-            let why = format!("its byte {} is not UTF-8, and is not between quotes", at + 1);
-            Fail::new(Code::Invalid, format!("the statement in line {line} is not run"), why)
-                .next("save the file as UTF-8, or begin it with SET NAMES latin1")
-        })?;
-        session.run(text).await
-    };
-    if let Ok(Answer { results, wants_file, .. }) = &mut answer
-        && let Some(content) = file::content(named, wants_file.as_deref())
-            .map_err(|fail| Fail { what: format!("this is not run: {shown}"), ..fail })?
-    {
-        let before = std::mem::take(results);
-        answer = session.file(content).await.map(|mut loaded| {
-            loaded.results.splice(0..0, before);
-            loaded
-        });
-    }
+    let is_alone = !session.may_be_in_transaction() && !bytes.contains(&b';');
+    let answer = session.run(Statement { line, bytes }, is_decoded).await?;
     let error = match answer {
         Ok(answer) => return Ok(answer),
         Err(error) => error,
@@ -199,7 +180,7 @@ fn first_line(statement: &[u8]) -> String {
     }
 }
 
-async fn script(ctx: &Ctx, mut session: Shell, slot: Slot, input: impl BufRead) -> Res<()> {
+async fn script(ctx: &Ctx, mut session: Session, slot: Slot, input: impl BufRead) -> Res<()> {
     let (mut input, mut splitter) = (input::Lines::new(input), Splitter::default());
     while let Some(line) = input.next()? {
         let mut statements = Vec::new();

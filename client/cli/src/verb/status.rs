@@ -4,10 +4,13 @@ use crate::cli::Ctx;
 use crate::say;
 use crate::verb::up::ready::mending;
 use plait_control::account::{Reads, statuses};
+use plait_control::cluster::service_word;
 use plait_control::fail::Res;
 use plait_control::faults::{self, Way};
-use plait_control::ops::findings;
-use plait_control::ops::status::{Status, judge};
+use plait_control::ops::status::{Level, Status, Verdict, judge};
+use plait_control::ops::{findings, real};
+use plait_control::real::Service;
+use plait_control::real::health::Report;
 use plait_control::slot::Slot;
 use plait_control::supervise::talk::{self, NodeState, NodeView};
 use plait_proto::doors;
@@ -40,8 +43,12 @@ pub async fn run(ctx: &Ctx, watch: bool, every: Duration) -> Res<()> {
 }
 
 async fn once(ctx: &Ctx) -> Res<()> {
-    let status = Status::of(&ctx.place).await?;
-    let mut document = status.json(&ctx.control());
+    let (status, reports) = tokio::join!(Status::of(&ctx.place), real::reports(&ctx.place));
+    let status = status?;
+    let (page, mut document) = (Page(&status, &reports), status.json(&ctx.control()));
+    let Verdict { available, sentence } = page.verdict();
+    (document["available"], document["sentence"]) = (available.into(), sentence.into());
+    document["real"] = reports.iter().map(Report::json).collect();
     let units = talk::units(&ctx.place).await.unwrap_or_default();
     document["units"] = serde_json::json!(units);
     let trouble = plait_site::status::trouble(&ctx.control(), &status.view, &units);
@@ -56,7 +63,7 @@ async fn once(ctx: &Ctx) -> Res<()> {
         let record = plait_control::backups::Record::of(&ctx.place, &status.view.cluster);
         let backups = Some(record.sentences(plait_control::events::now_us())).filter(|text| !text.is_empty());
         let backups = backups.map(|text| format!("\n{}\n", say::wrap(&text, WIDTH))).unwrap_or_default();
-        headline + &Page(&status).text(ctx) + &backups + &site(ctx, &units)
+        headline + &page.text(ctx) + &backups + &site(ctx, &units)
     });
     Ok(())
 }
@@ -72,7 +79,7 @@ fn site(ctx: &Ctx, units: &[talk::UnitView]) -> String {
 }
 
 /// Describes a node's unexpected exit: how and why the node exited, and what the user can do.
-fn crashed(ctx: &Ctx, node: &NodeView) -> String {
+fn crashed(ctx: &Ctx, node: &NodeView, standing: &[faults::Fault]) -> String {
     let slot = node.slot;
     let exit = node.exit.as_deref().unwrap_or("no reason is known");
     let mut text = format!("\n{} {slot} crashed: {exit}\n", ctx.say.bad(ctx.say.cross()));
@@ -82,14 +89,40 @@ fn crashed(ctx: &Ctx, node: &NodeView) -> String {
     if node.restarts {
         return text + "  it is about to be started again\n";
     }
+    if faults::disk(standing, slot).full {
+        return text
+            + &format!("  next: give its disk space again, which also starts it: {}\n", ctx.command("heal"));
+    }
     let [mend, otherwise] = mending(ctx, slot, node.exit_code);
     text + &format!("  next: {mend}\n    or: {otherwise}\n    or: {}\n", ctx.command(&format!("logs {slot}")))
 }
 
-/// A status as text.
-struct Page<'a>(&'a Status);
+/// A status as text, with the reports of the real services.
+struct Page<'a>(&'a Status, &'a [Report]);
 
 impl Page<'_> {
+    fn verdict(&self) -> Verdict {
+        match real::notice(&self.0.view, &self.0.accounts, self.1) {
+            Some((level, sentence)) => Verdict { available: level != Level::Down, sentence },
+            None => judge(&self.0.view, &self.0.accounts),
+        }
+    }
+
+    /// One table for each real service.
+    fn real(&self) -> String {
+        let table = |report: &Report| {
+            let position = if report.service == Service::Sql { "seqno" } else { "offset" };
+            let head =
+                ["node", plait_control::real::program(report.service), position].map(str::to_owned).to_vec();
+            let rows = Slot::ALL.iter().zip(&report.nodes).map(|(slot, it)| {
+                vec![slot.to_string(), it.text.clone(), it.position.map_or("-".into(), |at| at.to_string())]
+            });
+            say::table(&[head].into_iter().chain(rows).collect::<Vec<_>>()) + "\n"
+        };
+        let own = (!self.1.is_empty()).then(|| "Plait's own nodes\n".to_owned());
+        self.1.iter().map(table).chain(own).collect()
+    }
+
     /// One line for each node.
     fn table(&self) -> String {
         let head = ["node", "state", "role", "term", "reads", "behind", "seqno", "chain", "memory"];
@@ -130,14 +163,14 @@ impl Page<'_> {
 
     fn text(&self, ctx: &Ctx) -> String {
         let view = &self.0.view;
-        let verdict = judge(view, &self.0.accounts);
+        let verdict = self.verdict();
         let sentence = say::wrap(&verdict.sentence, WIDTH);
         let sentence = if verdict.available { ctx.say.good(&sentence) } else { ctx.say.bad(&sentence) };
-        let mut text = format!("{sentence}\n\n{}", self.table());
+        let mut text = format!("{sentence}\n\n{}{}", self.real(), self.table());
         for account in self.0.view.own(&self.0.accounts) {
             let node = view.node(account.slot);
             if node.state == NodeState::Crashed {
-                text.push_str(&crashed(ctx, node));
+                text.push_str(&crashed(ctx, node, &view.faults));
             } else if let (true, Some(why)) = (node.state == NodeState::Running, account.silence()) {
                 text.push_str(&format!("\n! {} does not answer: {why}\n", account.slot));
             }
@@ -182,7 +215,10 @@ impl Page<'_> {
     }
 
     fn promises(&self) -> String {
-        let row = |(service, promise)| vec![format!("  {service}"), promise];
+        let row = |(service, promise)| {
+            let real = self.1.iter().find(|report| service_word(report.service) == service);
+            vec![format!("  {service}"), real.map_or(promise, |report| report.promise().to_owned())]
+        };
         let rows: Vec<Vec<String>> = findings::promises(&self.0.accounts).into_iter().map(row).collect();
         if rows.is_empty() { String::new() } else { format!("\npromises in force\n{}", say::table(&rows)) }
     }
@@ -201,6 +237,11 @@ impl Page<'_> {
 
     /// Describes the cache: its primary, and how far the replicas are behind.
     fn cache(&self, port: u16) -> String {
+        if self.1.iter().any(|report| report.service == Service::Cache) {
+            let main = self.0.view.doors.get(doors::CACHE_FRONT.name).and_then(|door| door.main);
+            let main = main.map_or_else(|| "no node".into(), |slot| slot.to_string());
+            return format!("The cache's front door, port {port}, leads to {main}.\n");
+        }
         let mut text = String::new();
         // In classic cache mode there may be two primaries.
         for primary in self.0.accounts.iter().filter(|account| account.is_cache_primary()) {
@@ -299,7 +340,7 @@ mod tests {
         let text = format!(
             "{}\n{}",
             say::wrap(&judge(&picture.view, &picture.accounts).sentence, WIDTH),
-            Page(&picture).table()
+            Page(&picture, &[]).table()
         );
         let widest = text.lines().max_by_key(|line| line.chars().count()).expect("it has lines");
         assert!(widest.chars().count() <= WIDTH, "{text}");

@@ -2,7 +2,7 @@
 
 use crate::cli::{Ctx, UpArgs};
 use crate::say;
-use plait_control::cluster::Login;
+use plait_control::cluster::{Login, service_word};
 use plait_control::fail::{Fail, Res};
 use plait_control::ops::up::{self, Up};
 use plait_control::ports::Block;
@@ -51,6 +51,7 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
         "grpc": each(Block::grpc),
         "supervisor_pid": up.view.process.pid,
         "pids": up.view.nodes.iter().map(|node| node.pid).collect::<Vec<_>>(),
+        "real": up.cluster.real().into_iter().map(service_word).collect::<Vec<_>>(),
         "pss_bytes": up.pss_bytes,
         "files": up.files.as_ref().ok(),
         "console": up.console.as_ref().ok(),
@@ -76,6 +77,10 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
         text.push_str(&format!(
             "\n  all on 127.0.0.1; user {user}, password {password}, database {database}\n"
         ));
+        if !up.cluster.real().is_empty() {
+            let programs = plait_control::real::programs(&up.cluster.real());
+            text.push_str(&format!("  real    {programs}; gRPC and /metrics are about Plait's own nodes\n"));
+        }
         text.push_str(&match &up.files {
             Ok(place) if slots.len() == 1 => format!("  files   {place}\n"),
             Ok(place) => format!("  files   {place}, and the same for the other nodes\n"),

@@ -21,7 +21,14 @@ pub async fn bootstrap(ctx: &Context, node: Option<Slot>, accepted: bool) -> Res
         return Ok(up);
     }
     let lock = down::only_me(place)?;
-    let source = choose(ctx, &Copies::without(ctx, &[]).await?, node, accepted)?;
+    let copies = Copies::without(ctx, &[]).await?;
+    if copies.way() == Some(Way::Election) {
+        drop(lock);
+        return super::real::bootstrap(ctx)
+            .await?
+            .ok_or_else(|| not_needed(ctx, &copies, copies.words(Slot::ALL)));
+    }
+    let source = choose(ctx, &copies, node, accepted)?;
     let step = ctx.step("bootstrap", format!("making {source} the whole cluster"));
     match talk::view(place).await {
         Ok(view) => up::stop_all(ctx, &view).await?,

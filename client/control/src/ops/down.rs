@@ -15,7 +15,7 @@ use crate::supervise::{self, plan};
 use std::time::Duration;
 
 /// Timeout for the supervisor to shut down all three nodes cleanly. After that, they are ended one by one.
-const ORDERED_MAX: Duration = Duration::from_secs(30);
+const ORDERED_MAX: Duration = Duration::from_secs(50);
 /// Number of attempts, in case other commands start a new supervisor in the meantime.
 const ROUNDS_MAX: usize = 3;
 /// Longest wait for another `up` or `down` of this cluster.
@@ -140,7 +140,9 @@ fn sweep(place: &Place, recorded: Vec<(String, Process)>, ended: &mut Vec<String
 fn end_programs(place: &Place) -> Res<bool> {
     let mut leaders = Table::read().leaders_writing_to(&place.dir().join("logs"));
     leaders.extend(plan::records(place).into_iter().filter_map(|record| record.process));
-    match tree::end(&leaders, &place.dir(), Duration::from_secs(3)) {
+    // A real server writes its data before it ends.
+    let patience = Duration::from_secs(if place.real().exists() { 20 } else { 3 });
+    match tree::end(&leaders, &place.dir(), patience) {
         Some(process) => Err(immortal("a program of the site", &process)),
         None => Ok(!leaders.is_empty()),
     }

@@ -32,6 +32,8 @@ pub async fn cache(ctx: &Context) -> Res<Moved> {
 /// Makes `wanted` the primary, or any other node if it is `None`.
 pub async fn cache_to(ctx: &Context, wanted: Option<Slot>) -> Res<Moved> {
     crate::cluster::need_three(&ctx.place, "no other node can become the primary")?;
+    let why = "its Sentinels choose the primary; to make them, stop it: plait stop n1/redis";
+    crate::real::refuse(&ctx.place, &[crate::real::Service::Cache], "`failover cache`", why)?;
     let view = talk::view(&ctx.place).await?;
     let primary = |accounts: &[Account]| {
         accounts

@@ -7,10 +7,11 @@ use super::unit::Units;
 use crate::context::Context;
 use crate::fail::{Fail, Res};
 use crate::faults;
+use crate::real;
 use crate::slot::Slot;
 use crate::supervise::talk::{self, Ask, Deed, Done};
 use crate::text::quoted;
-use plait_library::LinkRule;
+use plait_library::{DiskRule, LinkRule};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -51,6 +52,13 @@ pub enum Fault {
         nodes: Vec<Slot>,
         by_ms: i64,
     },
+    /// The disks of these nodes refuse all writes.
+    FullDisk(Vec<Slot>),
+    /// Each sync of these nodes takes longer.
+    SlowDisk {
+        nodes: Vec<Slot>,
+        delay: Duration,
+    },
 }
 
 /// The links between one node and the two others.
@@ -75,6 +83,8 @@ impl Fault {
             Fault::Drop { .. } => "drop",
             Fault::Throttle { .. } => "throttle",
             Fault::Clock { .. } => "clock",
+            Fault::FullDisk(_) => "full-disk",
+            Fault::SlowDisk { .. } => "slow-disk",
         }
     }
 
@@ -87,7 +97,7 @@ impl Fault {
         }
     }
 
-    /// The processes that it hits. `None` for a fault of links or clocks, or of the whole site.
+    /// The processes that it hits. `None` for a fault of links, clocks or disks, or of the whole site.
     pub fn target(&self) -> Option<Target> {
         match self {
             Fault::Kill(target) | Fault::Stop(target) | Fault::Pause(target) => Some(target.clone()),
@@ -103,7 +113,9 @@ impl Fault {
             (_, Some(Target::Units(units))) => units.name,
             (Fault::Cut(links) | Fault::Slow { links, .. }, _) => links.clone(),
             (Fault::Drop { links, .. } | Fault::Throttle { links, .. }, _) => links.clone(),
-            (Fault::Clock { nodes, .. }, _) => names(nodes.iter().copied()),
+            (Fault::Clock { nodes, .. } | Fault::FullDisk(nodes) | Fault::SlowDisk { nodes, .. }, _) => {
+                names(nodes.iter().copied())
+            }
             _ => "site".to_owned(),
         }
     }
@@ -117,6 +129,7 @@ impl Fault {
             Fault::Slow { delay, jitter, .. } => {
                 format!(" --delay {}ms --jitter {}ms", delay.as_millis(), jitter.as_millis())
             }
+            Fault::SlowDisk { delay, .. } => format!(" --delay {}ms", delay.as_millis()),
             Fault::Drop { per_mille, .. } => format!(" --loss {}%", f64::from(*per_mille) / 10.0),
             Fault::Throttle { bytes_per_s, .. } => format!(" --rate {bytes_per_s}B"),
             Fault::Clock { by_ms, .. } => format!(" {}", faults::signed_text(*by_ms)),
@@ -125,12 +138,13 @@ impl Fault {
         format!("{} {}{more}", self.word(), quoted(&self.on()))
     }
 
-    /// The text under which the supervisor lists a fault of links or clocks.
+    /// The text under which the supervisor lists a fault of links, clocks or disks.
     pub(super) fn text(&self) -> String {
         let more = match self {
             Fault::Slow { delay, jitter, .. } => {
                 format!(" by {}±{} ms", delay.as_millis(), jitter.as_millis())
             }
+            Fault::SlowDisk { delay, .. } => format!(" by {} ms", delay.as_millis()),
             Fault::Drop { per_mille, .. } => format!(" {}% of frames", f64::from(*per_mille) / 10.0),
             Fault::Throttle { bytes_per_s, .. } => format!(" to {}", faults::rate_text(*bytes_per_s)),
             Fault::Clock { by_ms, .. } => format!(" {}", faults::signed_text(*by_ms)),
@@ -139,7 +153,24 @@ impl Fault {
         format!("{} {}{more}", self.word(), self.on())
     }
 
+    /// Fails if the cluster has a real service on which this fault can't be made.
+    pub fn check(&self, ctx: &Context) -> Res<()> {
+        let why = match self {
+            Fault::Kill(_) | Fault::Stop(_) | Fault::Pause(_) | Fault::Cut(_) | Fault::Drop { .. } => {
+                return Ok(());
+            }
+            Fault::PowerOff(_) => "a real server keeps what it has not synced when it is killed",
+            Fault::Slow { .. } | Fault::Throttle { .. } => {
+                "packets between real servers can be dropped, but not delayed"
+            }
+            _ => "only Plait's own nodes can simulate it",
+        };
+        real::refuse(&ctx.place, &real::choice::OFFERED, &format!("the fault `{}`", self.word()), why)
+            .map_err(|fail| fail.next("make one that works: kill, stop, pause, cut or drop"))
+    }
+
     pub async fn make(&self, ctx: &Context) -> Res<Done> {
+        self.check(ctx)?;
         let sound = LinkRule::default();
         let (ways, rule, clocks) = match self {
             Fault::Kill(Target::Node(slot)) => return node::kill(ctx, *slot).await,
@@ -149,6 +180,10 @@ impl Fault {
             Fault::Stop(Target::Units(units)) => return units.act(ctx, Deed::Stop).await,
             Fault::Pause(Target::Units(units)) => return units.act(ctx, Deed::Pause).await,
             Fault::PowerOff(slot) => return Ok(node::power_off(ctx, *slot).await?.1),
+            Fault::FullDisk(nodes) => {
+                return self.of_disks(ctx, nodes, DiskRule { full: true, sync_ms: 0 }).await;
+            }
+            Fault::SlowDisk { nodes, delay } => return self.of_disks(ctx, nodes, slow_disk(*delay)?).await,
             Fault::Cut(links) => (faults::ways(links)?, LinkRule { cut: true, ..sound }, Vec::new()),
             Fault::Slow { links, delay, jitter } => {
                 (faults::ways(links)?, slow(*delay, *jitter)?, Vec::new())
@@ -163,7 +198,21 @@ impl Fault {
                 (Vec::new(), sound, nodes.iter().map(|slot| (*slot, *by_ms)).collect())
             }
         };
-        talk::deed(&ctx.place, &Ask::Fault { text: self.text(), ways, rule, clocks }, FAULT_MAX).await
+        let done =
+            talk::deed(&ctx.place, &Ask::Fault { text: self.text(), ways, rule, clocks }, FAULT_MAX).await?;
+        real::network::settle(ctx).await.map(|()| done)
+    }
+
+    async fn of_disks(&self, ctx: &Context, nodes: &[Slot], rule: DiskRule) -> Res<Done> {
+        talk::deed(&ctx.place, &Ask::Disk { text: self.text(), nodes: nodes.to_vec(), rule }, FAULT_MAX).await
+    }
+}
+
+fn slow_disk(delay: Duration) -> Res<DiskRule> {
+    match u32::try_from(delay.as_millis()) {
+        Ok(sync_ms @ 1..=60_000) => Ok(DiskRule { full: false, sync_ms }),
+        _ => Err(Fail::usage("the disk can't have this delay", "a sync takes from 1 ms to 60 s longer")
+            .next("--delay 300ms")),
     }
 }
 
@@ -185,7 +234,9 @@ fn slow(delay: Duration, jitter: Duration) -> Res<LinkRule> {
     Ok(LinkRule { delay_ms, jitter_ms, ..LinkRule::default() })
 }
 
-/// Undoes one fault of links or clocks, or all (`None`). Nodes that do not run stay as they are.
+/// Undoes one fault of links, clocks or disks, or all (`None`). A node that a full disk has ended is started. Other
+/// nodes that do not run stay as they are.
 pub async fn heal(ctx: &Context, id: Option<String>) -> Res<Done> {
-    talk::deed(&ctx.place, &Ask::Heal { id }, FAULT_MAX).await
+    let done = talk::deed(&ctx.place, &Ask::Heal { id }, FAULT_MAX).await?;
+    real::network::settle(ctx).await.map(|()| done)
 }

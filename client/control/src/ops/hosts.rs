@@ -122,6 +122,13 @@ fn fill(template: &str, values: &[(&str, String)]) -> String {
 
 /// The settings of all nodes. These ports face a network, so a password that was not given is drawn at random.
 fn settings(cluster: &Cluster, flags: &[String]) -> Res<Vec<Setting>> {
+    if !cluster.real().is_empty() {
+        return Err(Fail::state(
+            "this cluster can't be put on three machines",
+            "real servers run on one machine only",
+        )
+        .next("use a cluster without --real"));
+    }
     let mut all = cluster::settings(cluster, &cluster::keys()?, flags, &|_| None)?;
     // A password stays text, even if it looks like a number.
     let typed =

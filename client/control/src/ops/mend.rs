@@ -1,7 +1,7 @@
 //! The undo of a fault that an operation or a trial makes.
 
 use super::fault::{self, Fault, Target};
-use super::{node, ready};
+use super::{node, ready, real};
 use crate::cluster::{self, Cluster};
 use crate::context::Context;
 use crate::fail::Res;
@@ -19,7 +19,7 @@ const SERVES_MAX: Duration = Duration::from_secs(10);
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Mend {
     pub fault: Fault,
-    /// The faults of links and clocks that stood before, which are somebody else's.
+    /// The faults of links, clocks and disks that stood before, which are somebody else's.
     others: Vec<String>,
 }
 
@@ -39,10 +39,11 @@ async fn revive_all(ctx: &Context) -> Res<()> {
     Ok(())
 }
 
-/// Heals all faults of links and clocks, and lets all nodes run. It does not wait until they serve.
+/// Heals all faults of links, clocks and disks, and lets all nodes run. It does not wait until they serve.
 pub async fn all(ctx: &Context) -> Res<()> {
     fault::heal(ctx, None).await?;
-    revive_all(ctx).await
+    revive_all(ctx).await?;
+    real::revive(ctx).await.map(drop)
 }
 
 impl Mend {
@@ -80,7 +81,9 @@ impl Stored for Mend {
 impl Undo for Mend {
     async fn undo(self, ctx: &Context) -> Res<String> {
         let (place, target) = (&ctx.place, self.fault.target());
-        let lacks_units = matches!(target, Some(Target::Units(_))) && plan::read(place).is_empty();
+        let lacks_units = matches!(target, Some(Target::Units(_)))
+            && plan::read(place).is_empty()
+            && crate::real::services(place).is_empty();
         if lacks_units || talk::view(place).await.is_err_and(|fail| fail == talk::down(place)) {
             return Ok(String::new());
         }
@@ -94,7 +97,7 @@ impl Undo for Mend {
             (Cluster::load(place)?.block(), SERVES_MAX * cluster::timing_scale(place, slot));
         let look = async || {
             let is_down = talk::view(place).await?.node(slot).is_down();
-            Ok(if is_down { Ok(false) } else { ready::serves(block, slot).await.map(|()| true) })
+            Ok(if is_down { Ok(false) } else { ready::serves_all(place, block, slot).await.map(|()| true) })
         };
         Ok(match ctx.until(patience, look).await? {
             Ok(true) => format!("{slot} serves again."),

@@ -8,8 +8,10 @@ use crate::events;
 use crate::fail::Code;
 use crate::fail::{Fail, Res};
 use crate::ops::copies::{self, Copies};
+use crate::ops::fault::Fault;
 use crate::ops::findings;
-use crate::ops::{ready, unit};
+use crate::ops::{ready, real, unit};
+use crate::real::data;
 use crate::slot::Slot;
 use crate::supervise::talk::{self, Ask, Done};
 use plait_library::Admin;
@@ -46,6 +48,7 @@ pub async fn resume(ctx: &Context, slot: Slot) -> Res<Done> {
 /// Waits until a client of this node, or of any node (`None`), has committed and not yet got its answer. The node
 /// withholds that answer, so that a power cut can come first.
 pub async fn withhold_answer(ctx: &Context, slot: Option<Slot>) -> Res<()> {
+    Fault::PowerOff(slot).check(ctx)?;
     talk::view(&ctx.place).await?;
     let patience = ctx.patience(COMMIT_MAX);
     let mut calls = tokio::task::JoinSet::new();
@@ -66,6 +69,7 @@ pub async fn withhold_answer(ctx: &Context, slot: Option<Slot>) -> Res<()> {
 
 /// Cuts the power of one node, or of all that run (`None`). Returns these nodes.
 pub async fn power_off(ctx: &Context, slot: Option<Slot>) -> Res<(Vec<Slot>, Done)> {
+    Fault::PowerOff(slot).check(ctx)?;
     let slots: Vec<Slot> = match slot {
         Some(slot) => vec![slot],
         None => talk::view(&ctx.place).await?.nodes.iter().filter(|n| n.state.up()).map(|n| n.slot).collect(),
@@ -111,6 +115,8 @@ async fn check_refill(ctx: &Context, slot: Slot) -> Res<()> {
 pub async fn start(ctx: &Context, slot: Slot, wait: bool, refill: bool) -> Res<Done> {
     let began = Instant::now();
     if refill {
+        let why = format!("to empty the real servers too: {}", ctx.command(&format!("wipe {slot}")));
+        crate::real::refuse(&ctx.place, &crate::real::choice::OFFERED, "--refill", &why)?;
         check_refill(ctx, slot).await?;
     }
     let empty = refill || ctx.place.is_empty(slot);
@@ -162,6 +168,11 @@ pub async fn wipe(ctx: &Context, slots: &[Slot], accepted: bool) -> Res<Vec<Stri
         ));
         return Err(fail.next(accept));
     }
+    real::check_idle(ctx, slots).await?;
+    if let Some(why) = data::risk_of_losing(place, slots).filter(|_| !accepted) {
+        let (fail, accept) = unsafe_because(why);
+        return Err(fail.next(format!("let the others get them first: {}", ctx.command("up"))).next(accept));
+    }
     if !accepted {
         let others = Copies::without(ctx, slots).await?;
         if others.lack_majority() {
@@ -177,6 +188,7 @@ pub async fn wipe(ctx: &Context, slots: &[Slot], accepted: bool) -> Res<Vec<Stri
     let mut aside = Vec::new();
     for slot in slots {
         aside.extend(cluster::put_aside(place, *slot)?);
+        aside.extend(data::put_aside(place, *slot)?);
         events::write(place, "wiped", &slot.to_string(), Vec::new())
             .map_err(|e| Fail::file("write", &place.events(), &e))?;
     }

@@ -1,7 +1,7 @@
 //! Checks that the nodes serve, using their own protocols.
 
 use super::patience::Patience;
-use super::refusal;
+use super::{real, refusal};
 use crate::account;
 use crate::cluster::{Cluster, Login};
 use crate::context::Context;
@@ -114,7 +114,19 @@ pub async fn node(
     deadline: Instant,
     waiting: impl Fn(&str),
 ) -> Res<()> {
-    wait_for(ctx, block, slot, &mut Patience::until(deadline), waiting).await
+    wait_for(ctx, block, slot, &mut Patience::until(deadline), &waiting).await?;
+    real::ready(ctx, &[slot], deadline, waiting).await?.pop().map_or(Ok(()), |(_, fail)| Err(fail))
+}
+
+/// Like [`node`], but it does not wait for the node's real servers.
+pub(super) async fn own_process(ctx: &Context, block: Block, slot: Slot, deadline: Instant) -> Res<()> {
+    wait_for(ctx, block, slot, &mut Patience::until(deadline), |_| {}).await
+}
+
+/// Like [`serves`], but the node's real servers must serve too.
+pub async fn serves_all(place: &Place, block: Block, slot: Slot) -> Result<(), String> {
+    serves(block, slot).await?;
+    real::obstacle(&real::reports(place).await, slot).map_or(Ok(()), Err)
 }
 
 async fn wait_for(

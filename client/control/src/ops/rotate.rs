@@ -5,7 +5,7 @@
 //! interrupted rotation.
 
 use super::findings::{self, Finding};
-use super::{config, down, node};
+use super::{config, down, node, real};
 use crate::account::{self, Account};
 use crate::cluster::{self, Cluster, Origin, Setting};
 use crate::context::Context;
@@ -204,7 +204,12 @@ impl<'a> Rotation<'a> {
                 return Err(stops(why, format!("bring it back: {}", ctx.command("up"))));
             }
             let accounts = account::all(&ctx.place, talk::ANSWER_MAX).await;
-            Ok(slots.iter().find_map(|slot| weakness(&accounts[slot.at()])).map_or(Ok(accounts), Err))
+            let reports = real::reports(&ctx.place).await;
+            let weak = |slot: &Slot| {
+                weakness(&accounts[slot.at()])
+                    .or_else(|| Some(format!("on {slot}, {}", real::obstacle(&reports, *slot)?)))
+            };
+            Ok(slots.iter().find_map(weak).map_or(Ok(accounts), Err))
         };
         let seen = ctx.until(ctx.patience(patience), look).await?;
         seen.map_err(|why| stops(why, format!("look for a fault: {}", ctx.command("status"))))

@@ -3,8 +3,9 @@
 use crate::cluster::{Cluster, Login};
 use crate::fail::{Fail, Res};
 use crate::home::Place;
+use crate::real::{self, Service};
 use crate::slot::Slot;
-use plait_library::{Error, Outcome, Policy, Session, Value};
+use plait_library::{Done, Error, Outcome, Policy, Session, Value};
 use plait_wire::mysql::split;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -35,7 +36,42 @@ pub struct Answer {
     pub took_ms: f64,
 }
 
-type Seat = Arc<tokio::sync::Mutex<Option<(Slot, Session)>>>;
+/// A session on a node's SQL server, whichever program that is.
+pub enum SqlSession {
+    Plait(Session),
+    Real(real::sql::Session),
+}
+
+impl SqlSession {
+    /// Its statements are never retried.
+    pub async fn open(place: &Place, slot: Slot) -> Res<SqlSession> {
+        if !real::is_real(place, Service::Sql) {
+            return open(place, slot).await.map(SqlSession::Plait);
+        }
+        let (block, login) = (Cluster::load(place)?.block(), Login::told(place)?);
+        let session = super::real::session(block, Some(slot), &login, STATEMENT_MAX).await;
+        session.map(SqlSession::Real).map_err(|error| refused(slot, &error))
+    }
+
+    pub async fn sql(&mut self, statement: &str) -> Result<Done, Error> {
+        match self {
+            SqlSession::Plait(session) => session.sql(statement).await,
+            SqlSession::Real(session) => session
+                .run(statement.as_bytes())
+                .await
+                .map(|answer| Done { results: answer.results, seqno: 0 }),
+        }
+    }
+
+    fn gone(&self) -> bool {
+        match self {
+            SqlSession::Plait(session) => session.gone(),
+            SqlSession::Real(session) => session.gone(),
+        }
+    }
+}
+
+type Seat = Arc<tokio::sync::Mutex<Option<(Slot, SqlSession)>>>;
 
 #[derive(Default)]
 pub struct Sessions {
@@ -69,7 +105,7 @@ impl Sessions {
         }
         let session = match seat.take().filter(|(at, _)| *at == slot) {
             Some(open) => &mut seat.insert(open).1,
-            None => &mut seat.insert((slot, open(place, slot).await?)).1,
+            None => &mut seat.insert((slot, SqlSession::open(place, slot).await?)).1,
         };
         for statement in statements {
             let answer = ask(session, String::from_utf8_lossy(&statement.bytes).trim()).await;
@@ -103,16 +139,19 @@ impl Sessions {
     }
 }
 
-/// Opens a session on one node. Its statements are never retried.
+/// Opens a gRPC session on one node. Its statements are never retried.
 pub async fn open(place: &Place, slot: Slot) -> Res<Session> {
+    real::refuse(place, &[Service::Sql], "a gRPC session", "only Plait's own SQL store has them")?;
     let clients = Login::told(place)?.clients(Cluster::load(place)?.block());
     let session = clients[slot.at()].with(Policy::once(STATEMENT_MAX)).session().await;
-    session.map_err(|e| {
-        Fail::state(format!("{slot} accepts no session"), e.to_string()).next("choose another node")
-    })
+    session.map_err(|error| refused(slot, &error))
 }
 
-async fn ask(session: &mut Session, statement: &str) -> Answer {
+fn refused(slot: Slot, error: &Error) -> Fail {
+    Fail::state(format!("{slot} accepts no session"), error.to_string()).next("choose another node")
+}
+
+async fn ask(session: &mut SqlSession, statement: &str) -> Answer {
     let began = Instant::now();
     let done = session.sql(statement).await;
     let took_ms = began.elapsed().as_secs_f64() * 1e3;

@@ -8,7 +8,7 @@
 //! started exit too. This holds because the supervisor's standard input is a pipe from this command.
 
 use super::upgrade::Formats;
-use super::{config, console, copies, down, ready, unit};
+use super::{config, console, copies, down, ready, real, unit};
 use crate::account;
 use crate::cluster::{self, Cluster, Login, Setting};
 use crate::context::Context;
@@ -17,6 +17,8 @@ use crate::home::{self, FileSystem, Place};
 use crate::keys;
 use crate::ports::{Block, DEFAULT_BASE};
 use crate::process::Process;
+use crate::process::tree::Table;
+use crate::real::choice::Choice;
 use crate::slot::Slot;
 use crate::supervise::start;
 use crate::supervise::talk::{self, Ask, NodeState, View};
@@ -167,8 +169,13 @@ impl Up {
         let (files, console) = tokio::join!(mounted(place, serving), console::address(ctx));
         let (view, units) = (talk::view(place).await?, talk::units(place).await.unwrap_or_default());
         let pids = view.nodes.iter().map(|node| node.pid).chain([Some(view.process.pid)]);
-        let others = units.iter().filter(|unit| unit.owner.is_none() && !unit.planned).map(|unit| unit.pid);
-        let pss_bytes = pids.chain(others).filter_map(|pid| Process::now(pid?)?.pss_bytes()).sum();
+        let (servers, others): (Vec<_>, Vec<_>) = units.iter().partition(|unit| unit.role.is_service());
+        let others = others.iter().filter(|unit| unit.owner.is_none() && !unit.planned).map(|unit| unit.pid);
+        let mut processes: Vec<Process> = pids.chain(others).filter_map(|pid| Process::now(pid?)).collect();
+        for keeper in servers.iter().filter_map(|unit| Process::now(unit.pid?)) {
+            processes.extend(Table::read().tree(&keeper, &place.dir()));
+        }
+        let pss_bytes = processes.iter().filter_map(Process::pss_bytes).sum();
         Ok(Up { cluster, login, view, took: Duration::ZERO, pss_bytes, already: false, files, console, out })
     }
 }
@@ -190,11 +197,13 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     let _only = down::only_me(place)?;
 
     let mut flags = args.set.clone();
+    let choice = Choice::take(&mut flags)?;
     flags.extend(args.timing_scale.map(|scale| format!("timing_scale={scale}")));
     let fresh = !place.exists();
     let mut cluster = if fresh { Cluster::new(DEFAULT_BASE)? } else { Cluster::load(place)? };
     let settings = cluster::settings(&cluster, &known, &flags, &variable(place))?;
     cluster.keep_nodes(place, &settings)?;
+    choice.apply(ctx, &mut cluster, &settings)?;
     let scale = scale(&settings);
     let login = Login::of(&settings);
     let formats = if fresh { None } else { Some(Formats::of_stopped(ctx).await?) };
@@ -205,15 +214,10 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     {
         if let Some(slot) = from {
             talk::deed(place, &Ask::Start { slot, alone: true, refill: false }, talk::ANSWER_MAX).await?;
-            ready::node(
-                ctx,
-                cluster.block(),
-                slot,
-                Instant::now() + ctx.patience(READY_MAX * scale + ready::loading(place)),
-                |_| {},
-            )
-            .await?;
+            let deadline = Instant::now() + ctx.patience(READY_MAX * scale + ready::loading(place));
+            ready::own_process(ctx, cluster.block(), slot, deadline).await?;
         }
+        real::confirm(ctx, &args.set)?;
         return resume(ctx, args, cluster, &settings, view).await;
     }
     // Processes may be left over if a supervisor died or an earlier `plait up` never finished.
@@ -231,8 +235,10 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     cluster.keep_users(&settings);
     choose_block(ctx, args, &mut cluster, fresh)?;
     keys::make(place)?;
+    choice.keep_files(place)?;
     loop {
         write_configs(ctx, &cluster, &settings)?;
+        crate::real::plan::write(place, &cluster)?;
         if let Some(formats) = &formats {
             formats.upgrade(ctx, false).await?;
         }
@@ -267,7 +273,7 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     let deadline = Instant::now() + ctx.patience(READY_MAX * scale + ready::loading(place));
     if let Some(slot) = from {
         talk::deed(place, &Ask::Start { slot, alone: true, refill: false }, talk::ANSWER_MAX).await?;
-        ready::node(ctx, cluster.block(), slot, deadline, |_| {}).await?;
+        ready::own_process(ctx, cluster.block(), slot, deadline).await?;
     }
     for slot in cluster.slots().iter().copied().filter(|slot| Some(*slot) != from) {
         talk::deed(place, &Ask::Start { slot, alone: false, refill: false }, talk::ANSWER_MAX).await?;
@@ -285,7 +291,18 @@ async fn prove(
     since: Instant,
     deadline: Instant,
 ) -> Res<(Vec<Slot>, Option<Fail>)> {
-    let (serving, out) = ready::majority(ctx, cluster, since, deadline).await?;
+    let (mut serving, mut out) = ready::majority(ctx, cluster, since, deadline).await?;
+    if !cluster.real().is_empty() {
+        let step =
+            ctx.step_since("real", format!("starting {}", crate::real::programs(&cluster.real())), since);
+        let late = real::ready(ctx, &serving, deadline, |why| step.now(why)).await?;
+        serving.retain(|slot| late.iter().all(|(other, _)| other != slot));
+        match late.into_iter().next() {
+            Some((_, fail)) if serving.len() < 2 => return Err(fail),
+            late => out = out.or(late.map(|(_, fail)| fail)),
+        }
+        step.done("");
+    }
     // Filling a node may have taken longer than the deadline.
     let deadline = if ctx.timeout.is_some() { deadline } else { deadline.max(Instant::now() + READY_MAX) };
     ready::proof(ctx, cluster, login, &serving, deadline).await?;
@@ -336,7 +353,9 @@ async fn resume(
     let list = |changes: &mut dyn Iterator<Item = &config::Change>| {
         changes.map(ToString::to_string).collect::<Vec<_>>().join(", ")
     };
-    let asked = args.set.iter().any(|flag| !flag.starts_with("nodes=")) || args.timing_scale.is_some();
+    let asked =
+        args.set.iter().any(|flag| !["nodes=", "real=", "real."].iter().any(|key| flag.starts_with(key)))
+            || args.timing_scale.is_some();
     // Lists only keys in the current settings, so a value from an earlier `--set` is not reported as changed.
     let edited = list(&mut changes.iter().filter(|change| settings.iter().any(|s| s.key == change.key)));
     if !asked && !edited.is_empty() && !super::rotate::is_unfinished(place) {
@@ -368,6 +387,7 @@ async fn resume(
         }
         changed = true;
     }
+    changed |= real::revive(ctx).await?;
     let login = Login::of(settings);
     let deadline = Instant::now() + ctx.patience(READY_MAX * scale(settings) + ready::loading(place));
     let (serving, out) = prove(ctx, &cluster, &login, since, deadline).await?;

@@ -5,7 +5,7 @@ use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::fail::{Fail, Res};
 use crate::ops::copies::Copies;
-use crate::ops::ready;
+use crate::ops::{ready, real};
 use crate::slot::Slot;
 use crate::supervise::talk;
 use crate::text;
@@ -73,10 +73,12 @@ async fn name_way_out(ctx: &Context, what: What, fail: Fail) -> Fail {
 async fn holds(ctx: &Context, what: What, node: Option<Slot>) -> Res<Result<(), String>> {
     if what == What::Down {
         let pids = talk::Pids::read(&ctx.place);
+        let programs = crate::supervise::plan::records(&ctx.place);
         let alive: Vec<String> = pids
             .supervisor
             .iter()
             .chain(pids.nodes.values())
+            .chain(programs.iter().filter_map(|record| record.process.as_ref()))
             .filter(|p| p.alive())
             .map(|p| p.pid.to_string())
             .collect();
@@ -89,7 +91,7 @@ async fn holds(ctx: &Context, what: What, node: Option<Slot>) -> Res<Result<(), 
             let slots: Vec<Slot> = node.map_or_else(|| cluster.slots().to_vec(), |slot| vec![slot]);
             let mut not = Vec::new();
             for slot in &slots {
-                if let Err(why) = ready::serves(block, *slot).await {
+                if let Err(why) = ready::serves_all(&ctx.place, block, *slot).await {
                     not.push(format!("{slot}: {why}"));
                 }
             }
@@ -110,7 +112,7 @@ async fn holds(ctx: &Context, what: What, node: Option<Slot>) -> Res<Result<(), 
                     format!("{} at {}", a.slot, a.status().map_or("?".into(), |it| it.seqno.to_string()))
                 })
                 .collect();
-            Ok(if equal { Ok(()) } else { Err(shown.join(", ")) })
+            Ok(if equal { real::equal(&ctx.place).await } else { Err(shown.join(", ")) })
         }
         What::Down => unreachable!("it was answered above"),
     }

@@ -6,6 +6,7 @@ use crate::machine::{Machine, WebNode};
 use plait_control::home::disk_bytes;
 use plait_control::process::Process;
 use plait_control::process::tree::Table;
+use plait_control::supervise::Role;
 use plait_control::supervise::talk::{NodeState, UnitView};
 use plait_library::Admin;
 use serde::{Deserialize, Serialize};
@@ -40,7 +41,9 @@ pub fn of(layout: &Layout, units: &[UnitView]) -> Vec<Usage> {
             || units.iter().filter(move |unit| machine(unit) == owner && (unit.planned || owner.is_some()));
         let data = if let Some(Machine::Node(slot)) = owner { Some(layout.place.node(slot)) } else { None };
         let tree = |unit: &UnitView| match unit.pid.and_then(Process::now) {
-            Some(leader) if unit.planned => table.tree(&leader, &layout.place.dir()),
+            Some(leader) if unit.planned || unit.role.is_service() => {
+                table.tree(&leader, &layout.place.dir())
+            }
             process => Vec::from_iter(process),
         };
         let processes: Vec<Process> = own().flat_map(tree).collect();
@@ -59,7 +62,7 @@ pub fn of(layout: &Layout, units: &[UnitView]) -> Vec<Usage> {
 /// The statements with the longest single run first.
 pub async fn statements(layout: &Layout, units: &[UnitView]) -> Vec<Statement> {
     let mut asked = tokio::task::JoinSet::new();
-    let nodes = units.iter().filter(|unit| !unit.planned && unit.state == NodeState::Running);
+    let nodes = units.iter().filter(|unit| unit.role == Role::Node && unit.state == NodeState::Running);
     for slot in nodes.filter_map(|unit| unit.owner) {
         let (socket, patience) = (layout.place.admin_socket(slot), layout.scaled(ASK_MAX));
         asked.spawn(async move { Admin::connect(&socket, patience).await?.slow_statements().await });

@@ -15,6 +15,7 @@ use crate::fail::Res;
 use crate::http;
 use crate::ports::{Block, local};
 use crate::slot::Slot;
+use plait_load::Service;
 use plait_proto::doors::{self, DOORS, Door, Kind};
 use plait_proto::relay::{Carried, Relay, buffer_bytes};
 use routes::Routes;
@@ -145,6 +146,21 @@ impl Open {
         self.supervisor.read().units[slot].state == NodeState::Running
     }
 
+    /// The service behind this door, if a real program provides it.
+    fn real(&self) -> Option<Service> {
+        let service =
+            if std::ptr::eq(self.passage.to, &doors::CACHE) { Service::Cache } else { Service::Sql };
+        self.supervisor.read().cluster.real().contains(&service).then_some(service)
+    }
+
+    /// True while `plait up` waits for real servers, and no client has come. n1 is the Donor of the others then, so an
+    /// early choice would pass over it.
+    fn is_early(&self) -> bool {
+        let state = self.supervisor.read();
+        let has_client = state.doors.get(self.passage.door.name).is_some_and(|door| door.connections > 0);
+        self.real() == Some(Service::Sql) && !state.kept && !has_client
+    }
+
     /// Checks one node, whenever its readiness matters.
     async fn follow(self: Rc<Self>, slot: Slot) {
         let (mut changes, mut routes) = (self.supervisor.changed.subscribe(), self.routes.subscribe());
@@ -154,10 +170,12 @@ impl Open {
             if std::mem::replace(&mut starts, started) != started {
                 self.scale.set(crate::cluster::timing_scale(&self.supervisor.read().place, slot));
             }
-            if self.routes.borrow().matters(slot) {
+            if self.routes.borrow().matters(slot) && !self.is_early() {
                 let (check, scale) =
                     (self.routes.borrow().begin_check(slot, Instant::now()), self.scale.get());
-                let address = local(self.supervisor.block().http(slot));
+                let block = self.supervisor.block();
+                let address =
+                    local(self.real().map_or(block.http(slot), |service| block.health(service, slot)));
                 let answer = match self.is_running(slot) {
                     true => http::get(address, self.passage.ready, READY_MAX * scale).await.ok(),
                     false => None,
@@ -237,7 +255,9 @@ impl Open {
         (slot, ended): (Slot, u64),
         deadline: Instant,
     ) -> std::io::Result<Carried> {
-        let address = local(self.supervisor.block().port(self.passage.to, slot));
+        let is_redis = self.real() == Some(Service::Cache);
+        let to = if is_redis { &doors::REPLICA } else { self.passage.to };
+        let address = local(self.supervisor.block().port(to, slot));
         let Ok(Ok(mut node)) = timeout(READY_MAX * self.scale.get(), TcpStream::connect(address)).await
         else {
             return Ok(Carried::Refused);
@@ -245,13 +265,14 @@ impl Open {
         let _ = node.set_nodelay(true);
         let mut counts = self.ended.subscribe();
         let is_ended = async { drop(counts.wait_for(|counts| counts[slot.at()] != ended).await) };
-        if std::ptr::eq(self.passage.to, &doors::CACHE) {
+        if std::ptr::eq(to, &doors::CACHE) {
             return relay.carry(client, node, is_ended, deadline).await;
         }
         // In SQL the node speaks first. Until then the client can go to another one.
         let (mut routes, mut first) = (self.routes.subscribe(), [0]);
         tokio::select! {
             biased;
+            () = std::future::ready(()), if is_redis => {}
             greeted = timeout_at(deadline, node.peek(&mut first)) => if !matches!(greeted, Ok(Ok(1..))) {
                 return Ok(Carried::Refused);
             },

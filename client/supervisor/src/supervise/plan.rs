@@ -12,7 +12,7 @@ use crate::{http, ports};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 const CHECK_MAX: Duration = Duration::from_secs(2);
@@ -92,11 +92,25 @@ pub struct Record {
 }
 
 pub fn write(place: &Place, programs: &[Program]) -> Res<()> {
+    write_to(&place.plan(), programs)
+}
+
+/// Writes the units of the real services. A supervisor reads them once, when it starts.
+pub fn write_services(place: &Place, programs: &[Program]) -> Res<()> {
+    write_to(&place.services_plan(), programs)
+}
+
+pub(super) fn services(place: &Place) -> Vec<Program> {
+    serde_json::from_str(&std::fs::read_to_string(place.services_plan()).unwrap_or_default())
+        .unwrap_or_default()
+}
+
+fn write_to(path: &Path, programs: &[Program]) -> Res<()> {
     let text = serde_json::to_string(programs).map_err(|e| {
         Fail::unfit("the programs can't be planned", e.to_string())
             .next("use directories with names in UTF-8")
     })?;
-    home::replace(&place.plan(), &text)
+    home::replace(path, &text)
 }
 
 /// The plan, which is empty if there is none.

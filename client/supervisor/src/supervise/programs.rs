@@ -24,6 +24,8 @@ const CHECK_EVERY_MAX: Duration = Duration::from_millis(500);
 /// Longest wait for the requests of a program that is to stop, at a timing scale of 1.
 const FINISH_MAX: Duration = Duration::from_secs(10);
 const KILL_MAX: Duration = Duration::from_secs(5);
+/// Longest wait for a real server to write its data and end.
+const SERVER_STOP_MAX: Duration = Duration::from_secs(20);
 
 /// Gives a command the program's environment and directory, and a new session.
 pub(super) fn isolate(command: &mut Command, program: &Program) {
@@ -76,7 +78,7 @@ impl Supervisor {
     pub(super) fn adopt_programs(&self) {
         let place = self.read().place.clone();
         let records = plan::records(&place);
-        for program in plan::read(&place) {
+        for program in plan::services(&place).into_iter().chain(plan::read(&place)) {
             let record = records.iter().find(|record| record.name == program.name).cloned();
             let id = self.write().units.add(Spec::program(program));
             let Some(Record { state, process, .. }) = record else { continue };
@@ -98,10 +100,19 @@ impl Supervisor {
         }
     }
 
+    /// Adds the units of the real services to a new supervisor, and starts those that belong to no node.
+    pub(super) fn add_services(&self) -> Res<()> {
+        let services = plan::services(&self.read().place);
+        for program in services {
+            self.write().units.add(Spec::program(program));
+        }
+        self.start_programs(&self.programs(|program| program.owner.is_none()))
+    }
+
     /// Ends the programs that the plan has changed or dropped, and starts those that don't run.
     pub(super) async fn follow_plan(&self) -> Res<String> {
         let plan = plan::load(&self.read().place)?;
-        let outdated = self.programs(|program| !plan.contains(program));
+        let outdated = self.programs(|program| !program.role.is_service() && !plan.contains(program));
         self.stop_programs(&outdated).await?;
         // A unit stays in the table, because a task may still refer to it.
         outdated.iter().for_each(|id| self.write().units[*id].retired = true);
@@ -116,7 +127,8 @@ impl Supervisor {
         }
         self.change();
         let has_node = |slot: Slot| self.read().units[slot].state == NodeState::Running;
-        let wanted = self.programs(|program| program.owner.is_none_or(has_node));
+        let wanted =
+            self.programs(|program| !program.role.is_service() && program.owner.is_none_or(has_node));
         self.start_programs(&wanted).map(|()| format!("{} programs run", wanted.len()))
     }
 
@@ -210,7 +222,8 @@ impl Supervisor {
             let leader = self.read().units[*id].process.clone();
             leader.map(|leader| leader.signal(Signal::TERM));
         }
-        if !self.gone_within(ids, STOP_MAX).await {
+        let has_data = ids.iter().any(|id| self.planned(*id).role.is_service());
+        if !self.gone_within(ids, if has_data { SERVER_STOP_MAX } else { STOP_MAX }).await {
             self.kill_programs(ids, NodeState::Stopped);
         }
         self.all_gone(ids).await
@@ -296,7 +309,7 @@ impl Supervisor {
         if names.is_empty() {
             return Fail::state(what, "no site runs on this cluster").next("start one: plait site up");
         }
-        let fail = Fail::usage(what, format!("the site has {}", names.join(", ")));
+        let fail = Fail::usage(what, format!("the units are {}", names.join(", ")));
         match nearest(name, names.iter().map(String::as_str)) {
             Some(near) => fail.next(format!("did you mean {near}?")),
             None => fail.next("name one of them"),

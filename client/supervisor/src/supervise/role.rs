@@ -27,6 +27,13 @@ pub enum Role {
     Prometheus,
     Jaeger,
     Traces,
+    Galera,
+    Redis,
+    Sentinel,
+    /// It leads a node's clients to the primary of Redis.
+    RedisDoor,
+    /// It holds the network namespace of the real servers.
+    ServerNetwork,
     /// A role that this release does not know.
     #[default]
     #[serde(other)]
@@ -34,6 +41,11 @@ pub enum Role {
 }
 
 impl Role {
+    /// True for a unit of a real service. It belongs to the cluster, and is no part of the site.
+    pub fn is_service(self) -> bool {
+        matches!(self, Role::Galera | Role::Redis | Role::Sentinel | Role::RedisDoor | Role::ServerNetwork)
+    }
+
     /// The role that a unit's name stood for before units had one, as in `n1`, `lb2`, `w1/php` or `n3/worker-mail`.
     fn of_name(name: &str) -> Role {
         let last = name.split_once('/').map_or(name, |(_, last)| last);

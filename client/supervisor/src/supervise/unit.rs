@@ -177,7 +177,7 @@ impl Unit {
             exit: self.exit.clone(),
             restarts: self.again,
             starts: self.starts,
-            planned: self.spec.planned.is_some(),
+            planned: self.spec.planned.as_ref().is_some_and(|program| !program.role.is_service()),
         }
     }
 }

@@ -154,7 +154,11 @@ async fn read_all(ctx: &Context, trial: &Trial, load: &Load) -> Res<Held> {
         Ok(if agree == Some(false) || (together && agree.is_some()) { Ok(accounts) } else { Err(accounts) })
     });
     let (Ok(accounts) | Err(accounts)) = settled.await?;
-    let mut held = Held { chains_equal: account::chains_agree(&accounts), ..Held::default() };
+    let _ = ctx.until(SETTLE_MAX, async || Ok(plait_control::ops::real::equal(&ctx.place).await)).await?;
+    // A real server has no hash chain.
+    let is_real = plait_control::real::is_real(&ctx.place, plait_load::Service::Sql);
+    let mut held =
+        Held { chains_equal: account::chains_agree(&accounts).filter(|_| !is_real), ..Held::default() };
     let (view, mut slots) = (talk::view(&ctx.place).await.ok(), Slot::ALL);
     slots.sort_by_key(|slot| !accounts[slot.at()].serves());
     for slot in slots {

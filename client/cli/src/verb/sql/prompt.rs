@@ -1,15 +1,14 @@
 //! The prompt of `plait sql` on a terminal, with line editing. Its history stays in memory, as it may hold passwords.
 
-use super::{execute, show, unclear};
+use super::{Session, execute, show, unclear};
 use crate::cli::Ctx;
 use plait_control::fail::{Fail, Res};
 use plait_control::slot::Slot;
-use plait_library::Shell;
 use plait_wire::mysql::split::Splitter;
 use rustyline::error::ReadlineError;
 use rustyline::{Behavior, Config, DefaultEditor};
 
-pub(super) async fn run(ctx: &Ctx, mut session: Shell, slot: Slot, name: &str) -> Res<()> {
+pub(super) async fn run(ctx: &Ctx, mut session: Session, slot: Slot, name: &str) -> Res<()> {
     let unfit = |error: ReadlineError| Fail::unfit("can't read the terminal", error.to_string());
     // The prompt goes to the terminal even if the results go to a file.
     let config = Config::builder().behavior(Behavior::PreferTerm).auto_add_history(true).build();

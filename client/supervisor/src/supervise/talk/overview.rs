@@ -36,7 +36,7 @@ pub struct UnitView {
     /// True if the unit crashed and will be started again automatically.
     pub restarts: bool,
     pub starts: u64,
-    /// True for a program of the plan.
+    /// True for a program of the site's plan.
     #[serde(default)]
     pub planned: bool,
 }

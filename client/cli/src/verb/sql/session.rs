@@ -1,0 +1,89 @@
+//! The session of `plait sql`: over gRPC for Plait's own store, and over MySQL's protocol for a real server.
+
+use super::{file, first_line};
+use plait_control::cluster::{Cluster, Login};
+use plait_control::fail::{Code, Fail, Res};
+use plait_control::real::{self, Service};
+use plait_control::slot::Slot;
+use plait_library::{Answer, Error, Policy, Shell};
+use plait_wire::mysql::literal;
+use plait_wire::mysql::split::Statement;
+use std::time::Duration;
+
+pub(super) enum Session {
+    Plait(Shell),
+    Real(real::sql::Session),
+}
+
+impl Session {
+    pub async fn open(
+        cluster: &Cluster,
+        slot: Slot,
+        login: &Login,
+        patience: Duration,
+    ) -> Result<Session, Error> {
+        if cluster.real().contains(&Service::Sql) {
+            return plait_control::ops::real::session(cluster.block(), Some(slot), login, patience)
+                .await
+                .map(Session::Real);
+        }
+        let client = login.clients(cluster.block())[slot.at()].with(Policy::once(patience));
+        Shell::open(client.session().await?).await.map(Session::Plait)
+    }
+
+    pub fn gone(&self) -> bool {
+        match self {
+            Session::Plait(shell) => shell.gone(),
+            Session::Real(session) => session.gone(),
+        }
+    }
+
+    pub fn may_be_in_transaction(&self) -> bool {
+        match self {
+            Session::Plait(shell) => shell.in_transaction(),
+            Session::Real(_) => true,
+        }
+    }
+
+    /// Returns the server's answer. Fails if the statement can't be sent.
+    pub async fn run(&mut self, statement: Statement, is_decoded: bool) -> Res<Result<Answer, Error>> {
+        match self {
+            Session::Plait(shell) => run_on_plait(shell, statement, is_decoded).await,
+            Session::Real(_) if literal::local_file(&statement.bytes).is_some() => {
+                let why = "`plait sql` gives no file to a real server";
+                Err(Fail::usage(format!("this is not run: {}", first_line(&statement.bytes)), why)
+                    .next("use the client `mariadb`, with --local-infile"))
+            }
+            Session::Real(session) => Ok(session.run(&statement.bytes).await),
+        }
+    }
+}
+
+async fn run_on_plait(
+    session: &mut Shell,
+    Statement { line, bytes }: Statement,
+    is_decoded: bool,
+) -> Res<Result<Answer, Error>> {
+    let (shown, named) = (first_line(&bytes), literal::local_file(&bytes));
+    let mut answer = if session.is_latin1() && !is_decoded {
+        session.run_latin1(bytes).await
+    } else {
+        let text = literal::text(bytes).map_err(|at| {
+            let why = format!("its byte {} is not UTF-8, and is not between quotes", at + 1);
+            Fail::new(Code::Invalid, format!("the statement in line {line} is not run"), why)
+                .next("save the file as UTF-8, or begin it with SET NAMES latin1")
+        })?;
+        session.run(text).await
+    };
+    if let Ok(Answer { results, wants_file, .. }) = &mut answer
+        && let Some(content) = file::content(named, wants_file.as_deref())
+            .map_err(|fail| Fail { what: format!("this is not run: {shown}"), ..fail })?
+    {
+        let before = std::mem::take(results);
+        answer = session.file(content).await.map(|mut loaded| {
+            loaded.results.splice(0..0, before);
+            loaded
+        });
+    }
+    Ok(answer)
+}

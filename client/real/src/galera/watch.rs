@@ -1,0 +1,167 @@
+//! Asks a MariaDB server for Galera's status variables, and records their changes as events.
+
+use super::config::{self, KEEPER, SOCKET};
+use crate::health::Health;
+use crate::keeper::Keeper;
+use mysql_async::prelude::Queryable;
+use mysql_async::{Conn, OptsBuilder};
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+use tokio::sync::Mutex;
+use tokio::time::{sleep, timeout};
+
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// Longest wait for the server's answer, at a timing scale of 1.
+const ASK_MAX: Duration = Duration::from_secs(2);
+/// Flow control counts as holding the writes if it has done so for more than half of such a time.
+const FLOW_WINDOW: Duration = Duration::from_secs(1);
+const PAUSED_NS: &str = "wsrep_flow_control_paused_ns";
+const FACTS: [&str; 10] = [
+    "wsrep_cluster_status",
+    "wsrep_cluster_size",
+    "wsrep_local_state_comment",
+    "wsrep_ready",
+    "wsrep_last_committed",
+    "wsrep_local_recv_queue",
+    "wsrep_local_cert_failures",
+    "wsrep_local_bf_aborts",
+    "wsrep_flow_control_sent",
+    PAUSED_NS,
+];
+
+pub struct Watch {
+    keeper: Rc<Keeper>,
+    secret: String,
+    connection: Mutex<Option<Conn>>,
+    /// The reason why the server does not answer yet. `None` after its first answer.
+    phase: RefCell<Option<String>>,
+    /// True until a server that has begun the cluster has made the users.
+    pub lacks_accounts: Cell<bool>,
+    holds_writes: Cell<bool>,
+}
+
+fn health(facts: BTreeMap<String, String>, holds_writes: bool) -> Health {
+    let fact = |name: &str| facts.get(name).map_or("?", String::as_str);
+    let (state, component) = (fact("wsrep_local_state_comment"), fact("wsrep_cluster_status"));
+    let (is_primary, flow) = (component == "Primary", if holds_writes { ", flow control" } else { "" });
+    Health {
+        serves: is_primary && state == "Synced" && fact("wsrep_ready") == "ON",
+        is_primary,
+        holds_writes,
+        text: format!("{state}, {component} with {} of 3{flow}", fact("wsrep_cluster_size")),
+        position: fact("wsrep_last_committed").parse().ok(),
+        facts,
+    }
+}
+
+impl Watch {
+    pub fn new(keeper: Rc<Keeper>, secret: String) -> Watch {
+        let (lacks_accounts, holds_writes) = Default::default();
+        let phase = RefCell::new(Some("starts".to_owned()));
+        Watch { keeper, secret, connection: Mutex::default(), phase, lacks_accounts, holds_writes }
+    }
+
+    /// Says what the server does before it answers.
+    pub fn enter(&self, phase: &str) {
+        if self.phase.replace(Some(phase.to_owned())).as_deref() != Some(phase) {
+            eprintln!("plait: this server {phase}");
+            self.keeper.tell("Galera", phase);
+        }
+    }
+
+    async fn connect(&self) -> Result<Conn, mysql_async::Error> {
+        // The keeper works in the server's directory, because the whole path may be too long for a socket.
+        let options = OptsBuilder::default().socket(Some(SOCKET)).user(Some(KEEPER)).pass(Some(&self.secret));
+        Conn::new(options.init(vec!["SET wsrep_sync_wait = 0, sql_mode = ''"])).await
+    }
+
+    async fn ask(&self) -> Result<BTreeMap<String, String>, mysql_async::Error> {
+        // A connection whose question is dropped or fails is not put back.
+        let mut kept = self.connection.lock().await;
+        let mut connection = match kept.take() {
+            Some(open) => open,
+            None => self.connect().await?,
+        };
+        let rows: Vec<(String, String)> = connection.query("SHOW GLOBAL STATUS LIKE 'wsrep%'").await?;
+        *kept = Some(connection);
+        Ok(rows.into_iter().filter(|(name, _)| FACTS.contains(&name.as_str())).collect())
+    }
+
+    pub async fn look(&self) -> Health {
+        // A server that is starting may listen long before it answers.
+        if let Some(phase) = self.phase.borrow().clone() {
+            return Health::out(phase);
+        }
+        match timeout(ASK_MAX * self.keeper.scale, self.ask()).await {
+            Ok(Ok(_)) if self.lacks_accounts.get() => Health::out("makes its users"),
+            Ok(Ok(facts)) => health(facts, self.holds_writes.get()),
+            Ok(Err(mysql_async::Error::Server(refusal))) => {
+                Health::out(format!("refuses: {}", refusal.message))
+            }
+            _ => Health::out("no answer"),
+        }
+    }
+
+    async fn make_accounts(&self) -> Result<(), mysql_async::Error> {
+        let mut connection = self.connect().await?;
+        for statement in config::accounts(&self.keeper.settings) {
+            connection.query_drop(statement).await?;
+        }
+        connection.disconnect().await
+    }
+
+    /// Follows a server that has just been started, for ever.
+    pub async fn follow(self: Rc<Watch>) {
+        while !matches!(self.ask().await, Ok(_) | Err(mysql_async::Error::Server(_))) {
+            if self.keeper.dir.join("data/sst_in_progress").exists() {
+                self.enter("is a Joiner, and gets a state transfer");
+            }
+            sleep(LOOK_EVERY).await;
+        }
+        self.phase.take();
+        self.keeper.end_in_order();
+        let (mut told, mut window) = (String::new(), (Instant::now(), None));
+        loop {
+            if self.lacks_accounts.get() {
+                let made =
+                    self.make_accounts().await.inspect_err(|error| eprintln!("plait: no users yet: {error}"));
+                self.lacks_accounts.set(made.is_err());
+            }
+            let health = self.look().await;
+            if window.0.elapsed() >= FLOW_WINDOW {
+                let paused =
+                    health.facts.get(PAUSED_NS).and_then(|ns| ns.parse().ok()).map(Duration::from_nanos);
+                let grown = paused.zip(window.1).map(|(now, before)| now.saturating_sub(before));
+                self.holds_writes
+                    .set(health.is_primary && grown.is_some_and(|it| it > window.0.elapsed() / 2));
+                window = (Instant::now(), paused);
+            }
+            if !health.facts.is_empty() && health.text != told {
+                self.keeper.tell("Galera", &format!("is {}", health.text));
+                told = health.text;
+            }
+            sleep(LOOK_EVERY).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_synced_member_of_the_primary_component_serves() {
+        let of = |component: &str, state: &str| {
+            let facts = FACTS.into_iter().zip([component, "2", state, "ON", "41"]);
+            health(facts.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(), false)
+        };
+        let synced = of("Primary", "Synced");
+        assert_eq!(
+            (synced.serves, &*synced.text, synced.position),
+            (true, "Synced, Primary with 2 of 3", Some(41))
+        );
+        assert!(!of("Primary", "Donor/Desynced").serves && !of("non-Primary", "Initialized").is_primary);
+    }
+}

@@ -1,0 +1,173 @@
+//! The health and the role of each node's real servers, as their keepers report them.
+
+use crate::{Service, plan};
+use plait_supervisor::cluster::{self, Cluster, service_word};
+use plait_supervisor::home::Place;
+use plait_supervisor::http;
+use plait_supervisor::ports::{Block, local};
+use plait_supervisor::slot::Slot;
+use plait_supervisor::supervise::talk::{NodeState, UnitView};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Longest wait for a keeper's answer, at a timing scale of 1.
+const ASK_MAX: Duration = Duration::from_millis(700);
+
+/// The state of one service on one node.
+#[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Health {
+    /// True if the node's copy is in step, and takes clients.
+    pub serves: bool,
+    /// True for a member of Galera's Primary component, and for the Redis that the Sentinels have chosen.
+    pub is_primary: bool,
+    /// True while Galera's flow control stops the writes of all nodes.
+    pub holds_writes: bool,
+    /// The state in a few words, as in `Synced, Primary with 3 of 3`.
+    pub text: String,
+    /// Galera's last committed seqno, or Redis's replication offset.
+    pub position: Option<u64>,
+    /// Further facts, by the program's own names.
+    pub facts: BTreeMap<String, String>,
+}
+
+impl Health {
+    /// The health of a server that does not serve, for this reason.
+    pub(crate) fn out(why: impl Into<String>) -> Health {
+        Health { text: why.into(), ..Health::default() }
+    }
+
+    pub async fn of(block: Block, service: Service, slot: Slot, patience: Duration) -> Health {
+        let answer = http::get(local(block.health(service, slot)), "/readyz", patience).await;
+        let health = answer.ok().and_then(|answer| serde_json::from_str(&answer.body).ok());
+        health.unwrap_or_else(|| Health::out("no answer"))
+    }
+}
+
+/// The state of one real service on all nodes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Report {
+    pub service: Service,
+    pub nodes: [Health; 3],
+}
+
+async fn of_node(place: &Place, block: Block, units: &[UnitView], service: Service, slot: Slot) -> Health {
+    let is_own = |unit: &&UnitView| unit.owner == Some(slot) && plan::service_of(unit.role) == Some(service);
+    let (running, out): (Vec<&UnitView>, Vec<&UnitView>) =
+        units.iter().filter(is_own).partition(|unit| unit.state == NodeState::Running);
+    if let (true, Some(unit)) = (running.is_empty(), out.first()) {
+        return Health::out(unit.state.word());
+    }
+    let health = Health::of(block, service, slot, ASK_MAX * cluster::timing_scale(place, slot)).await;
+    match out.first() {
+        None => health,
+        Some(unit) => {
+            Health { serves: false, text: format!("{} is {}", unit.name, unit.state.word()), ..health }
+        }
+    }
+}
+
+/// Asks the keepers of all real services. A unit that `units` shows as not running is described by that state.
+pub async fn reports(place: &Place, units: &[UnitView]) -> Vec<Report> {
+    let Ok(cluster) = Cluster::load(place) else { return Vec::new() };
+    let mut reports = Vec::new();
+    for service in cluster.real() {
+        let [n1, n2, n3] = Slot::ALL.map(|slot| of_node(place, cluster.block(), units, service, slot));
+        reports.push(Report { service, nodes: tokio::join!(n1, n2, n3).into() });
+    }
+    reports
+}
+
+impl Report {
+    fn names(&self, holds: impl Fn(&Health) -> bool) -> Vec<String> {
+        Slot::ALL.into_iter().filter(|slot| holds(&self.nodes[slot.at()])).map(|it| it.to_string()).collect()
+    }
+
+    /// True if a client can write.
+    pub fn is_available(&self) -> bool {
+        let takes_writes = |it: &Health| if self.service == Service::Sql { it.serves } else { it.is_primary };
+        self.nodes.iter().any(takes_writes) && !self.nodes.iter().any(|it| it.holds_writes)
+    }
+
+    /// True if all three copies serve.
+    pub fn is_whole(&self) -> bool {
+        self.is_available() && self.nodes.iter().all(|it| it.serves)
+    }
+
+    /// True if at least two copies serve, and each has reached the highest position of an earlier report.
+    pub fn has_caught_up_with(&self, earlier: &Report) -> bool {
+        let goal = earlier.nodes.iter().filter(|it| it.serves).filter_map(|it| it.position).max();
+        let serving = self.nodes.iter().filter(|it| it.serves);
+        goal.is_some() && serving.clone().count() >= 2 && serving.clone().all(|it| it.position >= goal)
+    }
+
+    /// One sentence on what clients of this service notice.
+    pub fn sentence(&self) -> String {
+        let (serving, primary) = (self.names(|it| it.serves), self.names(|it| it.is_primary));
+        let state = match (self.service, &serving[..], &primary[..]) {
+            _ if self.nodes.iter().any(|it| it.holds_writes) => {
+                "holds all writes back by flow control".to_owned()
+            }
+            (Service::Sql, [], []) => "has no Primary component, and refuses statements".to_owned(),
+            (Service::Sql, [], _) => "has no node that is Synced".to_owned(),
+            (Service::Cache, _, []) => "has no primary".to_owned(),
+            (Service::Cache, _, [primary, ..]) => {
+                let replicas = serving.iter().filter(|it| *it != primary).count() as u64;
+                format!(
+                    "has its primary on {primary}, with {}",
+                    plait_supervisor::text::counted(replicas, "replica")
+                )
+            }
+            (_, [_, _, _], _) => "serves on all three nodes".to_owned(),
+            _ => format!("serves on {}", serving.join(" and ")),
+        };
+        format!("{} {state}.", crate::program(self.service))
+    }
+
+    /// The promise of the real program, in the place of Plait's own.
+    pub fn promise(&self) -> &'static str {
+        match self.service {
+            Service::Sql => "Galera: a confirmed write stays; reads can be stale, and updates lost",
+            Service::Cache => "Redis: confirmed writes can be lost, and any key can be evicted",
+            Service::Files => "GlusterFS: see its manual",
+        }
+    }
+
+    pub fn json(&self) -> Value {
+        let nodes: BTreeMap<String, &Health> =
+            Slot::ALL.iter().map(Slot::to_string).zip(&self.nodes).collect();
+        json!({
+            "service": service_word(self.service), "program": crate::program(self.service),
+            "available": self.is_available(), "sentence": self.sentence(), "nodes": nodes,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn report(service: Service, nodes: [(bool, bool, u64); 3]) -> Report {
+        let health =
+            |(serves, is_primary, at)| Health { serves, is_primary, position: Some(at), ..Health::default() };
+        Report { service, nodes: nodes.map(health) }
+    }
+
+    #[test]
+    fn a_service_is_available_only_if_a_client_can_write() {
+        let (good, out) = ((true, true, 7), (false, false, 0));
+        let mut sql = report(Service::Sql, [good, out, good]);
+        assert_eq!((sql.is_available(), &*sql.sentence()), (true, "MariaDB Galera serves on n1 and n3."));
+        sql.nodes[0].holds_writes = true;
+        assert!(!sql.is_available() && sql.sentence().contains("flow control"));
+        assert!(report(Service::Sql, [out; 3]).sentence().contains("no Primary"));
+        assert!(!report(Service::Cache, [out, (true, false, 7), (true, false, 7)]).is_available());
+    }
+
+    #[test]
+    fn a_copy_that_is_behind_has_not_caught_up() {
+        let at = |a, b| report(Service::Cache, [(true, true, a), (true, false, b), (false, false, 0)]);
+        assert!(at(12, 10).has_caught_up_with(&at(10, 8)) && !at(12, 9).has_caught_up_with(&at(10, 8)));
+    }
+}

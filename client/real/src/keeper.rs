@@ -1,0 +1,217 @@
+//! The parts that all keepers share. A keeper is the process `plait keep UNIT`, the parent of one real server.
+//!
+//! It opens its ports on the machine's own network, and then enters the servers' namespace. It is killed and frozen
+//! together with its server, so clients notice those faults as they would without it.
+
+use crate::health::Health;
+use crate::plan::{self, NETWORK, UNITS};
+use crate::settings::Settings;
+use crate::{galera, network, redis, tools};
+use plait_supervisor::cluster::{self, Cluster};
+use plait_supervisor::events;
+use plait_supervisor::fail::{Fail, Res};
+use plait_supervisor::home::Place;
+use plait_supervisor::ports::Block;
+use plait_supervisor::process::Process;
+use plait_supervisor::slot::Slot;
+use plait_supervisor::supervise::Role;
+use rustix::process::Signal;
+use std::cell::Cell;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::rc::Rc;
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::process::{Child, Command};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::task::{LocalSet, spawn_local};
+use tokio::time::{sleep, timeout};
+
+/// A server sees itself as this user, and has no capabilities. Its files belong to the cluster's owner. As root, the rsync
+/// of a state transfer would change to a user who can't write them.
+const AS_NOBODY: [&str; 3] = ["--user", "--map-user=65534", "--map-group=65534"];
+/// Bounds on a request for the health.
+const REQUEST_BYTES_MAX: u64 = 8 << 10;
+const REQUEST_MAX: Duration = Duration::from_secs(5);
+const ACCEPT_AGAIN: Duration = Duration::from_millis(50);
+const BUFFER_BYTES: usize = 16 << 10;
+
+pub(crate) struct Keeper {
+    pub place: Place,
+    pub slot: Slot,
+    pub block: Block,
+    /// The server's directory. It may not exist yet.
+    pub dir: PathBuf,
+    pub settings: Settings,
+    /// The timing scale. It stretches the keeper's own deadlines, and none of the server's.
+    pub scale: u32,
+    /// The running server, and the signal that ends it.
+    server: Cell<Option<(u32, Signal)>>,
+}
+
+fn unfit(what: &str) -> impl Fn(std::io::Error) -> Fail {
+    move |error| Fail::unfit(what, error.to_string())
+}
+
+fn block_on(work: impl Future<Output = Res<()>>) -> Res<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    LocalSet::new().block_on(&runtime.map_err(unfit("can't start a keeper"))?, work)
+}
+
+/// Runs the unit with this name until its server ends, or until SIGTERM. The caller must have only one thread.
+pub fn run(place: Place, unit: &str) -> Res<()> {
+    let term = || signal(SignalKind::terminate()).map_err(unfit("can't listen for signals"));
+    if unit == NETWORK {
+        return block_on(async { network::hold(&place, term()?).await });
+    }
+    let unknown =
+        || Fail::usage(format!("there is no real server '{unit}'"), "`plait up --real` starts them");
+    let (node, word) = unit.split_once('/').ok_or_else(unknown)?;
+    let (role, ..) = UNITS.into_iter().find(|(.., own)| *own == word).ok_or_else(unknown)?;
+    let (slot, block) = (node.parse()?, Cluster::load(&place)?.block());
+    let bind = |address| {
+        let listener = std::net::TcpListener::bind(address)?;
+        listener.set_nonblocking(true).map(|()| listener)
+    };
+    let ports: Result<Vec<_>, _> = plan::listens(block, role, slot).into_iter().map(bind).collect();
+    let (ports, holder) = (ports.map_err(unfit("can't listen"))?, network::enter(&place)?);
+    let keeper = Rc::new(Keeper {
+        dir: crate::data::dir(&place, slot).join(word),
+        settings: Settings::load(&place, slot)?,
+        scale: cluster::timing_scale(&place, slot),
+        server: Cell::new(None),
+        place,
+        slot,
+        block,
+    });
+    block_on(async {
+        let ports: Result<Vec<_>, _> = ports.into_iter().map(TcpListener::from_std).collect();
+        let (ports, own, mut term) = (ports.map_err(unfit("can't listen"))?, keeper.clone(), term()?);
+        let mut work = std::pin::pin!(async {
+            match role {
+                Role::Galera => galera::keep(own, ports).await,
+                Role::Redis => redis::keep_server(own, ports).await,
+                Role::Sentinel => redis::keep_sentinel(own, ports).await,
+                _ => redis::door::keep(own, ports).await,
+            }
+        });
+        // Without its holder the namespace gets no rules. The supervisor starts all units again, in a new one.
+        tokio::select! {
+            biased;
+            _ = term.recv() => {}
+            () = holder.ended() => {}
+            ended = &mut work => return ended,
+        }
+        if let Some((pid, signal)) = keeper.server.get() {
+            Process::now(pid).inspect(|server| _ = server.signal(signal));
+            // The server's end is the expected one now.
+            let _ = work.await;
+        }
+        Ok(())
+    })
+}
+
+impl Keeper {
+    /// A command that runs a program in the server's directory.
+    pub fn command(&self, program: &str) -> Res<Command> {
+        let mut command = Command::new(tools::find("unshare")?);
+        command.args(AS_NOBODY).arg(tools::find(program)?).current_dir(&self.dir);
+        command.env("HOME", &self.dir).stdin(Stdio::null()).kill_on_drop(true);
+        Ok(command)
+    }
+
+    /// Starts the server. When the keeper is told to stop, the server gets `ends_by`.
+    pub fn spawn(&self, command: &mut Command, ends_by: Signal) -> Res<Child> {
+        let child = command.spawn().map_err(unfit("can't start the server"))?;
+        self.server.set(child.id().map(|pid| (pid, ends_by)));
+        Ok(child)
+    }
+
+    /// Lets the running server get SIGTERM when the keeper is told to stop.
+    pub fn end_in_order(&self) {
+        self.server.set(self.server.get().map(|(pid, _)| (pid, Signal::TERM)));
+    }
+
+    /// Waits for the server's end, which is a failure unless the keeper was told to stop.
+    pub async fn outlive(&self, mut child: Child) -> Res<()> {
+        let status = child.wait().await.map_err(unfit("can't wait for the server"))?;
+        self.server.set(None);
+        Err(Fail::state("the server has ended", format!("{status}; the lines above say why")))
+    }
+
+    /// Records an event. `text` is the rest of a sentence that begins with the server's name.
+    pub fn tell(&self, server: &str, text: &str) {
+        let facts = vec![("server", server.to_owned()), ("text", text.to_owned())];
+        if let Err(error) = events::write(&self.place, "server_changed", &self.slot.to_string(), facts) {
+            eprintln!("an event was not written: {error}");
+        }
+    }
+}
+
+/// The text of a file. It is empty if the file can't be read.
+pub(crate) fn text_of(path: &Path) -> String {
+    std::fs::read_to_string(path).unwrap_or_default()
+}
+
+/// Serves each connection of a port in a task of its own.
+pub(crate) fn accept<F: Future<Output = ()> + 'static>(
+    port: TcpListener,
+    serve: impl Fn(TcpStream) -> F + 'static,
+) {
+    spawn_local(async move {
+        loop {
+            match port.accept().await {
+                Ok((client, _)) => drop(spawn_local(serve(client))),
+                Err(_) => sleep(ACCEPT_AGAIN).await,
+            }
+        }
+    });
+}
+
+/// Copies bytes in both directions, until both sides have closed or one has failed.
+pub(crate) async fn carry(mut client: TcpStream, mut server: TcpStream) {
+    let _ = (client.set_nodelay(true), server.set_nodelay(true));
+    let _ =
+        tokio::io::copy_bidirectional_with_sizes(&mut client, &mut server, BUFFER_BYTES, BUFFER_BYTES).await;
+}
+
+/// Carries the clients of these ports to an address in the namespace.
+pub(crate) fn pass_on(ports: Vec<TcpListener>, to: SocketAddr) {
+    for port in ports {
+        accept(port, move |client| async move {
+            if let Ok(server) = TcpStream::connect(to).await {
+                carry(client, server).await;
+            }
+        });
+    }
+}
+
+/// Answers `GET /readyz` and `GET /primaryz` with the health as JSON. The status is 200 if the server serves, or is the
+/// primary, and otherwise 503.
+pub(crate) fn report<F: Future<Output = Health> + 'static>(
+    port: TcpListener,
+    look: impl Fn() -> F + 'static,
+) {
+    accept(port, move |mut client| {
+        let health = look();
+        async move {
+            let request = async {
+                let mut lines = BufReader::new((&mut client).take(REQUEST_BYTES_MAX)).lines();
+                let first = lines.next_line().await.ok()??;
+                while !lines.next_line().await.ok()??.is_empty() {}
+                Some(first)
+            };
+            let Ok(Some(request)) = timeout(REQUEST_MAX, request).await else { return };
+            let health = health.await;
+            let is_good =
+                if request.starts_with("GET /primaryz") { health.is_primary } else { health.serves };
+            let status = if is_good { "200 OK" } else { "503 Service Unavailable" };
+            let body = serde_json::to_string(&health).expect("a report is JSON");
+            let head =
+                format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\nconnection: close\r\n\r\n", body.len());
+            let _ = client.write_all((head + &body).as_bytes()).await;
+        }
+    });
+}

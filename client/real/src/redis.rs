@@ -1,0 +1,118 @@
+//! The keepers of one Redis server and of its Sentinel.
+
+mod config;
+pub(crate) mod door;
+
+use crate::choice::users_file;
+use crate::keeper::{self, Keeper, text_of};
+use crate::network::{address, slot_at};
+use config::{Chosen, Node, sentinel_id};
+use plait_proto::doors::{REPLICA, SENTINEL};
+use plait_supervisor::fail::Res;
+use plait_supervisor::home;
+use plait_supervisor::slot::Slot;
+use rustix::process::Signal;
+use std::process::Stdio;
+use std::rc::Rc;
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::net::TcpListener;
+
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+fn node(keeper: &Keeper) -> Node<'_> {
+    Node {
+        slot: keeper.slot,
+        block: keeper.block,
+        settings: &keeper.settings,
+        chosen: Chosen::now(&keeper.place),
+    }
+}
+
+pub(crate) async fn keep_server(keeper: Rc<Keeper>, ports: Vec<TcpListener>) -> Res<()> {
+    let Keeper { place, slot, dir, .. } = &*keeper;
+    keeper::pass_on(ports, address(*slot, keeper.block.port(&REPLICA, *slot)));
+    // A primary that has lost its disk would empty its replicas. It stays away until the Sentinels have replaced it.
+    let has_data = |other: Slot| {
+        ["redis/dump.rdb", "redis/appendonlydir"]
+            .iter()
+            .any(|name| crate::data::dir(place, other).join(name).exists())
+    };
+    while !dir.exists() && slot.others().any(has_data) && Chosen::now(place).primary == *slot {
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+    home::make_dir(dir)?;
+    let node = node(&keeper);
+    home::replace(&dir.join("redis.conf"), &node.server(&users_file(place, "redis.conf")?))?;
+    let child = keeper.spawn(keeper.command("redis-server")?.arg("redis.conf"), Signal::TERM)?;
+    match node.chosen.primary {
+        primary if primary == *slot => {
+            keeper.tell("Redis", "starts as the primary, with the data that it has saved")
+        }
+        primary => keeper.tell("Redis", &format!("starts as a replica of {primary}")),
+    }
+    keeper.outlive(child).await
+}
+
+pub(crate) async fn keep_sentinel(keeper: Rc<Keeper>, ports: Vec<TcpListener>) -> Res<()> {
+    let (Keeper { place, slot, dir, .. }, path) = (&*keeper, keeper.dir.join("sentinel.conf"));
+    keeper::pass_on(ports, address(*slot, keeper.block.port(&SENTINEL, *slot)));
+    home::make_dir(dir)?;
+    home::replace(&path, &node(&keeper).sentinel(&users_file(place, "sentinel.conf")?, &text_of(&path)))?;
+    let mut command = keeper.command("redis-server")?;
+    command.args(["sentinel.conf", "--sentinel"]).stdout(Stdio::piped());
+    let mut child = keeper.spawn(&mut command, Signal::TERM)?;
+    let mut log = BufReader::new(child.stdout.take().expect("it is piped")).split(b'\n');
+    while let Ok(Some(line)) = log.next_segment().await {
+        let line = String::from_utf8_lossy(&line);
+        eprintln!("{line}");
+        news(&line).inspect(|text| keeper.tell("Sentinel", text));
+    }
+    keeper.outlive(child).await
+}
+
+/// Translates a line of a Sentinel's log that tells of a failover.
+fn news(line: &str) -> Option<String> {
+    let words: Vec<&str> = line.split_once(" # ").or_else(|| line.split_once(" * "))?.1.split(' ').collect();
+    Some(match words[..] {
+        ["+sdown", "master", _, ip, ..] => format!("suspects that the primary {} is down", slot_at(ip)?),
+        ["-sdown", "master", _, ip, ..] => format!("hears the primary {} again", slot_at(ip)?),
+        ["+odown", "master", _, ip, _, _, votes] => {
+            format!("counts {} Sentinels that miss the primary {}", votes.split('/').next()?, slot_at(ip)?)
+        }
+        ["+vote-for-leader", id, epoch] => {
+            let leader = Slot::ALL.into_iter().find(|slot| sentinel_id(*slot) == id)?;
+            format!("votes for {leader} to lead the failover (epoch {epoch})")
+        }
+        ["+elected-leader", ..] => "has won the vote, and leads the failover".to_owned(),
+        ["+switch-master", _, _, _, ip, _] => format!("takes {} as the new primary", slot_at(ip)?),
+        ["+convert-to-slave", _, _, ip, ..] => {
+            format!("makes {} a replica; the writes that only it has are lost", slot_at(ip)?)
+        }
+        [word, ..] => {
+            format!("gives up a failover: {}", word.strip_prefix("-failover-abort-")?.replace('-', " "))
+        }
+        [] => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sentinels_log_becomes_sentences() {
+        let of = |text: &str| news(&format!("71:X 02 Jan 2026 10:00:00.123 # {text}"));
+        let vote = format!("+vote-for-leader {} 4", sentinel_id(Slot::ALL[2]));
+        assert_eq!(of(&vote).as_deref(), Some("votes for n3 to lead the failover (epoch 4)"));
+        assert_eq!(
+            of("+odown master mymaster 127.0.1.1 13361 #quorum 2/2").as_deref(),
+            Some("counts 2 Sentinels that miss the primary n1")
+        );
+        assert_eq!(
+            of("+switch-master mymaster 127.0.1.1 13361 127.0.1.2 13362").as_deref(),
+            Some("takes n2 as the new primary")
+        );
+        assert_eq!(of("+sdown slave 127.0.1.2:13362 127.0.1.2 13362 @ mymaster 127.0.1.1 13361"), None);
+    }
+}

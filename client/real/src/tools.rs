@@ -1,0 +1,104 @@
+//! Finds the real programs, and checks that this machine can run them.
+
+use crate::Service;
+use plait_supervisor::fail::{Fail, Res};
+use plait_supervisor::home::Place;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+pub const PROVIDER: &str = "libgalera_smm.so";
+/// Each program with Debian's package, and with the service that needs it. `None`: every service does.
+const NEEDED: [(&str, &str, Option<Service>); 10] = [
+    ("unshare", "util-linux", None),
+    ("ip", "iproute2", None),
+    ("nft", "nftables", None),
+    ("mariadbd", "mariadb-server", Some(Service::Sql)),
+    ("mariadb-install-db", "mariadb-server", Some(Service::Sql)),
+    (PROVIDER, "galera-4", Some(Service::Sql)),
+    // Galera's script for a state transfer calls these three.
+    ("rsync", "rsync", Some(Service::Sql)),
+    ("ss", "iproute2", Some(Service::Sql)),
+    ("ps", "procps", Some(Service::Sql)),
+    ("redis-server", "redis-server", Some(Service::Cache)),
+];
+
+/// The directories of PATH, each with the `sbin` beside it, which an ordinary user's PATH lacks.
+pub fn directories() -> Vec<PathBuf> {
+    let (path, mut all) = (std::env::var_os("PATH").unwrap_or_default(), Vec::new());
+    for dir in std::env::split_paths(&path).filter(|dir| dir.is_absolute()) {
+        let sbin = dir.ends_with("bin").then(|| dir.with_file_name("sbin"));
+        for dir in [Some(dir), sbin].into_iter().flatten() {
+            if !all.contains(&dir) {
+                all.push(dir);
+            }
+        }
+    }
+    all
+}
+
+fn look(name: &str) -> Option<PathBuf> {
+    if name == PROVIDER {
+        let server = look("mariadbd")?;
+        let dirs = ["lib/galera", "lib", "lib64/galera-4", "lib64/galera", "lib64"];
+        let tops = [server.ancestors().nth(2)?, Path::new("/usr")];
+        return tops.iter().flat_map(|top| dirs.map(|dir| top.join(dir).join(name))).find(|it| it.is_file());
+    }
+    let is_program = |path: &PathBuf| {
+        path.metadata().is_ok_and(|meta| meta.is_file() && meta.permissions().mode() & 0o111 != 0)
+    };
+    directories().into_iter().map(|dir| dir.join(name)).find(is_program)
+}
+
+pub fn find(name: &str) -> Res<PathBuf> {
+    look(name).ok_or_else(|| {
+        Fail::unfit(format!("the program {name} is missing"), "it is not on PATH").next("install it")
+    })
+}
+
+/// True if Galera's scripts can take this path. They pass it through a shell without quoting it.
+fn is_plain(path: &Path) -> bool {
+    path.to_str().is_some_and(|path| path.chars().all(|c| c.is_ascii_alphanumeric() || "/._-+".contains(c)))
+}
+
+/// Names all programs that are missing. Then tries a network namespace and its firewall.
+pub fn check(place: &Place, real: &[Service]) -> Res<()> {
+    let needed = NEEDED.into_iter().filter(|(.., service)| service.is_none_or(|it| real.contains(&it)));
+    let (names, mut packages): (Vec<&str>, Vec<&str>) =
+        needed.filter(|(name, ..)| look(name).is_none()).map(|(name, package, _)| (name, package)).unzip();
+    packages.sort_unstable();
+    packages.dedup();
+    if !names.is_empty() {
+        let what = format!("{} can't run on this machine", crate::programs(real));
+        return Err(Fail::unfit(what, format!("these programs are missing: {}", names.join(", ")))
+            .next(format!("on Debian or Ubuntu: sudo apt install {}", packages.join(" "))));
+    }
+    if real.contains(&Service::Sql) && !is_plain(&place.dir()) {
+        let why = "its scripts take only paths of ASCII letters, digits and the signs / . _ - +";
+        return Err(Fail::unfit(format!("Galera can't keep its data in {}", place.dir().display()), why)
+            .next("choose another directory: --data-dir DIR"));
+    }
+    let mut trial = Command::new(find("unshare")?);
+    trial.args(crate::network::UNSHARE).arg(find("nft")?).arg("add table ip plait").stdin(Stdio::null());
+    let why = match trial.output() {
+        Ok(output) if output.status.success() => return Ok(()),
+        Ok(output) => String::from_utf8_lossy(&output.stderr).trim().to_owned(),
+        Err(error) => error.to_string(),
+    };
+    Err(Fail::unfit("the real servers can't have a network namespace with nftables", why)
+        .next("allow user namespaces; on Ubuntu: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0")
+        .next("in a container, allow the system call `unshare`"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_that_a_shell_would_change_is_not_plain() {
+        assert!(is_plain(Path::new("/srv/a.b/.local/state/plait/shop-1")));
+        for path in ["/a b", "/it's", "/a\"b", "/$HOME", "/a#b", "/a;b", "/a\nb"] {
+            assert!(!is_plain(Path::new(path)), "{path}");
+        }
+    }
+}

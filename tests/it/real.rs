@@ -1,0 +1,174 @@
+//! The real MariaDB Galera and Redis in the place of Plait's services.
+
+use plait_client::home::Place;
+use plait_client::real::{Service, transfer};
+use plait_client::slot::Slot;
+use plait_tests::cluster::{Cluster, Process, Ran, run};
+use plait_tests::{need, wait};
+use serde_json::Value;
+use std::time::Duration;
+
+const LIMIT: Duration = Duration::from_secs(600);
+const WAIT_MAX: Duration = Duration::from_secs(120);
+
+#[test]
+fn what_cannot_be_real_is_refused_before_anything_starts() {
+    let cluster = Cluster::new("real-refused");
+    let refused = |words: &[&str], code, text: &str| {
+        let ran = cluster.plait(&[&["up"], words].concat()).refused(code);
+        assert!(ran.err.contains(text) && !cluster.dir().exists(), "{words:?}: {}", ran.err);
+    };
+    refused(&["--real", "redis"], 2, "no service 'redis'");
+    refused(&["--real", "sql", "--nodes", "1"], 2, "three nodes");
+    refused(&["--real", "sql", "--set", "galera_compat=on"], 2, "galera_compat");
+    refused(&["--real", "sql", "--my-cnf", "absent.cnf"], 2, "absent.cnf");
+    refused(&["--real", "sql", "--redis-conf", "/dev/null"], 2, "does not run Redis");
+    let ran = run(cluster.command(&["up", "--real", "sql,cache"]).env("PATH", ""), LIMIT).refused(5);
+    assert!(
+        ["mariadbd", "redis-server", "galera-4"].iter().all(|name| ran.err.contains(name)),
+        "{}",
+        ran.err
+    );
+}
+
+fn plait(cluster: &Cluster, words: &[&str]) -> Ran {
+    run(&mut cluster.command(words), LIMIT)
+}
+
+fn value(cluster: &Cluster, node: &str, query: &str) -> Value {
+    plait(cluster, &["sql", node, "-e", query, "--json"]).ok().json()["results"][0]["rows"][0][0].clone()
+}
+
+fn cache(cluster: &Cluster, words: &[&str]) -> String {
+    // `plait cache` passes all later words on, so the cluster is named by a variable.
+    let mut command = std::process::Command::new(plait_tests::cluster::binary("plait"));
+    command.arg("cache").args(words).env("PLAIT_HOME", &cluster.home).env("PLAIT_NAME", "t");
+    run(&mut command, LIMIT).ok().out.trim().to_owned()
+}
+
+/// Waits until the report on one service, 0 for SQL and 1 for the cache, has this text for a node.
+fn shows(cluster: &Cluster, service: usize, node: &str, text: &str) {
+    wait::until(&format!("{node} is {text}"), WAIT_MAX, || {
+        let seen = cluster.status()["real"][service]["nodes"][node]["text"].to_string();
+        if seen.contains(text) { Ok(()) } else { Err(seen) }
+    });
+}
+
+/// Runs `plait down`, and checks that no process is left in the servers' namespace. Without one, the namespace is gone.
+fn down(cluster: &Cluster, before: impl FnOnce()) {
+    let units = cluster.status()["units"].as_array().cloned().expect("a list");
+    let holder = &units.iter().find(|unit| unit["role"] == "server-network").expect("a holder")["pid"];
+    let namespace = |pid: &str| std::fs::read_link(format!("/proc/{pid}/ns/net")).ok();
+    let own = namespace(&holder.to_string());
+    let inside = || -> Vec<Process> {
+        let pids = std::fs::read_dir("/proc")
+            .expect("Linux")
+            .flatten()
+            .filter_map(|it| it.file_name().into_string().ok());
+        pids.filter(|pid| namespace(pid) == own).filter_map(|pid| Process::of(pid.parse().ok()?)).collect()
+    };
+    let servers = inside();
+    assert!(own != namespace("self") && servers.len() >= 22, "13 units and 9 servers: {servers:?}");
+    cluster.note();
+    before();
+    plait(cluster, &["down"]).ok();
+    cluster.nothing_runs();
+    assert!(!servers.iter().any(|process| process.alive()), "{servers:?}");
+}
+
+/// Starts a cluster with both real services, and the site if its programs are there. `None` if the servers' are not.
+fn start(test: &str, options: &[&str]) -> Option<Cluster> {
+    let cluster = Cluster::new(test);
+    let base = cluster.base.to_string();
+    let ran = plait(&cluster, &[&["up", "--real", "sql,cache", "--port-base", &base], options].concat());
+    let lacks =
+        ["programs are missing", "can't have a network namespace"].iter().any(|it| ran.err.contains(it));
+    need::met("real", !lacks, &format!("can't run here: {}", ran.err)).then(|| ran.ok()).map(|_| cluster)
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn the_shop_sells_on_galera_and_redis_through_a_kill_a_cut_and_a_rejoin() {
+        let Some(cluster) = start("real-shop", &[]) else { return };
+        assert!(value(&cluster, "n2", "SELECT @@wsrep_provider").to_string().contains("galera"));
+        let drill = if need::site() {
+            plait(&cluster, &["site", "up", "--real", "sql,cache"]).ok();
+            plait(&cluster, &["site", "drill", "n1", "--fault", "kill,cut", "--json"])
+        } else {
+            plait(&cluster, &["drill", "kill", "cut", "--json"])
+        };
+        assert_eq!(drill.ok().json()["valid"], true);
+        plait(&cluster, &["wait", "--for", "ready", "--timeout", "120s"]).ok();
+        let events = plait(&cluster, &["events", "-n", "5000"]).ok().out;
+        assert!(events.contains("non-Primary with 1 of 3") && events.contains("votes for"), "{events}");
+        down(&cluster, || cluster.supervisor().signal(libc::SIGKILL));
+    }
+
+    #[test]
+    fn the_data_of_real_servers_outlives_a_lost_disk_and_a_crash_of_all() {
+        let own = std::env::temp_dir().join(format!("plait-real-{}.cnf", std::process::id()));
+        std::fs::write(&own, "max_connections = 77\nbind_address = 0.0.0.0\n").expect("a temporary file");
+        let cluster = start("real-data", &["--my-cnf", own.to_str().expect("UTF-8")]);
+        std::fs::remove_file(own).expect("it is ours");
+        let Some(cluster) = cluster else { return };
+        let sql = |node: &str, text: &str| drop(plait(&cluster, &["sql", node, "-e", text]).ok());
+        assert_eq!(
+            value(&cluster, "n3", "SELECT CONCAT(@@max_connections, ' ', @@bind_address)"),
+            "77 127.0.1.3"
+        );
+        sql("n2", "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY); INSERT INTO t VALUES (), ()");
+        assert_eq!(value(&cluster, "n2", "SELECT GROUP_CONCAT(id) FROM t"), "2,5");
+        cache(&cluster, &["SET", "cart", "full"]);
+        plait(&cluster, &["wait", "--for", "equal"]).ok();
+        for words in [&["power-off", "n1"][..], &["slow", "n1-n2", "--delay", "9ms"], &["clock", "n1", "+1h"]]
+        {
+            assert!(plait(&cluster, words).refused(6).err.contains("MariaDB Galera and Redis"), "{words:?}");
+        }
+        assert!(plait(&cluster, &["up", "--real", "sql"]).refused(6).err.contains("--into NAME --real sql"));
+
+        // The primary of Redis loses its disk, and must not empty its replicas.
+        for words in [["kill", "n1"], ["wipe", "n1"], ["start", "n1"]] {
+            plait(&cluster, &words).ok();
+        }
+        shows(&cluster, 1, "n1", "replica of");
+        assert_eq!(
+            (value(&cluster, "n1", "SELECT COUNT(*) FROM t"), &*cache(&cluster, &["n1", "GET", "cart"])),
+            (2.into(), "\"full\"")
+        );
+        let (place, [script, rdb]) = (
+            Place::new(cluster.home.clone(), "t").expect("a name"),
+            ["a.sql", "a.rdb"].map(|it| cluster.home.join(it)),
+        );
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+        for (service, file) in [(Service::Sql, &script), (Service::Cache, &rdb)] {
+            runtime.block_on(transfer::dump(&place, service, Slot::ALL[0], file)).expect("a dump");
+        }
+
+        // Only n2 and n3 have the last row, so n1 must not begin the cluster.
+        plait(&cluster, &["stop", "n1/galera"]).ok();
+        sql("n3", "INSERT INTO t VALUES ()");
+        cache(&cluster, &["SET", "cart", "paid"]);
+        plait(&cluster, &["kill", "n2/galera"]).ok();
+        plait(&cluster, &["kill", "n3/galera"]).ok();
+        plait(&cluster, &["start", "n1/galera"]).ok();
+        shows(&cluster, 0, "n1", "waits for n2 and n3");
+        assert_eq!(cluster.status()["available"], false);
+        down(&cluster, || ());
+        plait(&cluster, &["up"]).ok();
+        assert_eq!(
+            (value(&cluster, "n1", "SELECT COUNT(*) FROM t"), &*cache(&cluster, &["GET", "cart"])),
+            (3.into(), "\"paid\"")
+        );
+
+        runtime.block_on(transfer::load_sql(&place, Slot::ALL[1], &script)).expect("a load");
+        down(&cluster, || ());
+        transfer::load_cache(&place, &rdb).expect("a load");
+        plait(&cluster, &["up"]).ok();
+        assert_eq!(
+            (value(&cluster, "n1", "SELECT COUNT(*) FROM t"), &*cache(&cluster, &["GET", "cart"])),
+            (2.into(), "\"full\"")
+        );
+    }
+}
