@@ -39,7 +39,7 @@ const send = (url, headers = {}, body = undefined) => new Promise((done, fail) =
 test("data and actions need the token, this host and this origin", async () => {
   const kill = JSON.stringify({ button: "kill n1" });
   const bare = (name) => cluster.route(name).split("?")[0];
-  for (const name of ["stream", "past", "recording", "site", "lab", "lab-export"]) assert.equal((await send(bare(name)))[0], 401, name);
+  for (const name of ["stream", "past", "recording", "site", "risks", "lab", "lab-export"]) assert.equal((await send(bare(name)))[0], 401, name);
   for (const name of ["press", "sql", "write", "lab", "stay"]) assert.equal((await send(`${bare(name)}?token=0`, {}, kill))[0], 401, name);
   assert.equal((await send(cluster.route("press"), { origin: "http://example.org" }, kill))[0], 403);
   assert.equal((await send(cluster.route("press"), { host: `example.org:${cluster.base}` }, kill))[0], 403);
@@ -56,6 +56,18 @@ test("data and actions need the token, this host and this origin", async () => {
   await stranger.goto(cluster.address.split("?")[0]);
   await shows("#sentence", "lacks the right token", stranger);
   await stranger.close();
+});
+
+test("the card of risks lists a table whose name stays text, and follows the schema", async () => {
+  await cluster.json("sql", "-e", `CREATE TABLE \`${MARKUP}\` (a INT)`);
+  await page.getByText("What would hurt on Galera").click();
+  await shows("#risks li", MARKUP);
+  await page.getByText("See it on the real server").click();
+  await assertReadable(page, "risks");
+  assert.equal(await page.locator("script, img").count(), 2);
+  await cluster.json("sql", "-e", `DROP TABLE \`${MARKUP}\``);
+  await shows("#risks-sentence", "No risk");
+  await page.getByText("What would hurt on Galera").click();
 });
 
 test("a click kills the leader, the page shows the new one, and the slider goes back to the old one", async () => {

@@ -29,6 +29,7 @@ pub mod node_events;
 pub mod power;
 pub mod probe;
 pub mod project;
+pub mod risks;
 pub mod rotate;
 pub mod shop;
 pub mod site;

@@ -9,6 +9,7 @@ import { showLog } from "./ribbons.js";
 import { showTimeline } from "./timeline.js";
 import { showStories } from "./stories.js";
 import { showLoad } from "./load.js";
+import { followRisks } from "./risks.js";
 import { loadLabs } from "./labs.js";
 
 const PLAY_EVERY_MS = 100;
@@ -116,4 +117,5 @@ if (recording) {
 } else {
   byId("save").setAttribute("href", address("recording"));
   byId("save").hidden = false;
+  followRisks();
 }

@@ -6,7 +6,8 @@ interface Service { works: boolean; text: string }
 
 interface NodeState {
   name: string; process: string; word: string; leads: boolean; term: number | null; serves: boolean;
-  cut_off: boolean; front: boolean; clock: string | null; database: Service; cache: Service; files: Service;
+  cut_off: boolean; front: boolean; clock: string | null; disk?: string | null;
+  database: Service; cache: Service; files: Service;
 }
 
 interface Link { from: string; to: string; rate: number; fault: string; cut: boolean; up: boolean }
@@ -101,3 +102,10 @@ interface Site {
   at: number; url: string; application: string; serves: boolean; whole: boolean; sentence: string;
   units: SiteUnit[]; mend: string; figures: SiteFigures;
 }
+
+interface Risk {
+  rule: string; title: string; table: string | null; statement: string | null; detail: string;
+  consequence: string; remedy: string; show: string[];
+}
+
+interface RiskReport { verdict: string; sentence: string; risks: Risk[]; gaps: string[]; notes: string[] }

@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 
 const MARKUP: &str = include_str!("../page/index.html");
 const STYLE: &str = include_str!("../page/style.css");
-const SCRIPTS: [&str; 14] = [
+const SCRIPTS: [&str; 15] = [
     include_str!("../page/dom.js"),
     include_str!("../page/source.js"),
     include_str!("../page/commands.js"),
@@ -25,6 +25,7 @@ const SCRIPTS: [&str; 14] = [
     include_str!("../page/stories.js"),
     include_str!("../page/load.js"),
     include_str!("../page/sql.js"),
+    include_str!("../page/risks.js"),
     include_str!("../page/labs.js"),
     include_str!("../page/main.js"),
 ];

@@ -37,6 +37,7 @@ pub fn all(console: Arc<Console>) -> Router {
         .route("/api/recording", get(recording))
         .route("/api/site", get(site))
         .route("/api/environments", get(environments))
+        .route("/api/risks", get(risks))
         .route("/api/press", post(press))
         .route("/api/sql", post(sql))
         .route("/api/write", post(write))
@@ -144,6 +145,10 @@ async fn environments(State(console): Shared) -> Response {
     let views = project.views().await;
     let settings: Vec<_> = views.iter().map(|view| view.tier.settings()).collect();
     answer(Ok(json!({ "name": project.name, "own": own, "environments": views, "settings": settings })))
+}
+
+async fn risks(State(console): Shared) -> Response {
+    answer(plait_control::ops::risks::of_cluster(&console.watch.ctx, &[]).await.map(|report| json!(report)))
 }
 
 async fn press(State(console): Shared, body: Bytes) -> Response {

@@ -28,6 +28,14 @@ pub struct LinkRule {
     pub rate: u64,
 }
 
+/// Faults of a node's disk. The default is none.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct DiskRule {
+    pub full: bool,
+    /// Time that is added to each sync, in milliseconds.
+    pub sync_ms: u32,
+}
+
 impl Admin {
     /// Connects to the node. The deadline also applies to each later call.
     pub async fn connect(socket: &Path, deadline: Duration) -> Result<Admin, String> {
@@ -75,6 +83,23 @@ impl Admin {
             .map_err(|e| format!("{}: its statements are not JSON: {e}", self.socket.display()))
     }
 
+    /// What the node's SQL clients have done that would hurt on Galera, as one JSON object. With `reset`, the node first
+    /// forgets their statements. `None`: the node is of a release that notes no risks.
+    pub async fn risks(&self, reset: bool) -> Result<Option<String>, String> {
+        let (mut client, request) = (self.client.clone(), wire::StatusRequest {});
+        let asked = async {
+            let reply = match reset {
+                true => client.reset_sightings(request).await,
+                false => client.collected_risks(request).await,
+            };
+            match reply {
+                Err(status) if status.code() == tonic::Code::Unimplemented => Ok(tonic::Response::new(None)),
+                reply => Ok(reply?.map(|reply| Some(reply.json))),
+            }
+        };
+        self.call(asked).await
+    }
+
     pub async fn set_link(&self, to_slot: u8, rule: LinkRule) -> Result<(), String> {
         let LinkRule { cut, delay_ms, jitter_ms, loss_per_mille, rate } = rule;
         let rule = wire::LinkRule { to_slot: to_slot.into(), cut, delay_ms, jitter_ms, loss_per_mille, rate };
@@ -84,6 +109,17 @@ impl Admin {
     /// Sets the offset of the node's wall clock from the correct time, in milliseconds.
     pub async fn set_clock(&self, wall_ms: i64) -> Result<(), String> {
         self.call(self.client.clone().set_clock(wire::ClockShift { wall_ms })).await.map(drop)
+    }
+
+    /// Makes the node's disk answer as a full or a slow one. Returns false if the node's release has no such faults.
+    pub async fn set_disk(&self, DiskRule { full, sync_ms }: DiskRule) -> Result<bool, String> {
+        let call = async {
+            match self.client.clone().set_disk(wire::DiskRule { full, sync_ms }).await {
+                Err(status) if status.code() == tonic::Code::Unimplemented => Ok(tonic::Response::new(false)),
+                other => other.map(|done| done.map(|_| true)),
+            }
+        };
+        self.call(call).await
     }
 
     /// Reports that another node's process, identified by `boot_epoch`, has ended. Only the parent of that

@@ -18,7 +18,9 @@ pub mod lexer;
 pub mod map;
 pub mod outcome;
 pub mod reach;
+pub mod risk;
 pub mod room;
+pub mod shape;
 pub mod time;
 pub mod zoo;
 

@@ -12,6 +12,7 @@
 
 mod control;
 mod facts;
+mod risk_file;
 mod shortcut;
 mod threads;
 mod withhold;
@@ -97,6 +98,8 @@ pub struct Drive {
     trail: Trail,
     turned_away: TurnedAway,
     withholding: withhold::Withholding,
+    /// `None` on a simulated node.
+    risk_file: Option<risk_file::RiskFile>,
     ready: Ready,
     news: Vec<Input>,
     out: Vec<Output>,
@@ -126,6 +129,7 @@ impl Drive {
             trail: Trail::default(),
             turned_away: TurnedAway::default(),
             withholding: withhold::Withholding::default(),
+            risk_file: None,
             ready: Ready::default(),
             news: Vec::new(),
             out: Vec::new(),
@@ -165,6 +169,7 @@ impl Drive {
         };
         let mut drive = seat.take();
         if !matches!(exit, Exit::Bug(_) | Exit::BadEntry { .. }) {
+            drive.close_risk_file();
             drive.parts.files.close();
             drive.parts.checkpoints.close();
             drive.parts.contents.close();
@@ -263,6 +268,7 @@ impl Drive {
         let mut out = std::mem::take(&mut self.out);
         let flushed = self.parts.clock.now();
         self.parts.replica.flush(flushed, &mut out);
+        self.save_risks(flushed.mono);
         self.trail.mark(flushed.mono, self.parts.replica.positions());
         let mut exit = None;
         for output in out.drain(..) {

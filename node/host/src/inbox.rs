@@ -83,6 +83,11 @@ pub enum Control {
         max: usize,
         to: oneshot::Sender<String>,
     },
+    /// Asks for the risks that the node has noted, as JSON. With `reset`, it first forgets those of statements.
+    Risks {
+        reset: bool,
+        to: oneshot::Sender<String>,
+    },
     SetLink {
         to: Slot,
         rule: Rule,
@@ -91,6 +96,7 @@ pub enum Control {
     SetClock {
         wall_us: i64,
     },
+    SetDisk(crate::disk::fault::Rule),
     Heal,
     /// If this node is the leader, it transfers the leadership to the named node, or else to any other.
     HandOver(Option<Slot>),

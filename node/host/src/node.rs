@@ -187,7 +187,7 @@ pub async fn run_with<N: Net>(
     }
 
     let seat = Seat::default();
-    let drive = Drive::new(Parts {
+    let mut drive = Drive::new(Parts {
         slot: config.slot,
         replica,
         clock: Shifted { clock: world.clock, wall_us: 0 },
@@ -216,6 +216,7 @@ pub async fn run_with<N: Net>(
         probe: world.probe,
         lines_dropped: Box::new(move || lines.as_ref().map_or(0, Lines::dropped)),
     });
+    drive.keep_risks_in(&config.data_dir);
     // The main loop runs as a task, because waking the runtime's main future would cost a system call.
     let exit = match tokio::spawn(drive.with_runner(runner).run_in(seat)).await {
         Ok(exit) => exit,

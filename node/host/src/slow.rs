@@ -2,7 +2,7 @@
 //!
 //! Statements that differ only in their values share one row. No value is kept, because it may be a password.
 
-use plait_base::lexer::{Kind, Lexer};
+use plait_base::shape::shape;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
@@ -27,25 +27,6 @@ struct Row {
 
 #[derive(Debug, Default)]
 pub struct SlowStatements(Mutex<BTreeMap<String, Row>>);
-
-/// A statement with `?` in place of each value or list of values, and without comments.
-pub fn shape(text: &str) -> String {
-    let (mut shape, mut end) = (String::new(), 0);
-    for token in Lexer::new(text).filter(|token| token.kind != Kind::Comment) {
-        let part = match token.kind {
-            Kind::Number | Kind::Text { .. } | Kind::DoubleQuoted | Kind::Unclosed => "?",
-            _ => text.get(token.start..token.end).unwrap_or_default(),
-        };
-        if part == "?" && shape.ends_with("?,") {
-            shape.pop();
-        } else {
-            shape.extend((token.start > end && !shape.is_empty()).then_some(' '));
-            shape.push_str(part);
-        }
-        end = token.end;
-    }
-    shape
-}
 
 impl SlowStatements {
     fn current(&self, now: Instant) -> MutexGuard<'_, BTreeMap<String, Row>> {
@@ -78,17 +59,6 @@ impl SlowStatements {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn no_value_is_kept() {
-        for (text, expected) in [
-            ("SELECT  a FROM `t` WHERE b IN (1, 2,3) /* c */", "SELECT a FROM `t` WHERE b IN (?)"),
-            ("CREATE USER é IDENTIFIED BY \"secret\"", "CREATE USER é IDENTIFIED BY ?"),
-            ("UPDATE t SET a = 'it''s', b = 'cut in the mid", "UPDATE t SET a = ?, b = ?"),
-        ] {
-            assert_eq!(shape(text), expected);
-        }
-    }
 
     #[test]
     fn the_slowest_stay_until_they_are_old() {

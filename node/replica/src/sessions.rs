@@ -159,6 +159,11 @@ impl Sessions {
 }
 
 impl Replica {
+    /// The risks that this node has noted, and the store to which they refer. They have no effect on the machine.
+    pub fn risks(&mut self) -> (&mut plait_sql::Risks, &plait_store::Store) {
+        (&mut self.local.risks, &self.rooms.store.state)
+    }
+
     pub(crate) fn start_request(&mut self, now: Now, ticket: Ticket, id: SessionId, request: Request) {
         let cut_off = self.is_cut_off(now);
         if cut_off && matches!(request, Request::Attach(_)) {

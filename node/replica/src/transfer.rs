@@ -409,7 +409,9 @@ impl Replica {
         self.end_backup(crate::Refusal::NotPrimary {
             why: "it has got a new state from another node".to_owned(),
         });
+        let risks = std::mem::take(&mut self.local.risks);
         self.local = local(&self.config);
+        self.local.risks = risks;
         let old = std::mem::replace(&mut self.rooms, rooms);
         self.reset_cache(now, old.cache.state);
         self.reset_files(now.mono);

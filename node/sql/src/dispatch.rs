@@ -9,6 +9,7 @@ use crate::parse::cursor::unsupported;
 use crate::parse::rows;
 use crate::parse::show::{OfNode, Subject, Upkeep};
 use crate::parse::text::Tokens;
+use crate::risks::watch;
 use crate::session::Context;
 use crate::session::action::{Action, Drops, Work};
 use crate::session::settings;
@@ -79,6 +80,7 @@ pub(crate) fn is_on_rows(tokens: &Tokens) -> bool {
 
 /// Plans one statement.
 pub(crate) fn plan(mut tokens: Tokens, vars: &mut Vars, ctx: &Context<'_>) -> Actions {
+    watch::statement(&tokens, vars);
     if is_on_rows(&tokens) {
         return Ok(vec![statement::start(Parsed::new(rows::statement(&mut tokens)?), vars, ctx)?]);
     }
@@ -125,6 +127,7 @@ pub(crate) fn planned(command: Command, vars: &mut Vars, ctx: &Context<'_>) -> A
         Command::Flush => vars.may_everywhere(Privilege::RELOAD)?,
         _ => {}
     }
+    watch::command(&command, vars);
     let work = |show: Show| Work::Show(Box::new(show));
     Ok(vec![match command {
         Command::Define(definition) => return bridge::define(definition, vars),

@@ -22,6 +22,7 @@ mod parse;
 mod plan;
 mod program;
 mod request;
+mod risks;
 mod script;
 mod session;
 mod show;
@@ -47,5 +48,6 @@ pub use plait_store::{
 pub use request::{
     Change, Client, OUT_PARAMETERS, PART_BYTES, Param, Patience, Prepared, Reply, Request, Rest, Step, Texts,
 };
+pub use risks::Risks;
 pub use session::{Context, Progress, RETRIES_MAX, Session};
 pub use users::logins::Login;

@@ -1,8 +1,9 @@
-//! Node-local state shared by all sessions. It is not replicated, and is lost on restart.
+//! Node-local state shared by all sessions. It is not replicated, and only its risks outlast a restart.
 
 use crate::contention::row_locks::RowLockTable;
 use crate::execute::held::Held;
 use crate::program::Programs;
+use crate::risks::Risks;
 use crate::statement::cache::Plans;
 use plait_base::Slot;
 use plait_store::IdBlocks;
@@ -11,6 +12,7 @@ use plait_store::IdBlocks;
 #[derive(Debug)]
 pub struct Local {
     pub queues: RowLockTable,
+    pub risks: Risks,
     pub(crate) ids: IdBlocks,
     pub(crate) plans: Plans,
     pub(crate) programs: Programs,
@@ -20,7 +22,14 @@ pub struct Local {
 impl Local {
     pub fn new(slot: Slot) -> Local {
         let (queues, plans, held) = (RowLockTable::default(), Plans::default(), Held::default());
-        Local { queues, ids: IdBlocks::new(slot), plans, programs: Programs::default(), held }
+        Local {
+            queues,
+            risks: Risks::default(),
+            ids: IdBlocks::new(slot),
+            plans,
+            programs: Programs::default(),
+            held,
+        }
     }
 
     /// Limits the total size, in bytes, of the rows that running statements keep for sorting, grouping and joins.

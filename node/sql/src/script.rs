@@ -13,6 +13,7 @@ use crate::parse::text::{self, Tokens};
 use crate::parse::{bulk, rows};
 use crate::program::{Interpreter, Next};
 use crate::request::Param;
+use crate::risks::watch::Text;
 use crate::session::action::Action;
 use crate::session::settings::plain;
 use crate::session::vars::Vars;
@@ -96,6 +97,11 @@ impl Script {
     pub fn load(load: Load, file: Arc<File>) -> Script {
         let (file_bytes, actions) = (file.size(), [Statement::action(Parsed::new(load.with(file)))].into());
         Script { file_bytes, actions, rest: Some(VecDeque::new()), ..Script::new(String::new(), false) }
+    }
+
+    /// The request's text; empty if it runs a prepared statement or brings a file.
+    pub fn text(&self) -> &str {
+        &self.sql
     }
 
     /// Size of the text, in bytes.
@@ -208,6 +214,7 @@ impl Script {
         plans: &mut Plans,
         ctx: &Context<'_>,
     ) -> Result<Option<Vec<Action>>, Error> {
+        vars.watch.text = Text::Request;
         if self.call.is_some() {
             return self.plan_called(vars, ctx).map(Some);
         }

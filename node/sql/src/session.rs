@@ -25,6 +25,7 @@ use crate::contention::replay::StatementLog;
 use crate::ddl::alter::Alter;
 use crate::local::Local;
 use crate::request::{Reply, Request, Rest};
+use crate::risks::watch;
 use crate::script::Script;
 use crate::session::action::{Action, Drops, Savepoint, Work};
 use crate::session::steps::Steps;
@@ -246,7 +247,12 @@ impl Session {
             self.vars.held = local.held.clone();
         }
         self.vars.access.refresh(store);
+        if let Some(Ok(Verdict::Done { seqno, .. })) = self.job.as_ref().and_then(|job| job.verdict.as_ref())
+        {
+            local.risks.committed(*seqno);
+        }
         let progress = self.go_on(store, local, ctx, budget);
+        local.risks.take(&mut self.vars, store, ctx.now.wall);
         let own =
             matches!(self.job.as_ref().map(|job| &job.phase), Some(Phase::Work(_) | Phase::Commit { .. }));
         if self.txn.is_none() && !own {
@@ -302,8 +308,10 @@ impl Session {
             Phase::Commit { txn, log, then } => {
                 if let Err(error) = job.ruled(store) {
                     let error = txn.named(error);
+                    watch::refused(&error, None, &local.risks, &mut self.vars);
                     return self.replay(job, txn.isolation(), log, then, error, ctx);
                 }
+                watch::committed(&txn, None, &mut self.vars);
                 self.committed(job, store, ctx, then)
             }
             Phase::Create => match job.ruled(store) {
@@ -315,6 +323,7 @@ impl Session {
             },
             Phase::Alter { alter, tries_left } => match job.ruled(store) {
                 Ok(_) => {
+                    watch::defined(&alter.0, &mut self.vars);
                     job.results.push(StepResult::Done(alter.applied(store, &mut self.vars)));
                     Flow::Continue
                 }
@@ -416,6 +425,9 @@ impl Session {
                 Flow::Continue
             }
             Action::Aside(work) => {
+                if matches!(&work, Work::Named(named) if named.is_get()) {
+                    watch::named_lock(job.text(), &mut self.vars);
+                }
                 let own = Some(Txn::new(Isolation::ReadCommitted));
                 // Lock functions retry until their time-out, however often other sessions get the lock first.
                 let tries = if matches!(work, Work::Named(_)) { u32::MAX } else { RETRIES_MAX };
@@ -522,6 +534,9 @@ impl Session {
         match planned {
             Err(error) => Flow::Fail(error),
             Ok(None) => {
+                if !self.vars.excused {
+                    watch::defined(&alter.0, &mut self.vars);
+                }
                 job.results.push(StepResult::Done(Done::default()));
                 Flow::Continue
             }

@@ -73,6 +73,10 @@ impl Statement {
         }
     }
 
+    pub fn is_select(&self) -> bool {
+        matches!(&self.task, Task::Rows(parsed) if matches!(parsed.syntax.what, What::Select(..)))
+    }
+
     pub fn restart(&mut self) {
         self.run = None;
     }
@@ -134,7 +138,12 @@ impl Statement {
         let run = Run::new(Arc::clone(parsed), compiled, env.vars.client.part_bytes, env)?;
         *env.budget -= 1;
         if let Some(add) = run.addition(env) {
-            return Ok(Some(Turn::Order(Op::Add(add).encode())));
+            let op = Op::Add(add);
+            let encoded = op.encode();
+            if let Op::Add(add) = op {
+                env.vars.watch.added = Some((add.table, add.key));
+            }
+            return Ok(Some(Turn::Order(encoded)));
         }
         self.run = Some(Box::new(run));
         Ok(None)

@@ -224,6 +224,11 @@ impl Store {
         }
     }
 
+    /// The seqno of the row's version at `at`; `None` if the row has none, or that version is collected.
+    pub fn written_at(&self, id: TableId, key: &[u8], at: Seqno) -> Option<Seqno> {
+        Some(self.tables.get(&id)?.rows.get(key)?.at(at)?.seqno)
+    }
+
     /// Returns a table's name. Also works for a dropped table that is still in memory.
     pub fn name_of(&self, id: TableId) -> Option<&str> {
         self.tables.get(&id).map(|table| table.info().name())

@@ -44,6 +44,11 @@ pub struct TableInfo {
 }
 
 impl TableInfo {
+    /// A number of the table that stays the same through RENAME and ALTER, but not through TRUNCATE.
+    pub fn lineage(&self) -> u32 {
+        self.ids_of.0
+    }
+
     /// A definition without older row layouts.
     pub(crate) fn new(
         id: TableId,

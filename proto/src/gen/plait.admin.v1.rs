@@ -58,6 +58,15 @@ pub struct ClockShift {
     pub wall_ms: i64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DiskRule {
+    /// If true, writes fail as on a disk without space.
+    #[prost(bool, tag = "1")]
+    pub full: bool,
+    /// Time that is added to each sync, in milliseconds.
+    #[prost(uint32, tag = "2")]
+    pub sync_ms: u32,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HealRequest {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Death {
@@ -280,6 +289,50 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("plait.admin.v1.Admin", "SlowStatements"));
             self.inner.unary(req, path, codec).await
         }
+        /// What this node's SQL clients have done that would hurt on Galera, as one JSON object.
+        pub async fn collected_risks(
+            &mut self,
+            request: impl tonic::IntoRequest<super::StatusRequest>,
+        ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/plait.admin.v1.Admin/CollectedRisks",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("plait.admin.v1.Admin", "CollectedRisks"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Forgets the statements among those risks, and returns the rest.
+        pub async fn reset_sightings(
+            &mut self,
+            request: impl tonic::IntoRequest<super::StatusRequest>,
+        ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/plait.admin.v1.Admin/ResetSightings",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("plait.admin.v1.Admin", "ResetSightings"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Sets the faults of one outgoing link, from this node to `to_slot`. They replace the earlier ones.
         pub async fn set_link(
             &mut self,
@@ -324,7 +377,29 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("plait.admin.v1.Admin", "SetClock"));
             self.inner.unary(req, path, codec).await
         }
-        /// Removes all link faults of this node, and the shift of its clock.
+        /// Sets the faults of this node's disk. They replace the earlier ones.
+        pub async fn set_disk(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DiskRule>,
+        ) -> std::result::Result<tonic::Response<super::Done>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/plait.admin.v1.Admin/SetDisk",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("plait.admin.v1.Admin", "SetDisk"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Removes all faults of this node's links, clock and disk.
         pub async fn heal(
             &mut self,
             request: impl tonic::IntoRequest<super::HealRequest>,
@@ -544,6 +619,16 @@ pub mod admin_server {
             &self,
             request: tonic::Request<super::StatusRequest>,
         ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status>;
+        /// What this node's SQL clients have done that would hurt on Galera, as one JSON object.
+        async fn collected_risks(
+            &self,
+            request: tonic::Request<super::StatusRequest>,
+        ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status>;
+        /// Forgets the statements among those risks, and returns the rest.
+        async fn reset_sightings(
+            &self,
+            request: tonic::Request<super::StatusRequest>,
+        ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status>;
         /// Sets the faults of one outgoing link, from this node to `to_slot`. They replace the earlier ones.
         async fn set_link(
             &self,
@@ -554,7 +639,12 @@ pub mod admin_server {
             &self,
             request: tonic::Request<super::ClockShift>,
         ) -> std::result::Result<tonic::Response<super::Done>, tonic::Status>;
-        /// Removes all link faults of this node, and the shift of its clock.
+        /// Sets the faults of this node's disk. They replace the earlier ones.
+        async fn set_disk(
+            &self,
+            request: tonic::Request<super::DiskRule>,
+        ) -> std::result::Result<tonic::Response<super::Done>, tonic::Status>;
+        /// Removes all faults of this node's links, clock and disk.
         async fn heal(
             &self,
             request: tonic::Request<super::HealRequest>,
@@ -854,6 +944,92 @@ pub mod admin_server {
                     };
                     Box::pin(fut)
                 }
+                "/plait.admin.v1.Admin/CollectedRisks" => {
+                    #[allow(non_camel_case_types)]
+                    struct CollectedRisksSvc<T: Admin>(pub Arc<T>);
+                    impl<T: Admin> tonic::server::UnaryService<super::StatusRequest>
+                    for CollectedRisksSvc<T> {
+                        type Response = super::StatusReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::StatusRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::collected_risks(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CollectedRisksSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/plait.admin.v1.Admin/ResetSightings" => {
+                    #[allow(non_camel_case_types)]
+                    struct ResetSightingsSvc<T: Admin>(pub Arc<T>);
+                    impl<T: Admin> tonic::server::UnaryService<super::StatusRequest>
+                    for ResetSightingsSvc<T> {
+                        type Response = super::StatusReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::StatusRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::reset_sightings(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ResetSightingsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 "/plait.admin.v1.Admin/SetLink" => {
                     #[allow(non_camel_case_types)]
                     struct SetLinkSvc<T: Admin>(pub Arc<T>);
@@ -925,6 +1101,49 @@ pub mod admin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = SetClockSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/plait.admin.v1.Admin/SetDisk" => {
+                    #[allow(non_camel_case_types)]
+                    struct SetDiskSvc<T: Admin>(pub Arc<T>);
+                    impl<T: Admin> tonic::server::UnaryService<super::DiskRule>
+                    for SetDiskSvc<T> {
+                        type Response = super::Done;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DiskRule>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::set_disk(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SetDiskSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

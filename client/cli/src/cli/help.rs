@@ -8,12 +8,26 @@ pub(super) const GROUPS: [(&str, &[&str]); 7] = [
     ("The first ten minutes", &["up", "status", "console", "sql", "kill", "start", "explain", "lab", "down"]),
     (
         "Break and mend",
-        &["stop", "pause", "resume", "power-off", "cut", "slow", "drop", "throttle", "clock", "heal", "wipe"],
+        &[
+            "stop",
+            "pause",
+            "resume",
+            "power-off",
+            "cut",
+            "slow",
+            "drop",
+            "throttle",
+            "clock",
+            "full-disk",
+            "slow-disk",
+            "heal",
+            "wipe",
+        ],
     ),
     ("Use the data and host a site", &["cache", "files", "env", "site", "project", "environment", "deploy"]),
     ("Look inside", &["ls", "events", "logs", "wait", "jobs", "config", "doctor", "debug"]),
     ("Operate", &["backup", "rotate", "failover", "bootstrap", "hosts"]),
-    ("Test and measure", &["drill", "load", "probe", "chaos", "bench"]),
+    ("Test and measure", &["drill", "load", "probe", "risks", "chaos", "bench"]),
     ("About this program", &["help", "version", "completion"]),
 ];
 

@@ -2,6 +2,7 @@
 
 use super::Drive;
 use crate::clock::Clock;
+use crate::disk::fault;
 use crate::inbox::{Account, Control, PeerAccount};
 use crate::metrics::Scrape;
 use plait_base::Slot;
@@ -22,6 +23,13 @@ impl Drive {
                 let now = self.parts.events.unshifted(now);
                 let _ = to.send(self.trail.json(&self.parts.replica, now, until, max).to_string());
             }
+            Control::Risks { reset, to } => {
+                let (risks, store) = self.parts.replica.risks();
+                if reset {
+                    risks.reset(self.parts.events.unshifted(now).wall);
+                }
+                let _ = to.send(serde_json::to_string(&risks.answer(store)).expect("risks are JSON"));
+            }
             Control::Flow(to) => {
                 let _ = to.send(self.parts.events.flow());
             }
@@ -36,7 +44,9 @@ impl Drive {
                 let fields = vec![("wall_ms", (wall_us / 1000).to_string())];
                 self.parts.events.note(self.parts.clock.now(), "clock_set", fields);
             }
+            Control::SetDisk(rule) => self.set_disk(rule),
             Control::Heal => {
+                self.set_disk(fault::Rule::default());
                 self.parts.shim.heal();
                 self.parts.clock.wall_us = 0;
                 self.parts.events.set_shift(0);
@@ -64,6 +74,14 @@ impl Drive {
                     self.stopping = Some(Instant::now() + self.parts.shutdown_timeout);
                 }
             }
+        }
+    }
+
+    fn set_disk(&mut self, rule: fault::Rule) {
+        if self.parts.files.inject(rule) {
+            let fields =
+                vec![("full", rule.full.to_string()), ("sync_ms", rule.sync.as_millis().to_string())];
+            self.parts.events.note(self.parts.clock.now(), "disk_set", fields);
         }
     }
 

@@ -16,7 +16,7 @@ use tonic::{Request, Response, Status};
 
 /// Largest number of events that are queued for a slow reader.
 const EVENT_LINES_MAX: usize = 256;
-/// Maximum delay that can be injected on a link, in milliseconds.
+/// Maximum delay that can be injected on a link or a disk, in milliseconds.
 const DELAY_MS_MAX: u32 = 600_000;
 /// Maximum clock shift: a hundred years, so that time arithmetic in SQL statements cannot overflow.
 const SHIFT_MS_MAX: u64 = 100 * 366 * 86_400_000;
@@ -43,6 +43,11 @@ impl AdminDoor {
             Ok(()) => done(),
             Err(_) => Err(Status::unavailable("the node is over")),
         }
+    }
+
+    async fn risks(&self, reset: bool) -> Answered<wire::StatusReply> {
+        let json = ask(&self.doors, self.answer_timeout, |to| Control::Risks { reset, to }).await;
+        Ok(Response::new(wire::StatusReply { json: json.map_err(Status::deadline_exceeded)? }))
     }
 
     fn other(&self, slot: u32) -> Result<Slot, Status> {
@@ -73,6 +78,14 @@ impl Admin for AdminDoor {
 
     async fn slow_statements(&self, _: Request<wire::StatusRequest>) -> Answered<wire::StatusReply> {
         Ok(Response::new(wire::StatusReply { json: self.doors.slow.json().to_string() }))
+    }
+
+    async fn collected_risks(&self, _: Request<wire::StatusRequest>) -> Answered<wire::StatusReply> {
+        self.risks(false).await
+    }
+
+    async fn reset_sightings(&self, _: Request<wire::StatusRequest>) -> Answered<wire::StatusReply> {
+        self.risks(true).await
     }
 
     type EventsStream = Pin<Box<dyn Stream<Item = Result<wire::EventLine, Status>> + Send>>;
@@ -140,6 +153,15 @@ impl Admin for AdminDoor {
             return Err(Status::invalid_argument(format!("a clock is off by at most {SHIFT_MS_MAX} ms")));
         }
         self.tell(Control::SetClock { wall_us: wall_ms * 1000 }).await
+    }
+
+    async fn set_disk(&self, request: Request<wire::DiskRule>) -> Answered<wire::Done> {
+        let wire::DiskRule { full, sync_ms } = request.into_inner();
+        if sync_ms > DELAY_MS_MAX {
+            return Err(Status::invalid_argument(format!("a delay is at most {DELAY_MS_MAX} ms")));
+        }
+        let sync = Duration::from_millis(sync_ms.into());
+        self.tell(Control::SetDisk(crate::disk::fault::Rule { full, sync })).await
     }
 
     async fn heal(&self, _: Request<wire::HealRequest>) -> Answered<wire::Done> {

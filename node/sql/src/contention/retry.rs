@@ -10,6 +10,7 @@
 use super::row_locks::{Awaited, HELD_MAX, RowLock};
 use super::table_locks;
 use crate::local::Local;
+use crate::risks::watch;
 use crate::session::action::Work;
 use crate::session::named::UNLOCK;
 use crate::session::work::{WaitsFor, Working};
@@ -35,6 +36,9 @@ impl Session {
         store: &Store,
     ) -> Flow {
         job.results.truncate(working.results_before);
+        if let (Error::TooLarge { .. }, Some(txn)) = (&error, working.own.as_ref().or(self.txn.as_ref())) {
+            watch::if_large(txn, Some(job.text()), &mut self.vars);
+        }
         let lost = matches!(
             error,
             Error::Conflict { .. } | Error::TooOld { .. } | Error::SchemaChanged { .. } | Error::Deadlock
@@ -97,6 +101,7 @@ impl Session {
         if let (Some(error), Some(txn)) = (error.take(), &mut self.txn)
             && !txn.extend(store)
         {
+            watch::stale(txn, &error, &working.work, job.text(), store, &mut self.vars);
             self.txn = None;
             return ControlFlow::Break(Flow::Fail(error));
         }
@@ -167,6 +172,9 @@ impl Session {
         local: &mut Local,
         ctx: &Context<'_>,
     ) -> Waited {
+        if let Some(table) = local.queues.cluster.take_queued(ctx.connection) {
+            watch::conflict(store.name_of(table), Some(job.text()), &mut self.vars);
+        }
         if local.queues.cluster.take_deadlock(ctx.connection) {
             return ControlFlow::Break(self.failed(job, working, Error::Deadlock, store));
         }

@@ -214,6 +214,11 @@ impl Tokens {
         }
     }
 
+    /// Position at which the statement ends in the request.
+    pub fn end(&self) -> Location {
+        self.tokens.last().map_or(Location::empty(), |token| token.span.end)
+    }
+
     /// Position of the statement in the request.
     pub fn place(&self) -> Location {
         self.tokens[0].span.start

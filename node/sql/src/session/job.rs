@@ -110,6 +110,14 @@ impl Job {
         }
     }
 
+    /// The request's SQL; empty if it has none.
+    pub(crate) fn text(&self) -> &str {
+        match &self.plan {
+            Plan::One(_) => "",
+            Plan::Sql(script) => script.text(),
+        }
+    }
+
     /// Size of the request's text, in bytes.
     pub(crate) fn text_bytes(&self) -> usize {
         match &self.plan {

@@ -154,6 +154,11 @@ impl Named {
         Named { ask, statement: None, deadline: None, found: Found::Nothing }
     }
 
+    /// True for `GET_LOCK`.
+    pub fn is_get(&self) -> bool {
+        matches!(self.ask, Ask::Get { .. })
+    }
+
     pub fn restart(&mut self) {
         self.found = Found::Nothing;
     }

@@ -340,6 +340,9 @@ impl Vars {
                     Some(0) => {}
                     Some(_) => self.note(1266, format!("Using storage engine InnoDB instead of {text}")),
                 }
+                if name != "default_tmp_storage_engine" {
+                    self.watch.default_engine = Some(text.to_string());
+                }
                 return Ok(());
             }
             "time_zone" => {

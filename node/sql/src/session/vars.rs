@@ -11,6 +11,7 @@ use crate::parse::name::{Account, TableRef};
 use crate::parse::text::Modes;
 use crate::program::Locals;
 use crate::request::{Client, Patience, Prepared};
+use crate::risks::watch::Watch;
 use crate::session::system::System;
 use crate::session::temporary::Temporary;
 use crate::session::{Context, named};
@@ -93,6 +94,7 @@ pub struct Vars {
     pub(crate) held: Held,
     /// How long the server waits for the client.
     pub patience: Patience,
+    pub(crate) watch: Watch,
 }
 
 impl Vars {
@@ -131,6 +133,7 @@ impl Vars {
             uncommitted: false,
             held: Held::default(),
             patience: Patience::default(),
+            watch: Watch::default(),
         }
     }
 }
@@ -191,6 +194,7 @@ impl Vars {
         self.warnings =
             vec![Warning { level: "Error", code: error.code().0, message: error.mysql_text(&self.home) }];
         self.row_count = -1;
+        self.watch.text = Default::default();
     }
 
     /// Number of warnings of the last statement.

@@ -4,6 +4,7 @@ use super::{Flow, Job, Phase, Progress, Session, bounded, interrupted};
 use crate::contention::row_locks::RowLock;
 use crate::local::Local;
 use crate::request::Rest;
+use crate::risks::watch;
 use crate::session::Context;
 use crate::session::action::{Turn, Work};
 use crate::session::env::Env;
@@ -123,6 +124,7 @@ impl Session {
             },
             WaitsFor::Operation => match job.ruled(store) {
                 Ok((found, changed)) => {
+                    watch::added(job, &working, store, &local.risks, &mut self.vars);
                     let mut working = working;
                     let result = working.work.ordered(found as u64, changed as u64, &mut self.vars);
                     job.results.push(result);
@@ -141,8 +143,16 @@ impl Session {
                 Err(error) => self.failed(job, working, error, store),
             },
             WaitsFor::Commit => match job.ruled(store) {
-                Ok(_) => self.finished(job, working, ctx, job.seqno),
-                Err(error) => self.refused(job, working, error, store),
+                Ok(_) => {
+                    if let Some(own) = &working.own {
+                        watch::committed(own, Some(job.text()), &mut self.vars);
+                    }
+                    self.finished(job, working, ctx, job.seqno)
+                }
+                Err(error) => {
+                    watch::refused(&error, Some(job.text()), &local.risks, &mut self.vars);
+                    self.refused(job, working, error, store)
+                }
             },
         })
     }

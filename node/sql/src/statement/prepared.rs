@@ -13,6 +13,7 @@ use crate::parse::syntax::Receiver;
 use crate::parse::text::Tokens;
 use crate::parse::{rows, text};
 use crate::request::Prepared;
+use crate::risks::watch::Text;
 use crate::script::done;
 use crate::session::Context;
 use crate::session::action::Action;
@@ -21,6 +22,7 @@ use crate::session::settings::plain;
 use crate::session::vars::Vars;
 use crate::statement::compiled::Parsed;
 use crate::statement::{Statement, start};
+use plait_base::shape::READ_BYTES_MAX;
 use plait_store::{ColumnHead, Datum, Error};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,6 +40,8 @@ pub struct PreparedStatement {
     /// Number of `?` placeholders.
     pub params: usize,
     bytes: usize,
+    /// The beginning of its text, for the notes of risks.
+    beginning: Arc<str>,
     /// The database that must be selected, if the statement changes a definition.
     defines_in: Option<String>,
 }
@@ -175,6 +179,7 @@ pub(crate) fn execute(
         return unsupported("a prepared change of a definition after USE of another database");
     }
     vars.params = params;
+    vars.watch.text = Text::Prepared(Arc::clone(&prepared.beginning));
     match &prepared.what {
         What::Query(parsed) => Ok(vec![start(Arc::clone(parsed), vars, ctx)?]),
         What::Text(text) => {
@@ -218,6 +223,7 @@ fn read(mut tokens: Tokens, sql: &str, vars: &Vars) -> Result<PreparedStatement,
         what,
         params,
         bytes: sql.len() + 256,
+        beginning: sql[..sql.ceil_char_boundary(READ_BYTES_MAX + 1)].into(),
         defines_in: vars.database.clone().filter(|_| defines),
     })
 }

@@ -12,6 +12,7 @@ mod memory;
 mod named;
 mod queues;
 mod replay;
+mod risks;
 mod scan;
 mod scripts;
 mod serial;

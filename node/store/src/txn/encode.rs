@@ -78,6 +78,12 @@ impl Txn {
         set.read_at = rows.chain(reads).chain(ranges).min().expect("a write was read for");
         Some(Op::WriteSet(set).encode())
     }
+
+    /// Each table that the transaction has written, with the number of its written rows.
+    pub fn written(&self) -> impl Iterator<Item = (&str, u64)> {
+        let parts = self.tables.values().filter(|part| !part.writes.is_empty());
+        parts.map(|part| (part.info.name(), part.writes.len() as u64))
+    }
 }
 
 impl Part {

@@ -108,6 +108,14 @@ impl Txn {
         tables
     }
 
+    /// Returns whether the transaction may have read a row without a lock. The row is named as in a conflict.
+    pub fn may_have_read(&self, store: &Store, table: &str, key: &str) -> bool {
+        let (reads, is_of) = (&self.unlocked, |id: TableId| store.name_of(id) == Some(table));
+        reads.lost_count
+            || reads.ranges.iter().any(|range| is_of(range.0))
+            || reads.keys.iter().any(|(id, read)| is_of(*id) && crate::key::show(read) == key)
+    }
+
     /// Moves the snapshot to the newest published state if all reads and writes are still valid in that state.
     /// Returns whether the snapshot moved.
     pub fn extend(&mut self, store: &Store) -> bool {

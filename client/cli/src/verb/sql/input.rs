@@ -11,7 +11,7 @@ enum Encoding {
     Utf16(fn([u8; 2]) -> u16),
 }
 
-pub(super) struct Lines<R> {
+pub(crate) struct Lines<R> {
     input: R,
     /// `None` until the first bytes have arrived.
     encoding: Option<Encoding>,

@@ -2,7 +2,7 @@
 //!
 //! A statement is traced if it ends with a comment in the form of sqlcommenter: `/*traceparent='00-TRACE-PARENT-01'*/`.
 
-use crate::slow::{self, SLOW_MIN, SlowStatements, TEXT_BYTES_MAX};
+use crate::slow::{SLOW_MIN, SlowStatements, TEXT_BYTES_MAX};
 use crate::spans::TARGET;
 use std::collections::BTreeMap;
 use tokio::time::Instant;
@@ -42,7 +42,7 @@ impl Timing {
         self.text.push_str(beginning(text));
         self.began = Some(Instant::now());
         self.span = traced(text).map(|(trace, parent)| {
-            let statement = slow::shape(&self.text);
+            let statement = plait_base::shape::shape(&self.text);
             tracing::info_span!(target: TARGET, "sql", trace, parent, statement, seqno = Empty, error = Empty)
         });
     }

@@ -39,6 +39,8 @@ struct Claim {
     held: BTreeSet<Row>,
     /// Number of requests of the current statement.
     asks: u32,
+    /// The table of a row for which it has had to queue, until the session has noted that.
+    queued: Option<TableId>,
     state: State,
 }
 
@@ -80,7 +82,14 @@ impl Member {
         let claim = self.txns.entry(session).or_insert_with(|| {
             // With the time in it, the number differs from those of this node's earlier processes.
             self.last_txn = now.0.max(self.last_txn + 1);
-            Claim { txn: self.last_txn, number: 0, held: BTreeSet::new(), asks: 0, state: State::Idle }
+            Claim {
+                txn: self.last_txn,
+                number: 0,
+                held: BTreeSet::new(),
+                asks: 0,
+                queued: None,
+                state: State::Idle,
+            }
         });
         let missing: BTreeSet<&Row> = rows.iter().filter(|row| !claim.held.contains(*row)).collect();
         if missing.is_empty() || claim.asks >= ASKS_MAX || claim.held.len() >= HELD_MAX {
@@ -94,6 +103,11 @@ impl Member {
         RowLock::Waits
     }
 
+    /// Returns once, at the end of a wait, the table of a row that a transaction of another node has held.
+    pub(crate) fn take_queued(&mut self, session: u64) -> Option<TableId> {
+        self.txns.get_mut(&session)?.queued.take()
+    }
+
     /// Handles an answer of the leader. `applied` is this node's published position.
     pub fn take(&mut self, now: Mono, answer: Answer, applied: Seqno) {
         let asked = |claim: &Claim| (claim.txn, claim.number) == (answer.txn, answer.number);
@@ -104,6 +118,7 @@ impl Member {
                 *heard = now;
                 let (session, held) =
                     (*session, rows.len().checked_sub(missing as usize).and_then(|at| rows.get(at)));
+                claim.queued = held.map(|row| row.0);
                 if let Some((taken, row)) = self.skipping.get_mut(&session).zip(held) {
                     taken.insert(row.clone());
                     self.leave(session);

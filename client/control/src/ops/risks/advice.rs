@@ -1,0 +1,195 @@
+//! The words of each rule: its consequence on Galera, its remedy, and commands that show it on the real server.
+
+use super::Rule;
+
+pub(super) const RULES: [Rule; 11] = [
+    Rule::Engine,
+    Rule::NoPrimaryKey,
+    Rule::LostUpdate,
+    Rule::NamedLock,
+    Rule::TableLock,
+    Rule::Serializable,
+    Rule::KeyNearEnd,
+    Rule::BlockingDdl,
+    Rule::LargeWriteSet,
+    Rule::Conflict,
+    Rule::UniqueKeyOnly,
+];
+
+pub(super) struct Advice {
+    pub title: &'static str,
+    pub consequence: &'static str,
+    pub remedy: &'static str,
+}
+
+pub(super) fn of(rule: Rule) -> Advice {
+    let (title, consequence, remedy) = match rule {
+        Rule::Engine => (
+            "Tables of another engine than InnoDB",
+            "Galera does not replicate their rows. Each node has only those that were written on it.",
+            "ALTER TABLE … ENGINE=InnoDB, and change the code that creates the table.",
+        ),
+        Rule::NoPrimaryKey => (
+            "Tables without a primary key",
+            "The other nodes may scan the table for each changed row. One large UPDATE or DELETE can keep them busy \
+             for minutes, and flow control stops all writes meanwhile.",
+            "Add a primary key, if need be a new BIGINT AUTO_INCREMENT column.",
+        ),
+        Rule::LostUpdate => (
+            "Writes after a stale read",
+            "The transaction had read from this table, and then wrote a row that another one had changed since. Plait \
+             refused that. MariaDB 10.11 commits it, so a value that was computed from the read overwrites the other update.",
+            "Read the row FOR UPDATE, or compute in the statement: SET n = n + 1.",
+        ),
+        Rule::NamedLock => (
+            "Named locks",
+            "GET_LOCK holds on one node only. Clients of two nodes both get the lock, also after a failover.",
+            "Take all locks on one node, or use a row with a unique key as the lock.",
+        ),
+        Rule::TableLock => (
+            "Table locks",
+            "The lock holds on one node only. Clients of the other nodes go on writing the table.",
+            "Use a transaction. For a dump, use --single-transaction.",
+        ),
+        Rule::Serializable => (
+            "SERIALIZABLE transactions",
+            "Galera does not certify reads. Two nodes that commit at the same moment can each change a row that the other \
+             has only read (write skew).",
+            "Send these transactions to one node, or let them all write one common row.",
+        ),
+        Rule::KeyNearEnd => (
+            "Keys that have used half of their ids",
+            "Three nodes use ids three times as fast, and an upsert uses one even if it inserts nothing. After the last \
+             id, each INSERT fails with error 167.",
+            "Make the column a BIGINT, with the columns that refer to it, while the table is small.",
+        ),
+        Rule::BlockingDdl => (
+            "Statements that stop the whole cluster",
+            "All nodes run the statement at the same place in the order. No table can be written until it ends, and \
+             that takes longer the more rows it has to rebuild.",
+            "Run it in a maintenance window, or use pt-online-schema-change. Don't run it from a request or from cron.",
+        ),
+        Rule::LargeWriteSet => (
+            "Large transactions",
+            "The other nodes begin to apply it only at its commit, and later commits wait behind it. Galera refuses a \
+             write-set of more than 2 GiB.",
+            "Commit in batches of about 1,000 rows.",
+        ),
+        Rule::Conflict => (
+            "Conflicts between nodes",
+            "Two nodes wanted the same row at once. Plait lets one wait or runs it again where it can. Galera rolls one \
+             back with error 1213.",
+            "Send the writes of this table to one node, and retry a transaction after error 1213.",
+        ),
+        Rule::UniqueKeyOnly => (
+            "Tables with a unique key in place of a primary key",
+            "MariaDB uses that key, and replicates the table well. Percona XtraDB Cluster demands an explicit primary key.",
+            "Declare that key as the PRIMARY KEY.",
+        ),
+    };
+    Advice { title, consequence, remedy }
+}
+
+const TWO_ROWS: &str =
+    "CREATE OR REPLACE TABLE demo (id INT PRIMARY KEY, n INT); INSERT INTO demo VALUES (1, 0), (2, 0)";
+const MANY_ROWS: &str = "CREATE OR REPLACE TABLE other (id SERIAL); CREATE OR REPLACE TABLE demo (id INT PRIMARY KEY, n INT); \
+                         INSERT INTO demo SELECT seq, 0 FROM seq_1_to_500000";
+
+/// The commands for a rule. They start a cluster of their own, so they touch none of the user's data.
+pub(super) fn show(rule: Rule) -> Vec<String> {
+    let on = |node: u8, sql: &str| format!("plait sql n{node} --name galera -e \"{sql}\"");
+    let beside = |node: u8, sql: &str| on(node, sql) + " &";
+    let gives = |node: u8, sql: &str, result: &str| format!("{}  # {result}", on(node, sql));
+    let timed = |node: u8, sql: &str, result: &str| format!("time {}", gives(node, sql, result));
+    let (wait, delete_all) =
+        (|| "wait".to_owned(), "SELECT seq FROM seq_1_to_4000; DELETE FROM demo ORDER BY a DESC");
+    let count = "SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM demo";
+    let lines = match rule {
+        Rule::Engine => vec![
+            on(
+                1,
+                "CREATE OR REPLACE TABLE demo (id INT PRIMARY KEY) ENGINE=MyISAM; INSERT INTO demo VALUES (1)",
+            ),
+            gives(2, count, "0"),
+        ],
+        Rule::NoPrimaryKey => vec![
+            on(1, &format!("CREATE OR REPLACE TABLE demo (a INT); INSERT INTO demo {delete_all}")),
+            timed(2, count, "n2 needs seconds for that DELETE"),
+        ],
+        Rule::UniqueKeyOnly => vec![
+            on(
+                1,
+                &format!(
+                    "CREATE OR REPLACE TABLE demo (a INT NOT NULL UNIQUE); INSERT INTO demo {delete_all}"
+                ),
+            ),
+            timed(2, count, "at once, unlike a table without a key"),
+        ],
+        Rule::LostUpdate => vec![
+            on(1, TWO_ROWS),
+            beside(2, "DO SLEEP(1); UPDATE demo SET n = n + 1"),
+            on(1, "BEGIN; SELECT MAX(n) INTO @n FROM demo; DO SLEEP(3); UPDATE demo SET n = @n + 1; COMMIT"),
+            gives(1, "SELECT MAX(n) FROM demo", "1, after two increments"),
+        ],
+        Rule::NamedLock => vec![
+            beside(1, "SELECT GET_LOCK('demo', 0), SLEEP(3)"),
+            gives(2, "DO SLEEP(1); SELECT GET_LOCK('demo', 0)", "1, while n1 has it"),
+            wait(),
+        ],
+        Rule::TableLock => vec![
+            on(1, TWO_ROWS),
+            beside(1, "LOCK TABLES demo WRITE; DO SLEEP(5)"),
+            timed(2, "DO SLEEP(1); UPDATE demo SET n = 1", "does not wait for the lock"),
+            wait(),
+        ],
+        Rule::Serializable => {
+            let skew = |id: u8| {
+                format!(
+                    "SET SESSION TRANSACTION ISOLATION LEVEL SERIALIZABLE; BEGIN; SELECT SUM(n), MAX(due) INTO @n, @due \
+                     FROM demo; UPDATE demo SET n = @n + 1 WHERE id = {id}; \
+                     DO SLEEP(GREATEST(0, @due - UNIX_TIMESTAMP(NOW(6)))); COMMIT"
+                )
+            };
+            vec![
+                on(
+                    1,
+                    &format!(
+                        "{TWO_ROWS}; ALTER TABLE demo ADD due BIGINT; UPDATE demo SET due = UNIX_TIMESTAMP() + 4"
+                    ),
+                ),
+                on(2, count),
+                beside(1, &skew(1)),
+                on(2, &skew(2)),
+                wait(),
+                gives(1, "SELECT n FROM demo", "1 and 1; after error 1213, try again"),
+            ]
+        }
+        Rule::KeyNearEnd => vec![
+            on(1, "CREATE OR REPLACE TABLE demo (id TINYINT AUTO_INCREMENT PRIMARY KEY)"),
+            gives(
+                1,
+                "INSERT INTO demo SELECT NULL FROM seq_1_to_50",
+                "error 167: 127 ids are too few for 50 rows",
+            ),
+        ],
+        Rule::BlockingDdl => vec![
+            on(1, MANY_ROWS),
+            on(2, count),
+            beside(1, "ALTER TABLE demo MODIFY n BIGINT"),
+            timed(2, "DO SLEEP(0.2); INSERT INTO other VALUES ()", "waits for the ALTER"),
+            wait(),
+        ],
+        Rule::LargeWriteSet => vec![
+            on(1, MANY_ROWS),
+            on(2, count),
+            on(1, "UPDATE demo SET n = 1"),
+            timed(2, "INSERT INTO other VALUES ()", "waits until n2 has applied the UPDATE"),
+        ],
+        Rule::Conflict => vec![
+            on(1, TWO_ROWS),
+            beside(2, "DO SLEEP(1); UPDATE demo SET n = n + 1"),
+            gives(1, "BEGIN; UPDATE demo SET n = n + 1; DO SLEEP(3); COMMIT", "error 1213"),
+        ],
+    };
+    ["plait up --name galera --real sql".to_owned()].into_iter().chain(lines).collect()
+}
