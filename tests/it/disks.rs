@@ -1,5 +1,5 @@
 //! Tests of a full and of a read-only disk. The affected node exits with an error message, the others keep
-//! serving, and no acknowledged write is lost. The disk is a small tmpfs, which only root can mount.
+//! serving, and no acknowledged write is lost. The disk is a small tmpfs, which only root can mount, or has an injected fault.
 
 use plait_tests::cluster::{Cluster, run};
 use plait_tests::{need, wait};
@@ -88,5 +88,50 @@ fn a_read_only_disk_is_refused_at_the_start_and_left_as_it_is() {
     cluster.plait(&["start", "n3"]).ok();
     cluster.note();
     cluster.whole();
+    cluster.down();
+}
+
+#[test]
+fn injected_faults_of_a_disk_outlast_a_restart_and_end_with_heal() {
+    let cluster = Cluster::up("disk-faults");
+    let sql = |node: &str, text: &str| cluster.plait(&["sql", node, "-e", text, "--json"]);
+    sql("n1", "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY)").ok();
+    let confirmed = std::cell::Cell::new(0);
+    let write_until = |what: &str, holds: &dyn Fn() -> bool| {
+        wait::until(what, Duration::from_secs(60), || {
+            confirmed.set(confirmed.get() + u64::from(sql("n1", "INSERT INTO t VALUES ()").code == Some(0)));
+            if holds() { Ok(()) } else { Err(cluster.status().to_string()) }
+        })
+    };
+    let has_ended = || cluster.status()["nodes"][1]["process"] == "crashed";
+
+    cluster.plait(&["full-disk", "n2"]).ok();
+    write_until("the full disk ends n2", &has_ended);
+    let shown = cluster.plait(&["status"]).out;
+    assert!(["full-disk n2", "no space left", "plait heal"].iter().all(|it| shown.contains(it)), "{shown}");
+    cluster.plait(&["start", "n2", "--no-wait"]).ok();
+    write_until("the disk is still full after a start", &has_ended);
+    let healed = cluster.plait(&["heal"]).ok().out;
+    assert!(!healed.contains("still"), "{healed}");
+    cluster.note();
+    cluster.whole();
+    let story = cluster.plait(&["explain"]).ok().out;
+    assert!(
+        story.contains("The disk of n2 was full") && story.contains("could not write its log"),
+        "{story}"
+    );
+
+    let leader = cluster.leader();
+    cluster.plait(&["slow-disk", "leader", "--delay", "3s"]).ok();
+    write_until("the slow leader hands over", &|| {
+        cluster.plait(&["events", "-n", "500"]).out.contains("to lead: its disk is slow")
+    });
+    cluster.plait(&["heal"]).ok();
+    cluster.whole();
+    for node in ["n2".to_owned(), format!("n{leader}")] {
+        let found = sql(&node, &format!("SELECT 'kept' FROM t HAVING COUNT(*) >= {}", confirmed.get())).ok();
+        assert_eq!(found.json()["results"][0]["rows"][0][0], "kept", "{found}");
+    }
+    cluster.plait(&["slow-disk", "n1", "--delay", "2m"]).refused(2);
     cluster.down();
 }

@@ -21,7 +21,7 @@ pub struct LiveArgs {
     /// Workloads, with commas between them; they share the time [default: bank; cache-register for redis://]
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     workload: Vec<String>,
-    /// Faults: kill, stop, pause, power-off, cut, slow, drop, throttle, clock, or none [default: kill,pause,cut,slow]
+    /// Faults: kill, stop, pause, power-off, cut, slow, drop, throttle, clock, full-disk, slow-disk, or none [default: kill,pause,cut,slow]
     #[arg(long, value_name = "LIST", value_delimiter = ',', conflicts_with = "plan")]
     faults: Option<Vec<String>>,
     /// One fault in each period of this length

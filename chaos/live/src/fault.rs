@@ -16,8 +16,19 @@ use std::time::Duration;
 pub const SCHEMA: &str = "plait.live-plan/1";
 
 /// Names of the faults that `--faults` accepts.
-pub const WORDS: [&str; 9] =
-    ["kill", "stop", "pause", "power-off", "cut", "slow", "drop", "throttle", "clock"];
+pub const WORDS: [&str; 11] = [
+    "kill",
+    "stop",
+    "pause",
+    "power-off",
+    "cut",
+    "slow",
+    "drop",
+    "throttle",
+    "clock",
+    "full-disk",
+    "slow-disk",
+];
 
 /// Translates the other names of a fault into the one in [`WORDS`].
 fn named(word: &str) -> &str {
@@ -26,6 +37,8 @@ fn named(word: &str) -> &str {
         "freeze" => "pause",
         "partition" => "cut",
         "lossy" | "loss" => "drop",
+        "full" => "full-disk",
+        "slow_disk" => "slow-disk",
         other => other,
     }
 }
@@ -161,7 +174,11 @@ impl Kind {
             }
             FaultKind::Sleep {} => return Err("real nodes are paused one at a time; use `pause`"),
             FaultKind::Flip { .. } => return Err("TCP does not deliver changed bits"),
-            FaultKind::Full { .. } => return Err("a real disk can't be filled"),
+            FaultKind::Full { node } => Real::FullDisk(vec![slot(node)?]),
+            FaultKind::SlowDisk { node, sync_us } => Real::SlowDisk {
+                nodes: vec![slot(node)?],
+                delay: Duration::from_millis(sync_us.div_ceil(1_000)),
+            },
             FaultKind::Clog { .. } => {
                 return Err("a real link can delay or lose frames, but not hold them back");
             }
@@ -173,8 +190,11 @@ impl Kind {
                 );
             }
             FaultKind::SlowCpu { .. } => return Err("a real process can't be slowed"),
-            FaultKind::SyncError { .. } | FaultKind::SlowDisk { .. } | FaultKind::SlowTransfer { .. } => {
-                return Err("a real disk can't be made to fail or to be slow");
+            FaultKind::SyncError { .. } => {
+                return Err("a real disk can be made full or slow, but no single sync fails");
+            }
+            FaultKind::SlowTransfer { .. } => {
+                return Err("a real snapshot is slowed only with its link; use `throttle`");
             }
             FaultKind::Wipe { .. }
             | FaultKind::WipeNext { .. }
@@ -252,6 +272,8 @@ fn kind(word: &str, draws: &mut Draws) -> Kind {
             let ms = draws.between(100, 3_600_000) as i64;
             FaultKind::WallJump { node, by_us: if draws.chance(500) { ms } else { -ms } * 1_000 }
         }
+        "full-disk" => FaultKind::Full { node },
+        "slow-disk" => FaultKind::SlowDisk { node, sync_us: draws.between(8, 300) * 1_000 },
         "slow" => {
             let (delay_ms, jitter_ms) = (draws.between(5, 200), draws.between(0, 50));
             return Kind::Node(NodeLinks::Slow { node, delay_ms, jitter_ms });

@@ -20,6 +20,9 @@ pub enum Kind {
     /// Some links are cut, slow or lossy.
     Links,
     Clock,
+    /// The disks refuse all writes, so the processes end.
+    FullDisk,
+    SlowDisk,
     Other,
 }
 
@@ -38,7 +41,16 @@ pub struct Incident {
 impl Incident {
     /// True if its nodes can neither vote nor store writes.
     pub(crate) fn removes_nodes(&self) -> bool {
-        matches!(self.kind, Kind::Down | Kind::PowerOff | Kind::Frozen | Kind::CutOff)
+        matches!(self.kind, Kind::Down | Kind::PowerOff | Kind::Frozen | Kind::CutOff | Kind::FullDisk)
+    }
+
+    /// True if the event is the end of a process, and this fault is the full disk that has caused it.
+    pub(crate) fn has_ended(&self, event: &Event) -> bool {
+        self.kind == Kind::FullDisk
+            && self.stands_at(event.wall_us)
+            && self.nodes.contains(&event.who)
+            && event.name == "process_ended"
+            && event.fact("state") == "crashed"
     }
 
     pub(crate) fn stands_at(&self, us: u64) -> bool {
@@ -57,7 +69,7 @@ pub(crate) fn list(names: &[impl AsRef<str>]) -> String {
 
 /// The faults that the supervisor has recorded, oldest first.
 pub fn incidents(events: &[Event]) -> Vec<Incident> {
-    let mut found = Vec::new();
+    let mut found: Vec<Incident> = Vec::new();
     // Events up to this index belong to the previous incident, if they have its name.
     let mut taken: Option<(&str, usize)> = None;
     for (at, event) in events.iter().enumerate() {
@@ -65,6 +77,7 @@ pub fn incidents(events: &[Event]) -> Vec<Incident> {
         if event.name == "fault_made" {
             found.push(of_links(event, later));
         } else if let Some((kind, was, were)) = of_process(event)
+            && !found.iter().any(|fault| fault.has_ended(event))
             && taken.is_none_or(|(name, until)| name != event.name || until < at)
         {
             let together = matches!(&*event.name, "stopped" | "powered_off");
@@ -106,7 +119,7 @@ fn of_process(event: &Event) -> Option<(Kind, &'static str, &'static str)> {
     })
 }
 
-/// Reads a fault of links or clocks, as in `cut n1|n2,n3` or `slow n1-n2 by 80±0 ms`.
+/// Reads a fault of links, clocks or disks, as in `cut n1|n2,n3` or `slow n1-n2 by 80±0 ms`.
 fn of_links(event: &Event, later: &[Event]) -> Incident {
     let text = event.fact("fault");
     let (verb, rest) = text.split_once(' ').unwrap_or((text, ""));
@@ -121,6 +134,10 @@ fn of_links(event: &Event, later: &[Event]) -> Incident {
         (false, 2) => format!("the link between {} was", list(&all)),
         (false, _) => format!("the links from {} to {} and back were", list(&left), list(&right)),
     };
+    let disks = match &all[..] {
+        [node] => format!("the disk of {node} was"),
+        _ => format!("the disks of {} were", list(&all)),
+    };
     let (kind, say, nodes) = match verb {
         "cut" if all.len() == 3 && !rest.contains('>') => {
             let (one, two) = if left.len() == 1 { (left, right) } else { (right, left) };
@@ -130,6 +147,11 @@ fn of_links(event: &Event, later: &[Event]) -> Incident {
         "clock" => {
             let by = rest.rsplit(' ').next().unwrap_or_default();
             (Kind::Clock, format!("the clock of {} was shifted by {by}", list(&all)), all)
+        }
+        "full-disk" => (Kind::FullDisk, format!("{disks} full"), all),
+        "slow-disk" => {
+            let by = rest.split_once(" by ").unwrap_or_default().1;
+            (Kind::SlowDisk, format!("{disks} slow, by {by} for each sync"), all)
         }
         _ => (Kind::Links, format!("{links} impaired ({text})"), all),
     };

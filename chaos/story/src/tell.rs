@@ -201,6 +201,10 @@ impl Scene<'_> {
         }
         let mut told: Vec<&Event> = named(during, "death_reported").collect();
         told.retain(|event| self.left().contains(&event.who.as_str()));
+        if self.it.kind == Kind::FullDisk {
+            // Each later start of the node ends in the same way.
+            told.truncate(self.left().len());
+        }
         if let Some(last) = told.last() {
             let who: Vec<&str> =
                 NODES.into_iter().filter(|node| told.iter().any(|e| e.who == *node)).collect();

@@ -162,9 +162,29 @@ fn faults_of_links_and_clocks_are_named() {
             "The links from n1 and n2 to n3 were impaired (slow n1,n2>n3 by 30±0 ms)",
         ),
         ("clock n2 -1h", "The clock of n2 was shifted by -1h"),
+        ("full-disk n1,n3", "The disks of n1 and n3 were full"),
+        ("slow-disk n2 by 300 ms", "The disk of n2 was slow, by 300 ms for each sync"),
     ] {
         assert_eq!(stories(&events(&format!("1 cluster fault_made id=f1 fault={fault}")))[0].title, title);
     }
+}
+
+#[test]
+fn the_end_of_a_node_belongs_to_the_story_of_its_full_disk() {
+    let all = stories(&events(
+        "1000 cluster fault_made id=f1 fault=full-disk n2
+        1500 n2 process_ended state=crashed
+        3000 cluster faults_healed faults=f1
+        3001 n2 process_started pid=9
+        9000 n2 process_ended state=crashed",
+    ));
+    let titles: Vec<&str> = all.iter().map(|story| story.title.as_str()).collect();
+    assert_eq!(titles, ["The disk of n2 was full", "n2 crashed"]);
+    assert!(
+        all[0].concluded[0].ends_with("n2 could not write its log, and ended."),
+        "{:?}",
+        all[0].concluded
+    );
 }
 
 #[test]

@@ -8,18 +8,20 @@ const SERVICES = /** @type {const} */ (["database", "cache", "files"]);
 const DEEDS = [
   ["Kill", "kill", "running paused"], ["Pause", "pause", "running"], ["Resume", "resume", "paused"],
   ["Cut", "cut", "running paused"], ["Power off", "power-off", "running paused"], ["Stop", "stop", "running paused"],
-  ["Clock", "clock", "running paused"], ["Start", "start", "never stopped killed powered-off crashed"],
+  ["Clock", "clock", "running paused"], ["Full disk", "full-disk", "running paused"],
+  ["Slow disk", "slow-disk", "running paused"], ["Start", "start", "never stopped killed powered-off crashed"],
 ];
 
 /** @param {string} name @returns {(node: NodeState) => void} */
 function makeNode(name) {
   const [role, term] = [el("span", { class: "role" }), el("small")];
   const [front, shifted] = [el("span", { class: "tag" }, "front door"), el("span", { class: "tag weak" })];
+  const disk = el("span", { class: "tag weak" });
   const lines = SERVICES.map(() => el("dd"));
   const buttons = el("div", { class: "buttons" }, ...DEEDS.map(([text, verb]) =>
     commandButton(text, `${verb} ${name}`, `${text} ${name}`)));
   const card = el("article", { id: `node-${name}`, "aria-label": name },
-    el("header", {}, el("h3", {}, name), role, term, el("span", { class: "fill" }), shifted, front),
+    el("header", {}, el("h3", {}, name), role, term, el("span", { class: "fill" }), shifted, disk, front),
     el("dl", {}, ...SERVICES.flatMap((service, at) => [el("dt", {}, service), lines[at]])), buttons);
   byId("cluster").append(card);
   return (node) => {
@@ -28,7 +30,8 @@ function makeNode(name) {
     setText(role, node.process === "running" ? running : node.word);
     setText(term, node.term === null ? "" : `term ${node.term}`);
     setText(shifted, `clock ${node.clock}`);
-    [front.hidden, shifted.hidden] = [!node.front, !node.clock];
+    setText(disk, `disk ${node.disk}`);
+    [front.hidden, shifted.hidden, disk.hidden] = [!node.front, !node.clock, !node.disk];
     SERVICES.forEach((service, at) => {
       setText(lines[at], node[service].text);
       [lines[at].className, lines[at].title] = [node[service].works ? "" : "bad", node[service].text];
@@ -83,7 +86,7 @@ export function showCluster(cluster) {
   if (standing.dataset.ids === ids) return;
   standing.dataset.ids = ids;
   const hadFocus = standing.contains(document.activeElement);
-  fill(standing, !ids && el("small", {}, "No fault of links or clocks stands."), ...cluster.faults.flatMap((fault) =>
+  fill(standing, !ids && el("small", {}, "No fault of links, clocks or disks stands."), ...cluster.faults.flatMap((fault) =>
     [el("code", { class: "bad" }, fault.text), commandButton("Heal", `heal ${fault.id}`, `Heal ${fault.text}`)]));
   if (hadFocus) (standing.querySelector("button") ?? byId("ribbons")).focus();
 }

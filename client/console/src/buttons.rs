@@ -10,6 +10,7 @@ use serde_json::Value;
 use std::time::Duration;
 
 const DELAY: Duration = Duration::from_millis(30);
+const SYNC_DELAY: Duration = Duration::from_millis(300);
 const LOSS_PER_MILLE: u32 = 200;
 const HOUR_MS: i64 = 3_600_000;
 /// The load runs until it is ended, but at most for an hour.
@@ -41,6 +42,8 @@ fn all() -> Vec<(String, Action)> {
         all.push((format!("cut {slot}"), Action::Make(Fault::Cut(around(slot)))));
         faults.extend([Fault::Kill, Fault::Stop, Fault::Pause].map(|fault| fault(Target::Node(slot))));
         faults.extend([Fault::PowerOff(Some(slot)), Fault::Clock { nodes: vec![slot], by_ms: HOUR_MS }]);
+        faults
+            .extend([Fault::FullDisk(vec![slot]), Fault::SlowDisk { nodes: vec![slot], delay: SYNC_DELAY }]);
         for links in slot.others().filter(|other| *other > slot).map(|other| format!("{slot}-{other}")) {
             faults.push(Fault::Slow { links: links.clone(), delay: DELAY, jitter: Duration::ZERO });
             faults.extend([Fault::Cut(links.clone()), Fault::Drop { links, per_mille: LOSS_PER_MILLE }]);

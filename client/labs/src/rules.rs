@@ -7,7 +7,7 @@ use crate::lab::{Check, Plan, Step, letter};
 use serde_json::Value;
 use toml::Spanned;
 
-const VERBS: [&str; 27] = [
+const VERBS: [&str; 29] = [
     "up",
     "status",
     "sql",
@@ -25,6 +25,8 @@ const VERBS: [&str; 27] = [
     "drop",
     "throttle",
     "clock",
+    "full-disk",
+    "slow-disk",
     "heal",
     "power-off",
     "wipe",
@@ -39,11 +41,13 @@ const VERBS: [&str; 27] = [
 const CHAOS_VERBS: [&str; 7] = ["run", "replay", "hunt", "shrink", "report", "check", "live"];
 /// A lab runs only the presets, because an application, a cron job or a command would be its author's own code.
 const SITE_VERBS: [&str; 5] = ["up", "status", "get", "drill", "down"];
-const SITE_OPTIONS: [&str; 6] = ["--preset", "--with", "--workers", "--unsafe", "--fault", "--url"];
+const SITE_OPTIONS: [&str; 7] =
+    ["--preset", "--with", "--routing", "--workers", "--unsafe", "--fault", "--url"];
 const OTHER_CLUSTER: [&str; 3] = ["--name", "--data-dir", "--port-base"];
 /// The names that commands may have in braces.
 const PLACES: [&str; 4] = ["dir", "url", "leader", "others"];
-const FAULTS: [&str; 6] = ["down", "power-off", "paused", "cut-off", "links", "clock"];
+const FAULTS: [&str; 8] =
+    ["down", "power-off", "paused", "cut-off", "links", "clock", "full-disk", "slow-disk"];
 
 /// The names in braces in a text, as `dir` in `{dir}/a.txt`.
 pub(crate) fn names(text: &str) -> impl Iterator<Item = &str> {

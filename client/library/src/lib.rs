@@ -23,7 +23,7 @@ pub mod resp;
 mod script;
 mod shell;
 
-pub use admin::{Admin, LinkRule};
+pub use admin::{Admin, DiskRule, LinkRule};
 pub use client::{Client, Policy, Session};
 pub use error::{Error, Outcome};
 pub use link::{Done, channel};

@@ -69,6 +69,7 @@ pub async fn build(
     (files.cloud.project, files.cloud.commit, files.cloud.tree) =
         (project.name.clone(), commit.to_owned(), tree.clone());
     accepts(&files)?;
+    files.cloud.moved_mounts = crate::mounts::moved(project, &files.sources)?;
     let dir = project.dir.join("builds").join(&tree);
     // A build runs where it stays, so the paths that it records stay valid. This file names it until it is complete.
     let unfinished = project.dir.join("unfinished");
@@ -113,6 +114,7 @@ pub async fn build(
     if unfinished.exists() {
         std::fs::remove_file(&unfinished).map_err(|e| Fail::file("remove", &unfinished, &e))?;
     }
+    files.read_texts(&dir.canonicalize().map_err(|e| Fail::file("read", &dir, &e))?)?;
     // The time of the directory says which builds are the newest.
     let _ = std::fs::File::open(&dir).and_then(|dir| dir.set_modified(std::time::SystemTime::now()));
     step.gives(if is_reused { "it was built before" } else { "" });

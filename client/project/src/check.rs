@@ -1,10 +1,11 @@
-//! `plait project check`: says what a project's files will start, and what has no effect. It runs nothing.
+//! `plait project check`: says what a project's files will start, and what has no effect. It runs none of them.
 
 use crate::files::{self, Files, Remark, STAGES};
 use plait_control::fail::Res;
 use plait_control::home::Place;
 use plait_control::text::counted;
 use plait_site::cloud::{Endpoint, Route};
+use plait_site::ini::Line;
 use plait_site::tools;
 use serde::Serialize;
 use std::path::Path;
@@ -36,6 +37,7 @@ fn in_use(place: &Place, files: &Files, package: &str) -> Option<String> {
 /// The warnings of the files, and one for each version that is not installed.
 pub(crate) fn warnings(place: &Place, files: &Files) -> Vec<Remark> {
     let mut all = files.warnings.clone();
+    all.extend(crate::php::remarks(place, files).1);
     for (package, wanted) in &files.cloud.versions {
         let found = tools::installed(place, package, Some(wanted)).and_then(|(_, version)| version);
         if !found.is_some_and(|found| wanted.is_empty() || tools::is_version(&found, wanted)) {
@@ -72,9 +74,23 @@ pub fn check(place: &Place, dir: &Path) -> Res<Check> {
     let files = files::read(dir)?;
     let program = |package| in_use(place, &files, package).unwrap_or_else(|| title(package).to_owned());
     let mut starts = vec![("application", format!("{} behind NGINX, on each node", program("php")))];
+    let (unused, _) = crate::php::remarks(place, &files);
+    let lines = plait_site::ini::lines(&files.cloud.php_ini);
+    let is_used = |line: &&Line| {
+        !line.name.is_empty() && !unused.iter().any(|it| it.at == format!("php.ini:{}", line.number))
+    };
+    let settings = lines.iter().filter(is_used).count() as u64;
+    starts.extend(
+        (settings > 0).then(|| ("application", format!("{} of php.ini", counted(settings, "setting")))),
+    );
+    starts.extend(
+        (!files.cloud.environment_script.is_empty())
+            .then(|| ("application", "the variables of .environment".to_owned())),
+    );
     for (name, relationship) in &files.cloud.relationships {
         let what = match relationship.endpoint {
             Endpoint::Sql => "Plait's SQL".to_owned(),
+            Endpoint::SqlReader => "Plait's SQL for readers; one node takes all writes".to_owned(),
             Endpoint::Cache => "Plait's cache".to_owned(),
             Endpoint::CacheReplica => "the node's own copy of Plait's cache".to_owned(),
             Endpoint::Search => program("opensearch"),
@@ -100,6 +116,6 @@ pub fn check(place: &Place, dir: &Path) -> Res<Check> {
         warnings: warnings(place, &files),
         application: files.cloud.name,
         starts,
-        unused: files.unused,
+        unused: [files.unused, unused].concat(),
     })
 }

@@ -353,6 +353,15 @@ pub(crate) async fn install(
 ) -> Res<Deployed> {
     let (ctx, name, Build { files, dir, is_reused }) = (&environment.ctx, &environment.name, build);
     let (place, commit, old) = (&ctx.place, &files.cloud.commit, environment.own_site()?);
+    if let Some((site, before)) = old.as_ref().and_then(|site| Some((site, site.cloud()?))) {
+        for mount in files.mounts.iter().filter(|mount| site.application.writable.contains(mount)) {
+            let (mount, place, now) = (mount.display(), before.place_of(mount), files.cloud.place_of(mount));
+            if place != now {
+                let place = place.display();
+                ctx.note(&format!("the mount {mount} has another source now; its old files stay in {place} of the shared files"));
+            }
+        }
+    }
     environment.start_cluster(run).await?;
     let prepared = async {
         if old.is_none() {

@@ -1,4 +1,4 @@
-//! Reads the four YAML files of a project. It runs nothing.
+//! Reads the four YAML files of a project, its `php.ini` and its `.environment`. It runs nothing.
 //!
 //! Invariant: whatever is accepted here can be given to the site. A path stays inside the project, and a text has no
 //! meaning in a generated file beyond the one that the project gives it.
@@ -6,11 +6,12 @@
 mod app;
 mod routes;
 mod services;
+mod stages;
 #[cfg(test)]
 mod tests;
 mod web;
 
-use crate::yaml::{self, At, Node};
+use crate::yaml::{self, At};
 use plait_control::fail::{Fail, Res};
 use plait_site::cloud::Cloud;
 use plait_site::description::Service;
@@ -44,6 +45,8 @@ pub struct Files {
     pub cloud: Cloud,
     pub with: BTreeSet<Service>,
     pub mounts: Vec<PathBuf>,
+    /// The source of each mount, which identifies its data.
+    pub sources: BTreeMap<PathBuf, String>,
     /// Lines of a crontab.
     pub crons: Vec<String>,
     pub variables: BTreeMap<String, String>,
@@ -55,14 +58,27 @@ pub struct Files {
     pub warm_up: Vec<String>,
     /// The place at which each of [`Cloud::versions`] is asked for.
     pub version_at: BTreeMap<String, String>,
+    /// The place of each of [`Cloud::ini`].
+    pub setting_at: BTreeMap<String, String>,
     pub warnings: Vec<Remark>,
-    /// The keys that have no effect here.
+    /// The settings that have no effect here. A reason may follow the key, after a colon.
     pub unused: Vec<Remark>,
 }
 
 impl Files {
     fn warn(&mut self, at: &At, text: impl Into<String>) {
         self.warnings.push(Remark { at: at.to_string(), text: text.into() });
+    }
+
+    fn pass_over(&mut self, at: &At, key: &str, why: impl std::fmt::Display) {
+        self.unused.push(Remark { at: at.to_string(), text: format!("{key}: {why}") });
+    }
+
+    /// Reads `php.ini` and `.environment` in the directory whose real path is `top`. A build may change them.
+    pub(crate) fn read_texts(&mut self, top: &Path) -> Res<()> {
+        self.cloud.php_ini = yaml::plain(top, "php.ini")?;
+        self.cloud.environment_script = yaml::plain(top, ".environment")?;
+        Ok(())
     }
 
     fn ask_for(&mut self, at: &At, program: &str, version: &str) {
@@ -98,34 +114,6 @@ fn within_bound(text: String, at: &At) -> Res<String> {
     if text.len() <= VARIABLE_BYTES_MAX { Ok(text) } else { Err(at.wrong(why())) }
 }
 
-/// Reads `.magento.env.yaml`.
-fn stages(root: &Node, files: &mut Files) -> Res<()> {
-    let Some(stage) = root.get("stage")? else { return Ok(()) };
-    for (at, name) in ["build", "deploy", "post-deploy"].into_iter().enumerate() {
-        for entry in stage.under("global")?.iter().chain(stage.under(name)?) {
-            let value = within_bound(entry.value.variable(), &entry.at)?;
-            files.hooks[at].variables.insert(variable_name(&entry.key, &entry.at)?.to_owned(), value);
-            match entry.key.as_str() {
-                // The other forms name products and categories, which only Magento's own tools can find.
-                "WARM_UP_PAGES" if name == "post-deploy" => {
-                    let pages =
-                        entry.value.list().unwrap_or_default().iter().filter_map(|page| page.text().ok());
-                    let paths = pages.filter(|page| !page.contains(':'));
-                    files.warm_up = paths.map(|path| format!("/{}", path.trim_start_matches('/'))).collect();
-                }
-                "MYSQL_USE_SLAVE_CONNECTION" | "REDIS_USE_SLAVE_CONNECTION" if entry.value.flag()? => {
-                    services::add_reader(
-                        files,
-                        if entry.key.starts_with("MYSQL") { "database" } else { "redis" },
-                    );
-                }
-                _ => {}
-            }
-        }
-    }
-    Ok(())
-}
-
 pub fn read(dir: &Path) -> Res<Files> {
     let none = |why: String| {
         Fail::usage(format!("{} is no project", dir.display()), why)
@@ -152,7 +140,8 @@ pub fn read(dir: &Path) -> Res<Files> {
     web::read(app, &mut files)?;
     services::read(app, services, &mut files)?;
     routes::read(routes, &mut files)?;
-    stages(env, &mut files)?;
+    stages::read(env, &top, &mut files)?;
+    files.read_texts(&top)?;
     let mut unread = Vec::new();
     roots.iter().for_each(|root| root.unread("", &mut unread));
     for (at, key, near) in unread {

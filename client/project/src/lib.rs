@@ -12,6 +12,8 @@ pub mod files;
 mod git;
 mod hook;
 pub mod init;
+mod mounts;
 pub mod moves;
+mod php;
 pub mod rules;
 mod yaml;

@@ -5,7 +5,7 @@
 
 mod load;
 
-pub use load::load;
+pub use load::{load, plain};
 
 use plait_control::fail::{Fail, Res, nearest};
 use serde_json::{Value as Json, json};

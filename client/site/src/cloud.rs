@@ -2,8 +2,8 @@
 //! say about it. `plait-project` has checked all of it.
 
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 
 #[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cloud {
@@ -31,6 +31,14 @@ pub struct Cloud {
     pub relationships: BTreeMap<String, Relationship>,
     /// Settings of PHP.
     pub ini: BTreeMap<String, String>,
+    /// The texts of `php.ini` and `.environment`. They are empty if the project has no such file.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub php_ini: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub environment_script: String,
+    /// The mounts whose data is not at their [`usual_place`], each with its path on the shared files.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub moved_mounts: BTreeMap<PathBuf, PathBuf>,
     /// The command of each worker.
     pub workers: BTreeMap<String, String>,
     pub locations: Vec<Location>,
@@ -59,6 +67,8 @@ pub struct Relationship {
 #[serde(rename_all = "kebab-case")]
 pub enum Endpoint {
     Sql,
+    /// The database's port for readers.
+    SqlReader,
     Cache,
     /// The node's own copy of the cache, for reading.
     CacheReplica,
@@ -85,7 +95,8 @@ pub struct Rule {
     pub allow: bool,
     /// True if PHP files are run.
     pub scripts: bool,
-    /// The path that gets all other requests. A `$` in it begins a group of the pattern.
+    /// The path that gets all other requests. A `$` in it begins a group of the pattern. Without a slash at its
+    /// beginning, a script is first looked for in the location's root.
     pub passthru: Option<String>,
     /// Seconds for which a file may be cached.
     pub expires: u64,
@@ -116,11 +127,12 @@ pub struct Target {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Redirect {
     pub pattern: String,
-    /// A `$` in it begins a group of the pattern.
+    /// A `$` in it begins a group of the pattern, or one of `uri`, `args`, `is_args` and `arg_NAME`.
     pub to: Target,
     pub code: u16,
 }
 
+/// The cache of the platform's router. It counts only for pages without `Cache-Control`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cache {
     pub enabled: bool,
@@ -128,6 +140,21 @@ pub struct Cache {
     pub default_ttl: u64,
     /// The headers of a request by which pages differ.
     pub vary: Vec<String>,
+    /// The cookies by which pages differ. With `*`, a request that has any cookie gets no cached page.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cookies: Vec<String>,
+}
+
+impl Cache {
+    pub fn keeps_pages(&self) -> bool {
+        self.enabled && self.default_ttl > 0
+    }
+}
+
+/// The path on the shared files that a mount gets when its source is new.
+pub fn usual_place(mount: &Path) -> PathBuf {
+    let is_usual = crate::code::SHARED.iter().any(|usual| mount.starts_with(usual));
+    if is_usual { mount.to_owned() } else { Path::new("var/.writable").join(mount) }
 }
 
 impl Cloud {
@@ -135,6 +162,22 @@ impl Cloud {
     pub fn root(&self) -> PathBuf {
         let top = self.locations.iter().find(|location| location.prefix.is_empty());
         top.and_then(|location| location.root.clone()).unwrap_or_default()
+    }
+
+    pub fn has_sql_reader(&self) -> bool {
+        self.relationships.values().any(|it| it.endpoint == Endpoint::SqlReader)
+    }
+
+    /// The path on the shared files that has a mount's data.
+    pub fn place_of(&self, mount: &Path) -> PathBuf {
+        self.moved_mounts.get(mount).cloned().unwrap_or_else(|| usual_place(mount))
+    }
+
+    /// The names of the cookies by which the pages of any route differ.
+    pub(crate) fn route_cookies(&self) -> BTreeSet<&str> {
+        let caches =
+            self.routes.iter().filter_map(|route| route.cache.as_ref()).filter(|it| it.keeps_pages());
+        caches.flat_map(|cache| &cache.cookies).map(String::as_str).filter(|name| *name != "*").collect()
     }
 
     /// Adds variables of the platform, such as `APP_DIR`, with their prefixes.

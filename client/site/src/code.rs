@@ -19,7 +19,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 /// The directories of the mount.
-const SHARED: [&str; 4] = ["var", "pub/media", "pub/static", "app/etc"];
+pub(crate) const SHARED: [&str; 4] = ["var", "pub/media", "pub/static", "app/etc"];
 /// Magento fills these again by itself.
 const LEFT_OUT_OF_MAGENTO: [&str; 4] =
     ["var/cache", "var/page_cache", "var/session", "var/view_preprocessed"];
@@ -202,8 +202,12 @@ impl Listing {
         };
         let served = application.served()?;
         for dir in &application.writable {
+            let on_mount = match &application.cloud {
+                Some(cloud) => cloud.place_of(dir),
+                None => Path::new("var/.writable").join(dir),
+            };
             if application.cloud.is_some() && SHARED.iter().any(|usual| dir.starts_with(usual)) {
-                shared.push((dir.clone(), dir.clone()));
+                shared.push((dir.clone(), on_mount));
             } else if served.starts_with(dir)
                 || shared.iter().any(|(known, _)| known.starts_with(dir) && known != dir)
             {
@@ -211,7 +215,7 @@ impl Listing {
                 return Err(Fail::usage(format!("'{}' can't be writable", dir.display()), why)
                     .next("name a directory below it"));
             } else if !shared.iter().any(|(known, _)| dir.starts_with(known)) {
-                shared.push((dir.clone(), Path::new("var/.writable").join(dir)));
+                shared.push((dir.clone(), on_mount));
             }
         }
         if let Some((dir, _)) = shared.iter().find(|(dir, _)| served.starts_with(dir)) {
@@ -300,7 +304,7 @@ impl Listing {
         let (digest, code) = (hex(digest), layout.site.copies(&layout.place));
         let [next, old] = ["next", "old"].map(|extension| code.with_extension(extension));
         if fs::read_to_string(code.join("digest")).is_ok_and(|known| known == digest) {
-            return Ok(digest);
+            return crate::ini::write(layout).map(|()| digest);
         }
         [&next, &old].into_iter().try_for_each(|dir| home::remove_tree(dir))?;
         for slot in layout.slots.iter().copied() {
@@ -313,7 +317,7 @@ impl Listing {
                 .and_then(|()| fs::rename(&next, &code))
         };
         swap().map_err(|e| Fail::file("replace", &code, &e))?;
-        home::remove_tree(&old).map(|()| digest)
+        home::remove_tree(&old).and(crate::ini::write(layout)).map(|()| digest)
     }
 
     /// True for a mount's path below a top directory of a release, such as `init/app/etc/di.xml`. Deploy hooks copy such

@@ -40,6 +40,17 @@ pub enum Service {
     None,
 }
 
+/// The way from the application to its database.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
+#[serde(rename_all = "kebab-case")]
+pub enum Routing {
+    /// Each node's PHP reads and writes on that node
+    Local,
+    /// As in Adobe's Pro architecture: one node takes all writes, and readers have a port of their own
+    Pro,
+}
+
 /// A mistake that is made on purpose, for the drill to find.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
@@ -86,6 +97,9 @@ pub struct Site {
     pub web: u8,
     pub with: BTreeSet<Service>,
     pub mistakes: BTreeSet<Mistake>,
+    /// The user's choice. [`Site::routing`] has the one in force.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub routing: Option<Routing>,
     /// The address of a collector that also gets the traces, as OTLP.
     pub otlp: Option<String>,
     /// The password of the back office, the proxies, the queue, purges and monitoring.
@@ -181,6 +195,7 @@ impl Site {
             web: 0,
             with: BTreeSet::new(),
             mistakes: BTreeSet::new(),
+            routing: None,
             otlp: None,
             password: home::secret()?,
             application: Application::of(Source::Preset(Preset::Shop)),
@@ -193,6 +208,12 @@ impl Site {
 
     pub fn cloud(&self) -> Option<&Cloud> {
         self.application.cloud.as_ref()
+    }
+
+    /// Without a choice of the user, a project that asks for a database to read from is routed as in Pro.
+    pub fn routing(&self) -> Routing {
+        let has_reader = self.cloud().is_some_and(Cloud::has_sql_reader);
+        self.routing.unwrap_or(if has_reader { Routing::Pro } else { Routing::Local })
     }
 
     pub fn monitoring(&self) -> Monitoring {

@@ -3,7 +3,7 @@
 //! Each copy of a level has the address 127.0.LEVEL.COPY, as if it were a machine. Each protocol has one port, from the
 //! end of the cluster's block.
 
-use crate::description::{Kind, Site};
+use crate::description::{Kind, Routing, Site};
 use crate::machine::{Machine, WebNode};
 use plait_control::cluster::{self, Cluster, Login};
 use plait_control::context::Context;
@@ -65,6 +65,8 @@ impl Host {
 
 /// Offsets from the cluster's first port.
 pub mod port {
+    /// A gateway's SQL port for readers. Pro has it at 3304, beside 3306.
+    pub const READERS: u16 = 4;
     pub const HTTP: u16 = 80;
     pub const PROXY: u16 = 81;
     pub const DNS: u16 = 82;
@@ -124,6 +126,27 @@ impl Layout {
         let [high, low] = self.block.base().to_be_bytes();
         (self.site.cloud().is_some() && self.site.application.kind() == Kind::Magento)
             .then(|| ([127, high, low, slot.get()], USUAL_SQL_PORT).into())
+    }
+
+    /// The SQL port of 127.0.0.1 to which the application on a node writes.
+    pub fn writer(&self, slot: Slot) -> u16 {
+        match self.site.routing() {
+            Routing::Local => self.block.sql(slot),
+            Routing::Pro => self.block.door(),
+        }
+    }
+
+    /// The nodes behind the gateways' port for readers, the preferred one first. Without any, there is no such port.
+    pub(crate) fn readers(&self) -> impl Iterator<Item = Slot> {
+        self.slots.iter().copied().skip(1).rev().filter(|_| self.site.routing() == Routing::Pro)
+    }
+
+    /// The SQL address for the readers on a node or a web node.
+    pub fn reader(&self, machine: Machine) -> SocketAddr {
+        match self.readers().next() {
+            Some(_) => self.at(machine.gateway(), port::READERS),
+            None => plait_control::ports::local(self.writer(machine.node())),
+        }
     }
 
     pub fn front(&self) -> SocketAddr {

@@ -9,6 +9,7 @@ mod code;
 pub mod cron;
 pub mod description;
 pub mod drill;
+pub mod ini;
 pub mod layout;
 mod level;
 mod links;

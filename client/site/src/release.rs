@@ -113,6 +113,8 @@ impl Release {
     }
 
     fn programs(&self) -> Res<Vec<Program>> {
+        // A release that Plait 5a30c59 has installed lacks these files.
+        crate::ini::write(&self.layout)?;
         self.plan(|planner| planner.units())?.into_iter().map(Unit::write).collect()
     }
 

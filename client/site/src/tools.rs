@@ -119,11 +119,15 @@ fn php_beside(dirs: &[PathBuf], fpm: &Path) -> Option<PathBuf> {
         .or_else(|| look(dirs, "php"))
 }
 
+/// The command line program of the PHP that a project gets.
+pub fn php_for(place: &Place, cloud: &Cloud) -> Option<PathBuf> {
+    let (fpm, _) = installed(place, "php", cloud.versions.get("php").map(String::as_str))?;
+    php_beside(&directories(place), &fpm)
+}
+
 /// A `PATH` in which `php` has the project's version. `None` if the present one does.
 pub fn path_for(place: &Place, cloud: &Cloud) -> Option<String> {
-    let (dirs, (fpm, _)) =
-        (directories(place), installed(place, "php", cloud.versions.get("php").map(String::as_str))?);
-    let (own, path) = (php_beside(&dirs, &fpm)?.canonicalize().ok()?, std::env::var("PATH").ok()?);
+    let (own, path) = (php_for(place, cloud)?.canonicalize().ok()?, std::env::var("PATH").ok()?);
     let usual = look(&std::env::split_paths(&path).collect::<Vec<_>>(), "php")
         .and_then(|php| php.canonicalize().ok());
     if usual.as_ref() == Some(&own) {

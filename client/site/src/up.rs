@@ -4,7 +4,7 @@
 //! changed only where its description has changed.
 
 use crate::code::Listing;
-use crate::description::{self, Application, Mistake, Service, Site, Source};
+use crate::description::{self, Application, Mistake, Routing, Service, Site, Source};
 use crate::layout::{Host, Layout, USUAL_SQL_PORT, port};
 use crate::level::{Planner, Unit};
 use crate::status::{self, Status};
@@ -41,6 +41,7 @@ pub struct Options {
     /// Variables, as `NAME=VALUE`.
     pub environment: Vec<String>,
     pub workers: Option<u32>,
+    pub routing: Option<Routing>,
     pub with: Vec<Service>,
     pub otlp: Option<String>,
     pub mistakes: Vec<Mistake>,
@@ -107,6 +108,7 @@ fn describe(mut site: Site, options: &Options) -> Res<Site> {
         site.otlp = Some(address.clone());
     }
     site.workers = options.workers.unwrap_or(site.workers);
+    site.routing = options.routing.or(site.routing);
     site.mistakes = options.mistakes.iter().copied().collect();
     Ok(site)
 }
@@ -237,7 +239,14 @@ pub async fn running_node(ctx: &Context) -> Res<Slot> {
 
 /// A command that runs in a node's copy of the application, with that node's variables.
 pub fn command(layout: &Layout, slot: Slot, program: impl AsRef<std::ffi::OsStr>) -> Command {
-    let mut command = Command::new(program);
+    let mut command = match variables::launcher(layout) {
+        Some(words) => {
+            let mut shell = Command::new("/bin/sh");
+            shell.args(words).arg(program);
+            shell
+        }
+        None => Command::new(program),
+    };
     at_home_in(&mut command, &layout.code(slot));
     // Without the user's home, a `plait` that it starts would not find the clusters.
     command.env("PLAIT_HOME", &layout.place.home).envs(variables::of(layout, slot));

@@ -1,7 +1,7 @@
-//! The variables with which an application finds its services. Each node's PHP uses that node's own ports.
+//! The variables with which an application finds its services.
 
 use crate::cloud::{Cloud, Endpoint, encoded};
-use crate::description::{Kind, Mistake, Service};
+use crate::description::{Kind, Mistake, Routing, Service};
 use crate::layout::{Host, Layout, USER, port};
 use crate::machine::Machine;
 use plait_control::ops::env::in_url;
@@ -10,12 +10,21 @@ use plait_proto::doors;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
+/// The arguments with which `/bin/sh` reads the project's `.environment`, and then runs the program in its further arguments.
+/// The script runs in the application's directory, which is also its home. `None` if there is no such script.
+pub(crate) fn launcher(layout: &Layout) -> Option<[&'static str; 3]> {
+    const SCRIPT: &str = r#"plait_dir=$PWD plait_home=$HOME; HOME=$MAGENTO_CLOUD_APP_DIR; cd
+plait_read() { . "$PLAIT_ENVIRONMENT_SCRIPT"; }; plait_read </dev/null >&2
+HOME=$plait_home; cd "$plait_dir" && exec "$@""#;
+    layout.site.cloud().filter(|cloud| !cloud.environment_script.is_empty()).map(|_| ["-c", SCRIPT, "sh"])
+}
+
 /// The services in the form of Magento Commerce Cloud.
 fn relationships(layout: &Layout, machine: Machine) -> Value {
     let (login, slot, gateway) = (&layout.login, machine.node(), machine.gateway());
     let mut all = json!({
         "database": [{
-            "host": "127.0.0.1", "port": layout.block.sql(slot), "scheme": "mysql", "rel": "mysql", "service": "mysql",
+            "host": "127.0.0.1", "port": layout.writer(slot), "scheme": "mysql", "rel": "mysql", "service": "mysql",
             "username": login.user, "password": login.password, "path": login.database, "query": { "is_master": true },
         }],
         "redis": [{
@@ -23,6 +32,10 @@ fn relationships(layout: &Layout, machine: Machine) -> Value {
             "service": "redis", "password": layout.cache_password,
         }],
     });
+    let (mut reader, address) = (all["database"][0].clone(), layout.reader(machine));
+    (reader["host"], reader["port"]) = (json!(address.ip()), json!(address.port()));
+    reader["query"]["is_master"] = false.into();
+    all["database-slave"] = json!([reader]);
     if layout.site.has(Service::Search) {
         all["opensearch"] = json!([{
             "host": gateway.ip(), "port": layout.at(gateway, port::SEARCH).port(), "scheme": "http", "rel": "opensearch",
@@ -46,7 +59,7 @@ pub fn of(layout: &Layout, slot: Slot) -> BTreeMap<String, String> {
 /// The variables of the application on a node or a web node.
 pub fn on(layout: &Layout, machine: Machine) -> BTreeMap<String, String> {
     let (site, login, slot, gateway) = (&layout.site, &layout.login, machine.node(), machine.gateway());
-    let (sql, cache) = (layout.block.sql(slot), layout.block.port(&doors::CACHE, slot));
+    let (sql, cache) = (layout.writer(slot), layout.block.port(&doors::CACHE, slot));
     let cache_password = layout.cache_password.as_deref().map(in_url);
     let cache_login = cache_password.as_ref().map_or_else(String::new, |password| format!(":{password}@"));
     let auth = cache_password.map_or_else(String::new, |password| format!("&auth={password}"));
@@ -61,12 +74,15 @@ pub fn on(layout: &Layout, machine: Machine) -> BTreeMap<String, String> {
         ("DATABASE_URL", format!("mysql://{user}:{password}@127.0.0.1:{sql}/{database}")),
         ("DB_HOST", "127.0.0.1".into()),
         ("DB_PORT", sql.to_string()),
+        ("DB_READ_HOST", layout.reader(machine).ip().to_string()),
+        ("DB_READ_PORT", layout.reader(machine).port().to_string()),
         ("DB_NAME", login.database.clone()),
         ("DB_USER", login.user.clone()),
         ("DB_PASS", login.password.clone()),
         ("REDIS_URL", format!("redis://{cache_login}127.0.0.1:{cache}/0")),
         ("REDIS_HOST", "127.0.0.1".into()),
         ("REDIS_PORT", cache.to_string()),
+        ("REDIS_READ_PORT", layout.block.port(&doors::REPLICA, slot).to_string()),
         ("REDIS_PASSWORD", layout.cache_password.clone().unwrap_or_default()),
         ("SESSION_SAVE_PATH", format!("tcp://127.0.0.1:{cache}?database=0{auth}")),
         (
@@ -109,6 +125,7 @@ fn of_project(layout: &Layout, cloud: &Cloud, machine: Machine) -> Vec<(String, 
     for (name, relationship) in &cloud.relationships {
         let like = match relationship.endpoint {
             Endpoint::Sql => "database",
+            Endpoint::SqlReader => "database-slave",
             Endpoint::Cache | Endpoint::CacheReplica => "redis",
             Endpoint::Search => "opensearch",
             Endpoint::Queue => "rabbitmq",
@@ -145,7 +162,15 @@ fn of_project(layout: &Layout, cloud: &Cloud, machine: Machine) -> Vec<(String, 
         ("RELATIONSHIPS", encoded(&named.to_string())),
         ("ROUTES", encoded(&routes.to_string())),
     ]);
-    all.extend(cloud.ini.values().enumerate().map(|(at, value)| (format!("PLAIT_INI_{at}"), value.clone())));
+    let settings =
+        cloud.ini.values().map(|value| crate::ini::with_top(value, |_| code.display().to_string()));
+    all.extend(settings.enumerate().map(|(at, value)| (format!("PLAIT_INI_{at}"), value)));
+    let (unit, own) = (layout.unit_dir(&format!("{machine}/php")), crate::ini::dir(layout));
+    all.push(("PHP_INI_SCAN_DIR".to_owned(), format!(":{}:{}", unit.display(), own.display())));
+    if !cloud.environment_script.is_empty() {
+        let script = own.join(crate::ini::SCRIPT);
+        all.push(("PLAIT_ENVIRONMENT_SCRIPT".to_owned(), script.display().to_string()));
+    }
     all.extend(crate::tools::path_for(&layout.place, cloud).map(|path| ("PATH".to_owned(), path)));
     all
 }
@@ -175,6 +200,9 @@ fn magento(layout: &Layout, machine: Machine) -> Vec<(String, String)> {
     let code = layout.code_digest();
     let facts = format!("{all:?} {:?} {code}", layout.site.application.environment);
     let prefix = format!("{}_", &crate::code::hex(sha2::Digest::new_with_prefix(facts))[..8]);
-    let own = [("PLAIT_PREPEND".into(), hook), ("PLAIT_CACHE_PREFIX".into(), prefix)];
+    let routing = if layout.site.routing() == Routing::Pro { "pro" } else { "local" };
+    let own =
+        [("PLAIT_PREPEND", hook), ("PLAIT_CACHE_PREFIX", prefix), ("PLAIT_ROUTING", routing.to_owned())];
+    let own = own.map(|(name, value)| (name.to_owned(), value));
     all.into_iter().map(|(path, value)| (name(path), value)).chain(own).collect()
 }

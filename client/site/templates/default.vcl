@@ -59,19 +59,22 @@ sub vcl_recv {
         call purge_by_tag;
     }
     unset req.http.X-Last-Try;
+    if (req.restarts > 0) {
+        # The origin has failed. An old page will do; without one, the visitor gets the second answer, whatever it is.
+        set req.http.X-Last-Try = "yes";
+        set req.grace = 24h;
+    } else if (std.healthy(origin_health)) {
+        set req.grace = 0s;
+    }
     if (req.method != "GET" && req.method != "HEAD" || req.http.Authorization) {
         return (pass);
     }
     if (req.http.Cookie ~ "wordpress_logged_in_|wp-postpass_|comment_author_") {
         return (pass);
     }
-    if (req.restarts > 0) {
-        # The origin has failed. An old page will do; without one, the visitor gets the origin's own error.
-        set req.http.X-Last-Try = "yes";
-        set req.grace = 24h;
-    } else if (std.healthy(origin_health)) {
-        set req.grace = 0s;
-    }
+{% for name in route_cookies %}
+    set req.http.X-Route-Cookie-{{ loop.index }} = regsub(req.http.Cookie, "^(?|(?:.*?;)?? *({{ name }}=[^;]*)|()).*$", "\1");
+{% endfor %}
     return (hash);
 }
 {% if kind == "magento" %}
@@ -90,13 +93,9 @@ sub vcl_backend_fetch {
     set bereq.http.Connection = "close";
 }
 
-# A GET that fails is tried again after a pause, in which the nodes can elect a leader.
+# As at Fastly, a GET that fails is sent once more. Giving up here leads to `vcl_synth`, which starts the request again.
 sub try_again {
-    if ((bereq.method == "GET" || bereq.method == "HEAD") && !bereq.http.X-Last-Try && bereq.retries < 4) {
-        vtc.sleep({{ 250 * scale }}ms);
-        return (retry);
-    }
-    if (bereq.is_bgfetch || !bereq.uncacheable && !bereq.http.X-Last-Try) {
+    if (bereq.is_bgfetch || (bereq.method == "GET" || bereq.method == "HEAD") && !bereq.http.X-Last-Try) {
         return (abandon);
     }
 }
@@ -111,21 +110,32 @@ sub vcl_backend_response {
     set beresp.do_esi = beresp.http.Content-Type ~ "text/html";
     # Magento's public pages begin a session that they don't need. One that changes the variant stays private.
     if (beresp.http.X-Magento-Tags && beresp.http.Cache-Control ~ "public" && !bereq.uncacheable) {
-        std.collect(beresp.http.Set-Cookie);
-        if (beresp.http.Set-Cookie !~ "X-Magento-Vary=" || bereq.http.Cookie ~ "X-Magento-Vary=") {
+        if (!beresp.http.X-Plait-Sets-Vary || bereq.http.Cookie ~ "X-Magento-Vary=") {
             unset beresp.http.Set-Cookie;
         }
     }
+    unset beresp.http.X-Plait-Sets-Vary;
+    # This answer is for another customer group than the request has named.
+    if (bereq.url ~ "/graphql" && bereq.http.X-Magento-Cache-Id && bereq.http.X-Magento-Cache-Id != beresp.http.X-Magento-Cache-Id) {
+        set beresp.ttl = 0s;
+    }
 {% endif %}
 {% if is_deployed %}
-    # The web server says what the project's routes have: `off`, or the seconds for a page that names none.
-    if (beresp.http.X-Route-Cache == "off") {
-        set beresp.ttl = 0s;
-    } else if (beresp.http.X-Route-Cache ~ "^[1-9]" && beresp.status == 200 && !beresp.http.Cache-Control && !beresp.http.Set-Cookie) {
-        set beresp.http.Cache-Control = "s-maxage=" + beresp.http.X-Route-Cache;
-        set beresp.ttl = std.duration(beresp.http.X-Route-Cache + "s", 0s);
+    # A route's `cache` is that of the platform's router, behind the CDN. So it counts only for a page that says nothing
+    # about caching. The web server sends its seconds and its key; `!` before them means "not with a cookie".
+    if (beresp.http.X-Route-Cache && beresp.status == 200 && beresp.ttl > 0s && !beresp.http.Cache-Control && !beresp.http.Set-Cookie) {
+        if (beresp.http.Vary && beresp.http.X-Route-Key) {
+            set beresp.http.Vary = beresp.http.Vary + ", " + beresp.http.X-Route-Key;
+        } else if (beresp.http.X-Route-Key) {
+            set beresp.http.Vary = beresp.http.X-Route-Key;
+        }
+        if (beresp.http.X-Route-Cache !~ "^!" || !bereq.http.Cookie) {
+            set beresp.http.Cache-Control = "s-maxage=" + regsub(beresp.http.X-Route-Cache, "^!", "");
+            set beresp.ttl = std.duration(regsub(beresp.http.X-Route-Cache, "^!", "") + "s", 0s);
+        }
     }
     unset beresp.http.X-Route-Cache;
+    unset beresp.http.X-Route-Key;
 {% endif %}
     if (beresp.ttl <= 0s || beresp.status >= 500 || beresp.http.Set-Cookie || beresp.http.Vary == "*"
         || beresp.http.Cache-Control !~ "(?i)public|s-maxage"
@@ -148,6 +158,8 @@ sub vcl_backend_error {
 
 sub vcl_synth {
     if (resp.status == 503 && req.restarts == 0 && (req.method == "GET" || req.method == "HEAD")) {
+        # During this pause the balancers can notice a failed node.
+        vtc.sleep({{ 250 * scale }}ms);
         return (restart);
     }
     set resp.http.Content-Type = "text/plain; charset=utf-8";
@@ -166,6 +178,14 @@ sub vcl_deliver {
         set resp.http.X-Cache = "HIT";
     }
     set resp.http.X-Cdn = server.identity;
+    if (req.restarts > 0) {
+        set resp.http.X-Cdn-Restarts = req.restarts;
+    }
+{% if route_cookies %}
+    if (resp.http.Vary) {
+        set resp.http.Vary = regsuball(resp.http.Vary, "X-Route-Cookie-\d+", "Cookie");
+    }
+{% endif %}
     # No purge reaches a browser, so it must not keep a page with tags.
     if (!obj.uncacheable && (resp.http.Surrogate-Key || resp.http.X-Magento-Tags)) {
         set resp.http.Cache-Control = "no-cache";

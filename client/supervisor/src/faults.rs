@@ -1,13 +1,14 @@
-//! Link and clock faults: their command-line syntax, and the resulting rules for the nodes.
+//! Faults of links, clocks and disks: their command-line syntax, and the resulting rules for the nodes.
 //!
 //! A fault is injected and undone as a whole. A rule applies to all traffic from one node to another node.
 //! Several faults on one link are combined: a cut overrides other faults, delays add up, losses compound, and
 //! the lowest rate applies. Clock shifts add up. Rules are always computed from all active faults, so undoing
 //! one fault does not affect the others.
+//! A fault of a disk is recorded as one of the way from its node to itself: `cut` means full, and a delay means slow.
 
 use crate::fail::{Fail, Res};
 use crate::slot::Slot;
-use plait_library::LinkRule;
+use plait_library::{DiskRule, LinkRule};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -120,6 +121,22 @@ pub fn shift(faults: &[Fault], slot: Slot) -> i64 {
     let here = faults.iter().flat_map(|fault| &fault.clocks).filter(|(at, _)| *at == slot);
     here.fold(0i64, |sum, (_, ms)| sum.saturating_add(*ms))
 }
+
+/// The ways and the rule under which a fault of these nodes' disks is recorded.
+pub(crate) fn of_disks(nodes: &[Slot], rule: DiskRule) -> (Vec<Way>, LinkRule) {
+    let ways = nodes.iter().map(|slot| Way { from: *slot, to: *slot }).collect();
+    (ways, LinkRule { cut: rule.full, delay_ms: rule.sync_ms, ..LinkRule::default() })
+}
+
+/// Computes the rule for a node's disk.
+pub fn disk(faults: &[Fault], slot: Slot) -> DiskRule {
+    let here = faults.iter().filter(|fault| fault.ways.contains(&Way { from: slot, to: slot }));
+    let rule = here.map(|fault| fault.rule).fold(LinkRule::default(), combine);
+    DiskRule { full: rule.cut, sync_ms: rule.delay_ms.min(SYNC_MS_MAX) }
+}
+
+/// Longest delay of a sync that nodes accept: ten minutes.
+const SYNC_MS_MAX: u32 = 600_000;
 
 fn combine(a: LinkRule, b: LinkRule) -> LinkRule {
     let passes = u64::from(1000 - a.loss_per_mille.min(1000)) * u64::from(1000 - b.loss_per_mille.min(1000));
@@ -256,6 +273,21 @@ mod tests {
             (3_540_000, -5, 0)
         );
         assert_eq!(shift(&faults[1..], n2), -60_000);
+    }
+
+    #[test]
+    fn faults_of_a_disk_combine_and_leave_links_and_other_disks_alone() {
+        let [n1, n2, n3] = Slot::ALL;
+        let of = |nodes: &[Slot], full, sync_ms| {
+            let (ways, rule) = of_disks(nodes, DiskRule { full, sync_ms });
+            Fault { ways, ..fault(1, "n1-n2", rule) }
+        };
+        let faults = [of(&[n2], true, 0), of(&[n2, n3], false, 30), of(&[n3], false, 5)];
+        let disks = [n1, n2, n3].map(|slot| disk(&faults, slot)).map(|rule| (rule.full, rule.sync_ms));
+        assert_eq!(disks, [(false, 0), (true, 30), (false, 35)]);
+        assert!(rules(&faults).values().all(|rule| *rule == LinkRule::default()));
+        let cut = fault(1, "n2|n1,n3", LinkRule { cut: true, ..LinkRule::default() });
+        assert_eq!(disk(&[cut], n2), DiskRule::default());
     }
 
     #[test]

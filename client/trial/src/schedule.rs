@@ -58,6 +58,11 @@ impl Strike {
         let ctx = &trial.ctx.after_cancellation().silent();
         let mended = async {
             mend.now(ctx).await?;
+            if let (Fault::FullDisk(nodes), true) = (&mend.fault, waits) {
+                for slot in nodes {
+                    node::start(ctx, *slot, true, false).await?;
+                }
+            }
             match mend.fault.target() {
                 Some(Target::Node(slot)) if waits && mend.fault.cure() == "start" => {
                     node::start(ctx, slot, true, false).await.map(drop)

@@ -7,6 +7,7 @@
 pub mod checkpoints;
 pub mod contents;
 mod direct;
+pub mod fault;
 pub mod file;
 mod path_watch;
 mod power;
@@ -44,17 +45,21 @@ pub enum Done {
 /// of queued work. That work is limited: log writes to `disk_queue_bytes_max`, checkpoints to one step at a
 /// time.
 #[derive(Debug, Clone)]
-pub struct Report(mpsc::UnboundedSender<Done>);
+pub struct Report {
+    sender: mpsc::UnboundedSender<Done>,
+    /// All storage that reports to one node is on one disk, and has the same faults.
+    injected: fault::Injected,
+}
 
 impl Report {
     pub fn new() -> (Report, mpsc::UnboundedReceiver<Done>) {
         let (sender, receiver) = mpsc::unbounded_channel();
-        (Report(sender), receiver)
+        (Report { sender, injected: fault::Injected::default() }, receiver)
     }
 
     /// Sends a report. It is dropped if the node has ended.
     pub fn done(&self, done: Done) {
-        let _ = self.0.send(done);
+        let _ = self.sender.send(done);
     }
 }
 
@@ -85,6 +90,11 @@ pub trait Files: Send {
     /// Simulates a power cut: unsynced changes are lost, in whole or in part, and the process ends. Returns an
     /// error instead if this disk can't simulate power cuts.
     fn power_off(&mut self) -> Result<(), String>;
+    /// Sets the faults of the disk, also for the checkpoints and the contents. Returns true if they have changed. A
+    /// model of a disk has faults of its own, and ignores these.
+    fn inject(&mut self, _rule: fault::Rule) -> bool {
+        false
+    }
     /// Waits until all submitted work is done, and closes the disk.
     fn close(&mut self);
 }

@@ -86,7 +86,9 @@ fn secrets_stay_and_uploads_never_run(site: &Site) {
 fn its_own_status_repeats_nothing(site: &Site) {
     let post = ["-d", "a=1"];
     for (n, (status, options, runs)) in
-        [(425, &post[..], 1), (502, &post, 1), (425, &[], 1), (502, &[], 6)].into_iter().enumerate()
+        [(425, &post[..], 1), (502, &post, 1), (425, &[], 1), (502, &[], 2), (500, &["-u", "a:b"], 2)]
+            .into_iter()
+            .enumerate()
     {
         let page = site.get(&format!("/status?is={status}&n={n}"), options);
         assert_eq!((page.status, &*page.body), (status, "its own"), "{}", page.head);
@@ -249,7 +251,10 @@ fn an_application_runs_from_a_copy_and_keeps_its_secrets() {
 fn a_magento_store_finds_its_modules_and_its_services(site: &Site) {
     let store = site.home.join("store");
     let page = "<?php header('Cache-Control: public, s-maxage=600'); header('X-Magento-Tags: cat_p_1,store');
-        setcookie('PHPSESSID', 'mine'); file_put_contents(__DIR__ . '/../generated/Proxy.php', '');
+        if (isset($_GET['own'])) { exit(getenv('MAGENTO_DC__OVERRIDE')); }
+        header('X-Magento-Cache-Id: right');
+        setcookie('PHPSESSID', 'mine'); if (isset($_GET['vary'])) { setcookie('X-Magento-Vary', 'b2b'); }
+        file_put_contents(__DIR__ . '/../generated/Proxy.php', '');
         echo MODULE, ' ', json_decode(getenv('MAGENTO_DC__OVERRIDE'))->db->table_prefix, ' ', random_int(0, PHP_INT_MAX);";
     for (path, text) in [
         ("bin/magento", ""),
@@ -258,7 +263,11 @@ fn a_magento_store_finds_its_modules_and_its_services(site: &Site) {
         ("app/etc/registration_globlist.php", "<?php return ['app/code/*/*/registration.php'];"),
         (
             "app/etc/env.php",
-            "<?php return ['install' => [], 'db' => ['table_prefix' => 'm_', 'connection' => ['default' => []]]];",
+            "<?php return ['install' => [], 'db' => ['table_prefix' => 'm_', 'connection' => ['default' => []],
+                'slave_connection' => ['default' => ['host' => 'far']]],
+                'session' => ['redis' => ['host' => 'far', 'disable_locking' => 0, 'max_concurrency' => 3]],
+                'cache' => ['frontend' => ['default' => ['backend' => 'RemoteSynchronizedCache',
+                    'backend_options' => ['remote_backend_options' => ['server' => 'far', 'load_from_slave' => []]]]]]];",
         ),
         ("pub/index.php", page),
     ] {
@@ -277,6 +286,27 @@ fn a_magento_store_finds_its_modules_and_its_services(site: &Site) {
     assert_ne!(cdn(&["-b", "X-Magento-Vary=wholesale"]).body, first.body);
     assert_eq!(cdn(&["-X", "PURGE", "-H", "X-Magento-Tags-Pattern: ((^|,)cat_p_1(,|$))"]).status, 200);
     assert_ne!(cdn(&[]).body, first.body);
+
+    let at =
+        |path: &str, options: &[&str]| fetch(&format!("http://127.0.4.2:{}{path}", site.base + 80), options);
+    let head = at("/?vary", &[]).head;
+    assert_eq!(head.to_lowercase().matches("\nset-cookie: ").count(), 2, "{head}");
+    for (id, wanted) in [("right", "HIT"), ("wrong", "PASS")] {
+        let ask = || at("/graphql", &["-H", &format!("X-Magento-Cache-Id: {id}")]);
+        assert_eq!([ask(), ask()][1].header("x-cache"), wanted);
+    }
+
+    let settings =
+        || serde_json::from_str::<serde_json::Value>(&at("/?own", &["-d", "a"]).body).expect("JSON");
+    assert_eq!(settings()["session"]["redis"]["disable_locking"], 1);
+    site.plait(&["site", "up", "--routing", "pro"]).ok();
+    let own = settings();
+    let (session, cache) = (&own["session"]["redis"], &own["cache"]["frontend"]["default"]);
+    assert!(session["disable_locking"] == 0 && session["max_concurrency"] == 3, "{own}");
+    assert!(cache["backend"] == "RemoteSynchronizedCache" && !own.to_string().contains("far"), "{own}");
+    assert_eq!(own["db"]["connection"]["default"]["host"], format!("127.0.0.1:{}", site.base + 6));
+    let reader = own["db"]["slave_connection"]["default"]["host"].as_str().expect("an address");
+    assert!(reader.ends_with(&format!(":{}", site.base + 4)), "{own}");
 }
 
 #[test]

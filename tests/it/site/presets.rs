@@ -43,6 +43,10 @@ fn the_shop_passes_its_drill() {
     );
     assert!(figures["slowest_statements"][0]["runs"].as_u64() > Some(0), "{figures}");
     assert!(!figures["slowest_statements"].to_string().contains("example.com"), "{figures}");
+
+    site.plait(&["site", "up", "--routing", "pro"]).ok();
+    let without_writer = site.drill(&["n1", "--fault", "kill"]);
+    assert_eq!(without_writer["hidden_errors"], without_writer["faults"][0]["hidden_errors"]);
     site.down();
 }
 

@@ -1,6 +1,7 @@
 //! A project: a commit goes through its environments under load, and deploys meet failures in each phase.
 
 mod long;
+mod settings;
 
 use super::{LIMIT, Page, Site, WAIT_MAX, fetch};
 use plait_tests::cluster::{Ran, run};

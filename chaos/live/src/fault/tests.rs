@@ -22,7 +22,19 @@ fn drawn_faults_come_one_after_the_other_and_can_all_be_done() {
         }
         seen.extend(faults.iter().map(|fault| fault.kind.strike().expect("it can be done").word));
     }
-    let wanted = ["clock", "cut", "drop", "kill", "pause", "power-off", "slow", "stop", "throttle"];
+    let wanted = [
+        "clock",
+        "cut",
+        "drop",
+        "full-disk",
+        "kill",
+        "pause",
+        "power-off",
+        "slow",
+        "slow-disk",
+        "stop",
+        "throttle",
+    ];
     assert_eq!(seen.into_iter().collect::<Vec<_>>(), wanted);
 }
 
@@ -77,6 +89,8 @@ fn deeds_are_words_of_plait() {
     };
     assert_eq!(said(FaultKind::Partition { node: 2 }), "cut 'n2|n1,n3'");
     assert_eq!(said(FaultKind::OneWay { from: 1, to: 3 }), "cut 'n1>n3'");
+    assert_eq!(said(FaultKind::Full { node: 2 }), "full-disk n2");
+    assert_eq!(said(FaultKind::SlowDisk { node: 3, sync_us: 60_000 }), "slow-disk n3 --delay 60ms");
     assert_eq!(said(FaultKind::WallJump { node: 1, by_us: -2_500_000 }), "clock n1 -2s500ms");
     assert_eq!(
         said(FaultKind::Loss { per_mille: 55 }),

@@ -3,9 +3,8 @@
 use super::{BadPlan, FaultKind};
 use serde_json::{Map, Value};
 
-/// The kinds that `heal` ends: faults of links and clocks.
-const HEALED: &str =
-    "partition cut one_way clog slow throttle loss duplicate reorder flip clock_rate wall_jump";
+/// The kinds that `heal` ends: faults of links and clocks, and a full or slow disk.
+const HEALED: &str = "partition cut one_way clog slow throttle loss duplicate reorder flip clock_rate wall_jump full slow_disk";
 
 /// The simulator's names that differ from the commands: each with its command, and with what tells it from the other
 /// kinds of that command.
@@ -85,6 +84,8 @@ fn rename(word: &str, fields: &mut Map<String, Value>) -> Result<(), &'static st
         }
         "drop" => "loss",
         "clock" => "wall_jump",
+        "full-disk" => "full",
+        "slow-disk" => "slow_disk",
         "stop" => {
             return Err("the simulator can't stop one node in order; use `kill`, or `upgrade` for all three");
         }

@@ -129,6 +129,7 @@ fn typed_forms_become_strict_commands() {
         ("cut leader-followers", "cut n2-n1,n3"),
         ("lossy --loss 5% leader>follower", "drop --loss 5% n2>n1"),
         ("clock leader -1h", "clock n2 -1h"),
+        ("slow-disk --delay 1s followers", "slow-disk --delay 1s n1,n3"),
         ("wipe n2 n3", "wipe n2,n3"),
         ("env up", "environment up"),
         ("env", "env"),

@@ -60,7 +60,8 @@ pub(super) fn read(words: &[OsString], grammar: &Command, leader: Slot) -> Res<M
     let (mut names_a_role, mut script) = (false, None);
     let has_nodes = match name {
         "kill" | "start" | "stop" | "pause" | "resume" | "power-off" => operands.len(),
-        "cut" | "slow" | "drop" | "throttle" | "clock" | "sql" | "logs" | "events" | "wait" => 1,
+        "cut" | "slow" | "drop" | "throttle" | "clock" | "full-disk" | "slow-disk" | "sql" | "logs"
+        | "events" | "wait" => 1,
         _ => 0,
     };
     for at in operands.iter().take(has_nodes) {

@@ -1,4 +1,4 @@
-//! `plait cut`, `slow`, `drop`, `throttle`, `clock` and `heal` inject and undo link and clock faults. These
+//! `plait cut`, `slow`, `drop`, `throttle`, `clock`, `full-disk`, `slow-disk` and `heal` inject and undo faults. These
 //! commands do not need root privileges.
 
 use crate::cli::Ctx;
@@ -73,6 +73,14 @@ pub async fn throttle(ctx: &Ctx, links: &str, rate: u64) -> Res<()> {
 
 pub async fn clock(ctx: &Ctx, nodes: &[Slot], wall_ms: i64) -> Res<()> {
     make(ctx, Fault::Clock { nodes: nodes.to_vec(), by_ms: wall_ms }).await
+}
+
+pub async fn full_disk(ctx: &Ctx, nodes: &[Slot]) -> Res<()> {
+    make(ctx, Fault::FullDisk(nodes.to_vec())).await
+}
+
+pub async fn slow_disk(ctx: &Ctx, nodes: &[Slot], delay: Duration) -> Res<()> {
+    make(ctx, Fault::SlowDisk { nodes: nodes.to_vec(), delay }).await
 }
 
 pub async fn heal(ctx: &Ctx, id: Option<String>) -> Res<()> {

@@ -12,7 +12,7 @@ use plait_control::ops::up as cluster;
 use plait_control::slot::Slot;
 use plait_control::supervise::plan::{self, Program};
 use plait_control::text::quoted;
-use plait_site::description::{Mistake, Preset, Service, Site, Source};
+use plait_site::description::{Mistake, Preset, Routing, Service, Site, Source};
 use plait_site::layout::Layout;
 use plait_site::{up, variables, web};
 use serde_json::json;
@@ -102,6 +102,9 @@ pub struct SiteArgs {
     /// PHP workers on each node [default: 6]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=256))]
     workers: Option<u32>,
+    /// The way to the database [default: local; pro for a project with MYSQL_USE_SLAVE_CONNECTION]
+    #[arg(long)]
+    routing: Option<Routing>,
     /// Send traces to this collector too, as in http://127.0.0.1:4318; implies --with monitoring
     #[arg(long, value_name = "URL")]
     otlp: Option<String>,
@@ -130,7 +133,8 @@ fn exit_on_interrupt(ctx: &Ctx) {
 
 async fn start(ctx: &Ctx, args: SiteArgs) -> Res<()> {
     exit_on_interrupt(ctx);
-    let SiteArgs { app, preset, with, root, writable, cron, env, workers, otlp, mistakes, cluster } = args;
+    let SiteArgs { app, preset, with, root, writable, cron, env, workers, routing, otlp, mistakes, cluster } =
+        args;
     // The variable names the ports of the user's own cluster. A lab's cluster keeps its own.
     let port_base = cluster.port_base.filter(|_| !ctx.place.lab().exists());
     let cluster = cluster::Options { port_base, timing_scale: cluster.timing_scale, set: cluster.set };
@@ -143,6 +147,7 @@ async fn start(ctx: &Ctx, args: SiteArgs) -> Res<()> {
         cron,
         environment: env,
         workers,
+        routing,
         with,
         otlp,
         mistakes,

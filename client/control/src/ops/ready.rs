@@ -148,7 +148,12 @@ async fn wait_for(
         let log = ctx.place.log(&slot.to_string());
         let tail = || format!("the last lines of {}:\n{}", log.display(), tail::tail(&log, LOG_LINES));
         if seen.is_down() {
-            return Err(unusable(ctx, seen, &tail()));
+            let mut fail = unusable(ctx, seen, &tail());
+            if crate::faults::disk(&view.faults, slot).full {
+                fail.next =
+                    vec![format!("give its disk space again, which also starts it: {}", ctx.command("heal"))];
+            }
+            return Err(fail);
         }
         if patience.is_over(ctx, &view).await? {
             let paused = if seen.state == NodeState::Paused { " (it is paused)" } else { "" };

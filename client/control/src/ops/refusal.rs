@@ -34,6 +34,9 @@ fn cause(view: &View, slot: Slot) -> Option<(String, String)> {
     match view.node(slot).state {
         NodeState::Running => {}
         NodeState::Paused => return Some((format!("{slot} is paused"), format!("resume {slot}"))),
+        NodeState::Crashed if faults::disk(&view.faults, slot).full => {
+            return Some((format!("the disk of {slot} is full"), "heal".to_owned()));
+        }
         state => return Some((format!("{slot} is {}", state.word()), format!("start {slot}"))),
     }
     let cuts = |other: Slot| {

@@ -104,13 +104,19 @@ pub fn notice(view: &View, accounts: &[Account; 3]) -> (Level, String) {
         NodeState::Running if faults::is_cut_off(&view.faults, *slot) => format!("{slot} is cut off"),
         NodeState::Running if accounts[slot.at()].answered() => format!("{slot} refuses"),
         NodeState::Running => format!("{slot} does not answer"),
+        NodeState::Crashed if faults::disk(&view.faults, *slot).full => format!("the disk of {slot} is full"),
         NodeState::Crashed => format!("{slot} has crashed"),
         state => format!("{slot} is {}", state.word()),
     };
     let reach = |slot: &&Slot| {
         view.node(**slot).state == NodeState::Running && !faults::is_cut_off(&view.faults, **slot)
     };
+    let disks = Slot::ALL.map(|slot| faults::disk(&view.faults, slot));
+    let full = Slot::ALL.into_iter().find(|slot| disks[slot.at()].full);
     let is_shifted = Slot::ALL.iter().any(|slot| faults::shift(&view.faults, *slot) != 0);
+    if let Some(slot) = full.filter(|_| serving.len() == view.nodes.len()) {
+        return (Level::Impaired, format!("The disk of {slot} is full. The node ends at the next write."));
+    }
     match (&serving[..], &out[..]) {
         ([_], _) if view.nodes.len() == 1 => {
             (Level::Good, format!("Your application can read and write on n1. {NOT_REDUNDANT}"))
@@ -122,6 +128,10 @@ pub fn notice(view: &View, accounts: &[Account; 3]) -> (Level, String) {
         (_, []) if view.faults.is_empty() => {
             (Level::Good, "Your application can read and write on all three nodes.".into())
         }
+        (_, []) if disks.iter().any(|disk| disk.sync_ms > 0) => (
+            Level::Impaired,
+            "Your application can read and write on all three nodes, but a slow disk may delay it.".into(),
+        ),
         (_, []) if is_shifted => (
             Level::Impaired,
             "Your application can read and write on all three nodes, but a clock is wrong.".into(),

@@ -21,19 +21,33 @@ fn mounts(app: &Node, top: &Path, files: &mut Files) -> Res<()> {
         if real.is_some_and(|real| !real.starts_with(top)) {
             return Err(at.wrong(format!("'{key}' leaves the project through a symbolic link")));
         }
-        // Every mount is on the shared files, whatever its source.
+        let kind = if value.is_text() { None } else { value.read("source", Node::text)? };
+        if let Some(kind @ ("tmp" | "instance")) = kind {
+            files.pass_over(
+                at,
+                &format!("mounts.{key}.source"),
+                format!("{kind} is shared by all nodes too"),
+            );
+        }
         match value.is_text() {
             true => inside(value.text()?, &value.at)?,
-            false => value
-                .get("source")
-                .and(value.read("source_path", |it| inside(it.text()?, &it.at)))?
-                .unwrap_or_default(),
+            false => value.read("source_path", |it| inside(it.text()?, &it.at))?.unwrap_or_default(),
         };
-        all.push(path);
+        all.push((path.clone(), crate::mounts::source(&path, &value.json()), key, at));
     }
-    all.sort();
-    all.dedup_by(|inner, outer| inner.starts_with(outer));
-    files.mounts = all;
+    all.sort_by(|a, b| a.0.cmp(&b.0));
+    for (path, source, key, at) in all {
+        match files.mounts.last().filter(|outer| path.starts_with(outer)).cloned() {
+            Some(outer) => {
+                let why = format!("it is a directory of the mount {}, whatever its source", outer.display());
+                files.pass_over(at, &format!("mounts.{key}"), why);
+            }
+            None => {
+                files.mounts.push(path.clone());
+                files.sources.insert(path, source);
+            }
+        }
+    }
     Ok(())
 }
 
@@ -42,13 +56,23 @@ fn variables(app: &Node, files: &mut Files) -> Res<()> {
     for group in app.under("variables")? {
         for Entry { key, at, value } in group.value.entries()? {
             match group.key.as_str() {
+                "env" if key == "MAGENTO_DC__OVERRIDE" => {
+                    files.pass_over(
+                        at,
+                        &format!("variables.env.{key}"),
+                        "the site sets it for an installed store",
+                    );
+                    files.variables.insert(key.clone(), value.variable());
+                }
                 "env" => drop(files.variables.insert(variable_name(key, at)?.to_owned(), value.variable())),
-                "php" => drop(files.cloud.ini.insert(variable_name(key, at)?.to_owned(), value.variable())),
+                "php" => {
+                    files.cloud.ini.insert(variable_name(key, at)?.to_owned(), value.variable());
+                    files.setting_at.insert(key.clone(), at.to_string());
+                }
                 group => others[format!("{group}:{key}")] = value.json(),
             }
         }
     }
-    files.variables.iter().for_each(|(name, value)| others[name] = json!(value));
     files.cloud.variables = within_bound(others.to_string(), &app.at)?;
     Ok(())
 }

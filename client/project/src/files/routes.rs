@@ -12,7 +12,8 @@ use plait_site::cloud::{Cache, Redirect, Route, Target, literally};
 /// Splits an address into its host on this machine, and its path.
 fn split(address: &str) -> Option<(String, &str)> {
     let rest = address.strip_prefix("https://").or_else(|| address.strip_prefix("http://"))?;
-    let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let (host, path) =
+        rest.split_at(rest.find(['/', '$']).filter(|at| !rest[..*at].is_empty()).unwrap_or(rest.len()));
     let host = host.to_ascii_lowercase().replace("{all}", "{default}");
     if host == "{default}" {
         return Some((String::new(), path));
@@ -38,7 +39,7 @@ impl Reader<'_> {
                 Some((host, path)) => {
                     Target { host: Some(host), rest: if path.is_empty() { "/" } else { path }.to_owned() }
                 }
-                None if address.starts_with('/') => {
+                None if ["/", "$uri", "${uri}"].iter().any(|start| address.starts_with(start)) => {
                     Target { host: Some(self.own.to_owned()), rest: address.to_owned() }
                 }
                 None if address.contains("://") => Target { host: None, rest: address.to_owned() },
@@ -63,7 +64,9 @@ impl Reader<'_> {
         })?;
         let (code, to) = (code.unwrap_or(302), value.need("to")?);
         if value.read("regexp", Node::flag)? == Some(true) {
-            let address = replacement(to.text()?, Some(pattern(key, at)?), &to.at)?;
+            let of_request =
+                |name: &str| ["uri", "args", "is_args"].contains(&name) || name.starts_with("arg_");
+            let address = replacement(to.text()?, Some(pattern(key, at)?), of_request, &to.at)?;
             return Ok(Redirect { pattern: key.clone(), to: self.target(address, &to.at)?, code });
         }
         let [prefix, suffix] = [value.read("prefix", Node::flag)?, value.read("append_suffix", Node::flag)?];
@@ -84,19 +87,39 @@ fn below(path: &str, mut to: Target, keeps_rest: bool, code: u16) -> Redirect {
     Redirect { pattern: format!("^{}{pattern}", literally(path.trim_end_matches('/'))), to, code }
 }
 
-fn cache(node: &Node) -> Res<Cache> {
+fn cache(node: &Node, route: &str, files: &mut Files) -> Res<Cache> {
     let name = |it: &Node| match it.text()? {
         name if is_made_of(name, "-_") => word(name, &it.at).map(str::to_owned),
         _ => Err(it.at.wrong("a header's name has letters, digits and hyphens")),
     };
     let headers: Option<Vec<String>> = node.read("headers", |it| it.list()?.iter().map(name).collect())?;
     let mut vary = headers.unwrap_or_else(|| vec!["Accept".to_owned(), "Accept-Language".to_owned()]);
-    if node.read("cookies", Node::list)?.is_none_or(|cookies| !cookies.is_empty()) {
+    let cookies =
+        node.read("cookies", |it| it.list()?.iter().map(|it| word(it.text()?, &it.at)).collect())?;
+    let mut cookies: Vec<&str> = cookies.unwrap_or_else(|| vec!["*"]);
+    let path = format!("{route}.cache");
+    if cookies.contains(&"*") {
+        cookies = vec!["*"];
+    } else if let Some(other) = cookies.iter().find(|name| !is_made_of(name, "-_.")) {
+        files.pass_over(
+            &node.at,
+            &format!("{path}.cookies"),
+            format!("'{other}' is no name, so pages differ by all cookies"),
+        );
         vary.push("Cookie".to_owned());
+        cookies.clear();
     }
-    word(&vary.join(", "), &node.at)?;
-    let enabled = node.read("enabled", Node::flag)?.unwrap_or(true);
-    Ok(Cache { enabled, default_ttl: node.read("default_ttl", Node::seconds)?.unwrap_or(0), vary })
+    word(&format!("{}{}", vary.join(", "), ", X-Route-Cookie-99".repeat(cookies.len())), &node.at)?;
+    let cache = Cache {
+        enabled: node.read("enabled", Node::flag)?.unwrap_or(true),
+        default_ttl: node.read("default_ttl", Node::seconds)?.unwrap_or(0),
+        vary,
+        cookies: cookies.into_iter().map(str::to_owned).collect(),
+    };
+    if cache.enabled && !cache.keeps_pages() {
+        files.pass_over(&node.at, &path, "without default_ttl, the CDN goes by each page's own headers");
+    }
+    Ok(cache)
 }
 
 fn route(Entry { key, at, value }: &Entry, hosts: &[String], files: &mut Files) -> Res<Route> {
@@ -126,7 +149,7 @@ fn route(Entry { key, at, value }: &Entry, hosts: &[String], files: &mut Files) 
     Ok(Route {
         key: key.clone(),
         path: path.to_owned(),
-        cache: value.read("cache", cache)?,
+        cache: value.read("cache", |it| cache(it, key, files))?,
         host,
         to,
         redirects,
@@ -149,8 +172,14 @@ pub fn read(root: &Node, files: &mut Files) -> Res<()> {
             _ if leads_to_itself => {
                 files.warn(&entry.at, "the site has no TLS, so this redirect is left out")
             }
-            Some(other) if rank(&route) < rank(other) => *other = route,
-            Some(_) => {}
+            Some(kept) => {
+                let lost = if rank(&route) < rank(kept) { std::mem::replace(kept, route) } else { route };
+                if (&lost.to, &lost.cache, &lost.redirects) != (&kept.to, &kept.cache, &kept.redirects) {
+                    let why = format!("here it has the address of {}, which counts", kept.key);
+                    let at = entries.iter().find(|it| it.key == lost.key).map_or(&entry.at, |it| &it.at);
+                    files.pass_over(at, &lost.key, why);
+                }
+            }
             None => routes.push(route),
         }
     }

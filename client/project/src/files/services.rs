@@ -9,7 +9,8 @@ use plait_site::description::Service;
 /// What stands for a type of service.
 fn endpoint(kind: &str) -> Option<Endpoint> {
     Some(match kind {
-        "mysql" | "mariadb" | "oracle-mysql" | "mariadb-replica" => Endpoint::Sql,
+        "mysql" | "mariadb" | "oracle-mysql" => Endpoint::Sql,
+        "mariadb-replica" => Endpoint::SqlReader,
         "redis" | "redis-persistent" | "valkey" | "valkey-persistent" => Endpoint::Cache,
         "opensearch" | "elasticsearch" | "elasticsearch-enterprise" => Endpoint::Search,
         "rabbitmq" => Endpoint::Queue,
@@ -21,9 +22,11 @@ fn endpoint(kind: &str) -> Option<Endpoint> {
 pub fn add_reader(files: &mut Files, name: &str) {
     let all = &mut files.cloud.relationships;
     if let Some(mut reader) = all.get(name).cloned() {
-        if reader.endpoint == Endpoint::Cache {
-            reader.endpoint = Endpoint::CacheReplica;
-        }
+        reader.endpoint = match reader.endpoint {
+            Endpoint::Sql => Endpoint::SqlReader,
+            Endpoint::Cache => Endpoint::CacheReplica,
+            other => other,
+        };
         all.entry(format!("{name}-slave")).or_insert(reader);
     }
 }
@@ -59,12 +62,21 @@ pub fn read(app: &Node, services: &Node, files: &mut Files) -> Res<()> {
             continue;
         };
         match (endpoint, kind) {
+            (Endpoint::Sql, _) if key == "database-slave" => endpoint = Endpoint::SqlReader,
             (Endpoint::Cache, _) if way.ends_with("replica") => endpoint = Endpoint::CacheReplica,
             (Endpoint::Search, "opensearch") | (Endpoint::Queue, _) => {
                 files.ask_for(&typed.at, kind, version)
             }
             (Endpoint::Search, _) => files.ask_for(&typed.at, "opensearch", typed.text()?),
             _ => {}
+        }
+        let mut known = files.cloud.relationships.iter();
+        if let Some((first, _)) = known.find(|(_, it)| it.endpoint == endpoint && it.service != name) {
+            let why = format!("it gets no server of its own, and shares the data of '{first}'");
+            files.pass_over(at, &format!("relationships.{key}"), why);
+        } else if endpoint == Endpoint::Sql && !["", "mysql"].contains(&way) {
+            let why = format!("the endpoint '{way}' has the same user and database as every other");
+            files.pass_over(at, &format!("relationships.{key}"), why);
         }
         files.with.extend((endpoint == Endpoint::Search).then_some(Service::Search));
         files.with.extend((endpoint == Endpoint::Queue).then_some(Service::Queue));

@@ -150,3 +150,59 @@ https://old.example.com/a: { type: redirect, to: 'https://b2b.{default}/$x' }";
             .starts_with(".magento/routes.yaml:1")
     );
 }
+
+#[test]
+fn every_setting_that_the_site_drops_is_named() {
+    let app = format!(
+        "{BEGIN}relationships: {{ database: 'db:mysql', reports: 'db:reporter', redis: 'a:redis', other: 'b:redis' }}
+mounts: {{ var: 'shared:files/var', var/log: 'shared:files/log', cache: {{ source: tmp }} }}
+web: {{ locations: {{ /v: {{ root: var, scripts: true }} }} }}"
+    );
+    let services = b"db: { type: mariadb }\na: { type: redis }\nb: { type: redis }";
+    let routes = b"https://{default}/: { type: upstream, upstream: shop, cache: { cookies: ['/^S/'], default_ttl: 1 } }
+http://{default}/: { type: upstream, upstream: shop, cache: { enabled: true } }";
+    let stages = b"stage:
+  global: { MYSQL_USE_SLAVE_CONNECTION: true, OWN: 1 }
+  build: { REDIS_USE_SLAVE_CONNECTION: true }
+  deploy:
+    MYSQL_USE_SLAVE_CONNECTION: false
+    REDIS_BACKEND: Cm_Cache_Backend_Redis
+    LOCK_PROVIDER: file
+    SESSION_CONFIGURATION: { _merge: true, redis: { port: 1, disable_locking: 0, max_concurrency: 9 } }";
+    let named = |more: &[(&str, &[u8])]| {
+        let all = [
+            (APP, app.as_bytes()),
+            (".magento/services.yaml", services),
+            (ROUTES, routes),
+            (".magento.env.yaml", stages),
+        ];
+        let files = project(&[&all, more].concat()).expect("it is sound");
+        assert!(!files.cloud.has_sql_reader(), "the stage deploy counts more than global");
+        files
+            .unused
+            .iter()
+            .map(|it| it.text.split(": ").next().expect("a key").to_owned())
+            .collect::<Vec<_>>()
+            .join(" ")
+    };
+    let common = "mounts.cache.source mounts.var/log web.locations./v.scripts relationships.reports relationships.other \
+        https://{default}/.cache.cookies http://{default}/.cache http://{default}/ stage.build.REDIS_USE_SLAVE_CONNECTION";
+    let session = "stage.deploy.SESSION_CONFIGURATION";
+    assert_eq!(
+        named(&[]),
+        format!("{common} stage.deploy.REDIS_BACKEND stage.deploy.LOCK_PROVIDER {session}")
+    );
+    assert_eq!(
+        named(&[("composer.json", br#"{"require": {"magento/ece-tools": "*"}}"#)]),
+        format!("{common} stage.deploy.LOCK_PROVIDER {session}.redis.port {session}.redis.disable_locking")
+    );
+}
+
+#[test]
+fn a_php_ini_reads_the_same_however_it_was_saved() {
+    let wide: Vec<u8> = "\u{feff}; é\r\na = 1\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for bytes in [&wide[..], b"; \xe9\ra = 1\r", "\u{feff}; é\na = 1\n".as_bytes()] {
+        assert_eq!(project(&[("php.ini", bytes)]).expect("it is sound").cloud.php_ini, "; é\na = 1\n");
+    }
+    assert!(refusal(project(&[("php.ini", b"->../outside.yaml")])).contains("outside the project"));
+}

@@ -35,8 +35,13 @@ pub fn pattern<'a>(text: &'a str, at: &At) -> Res<&'a str> {
     is_whole.then_some(text).ok_or_else(|| at.wrong("the brackets of this regular expression don't match"))
 }
 
-/// Checks that each `$` in a replacement names a group of the pattern.
-pub fn replacement<'a>(text: &'a str, pattern: Option<&str>, at: &At) -> Res<&'a str> {
+/// Checks that each `$` in a replacement names a group of the pattern, or a variable that `is_known`.
+pub fn replacement<'a>(
+    text: &'a str,
+    pattern: Option<&str>,
+    is_known: fn(&str) -> bool,
+    at: &At,
+) -> Res<&'a str> {
     for rest in word(text, at)?.split('$').skip(1) {
         let name: String = rest
             .trim_start_matches('{')
@@ -44,7 +49,9 @@ pub fn replacement<'a>(text: &'a str, pattern: Option<&str>, at: &At) -> Res<&'a
             .take_while(|c| c.is_ascii_alphanumeric() || *c == '_')
             .collect();
         let is_number = rest.starts_with(|c: char| ('1'..='9').contains(&c));
-        if !pattern.is_some_and(|pattern| is_number || pattern.contains(&format!("<{name}>"))) {
+        if !is_known(&name)
+            && !pattern.is_some_and(|pattern| is_number || pattern.contains(&format!("<{name}>")))
+        {
             return Err(at.wrong(format!(
                 "${name} is no group of a regular expression here; write %24 for a dollar sign"
             )));
@@ -59,14 +66,14 @@ fn rule(node: &Node, pattern: Option<&str>, outer: &Rule) -> Res<Rule> {
         None => outer.passthru.clone(),
         Some(it) if it.flag() == Ok(false) => None,
         Some(it) if it.flag() == Ok(true) => Some("/index.php".to_owned()),
-        Some(it) => Some(format!("/{}", replacement(it.text()?, pattern, &it.at)?.trim_start_matches('/'))),
+        Some(it) => Some(replacement(it.text()?, pattern, |_| false, &it.at)?.to_owned()),
     };
     if let Some(it) =
         node.get("passthru")?.filter(|_| passthru.as_ref().is_some_and(|path| path.contains("..")))
     {
         return Err(it.at.wrong("it leaves the site; write a path without `..`"));
     }
-    let mut headers = outer.headers.clone();
+    let mut headers = if node.get("headers")?.is_some() { BTreeMap::new() } else { outer.headers.clone() };
     for Entry { key, at, value } in node.under("headers")? {
         if !is_made_of(key, "-_") {
             return Err(at.wrong("a header's name has letters, digits and hyphens"));
@@ -125,6 +132,15 @@ pub fn read(app: &Node, files: &mut Files) -> Res<()> {
             return Err(entry
                 .at
                 .wrong("the top of the site can't be inside a mount, where an uploaded file could be run"));
+        }
+        if location.root.as_ref().is_some_and(is_writable)
+            && entry.value.read("scripts", Node::flag)? == Some(true)
+        {
+            files.pass_over(
+                &entry.at,
+                &format!("web.locations.{}.scripts", entry.key),
+                "no file in a mount is run",
+            );
         }
         files.cloud.locations.push(location);
     }

@@ -227,3 +227,12 @@ pub fn load(top: &Path, file: &str) -> Res<Node> {
         Ok(_) => Loader { top, open: Vec::new(), bytes: 0 }.file(&path, &at, 0),
     }
 }
+
+/// Reads another text of the project in the same way. A missing file is an empty one.
+pub fn plain(top: &Path, file: &str) -> Res<String> {
+    let (at, path) = (At { file: file.into(), line: 1 }, top.join(file));
+    match path.symlink_metadata() {
+        Err(_) => Ok(String::new()),
+        Ok(_) => Ok(Loader { top, open: Vec::new(), bytes: 0 }.text(&path, &at)?.1),
+    }
+}

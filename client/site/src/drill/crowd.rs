@@ -46,6 +46,8 @@ pub struct Visit {
     /// The node that has answered; empty if none has, or if the CDN had the page.
     pub node: String,
     pub is_cached: bool,
+    /// True if the origin has failed, and the CDN has answered with a second attempt or an old page.
+    pub hid_error: bool,
     pub lost_session: bool,
     /// The name of the order that it places, and the name of this one attempt.
     pub order: Option<(String, String)>,
@@ -95,9 +97,11 @@ impl Client {
         let failed = if visit.method == Method::Get { Outcome::No } else { Outcome::Unknown };
         let order =
             visit.order.as_ref().map_or(String::new(), |(order, _)| format!(" for the order {order}"));
+        let hidden = if visit.hid_error { ", after an error that the CDN hid" } else { "" };
         let end = End {
             outcome: visit.failure.as_ref().map_or(Outcome::Yes, |_| failed),
-            value: format!("{}{order}", if visit.is_cached { "from the CDN" } else { "an answer" }).into(),
+            value: format!("{}{order}{hidden}", if visit.is_cached { "from the CDN" } else { "an answer" })
+                .into(),
             error: visit.failure.as_ref().map(|why| format!("{why}{order}")),
             cause: visit.failure.as_ref().map(|_| Cause::Declined),
             reusable: true,
@@ -121,6 +125,8 @@ impl Client {
 fn noted(mut visit: Visit, answer: Result<Page, String>) -> (Visit, Option<Page>) {
     let page = answer
         .and_then(|page| if page.status < 400 { Ok(page) } else { Err(format!("status {}", page.status)) });
+    let hides = |page: &Page| !page.header("x-cdn-restarts").is_empty() || page.header("x-cache") == "STALE";
+    visit.hid_error = page.as_ref().is_ok_and(hides);
     match &page {
         Ok(page) if matches!(page.header("x-cache"), "HIT" | "STALE") => visit.is_cached = true,
         Ok(page) => visit.node = page.header("x-served-by").to_owned(),

@@ -30,6 +30,8 @@ pub struct Row {
     pub was: &'static str,
     pub requests: usize,
     pub failed_pages: usize,
+    /// Pages for which the origin failed, and the CDN had a second attempt or an old copy.
+    pub hidden_errors: usize,
     /// POSTs and commands that failed, and those of them that began when the fault should have been noticed.
     pub failed_posts: usize,
     pub failed_later_posts: usize,
@@ -57,6 +59,7 @@ fn count_visit(row: &mut Row, visit: &Visit, made: &Made, scale: u32) {
     let goal = goal(made.deed) * scale;
     let noticed = made.standing + if is_silent(made.deed) { goal } else { std::time::Duration::ZERO };
     row.requests += 1;
+    row.hidden_errors += usize::from(visit.hid_error);
     row.lost_sessions += usize::from(visit.lost_session);
     if visit.failure.is_some() {
         row.failed_pages += usize::from(visit.method == Method::Get);
@@ -95,7 +98,7 @@ pub(super) fn judge(record: &Record, made: &[Made], stored: Option<&Stored>, sca
     let mut placed: BTreeMap<&str, (usize, bool)> = BTreeMap::new();
     for visit in &record.visits {
         let at = place(visit);
-        if visit.to >= made[0].from || visit.failure.is_some() {
+        if visit.to >= made[0].from || visit.failure.is_some() || visit.hid_error {
             count_visit(&mut rows[at], visit, &made[at], scale);
         }
         if let Some((order, attempt)) = &visit.order {
@@ -131,6 +134,7 @@ pub(super) fn judge(record: &Record, made: &[Made], stored: Option<&Stored>, sca
         faults: rows,
         pages: pages().count(),
         cached_pages: pages().filter(|visit| visit.is_cached).count(),
+        hidden_errors: pages().filter(|visit| visit.hid_error).count(),
         confirmed_orders,
         orders_checked: stored.is_some(),
     }
@@ -154,8 +158,9 @@ impl Row {
             "title": title, "from_us": made.from.as_micros() as u64,
             "happened": [format!("{title} for {:.1} s.", (made.undone - made.from).as_secs_f64())],
             "noticed": [format!(
-                "Requests: {}. Failed pages: {}. Failed POSTs: {}. Longest wait: {:.2} s. Lost sessions: {}.",
-                self.requests, self.failed_pages, self.failed_posts, self.longest_wait_s, self.lost_sessions
+                "Requests: {}. Failed pages: {}. Errors that the CDN hid: {}. Failed POSTs: {}. Longest wait: {:.2} s. \
+                 Lost sessions: {}.",
+                self.requests, self.failed_pages, self.hidden_errors, self.failed_posts, self.longest_wait_s, self.lost_sessions
             )],
             "safe": [format!(
                 "Lost orders: {}. Doubled orders: {}. POSTs that ran twice: {}.",
@@ -171,7 +176,7 @@ mod tests {
     use std::time::Duration;
 
     /// A kill at 10 s, and a pause at 20 s. Each visit is its method, its start, whether it failed, and its order.
-    fn found(visits: &[(Method, u64, bool, &str)], stored: [&[&str]; 3]) -> Vec<String> {
+    fn judged(visits: &[(Method, u64, bool, &str)], stored: [&[&str]; 3]) -> Drill {
         let at = Duration::from_secs;
         let made = [(Deed::Kill, 10), (Deed::Pause, 20)].map(|(deed, s)| Made {
             target: "n1".into(),
@@ -190,12 +195,25 @@ mod tests {
             failure: failed.then(String::new),
             node: String::new(),
             is_cached: false,
+            hid_error: *order == "hidden",
             lost_session: *order == "session",
             order: order.starts_with('m').then(|| ((*order).to_owned(), format!("m{from}x"))),
         }));
         let [orders, unpaid, attempts] =
             stored.map(|rows| rows.iter().map(|row| (*row).to_owned()).collect());
-        judge(&record, &made, Some(&Stored { orders, unpaid, attempts }), 1).findings
+        judge(&record, &made, Some(&Stored { orders, unpaid, attempts }), 1)
+    }
+
+    fn found(visits: &[(Method, u64, bool, &str)], stored: [&[&str]; 3]) -> Vec<String> {
+        judged(visits, stored).findings
+    }
+
+    #[test]
+    fn a_hidden_error_is_counted_with_its_fault_and_breaks_no_promise() {
+        let visits = [(9, "hidden"), (12, ""), (21, "hidden"), (22, "hidden")];
+        let drill = judged(&visits.map(|(from, what)| (Method::Get, from, false, what)), [&[]; 3]);
+        let counts: Vec<usize> = drill.faults.iter().map(|row| row.hidden_errors).collect();
+        assert_eq!((drill.valid, drill.hidden_errors, counts), (true, 3, vec![1, 2]));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Varnish as a point of the CDN.
 
 use super::{Planner, Role, Unit};
+use crate::cloud::{Cloud, literally};
 use crate::layout::{Host, port};
 use plait_control::supervise::plan::Check;
 use serde_json::json;
@@ -26,7 +27,9 @@ pub fn varnish(planner: &Planner<'_>, copy: u8) -> Unit {
     let mut words = vec!["-F", "-j", "none", "-T", "none", "-n", &state, "-a", &listen, "-i", &name];
     words.extend(["-s", "malloc,128m", "-f", &rules]);
     words.extend(PARAMETERS.iter().flat_map(|parameter| ["-p", parameter]));
-    let text = planner.fill(include_str!("../../templates/default.vcl"), json!({}));
+    let cookies = planner.layout.site.cloud().map(Cloud::route_cookies).unwrap_or_default();
+    let cookies: Vec<String> = cookies.into_iter().map(literally).collect();
+    let text = planner.fill(include_str!("../../templates/default.vcl"), json!({ "route_cookies": cookies }));
     let mut unit =
         planner.unit(Role::Cdn, &name, None, &planner.tools["varnishd"], &words).listening(vec![address]);
     unit.program.check = Check::Http(address, "/.plait/health".to_owned());

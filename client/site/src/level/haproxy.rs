@@ -29,13 +29,18 @@ fn draining(planner: &Planner<'_>, mut unit: Unit) -> Unit {
 
 pub fn gateway(planner: &Planner<'_>, machine: Machine) -> Unit {
     let usual_sql = planner.layout.usual_sql(machine.node()).filter(|_| matches!(machine, Machine::Node(_)));
-    let sql = planner.layout.block.sql(machine.node());
-    let facts = json!({ "me": planner.facts_of(machine), "usual_sql": usual_sql, "sql": sql });
+    let readers: Vec<_> =
+        planner.layout.readers().map(|slot| planner.facts_of(Machine::Node(slot))).collect();
+    let facts = json!({
+        "me": planner.facts_of(machine), "usual_sql": usual_sql, "sql": planner.layout.writer(machine.node()),
+        "readers": readers,
+    });
     let text = planner.fill(include_str!("../../templates/gateway.cfg"), facts.clone());
     let has = |service| planner.layout.site.has(service);
     let ports = [
         (true, port::HTTP),
         (true, port::PROXY),
+        (!readers.is_empty(), port::READERS),
         (has(Service::Search), port::SEARCH),
         (has(Service::Queue), port::QUEUE),
     ];

@@ -4,7 +4,7 @@ use super::{Planner, Role, Unit, locations};
 use crate::description::Kind;
 use crate::layout::{Host, port};
 use crate::machine::Machine;
-use crate::variables;
+use crate::{ini, variables};
 use plait_control::fail::Res;
 use plait_control::slot::Slot;
 use plait_control::supervise::plan::Check;
@@ -36,6 +36,10 @@ pub fn nginx(planner: &Planner<'_>, machine: Machine) -> Res<Unit> {
 fn with_application(planner: &Planner<'_>, machine: Machine, mut unit: Unit) -> Unit {
     unit.program.environment.extend(variables::on(planner.layout, machine));
     unit.program.digest = planner.code.to_owned();
+    if let Some(words) = variables::launcher(planner.layout) {
+        let program = std::mem::replace(&mut unit.program.program, "/bin/sh".into()).display().to_string();
+        unit.program.arguments.splice(..0, words.map(str::to_owned).into_iter().chain([program]));
+    }
     unit
 }
 
@@ -50,14 +54,16 @@ pub fn php(planner: &Planner<'_>, machine: Machine) -> Unit {
         &words,
     );
     unit.program.check = Check::Socket(unit.program.directory.join("ping.sock"));
-    let own = site.cloud().map(|cloud| cloud.ini.clone()).unwrap_or_default();
-    let facts = json!({ "workers": site.workers, "has_memory_limit": own.contains_key("memory_limit") });
-    let settings = own.keys().enumerate().map(|(at, key)| format!("{key} = \"${{PLAIT_INI_{at}}}\"\n"));
-    let ini =
-        planner.fill(include_str!("../../templates/site.ini"), json!({})) + &settings.collect::<String>();
-    let unit = with_application(planner, machine, unit)
+    let has_memory_limit = site.cloud().is_some_and(|cloud| ini::sets(cloud, "memory_limit"));
+    let facts = json!({ "workers": site.workers, "has_memory_limit": has_memory_limit });
+    let mut unit = with_application(planner, machine, unit)
         .file("php-fpm.conf", planner.fill(include_str!("../../templates/php-fpm.conf"), facts))
-        .file("site.ini", ini);
+        .file("site.ini", planner.fill(include_str!("../../templates/site.ini"), json!({})));
+    if let Some(cloud) = site.cloud() {
+        unit.program.digest += &cloud.php_ini;
+    }
+    // Magento's second level of cache belongs to one machine.
+    unit.directories.extend((site.application.kind() == Kind::Magento).then_some("cache"));
     match site.application.kind() {
         Kind::Magento => unit
             .file("magento.php", include_str!("../../presets/magento/prepend.php").to_owned())

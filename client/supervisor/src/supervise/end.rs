@@ -13,6 +13,8 @@ use std::process::ExitStatus;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+/// Exit code of a node whose surroundings are not fit, for example its disk.
+pub const UNFIT: i32 = 5;
 /// Exit code of a node that has moved its own files aside and must be started with no data.
 pub const RESEED: i32 = 75;
 /// Exit code of a node whose data directory was deleted or replaced while it ran.
@@ -108,7 +110,7 @@ impl std::fmt::Display for End {
         match (self.code, self.signal) {
             (Some(0), _) => f.write_str("ended in good order"),
             (Some(2), _) => f.write_str("exit code 2 (its configuration has no meaning)"),
-            (Some(5), _) => f.write_str("exit code 5 (its surroundings are not fit)"),
+            (Some(UNFIT), _) => f.write_str("exit code 5 (its surroundings are not fit)"),
             (Some(6), _) => f.write_str("exit code 6 (it can't start from what is on its disk)"),
             (Some(DEFECT), _) => f.write_str("exit code 70 (a defect of Plait)"),
             (Some(OUT_OF_MEMORY), None) => f.write_str("exit code 71 (out of memory)"),

@@ -10,7 +10,7 @@ use crate::fail::{Code, Fail, Res};
 use crate::faults::Way;
 use crate::process::Process;
 use crate::slot::Slot;
-use plait_library::{Admin, LinkRule};
+use plait_library::{Admin, DiskRule, LinkRule};
 use plait_proto::status::NodeStatus;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -31,6 +31,10 @@ pub(super) struct Contact {
     pub applied: BTreeMap<Way, LinkRule>,
     /// Shift of the wall clock that the process has confirmed, in milliseconds.
     pub shifted: i64,
+    /// Rule for the disk that the process has confirmed.
+    pub disk: DiskRule,
+    /// The latest start of the node during which its disk was made full.
+    pub filled: Option<u64>,
     /// True if the node has asked to be started empty since a command started it.
     pub reseeded: bool,
 }
@@ -145,7 +149,8 @@ impl Supervisor {
     pub(super) fn node_ended(&self, slot: Slot, state: NodeState, end: &End) {
         let epoch = {
             let contact = &mut self.write().contacts[slot.at()];
-            std::mem::replace(contact, Contact { reseeded: contact.reseeded, ..Contact::default() }).epoch
+            let kept = Contact { reseeded: contact.reseeded, filled: contact.filled, ..Contact::default() };
+            std::mem::replace(contact, kept).epoch
         };
         let facts = [
             ("state", Some(state.word().to_owned())),

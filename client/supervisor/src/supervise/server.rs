@@ -4,9 +4,10 @@
 use super::talk::{Answer, Ask, Deed, Done, LINE_BYTES_MAX};
 use super::{NodeState, Supervisor, links, log, now};
 use crate::fail::{Fail, Res, nearest};
-use crate::faults::Fault;
+use crate::faults::{self, Fault, Way};
 use crate::home::Place;
 use crate::slot::Slot;
+use plait_library::LinkRule;
 use plait_proto::local::{self, Listener};
 use std::rc::Rc;
 use std::time::Duration;
@@ -116,6 +117,7 @@ impl Supervisor {
             Ask::Fault { ways, clocks, .. } => {
                 !ways.is_empty() || clocks.iter().any(|(slot, _)| slot.at() > 0)
             }
+            Ask::Disk { nodes, .. } => nodes.iter().any(|slot| slot.at() > 0),
             _ => false,
         };
         if is_of_others {
@@ -179,20 +181,11 @@ impl Supervisor {
                 self.all_gone(&programs).await.and(done)?
             }
             Ask::Fault { text, ways, rule, clocks } => {
-                let id = {
-                    let mut state = self.write();
-                    state.faults_made += 1;
-                    let id = format!("f{}", state.faults_made);
-                    let fault =
-                        Fault { id: id.clone(), text: text.clone(), ways, rule, clocks, since: now() };
-                    state.faults.push(fault);
-                    id
-                };
-                log(&format!("fault {id}: {text}"));
-                self.event("fault_made", None, vec![("id", id.clone()), ("fault", text.clone())]);
-                self.record();
-                let pending = self.rules_settle().await;
-                return Ok(Answer::Done(Done { text: format!("{id}: {text}"), faults: vec![id], pending }));
+                return Ok(self.make(text, (ways, rule), clocks).await);
+            }
+            Ask::Disk { text, nodes, rule } => {
+                self.need_disk_faults(&nodes).await?;
+                return Ok(self.make(text, faults::of_disks(&nodes, rule), Vec::new()).await);
             }
             Ask::Heal { id } => return self.heal(id).await,
             Ask::Down => {
@@ -209,6 +202,41 @@ impl Supervisor {
         if self.read().units[slot].process.is_some() {
             self.event(name, Some(slot), Vec::new());
         }
+    }
+
+    /// Fails if one of these nodes runs a release that can't have a fault of its disk.
+    async fn need_disk_faults(&self, nodes: &[Slot]) -> Res<()> {
+        for slot in nodes {
+            let admin = self.read().contacts[slot.at()].admin.clone();
+            let standing = faults::disk(&self.read().faults, *slot);
+            if let Some(admin) = admin
+                && admin.set_disk(standing).await == Ok(false)
+            {
+                let what = format!("the disk of {slot} can't be made full or slow");
+                return Err(Fail::state(what, "the node runs an older release").next("plait rotate --help"));
+            }
+        }
+        Ok(())
+    }
+
+    async fn make(
+        &self,
+        text: String,
+        (ways, rule): (Vec<Way>, LinkRule),
+        clocks: Vec<(Slot, i64)>,
+    ) -> Answer {
+        let id = {
+            let mut state = self.write();
+            state.faults_made += 1;
+            let id = format!("f{}", state.faults_made);
+            state.faults.push(Fault { id: id.clone(), text: text.clone(), ways, rule, clocks, since: now() });
+            id
+        };
+        log(&format!("fault {id}: {text}"));
+        self.event("fault_made", None, vec![("id", id.clone()), ("fault", text.clone())]);
+        self.record();
+        let pending = self.rules_settle().await;
+        Answer::Done(Done { text: format!("{id}: {text}"), faults: vec![id], pending })
     }
 
     async fn heal(&self, id: Option<String>) -> Res<Answer> {
@@ -249,8 +277,9 @@ impl Supervisor {
     async fn rules_settle(&self) -> Vec<Slot> {
         self.change();
         self.until(RULES_MAX, |state| {
-            Slot::ALL.into_iter().all(|slot| {
-                state.units[slot].state != NodeState::Running || links::pending(state, slot).is_empty()
+            Slot::ALL.into_iter().all(|slot| match state.units[slot].state {
+                NodeState::Running => links::pending(state, slot).is_empty(),
+                _ => !links::has_space_again(state, slot),
             })
         })
         .await;

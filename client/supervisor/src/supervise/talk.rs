@@ -11,7 +11,7 @@ use crate::faults::{Fault, Way};
 use crate::home::Place;
 use crate::process::Process;
 use crate::slot::Slot;
-use plait_library::LinkRule;
+use plait_library::{DiskRule, LinkRule};
 use plait_proto::{doors, local};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -62,6 +62,12 @@ pub enum Ask {
         rule: LinkRule,
         #[serde(default)]
         clocks: Vec<(Slot, i64)>,
+    },
+    /// Makes a fault of these nodes' disks.
+    Disk {
+        text: String,
+        nodes: Vec<Slot>,
+        rule: DiskRule,
     },
     /// Undoes one fault, or all (`None`).
     Heal {

@@ -275,6 +275,7 @@ impl Worker {
         match &mut self.writing {
             Some((under_way, Ok(open))) if *under_way == generation => {
                 let begin = Instant::now();
+                self.report.injected.check_space().map_err(|error| error.to_string())?;
                 let bytes = write(open)?;
                 self.pace(bytes, begin);
                 Ok(Some(kv::Answer::Written { generation }))
@@ -364,6 +365,8 @@ impl Worker {
         digest: plait_base::Digest,
     ) -> Result<(), String> {
         let path = self.place.tree(generation);
+        self.report.injected.delay_sync();
+        self.report.injected.check_space().map_err(|error| error.to_string())?;
         tree.flush()?;
         drop(tree);
         let synced = tree::sync_files(&path).and_then(|()| plain.sync());

@@ -46,7 +46,8 @@ impl Packs {
     /// Opens the pack files in `data_dir/contents`, and syncs any data written by an earlier process.
     pub fn open(data_dir: &Path, power: bool, report: Report) -> io::Result<Packs> {
         let dir = data_dir.join("contents");
-        let (packs, damage) = packs::Packs::open(Box::new(Directory::create(&dir)?), Bounds::default())?;
+        let directory = Directory::create(&dir, report.injected.clone())?;
+        let (packs, damage) = packs::Packs::open(Box::new(directory), Bounds::default())?;
         for Damage { pack, at, bytes } in damage {
             let pack = dir.join(pack.to_string()).display().to_string();
             tracing::warn!(
@@ -136,7 +137,10 @@ impl ReadContents for Reader {
     }
 
     fn free_bytes(&self) -> Option<u64> {
-        files::free_bytes(&self.dir).ok()
+        match self.report.injected.check_space() {
+            Ok(()) => files::free_bytes(&self.dir).ok(),
+            Err(_) => Some(0),
+        }
     }
 }
 

@@ -10,6 +10,7 @@
 //! The thread ends if the directory was deleted or replaced (see `PathWatch`).
 
 use super::direct::LogFile;
+use super::fault::{Injected, Rule};
 use super::path_watch::{LOOK_WHEN_IDLE, PathWatch};
 use super::{Done, Figures, Report, power};
 use crate::sys;
@@ -49,6 +50,7 @@ pub struct FileDisk {
     stored: Stored,
     shared: Arc<Shared>,
     mode: Mode,
+    injected: Injected,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -83,6 +85,7 @@ impl FileDisk {
         let handle = fs::File::open(dir)?;
         let watch = PathWatch::new(dir, &handle)?;
         let shared = Arc::new(Shared::default());
+        let injected = report.injected.clone();
         let worker = Worker {
             dir: dir.to_owned(),
             handle,
@@ -98,7 +101,7 @@ impl FileDisk {
             .name("plait-disk".into())
             .stack_size(STACK_BYTES)
             .spawn(move || worker.run())?;
-        Ok(FileDisk { stored: Stored { dir: dir.to_owned() }, shared, mode, thread: Some(thread) })
+        Ok(FileDisk { stored: Stored { dir: dir.to_owned() }, shared, mode, injected, thread: Some(thread) })
     }
 
     fn tell(&self, what: impl FnOnce(&mut Queue)) {
@@ -142,6 +145,10 @@ impl super::Files for FileDisk {
         self.tell(|queue| queue.power_off = Some(u64::from_le_bytes(seed)));
         self.join();
         sys::end_now(libc::SIGKILL + 128)
+    }
+
+    fn inject(&mut self, rule: Rule) -> bool {
+        self.injected.set(rule)
     }
 
     fn close(&mut self) {
@@ -367,6 +374,8 @@ impl Worker {
 
     /// Writes a group and makes it durable.
     fn group(&mut self, persists: Vec<Persist>) -> Result<(), disk::Error> {
+        self.report.injected.delay_sync();
+        self.report.injected.check_space().map_err(|error| failed("the log", &error))?;
         let ops = persists.into_iter().flat_map(|persist| persist.ops);
         if self.mode.no_sync {
             self.unsynced.extend(ops);

@@ -88,3 +88,8 @@ fn staging_keeps_its_code_whichever_step_of_a_sync_ends_it() {
     assert_eq!(steps, "build pin store fetch ids load place start release hold deploy switch page");
     assert_eq!(serves(&project, "staging"), 2);
 }
+
+#[test]
+fn a_project_behaves_as_the_guides_of_the_cloud_say() {
+    super::settings::a_project_behaves_as_the_guides_of_the_cloud_say();
+}

@@ -61,6 +61,7 @@ fn own(drill: &Drill) -> Own {
     let head = [
         "fault",
         "failed pages",
+        "hidden errors",
         "failed POSTs",
         "longest wait",
         "lost sessions",
@@ -72,6 +73,7 @@ fn own(drill: &Drill) -> Own {
         vec![
             format!("{} {}", row.target, row.was),
             row.failed_pages.to_string(),
+            row.hidden_errors.to_string(),
             row.failed_posts.to_string(),
             format!("{:.2} s{}", row.longest_wait_s, if row.slow { " (slow)" } else { "" }),
             row.lost_sessions.to_string(),

@@ -1,5 +1,6 @@
 //! Packs as real files: one file for each pack, named by its number.
 
+use crate::disk::fault::Injected;
 use plait_replica::tree::packs::{PackDirectory, PackFile};
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use rustix::io::{ReadWriteFlags, preadv2};
@@ -9,17 +10,17 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-pub(super) struct Directory(PathBuf);
+pub(super) struct Directory(PathBuf, Injected);
 
-struct File(fs::File);
+struct File(fs::File, Injected);
 
 impl Directory {
-    pub fn create(path: &Path) -> io::Result<Directory> {
+    pub fn create(path: &Path, injected: Injected) -> io::Result<Directory> {
         fs::create_dir_all(path)?;
         if let Some(parent) = path.parent() {
             fs::File::open(parent)?.sync_all()?;
         }
-        Ok(Directory(path.to_owned()))
+        Ok(Directory(path.to_owned(), injected))
     }
 }
 
@@ -45,7 +46,7 @@ impl PackDirectory for Directory {
         if file.metadata()?.len() == 0 {
             fs::File::open(&self.0)?.sync_all()?;
         }
-        Ok(Arc::new(File(file)))
+        Ok(Arc::new(File(file, self.1.clone())))
     }
 
     fn remove(&self, number: u32) -> io::Result<()> {
@@ -68,6 +69,11 @@ impl PackFile for File {
     }
 
     fn write(&self, at: u64, bytes: &[u8]) -> io::Result<()> {
+        if let Err(full) = self.1.check_space()
+            && at + bytes.len() as u64 > self.length()?
+        {
+            return Err(full);
+        }
         self.0.write_all_at(bytes, at)
     }
 
@@ -80,6 +86,7 @@ impl PackFile for File {
     }
 
     fn sync(&self) -> io::Result<()> {
+        self.1.delay_sync();
         self.0.sync_data()
     }
 }

@@ -155,3 +155,18 @@ fn space_of_dropped_chunks_is_given_back_and_the_others_stay() {
     assert_eq!(names(&packs).len(), left.len());
     assert!(left.into_iter().all(|chunk| reads_back(&packs, chunk)));
 }
+
+#[test]
+fn a_full_disk_refuses_contents_until_it_is_healed() {
+    let dir = Scratch::new("contents-full");
+    let (mut packs, mut reports) = open(&dir);
+    let (injected, chunks) = (packs.reader.report.injected.clone(), [chunk(1, 100_000)]);
+    injected.set(crate::disk::fault::Rule { full: true, sync: Duration::ZERO });
+    keep(&mut packs, 1, &chunks);
+    assert!(matches!(next(&mut reports), Answer::Failed { full: true, .. }));
+    assert_eq!(packs.reader().free_bytes(), Some(0));
+    injected.set(crate::disk::fault::Rule::default());
+    keep(&mut packs, 2, &chunks);
+    assert!(matches!(next(&mut reports), Answer::Kept { token: 2 }));
+    assert_eq!(names(&packs), [chunks[0].0]);
+}

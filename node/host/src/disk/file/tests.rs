@@ -197,3 +197,32 @@ fn without_syncs_what_was_reported_is_lost_with_the_power() {
     let left = disk.stored.list().unwrap().len();
     assert!(left > 0 && left < 64, "{left} of 64 survive");
 }
+
+#[test]
+fn a_full_disk_fails_the_next_write_and_keeps_the_earlier_ones() {
+    let dir = Scratch::new("disk-full");
+    let (mut disk, mut done) = open(&dir, Mode::default());
+    disk.submit(Persist { token: 1, ops: vec![Op::Create { file: SEGMENT, bytes: 4096 }, write(0, b"abc")] });
+    wait_for(&mut done, 1);
+    assert!(disk.inject(Rule { full: true, ..Rule::default() }));
+    disk.submit(Persist { token: 2, ops: vec![write(3, b"def")] });
+    match done.blocking_recv() {
+        Some(Done::DiskFailed { token: 2, why }) => assert!(why.contains("no space left"), "{why}"),
+        other => panic!("the write fails, and got {other:?}"),
+    }
+    assert_eq!(&disk.stored().read(SEGMENT).unwrap()[..6], b"abc\0\0\0");
+}
+
+#[test]
+fn a_slow_disk_holds_a_write_back_until_it_is_healed() {
+    let dir = Scratch::new("disk-slow");
+    let (mut disk, mut done) = open(&dir, Mode::default());
+    disk.inject(Rule { sync: Duration::from_secs(600), ..Rule::default() });
+    disk.submit(Persist { token: 1, ops: vec![Op::Create { file: SEGMENT, bytes: 4096 }] });
+    while !disk.shared.queue.lock().unwrap().persists.is_empty() {
+        std::thread::yield_now();
+    }
+    assert!(done.try_recv().is_err() && disk.stored().list().unwrap().is_empty());
+    disk.inject(Rule::default());
+    wait_for(&mut done, 1);
+}
