@@ -53,8 +53,8 @@ pub(super) fn of(rule: Rule) -> Advice {
         ),
         Rule::Serializable => (
             "SERIALIZABLE transactions",
-            "Galera does not certify reads. Two nodes that commit at the same moment can each change a row that the other \
-             has only read (write skew).",
+            "Galera does not certify reads. A transaction can commit although another node has just changed a row that \
+             it read (write skew).",
             "Send these transactions to one node, or let them all write one common row.",
         ),
         Rule::KeyNearEnd => (
@@ -101,8 +101,10 @@ pub(super) fn show(rule: Rule) -> Vec<String> {
     let beside = |node: u8, sql: &str| on(node, sql) + " &";
     let gives = |node: u8, sql: &str, result: &str| format!("{}  # {result}", on(node, sql));
     let timed = |node: u8, sql: &str, result: &str| format!("time {}", gives(node, sql, result));
-    let (wait, delete_all) =
-        (|| "wait".to_owned(), "SELECT seq FROM seq_1_to_4000; DELETE FROM demo ORDER BY a DESC");
+    let wait = || "wait".to_owned();
+    let churn = |table: &str| {
+        format!("INSERT INTO {table} SELECT seq FROM seq_1_to_4000; DELETE FROM {table} ORDER BY a DESC")
+    };
     let count = "SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM demo";
     let lines = match rule {
         Rule::Engine => vec![
@@ -113,16 +115,11 @@ pub(super) fn show(rule: Rule) -> Vec<String> {
             gives(2, count, "0"),
         ],
         Rule::NoPrimaryKey => vec![
-            on(1, &format!("CREATE OR REPLACE TABLE demo (a INT); INSERT INTO demo {delete_all}")),
+            on(1, &format!("CREATE OR REPLACE TABLE demo (a INT); {}", churn("demo"))),
             timed(2, count, "n2 needs seconds for that DELETE"),
         ],
         Rule::UniqueKeyOnly => vec![
-            on(
-                1,
-                &format!(
-                    "CREATE OR REPLACE TABLE demo (a INT NOT NULL UNIQUE); INSERT INTO demo {delete_all}"
-                ),
-            ),
+            on(1, &format!("CREATE OR REPLACE TABLE demo (a INT NOT NULL UNIQUE); {}", churn("demo"))),
             timed(2, count, "at once, unlike a table without a key"),
         ],
         Rule::LostUpdate => vec![
@@ -145,23 +142,20 @@ pub(super) fn show(rule: Rule) -> Vec<String> {
         Rule::Serializable => {
             let skew = |id: u8| {
                 format!(
-                    "SET SESSION TRANSACTION ISOLATION LEVEL SERIALIZABLE; BEGIN; SELECT SUM(n), MAX(due) INTO @n, @due \
-                     FROM demo; UPDATE demo SET n = @n + 1 WHERE id = {id}; \
-                     DO SLEEP(GREATEST(0, @due - UNIX_TIMESTAMP(NOW(6)))); COMMIT"
+                    "SET SESSION TRANSACTION ISOLATION LEVEL SERIALIZABLE; BEGIN; SELECT SUM(n) INTO @n FROM demo; \
+                     UPDATE demo SET n = @n + 1 WHERE id = {id}; COMMIT"
                 )
             };
             vec![
-                on(
+                on(1, TWO_ROWS),
+                gives(
                     1,
-                    &format!(
-                        "{TWO_ROWS}; ALTER TABLE demo ADD due BIGINT; UPDATE demo SET due = UNIX_TIMESTAMP() + 4"
-                    ),
+                    &format!("CREATE OR REPLACE TABLE other (a INT); {}", churn("other")),
+                    "makes n2 lag",
                 ),
-                on(2, count),
-                beside(1, &skew(1)),
+                on(1, &skew(1)),
                 on(2, &skew(2)),
-                wait(),
-                gives(1, "SELECT n FROM demo", "1 and 1; after error 1213, try again"),
+                gives(2, "SELECT n FROM demo", "1 and 1; one after the other, they would leave 1 and 2"),
             ]
         }
         Rule::KeyNearEnd => vec![
