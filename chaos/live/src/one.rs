@@ -8,7 +8,7 @@ use plait_control::fail::{Code, Fail, Res};
 use plait_control::ops::mend;
 use plait_control::ops::wait::{What, wait};
 use plait_control::supervise::talk;
-use plait_control::{events, home, text};
+use plait_control::{events, home, real, text};
 use plait_load::{Isolation, Service};
 use plait_trial::schedule::{self, Strike};
 use plait_trial::{ALL, Ended, Load, Setup, Trial, Verdict};
@@ -64,9 +64,13 @@ impl One<'_> {
     }
 
     /// Plait promises the strong form of each isolation level: a read sees every write that was confirmed before it
-    /// began. Foreign servers only need to provide the plain level.
+    /// began. Other servers only need to provide the plain level.
     fn model(&self) -> &str {
-        match (&self.options.model, self.options.settings.isolation, self.is_ours()) {
+        match (
+            &self.options.model,
+            self.options.settings.isolation,
+            self.is_ours() && !real::is_real(&self.ctx.place, Service::Sql),
+        ) {
             (Some(model), ..) => model,
             _ if self.load.work.borrow().service() != Service::Sql => "linearizable",
             (None, Isolation::ReadCommitted, true) => "strong-read-committed",

@@ -86,7 +86,7 @@ pub fn of_directory(dir: &Path) -> Result<Value, String> {
         |model| format!("plait chaos check {} --workload {workload} --model {model}", history.display());
     let mut data = json!({
         "schema": SCHEMA, "title": format!("{workload} {on}{seed}"), "source": source, "command": model.map(check),
-        "verdict": document["verdict"], "why": why,
+        "verdict": document["verdict"], "why": why, "covers": document["covers"],
         "verdicts": [{ "workload": workload, "model": model, "valid": valid, "why": why, "counts": counts }],
         "violations": violations, "from_ms": 0, "nodes": nodes, "faults": faults, "events": events, "messages": [],
         "anomalies": anomalies_of(judged, workload, 0), "outages": outages,

@@ -2,11 +2,13 @@
 //!
 //! [`of_directory`] collects that data from the files of a trial. `plait-chaos` collects it from a simulated run.
 
+mod comparison;
 mod directory;
 mod history;
 mod page;
 pub mod stories;
 
+pub use comparison::{Part, comparison};
 pub use directory::of_directory;
 pub use history::{anomalies_of, ms, operations_of};
 pub use page::page;

@@ -33,7 +33,7 @@ const CUTS: [(usize, usize); 5] =
 const PARTS: [&str; 4] = ["messages", "operations", "events", "left_out"];
 
 const TEMPLATE: &str = include_str!("page/page.html");
-const STYLE: &str = include_str!("page/page.css");
+pub(crate) const STYLE: &str = include_str!("page/page.css");
 const SCRIPTS: [&str; 6] = [
     include_str!("page/glossary.js"),
     include_str!("page/data.js"),
@@ -71,7 +71,7 @@ fn fill(template: &str, texts: &[(&str, &str)]) -> String {
     out + rest
 }
 
-fn html(text: &str) -> String {
+pub(crate) fn html(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 

@@ -4,11 +4,13 @@ mod bench;
 mod help;
 mod journal;
 mod lines;
+mod load;
 mod typed;
 mod up;
 mod usage;
 
 pub use bench::{BenchVerb, Over, PeerKind, SqlBenchArgs};
+pub use load::{LoadArgs, LoadVerb};
 pub(crate) use up::RealArgs;
 pub use up::UpArgs;
 
@@ -217,19 +219,8 @@ pub enum Verb {
         #[arg(value_parser = faults::signed_span, allow_hyphen_values = true)]
         by: i64,
     },
-    /// Let a node's disk refuse all writes; the real disk is not filled
-    FullDisk {
-        /// One node or several: n2, leader, or n2,n3
-        nodes: faults::Nodes,
-    },
-    /// Delay each sync of a node's disk: n2 --delay 300ms
-    SlowDisk {
-        /// One node or several: n2, leader, or n2,n3
-        nodes: faults::Nodes,
-        /// Time that is added to each sync
-        #[arg(long, value_parser = faults::span, default_value = "300ms")]
-        delay: Duration,
-    },
+    #[command(flatten)]
+    Disk(verb::fault::DiskVerb),
     /// Undo one fault of links, clocks or disks, or all of them
     Heal {
         /// A fault as `status` lists it, as in f1 [default: all]
@@ -321,10 +312,13 @@ pub enum Verb {
     #[command(subcommand)]
     Debug(DebugVerb),
     /// Show what an application notices when its node is killed, stopped, cut off or paused
-    Drill {
-        /// Only these failures [default: all four]
-        what: Vec<verb::drill::Deed>,
-    },
+    #[command(name = "drill")]
+    DrillWith(verb::drill::DrillArgs),
+    /// The same without a command of one's own, for programs that build this value.
+    #[command(skip)]
+    Drill { what: Vec<verb::drill::Deed> },
+    /// Run one trial on Plait's services and on the real Galera and Redis, and show both
+    Compare(verb::compare::CompareArgs),
     /// Run a workload that checks itself
     #[command(subcommand)]
     Load(LoadVerb),
@@ -421,39 +415,6 @@ pub enum DebugVerb {
     Log { node: Slot },
     /// Show a node's checkpoints
     Checkpoint { node: Slot },
-}
-
-#[derive(Debug, Clone, Args)]
-pub struct LoadArgs {
-    /// Length of the run
-    #[arg(long = "for", value_name = "SPAN", value_parser = faults::span, default_value = "60s")]
-    pub span: Duration,
-    /// Number of connections
-    #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=1024))]
-    pub clients: u32,
-    /// Transactions a second of all clients together [default: no limit]
-    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
-    pub rate: Option<u32>,
-}
-
-#[derive(Debug, Subcommand)]
-pub enum LoadVerb {
-    /// Move money between accounts; the total must never change
-    Bank {
-        #[command(flatten)]
-        load: LoadArgs,
-        #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u32).range(2..=10_000))]
-        accounts: u32,
-    },
-    /// Add to counters; no addition may be lost or counted twice
-    Counter {
-        #[command(flatten)]
-        load: LoadArgs,
-        #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=10_000))]
-        counters: u32,
-    },
-    /// Write to the database, the cache and the files as a shop does; no confirmed write may be lost
-    Shop(verb::shop::ShopArgs),
 }
 
 /// The cluster and the options that a command works with.
@@ -662,8 +623,7 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Slow { links, delay, jitter } => verb::fault::slow(ctx, &links, delay, jitter).await?,
         Verb::Drop { links, loss } => verb::fault::drop(ctx, &links, loss).await?,
         Verb::Throttle { links, rate } => verb::fault::throttle(ctx, &links, rate).await?,
-        Verb::FullDisk { nodes } => verb::fault::full_disk(ctx, &nodes.0).await?,
-        Verb::SlowDisk { nodes, delay } => verb::fault::slow_disk(ctx, &nodes.0, delay).await?,
+        Verb::Disk(verb) => verb::fault::disk(ctx, verb).await?,
         Verb::Heal { id } => verb::fault::heal(ctx, id).await?,
         Verb::PowerOff { target, before_answer } => verb::power::off(ctx, &target, before_answer).await?,
         Verb::Bootstrap { node, i_accept_data_loss } => {
@@ -686,6 +646,8 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Config(verb) => verb::config::run(ctx, &verb).await?,
         Verb::Debug(verb) => verb::debug::run(ctx, &verb)?,
         Verb::Drill { what } => return verb::drill::run(ctx, &what).await,
+        Verb::DrillWith(args) => return verb::drill::run_with(ctx, args).await,
+        Verb::Compare(args) => return verb::compare::run(ctx, args).await,
         Verb::Load(verb) => return verb::load::run(ctx, &verb).await,
         Verb::Bench { .. }
         | Verb::Chaos { .. }

@@ -4,6 +4,7 @@ pub mod backup;
 pub mod bootstrap;
 pub mod cache;
 pub mod chaos;
+pub mod compare;
 pub mod config;
 pub mod console;
 pub mod debug;

@@ -49,7 +49,7 @@ interface LoadReport {
 
 interface Job {
   id: string; since: number; state: string; steps: { text: string; figures: { done: number } | null }[];
-  result: (Partial<Failure> & { verdict?: string; sentence?: string; services?: LoadReport[] }) | null;
+  result: (Partial<Failure> & { verdict?: string; sentence?: string; covers?: string; services?: LoadReport[] }) | null;
 }
 
 interface Recording { hello: Hello; events: Happening[]; stories: Story[]; job: Job | null; frames: SentFrame[] }

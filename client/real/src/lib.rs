@@ -22,6 +22,8 @@ mod tools;
 pub mod transfer;
 
 pub use plait_load::Service;
+pub use redis::fail_over;
+pub use tools::check as check_programs;
 
 use plait_supervisor::cluster::Cluster;
 use plait_supervisor::fail::{Fail, Res};

@@ -27,10 +27,10 @@ use plait_control::supervise::{plan, talk};
 use plait_control::text;
 use plait_trial::preset::SCHEMA;
 use plait_trial::preset::drill::Deed;
-use plait_trial::{Ended, Setup, Trial, Verdict};
+use plait_trial::{Ended, Setup, Trial, Verdict, check_out};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// A fault stands this long, and then until each client has finished one more request.
@@ -185,16 +185,6 @@ impl Round<'_> {
         };
         quiet.unless_cancelled(recover).await
     }
-}
-
-/// Fails now, and not after the drill, if the report can't be written.
-fn check_out(path: &Path) -> Res<()> {
-    let is_new = !path.exists();
-    std::fs::File::options().append(true).create(true).open(path).map_err(|e| {
-        Fail::usage(format!("can't write the report to {}", path.display()), e.to_string())
-            .next("name another --out")
-    })?;
-    if is_new { plait_control::home::remove(path) } else { Ok(()) }
 }
 
 /// Runs a query on the first node that answers, and returns each row as one text.

@@ -3,6 +3,7 @@
 mod cache;
 mod files;
 mod mount;
+pub mod shell;
 
 use crate::server::{Address, Server};
 use plait_control::mysql;
@@ -24,6 +25,7 @@ enum Link {
     Sql(mysql::Connection),
     Cache(Box<cache::Link>),
     Mount(PathBuf),
+    Shell(String, Vec<(&'static str, String)>),
     Files(Box<plait_control::ops::files::Client>),
 }
 
@@ -37,6 +39,7 @@ impl Connection {
                 Address::Cache { host, port, replica, login } => {
                     Link::Cache(Box::new(cache::Link::open(host, *port, *replica, login).await?))
                 }
+                Address::Shell(command, variables) => Link::Shell(command.clone(), variables.clone()),
                 Address::Mount(path, turn) => Link::Mount(mount::open(path, turn).await?),
                 Address::Files(ctx, node) => Link::Files(Box::new(files::open(ctx, *node).await?)),
             })
@@ -56,6 +59,7 @@ impl Connection {
             match &mut self.link {
                 Link::Sql(connection) => connection.ask(text).await,
                 Link::Cache(link) => link.ask(text, replica).await,
+                Link::Shell(command, variables) => shell::ask(command, variables, text).await,
                 Link::Mount(directory) => mount::ask(directory.clone(), text.to_owned()).await,
                 Link::Files(client) => files::ask(client, text).await,
             }

@@ -7,6 +7,7 @@
 //! - Each request that was due is counted once: as yes, no, unknown, or not sent. None is sent twice.
 //! - Each request that was sent has a beginning and an end in the history.
 
+pub mod compare;
 mod conn;
 mod ledger;
 mod load;
@@ -17,8 +18,9 @@ mod server;
 mod trial;
 mod verdict;
 
+pub use conn::shell::order;
 pub use ledger::{ALL, Ledger, Mark, Tally};
 pub use load::{Load, Pace};
 pub use server::{Address, Server};
-pub use trial::{Ended, Setup, Trial};
+pub use trial::{Ended, Setup, Trial, check_out};
 pub use verdict::Verdict;

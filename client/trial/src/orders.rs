@@ -6,7 +6,7 @@ use plait_load::{Begin, Do, Draws, End, Got, Isolation, Outcome, Script, Service
 use serde::Serialize;
 use serde_json::Value;
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// A script that is a function from the last result to the next step. The function may change the transaction's value.
 struct Steps<F>(F, Value);
@@ -116,6 +116,8 @@ pub struct Compared {
     /// Number of confirmed orders that are missing, and of orders that are there and must not be.
     pub lost: u64,
     pub done_but_refused: u64,
+    /// Number of orders that are there more than once.
+    pub doubled: u64,
     /// Number of orders without an answer that turned out done.
     pub unknown_done: u64,
     /// The reason why the service could not be read.
@@ -136,16 +138,22 @@ impl Book {
                 return Compared { not_checked: Some(why), ..Compared::default() };
             }
         };
-        let there: BTreeSet<u64> =
-            read.iter().filter_map(Value::as_array).flatten().filter_map(Value::as_u64).collect();
+        let mut there: BTreeMap<u64, u64> = BTreeMap::new();
+        for number in read.iter().filter_map(Value::as_array).flatten().filter_map(Value::as_u64) {
+            *there.entry(number).or_default() += 1;
+        }
         let (answers, mut found) = (self.0.borrow(), Compared::default());
         for (number, _) in
-            answers.iter().filter(|(number, it)| **it == Outcome::Yes && !there.contains(number))
+            answers.iter().filter(|(number, it)| **it == Outcome::Yes && !there.contains_key(number))
         {
             found.lost += 1;
             verdict.violation(format!("order {number} was confirmed, and the {name} lacks it"));
         }
-        for number in &there {
+        for (number, copies) in &there {
+            if *copies > 1 {
+                found.doubled += 1;
+                verdict.violation(format!("order {number} is in the {name} {copies} times"));
+            }
             match answers.get(number) {
                 Some(Outcome::Yes) => {}
                 Some(Outcome::Unknown) => found.unknown_done += 1,
@@ -184,6 +192,7 @@ mod tests {
             judged(Ok(&[0, 2, 3])).violations,
             ["order 1 was confirmed, and the cache lacks it", "order 3 was refused, and the cache has it"]
         );
+        assert_eq!(judged(Ok(&[0, 1, 2, 2])).violations, ["order 2 is in the cache 2 times"]);
         assert_eq!(judged(Ok(&[0, 1, 2, 9])).violations, ["order 9 was never sent, and the cache has it"]);
     }
 }

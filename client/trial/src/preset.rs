@@ -2,6 +2,7 @@
 
 pub mod drill;
 pub mod load;
+pub mod own;
 pub mod probe;
 pub mod shop;
 

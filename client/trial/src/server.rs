@@ -29,6 +29,8 @@ pub enum Address {
     Mount(PathBuf, Arc<tokio::sync::Mutex<()>>),
     /// Plait's files without a mount: on one node, or on any that serves.
     Files(Context, Option<Slot>),
+    /// A command of the shell that places an order, and its variables.
+    Shell(String, Vec<(&'static str, String)>),
 }
 
 #[derive(Clone)]

@@ -2,10 +2,12 @@
 
 use crate::ledger::{ALL, Ledger, Mark, Tally};
 use crate::verdict::Verdict;
+use plait_control::cluster::service_word;
 use plait_control::context::{Context, Step};
 use plait_control::events::{self, Event};
 use plait_control::fail::{Fail, Res};
 use plait_control::home::{self, Lock};
+use plait_control::real::{self, Service};
 use plait_control::text::count;
 use serde_json::{Map, Value, json};
 use std::io::{BufWriter, ErrorKind};
@@ -88,6 +90,16 @@ fn new_dir(runs: &Path, name: &str) -> Res<PathBuf> {
             }
         }
     }
+}
+
+/// Fails now, and not after the trial, if the copy of its report can't be written.
+pub fn check_out(path: &Path) -> Res<()> {
+    let is_new = !path.exists();
+    std::fs::File::options().append(true).create(true).open(path).map_err(|e| {
+        Fail::usage(format!("can't write the report to {}", path.display()), e.to_string())
+            .next("name another --out")
+    })?;
+    if is_new { home::remove(path) } else { Ok(()) }
 }
 
 fn ms(time: Duration) -> f64 {
@@ -194,6 +206,26 @@ impl Trial {
         self.cause_among(&self.events(), tally)
     }
 
+    /// The program of each service, and the same as a phrase with what the trial can't show.
+    fn covers(&self) -> (Value, String) {
+        if self.setup.is_foreign {
+            return (json!({}), "the servers that you have named".to_owned());
+        }
+        let (all, real) = ([Service::Sql, Service::Cache, Service::Files], real::services(&self.ctx.place));
+        let program = |service| if real.contains(&service) { real::program(service) } else { "Plait" };
+        let own: Vec<&str> = all.into_iter().filter(|it| !real.contains(it)).map(service_word).collect();
+        let phrase = match (&real[..], &own[..]) {
+            ([], _) => "Plait's own services. The real ones promise less: plait compare".to_owned(),
+            (_, []) => format!("{}, all on one machine", real::programs(&real)),
+            _ => format!(
+                "{}, on one machine; for {}, on Plait's own",
+                real::programs(&real),
+                own.join(" and ")
+            ),
+        };
+        (all.into_iter().map(|service| (service_word(service), program(service))).collect(), phrase)
+    }
+
     fn event_line(&self, event: &Event) -> String {
         let facts =
             event.facts.iter().map(|(name, value)| format!(" {name}={}", value.as_str().unwrap_or_default()));
@@ -208,10 +240,11 @@ impl Trial {
         let (span, tally) = (self.ledger.close(), self.ledger.tally(ALL));
         let (events, (bytes, whole)) = (self.events(), self.ledger.flush());
         let (cause, report) = (self.cause_among(&events, &tally), self.dir.join("report.html"));
+        let (ran_on, covers) = self.covers();
         let drawn_to = (tally.pause_bytes + DRAWN_BYTES / 2).max(DRAWN_BYTES).min(bytes);
         let mut document = json!({
             "workload": self.setup.name, "target": if self.setup.is_foreign { "foreign" } else { "plait" },
-            "verdict": verdict.word(), "sentence": verdict.sentence(),
+            "ran_on": ran_on, "covers": covers, "verdict": verdict.word(), "sentence": verdict.sentence(),
             "violations": verdict.violations, "doubts": verdict.doubts,
             "span_s": span.as_secs_f64(), "yes": tally.yes, "no": tally.no, "no_because": tally.refusals,
             "unknown": tally.unknown, "not_asked": tally.unsent, "yes_per_s": tally.yes as f64 / span.as_secs_f64().max(1e-9),

@@ -131,7 +131,7 @@ function readRun(raw) {
     nodes: o.node_ms && typeof o.node_ms === "object" ? o.node_ms : {},
   }));
   return {
-    title: word(data.title), source: word(data.source), command: word(data.command), leftOut: records([data.left_out])[0] ?? {},
+    title: word(data.title), source: word(data.source), command: word(data.command), covers: word(data.covers), leftOut: records([data.left_out])[0] ?? {},
     verdicts, violations, from, to, nodes, clients, operations, byOp, faults, events, messages, anomalies, outages,
     stories: records(data.stories),
     moments: moments(operations, faults, events, violations, anomalies),

@@ -53,6 +53,7 @@ function makeHead() {
       typesOf(v).map((type) => el("p", {}, el("b", {}, anomalyWords(type).title), `: ${anomalyWords(type).text || type}`)),
       counts.length ? el("p", { class: "counts" }, v.workload === "the whole run" && run.source === "simulated" ? "Writes: " : null, counts.flatMap(([name, n]) => [el("b", {}, n.toLocaleString("en")), ` ${names[name] ?? name} `])) : null);
   }));
+  if (run.covers) byId("command").before(el("p", { class: "note" }, `It ran on ${run.covers}.`));
   if (run.command) {
     const copied = el("span", { role: "status" });
     const copy = async () => {

@@ -3,13 +3,30 @@
 use super::trial::{self, Own};
 use crate::cli::Ctx;
 use plait_control::fail::Res;
-use plait_trial::preset::drill;
+use plait_trial::preset::{drill, own};
 use std::process::ExitCode;
 
 pub use drill::Deed;
 
+#[derive(Debug, clap::Args)]
+pub struct DrillArgs {
+    /// Only these failures [default: all four]
+    what: Vec<Deed>,
+    /// A shell command that places one order, named $PLAIT_ORDER, with the variables of `plait env`; exit code 0 means confirmed
+    #[arg(long)]
+    command: Option<String>,
+    /// A query with one row for each order, which has the order's name in it
+    #[arg(long, value_name = "SQL", requires = "command")]
+    orders: Option<String>,
+}
+
 pub async fn run(ctx: &Ctx, deeds: &[Deed]) -> Res<ExitCode> {
-    let (ended, noticed) = drill::drill(&ctx.control(), deeds).await?;
+    run_with(ctx, DrillArgs { what: deeds.to_vec(), command: None, orders: None }).await
+}
+
+pub(crate) async fn run_with(ctx: &Ctx, DrillArgs { what, command, orders }: DrillArgs) -> Res<ExitCode> {
+    let own = command.map(|command| own::Own { command, orders });
+    let (ended, noticed) = drill::drill(&ctx.control(), &what, own.as_ref()).await?;
     let rows = noticed.iter().map(|one| {
         let (was, wait) = (format!("{} ({})", one.deed.words(), one.node), format!("{:.2} s", one.wait_s));
         vec![was, wait, one.connections_lost.to_string(), one.without_answer.to_string()]

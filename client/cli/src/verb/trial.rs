@@ -62,6 +62,7 @@ pub fn text(say: &Say, ended: &Ended, own: Own) -> String {
     row("time for one", format!("half took up to {half}, 99 % up to {most}"));
     row("longest pause", pause(tally.pause, ended.cause.as_ref()));
     own.figures.into_iter().for_each(|(name, value)| row(name, value));
+    row("ran on", ended.document["covers"].as_str().unwrap_or_default().to_owned());
     row("report", ended.report.display().to_string());
     text
 }

@@ -11,6 +11,7 @@ use plait_control::ops::mend::Mend;
 use plait_project::deploy::GoBack;
 use plait_site::drill::LetPay;
 use plait_site::scale::Rebalance;
+use plait_trial::compare::Discard;
 
 pub(crate) async fn entry(ctx: &Context, entry: &Entry) -> Res<String> {
     match entry.name.as_str() {
@@ -19,6 +20,7 @@ pub(crate) async fn entry(ctx: &Context, entry: &Entry) -> Res<String> {
         Rebalance::NAME => entry.undo_as::<Rebalance>(ctx).await,
         Clear::NAME => entry.undo_as::<Clear>(ctx).await,
         Replace::NAME => entry.undo_as::<Replace>(ctx).await,
+        Discard::NAME => entry.undo_as::<Discard>(ctx).await,
         GoBack::NAME => entry.undo_as::<GoBack>(ctx).await,
         _ => Err(entry.unknown(ctx)),
     }

@@ -11,7 +11,6 @@ use plait_trial::{ALL, Ledger};
 use simple_dns::rdata::RData;
 use simple_dns::{CLASS, Name, Packet, Question, TYPE};
 use std::net::{Ipv4Addr, SocketAddr};
-use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -186,19 +185,10 @@ async fn run_command(mut client: Client, command: String) {
     while client.goes_on().await {
         let order = client.new_name();
         let mut visit = client.begin(Method::Command, "the command".to_owned());
-        let mut shell = tokio::process::Command::new("/bin/sh");
-        shell.args(["-c", &command]).env("SITE_URL", client.layout.url()).env("PLAIT_ORDER", &order);
-        let ran =
-            tokio::time::timeout(REQUEST_MAX, shell.stdin(Stdio::null()).kill_on_drop(true).output()).await;
-        visit.failure = match ran {
-            Ok(Ok(ran)) if ran.status.success() => None,
-            Ok(Ok(ran)) => {
-                let said = String::from_utf8_lossy(&[ran.stdout, ran.stderr].concat()).into_owned();
-                Some(format!("{} {}", ran.status, said.lines().next_back().unwrap_or_default()))
-            }
-            Ok(Err(e)) => Some(e.to_string()),
-            Err(_) => Some(format!("it did not end within {} s", REQUEST_MAX.as_secs())),
-        };
+        let variables = [("SITE_URL", client.layout.url())];
+        let ran = tokio::time::timeout(REQUEST_MAX, plait_trial::order(&command, &variables, &order)).await;
+        visit.failure =
+            ran.unwrap_or_else(|_| Err(format!("it did not end within {} s", REQUEST_MAX.as_secs()))).err();
         visit.order = Some((order.clone(), order));
         client.end(visit);
     }

@@ -1,10 +1,11 @@
 //! `plait drill` shows what an application notices when its database node fails.
 //!
-//! One client writes orders through the SQL front door, one after the other, as most applications do. Meanwhile the
+//! One client writes orders through the SQL front door, one after the other, or runs the user's command. Meanwhile the
 //! node behind that door fails in several ways. Each fault stands until the other nodes confirm orders.
 
 use super::SCHEMA;
-use crate::orders::{Book, Orders};
+use super::own::Own;
+use crate::orders::{Book, Compared, Orders};
 use crate::{ALL, Ended, Load, Server, Setup, Trial, Verdict};
 use plait_control::cluster::{self, Cluster};
 use plait_control::context::{Context, Step};
@@ -17,15 +18,18 @@ use plait_control::ops::ready;
 use plait_control::slot::Slot;
 use plait_control::supervise::talk::{self, NodeState};
 use plait_control::text::{self, count};
-use plait_load::Service;
+use plait_load::{End, Service};
 use serde::Serialize;
 use serde_json::json;
+use std::cell::OnceCell;
 use std::time::{Duration, Instant};
 
 /// Time during which orders are written before each fault.
 const CALM: Duration = Duration::from_secs(1);
 /// Longest wait for a confirmed order, and for the failed node to serve again.
-const BACK_MAX: Duration = Duration::from_secs(60);
+const BACK_MAX: Duration = Duration::from_secs(120);
+/// Longest time for the query of the orders, when it is tried before the drill.
+const CHECK_MAX: Duration = Duration::from_secs(3);
 
 /// A way in which a drill lets a node or a unit fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -78,16 +82,27 @@ pub struct Noticed {
 }
 
 /// Makes these faults one after the other, or all four if none is named.
-pub async fn drill(ctx: &Context, deeds: &[Deed]) -> Res<(Ended, Vec<Noticed>)> {
+pub async fn drill(ctx: &Context, deeds: &[Deed], own: Option<&Own>) -> Res<(Ended, Vec<Noticed>)> {
     cluster::need_three(&ctx.place, "the drill shows how the other nodes take over")?;
     let orders = Orders { service: Service::Sql, place: "plait_drill", next: 1 };
-    let load = Load::new(Box::new(orders), vec![Server::of(ctx, Service::Sql, None)?]);
+    let (door, is_checked) =
+        (Server::of(ctx, Service::Sql, None)?, own.is_none_or(|own| own.orders.is_some()));
+    let load =
+        own.map_or_else(|| Ok(Load::new(Box::new(orders), vec![door.clone()])), |own| own.load(ctx))?;
     let deeds = if deeds.is_empty() { &[Deed::Kill, Deed::Stop, Deed::Cut, Deed::Pause] } else { deeds };
     operation::run(ctx, Title::new("drill"), check(ctx), async |run: &Run<'_>, ()| {
         load.prepare(ctx, &load.servers, load.deadline).await?;
+        load.read(ctx, &door, None, CHECK_MAX).await?.map_err(|why| {
+            Fail::usage("the orders can't be read", why).next(format!("try that query with: {}", ctx.command("sql")))
+        })?;
         let trial = Trial::begin(ctx, Setup { name: "drill", processes: 1, ..Setup::default() })?;
         let (book, mut noticed) = (Book::default(), Vec::new());
+        let first_failure = OnceCell::new();
         let faults = async {
+            ctx.until_true(BACK_MAX * 2, async || Ok(trial.ledger.tally(ALL).sent() > 0)).await?;
+            if let Some(why) = first_failure.get().cloned() {
+                return Err(Fail::state("an order fails without any fault", why).next("make it work first"));
+            }
             for (id, deed) in (1..).zip(deeds) {
                 noticed.push(one(run, &trial, (id, deeds.len()), *deed).await?);
             }
@@ -95,18 +110,24 @@ pub async fn drill(ctx: &Context, deeds: &[Deed]) -> Res<(Ended, Vec<Noticed>)> 
             Ok(())
         };
         let selling = async {
-            load.run(&trial, &|end| book.note(end)).await;
+            let note = |end: &End| {
+                end.error.iter().for_each(|why| drop(first_failure.set(why.clone())));
+                book.note(end);
+            };
+            load.run(&trial, &note).await;
             Ok::<(), Fail>(())
         };
         tokio::try_join!(faults, selling)?;
         trial.ledger.close();
-        let read = load.read(ctx, &load.servers[0], Some((&trial.ledger, 0)), BACK_MAX).await?;
+        let read = load.read(ctx, &door, Some((&trial.ledger, 0)), BACK_MAX).await?;
         let tally = trial.ledger.tally(ALL);
         let kept = format!("each of the {} confirmed orders is there, and no refused one", count(tally.yes));
-        let mut verdict = Verdict { kept, ..Verdict::default() };
-        let found = book.judge(load.label, read, &mut verdict);
+        let unread = format!("{} orders were confirmed; without --orders, nobody has looked for them", count(tally.yes));
+        let mut verdict = Verdict { kept, doubts: Vec::from_iter((!is_checked).then_some(unread)), violations: Vec::new() };
+        let found = if is_checked { book.judge(load.label, read, &mut verdict) } else { Compared::default() };
         let own = json!({
-            "drills": noticed, "confirmed": tally.yes, "without_answer": tally.unknown, "unknown_done": found.unknown_done,
+            "drills": noticed, "confirmed": tally.yes, "without_answer": tally.unknown, "unknown_done": is_checked.then_some(found.unknown_done),
+            "orders_checked": is_checked, "lost_orders": found.lost, "doubled_orders": found.doubled,
             "there": tally.yes - found.lost + found.done_but_refused, "sound": verdict.code().is_none(),
         });
         Ok((trial.finish(SCHEMA, verdict, own)?, noticed))
@@ -152,7 +173,7 @@ async fn one(run: &Run<'_>, trial: &Trial, (id, of): (u32, usize), deed: Deed) -
         fault.make(ctx).await?;
         let is_back = async || {
             let (last_yes, now) = (ledger.tally(ALL).last_yes, ledger.now());
-            Ok(now >= began + CALM * 2 && now < last_yes + CALM / 4)
+            Ok(now >= began + CALM * 2 && last_yes > began + CALM && now < last_yes + CALM / 4)
         };
         if !ctx.until_true(BACK_MAX, is_back).await? {
             let what = format!(
