@@ -7,6 +7,7 @@ mod busy;
 mod cache;
 mod checkout;
 mod commands;
+mod compare;
 mod contents;
 mod crowd;
 mod disks;

@@ -67,7 +67,11 @@ async fn plait(run: &Run<'_>, step: &Step<'_>, name: &str, words: &[String]) -> 
     command
         .args(["--json", "--progress", "plain", "--color", "never", "--name", name, "--data-dir"])
         .arg(&place.home);
-    command.args(words).env_remove("PLAIT_PORT_BASE").stdin(operation::input(place)?);
+    command
+        .args(words)
+        .env_remove("PLAIT_PORT_BASE")
+        .env_remove(operation::BREAK)
+        .stdin(operation::input(place)?);
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true).spawn();
     let mut child = child.map_err(|e| Fail::unfit(format!("can't run {what}"), e.to_string()))?;
     let (mut lines, mut said) =

@@ -49,6 +49,23 @@ pub(super) fn verb<'a>(words: &[OsString], grammar: &'a Command) -> Option<(usiz
     Some((at, grammar.find_subcommand(&words[at])?))
 }
 
+/// Moves the options of these commands from behind the word at `first` to before it.
+fn hoist(words: &mut Words, mut first: usize, commands: &[&Command]) {
+    let mut at = first;
+    while let Some(word) = words.get(at).map(|word| word.to_string_lossy().into_owned()) {
+        let long = word.strip_prefix("--").and_then(|rest| rest.split('=').next());
+        let mut options = commands.iter().flat_map(|command| command.get_arguments());
+        let option = options.find(|option| long.is_some() && option.get_long() == long);
+        let has_value = option.is_some_and(|it| it.get_action().takes_values()) && !word.contains('=');
+        let end = words.len().min(at + 1 + usize::from(has_value));
+        if option.is_some() {
+            words[first..end].rotate_right(end - at);
+            first += end - at;
+        }
+        at = end;
+    }
+}
+
 /// Reads a command line, given that `leader` leads.
 pub(super) fn read(words: &[OsString], grammar: &Command, leader: Slot) -> Res<Meant> {
     let mut words = words.to_vec();
@@ -71,6 +88,7 @@ pub(super) fn read(words: &[OsString], grammar: &Command, leader: Slot) -> Res<M
     }
     let texts: Vec<String> = operands.iter().map(|at| words[*at].to_string_lossy().into_owned()).collect();
     match (name, &texts[..]) {
+        ("compare", [_, ..]) => hoist(&mut words, operands[0], &[grammar, command]),
         ("kill" | "start" | "stop" | "pause" | "resume" | "power-off", [_, ..]) => {
             let lines = for_each_target(&words, verb_at, &operands, &texts)?;
             return Ok(Meant { lines, script, names_a_role });

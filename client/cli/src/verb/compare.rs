@@ -12,9 +12,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 const TRIALS: [&[&str]; 5] = [&["drill"], &["site", "drill"], &["load"], &["probe"], &["chaos", "live"]];
-/// Options of a trial that the comparison sets itself, or that would leave it without a verdict.
-const TAKEN: [&str; 8] =
-    ["--out", "--target", "--name", "--data-dir", "--detach", "--json", "--progress", "--help"];
+/// Options of a trial that would leave a side without its verdict.
+const TAKEN: [&str; 3] = ["--target", "--detach", "--help"];
 
 #[derive(Debug, Args)]
 pub struct CompareArgs {
@@ -55,9 +54,9 @@ fn checked(mut words: Vec<String>) -> Res<Vec<String>> {
     if let Some(option) = TAKEN.iter().find(|option| has(&words, option)) {
         return Err(Fail::usage(
             format!("{option} can't be an option of the trial"),
-            "the comparison runs it twice",
+            "each side needs its verdict",
         )
-        .next("put the comparison's own options before the trial: plait compare --json --out FILE drill"));
+        .next("leave it out; see: plait help compare"));
     }
     Cli::try_parse_from(["plait".to_owned()].iter().chain(&words)).map_err(|error| {
         let why = error.to_string().lines().next().unwrap_or_default().replacen("error: ", "", 1);
@@ -119,9 +118,15 @@ fn only_a_sound_trial_is_run() {
     let check = |text: &str| checked(text.split_whitespace().map(str::to_owned).collect());
     assert_eq!(check("").expect("the default"), ["drill"]);
     assert!(check("chaos live --for 5s").expect("a trial").contains(&"--seed".to_owned()));
-    for bad in
-        ["down --wipe", "site down", "site", "drill melt", "load", "load shop --detach", "chaos live --out=x"]
-    {
+    for bad in [
+        "down --wipe",
+        "site down",
+        "site",
+        "drill melt",
+        "load",
+        "load shop --detach",
+        "chaos live --target=x",
+    ] {
         assert_eq!(check(bad).expect_err(bad).code, Code::Usage);
     }
 }

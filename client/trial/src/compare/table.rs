@@ -69,6 +69,7 @@ pub fn of(pair: &[Value; 2]) -> Vec<Vec<String>> {
             if it["verdict"] == "invalid" { text(&it["why"]) } else { None }.unwrap_or("none".into())
         })
     });
+    row("length", &|it| seconds(it["span_s"].as_f64()));
     for (name, field) in COUNTS {
         row(name, &|it| total(it, field).map(count));
     }
