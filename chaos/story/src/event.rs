@@ -171,9 +171,6 @@ impl Event {
             }
             "clock_set" if fact("wall_ms") == "0" => "has the right time again".into(),
             "clock_set" => format!("has a clock that is wrong by {} ms", fact("wall_ms")),
-            "disk_set" if fact("full") == "true" => "has a full disk".into(),
-            "disk_set" if fact("sync_ms") == "0" => "has a sound disk again".into(),
-            "disk_set" => format!("has a slow disk: each sync takes {} ms longer", fact("sync_ms")),
             "fault_set" => match fact("rule") {
                 "none" => format!("has a sound link to {} again", fact("to")),
                 "cut" => format!("can no longer send to {}", fact("to")),
@@ -183,9 +180,12 @@ impl Event {
         }
     }
 
-    /// Describes an event of the site, or one that has no sentence.
+    /// Describes an event of a disk or of the site, or one that has no sentence.
     fn other_words(&self) -> String {
         match self.name.as_str() {
+            "disk_set" if self.fact("full") == "true" => "has a full disk".into(),
+            "disk_set" if self.fact("sync_ms") == "0" => "has a sound disk again".into(),
+            "disk_set" => format!("has a slow disk: each sync takes {} ms longer", self.fact("sync_ms")),
             "site_up" => format!("the site is up, with {}: plait site up", self.fact("application")),
             "backup_stored" => format!("the backup {} is stored: plait backup create", self.fact("id")),
             "restored" => format!("is restored from the backup {}: plait backup restore", self.fact("id")),

@@ -2,7 +2,9 @@
 //! commands do not need root privileges.
 
 use crate::cli::Ctx;
+use clap::Subcommand;
 use plait_control::fail::Res;
+use plait_control::faults;
 use plait_control::ops::fault::{self, Fault, Target};
 use plait_control::slot::Slot;
 use plait_control::supervise::Role;
@@ -75,12 +77,29 @@ pub async fn clock(ctx: &Ctx, nodes: &[Slot], wall_ms: i64) -> Res<()> {
     make(ctx, Fault::Clock { nodes: nodes.to_vec(), by_ms: wall_ms }).await
 }
 
-pub async fn full_disk(ctx: &Ctx, nodes: &[Slot]) -> Res<()> {
-    make(ctx, Fault::FullDisk(nodes.to_vec())).await
+#[derive(Debug, Subcommand)]
+pub enum DiskVerb {
+    /// Let a node's disk refuse all writes; the real disk is not filled
+    FullDisk {
+        /// One node or several: n2, leader, or n2,n3
+        nodes: faults::Nodes,
+    },
+    /// Delay each sync of a node's disk: n2 --delay 300ms
+    SlowDisk {
+        /// One node or several: n2, leader, or n2,n3
+        nodes: faults::Nodes,
+        /// Time that is added to each sync
+        #[arg(long, value_parser = faults::span, default_value = "300ms")]
+        delay: Duration,
+    },
 }
 
-pub async fn slow_disk(ctx: &Ctx, nodes: &[Slot], delay: Duration) -> Res<()> {
-    make(ctx, Fault::SlowDisk { nodes: nodes.to_vec(), delay }).await
+pub async fn disk(ctx: &Ctx, verb: DiskVerb) -> Res<()> {
+    let fault = match verb {
+        DiskVerb::FullDisk { nodes } => Fault::FullDisk(nodes.0),
+        DiskVerb::SlowDisk { nodes, delay } => Fault::SlowDisk { nodes: nodes.0, delay },
+    };
+    make(ctx, fault).await
 }
 
 pub async fn heal(ctx: &Ctx, id: Option<String>) -> Res<()> {

@@ -68,12 +68,13 @@ if (get_cfg_var('plait.auto_prepend_file')) {
     foreach ($section($cache['frontend'] ?? []) + ['default' => [], 'page_cache' => []] as $name => $frontend) {
         $frontend = $section($frontend);
         $options = $section($frontend['backend_options'] ?? []);
+        $backend = $frontend['backend'] ?? null;
         $number = $name === 'page_cache' ? 2 : 1;
         if (isset($options['remote_backend_options'])) {
             $options['remote_backend_options'] = $redis($options['remote_backend_options'], 'server', $number);
             $options['local_backend_options'] = ['cache_dir' => __DIR__ . '/cache/']
                 + $section($options['local_backend_options'] ?? []);
-        } elseif (is_string($frontend['backend'] ?? null) && preg_match('/redis|valkey/i', $frontend['backend']) === 1) {
+        } elseif (is_string($backend) && preg_match('/redis|valkey/i', $backend) === 1) {
             $options = $redis($options, 'server', $number);
         } else {
             $frontend = ['backend' => 'Magento\Framework\Cache\Backend\Redis'];
