@@ -27,9 +27,15 @@ pub(crate) fn add(mut story: Story, all: &[Event], own: &[Event]) -> Story {
     if real.is_empty() {
         real.push("The real servers reported no change.".to_owned());
     }
+    let has_redis = all.iter().any(|event| event.name == EVENT && event.fact("server") == "Redis");
     for part in [&mut story.concluded, &mut story.noticed, &mut story.safe] {
-        if !part.is_empty() {
-            part.insert(0, "For the services that Plait's own nodes provide:".to_owned());
+        let (doors, mut own): (Vec<String>, Vec<String>) =
+            part.drain(..).partition(|it| it.contains("front door"));
+        own.retain(|it| !(has_redis && it.contains("cache")));
+        part.extend(doors);
+        if !own.is_empty() {
+            part.push("For the services that Plait's own nodes provide:".to_owned());
+            part.extend(own);
         }
     }
     story.concluded.splice(0..0, real);

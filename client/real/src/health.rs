@@ -6,6 +6,7 @@ use plait_supervisor::home::Place;
 use plait_supervisor::http;
 use plait_supervisor::ports::{Block, local};
 use plait_supervisor::slot::Slot;
+use plait_supervisor::supervise::Role;
 use plait_supervisor::supervise::talk::{NodeState, UnitView};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -22,7 +23,7 @@ pub struct Health {
     pub serves: bool,
     /// True for a member of Galera's Primary component, and for the Redis that the Sentinels have chosen.
     pub is_primary: bool,
-    /// True while Galera's flow control stops the writes of all nodes.
+    /// True while Galera lets no write commit: because of flow control, or while it waits for a member that has failed.
     pub holds_writes: bool,
     /// The state in a few words, as in `Synced, Primary with 3 of 3`.
     pub text: String,
@@ -74,12 +75,31 @@ pub async fn reports(place: &Place, units: &[UnitView]) -> Vec<Report> {
     let mut reports = Vec::new();
     for service in cluster.real() {
         let [n1, n2, n3] = Slot::ALL.map(|slot| of_node(place, cluster.block(), units, service, slot));
-        reports.push(Report { service, nodes: tokio::join!(n1, n2, n3).into() });
+        let mut report = Report { service, nodes: tokio::join!(n1, n2, n3).into() };
+        let is_out = |unit: &&UnitView| unit.role == Role::Galera && unit.state != NodeState::Running;
+        report.compare_members(units.iter().filter(is_out).count() as u64);
+        reports.push(report);
     }
     reports
 }
 
 impl Report {
+    /// Corrects Galera servers that have not noticed a failure yet. `out` is the number of those that do not run.
+    fn compare_members(&mut self, out: u64) {
+        let number = |it: &Health, name: &str| it.facts.get(name).and_then(|text| text.parse::<u64>().ok());
+        let view = |it: &Health| number(it, "wsrep_cluster_conf_id").filter(|_| it.is_primary);
+        let newest = self.nodes.iter().filter_map(view).max();
+        for node in self.nodes.iter_mut().filter(|it| view(it).is_some()) {
+            if view(node) < newest {
+                (node.serves, node.is_primary) = (false, false);
+                node.text += ", but the others have gone on";
+            } else if number(node, "wsrep_cluster_size").is_some_and(|size| size + out > 3) {
+                node.holds_writes = true;
+                node.text += ", waits for a failed member";
+            }
+        }
+    }
+
     fn names(&self, holds: impl Fn(&Health) -> bool) -> Vec<String> {
         Slot::ALL.into_iter().filter(|slot| holds(&self.nodes[slot.at()])).map(|it| it.to_string()).collect()
     }
@@ -106,9 +126,7 @@ impl Report {
     pub fn sentence(&self) -> String {
         let (serving, primary) = (self.names(|it| it.serves), self.names(|it| it.is_primary));
         let state = match (self.service, &serving[..], &primary[..]) {
-            _ if self.nodes.iter().any(|it| it.holds_writes) => {
-                "holds all writes back by flow control".to_owned()
-            }
+            _ if self.nodes.iter().any(|it| it.holds_writes) => "holds all writes back".to_owned(),
             (Service::Sql, [], []) => "has no Primary component, and refuses statements".to_owned(),
             (Service::Sql, [], _) => "has no node that is Synced".to_owned(),
             (Service::Cache, _, []) => "has no primary".to_owned(),
@@ -160,9 +178,25 @@ mod tests {
         let mut sql = report(Service::Sql, [good, out, good]);
         assert_eq!((sql.is_available(), &*sql.sentence()), (true, "MariaDB Galera serves on n1 and n3."));
         sql.nodes[0].holds_writes = true;
-        assert!(!sql.is_available() && sql.sentence().contains("flow control"));
+        assert!(!sql.is_available() && sql.sentence().contains("holds all writes"));
         assert!(report(Service::Sql, [out; 3]).sentence().contains("no Primary"));
         assert!(!report(Service::Cache, [out, (true, false, 7), (true, false, 7)]).is_available());
+    }
+
+    #[test]
+    fn a_server_that_has_not_noticed_a_failure_is_not_believed() {
+        let of = |views: [(u64, u64); 3], out| {
+            let mut report = report(Service::Sql, views.map(|(id, _)| (id > 0, id > 0, 7)));
+            for (node, (id, size)) in report.nodes.iter_mut().zip(views) {
+                let facts = [("wsrep_cluster_conf_id", id), ("wsrep_cluster_size", size)];
+                node.facts = facts.map(|(name, value)| (name.to_owned(), value.to_string())).into();
+            }
+            report.compare_members(out);
+            report.sentence()
+        };
+        assert_eq!(of([(5, 2), (5, 2), (4, 3)], 0), "MariaDB Galera serves on n1 and n2.");
+        assert_eq!(of([(4, 3), (4, 3), (0, 0)], 1), "MariaDB Galera holds all writes back.");
+        assert_eq!(of([(5, 2), (5, 2), (0, 0)], 1), "MariaDB Galera serves on n1 and n2.");
     }
 
     #[test]

@@ -6,12 +6,17 @@ pub(crate) mod door;
 use crate::choice::users_file;
 use crate::keeper::{self, Keeper, text_of};
 use crate::network::{address, slot_at};
+use crate::settings::Settings;
 use config::{Chosen, Node, sentinel_id};
+use plait_library::resp::{Answer, AsyncConnection};
 use plait_proto::doors::{REPLICA, SENTINEL};
-use plait_supervisor::fail::Res;
-use plait_supervisor::home;
+use plait_supervisor::cluster::Cluster;
+use plait_supervisor::fail::{Fail, Res};
+use plait_supervisor::home::{self, Place};
+use plait_supervisor::ports::local;
 use plait_supervisor::slot::Slot;
 use rustix::process::Signal;
+use std::path::Path;
 use std::process::Stdio;
 use std::rc::Rc;
 use std::time::Duration;
@@ -19,6 +24,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::TcpListener;
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
+const ANSWER_MAX: Duration = Duration::from_secs(5);
 
 fn node(keeper: &Keeper) -> Node<'_> {
     Node {
@@ -43,7 +49,9 @@ pub(crate) async fn keep_server(keeper: Rc<Keeper>, ports: Vec<TcpListener>) -> 
     }
     home::make_dir(dir)?;
     let node = node(&keeper);
-    home::replace(&dir.join("redis.conf"), &node.server(&users_file(place, "redis.conf")?))?;
+    let file = node.server(&users_file(place, "redis.conf")?);
+    home::replace(&dir.join("redis.conf"), &file)?;
+    carry_over(dir, config::is_append_only(&file))?;
     let child = keeper.spawn(keeper.command("redis-server")?.arg("redis.conf"), Signal::TERM)?;
     match node.chosen.primary {
         primary if primary == *slot => {
@@ -52,6 +60,38 @@ pub(crate) async fn keep_server(keeper: Rc<Keeper>, ports: Vec<TcpListener>) -> 
         primary => keeper.tell("Redis", &format!("starts as a replica of {primary}")),
     }
     keeper.outlive(child).await
+}
+
+/// Keeps the keys when `appendonly` has changed. With it, Redis ignores its snapshot, but takes one as the beginning of
+/// its log. Without it, the log grows old.
+fn carry_over(dir: &Path, is_append_only: bool) -> Res<()> {
+    let [snapshot, log] = ["dump.rdb", "appendonlydir"].map(|name| dir.join(name));
+    match (snapshot.exists(), is_append_only) {
+        (true, true) if !log.exists() => std::fs::copy(&snapshot, dir.join("appendonly.aof"))
+            .map(drop)
+            .map_err(|e| Fail::file("copy", &snapshot, &e)),
+        (true, false) => home::remove_tree(&log),
+        _ => Ok(()),
+    }
+}
+
+/// Asks the Sentinel of a node for a failover. It does not wait for the end.
+pub async fn fail_over(place: &Place, slot: Slot) -> Res<()> {
+    let (block, password) = (Cluster::load(place)?.block(), Settings::load(place, slot)?.cache_password());
+    let talk = async {
+        let mut sentinel = AsyncConnection::open(local(block.port(&SENTINEL, slot))).await?;
+        if let Some(password) = &password {
+            sentinel.ask(&["AUTH", password]).await?;
+        }
+        sentinel.ask(&["SENTINEL", "FAILOVER", config::SERVICE]).await
+    };
+    let why = match tokio::time::timeout(ANSWER_MAX, talk).await {
+        Ok(Ok(Answer::Error(why))) => why,
+        Ok(Ok(_)) => return Ok(()),
+        Ok(Err(error)) => error.to_string(),
+        Err(_) => "it does not answer".to_owned(),
+    };
+    Err(Fail::state(format!("the Sentinel of {slot} begins no failover"), why).next("plait status"))
 }
 
 pub(crate) async fn keep_sentinel(keeper: Rc<Keeper>, ports: Vec<TcpListener>) -> Res<()> {

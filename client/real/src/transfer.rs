@@ -80,7 +80,7 @@ pub async fn load_sql(place: &Place, slot: Slot, script: &Path) -> Res<()> {
 }
 
 /// Gives the Redis of a cluster that is down the keys of an RDB file, in the place of those that it has. Redis reads such
-/// a file only when it starts, and only without `appendonly`.
+/// a file only when it starts.
 pub fn load_cache(place: &Place, rdb: &Path) -> Res<()> {
     for slot in Slot::ALL {
         let dir = data::dir(place, slot).join("redis");

@@ -21,7 +21,8 @@ use plait_control::fail::{Fail, Res, nearest};
 use plait_control::operation::{self, Run, Stored, Title, Undo};
 use plait_control::ops::fault::Target;
 use plait_control::ops::mend::Mend;
-use plait_control::ops::{node, sessions};
+use plait_control::ops::{node, sessions, wait};
+use plait_control::real;
 use plait_control::slot::Slot;
 use plait_control::supervise::{plan, talk};
 use plait_control::text;
@@ -92,15 +93,16 @@ pub struct Drill {
     pub orders_checked: bool,
 }
 
-fn planned(status: &Status, options: &Options) -> Res<Vec<(String, Deed)>> {
+/// `servers` are the units of the real services. They fail with their nodes, and alone only if they are named.
+fn planned(status: &Status, servers: &[String], options: &Options) -> Res<Vec<(String, Deed)>> {
     let units = status.units.iter().filter(|unit| unit.level != "outside").map(|unit| unit.name.clone());
     let webs = status.web_nodes.iter().map(|web| web.name.to_string());
     let all: Vec<String> = units.chain(webs).chain(Slot::ALL.map(|slot| slot.to_string())).collect();
-    if let Some(name) = options.targets.iter().find(|name| !all.contains(name)) {
+    if let Some(name) = options.targets.iter().find(|name| !all.contains(name) && !servers.contains(name)) {
         let near = nearest(name, all.iter().map(String::as_str));
         return Err(Fail::usage(
             format!("'{name}' can't fail in a drill"),
-            format!("these can: {}", all.join(", ")),
+            format!("these can: {}", [&all, servers].concat().join(", ")),
         )
         .next(near.map_or_else(|| "name one of them".to_owned(), |near| format!("did you mean {near}?"))));
     }
@@ -179,6 +181,9 @@ impl Round<'_> {
             if let Ok(slot) = target.parse() {
                 node::start(&quiet, slot, true, false).await?;
             }
+            if !real::services(&quiet.place).is_empty() {
+                wait::wait(&quiet, wait::What::Ready, None).await?;
+            }
             status::whole(&quiet, self.layout).await?;
             crowd.each_finishes_one(crowd::REQUEST_MAX).await;
             Ok(made)
@@ -205,7 +210,7 @@ pub async fn drill(ctx: &Context, options: &Options) -> Res<(Ended, Drill)> {
     let check = async {
         let layout = Layout::load(ctx)?;
         let status = status::status(ctx, &layout).await?;
-        let plan = planned(&status, options);
+        let plan = planned(&status, &real::plan::servers(&ctx.place), options);
         if !status.whole {
             return Err(
                 Fail::state("a drill begins with a whole site", status.sentence).next(ctx.command("site up"))

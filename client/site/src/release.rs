@@ -16,7 +16,7 @@ use plait_control::context::{Context, Step};
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::home::{self, Lock, Place};
 use plait_control::http::Request;
-use plait_control::ops::unit;
+use plait_control::ops::{real, unit};
 use plait_control::slot::Slot;
 use plait_control::supervise::Role;
 use plait_control::supervise::plan::{self, Program};
@@ -58,9 +58,15 @@ pub(crate) fn open_gate(place: &Place) -> Res<()> {
 pub async fn serving_node(ctx: &Context) -> Res<Slot> {
     let look = async || {
         let accounts = account::all(&ctx.place, ASK_MAX).await;
-        let first = accounts.iter().find(|it| it.is(|it| it.ready && it.files_mounted_at.is_some()));
+        let reports = real::reports(&ctx.place).await;
+        let mut mounted = accounts.iter().filter(|it| it.is(|it| it.ready && it.files_mounted_at.is_some()));
+        let first = mounted.find(|it| real::obstacle(&reports, it.slot).is_none());
         let unmounted = accounts[0].status().and_then(|it| it.files_not_mounted_because.clone());
-        let why = || unmounted.unwrap_or_else(|| accounts[0].why_not());
+        let why = || {
+            unmounted
+                .or_else(|| real::obstacle(&reports, Slot::ALL[0]))
+                .unwrap_or_else(|| accounts[0].why_not())
+        };
         Ok(first.map(|account| account.slot).ok_or_else(why))
     };
     ctx.until(ctx.patience(SERVING_MAX), look).await?.map_err(|why| {

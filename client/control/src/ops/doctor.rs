@@ -2,12 +2,13 @@
 
 use crate::account;
 use crate::checkout::Checkout;
-use crate::cluster::{self, Cluster};
+use crate::cluster::{self, Cluster, service_word};
 use crate::context::Context;
 use crate::fail::{Fail, Res};
 use crate::home::{self, FileSystem};
 use crate::ops::findings;
 use crate::ports::{self, Block};
+use crate::real::health::Report;
 use crate::slot::Slot;
 use crate::supervise::talk;
 use crate::text;
@@ -237,7 +238,7 @@ async fn cluster_checks(
             ),
         }
     }
-    service_checks(ctx, &accounts, put);
+    service_checks(ctx, &accounts, &super::real::reports(&ctx.place).await, put);
     let silent = silent_doors(cluster.block(), &view).await;
     match silent.is_empty() {
         true => put(Mark::Good, "doors", "every port of the nodes that run takes connections".into(), None),
@@ -275,14 +276,25 @@ async fn cluster_checks(
 fn service_checks(
     ctx: &Context,
     accounts: &[account::Account],
+    real: &[Report],
     put: &mut impl FnMut(Mark, &'static str, String, Option<String>),
 ) {
+    for report in real {
+        let mark = if report.is_available() { Mark::Warn } else { Mark::Bad };
+        let (mark, next) =
+            if report.is_whole() { (Mark::Good, None) } else { (mark, Some(ctx.command("status"))) };
+        put(mark, service_word(report.service), report.sentence(), next);
+    }
+    let of = |word: &str| real.iter().find(|report| service_word(report.service) == word);
     let findings = findings::all(ctx, accounts);
     let is_sound = |about: &str| findings.iter().all(|finding| finding.about != about);
-    if let Some((bytes, max)) = findings::memory(accounts).filter(|_| is_sound("memory")) {
+    if let Some((bytes, max)) =
+        findings::memory(accounts).filter(|_| is_sound("memory") && of("sql").is_none())
+    {
         put(Mark::Good, "memory", format!("SQL takes {} of {}", text::bytes(bytes), text::bytes(max)), None);
     }
     match accounts.iter().find(|account| account.is_cache_primary()) {
+        _ if of("cache").is_some() => {}
         Some(primary) if is_sound("cache") => {
             put(Mark::Good, "cache", format!("{} is its primary", primary.slot), None)
         }
@@ -303,6 +315,7 @@ fn service_checks(
         }
     }
     for (service, promise) in findings::promises(accounts) {
+        let promise = of(service).map_or(promise, |report| report.promise().to_owned());
         put(Mark::Good, "promise", format!("{service}: {promise}"), None);
     }
 }

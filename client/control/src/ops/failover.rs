@@ -5,6 +5,7 @@ use crate::account::{self, Account};
 use crate::context::Context;
 use crate::fail::{Code, Fail, Res};
 use crate::faults;
+use crate::real::{self, Service};
 use crate::slot::Slot;
 use crate::supervise::talk;
 use plait_library::Admin;
@@ -29,11 +30,43 @@ pub async fn cache(ctx: &Context) -> Res<Moved> {
     cache_to(ctx, None).await
 }
 
+/// Lets the Sentinels of the real Redis choose another primary.
+async fn of_redis(ctx: &Context, wanted: Option<Slot>) -> Res<Moved> {
+    talk::view(&ctx.place).await?;
+    let primary = async || {
+        let report =
+            super::real::reports(&ctx.place).await.into_iter().find(|it| it.service == Service::Cache)?;
+        Slot::ALL.into_iter().find(|slot| report.nodes[slot.at()].is_primary)
+    };
+    let failed =
+        |code, why: &str| Fail::new(code, "the cache has no new primary", why).next(ctx.command("status"));
+    let from = primary().await.ok_or_else(|| failed(Code::WrongState, "no node is the primary now"))?;
+    match wanted {
+        Some(to) if to == from => return Ok(Moved { from, to, took: Duration::ZERO }),
+        Some(_) => {
+            return Err(Fail::state(
+                "`failover cache --to` does not work on Redis",
+                "its Sentinels choose the primary",
+            )
+            .next(ctx.command("failover cache")));
+        }
+        None => {}
+    }
+    let began = Instant::now();
+    real::fail_over(&ctx.place, from).await?;
+    let moved = async || Ok(primary().await.filter(|to| *to != from).ok_or(()));
+    match ctx.until(ctx.patience(FAILOVER_MAX), moved).await? {
+        Ok(to) => Ok(Moved { from, to, took: began.elapsed() }),
+        Err(()) => Err(failed(Code::TimedOut, "no replica has taken over")),
+    }
+}
+
 /// Makes `wanted` the primary, or any other node if it is `None`.
 pub async fn cache_to(ctx: &Context, wanted: Option<Slot>) -> Res<Moved> {
     crate::cluster::need_three(&ctx.place, "no other node can become the primary")?;
-    let why = "its Sentinels choose the primary; to make them, stop it: plait stop n1/redis";
-    crate::real::refuse(&ctx.place, &[crate::real::Service::Cache], "`failover cache`", why)?;
+    if real::is_real(&ctx.place, Service::Cache) {
+        return of_redis(ctx, wanted).await;
+    }
     let view = talk::view(&ctx.place).await?;
     let primary = |accounts: &[Account]| {
         accounts

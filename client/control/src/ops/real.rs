@@ -23,7 +23,7 @@ const COPIED_BYTES_PER_S_MIN: u64 = 8 << 20;
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// Time for which the other servers are awaited once one has ended for good. They may be waiting for it.
 const WITHOUT_ONE_MAX: Duration = Duration::from_secs(20);
-const LOG_LINES: usize = 12;
+const LOG_LINES: usize = 6;
 
 /// The state of each real service.
 pub async fn reports(place: &Place) -> Vec<Report> {
@@ -78,7 +78,7 @@ fn ended(ctx: &Context, unit: &UnitView) -> Fail {
         return Fail::state(format!("{name} does not run"), format!("it is {}", unit.state.word()))
             .next(ctx.command(&format!("start {name}")));
     }
-    let text = tail::tail(&log, 20 * LOG_LINES);
+    let text = tail::tail(&log, 40 * LOG_LINES);
     let mut errors: Vec<&str> = text.lines().rev().filter(|line| line.contains("[ERROR]")).take(3).collect();
     errors.reverse();
     let end = if errors.is_empty() { tail::tail(&log, LOG_LINES) } else { errors.join("\n") };

@@ -18,15 +18,17 @@ const ASK_MAX: Duration = Duration::from_secs(2);
 /// Flow control counts as holding the writes if it has done so for more than half of such a time.
 const FLOW_WINDOW: Duration = Duration::from_secs(1);
 const PAUSED_NS: &str = "wsrep_flow_control_paused_ns";
-const FACTS: [&str; 10] = [
+const FACTS: [&str; 12] = [
     "wsrep_cluster_status",
     "wsrep_cluster_size",
     "wsrep_local_state_comment",
     "wsrep_ready",
     "wsrep_last_committed",
+    "wsrep_cluster_conf_id",
     "wsrep_local_recv_queue",
     "wsrep_local_cert_failures",
     "wsrep_local_bf_aborts",
+    "wsrep_flow_control_active",
     "wsrep_flow_control_sent",
     PAUSED_NS,
 ];
@@ -44,6 +46,7 @@ pub struct Watch {
 
 fn health(facts: BTreeMap<String, String>, holds_writes: bool) -> Health {
     let fact = |name: &str| facts.get(name).map_or("?", String::as_str);
+    let holds_writes = holds_writes && fact("wsrep_flow_control_active") != "false";
     let (state, component) = (fact("wsrep_local_state_comment"), fact("wsrep_cluster_status"));
     let (is_primary, flow) = (component == "Primary", if holds_writes { ", flow control" } else { "" });
     Health {

@@ -51,6 +51,13 @@ pub fn sentinel_id(slot: Slot) -> String {
     slot.get().to_string().repeat(40)
 }
 
+/// True if a server with this file keeps a log of its writes.
+pub fn is_append_only(file: &str) -> bool {
+    let file = file.to_lowercase();
+    let last = file.lines().rev().find_map(|line| line.trim_start().strip_prefix("appendonly "));
+    last.is_some_and(|value| value.contains("yes"))
+}
+
 fn quoted(text: &str) -> String {
     let byte =
         |it: u8| if it.is_ascii_alphanumeric() { char::from(it).to_string() } else { format!("\\x{it:02x}") };
