@@ -91,7 +91,7 @@ pub fn of(account: &Account) -> NodeStatus {
         files_extents: files.extents,
         files_open: files.open,
         ready: unready.is_none(),
-        unready_because: unready.map(String::from),
+        unready_because: unready,
         reach: Some(account.reach.clone()),
         snapshot_bytes: account.receiving.map(|it| it.bytes),
         snapshot_reads_back: account.receiving.is_some_and(|it| it.reads_back),
