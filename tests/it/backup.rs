@@ -5,6 +5,7 @@ mod contents;
 mod definitions;
 mod long;
 mod over;
+mod real;
 
 use plait_tests::cluster::{Ran, binary, run};
 use plait_tests::need::on_path as has;

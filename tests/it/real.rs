@@ -1,7 +1,7 @@
 //! The real MariaDB Galera and Redis in the place of Plait's services.
 
 use plait_client::home::Place;
-use plait_client::real::{Service, transfer};
+use plait_client::real::transfer;
 use plait_client::slot::Slot;
 use plait_tests::cluster::{Cluster, Process, Ran, run};
 use plait_tests::{need, wait};
@@ -144,14 +144,11 @@ mod long {
             (value(&cluster, "n1", "SELECT COUNT(*) FROM t"), &*cache(&cluster, &["n1", "GET", "cart"])),
             (2.into(), "\"full\"")
         );
-        let (place, [script, rdb]) = (
-            Place::new(cluster.home.clone(), "t").expect("a name"),
-            ["a.sql", "a.rdb"].map(|it| cluster.home.join(it)),
-        );
+        let (place, rdb) =
+            (Place::new(cluster.home.clone(), "t").expect("a name"), cluster.home.join("a.rdb"));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-        for (service, file) in [(Service::Sql, &script), (Service::Cache, &rdb)] {
-            runtime.block_on(transfer::dump(&place, service, Slot::ALL[0], file)).expect("a dump");
-        }
+        let saved = runtime.block_on(transfer::save_cache(&place, Slot::ALL[0])).expect("a save");
+        std::fs::copy(saved, &rdb).expect("a copy");
 
         let before = cluster.status()["real"][1]["sentence"].clone();
         plait(&cluster, &["failover", "cache"]).ok();
@@ -174,7 +171,6 @@ mod long {
             (3.into(), "\"paid\"")
         );
 
-        runtime.block_on(transfer::load_sql(&place, Slot::ALL[1], &script)).expect("a load");
         down(&cluster, || ());
         transfer::load_cache(&place, &rdb).expect("a load");
         // With this setting, Redis itself would pass over the keys that it has saved.
@@ -183,7 +179,7 @@ mod long {
         plait(&cluster, &["up"]).ok();
         assert_eq!(
             (value(&cluster, "n1", "SELECT COUNT(*) FROM t"), &*cache(&cluster, &["GET", "cart"])),
-            (2.into(), "\"full\"")
+            (3.into(), "\"full\"")
         );
     }
 }

@@ -1,7 +1,7 @@
 //! Makes a backup, and sets the schedule.
 
-use crate::code;
 use crate::repository::{Backup, Repository};
+use crate::{code, services};
 use plait_control::backups::{Attempt, Record};
 use plait_control::cluster::{self, Cluster, Origin, Setting};
 use plait_control::context::{Context, Step};
@@ -9,12 +9,14 @@ use plait_control::fail::{Code, Fail, Res};
 use plait_control::home::Place;
 use plait_control::operation::{self, Run, Title};
 use plait_control::process::Process;
+use plait_control::real::health::Report;
+use plait_control::real::{self, Service, transfer};
 use plait_control::slot::Slot;
 use plait_control::supervise::talk;
-use plait_control::{account, events, home, text};
+use plait_control::{account, events, home, ops, text};
 use serde::Serialize;
 use serde_json::Value;
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -34,6 +36,35 @@ pub struct Created {
     pub added_bytes: u64,
     /// True if the repository's key was made for this backup.
     pub has_new_key: bool,
+    /// One sentence for each object of MariaDB that the backup lacks.
+    pub left_out: Vec<String>,
+    /// One sentence for each table of MariaDB whose rows are less certain than the others.
+    pub caveats: Vec<String>,
+}
+
+/// The words that let `plait-node backup` read a node's real services. `Err` inside says why it can't just now.
+async fn real_words(
+    place: &Place,
+    slot: Slot,
+    reports: &[Report],
+    with_cache: bool,
+) -> Res<Res<Vec<OsString>>> {
+    let mut words = Vec::new();
+    for report in reports {
+        if report.service == Service::Sql {
+            words.extend(["--mariadb".into(), Cluster::load(place)?.block().sql(slot).to_string().into()]);
+        } else if with_cache {
+            let is_primary = |it: &Slot| report.nodes[it.at()].is_primary && report.nodes[it.at()].serves;
+            let Some(primary) = Slot::ALL.into_iter().find(is_primary) else {
+                return Ok(Err(Fail::state("the keys of Redis were not read", report.sentence())));
+            };
+            match transfer::save_cache(place, primary).await {
+                Ok(file) => words.extend(["--redis".into(), file.into()]),
+                Err(fail) => return Ok(Err(fail)),
+            }
+        }
+    }
+    Ok(Ok(words))
 }
 
 /// Runs a verb of `plait-node backup` on a node that serves, a follower if possible. If that node fails, another is asked.
@@ -44,27 +75,40 @@ pub(crate) async fn from_a_node(
     verb: &str,
     dir: Option<&Path>,
 ) -> Res<(Slot, Value)> {
-    let why = "it would have the data of Plait's own services, which no client uses";
-    plait_control::real::refuse(&ctx.place, &plait_control::real::choice::OFFERED, "a backup", why)?;
     talk::view(&ctx.place).await?;
     let (what, mut first_failure, mut failures) = ("the state of the cluster was not read", None, [0; 3]);
     let look = async || {
         let accounts = account::all(&ctx.place, ASK_MAX).await;
-        let best =
-            accounts.iter().filter(|it| it.serves()).min_by_key(|it| (failures[it.slot.at()], it.leads()));
+        let reports = ops::real::reports(&ctx.place).await;
+        let galera = reports.iter().find(|report| report.service == Service::Sql);
+        let serving = accounts
+            .iter()
+            .filter(|it| it.serves() && galera.is_none_or(|sql| sql.nodes[it.slot.at()].serves));
+        // The nodes of Galera may have different rows, so it is always read at the first one.
+        let best = serving.min_by_key(|it| (failures[it.slot.at()], it.leads() && galera.is_none()));
         let fail = if let Some(slot) = best.map(|it| it.slot) {
             dir.map_or(Ok(()), |dir| home::remove_tree(dir).and_then(|()| home::make_dir(dir)))?;
             let config = ctx.place.node_config(slot);
             let words: Vec<&OsStr> =
                 [verb.as_ref(), config.as_os_str()].into_iter().chain(dir.map(Path::as_os_str)).collect();
             failures[slot.at()] += 1;
-            match repository.node(what, &words).await {
+            let result = match real_words(&ctx.place, slot, &reports, dir.is_some()).await? {
+                Ok(more) => {
+                    repository
+                        .node(what, &[words, more.iter().map(OsString::as_os_str).collect()].concat())
+                        .await
+                }
+                Err(fail) => Err(Fail { code: Code::TimedOut, ..fail }),
+            };
+            match result {
                 Ok(result) => return Ok(Ok((slot, result))),
                 Err(fail) if fail.code == Code::TimedOut => {
                     Fail { code: Code::WrongState, why: format!("{slot}: {}", fail.why), ..fail }
                 }
                 Err(fail) => return Err(fail),
             }
+        } else if let Some(galera) = galera.filter(|_| accounts.iter().any(|it| it.serves())) {
+            Fail::state(what, galera.sentence())
         } else {
             Fail::state(what, format!("no node serves; n1: {}", accounts[0].why_not()))
         };
@@ -79,7 +123,10 @@ pub(crate) async fn from_a_node(
 
 pub async fn create(repository: &Repository) -> Res<Created> {
     let (ctx, place) = (&repository.ctx, &repository.ctx.place);
-    let check = async { Record::load(place, &Cluster::load(place)?.id) };
+    let check = async {
+        services::check(&real::services(place), "a backup")?;
+        Record::load(place, &Cluster::load(place)?.id)
+    };
     operation::run(ctx, Title::new("backup"), check, async |run, record| {
         attempt(run, repository, record).await
     })
@@ -119,6 +166,9 @@ fn save_settings(place: &Place, contents: &Path) -> Res<()> {
             origin: Origin::Flag,
         }]);
     }
+    services::copy_files(&place.dir(), contents, &cluster.real())?;
+    // The restore chooses the services, and older releases do not know this key.
+    cluster.forget(cluster::REAL);
     cluster.save(&Place { home: contents.to_owned(), name: String::new() })
 }
 
@@ -126,8 +176,10 @@ async fn make(run: &Run<'_>, repository: &Repository, contents: &Path) -> Res<Cr
     let ctx = &repository.ctx;
     talk::view(&ctx.place).await?;
     let has_new_key = ctx.unless_cancelled(repository.prepare()).await?;
+    let when =
+        if real::services(&ctx.place).is_empty() { " at one instant" } else { ", one after the other" };
     let dumped =
-        run.step("pin", "reading the database, the cache and the files at one instant", async |step| {
+        run.step("pin", format!("reading the database, the cache and the files{when}"), async |step| {
             let (slot, dumped) = from_a_node(repository, ctx, "dump", Some(contents)).await?;
             save_settings(&ctx.place, contents)?;
             code::save(&ctx.place, contents)?;
@@ -144,8 +196,13 @@ async fn make(run: &Run<'_>, repository: &Repository, contents: &Path) -> Res<Cr
 async fn store(repository: &Repository, contents: &Path, dumped: &Value, step: &Step<'_>) -> Res<Created> {
     let [position, taken_us] = ["position", "taken_us"].map(|name| dumped[name].as_u64().unwrap_or_default());
     let ([plait, name], mut summary) = (repository.tags(), Value::Null);
-    let tags = [plait, name, format!("taken={taken_us}"), format!("position={position}")]
-        .map(|tag| format!("--tag={tag}"));
+    let real: Vec<String> = real::services(&repository.ctx.place)
+        .into_iter()
+        .map(|it| cluster::service_word(it).to_owned())
+        .collect();
+    let tags = [plait, name, format!("taken={taken_us}"), format!("position={position}")].into_iter();
+    let tags: Vec<String> =
+        tags.chain(real.iter().map(|it| format!("real={it}"))).map(|tag| format!("--tag={tag}")).collect();
     let mut each = |line: String| match serde_json::from_str::<Value>(&line) {
         Ok(message) if message["message_type"] == "summary" => summary = message,
         Ok(message) => message["percent_done"]
@@ -155,9 +212,11 @@ async fn store(repository: &Repository, contents: &Path, dumped: &Value, step: &
         Err(_) => {}
     };
     // Without --force, restic would take a file with the old size and time for unchanged.
-    let words =
-        [&["backup", "--json", "--force", "--host", "plait", "."][..], &tags.each_ref().map(String::as_str)]
-            .concat();
+    let words = [
+        &["backup", "--json", "--force", "--host", "plait", "."][..],
+        &Vec::from_iter(tags.iter().map(String::as_str)),
+    ]
+    .concat();
     let stored = repository.restic("the backup was not stored", &words, contents, &mut each).await;
     let id = summary["snapshot_id"].as_str().map(|id| id.chars().take(8).collect::<String>());
     if let (Err(_), Some(id)) = (&stored, &id) {
@@ -171,7 +230,9 @@ async fn store(repository: &Repository, contents: &Path, dumped: &Value, step: &
     let [bytes, added_bytes] =
         ["total_bytes_processed", "data_added"].map(|name| summary[name].as_u64().unwrap_or_default());
     Ok(Created {
-        backup: Backup { id, taken_us, position },
+        backup: Backup { id, taken_us, position, is_one_instant: real.is_empty(), real },
+        left_out: crate::restore::left_out(dumped),
+        caveats: serde_json::from_value(dumped["caveats"].clone()).unwrap_or_default(),
         counts: dumped["counts"].clone(),
         bytes,
         added_bytes,
@@ -186,6 +247,7 @@ pub async fn schedule(repository: &Repository, every: Option<Duration>) -> Res<b
         let why = format!("it must be at least {} s", EVERY_MIN.as_secs());
         return Err(Fail::usage("the period is too short", why).next("for example: --every 1h"));
     }
+    every.map_or(Ok(()), |_| services::check(&real::services(place), "a backup"))?;
     let check = async { Record::load(place, &Cluster::load(place)?.id) };
     operation::run(&repository.ctx, Title::new("scheduling of backups"), check, async |run, record| {
         let has_new_key = every.is_some() && run.ctx.unless_cancelled(repository.prepare()).await?;

@@ -13,3 +13,4 @@ pub mod replace;
 pub mod repository;
 pub mod restore;
 pub mod retention;
+mod services;

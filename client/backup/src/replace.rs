@@ -64,8 +64,6 @@ impl Replace {
         is_tentative: bool,
     ) -> Res<Replace> {
         let (place, keys) = (&ctx.place, cluster::keys()?);
-        let why = "it would fill Plait's own services, which no client uses";
-        plait_control::real::refuse(place, &plait_control::real::choice::OFFERED, "a restore in place", why)?;
         let supervisor = talk::view(place).await.ok().map(|view| view.process);
         let runs = supervisor.is_some();
         let mut flags = cluster::flags(place, old, &keys);

@@ -59,6 +59,10 @@ pub struct Backup {
     pub id: String,
     pub taken_us: u64,
     pub position: u64,
+    /// The services that real programs provided, as in `["sql", "cache"]`.
+    pub real: Vec<String>,
+    /// False if there are such services: each was then read at an instant of its own.
+    pub is_one_instant: bool,
 }
 
 /// Only a long operation on the repository's cluster may change it, or use its scratch directory.
@@ -66,6 +70,16 @@ pub struct Repository {
     pub ctx: Context,
     pub dir: PathBuf,
     stored: Stored,
+}
+
+impl Backup {
+    pub fn services(&self) -> Res<Vec<plait_control::real::Service>> {
+        if self.real.is_empty() {
+            Ok(Vec::new())
+        } else {
+            plait_control::real::choice::parse(&self.real.join(","))
+        }
+    }
 }
 
 impl Choice {
@@ -366,10 +380,14 @@ impl Repository {
                 .collect();
             self.tags().iter().all(|own| tags.contains(&own.as_str())).then_some(())?;
             let tag = |name: &str| tags.iter().find_map(|tag| tag.strip_prefix(name)?.parse().ok());
+            let real: Vec<String> =
+                tags.iter().filter_map(|tag| tag.strip_prefix("real=")).map(str::to_owned).collect();
             Some(Backup {
                 id: snapshot["short_id"].as_str()?.to_owned(),
                 taken_us: tag("taken=")?,
                 position: tag("position=")?,
+                is_one_instant: real.is_empty(),
+                real,
             })
         };
         let mut all: Vec<Backup> = snapshots.iter().flatten().filter_map(backup).collect();

@@ -3,10 +3,10 @@
 //! The new cluster is built in a scratch directory, and gets its name by one rename. It has a new id, so no node of the old
 //! one can ever join it.
 
-use crate::code;
 use crate::create::from_a_node;
 use crate::replace::{Replace, rename};
 use crate::repository::{Backup, Repository};
+use crate::{code, services};
 use plait_control::backups::Record;
 use plait_control::cluster::{self, Cluster, Origin, Setting};
 use plait_control::context::Context;
@@ -16,6 +16,7 @@ use plait_control::operation::{self, Run, Title};
 use plait_control::ops::ready;
 use plait_control::ops::up::{self, FREE_BYTES_MIN, Up};
 use plait_control::ports::{self, BLOCK, Block, DEFAULT_BASE};
+use plait_control::real::{self, Service, choice};
 use plait_control::slot::Slot;
 use plait_control::{events, text};
 use rustix::fs::RenameFlags;
@@ -31,6 +32,8 @@ pub struct Options {
     /// The name of the cluster to make. `None`: that of the backups' own cluster.
     pub into: Option<String>,
     pub port_base: Option<u16>,
+    /// The real services of the cluster. `None`: those of a replaced cluster, none with `into`, or else the backup's.
+    pub real: Option<Vec<Service>>,
     /// Confirms that an existing cluster of that name is replaced.
     pub replace: bool,
     /// Leaves out the backup's site. If the operation around the restore ends early, a replaced cluster comes back.
@@ -102,9 +105,11 @@ pub fn free_base(place: &Place, first: u16) -> Res<u16> {
 }
 
 /// A new cluster with the settings of the backup. Its ports are chosen when it starts, because loading may take long.
-fn described(contents: &Path) -> Res<Cluster> {
+fn described(ctx: &Context, contents: &Path, real: &[Service]) -> Res<Cluster> {
     let path = contents.join("cluster.toml");
-    let cluster = Cluster::like(&std::fs::read_to_string(&path).map_err(|e| Fail::file("read", &path, &e))?)?;
+    let mut cluster =
+        Cluster::like(&std::fs::read_to_string(&path).map_err(|e| Fail::file("read", &path, &e))?)?;
+    services::choose(ctx, &mut cluster, real)?;
     Ok(with_database(cluster, contents))
 }
 
@@ -121,14 +126,37 @@ fn with_database(mut cluster: Cluster, contents: &Path) -> Cluster {
 }
 
 /// Gives a new cluster the ports of its backup, or the next free ones. `place` is beside the user's clusters.
-fn choose_ports(place: &Place, scratch: &Place) -> Res<()> {
+/// `is_passing` is true for a start that the clients of the backup's cluster must not meet.
+pub(crate) fn choose_ports(place: &Place, scratch: &Place, is_passing: bool) -> Res<()> {
     let mut cluster = Cluster::load(scratch)?;
-    cluster.base = free_base(place, cluster.base)?;
+    cluster.base = free_base(place, cluster.base.saturating_add(if is_passing { BLOCK } else { 0 }))?;
     cluster.save(scratch)
 }
 
+pub(crate) fn left_out(result: &Value) -> Vec<String> {
+    serde_json::from_value(result["left_out"].clone()).unwrap_or_default()
+}
+
+/// The real services of the cluster that a restore makes at `place`, in the place of `old` if there is one.
+fn real_of(place: &Place, backup: &Backup, old: Option<&Cluster>, options: &Options) -> Res<Vec<Service>> {
+    let real = match (&options.real, old.map(Cluster::real)) {
+        (Some(wanted), Some(had)) if *wanted != had => {
+            let what =
+                format!("the cluster '{}' can't change to --real {}", place.name, choice::words(wanted));
+            return Err(Fail::usage(what, "a replaced cluster keeps its services")
+                .next("leave out --real, or restore --into a new name"));
+        }
+        (_, Some(had)) => had,
+        (Some(wanted), None) => wanted.clone(),
+        (None, None) if options.into.is_some() => Vec::new(),
+        (None, None) => backup.services()?,
+    };
+    services::check(&real, "a restore")?;
+    if real.is_empty() { Ok(real) } else { real::check_programs(place, &real).map(|()| real) }
+}
+
 /// Writes the files of a stopped cluster into the scratch directory. `ids` is a file of counters that no id may go below.
-/// Returns the counts, and the definitions that are left out.
+/// `own_files` is the directory with the user's files for real servers. Returns the counts, and the definitions that are left out.
 async fn build(
     run: &Run<'_>,
     repository: &Repository,
@@ -136,21 +164,25 @@ async fn build(
     mut cluster: Cluster,
     flags: &[String],
     ids: Option<&Path>,
+    own_files: &Path,
 ) -> Res<(Value, Vec<String>)> {
     let scratch = repository.scratch();
     cluster.save(&scratch)?;
     let settings = cluster::settings(&cluster, &cluster::keys()?, flags, &|_| None)?;
     let config = scratch.home.join("node.toml");
     home::write(&config, &cluster::node_toml(&scratch, &cluster, &settings, Slot::ALL[0]))?;
-    let mut words: Vec<&OsStr> = vec!["load".as_ref(), config.as_ref(), contents.as_ref()];
+    let mut words: Vec<&OsStr> = vec![config.as_ref(), contents.as_ref()];
     words.extend(ids.into_iter().flat_map(|ids| ["--ids".as_ref(), ids.as_os_str()]));
+    let real = format!("--real={}", choice::words(&cluster.real()));
+    let load = [&["load".as_ref(), real.as_ref()], &words[..]].concat();
     let loaded = run
         .step("load", "making the nodes from it", async |_| {
-            repository.node("the backup was not restored", &words).await
+            repository.node("the backup was not restored", &load).await
         })
         .await?;
-    let left_out = loaded["left_out"].as_array().into_iter().flatten().filter_map(Value::as_str);
-    Ok((loaded["counts"].clone(), left_out.map(str::to_owned).collect()))
+    services::copy_files(own_files, &scratch.dir(), &cluster.real())?;
+    let refused = services::fill(run, repository, contents, flags, &words).await?;
+    Ok((loaded["counts"].clone(), [left_out(&loaded), refused].concat()))
 }
 
 async fn start(run: &Run<'_>, ctx: &Context, options: &up::Options) -> Res<Up> {
@@ -187,7 +219,7 @@ pub async fn within(
                 .next(format!("restore beside it: {}", command(" --into NAME")))
                 .next(format!("replace it: {}", command(&format!("{into} --replace")))));
         }
-        let mut replace = None;
+        let (real, mut replace) = (real_of(place, &backup, old.as_ref(), options)?, None);
         if let Some(old) = &old {
             let new = old.successor()?;
             replace =
@@ -200,26 +232,31 @@ pub async fn within(
         }
         let record =
             Cluster::load(source).ok().map(|cluster| Record::load(source, &cluster.id)).transpose()?;
-        check_space(repository, 0).map(|()| (backup, replace, record))
+        check_space(repository, 0).map(|()| (backup, replace, record, real))
     };
-    operation::run(&repository.ctx, Title::new("restore"), check, async |run, (backup, replace, record)| {
-        let steps = async |work: PathBuf| {
-            let contents = work.join("contents");
-            fetch(run, repository, &backup, &contents).await?;
-            make(target, repository, &contents, replace, options).await
-        };
-        let (up, aside, has_site, left_out) = repository.with_scratch(run, steps).await?;
-        let (took, facts) = (began.elapsed(), vec![("id", backup.id.clone())]);
-        events::write(place, "restored", "cluster", facts)
-            .map_err(|e| Fail::file("write", &place.events(), &e))?;
-        let mut record =
-            record.unwrap_or_else(|| Record { newest_us: Some(backup.taken_us), ..Record::default() });
-        if place == source {
-            record.cluster.clone_from(&up.cluster.id);
-        }
-        Record { restore_ms: Some(took.as_millis() as u64), ..record }.save(source)?;
-        Ok(Restored { backup, place: place.clone(), up, took, aside, has_site, left_out })
-    })
+    operation::run(
+        &repository.ctx,
+        Title::new("restore"),
+        check,
+        async |run, (backup, replace, record, real)| {
+            let steps = async |work: PathBuf| {
+                let contents = work.join("contents");
+                fetch(run, repository, &backup, &contents).await?;
+                make(target, repository, &contents, replace, &real, options).await
+            };
+            let (up, aside, has_site, left_out) = repository.with_scratch(run, steps).await?;
+            let (took, facts) = (began.elapsed(), vec![("id", backup.id.clone())]);
+            events::write(place, "restored", "cluster", facts)
+                .map_err(|e| Fail::file("write", &place.events(), &e))?;
+            let mut record =
+                record.unwrap_or_else(|| Record { newest_us: Some(backup.taken_us), ..Record::default() });
+            if place == source {
+                record.cluster.clone_from(&up.cluster.id);
+            }
+            Record { restore_ms: Some(took.as_millis() as u64), ..record }.save(source)?;
+            Ok(Restored { backup, place: place.clone(), up, took, aside, has_site, left_out })
+        },
+    )
     .await
 }
 
@@ -230,13 +267,14 @@ async fn make(
     repository: &Repository,
     contents: &Path,
     replace: Option<(Replace, Cluster)>,
+    real: &[Service],
     options: &Options,
 ) -> Res<(Up, Option<PathBuf>, bool, Vec<String>)> {
     let (ctx, place, scratch) = (run.ctx, &run.ctx.place, repository.scratch());
     let (replace, cluster) = match replace {
         Some((replace, new)) if new.rest.contains_key(DATABASE) => (Some(replace), new),
         Some((replace, new)) => (Some(replace), with_database(new, contents)),
-        None => (None, described(contents)?),
+        None => (None, described(ctx, contents, real)?),
     };
     let data_bytes = home::disk_bytes(contents).saturating_sub(home::disk_bytes(&contents.join("code")));
     check_space(repository, data_bytes * cluster.slots().len() as u64)?;
@@ -250,13 +288,14 @@ async fn make(
         }
         None => inherited_scale(repository, &cluster),
     };
-    let (_, left_out) = build(run, repository, contents, cluster, &set, ids.as_deref()).await?;
+    let own_files = if replace.is_some() { place.dir() } else { contents.to_owned() };
+    let (_, left_out) = build(run, repository, contents, cluster, &set, ids.as_deref(), &own_files).await?;
     let has_site = !options.is_for_deploy && code::restore(contents, &scratch, place)?;
     check_space(repository, 0)?;
     let aside = run.step("place", format!("naming it '{}'", place.name), async |_| match &replace {
         Some(replace) => replace.exchange(&scratch, place).map(Some),
         None => {
-            choose_ports(place, &scratch)?;
+            choose_ports(place, &scratch, false)?;
             rename(&scratch.dir(), &place.dir(), RenameFlags::NOREPLACE).map(|()| None)
         }
     });
@@ -296,8 +335,9 @@ async fn compare(run: &Run<'_>, repository: &Repository, backup: Backup, content
     let (place, ctx, began) =
         (&repository.ctx.place, repository.ctx.at(repository.scratch()), Instant::now());
     fetch(run, repository, &backup, contents).await?;
-    let (counts, left_out) = build(run, repository, contents, described(contents)?, &[], None).await?;
-    choose_ports(place, &ctx.place)?;
+    let cluster = described(&ctx, contents, &backup.services()?)?;
+    let (counts, left_out) = build(run, repository, contents, cluster, &[], None, contents).await?;
+    choose_ports(place, &ctx.place, false)?;
     start(run, &ctx, &up::Options { set: vec!["files.mount=false".to_owned()], ..up::Options::default() })
         .await?;
     let (took, again) = (began.elapsed(), contents.with_file_name("again"));

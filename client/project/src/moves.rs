@@ -43,6 +43,7 @@ async fn copy_data(
     let options = restore::Options {
         into: Some(to.ctx.place.name.clone()),
         port_base,
+        real: None,
         replace: true,
         is_for_deploy: true,
     };

@@ -11,10 +11,11 @@ use plait_supervisor::home::{self, Place};
 /// The services that can be real.
 pub const OFFERED: [Service; 2] = [Service::Sql, Service::Cache];
 /// The files that a user can add, each with its service. The cluster keeps a copy in its directory.
-const FILES: [(&str, Service); 3] =
+pub const FILES: [(&str, Service); 3] =
     [("my.cnf", Service::Sql), ("redis.conf", Service::Cache), ("sentinel.conf", Service::Cache)];
 /// Settings with which Plait's own service imitates the real one.
-const IMITATIONS: [(&str, Service); 2] = [("galera_compat", Service::Sql), ("cache.classic", Service::Cache)];
+pub const IMITATIONS: [(&str, Service); 2] =
+    [("galera_compat", Service::Sql), ("cache.classic", Service::Cache)];
 
 /// The user's wishes for one start.
 #[derive(Debug, Default, PartialEq)]

@@ -1,82 +1,58 @@
-//! Takes the contents out of a real service, and puts them in: a script of SQL for MariaDB, and an RDB file for Redis.
+//! Takes the keys out of the real Redis, and puts them in, as an RDB file.
 
 use crate::settings::Settings;
-use crate::{Service, data, tools};
+use crate::{data, tools};
 use plait_proto::doors;
 use plait_supervisor::cluster::Cluster;
 use plait_supervisor::fail::{Fail, Res};
 use plait_supervisor::home::{self, Place};
 use plait_supervisor::slot::Slot;
-use std::fs::File;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::time::Duration;
 use tokio::process::Command;
 
-/// A client program of MariaDB that is logged in at a node.
-fn sql_client(place: &Place, slot: Slot, program: &str) -> Res<Command> {
-    let (port, (user, password)) =
-        (Cluster::load(place)?.block().sql(slot), Settings::load(place, slot)?.users().remove(0));
-    let mut command = Command::new(tools::find(program)?);
-    command.args([
-        "--no-defaults",
-        "--host=127.0.0.1",
-        "--default-character-set=utf8mb4",
-        "--max-allowed-packet=1G",
-    ]);
-    command
-        .args([format!("--port={port}"), format!("--user={user}")])
-        .env("MYSQL_PWD", password)
-        .stdin(Stdio::null());
-    Ok(command)
+const ANSWER_MAX: Duration = Duration::from_secs(30);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+fn not_saved(slot: Slot, why: impl Into<String>) -> Fail {
+    Fail::state(format!("the Redis of {slot} has not saved its keys"), why.into()).next("plait status")
 }
 
-async fn finish(command: &mut Command, what: &str) -> Res<String> {
-    let failed = |why: String| Fail::state(what, why).next("plait status");
-    let output = command.kill_on_drop(true).output().await.map_err(|error| failed(error.to_string()))?;
+async fn ask(place: &Place, slot: Slot, words: &[&str]) -> Res<String> {
+    let port = Cluster::load(place)?.block().port(&doors::REPLICA, slot).to_string();
+    let mut command = Command::new(tools::find("redis-cli")?);
+    command.envs(Settings::load(place, slot)?.cache_password().map(|password| ("REDISCLI_AUTH", password)));
+    command.args(["-h", "127.0.0.1", "-p", &port]).args(words).stdin(Stdio::null()).kill_on_drop(true);
+    let output = tokio::time::timeout(ANSWER_MAX, command.output()).await;
+    let output = output.map_err(|_| not_saved(slot, "it does not answer"))?;
+    let output = output.map_err(|error| not_saved(slot, error.to_string()))?;
     if !output.status.success() {
-        return Err(failed(String::from_utf8_lossy(&output.stderr).trim().to_owned()));
+        return Err(not_saved(slot, String::from_utf8_lossy(&output.stderr).trim()));
     }
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
-/// Writes the contents of a node's server to a file, as they are at one instant. SQL's users are not among them.
-pub async fn dump(place: &Place, service: Service, slot: Slot, file: &Path) -> Res<()> {
-    let what = format!("the contents of {} were not read", crate::program(service));
-    let mut command = match service {
-        Service::Sql => {
-            let own = "SELECT schema_name FROM information_schema.schemata \
-                       WHERE schema_name NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')";
-            let names = finish(sql_client(place, slot, "mariadb")?.args(["-NBre", own]), &what).await?;
-            let mut command = sql_client(place, slot, "mariadb-dump")?;
-            command.args([
-                "--single-transaction",
-                "--routines",
-                "--hex-blob",
-                "--skip-add-locks",
-                "--databases",
-            ]);
-            command.arg("--result-file").arg(file).arg("--").args(names.lines());
-            command
+/// Lets a node's Redis save its keys as they are now, and returns its file. Only a later save replaces that.
+///
+/// `redis-cli --rdb` would ask as a replica, which the Sentinels would then remember.
+pub async fn save_cache(place: &Place, slot: Slot) -> Res<PathBuf> {
+    loop {
+        match ask(place, slot, &["BGSAVE"]).await? {
+            answer if answer.contains("saving started") => break,
+            answer if answer.contains("in progress") || answer.contains("is active") => {}
+            answer => return Err(not_saved(slot, answer)),
         }
-        Service::Cache => {
-            let port = Cluster::load(place)?.block().port(&doors::REPLICA, slot).to_string();
-            let mut command = Command::new(tools::find("redis-cli")?);
-            command.envs(
-                Settings::load(place, slot)?.cache_password().map(|password| ("REDISCLI_AUTH", password)),
-            );
-            command.args(["-p", &port, "--rdb"]).arg(file).stdin(Stdio::null());
-            command
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+    loop {
+        match ask(place, slot, &["INFO", "persistence"]).await? {
+            facts if facts.contains("rdb_bgsave_in_progress:1") => tokio::time::sleep(LOOK_EVERY).await,
+            facts if facts.contains("rdb_last_bgsave_status:ok") => break,
+            _ => return Err(not_saved(slot, format!("`plait logs {slot}/redis` says why"))),
         }
-        Service::Files => return Err(Fail::bug(what, "files are copied through their mount")),
-    };
-    finish(&mut command, &what).await.map(drop)
-}
-
-/// Runs a script on a node's MariaDB, until a statement fails.
-pub async fn load_sql(place: &Place, slot: Slot, script: &Path) -> Res<()> {
-    let input = File::open(script).map_err(|e| Fail::file("read", script, &e))?;
-    let what = format!("MariaDB has refused {}", script.display());
-    finish(sql_client(place, slot, "mariadb")?.arg("--binary-mode").stdin(input), &what).await.map(drop)
+    }
+    Ok(data::dir(place, slot).join("redis/dump.rdb"))
 }
 
 /// Gives the Redis of a cluster that is down the keys of an RDB file, in the place of those that it has. Redis reads such

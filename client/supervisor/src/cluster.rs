@@ -233,6 +233,17 @@ impl Cluster {
         self.text = document.to_string();
     }
 
+    /// Takes a setting out of the file's text. Call `save` to write the file.
+    pub fn forget(&mut self, key: &str) {
+        let mut document: toml_edit::DocumentMut = self.text.parse().expect("a loaded cluster is TOML");
+        document.remove(key);
+        if let Some((table, key)) = key.split_once('.') {
+            document.get_mut(table).and_then(|table| table.as_table_like_mut()?.remove(key));
+        }
+        self.rest.remove(key);
+        self.text = document.to_string();
+    }
+
     /// Writes the file with the present values of `born` and `port_base`. All other lines stay the same.
     pub fn save(&mut self, place: &Place) -> Res<()> {
         let lines: Vec<String> = self

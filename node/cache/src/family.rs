@@ -7,7 +7,7 @@ mod client;
 mod commands;
 mod config;
 mod connection;
-mod debug;
+pub(crate) mod debug;
 mod dump;
 mod expire;
 mod functions;

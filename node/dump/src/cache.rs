@@ -23,3 +23,21 @@ pub fn load(dir: &Path, manifest: &Manifest) -> Result<Cache> {
     manifest.cache_settings.iter().for_each(|(name, value)| cache.put_setting(name.bytes(), value.bytes()));
     Ok(cache)
 }
+
+/// Reads a file that a Redis server has saved.
+pub fn of_redis(path: &Path) -> Result<Cache> {
+    let (mut cache, file) = (Cache::new(0), std::fs::read(path).context("the file of Redis")?);
+    cache.read_rdb(&file).context(
+        "the file of Redis can't be read; it must be from Redis 7.0, with a checksum, at most 16 databases, and no module's data",
+    )?;
+    Ok(cache)
+}
+
+/// One sentence for each user and each configuration value of the cache. Redis does not read them from its file.
+pub fn not_for_redis(manifest: &Manifest) -> impl Iterator<Item = String> {
+    manifest.cache_settings.iter().filter_map(|(name, _)| {
+        let name = String::from_utf8_lossy(name.bytes());
+        let (kind, name) = name.split_once(':').filter(|(kind, _)| ["user", "config"].contains(kind))?;
+        Some(format!("the cache's {kind} {name} is left out: Redis takes it from --redis-conf"))
+    })
+}

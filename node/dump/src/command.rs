@@ -24,19 +24,56 @@ const NODE_LOST: i32 = 4;
 #[command(name = "plait-node backup")]
 enum Verb {
     /// Writes the state of the running node with this configuration into an empty directory.
-    Dump { config: PathBuf, dir: PathBuf },
-    /// Prints the id counters of the running node.
-    Ids { config: PathBuf },
-    /// Makes the data directories of new nodes. They are named n1 to n3, beside that of the configuration.
-    Load {
+    Dump {
         config: PathBuf,
         dir: PathBuf,
-        /// A list as `ids` prints it. No table will give out an id below its counter there.
+        /// The port of the node's MariaDB, which is read in the place of the node's store.
         #[arg(long)]
-        ids: Option<PathBuf>,
+        mariadb: Option<u16>,
+        /// A file of Redis, which is read in the place of the node's cache.
+        #[arg(long)]
+        redis: Option<PathBuf>,
+    },
+    /// Prints the id counters of the running node.
+    Ids {
+        config: PathBuf,
+        /// The port of the node's MariaDB, which is asked in the place of the node.
+        #[arg(long)]
+        mariadb: Option<u16>,
+    },
+    /// Makes the data directories of new nodes. They are named n1 to n3, beside that of the configuration.
+    Load {
+        #[command(flatten)]
+        from: Contents,
+        /// Services that the nodes begin without, because real programs provide them: sql, cache.
+        #[arg(long, value_delimiter = ',')]
+        real: Vec<String>,
+    },
+    /// Runs the SQL on a new MariaDB server.
+    Fill {
+        #[command(flatten)]
+        from: Contents,
+        /// Its port.
+        #[arg(long)]
+        mariadb: u16,
     },
     /// Lists the parts in which two directories differ.
     Compare { one: PathBuf, other: PathBuf },
+}
+
+#[derive(clap::Args)]
+struct Contents {
+    config: PathBuf,
+    dir: PathBuf,
+    /// A list as `ids` prints it. No table will give out an id below its counter there.
+    #[arg(long)]
+    ids: Option<PathBuf>,
+}
+
+impl Contents {
+    fn floors(&self) -> Result<Vec<Ids>> {
+        self.ids.as_ref().map_or(Ok(Vec::new()), |path| Ok(serde_json::from_slice(&std::fs::read(path)?)?))
+    }
 }
 
 /// Runs the command with the words after the program's name, and returns its exit code.
@@ -74,6 +111,11 @@ fn client(Config { sql, .. }: &Config) -> Client {
     Client { user, home: sql.database.clone(), collation: sql.collation, ..Client::default() }
 }
 
+fn server(config: &Config, port: u16) -> Result<sql::Server<'_>> {
+    let (user, password) = config.sql.users.first_key_value().context("the cluster has no SQL user")?;
+    Ok(sql::Server { port, user, password })
+}
+
 fn pin(config: &Config) -> Result<Source> {
     let socket = config.listen.admin.strip_prefix(plait_proto::local::SCHEME);
     Source::pin(Path::new(socket.context("the node has no Unix socket for administration (`listen.admin`)")?))
@@ -81,23 +123,31 @@ fn pin(config: &Config) -> Result<Source> {
 
 fn run(verb: Verb) -> Result<Value> {
     Ok(match verb {
-        Verb::Dump { config, dir } => {
-            let Manifest { position, taken_us, counts, .. } = dump(&read_config(&config)?, &dir)?;
-            json!({ "position": position, "taken_us": taken_us, "counts": counts })
+        Verb::Dump { config, dir, mariadb, redis } => {
+            let Manifest { position, taken_us, counts, left_out, caveats, .. } =
+                dump(&read_config(&config)?, &dir, mariadb, redis.as_deref())?;
+            json!({ "position": position, "taken_us": taken_us, "counts": counts, "left_out": left_out, "caveats": caveats })
         }
-        Verb::Ids { config } => json!(sql::ids(&pin(&read_config(&config)?)?.services()?.store)),
-        Verb::Load { config, dir, ids } => {
-            let floors: Vec<Ids> = match ids {
-                Some(path) => serde_json::from_slice(&std::fs::read(path)?)?,
-                None => Vec::new(),
-            };
-            load(&read_config(&config)?, &dir, &floors)?
+        Verb::Ids { config, mariadb: None } => {
+            json!(sql::ids(&pin(&read_config(&config)?)?.services()?.store))
+        }
+        Verb::Ids { config, mariadb: Some(port) } => {
+            let config = read_config(&config)?;
+            json!(sql::from_mariadb::ids(
+                &mut sql::MariaDb::open(&server(&config, port)?)?,
+                &config.sql.database
+            )?)
+        }
+        Verb::Load { from, real } => load(&read_config(&from.config)?, &from.dir, &from.floors()?, &real)?,
+        Verb::Fill { from, mariadb } => {
+            let (config, manifest) = (read_config(&from.config)?, Manifest::read(&from.dir)?);
+            json!({ "left_out": sql::fill(&server(&config, mariadb)?, &from.dir, &manifest, &from.floors()?)? })
         }
         Verb::Compare { one, other } => json!(compare::differences(&one, &other, now_us() / 1000)?),
     })
 }
 
-fn dump(config: &Config, dir: &Path) -> Result<Manifest> {
+fn dump(config: &Config, dir: &Path, mariadb: Option<u16>, redis: Option<&Path>) -> Result<Manifest> {
     let mut source = pin(config)?;
     let taken_us = now_us();
     let Services { index, store, cache, files } = source.services()?;
@@ -110,13 +160,27 @@ fn dump(config: &Config, dir: &Path) -> Result<Manifest> {
     };
     manifest.counts.files = files::dump(&files, &mut source, dir)?;
     drop(source);
-    cache::dump(&cache, dir, &mut manifest)?;
-    sql::dump(&mut sql::Engine::new(store, client(config), 0)?, dir, &mut manifest)?;
+    cache::dump(&redis.map_or(Ok(cache), cache::of_redis)?, dir, &mut manifest)?;
+    if let Some(port) = mariadb {
+        let users: Vec<&str> = config.sql.users.keys().map(String::as_str).collect();
+        manifest.database.clone_from(&config.sql.database);
+        sql::from_mariadb::dump(
+            &mut sql::MariaDb::open(&server(config, port)?)?,
+            &users,
+            dir,
+            &mut manifest,
+        )?;
+    } else {
+        sql::dump(&mut sql::Engine::new(store, client(config), 0)?, dir, &mut manifest)?;
+    }
+    manifest.real =
+        [mariadb.map(|_| "sql"), redis.map(|_| "cache")].into_iter().flatten().map(str::to_owned).collect();
     manifest.write(dir).map(|()| manifest)
 }
 
-fn load(config: &Config, dir: &Path, floors: &[Ids]) -> Result<Value> {
+fn load(config: &Config, dir: &Path, floors: &[Ids], real: &[String]) -> Result<Value> {
     let manifest = Manifest::read(dir)?;
+    let is_real = |service| real.iter().any(|it| it == service);
     let node = |slot: &Slot| Config {
         slot: *slot,
         data_dir: config.data_dir.with_file_name(slot.to_string()),
@@ -135,10 +199,22 @@ fn load(config: &Config, dir: &Path, floors: &[Ids]) -> Result<Value> {
         let files = scope
             .spawn(|| files::load(dir, &nodes[0].data_dir).and_then(|files| copy_first().map(|()| files)));
         let store = Store::new(config.limits.store.clone(), 0, plait_sql::compile_check);
-        let sql = sql::load(store, client(config), dir, &manifest, floors);
+        let sql = if is_real("sql") {
+            sql::Engine::new(store, client(config), manifest.taken_us).map(|mut engine| {
+                engine.use_newest_rules();
+                (engine.store, Vec::new())
+            })
+        } else {
+            sql::load(store, client(config), dir, &manifest, floors)
+        };
         (files.join().expect("a panic ends the process"), sql)
     });
-    let (cache, (files, seqno), (store, left_out)) = (cache::load(dir, &manifest)?, files?, sql?);
+    let (mut cache, (files, seqno), (store, mut left_out)) = (cache::load(dir, &manifest)?, files?, sql?);
+    left_out.extend(manifest.left_out.iter().cloned());
+    if is_real("cache") {
+        cache = plait_replica::cache::Cache::new(0);
+        left_out.extend(cache::not_for_redis(&manifest));
+    }
     let seqno = seqno.max(store.applied());
     let mut fresh = Fresh::of(Services { index: Index(1), store, cache, files }, seqno);
     if config.nodes == 1 {

@@ -35,6 +35,12 @@ fn parts(dir: &Path, now_ms: u64) -> Result<Parts> {
         let entry = entry?;
         parts.insert(format!("sql/{}", entry.file_name().display()), fingerprint(&entry.path())?);
     }
+    if manifest.is_real("sql") {
+        // A node of Galera rounds an id counter up to its own next id.
+        let script = std::fs::read_to_string(dir.join("sql").join(sql::TABLES))?;
+        let words = script.split(' ').filter(|word| !word.starts_with("AUTO_INCREMENT="));
+        parts.insert(format!("sql/{}", sql::TABLES), sum_of(words.collect::<Vec<_>>().join(" ").as_bytes())?);
+    }
     // Older releases have written the same definitions in other words.
     if !manifest.has_complete_definitions {
         let store = Store::new(Settings::default(), 0, plait_sql::compile_check);
@@ -44,10 +50,16 @@ fn parts(dir: &Path, now_ms: u64) -> Result<Parts> {
     }
     parts.insert("the passwords".into(), Digest::of(&[&serde_json::to_vec(&manifest.passwords)?]));
     let mut sum = Digest::of(&[&serde_json::to_vec(&manifest.cache_settings)?]);
-    crate::cache::load(dir, &manifest)?.write_rdb(now_ms, &mut |bytes| {
-        sum = Digest::of(&[&sum.0, bytes]);
-        anyhow::Ok(())
-    })?;
+    let cache = crate::cache::load(dir, &manifest)?;
+    if manifest.is_real("cache") {
+        // Each Redis server has another order of fields and members.
+        sum = Digest::of(&[&sum.0, &cache.hash_keys(now_ms)]);
+    } else {
+        cache.write_rdb(now_ms, &mut |bytes| {
+            sum = Digest::of(&[&sum.0, bytes]);
+            anyhow::Ok(())
+        })?;
+    }
     parts.insert("the cache".into(), sum);
     for line in files::listing(dir)? {
         let content = if line.has_content() { fingerprint(&line.place(dir))? } else { Digest::default() };

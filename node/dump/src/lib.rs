@@ -3,6 +3,7 @@
 //! `plait-node backup dump` fetches the pinned state of a running node (`source`), and writes it. `load` runs the contents
 //! on empty services, and writes them as the first checkpoint of three new nodes. Both work in a process of their own, so a
 //! serving node spends no memory on them.
+//! `dump` takes a real service from MariaDB or from a file of Redis instead, and `fill` runs the SQL on MariaDB.
 //! Invariant: the directory has nothing in the nodes' own formats, so it outlives every change of those.
 //! Left to others: storing the directory, and starting the nodes (`plait backup`).
 

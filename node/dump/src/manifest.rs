@@ -24,6 +24,15 @@ pub struct Manifest {
     pub passwords: Vec<Password>,
     /// The cache's configuration, users, scripts and functions.
     pub cache_settings: Vec<(Text, Text)>,
+    /// The services that real programs provided: `sql`, `cache`. Each of them was read at an instant of its own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub real: Vec<String>,
+    /// One sentence for each object of MariaDB that the backup lacks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<String>,
+    /// One sentence for each table of MariaDB whose rows are less certain than the others.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub caveats: Vec<String>,
 }
 
 #[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
@@ -73,6 +82,10 @@ impl Text {
 }
 
 impl Manifest {
+    pub fn is_real(&self, service: &str) -> bool {
+        self.real.iter().any(|it| it == service)
+    }
+
     pub fn write(&self, dir: &Path) -> Result<()> {
         std::fs::write(dir.join(FILE), serde_json::to_string(self)? + "\n").context(FILE)
     }

@@ -17,7 +17,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(30);
 
 /// The node was not reached, or has failed on the way. Another node may do better.
 #[derive(Debug)]
-pub struct NodeLost(String);
+pub struct NodeLost(pub String);
 
 impl std::error::Error for NodeLost {}
 

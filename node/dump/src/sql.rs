@@ -5,16 +5,19 @@
 
 mod dump;
 mod engine;
+pub mod from_mariadb;
 mod literal;
 mod load;
+mod mariadb;
 mod rescue;
 
 pub use dump::{definitions, dump, ids};
 pub use engine::Engine;
-pub use load::{load, load_definitions};
+pub use load::{fill, load, load_definitions};
+pub use mariadb::{MariaDb, Server};
 
 const DIR: &str = "sql";
-const TABLES: &str = "1-tables.sql";
+pub(crate) const TABLES: &str = "1-tables.sql";
 const PROGRAMS: &str = "3-programs.sql";
 const VIEWS: &str = "4-views.sql";
 const USERS: &str = "5-users.sql";

@@ -8,8 +8,8 @@ use plait_backup::{create, prune, restore};
 use plait_control::backups::{age, period};
 use plait_control::events::now_us;
 use plait_control::fail::{Code, Res};
-use plait_control::faults;
 use plait_control::text::{self, counted};
+use plait_control::{faults, real};
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -32,7 +32,7 @@ pub struct BackupArgs {
 
 #[derive(Debug, clap::Subcommand)]
 enum BackupVerb {
-    /// Store the database, the cache and the files as they are at one instant, and the site's code
+    /// Store the database, the cache and the files as they are at one instant (with --real: each at its own), and the site's code
     Create {
         /// Then remove the backups that the schedule does not keep
         #[arg(long)]
@@ -56,6 +56,9 @@ enum BackupVerb {
         /// First of its 100 ports [default: the next free block, or that of the replaced cluster]
         #[arg(long, value_name = "PORT")]
         port_base: Option<u16>,
+        /// Services that real programs provide: sql, cache, or both [default: none with --into; a replaced cluster keeps its own]
+        #[arg(long, value_name = "SERVICES")]
+        real: Option<String>,
         /// Confirm that an existing cluster is stopped and set aside
         #[arg(long)]
         replace: bool,
@@ -89,12 +92,13 @@ pub async fn run(ctx: &Ctx, args: BackupArgs) -> Res<ExitCode> {
         BackupVerb::Create { prune } => make(ctx, repository, prune).await?,
         BackupVerb::Ls => list(ctx, repository).await?,
         BackupVerb::Verify { backup } => return verify(ctx, repository, &backup).await,
-        BackupVerb::Restore { backup, into, port_base, replace } => {
+        BackupVerb::Restore { backup, into, port_base, real, replace } => {
+            let real = real.as_deref().map(real::choice::parse).transpose()?;
             bring_back(
                 ctx,
                 repository,
                 &backup,
-                &restore::Options { into, port_base, replace, is_for_deploy: false },
+                &restore::Options { into, port_base, real, replace, is_for_deploy: false },
             )
             .await?;
         }
@@ -102,17 +106,21 @@ pub async fn run(ctx: &Ctx, args: BackupArgs) -> Res<ExitCode> {
         BackupVerb::Schedule { every, off } => {
             let every = (!off).then_some(every);
             let has_new_key = create::schedule(repository, every).await?;
-            ctx.say.result("backup-schedule", json!({ "every_s": every.map(|it| it.as_secs()) }), || {
-                match every {
+            let is_one_instant = real::services(&ctx.place).is_empty();
+            ctx.say.result(
+                "backup-schedule",
+                json!({ "every_s": every.map(|it| it.as_secs()), "is_one_instant": is_one_instant }),
+                || match every {
                     None => "No backups are scheduled. Those that exist stay.".to_owned(),
                     Some(every) => format!(
-                        "While the cluster is up, a backup is made every {}; {} shows the newest.\n{}",
+                        "While the cluster is up, a backup is made every {}; {} shows the newest.\n{}{}",
                         period(every.as_secs()),
                         ctx.command("status"),
+                        instants(is_one_instant),
                         new_key(repository, has_new_key)
                     ),
-                }
-            });
+                },
+            );
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -139,6 +147,15 @@ fn left_out(sentences: &[String]) -> String {
     (!sentences.is_empty()).then_some(head).into_iter().chain(lines).collect()
 }
 
+/// The sentence for a backup with real services.
+fn instants(is_one_instant: bool) -> &'static str {
+    if is_one_instant {
+        ""
+    } else {
+        "With real services, the database, the cache and the files are not from one instant.\n"
+    }
+}
+
 fn cells(backup: &Backup) -> Vec<String> {
     vec![backup.id.clone(), time(backup.taken_us as i64 * 1000), age(now_us(), backup.taken_us)]
 }
@@ -155,10 +172,13 @@ async fn make(ctx: &Ctx, repository: &Repository, prunes: bool) -> Res<()> {
     }
     ctx.say.result("backup-create", json!(created), || {
         let (bytes, added) = (text::bytes(created.bytes), text::bytes(created.added_bytes));
+        let notes: String =
+            created.left_out.iter().chain(&created.caveats).map(|it| format!("  {it}\n")).collect();
         let (id, key) = (&created.backup.id, new_key(repository, created.has_new_key));
         format!(
-            "The backup {id} is stored: {}.\nIt has {bytes}, and {added} were new.\n{key}",
-            counts(&created.counts)
+            "The backup {id} is stored: {}.\nIt has {bytes}, and {added} were new.\n{}{notes}{key}",
+            counts(&created.counts),
+            instants(created.backup.is_one_instant)
         )
     });
     Ok(())
@@ -207,6 +227,7 @@ async fn verify(ctx: &Ctx, repository: &Repository, which: &str) -> Res<ExitCode
     let document = json!({
         "id": id, "valid": valid, "differences": found.differences, "counts": found.counts,
         "restore_s": found.took.as_secs_f64(), "left_out": found.left_out,
+        "real": found.backup.real, "is_one_instant": found.backup.is_one_instant,
     });
     ctx.say.result("backup-verify", document, || {
         let verdict = match valid {
@@ -228,7 +249,12 @@ async fn verify(ctx: &Ctx, repository: &Repository, which: &str) -> Res<ExitCode
                 )
             }
         };
-        format!("{verdict}\n{}Restoring it took {}.", left_out(&found.left_out), text::span(found.took))
+        format!(
+            "{verdict}\n{}{}Restoring it took {}.",
+            left_out(&found.left_out),
+            instants(found.backup.is_one_instant),
+            text::span(found.took)
+        )
     });
     Ok(ExitCode::from(if valid { 0 } else { Code::Invalid as u8 }))
 }
@@ -239,10 +265,15 @@ async fn bring_back(ctx: &Ctx, repository: &Repository, which: &str, options: &r
     let document = json!({
         "id": backup.id, "taken_us": backup.taken_us, "name": name, "port_base": done.up.cluster.base,
         "took_s": done.took.as_secs_f64(), "aside": done.aside, "has_site": done.has_site, "left_out": done.left_out,
+        "real": done.up.cluster.real().into_iter().map(plait_control::cluster::service_word).collect::<Vec<_>>(),
+        "is_one_instant": backup.is_one_instant,
     });
     ctx.say.result("backup-restore", document, || {
         let (taken, took) = (time(backup.taken_us as i64 * 1000), text::span(done.took));
-        let mut text = format!("The cluster '{name}' is up, as it was at {taken} UTC.  ({took})\n\n");
+        let mut text = format!("The cluster '{name}' is up, as it was at {taken} UTC.  ({took})\n{}\n", instants(backup.is_one_instant));
+        if !done.up.cluster.real().is_empty() {
+            text += &format!("  real      {}\n", real::programs(&done.up.cluster.real()));
+        }
         text += &format!("  SQL       port {}\n", done.up.cluster.block().door());
         if let Some(aside) = &done.aside {
             let aside = text::quoted(&aside.to_string_lossy());

@@ -199,17 +199,21 @@ fn hex(hash: Hash) -> String {
     })
 }
 
-fn digest(cx: &mut Cx, _: Args, out: &mut Reply) -> Done {
-    let mut sum = Hash::default();
-    for number in 0..DATABASES {
-        cx.looks_at_all(number);
-        let db = cx.cache.keyspace().db(number);
+/// A hash of the keys that `counts` accepts. The order of keys, fields and members does not matter.
+pub(crate) fn hash_keys(keyspace: &crate::keyspace::Keyspace, counts: impl Fn(&Entry) -> bool) -> Hash {
+    all((0..DATABASES).map(|number| {
+        let db = keyspace.db(number);
         let one = |(key, entry): (&[u8], &Entry)| {
             let (number, expires) = ((number as u64).to_le_bytes(), entry.expires.to_le_bytes());
             hash(&[&number, key, &expires, &hash_value(&entry.value)])
         };
-        sum = all([sum, all((0..db.len()).filter_map(|at| db.nth(at)).map(one))].into_iter());
-    }
+        all((0..db.len()).filter_map(|at| db.nth(at)).filter(|(_, entry)| counts(entry)).map(one))
+    }))
+}
+
+fn digest(cx: &mut Cx, _: Args, out: &mut Reply) -> Done {
+    (0..DATABASES).for_each(|number| cx.looks_at_all(number));
+    let sum = hash_keys(cx.cache.keyspace(), |_| true);
     out.simple(&hex(sum));
     Ok(())
 }

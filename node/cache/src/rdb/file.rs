@@ -1,14 +1,18 @@
 //! Whole database files of Redis (`dump.rdb`), for backups.
 //!
 //! The keys are written in the order of their names, so that a small change of the cache changes little of the file.
-//! Only files that were written here are read. Source: `rdb.c` of Redis 7.0.
+//! The files of a Redis 7.0 server can be read too. Source: `rdb.c` of Redis 7.0.
 
 use super::{VERSION, checksum_after, read, write};
 use crate::cache::Cache;
 use crate::cost;
 use crate::keyspace::{DATABASES, Entry, USES_AT_FIRST};
-use crate::server::functions::PREFIX as FUNCTIONS;
+use crate::server::functions::{PREFIX as FUNCTIONS, metadata};
 
+const IDLE: u8 = 0xf8;
+const USES: u8 = 0xf9;
+const FACT: u8 = 0xfa;
+const SIZES: u8 = 0xfb;
 const EXPIRES_MS: u8 = 0xfc;
 const SELECT: u8 = 0xfe;
 const END: u8 = 0xff;
@@ -49,8 +53,12 @@ impl Cache {
         out(&sum.to_le_bytes())
     }
 
-    /// Adds the keys of a file from [`write_rdb`](Self::write_rdb). `None` if the file is damaged. Its functions are not
-    /// added, because they are among the settings.
+    /// A hash of the keys that are alive at `alive_at`. The order of fields and members does not matter.
+    pub fn hash_keys(&self, alive_at: u64) -> [u8; 20] {
+        crate::family::debug::hash_keys(&self.keyspace, |entry| !entry.has_expired(alive_at))
+    }
+
+    /// Adds the keys and the functions of a file. `None` if it is damaged, or has a module's data or another version.
     pub fn read_rdb(&mut self, file: &[u8]) -> Option<()> {
         let (content, sum) = file.split_last_chunk()?;
         (u64::from_le_bytes(*sum) == checksum_after(0, content)).then_some(())?;
@@ -67,7 +75,15 @@ impl Cache {
                     expires = u64::from_le_bytes(*time);
                     rest
                 }
-                (&super::kind::FUNCTIONS, rest) => read::name(rest)?.1,
+                (&IDLE, rest) => read::after_length(rest)?,
+                (&USES, rest) => rest.get(1..)?,
+                (&FACT, rest) => read::name(read::name(rest)?.1)?.1,
+                (&SIZES, rest) => read::after_length(read::after_length(rest)?)?,
+                (&super::kind::FUNCTIONS, rest) => {
+                    let (code, rest) = read::name(rest)?;
+                    self.put_setting(&[FUNCTIONS, metadata(&code).ok()?.0.as_bytes()].concat(), &code);
+                    rest
+                }
                 (kind, rest) => {
                     let (name, rest) = read::name(rest)?;
                     let ((value, rest), expires) =

@@ -328,3 +328,16 @@ impl Source<'_> {
         delivered.is_empty().then_some(group)
     }
 }
+
+/// Returns the bytes after a length.
+pub fn after_length(bytes: &[u8]) -> Option<&[u8]> {
+    bytes.get(
+        match bytes.first()? {
+            0..0x40 => 1,
+            0x40..0x80 => 2,
+            0x80 => 5,
+            0x81 => 9,
+            _ => return None,
+        }..,
+    )
+}

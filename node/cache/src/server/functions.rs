@@ -25,7 +25,7 @@ pub(crate) struct Library {
 }
 
 /// Parses the first line of a library's code. Returns the library's name and the length of that line.
-fn metadata(code: &[u8]) -> Result<(String, usize), Fail> {
+pub(crate) fn metadata(code: &[u8]) -> Result<(String, usize), Fail> {
     if !code.starts_with(b"#!") {
         return Err(Fail::new("ERR Missing library metadata"));
     }

@@ -14,14 +14,15 @@ use plait_store::objects::Kind;
 use plait_store::{Store, TableInfo, names};
 use std::fs::File;
 use std::io::Write;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// An INSERT ends with the row that makes it longer than this.
 const STATEMENT_BYTES: usize = 256 << 10;
 /// A file is synced in steps of this size, so that the syncs of a log on the same disk never wait long.
 const UNSYNCED_BYTES_MAX: usize = 2 << 20;
-const SETTINGS: [&str; 3] = ["SET NAMES utf8mb4", "SET time_zone = '+00:00', foreign_key_checks = 0", MODE];
+pub(super) const SETTINGS: [&str; 3] =
+    ["SET NAMES utf8mb4", "SET time_zone = '+00:00', foreign_key_checks = 0", MODE];
 /// Length of a SHA-1 hash.
 const NATIVE_HASH_BYTES: usize = 20;
 
@@ -83,7 +84,7 @@ pub(super) fn file_of(database: &str, table: &str) -> String {
     format!("2-{}.{}-{hash:016x}.sql", plain(database), plain(table))
 }
 
-fn script(statements: &[String]) -> String {
+pub(super) fn script(statements: &[String]) -> String {
     let mut delimiter = ";;".to_owned();
     while statements.iter().any(|statement| statement.contains(&delimiter)) {
         delimiter.push(';');
@@ -92,6 +93,76 @@ fn script(statements: &[String]) -> String {
     all.fold(format!("DELIMITER {delimiter}\n"), |script, statement| {
         script + statement + "\n" + &delimiter + "\n"
     })
+}
+
+/// Adds the statements that make a routine or a trigger. `row` is that of `SHOW CREATE`, and `now` the collation of the
+/// database.
+pub(super) fn program(database: &str, now: &str, row: &[String], out: &mut Vec<String>) {
+    let (mode, collation, then) = (text(&row[1]), text(&row[4]), &row[5]);
+    // The variables of a program get the collation that its database has at that moment.
+    let alter = |to: &str| (then != now).then(|| format!("ALTER DATABASE {} COLLATE {to}", name(database)));
+    out.extend(alter(then));
+    out.extend([format!("SET sql_mode = {mode}, collation_connection = {collation}"), row[2].clone()]);
+    out.push(MODE.to_owned());
+    out.extend(alter(now));
+}
+
+/// The file with a table's rows. A table without rows has none.
+pub(super) struct Inserts {
+    path: PathBuf,
+    file: Option<File>,
+    insert: String,
+    statement: Vec<u8>,
+    count: u64,
+    unsynced: usize,
+}
+
+impl Inserts {
+    /// The names of the columns are quoted.
+    pub(super) fn new(dir: &Path, database: &str, table: &str, columns: &[String]) -> Inserts {
+        let insert =
+            format!("INSERT INTO {}.{} ({}) VALUES\n", name(database), name(table), columns.join(","));
+        let path = dir.join(file_of(database, table));
+        Inserts { path, file: None, insert, statement: Vec::new(), count: 0, unsynced: 0 }
+    }
+
+    /// Adds a row, whose values `write` appends.
+    pub(super) fn row(&mut self, write: impl FnOnce(&mut Vec<u8>) -> Result<()>) -> Result<()> {
+        self.statement.extend(if self.statement.is_empty() { self.insert.as_bytes() } else { b",\n" });
+        self.statement.push(b'(');
+        write(&mut self.statement)?;
+        self.statement.push(b')');
+        self.count += 1;
+        if self.statement.len() >= STATEMENT_BYTES { self.end_statement() } else { Ok(()) }
+    }
+
+    fn end_statement(&mut self) -> Result<()> {
+        let file = match &mut self.file {
+            Some(file) => file,
+            None => {
+                let file = self.file.insert(File::create(&self.path)?);
+                file.write_all(script(&[]).as_bytes())?;
+                file
+            }
+        };
+        self.statement.extend(b"\n;;\n");
+        file.write_all(&self.statement)?;
+        self.unsynced += self.statement.len();
+        self.statement.clear();
+        if self.unsynced >= UNSYNCED_BYTES_MAX {
+            self.unsynced = 0;
+            file.sync_data()?;
+        }
+        Ok(())
+    }
+
+    /// Returns the number of rows.
+    pub(super) fn finish(mut self) -> Result<u64> {
+        if !self.statement.is_empty() {
+            self.end_statement()?;
+        }
+        Ok(self.count)
+    }
 }
 
 impl<'a> Dump<'a> {
@@ -163,44 +234,23 @@ impl<'a> Dump<'a> {
         let stored = info.def.columns.iter().filter(|column| column.generated.is_none());
         let columns: Vec<String> = stored.map(|column| name(&column.name)).collect();
         let (list, width) = (columns.join(","), columns.len());
-        let mut file = File::create(dir.join(file_of(database, table)))?;
-        file.write_all(script(&[]).as_bytes())?;
+        let mut inserts = Inserts::new(dir, database, table, &columns);
         let table = format!("{}.{}", name(database), name(table));
-        let insert = format!("INSERT INTO {table} ({list}) VALUES\n");
-        let (mut statement, mut count, mut unsynced) = (Vec::new(), 0, 0);
-        let mut end = |statement: &mut Vec<u8>| {
-            statement.extend(b"\n;;\n");
-            file.write_all(statement)?;
-            unsynced += statement.len();
-            statement.clear();
-            if unsynced >= UNSYNCED_BYTES_MAX {
-                unsynced = 0;
-                return file.sync_data();
-            }
-            Ok(())
-        };
         let select = format!("SELECT {} FROM {table}", if width == 0 { "0" } else { &list });
         self.engine.run(select, &mut |rows| {
             let mut cells = rows.cells();
             for _ in 0..rows.len() {
-                statement.extend(if statement.is_empty() { insert.as_bytes() } else { b",\n" });
-                statement.push(b'(');
-                for (at, cell) in cells.by_ref().take(width).enumerate() {
-                    statement.extend((at > 0).then_some(b','));
-                    literal::push(&mut statement, cell);
-                }
-                statement.push(b')');
-                count += 1;
-                if statement.len() >= STATEMENT_BYTES {
-                    end(&mut statement)?;
-                }
+                inserts.row(|out| {
+                    for (at, cell) in cells.by_ref().take(width).enumerate() {
+                        out.extend((at > 0).then_some(b','));
+                        literal::push(out, cell);
+                    }
+                    Ok(())
+                })?;
             }
             Ok(())
         })?;
-        if !statement.is_empty() {
-            end(&mut statement)?;
-        }
-        Ok(count)
+        inserts.finish()
     }
 
     /// Routines and triggers. The triggers come after the rows, so that loading does not fire them.
@@ -219,18 +269,7 @@ impl<'a> Dump<'a> {
         }
         for (word, database, object) in all {
             let row = self.show(word, &database, &object, &mut out)?;
-            let (mode, collation) = (text(&row[1]), text(&row[4]));
-            // The variables of a program get the collation that its database has at that moment.
-            let (then, now) = (&row[5], &self.collation_of(&database)?);
-            let alter =
-                |to: &str| (then != now).then(|| format!("ALTER DATABASE {} COLLATE {to}", name(&database)));
-            out.extend(alter(then));
-            out.extend([
-                format!("SET sql_mode = {mode}, collation_connection = {collation}"),
-                row[2].clone(),
-            ]);
-            out.push(MODE.to_owned());
-            out.extend(alter(now));
+            program(&database, &self.collation_of(&database)?, &row, &mut out);
         }
         Ok(out)
     }

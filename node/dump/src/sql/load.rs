@@ -1,10 +1,11 @@
-//! Runs the SQL of a backup on an empty store.
+//! Runs the SQL of a backup on an empty store, or on a new MariaDB server.
 //!
 //! Invariant: all rows come back, or the load fails. A definition that is broken costs only itself, and is named.
 
 use super::dump::file_of;
 use super::engine::Engine;
 use super::literal::{name, unquoted};
+use super::mariadb::{MariaDb, Server};
 use super::rescue::rescue;
 use super::{DIR, MODE, PROGRAMS, TABLES, USERS, VIEWS};
 use crate::manifest::{Ids, Manifest};
@@ -52,8 +53,19 @@ fn created(statement: &str) -> Option<(String, String)> {
     Some((kind.to_lowercase(), unquoted(name)))
 }
 
-struct Load {
-    engine: Engine,
+/// A session that runs the statements of a backup.
+pub(super) trait Target {
+    fn execute(&mut self, statement: String) -> Result<()>;
+}
+
+impl Target for Engine {
+    fn execute(&mut self, statement: String) -> Result<()> {
+        self.run(statement, &mut |_| Ok(()))
+    }
+}
+
+struct Load<T> {
+    engine: T,
     dir: PathBuf,
     with_rows: bool,
     /// The database that the last USE has selected.
@@ -62,21 +74,27 @@ struct Load {
     left_out: Vec<String>,
 }
 
-impl Load {
-    fn new(store: Store, client: Client, dir: &Path, manifest: &Manifest, with_rows: bool) -> Result<Load> {
+impl Load<Engine> {
+    fn new(store: Store, client: Client, dir: &Path, manifest: &Manifest, with_rows: bool) -> Result<Self> {
         let (home, loads_old_views) = (manifest.database.clone(), !manifest.has_complete_definitions);
         let mut engine = Engine::new(store, Client { home, loads_old_views, ..client }, manifest.taken_us)?;
         if manifest.has_complete_definitions {
             engine.use_newest_rules();
         }
-        Ok(Load { engine, dir: dir.join(DIR), with_rows, database: String::new(), left_out: Vec::new() })
+        Ok(Load::on(engine, dir, with_rows))
+    }
+}
+
+impl<T: Target> Load<T> {
+    fn on(engine: T, dir: &Path, with_rows: bool) -> Self {
+        Load { engine, dir: dir.join(DIR), with_rows, database: String::new(), left_out: Vec::new() }
     }
 
     fn run(&mut self, statement: String) -> Result<()> {
         if let Some(database) = statement.strip_prefix("USE ") {
             self.database = unquoted(database);
         }
-        self.engine.run(if statement == MODE { LOADING_MODE.to_owned() } else { statement }, &mut |_| Ok(()))
+        self.engine.execute(if statement == MODE { LOADING_MODE.to_owned() } else { statement })
     }
 
     /// Runs a statement without which the load fails.
@@ -85,7 +103,7 @@ impl Load {
         self.run(statement).context(start)
     }
 
-    fn file(&mut self, file: &str, each: &mut dyn FnMut(&mut Load, String) -> Result<()>) -> Result<()> {
+    fn file(&mut self, file: &str, each: &mut dyn FnMut(&mut Self, String) -> Result<()>) -> Result<()> {
         let path = self.dir.join(file);
         each_statement(&path, &mut |statement| each(self, statement))
             .with_context(|| path.display().to_string())
@@ -94,7 +112,7 @@ impl Load {
     /// Creates a table, in place of an earlier attempt, and fills it. The outer error is one of reading its file.
     fn attempt(&mut self, table: &str, create: String) -> Result<Result<()>> {
         let (file, mut outcome) = (file_of(&self.database, table), Ok(()));
-        let mut run = |load: &mut Load, statement| {
+        let mut run = |load: &mut Self, statement| {
             if outcome.is_ok() {
                 outcome = load.run(statement);
             }
@@ -124,7 +142,9 @@ impl Load {
     fn may_fail(&mut self, statement: String) -> Result<Option<String>> {
         let what = match created(&statement) {
             Some((kind, name)) => format!("the {kind} {}.{name}", self.database),
-            None if statement.starts_with("GRANT ") => start_of(&statement),
+            None if ["GRANT ", "CREATE DEFINER"].iter().any(|it| statement.starts_with(it)) => {
+                start_of(&statement)
+            }
             None => return self.must(statement).map(|()| None),
         };
         Ok(self.run(statement).err().map(|error| format!("{what} is left out: {error}")))
@@ -160,7 +180,7 @@ impl Load {
         }
     }
 
-    fn definitions(mut self) -> Result<Load> {
+    fn definitions(mut self) -> Result<Self> {
         self.tables()?;
         self.each_alone(PROGRAMS)?;
         self.views().map(|()| self)
@@ -193,16 +213,48 @@ pub fn load(
         rows += engine.store.rows_about(info.id);
         let (dotted, (database, table)) = (names::dotted(info.name().to_owned()), names::split(info.name()));
         let Some(own) = manifest.ids.iter().find(|ids| ids.table == dotted) else { continue };
-        let same = floors.iter().filter(|ids| ids.table == own.table || ids.number == own.number);
-        if let Some(next) = same.map(|ids| ids.next).max().filter(|next| *next > own.next) {
+        if let Some(next) = floor(own, floors) {
             let table = format!("{}.{}", name(database.unwrap_or(&manifest.database)), name(table));
             engine.texts(format!("ALTER TABLE {table} AUTO_INCREMENT = {next}"))?;
         }
     }
+    check_rows(rows, manifest)?;
+    Ok((engine.store, left_out))
+}
+
+/// The highest counter that `floors` has for a table, if it is above the table's own.
+fn floor(own: &Ids, floors: &[Ids]) -> Option<i64> {
+    let same = floors.iter().filter(|ids| ids.table == own.table || ids.number == own.number);
+    same.map(|ids| ids.next).max().filter(|next| *next > own.next)
+}
+
+fn check_rows(rows: u64, manifest: &Manifest) -> Result<()> {
     ensure!(
         rows == manifest.counts.rows,
         "{rows} rows were loaded, and the backup had {}",
         manifest.counts.rows
     );
-    Ok((engine.store, left_out))
+    Ok(())
+}
+
+/// Does for a new MariaDB server what [`load`] does for a store.
+pub fn fill(server: &Server, dir: &Path, manifest: &Manifest, floors: &[Ids]) -> Result<Vec<String>> {
+    let mut load = Load::on(MariaDb::open_to_fill(server)?, dir, true).definitions()?;
+    load.each_alone(USERS)?;
+    let (mut rows, mut database) = (0, String::new());
+    load.file(TABLES, &mut |load, statement| {
+        if let Some(selected) = statement.strip_prefix("USE ") {
+            database = unquoted(selected);
+        }
+        let Some((_, table)) = created(&statement) else { return Ok(()) };
+        let quoted = format!("{}.{}", name(&database), name(&table));
+        rows +=
+            load.engine.texts(format!("SELECT COUNT(*) FROM {quoted}"))?.concat().concat().parse::<u64>()?;
+        let dotted = if database == manifest.database { table } else { format!("{database}.{table}") };
+        let next = manifest.ids.iter().find(|ids| ids.table == dotted).and_then(|own| floor(own, floors));
+        next.map_or(Ok(()), |next| load.must(format!("ALTER TABLE {quoted} AUTO_INCREMENT = {next}")))
+    })?;
+    let changed = |(table, warning)| format!("a value in {table} may have changed: MariaDB says: {warning}");
+    load.left_out.extend(load.engine.warnings.iter().map(changed));
+    check_rows(rows, manifest).map(|()| load.left_out)
 }

@@ -1,0 +1,90 @@
+//! The real services in a backup: which of them a restored cluster runs, their settings, and filling them.
+
+use crate::repository::Repository;
+use crate::restore::{choose_ports, left_out};
+use plait_control::cluster::{Cluster, REAL};
+use plait_control::context::Context;
+use plait_control::fail::{Fail, Res};
+use plait_control::home::{self, Place};
+use plait_control::operation::Run;
+use plait_control::ops::{down, up};
+use plait_control::real::choice::{self, Choice, FILES, IMITATIONS};
+use plait_control::real::{self, Service, transfer};
+use plait_control::slot::Slot;
+use std::ffi::OsStr;
+use std::path::Path;
+
+/// Fails if one of these real services has no place in a backup.
+pub(crate) fn check(real: &[Service], deed: &str) -> Res<()> {
+    if !real.contains(&Service::Files) {
+        return Ok(());
+    }
+    let what = format!("{deed} does not work on {}", real::program(Service::Files));
+    Err(Fail::state(what, "backups read and write only Plait's own shared files")
+        .next("use a cluster with --real sql,cache"))
+}
+
+/// Gives a new cluster these real services, and no setting that imitates one of them.
+pub(crate) fn choose(ctx: &Context, cluster: &mut Cluster, real: &[Service]) -> Res<()> {
+    IMITATIONS.iter().filter(|(_, service)| real.contains(service)).for_each(|(key, _)| cluster.forget(key));
+    cluster.forget(REAL);
+    let born = std::mem::take(&mut cluster.born);
+    Choice::take(&mut vec![format!("{REAL}={}", choice::words(real))])?.apply(ctx, cluster, &[])?;
+    cluster.born = born;
+    Ok(())
+}
+
+/// Copies the user's own files for these services, such as `my.cnf`.
+pub(crate) fn copy_files(from: &Path, to: &Path, real: &[Service]) -> Res<()> {
+    for (name, _) in FILES.iter().filter(|(name, service)| real.contains(service) && from.join(name).exists())
+    {
+        std::fs::copy(from.join(name), to.join(name))
+            .map_err(|e| Fail::file("copy", &from.join(name), &e))?;
+    }
+    Ok(())
+}
+
+/// Fills the real servers of the stopped cluster in the scratch directory, and leaves it stopped. `words` are those of
+/// `plait-node backup load` after the verb. Returns the definitions that MariaDB has left out.
+pub(crate) async fn fill(
+    run: &Run<'_>,
+    repository: &Repository,
+    contents: &Path,
+    flags: &[String],
+    words: &[&OsStr],
+) -> Res<Vec<String>> {
+    let (scratch, mut lost) = (repository.scratch(), Vec::new());
+    let cluster = Cluster::load(&scratch)?;
+    if cluster.real().contains(&Service::Sql) {
+        let quiet = repository.ctx.at(scratch.clone()).silent();
+        let step = run.step("fill", "starting MariaDB Galera on other ports, and filling it", async |_| {
+            choose_ports(&repository.ctx.place, &scratch, true)?;
+            let set = [flags, &["files.mount=false".to_owned()]].concat();
+            let up = up::up(&quiet, &up::Options { set, ..up::Options::default() }, None).await;
+            // The advice is about a cluster that is removed next.
+            let up = up.map_err(|fail| Fail { next: Vec::new(), ..fail })?;
+            up.out.map_or(Ok(()), Err)?;
+            let port = up.cluster.block().sql(Slot::ALL[0]).to_string();
+            let words = [&["fill".as_ref(), "--mariadb".as_ref(), port.as_ref()], words].concat();
+            let filled = repository.node("the backup was not restored into MariaDB", &words).await?;
+            down::down(&quiet, false).await.map(|_| left_out(&filled))
+        });
+        lost = step.await?;
+        make_unused(&scratch, cluster.base)?;
+    }
+    if cluster.real().contains(&Service::Cache) {
+        transfer::load_cache(&scratch, &contents.join("cache.rdb"))?;
+    }
+    Ok(lost)
+}
+
+/// Removes the traces of a start, so that the cluster can take the keys and the console of one that it replaces.
+fn make_unused(scratch: &Place, base: u16) -> Res<()> {
+    [scratch.dir().join("logs"), scratch.run(), scratch.keys()]
+        .iter()
+        .try_for_each(|dir| home::remove_tree(dir))?;
+    home::remove(&scratch.console_token())?;
+    let mut cluster = Cluster::load(scratch)?;
+    cluster.base = base;
+    cluster.save(scratch)
+}
