@@ -20,7 +20,11 @@ struct Learner {
 
 impl Learner {
     fn new(number: u16) -> Learner {
-        let home = std::env::temp_dir().join(format!("plait labs {}-{number}", std::process::id()));
+        Learner::in_directory(&format!("plait labs {}-{number}", std::process::id()))
+    }
+
+    fn in_directory(name: &str) -> Learner {
+        let home = std::env::temp_dir().join(name);
         std::fs::create_dir_all(&home).expect("a temporary directory");
         let ports = Ports::take(5);
         Learner { home, base: ports.base, _ports: ports }
@@ -102,7 +106,7 @@ fn every_lab_refuses_nothing_done_and_a_mistake_and_accepts_its_solution() {
     let listed = learners[0].plait(&["lab", "ls", "--json"]).ok().json();
     let mut ids: Vec<&str> =
         listed["labs"].as_array().expect("a list").iter().filter_map(|lab| lab["id"].as_str()).collect();
-    assert_eq!(ids.len(), 21);
+    assert_eq!(ids.len(), 26);
     // Lab 19 needs restic, and the two before it the programs of the site.
     if !plait_tests::need::on_path("restic") {
         ids.remove(18);
@@ -209,4 +213,28 @@ fn an_instructors_lab_runs_from_its_folder_and_leaves_the_users_clusters_alone()
     learner.plait(&["lab", "export", "lab/cluster.toml"]).refused(7);
     let kept = learner.plait(&["sql", "--name", "lab", "-e", "SELECT n FROM precious", "--json"]).ok().json();
     assert_eq!(kept["results"][0]["rows"], serde_json::json!([[7]]));
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn five_labs_show_on_the_real_servers_what_plait_hides() {
+        // Galera takes no path with a space.
+        let learner = Learner::in_directory(&format!("plait-labs-{}", std::process::id()));
+        learner.plait(&["lab", "start", "1", "--real"]).refused(2);
+        for number in ["22", "23", "24", "25", "26"] {
+            let started = learner.plait(&["lab", "start", number, "--real"]);
+            if !plait_tests::need::met("real", started.code != Some(5), &format!("can't run here: {started}"))
+            {
+                return;
+            }
+            learner.plait(&["lab", "predict", "a"]).ok();
+            learner.check(1, number);
+            learner.plait(&["lab", "solve"]).ok();
+            let ending = learner.check(0, number)["ending"].to_string();
+            assert!(!ending.contains("--real") && !ending.contains('{'), "{ending}");
+            println!("{number}: {ending}");
+        }
+    }
 }

@@ -139,5 +139,12 @@ pub(crate) fn parse(id: &str, dir: &Path, files: BTreeMap<String, Vec<u8>>) -> R
     let plan: Plan =
         toml::from_str(&source).map_err(|e| at(e.span().map_or(0, |span| span.start), e.message()))?;
     rules::check(&plan).map_err(|(byte, why)| at(byte, &why))?;
-    Ok(Lab { id: id.to_owned(), text: text.trim().to_owned(), files, plan, named: id.to_owned() })
+    Ok(Lab {
+        id: id.to_owned(),
+        text: text.trim().to_owned(),
+        files,
+        plan,
+        named: id.to_owned(),
+        is_real: false,
+    })
 }

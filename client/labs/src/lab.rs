@@ -1,5 +1,6 @@
 //! The content of a lab, as its file `lab.toml` has it.
 
+use plait_control::fail::{Fail, Res};
 use plait_control::slot::Slot;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -17,6 +18,8 @@ pub struct Lab {
     pub(crate) plan: Plan,
     /// The argument with which `plait lab start` finds this lab: its id or its folder.
     pub(crate) named: String,
+    /// True if it runs on the real services that its file names.
+    pub(crate) is_real: bool,
 }
 
 impl Lab {
@@ -40,6 +43,34 @@ impl Lab {
     pub fn hints(&self) -> &[String] {
         &self.plan.hints
     }
+
+    /// The same lab on the real services, or on Plait's own.
+    pub fn on(self, is_real: bool) -> Res<Lab> {
+        if is_real && self.plan.real.is_none() {
+            return Err(Fail::usage(
+                format!("{} has no real services", self.id),
+                "its file has no table [real]",
+            )
+            .next("leave out --real"));
+        }
+        Ok(Lab { is_real, ..self })
+    }
+
+    pub(crate) fn real(&self) -> Option<&Real> {
+        self.plan.real.as_ref().map(Spanned::get_ref).filter(|_| self.is_real)
+    }
+
+    pub(crate) fn checks(&self) -> impl Iterator<Item = &Check> {
+        self.plan
+            .checks
+            .iter()
+            .map(Spanned::get_ref)
+            .filter(|check| check.real.is_none_or(|real| real == self.is_real))
+    }
+
+    pub(crate) fn ending(&self) -> &str {
+        self.real().map_or(self.plan.ending.get_ref(), |real| &real.ending)
+    }
 }
 
 /// The letter of the answer with this index.
@@ -62,6 +93,7 @@ pub(crate) struct Plan {
     pub hints: Vec<String>,
     /// The last sentence, with the figures that the checks have kept.
     pub ending: Spanned<String>,
+    pub real: Option<Spanned<Real>>,
     pub question: Spanned<Question>,
     #[serde(default)]
     pub setup: Vec<Spanned<Step>>,
@@ -72,6 +104,14 @@ pub(crate) struct Plan {
     /// Steps that a learner might take instead of the right ones.
     #[serde(default, rename = "mistake")]
     pub mistakes: Vec<Spanned<Step>>,
+}
+
+/// The services that `plait lab start --real` makes real, and the last sentence of that run.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Real {
+    pub services: String,
+    pub ending: String,
 }
 
 #[derive(Debug, Clone, Deserialize, Serialize)]
@@ -120,6 +160,8 @@ pub(crate) struct Check {
     pub say: String,
     /// The number of the step that makes this fact true.
     pub step: Option<usize>,
+    /// True if it holds only on the real services, and false if only on Plait's.
+    pub real: Option<bool>,
     pub sql: Option<String>,
     pub file: Option<String>,
     pub ask: Option<String>,

@@ -44,6 +44,8 @@ const SITE_VERBS: [&str; 5] = ["up", "status", "get", "drill", "down"];
 const SITE_OPTIONS: [&str; 7] =
     ["--preset", "--with", "--routing", "--workers", "--unsafe", "--fault", "--url"];
 const OTHER_CLUSTER: [&str; 3] = ["--name", "--data-dir", "--port-base"];
+/// Options that run a lab's own code, or give a real server its configuration, which can do the same.
+const OWN_CODE: [&str; 5] = ["--command", "--real", "--my-cnf", "--redis-conf", "--sentinel-conf"];
 /// The names that commands may have in braces.
 const PLACES: [&str; 4] = ["dir", "url", "leader", "others"];
 const FAULTS: [&str; 8] =
@@ -65,6 +67,16 @@ pub(crate) fn fill(text: &str, value: impl Fn(&str) -> Option<String>) -> String
             None => text + "{" + part,
         }
     })
+}
+
+/// True for a setting that chooses real services or their files, alone or after `--set=`.
+fn is_real_setting(word: &str) -> bool {
+    word.trim_start_matches("--set=")
+        .trim_start()
+        .split(['=', '.'])
+        .next()
+        .is_some_and(|key| key.trim() == "real")
+        && word.contains('=')
 }
 
 /// Splits a command into its words, if a lab may run it.
@@ -99,7 +111,11 @@ pub(crate) fn words(command: &str) -> Result<Vec<String>, String> {
         let (option, value) =
             word.split_once('=').unwrap_or((word, words.get(at + 1).map_or("", String::as_str)));
         let is_outside = |part: &str| part.starts_with('/') || part.split('/').any(|name| name == "..");
-        if OTHER_CLUSTER.contains(&option)
+        if OWN_CODE.contains(&option) || is_real_setting(word) {
+            return Err(format!(
+                "a lab can't use `{word}`; it runs no code of its own, and [real] names its services"
+            ));
+        } else if OTHER_CLUSTER.contains(&option)
             || option == "--target" && value != "{url}"
             || word.contains("files.directory")
         {
@@ -130,8 +146,8 @@ pub(crate) fn check(plan: &Plan) -> Result<(), (usize, String)> {
     for setting in &plan.settings {
         at(setting, |text| {
             must(
-                text.contains('=') && !text.contains("files.directory"),
-                "a setting is KEY=VALUE, and not files.directory",
+                text.contains('=') && !text.contains("files.directory") && !is_real_setting(text),
+                "a setting is KEY=VALUE, and neither files.directory nor real",
             )
         })?;
     }
@@ -174,6 +190,15 @@ pub(crate) fn check(plan: &Plan) -> Result<(), (usize, String)> {
             must(!one.say.is_empty(), "a check needs `say`, a sentence for the learner")?;
             must(one.step.is_none_or(is_step), "`step` must be the number of a step")?;
             fact(one).and_then(|()| kept(one.answer.as_deref().unwrap_or_default()))
+        })?;
+    }
+    if let Some(real) = &plan.real {
+        at(real, |real| {
+            must(
+                ["sql", "cache", "sql,cache"].contains(&&*real.services),
+                "`services` is sql, cache or sql,cache",
+            )?;
+            kept(&real.ending)
         })?;
     }
     at(&plan.ending, |ending| kept(ending))

@@ -15,7 +15,7 @@ use plait_control::home::{self, Lock, Place};
 use plait_control::ops::{console, down, failover, status, up};
 use plait_control::ports::{self, BLOCK, Block};
 use plait_control::slot::Slot;
-use plait_control::{account, events, text};
+use plait_control::{account, events, real, text};
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -103,7 +103,8 @@ impl Sitting {
                 .next("plait lab start 1")
         })?;
         Ok(Sitting {
-            lab: folder::read(&place.lab().join("folder"), Some(&state.id))?,
+            lab: folder::read(&place.lab().join("folder"), Some(&state.id))?
+                .on(!real::services(&place).is_empty())?,
             ctx: ctx.at(place),
             state,
         })
@@ -144,13 +145,14 @@ impl Sitting {
             }
         }
         token.map(|token| home::replace(&place.console_token(), &token)).transpose()?;
-        let set = self.lab.plan.settings.iter().map(|setting| setting.get_ref().clone()).collect();
+        let set = self.lab.plan.settings.iter().map(|setting| setting.get_ref().clone());
+        let set = set.chain(self.lab.real().map(|real| format!("real={}", real.services))).collect();
         let started =
             up::up(&self.ctx, &up::Options { port_base: Some(base), timing_scale: None, set }, None).await?;
         started.out.map_or(Ok(()), Err)?;
-        // Every lab begins with n1 as the leader, so that its text can name the nodes.
+        // Every lab on Plait's services begins with n1 as the leader, so that its text can name the nodes.
         let deadline = Instant::now() + HANDOVERS_MAX;
-        while status::leader(&place).await != Some(Slot::ALL[0]) {
+        while !self.lab.is_real && status::leader(&place).await != Some(Slot::ALL[0]) {
             if Instant::now() >= deadline {
                 let why = format!("n1 did not become the leader within {} s", HANDOVERS_MAX.as_secs());
                 return Err(Fail::timeout("the lab can't begin", why).next("try again: plait lab start"));
@@ -254,9 +256,7 @@ impl Sitting {
 
     /// Writes down the answer to a step that asks for one.
     pub fn answer(&mut self, text: &str) -> Res<()> {
-        if text.chars().count() > ANSWER_CHARS_MAX
-            || !self.lab.plan.checks.iter().any(|check| check.get_ref().answer.is_some())
-        {
+        if text.chars().count() > ANSWER_CHARS_MAX || !self.lab.checks().any(|check| check.answer.is_some()) {
             let why = format!("only some labs ask for an answer, of at most {ANSWER_CHARS_MAX} characters");
             return Err(Fail::usage("this answer is not taken", why).next("see the steps: plait lab show"));
         }
@@ -294,7 +294,7 @@ impl Sitting {
         }];
         let (mut figures, steps) = (Figures::new(), self.steps().await?);
         // The checks would give the answer away.
-        for check in self.lab.plan.checks.iter().map(|check| check.get_ref()).filter(|_| !steps.is_empty()) {
+        for check in self.lab.checks().filter(|_| !steps.is_empty()) {
             let result = facts::judge(self, check, &mut figures).await;
             let next =
                 check.step.and_then(|number| steps.get(number - 1)).filter(|_| result.is_err()).map(|step| {
@@ -335,8 +335,7 @@ impl Sitting {
             prediction: self.state.prediction.map(named),
             predicted_right: passed.then_some(self.state.prediction == Some(right)),
             explanation: passed.then(|| format!("{} {}", named(right), question.because)),
-            ending: passed
-                .then(|| rules::fill(self.lab.plan.ending.get_ref(), |name| figures.get(name).cloned())),
+            ending: passed.then(|| rules::fill(self.lab.ending(), |name| figures.get(name).cloned())),
             checks,
             figures,
             commands: journal::read(&self.ctx.place).into_iter().map(typed).collect(),

@@ -37,7 +37,7 @@ fn the_built_in_labs_are_numbered_and_short_and_have_a_wrong_solution() {
     let labs = folder::all(None).expect("they can be read");
     assert_eq!(
         labs.iter().map(|lab| lab.number()).collect::<Vec<_>>(),
-        (1..=21).map(Some).collect::<Vec<_>>()
+        (1..=26).map(Some).collect::<Vec<_>>()
     );
     for lab in labs {
         assert!(
@@ -154,4 +154,20 @@ fn an_answer_may_name_any_of_the_promises_that_a_run_breaks() {
         let taken = [true, false].map(|any| facts::answers(given, "count, lease", any));
         assert_eq!(taken, [with_any, without], "{given}");
     }
+}
+
+#[test]
+fn a_lab_runs_no_code_of_its_own() {
+    for command in [
+        "drill --command true",
+        "drill --command=true",
+        "up --real sql",
+        "up --my-cnf {dir}/my.cnf",
+        "up --set real.my.cnf={dir}/my.cnf",
+        "up --set=real=sql",
+    ] {
+        assert!(rules::words(command).is_err_and(|why| why.contains("no code of its own")), "{command}");
+    }
+    assert!(parse(format!("settings = [\"real.my.cnf=x\"]\n{GOOD}").as_bytes()).is_err());
+    assert!(rules::words("cache SET real 1").is_ok());
 }

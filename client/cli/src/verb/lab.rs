@@ -34,10 +34,17 @@ pub enum LabVerb {
     /// List the labs
     Ls,
     /// Start a lab on a cluster of its own, in place of the lab that is under way
-    Start {
+    #[command(name = "start")]
+    StartOn {
         /// A number, an id, or the folder of a lab [default: the lab that is under way, from its beginning]
         lab: Option<String>,
+        /// Run it on the real Galera or Redis; labs 22 to 26 can
+        #[arg(long)]
+        real: bool,
     },
+    /// The same on Plait's services, for programs that build this value.
+    #[command(skip)]
+    Start { lab: Option<String> },
     /// Show the question, or after the prediction the steps
     Show,
     /// Write down what you expect, as a letter
@@ -69,17 +76,21 @@ pub enum LabVerb {
     },
 }
 
+async fn start(ctx: &Ctx, name: Option<String>, labs: Option<&Path>, is_real: bool) -> Res<()> {
+    let control = ctx.control();
+    let lab =
+        name.map_or_else(|| Ok(Sitting::current(&control)?.lab), |name| plait_labs::find(&name, labs))?;
+    show(ctx, &Sitting::start(&control, if is_real { lab.on(true)? } else { lab }).await?).await
+}
+
 pub async fn run(ctx: &Ctx, LabArgs { labs, verb }: LabArgs) -> Res<ExitCode> {
     let control = ctx.control();
     let current = || Sitting::current(&control);
     let labs = labs.filter(|dir| !dir.as_os_str().is_empty());
     match verb {
         LabVerb::Ls => ls(ctx, labs.as_deref())?,
-        LabVerb::Start { lab } => {
-            let lab =
-                lab.map_or_else(|| Ok(current()?.lab), |name| plait_labs::find(&name, labs.as_deref()))?;
-            show(ctx, &Sitting::start(&control, lab).await?).await?;
-        }
+        LabVerb::Start { lab } => start(ctx, lab, labs.as_deref(), false).await?,
+        LabVerb::StartOn { lab, real } => start(ctx, lab, labs.as_deref(), real).await?,
         LabVerb::Show => show(ctx, &current()?).await?,
         LabVerb::Predict { choice } => {
             let mut sitting = current()?;
