@@ -18,6 +18,8 @@ mod long {
         INSERT INTO more () VALUES ();
         CREATE TABLE old (n INT) ENGINE=MyISAM; INSERT INTO old VALUES (5);
         create trigger shop.doubles before update on shop.more for each row set new.b = 'x';
+        CREATE TABLE parts (n INT PRIMARY KEY, hidden INT INVISIBLE) PARTITION BY HASH (n) PARTITIONS 2;
+        INSERT INTO parts (n, hidden) VALUES (1, 6);
         CREATE SEQUENCE tickets INCREMENT BY 0";
 
     /// Takes the third cluster down, which [`Home`] does not know.
@@ -103,11 +105,17 @@ mod long {
         assert_eq!(made["is_one_instant"], false);
 
         let back = home.json(&["--name", "copy", "backup", "restore", "latest", "--into", "back"]);
-        assert_eq!([&back["real"], &back["left_out"]], [&json!([]), &made["left_out"]]);
+        assert_eq!(back["real"], json!([]));
+        let lost = back["left_out"].as_array().expect("a list");
+        let words = ["INVISIBLE of the column hidden", "the partitioning of shop.parts", "shop.tickets"];
+        assert!(
+            lost.len() == 3 && words.iter().all(|it| back["left_out"].to_string().contains(it)),
+            "{back}"
+        );
         let base = back["port_base"].as_u64().expect("a port") as u16;
         assert_eq!(answers(home, "back", base), expected);
-        let more = "USE shop; INSERT INTO more () VALUES (); SELECT HEX(b) FROM more; SELECT n FROM old;
+        let more = "USE shop; INSERT INTO more () VALUES (); SELECT HEX(b) FROM more; SELECT n FROM old; SELECT hidden FROM parts;
             UPDATE more SET id = id + 100; SELECT DISTINCT HEX(b) FROM more";
-        assert_eq!(sql(base + 11, ["plait"; 2], more), "FF27\nFF27\n5\n7800\n");
+        assert_eq!(sql(base + 11, ["plait"; 2], more), "FF27\nFF27\n5\n6\n7800\n");
     }
 }

@@ -70,6 +70,7 @@ fn of_column(words: &[Word], mut end: usize, parts: &mut Vec<Part>) {
             "GENERATED" => (Stage::Generated, "the expression"),
             "DEFAULT" => (Stage::Attribute, "the default"),
             "ON" => (Stage::Attribute, "ON UPDATE"),
+            "INVISIBLE" => (Stage::Attribute, "INVISIBLE"),
             "COMMENT" => (Stage::Attribute, "the comment"),
             "AUTO_INCREMENT" => (Stage::Id, "AUTO_INCREMENT"),
             "CHECK" => (Stage::Constraint, "the CHECK"),
@@ -132,6 +133,14 @@ fn parts(create: &str, table: &str) -> Vec<Part> {
             [] => {}
             _ => of_column(&words, range.end, &mut parts),
         }
+    }
+    // Only MariaDB writes these two. They end the statement, in this order.
+    let end = create.rfind("\n PARTITION BY ").unwrap_or(create.len());
+    if end < create.len() {
+        parts.push(left_out(Stage::Constraint, end..create.len(), "the partitioning".into()));
+    }
+    if let Some(before) = create[..end].strip_suffix(" WITH SYSTEM VERSIONING") {
+        parts.push(left_out(Stage::Constraint, before.len()..end, "the system versioning".into()));
     }
     parts.sort_by_key(|part| part.stage);
     parts
