@@ -1,6 +1,8 @@
-//! The real MariaDB Galera and Redis in the place of Plait's services.
+//! The real MariaDB Galera, Redis and GlusterFS in the place of Plait's services.
 
 use plait_client::home::Place;
+use plait_client::process::Process as Known;
+use plait_client::process::tree::Table;
 use plait_client::real::transfer;
 use plait_client::slot::Slot;
 use plait_tests::cluster::{Cluster, Process, Ran, run};
@@ -84,6 +86,70 @@ fn start(test: &str, options: &[&str]) -> Option<Cluster> {
     let lacks =
         ["programs are missing", "can't have a network namespace"].iter().any(|it| ran.err.contains(it));
     need::met("real", !lacks, &format!("can't run here: {}", ran.err)).then(|| ran.ok()).map(|_| cluster)
+}
+
+/// It needs root, so it runs only in the step `gluster`.
+#[test]
+fn gluster_keeps_the_files_through_a_kill_a_cut_and_a_lost_disk() {
+    let cluster = Cluster::new("real-gluster");
+    let ran = plait(&cluster, &["up", "--real", "files", "--port-base", &cluster.base.to_string()]);
+    let lacks = ["can't run on this machine", "needs root", "can't have a network"]
+        .iter()
+        .any(|it| ran.err.contains(it));
+    if !need::met("gluster", !lacks, &format!("can't run here: {}", ran.err)) {
+        return;
+    }
+    ran.ok();
+    let mounts = || {
+        std::fs::read_to_string("/proc/self/mounts")
+            .expect("Linux")
+            .matches(&*cluster.dir().to_string_lossy())
+            .count()
+    };
+    let path = |node: &str, name: &str| cluster.dir().join(format!("files/{node}/pub/media/{name}"));
+    let write = |node: &str, name: &str| std::fs::write(path(node, name), name);
+    let rejoins = |node: &str, names: &[&str]| {
+        shows(&cluster, 0, node, "mounted, reaches 3 of 3");
+        plait(&cluster, &["wait", "--for", "ready", "--timeout", "120s"]).ok();
+        for name in names {
+            let on_brick = cluster.dir().join(format!("real/{node}/gluster/brick/files/pub/media/{name}"));
+            for path in [on_brick, path(node, name)] {
+                assert_eq!(std::fs::read_to_string(&path).ok().as_deref(), Some(*name), "{path:?}");
+            }
+        }
+    };
+    assert_eq!(mounts(), 3);
+    assert!(plait(&cluster, &["files", "ls"]).err.contains("does not work on GlusterFS"));
+
+    plait(&cluster, &["kill", "n1"]).ok();
+    write("n2", "killed").expect("two bricks are a quorum");
+    assert!(write("n1", "lost").is_err());
+    plait(&cluster, &["start", "n1"]).ok();
+    rejoins("n1", &["killed"]);
+
+    plait(&cluster, &["cut", "n3-n1,n2"]).ok();
+    shows(&cluster, 0, "n1", "waits for a silent brick");
+    write("n1", "cut").expect("it goes on after the time-out");
+    shows(&cluster, 0, "n3", "no quorum");
+    assert!(write("n3", "lost").is_err());
+    plait(&cluster, &["heal"]).ok();
+    rejoins("n3", &["cut"]);
+
+    plait(&cluster, &["kill", "n1"]).ok();
+    plait(&cluster, &["wipe", "n1"]).ok();
+    plait(&cluster, &["up"]).ok();
+    rejoins("n1", &["killed", "cut"]);
+
+    let (table, units) = (Table::read(), cluster.status()["units"].as_array().cloned().expect("a list"));
+    let keepers = units.iter().filter(|unit| unit["role"] == "gluster");
+    let keepers = keepers.filter_map(|unit| Known::now(unit["pid"].as_u64()? as u32));
+    let servers: Vec<Known> = keepers.flat_map(|keeper| table.tree(&keeper, &cluster.dir())).collect();
+    assert!(servers.len() >= 18, "{servers:?}");
+    cluster.note();
+    cluster.supervisor().signal(libc::SIGKILL);
+    plait(&cluster, &["down"]).ok();
+    cluster.nothing_runs();
+    assert_eq!((mounts(), servers.iter().find(|it| it.alive())), (0, None));
 }
 
 mod long {

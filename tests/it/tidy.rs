@@ -41,7 +41,7 @@ const MAY_SEE: &[(&str, &[&str])] = &[
     ("plait-host", &["plait-base", "plait-sql", "plait-replica", "plait-wire", "plait-proto", "plait-mount"]),
     ("plait-library", &["plait-proto", "plait-wire"]),
     ("plait-supervisor", &["plait-library", "plait-load", "plait-proto", "plait-story", "plait-wire"]),
-    ("plait-real", &["plait-library", "plait-load", "plait-proto", "plait-supervisor"]),
+    ("plait-real", &["plait-library", "plait-load", "plait-mount", "plait-proto", "plait-supervisor"]),
     // It needs `plait-mount` to remove mounts left by dead nodes.
     (
         "plait-control",

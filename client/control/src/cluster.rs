@@ -166,7 +166,12 @@ pub fn node_toml(place: &Place, cluster: &Cluster, settings: &[Setting], slot: S
             put(key, quote(file.display().to_string()));
         }
     }
-    for setting in settings.iter().filter(|setting| setting.key != MOUNTS) {
+    // GlusterFS has the node's mount point.
+    let taken = cluster.real().contains(&crate::real::Service::Files).then_some("files.mount");
+    if let Some(key) = taken {
+        put(key, "false".into());
+    }
+    for setting in settings.iter().filter(|setting| setting.key != MOUNTS && Some(&*setting.key) != taken) {
         put(&setting.key, setting.value.to_string());
     }
     text
@@ -179,6 +184,7 @@ pub fn flags(place: &Place, cluster: &Cluster, keys: &[Key]) -> Vec<String> {
     // `node_toml` writes these by itself.
     let is_made = |key: &str, value: &toml::Value| {
         key == MOUNTS
+            || key == "files.mount" && cluster.real().contains(&crate::real::Service::Files)
             || value.as_str().is_some_and(|path| std::path::Path::new(path).starts_with(place.keys()))
     };
     all.retain(|key, value| keys.iter().any(|it| it.key == *key) && !is_made(key, value));

@@ -9,7 +9,7 @@ use plait_supervisor::fail::{Fail, Res};
 use plait_supervisor::home::{self, Place};
 
 /// The services that can be real.
-pub const OFFERED: [Service; 2] = [Service::Sql, Service::Cache];
+pub const OFFERED: [Service; 3] = [Service::Sql, Service::Cache, Service::Files];
 /// The files that a user can add, each with its service. The cluster keeps a copy in its directory.
 pub const FILES: [(&str, Service); 3] =
     [("my.cnf", Service::Sql), ("redis.conf", Service::Cache), ("sentinel.conf", Service::Cache)];
@@ -28,21 +28,16 @@ pub struct Choice {
 
 /// Reads a list such as `sql,cache`. `none` is the empty list.
 pub fn parse(list: &str) -> Res<Vec<Service>> {
-    let all = [Service::Sql, Service::Cache, Service::Files];
     let named: Vec<&str> = if list == "none" { Vec::new() } else { list.split(',').map(str::trim).collect() };
-    let example = || format!("for example: --real {}", words(&OFFERED));
-    if let Some(word) = named.iter().find(|word| all.iter().all(|service| service_word(*service) != **word)) {
-        let why = format!("the services are {}", words(&all).replace(',', ", "));
-        return Err(Fail::usage(format!("there is no service '{word}'"), why).next(example()));
+    if let Some(word) =
+        named.iter().find(|word| OFFERED.iter().all(|service| service_word(*service) != **word))
+    {
+        let why = format!("the services are {}", words(&OFFERED).replace(',', ", "));
+        return Err(
+            Fail::usage(format!("there is no service '{word}'"), why).next("for example: --real sql,cache")
+        );
     }
-    let services: Vec<Service> = all.into_iter().filter(|it| named.contains(&service_word(*it))).collect();
-    match services.iter().find(|service| !OFFERED.contains(service)) {
-        None => Ok(services),
-        Some(service) => {
-            let why = format!("Plait does not run {}", crate::program(*service));
-            Err(Fail::usage(format!("`{}` can't be real", service_word(*service)), why).next(example()))
-        }
-    }
+    Ok(OFFERED.into_iter().filter(|it| named.contains(&service_word(*it))).collect())
 }
 
 /// Writes a list as [`parse`] reads it.

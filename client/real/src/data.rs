@@ -11,8 +11,11 @@ pub fn dir(place: &Place, slot: Slot) -> PathBuf {
     place.real().join(slot.to_string())
 }
 
-/// The reason why the loss of these nodes' data may lose writes that Galera has confirmed. `None` if it can't.
+/// The reason why the loss of these nodes' data may lose writes that a real server has confirmed. `None` if it can't.
 pub fn risk_of_losing(place: &Place, slots: &[Slot]) -> Option<String> {
+    if let Some(why) = crate::gluster::risk_of_losing(place, slots) {
+        return Some(why);
+    }
     let slot = position::only_member(place).filter(|slot| slots.contains(slot))?;
     Some(format!(
         "{slot} was the last member of the Galera cluster, and may have the only copy of its newest writes"

@@ -16,18 +16,21 @@ use std::time::Duration;
 /// Longest wait for a keeper's answer, at a timing scale of 1.
 const ASK_MAX: Duration = Duration::from_millis(700);
 
+/// The fact of GlusterFS that lists the nodes whose bricks a mount reaches.
+pub(crate) const REACHES: &str = "bricks_reached";
+
 /// The state of one service on one node.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Health {
     /// True if the node's copy is in step, and takes clients.
     pub serves: bool,
-    /// True for a member of Galera's Primary component, and for the Redis that the Sentinels have chosen.
+    /// True for a member of Galera's Primary component, the Redis that the Sentinels have chosen, and a mount with a quorum.
     pub is_primary: bool,
     /// True while Galera lets no write commit: because of flow control, or while it waits for a member that has failed.
     pub holds_writes: bool,
     /// The state in a few words, as in `Synced, Primary with 3 of 3`.
     pub text: String,
-    /// Galera's last committed seqno, or Redis's replication offset.
+    /// Galera's last committed seqno, Redis's replication offset, or the entries that a brick has to heal.
     pub position: Option<u64>,
     /// Further facts, by the program's own names.
     pub facts: BTreeMap<String, String>,
@@ -78,6 +81,7 @@ pub async fn reports(place: &Place, units: &[UnitView]) -> Vec<Report> {
         let mut report = Report { service, nodes: tokio::join!(n1, n2, n3).into() };
         let is_out = |unit: &&UnitView| unit.role == Role::Galera && unit.state != NodeState::Running;
         report.compare_members(units.iter().filter(is_out).count() as u64);
+        report.compare_mounts();
         reports.push(report);
     }
     reports
@@ -96,6 +100,22 @@ impl Report {
             } else if number(node, "wsrep_cluster_size").is_some_and(|size| size + out > 3) {
                 node.holds_writes = true;
                 node.text += ", waits for a failed member";
+            }
+        }
+    }
+
+    /// Corrects a brick that is back, but that another node's mount does not write to yet.
+    fn compare_mounts(&mut self) {
+        let reaches =
+            |from: &Health, to: Slot| from.facts.get(REACHES).map(|all| all.contains(&to.to_string()));
+        for slot in Slot::ALL {
+            let (own, nodes) = (&self.nodes[slot.at()], &self.nodes);
+            let is_late = |other: &Slot| {
+                reaches(own, *other) == Some(true) && reaches(&nodes[other.at()], slot) == Some(false)
+            };
+            if let Some(other) = slot.others().find(is_late).filter(|_| own.serves) {
+                self.nodes[slot.at()].serves = false;
+                self.nodes[slot.at()].text += &format!(", but {other} does not reach its brick");
             }
         }
     }
@@ -129,6 +149,8 @@ impl Report {
             _ if self.nodes.iter().any(|it| it.holds_writes) => "holds all writes back".to_owned(),
             (Service::Sql, [], []) => "has no Primary component, and refuses statements".to_owned(),
             (Service::Sql, [], _) => "has no node that is Synced".to_owned(),
+            (Service::Files, _, []) => "has no quorum of bricks".to_owned(),
+            (Service::Files, [], _) => "has no brick that is in step".to_owned(),
             (Service::Cache, _, []) => "has no primary".to_owned(),
             (Service::Cache, _, [primary, ..]) => {
                 let replicas = serving.iter().filter(|it| *it != primary).count() as u64;
@@ -148,7 +170,7 @@ impl Report {
         match self.service {
             Service::Sql => "Galera: a confirmed write stays; reads can be stale, and updates lost",
             Service::Cache => "Redis: confirmed writes can be lost, and any key can be evicted",
-            Service::Files => "GlusterFS: see its manual",
+            Service::Files => "GlusterFS: writes need two bricks; a silent one holds all mounts for 42 s",
         }
     }
 

@@ -6,7 +6,7 @@
 use crate::health::Health;
 use crate::plan::{self, NETWORK, UNITS};
 use crate::settings::Settings;
-use crate::{galera, network, redis, tools};
+use crate::{galera, gluster, network, redis, tools};
 use plait_supervisor::cluster::{self, Cluster};
 use plait_supervisor::events;
 use plait_supervisor::fail::{Fail, Res};
@@ -76,7 +76,8 @@ pub fn run(place: Place, unit: &str) -> Res<()> {
         listener.set_nonblocking(true).map(|()| listener)
     };
     let ports: Result<Vec<_>, _> = plan::listens(block, role, slot).into_iter().map(bind).collect();
-    let (ports, holder) = (ports.map_err(unfit("can't listen"))?, network::enter(&place)?);
+    let (ports, holder) =
+        (ports.map_err(unfit("can't listen"))?, network::enter(&place, role == Role::Gluster)?);
     let keeper = Rc::new(Keeper {
         dir: crate::data::dir(&place, slot).join(word),
         settings: Settings::load(&place, slot)?,
@@ -92,6 +93,7 @@ pub fn run(place: Place, unit: &str) -> Res<()> {
         let mut work = std::pin::pin!(async {
             match role {
                 Role::Galera => galera::keep(own, ports).await,
+                Role::Gluster => gluster::keep(own, ports).await,
                 Role::Redis => redis::keep_server(own, ports).await,
                 Role::Sentinel => redis::keep_sentinel(own, ports).await,
                 _ => redis::door::keep(own, ports).await,

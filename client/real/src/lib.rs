@@ -1,5 +1,5 @@
-//! Runs the real programs in the place of Plait's own services: MariaDB Galera for SQL, and Redis with Sentinel for the
-//! cache.
+//! Runs the real programs in the place of Plait's own services: MariaDB Galera for SQL, Redis with Sentinel for the
+//! cache, and GlusterFS for the files.
 //!
 //! The servers live in a network namespace of their own ([`network`]), where a cut can drop packets without root. Each
 //! is the child of a *keeper* ([`keeper`]), which is a unit of its node. A keeper writes the server's configuration,
@@ -11,6 +11,7 @@
 pub mod choice;
 pub mod data;
 mod galera;
+mod gluster;
 pub mod health;
 pub mod keeper;
 pub mod network;
@@ -21,6 +22,7 @@ pub mod sql;
 mod tools;
 pub mod transfer;
 
+pub use gluster::dir as gluster_dir;
 pub use plait_load::Service;
 pub use redis::fail_over;
 pub use tools::check as check_programs;
@@ -59,7 +61,8 @@ pub fn doors(service: Service) -> &'static [&'static str] {
 
 /// The names of the real programs for these services, as in `MariaDB Galera and Redis`.
 pub fn programs(services: &[Service]) -> String {
-    services.iter().map(|service| program(*service)).collect::<Vec<_>>().join(" and ")
+    let names = services.iter().map(|service| program(*service)).collect::<Vec<_>>().join(" and ");
+    names.replacen(" and ", ", ", services.len().saturating_sub(2))
 }
 
 /// Fails if one of these services is real. `deed` would then act on Plait's own service, which no client uses.

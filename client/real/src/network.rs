@@ -4,7 +4,7 @@
 //! drops a packet when it arrives, so its sender notices nothing. Clients come from 127.0.0.1, and no rule meets them.
 //! Invariant: rules are only ever made in a namespace that has no interface but its own loopback, which is still down.
 
-use crate::tools;
+use crate::{Service, tools};
 use plait_supervisor::context::Context;
 use plait_supervisor::fail::{Fail, Res};
 use plait_supervisor::faults::{self, Fault};
@@ -50,6 +50,11 @@ pub(crate) fn ip(slot: Slot) -> Ipv4Addr {
     Ipv4Addr::new(127, 0, 1, slot.get())
 }
 
+/// The address of a node's GlusterFS, which has a network of its own behind this one.
+pub(crate) fn routed_ip(slot: Slot) -> Ipv4Addr {
+    Ipv4Addr::new(10, 0, slot.get(), 2)
+}
+
 pub(crate) fn address(slot: Slot, port: u16) -> SocketAddr {
     (ip(slot), port).into()
 }
@@ -60,10 +65,15 @@ pub(crate) fn slot_at(ip: &str) -> Option<Slot> {
 }
 
 /// The commands of `nft` that replace all rules by those for these faults, in one transaction.
-fn rules(faults: &[Fault]) -> String {
-    let mut text = "add table ip plait\nadd chain ip plait links { type filter hook input priority 0; }\n\
-                    flush chain ip plait links\n"
-        .to_owned();
+fn rules(faults: &[Fault], has_gluster: bool) -> String {
+    let routed = if has_gluster { chain("routes", "forward", routed_ip, faults) } else { String::new() };
+    format!("add table ip plait\n{}{routed}", chain("links", "input", ip, faults))
+}
+
+fn chain(name: &str, hook: &str, ip: fn(Slot) -> Ipv4Addr, faults: &[Fault]) -> String {
+    let mut text = format!(
+        "add chain ip plait {name} {{ type filter hook {hook} priority 0; }}\nflush chain ip plait {name}\n"
+    );
     for (way, rule) in faults::rules(faults) {
         let share = match rule.loss_per_mille {
             _ if rule.cut => String::new(),
@@ -72,7 +82,7 @@ fn rules(faults: &[Fault]) -> String {
             per_mille => format!("numgen random mod 1000 < {per_mille} "),
         };
         text += &format!(
-            "add rule ip plait links ip saddr {} ip daddr {} {share}drop\n",
+            "add rule ip plait {name} ip saddr {} ip daddr {} {share}drop\n",
             ip(way.from),
             ip(way.to)
         );
@@ -81,11 +91,11 @@ fn rules(faults: &[Fault]) -> String {
 }
 
 /// The rules for the faults that stand. `None` while the supervisor has no record.
-fn wanted(place: &Place) -> Option<String> {
-    Pids::read(place).view.map(|view| rules(&view.faults))
+fn wanted(place: &Place, has_gluster: bool) -> Option<String> {
+    Pids::read(place).view.map(|view| rules(&view.faults, has_gluster))
 }
 
-fn call(program: &str, words: &[&str]) -> Res<String> {
+pub(crate) fn call(program: &str, words: &[&str]) -> Res<String> {
     let failed = |why: String| Fail::unfit(format!("`{program}` has failed in the servers' namespace"), why);
     let output =
         Command::new(tools::find(program)?).args(words).output().map_err(|e| failed(e.to_string()))?;
@@ -102,23 +112,24 @@ pub(crate) async fn hold(place: &Place, mut term: Signal) -> Res<()> {
             .next("leave its start to `plait up`"));
     }
     call("ip", &["link", "set", "lo", "up"])?;
+    let has_gluster = crate::is_real(place, Service::Files);
     let mut held = Held { process: Process::myself(), rules: String::new() };
     loop {
-        if let Some(rules) = wanted(place).filter(|rules| *rules != held.rules) {
+        if let Some(rules) = wanted(place, has_gluster).filter(|rules| *rules != held.rules) {
             call("nft", &[&rules])?;
             held.rules = rules;
             home::replace(&Held::path(place), &serde_json::to_string(&held).expect("a record is JSON"))?;
         }
         if tokio::time::timeout(LOOK_EVERY, term.recv()).await.is_ok() {
             // The servers end now too, and need their links to leave in order.
-            return call("nft", &[&rules(&[])]).map(drop);
+            return call("nft", &[&rules(&[], has_gluster)]).map(drop);
         }
     }
 }
 
 /// Moves this process into the namespace, and returns the process that holds it. The caller must have only one thread.
-/// Its sockets stay in the network in which they were made.
-pub(crate) fn enter(place: &Place) -> Res<Process> {
+/// Its sockets stay in the network in which they were made. With `stays_root` it keeps its rights on the machine.
+pub(crate) fn enter(place: &Place, stays_root: bool) -> Res<Process> {
     let failed = |why: String| Fail::unfit("can't enter the servers' network namespace", why);
     let began = Instant::now();
     let holder = loop {
@@ -133,8 +144,8 @@ pub(crate) fn enter(place: &Place) -> Res<Process> {
     let open = |name| {
         std::fs::File::open(format!("/proc/{}/ns/{name}", holder.pid)).map_err(|e| failed(e.to_string()))
     };
-    for (file, kind) in [(open("user")?, LinkNameSpaceType::User), (open("net")?, LinkNameSpaceType::Network)]
-    {
+    let spaces = [(open("user")?, LinkNameSpaceType::User), (open("net")?, LinkNameSpaceType::Network)];
+    for (file, kind) in spaces.into_iter().skip(stays_root.into()) {
         move_into_link_name_space(file.as_fd(), Some(kind)).map_err(|e| failed(e.to_string()))?;
     }
     Ok(holder)
@@ -145,7 +156,8 @@ pub async fn settle(ctx: &Context) -> Res<()> {
     let (place, began) = (&ctx.place, Instant::now());
     while began.elapsed() < WAIT_MAX {
         if crate::services(place).is_empty()
-            || Held::read(place).is_some_and(|held| Some(held.rules) == wanted(place))
+            || Held::read(place)
+                .is_some_and(|held| Some(held.rules) == wanted(place, crate::is_real(place, Service::Files)))
         {
             return Ok(());
         }
@@ -174,7 +186,7 @@ mod tests {
         let cut = fault("n1>n2", LinkRule { cut: true, ..LinkRule::default() });
         let lossy = fault("n1-n2", LinkRule { loss_per_mille: 50, ..LinkRule::default() });
         assert_eq!(
-            rules(&[cut, lossy]).strip_prefix(&rules(&[])),
+            rules(&[cut, lossy], false).strip_prefix(&rules(&[], false)),
             Some(
                 "add rule ip plait links ip saddr 127.0.1.1 ip daddr 127.0.1.2 drop\n\
                  add rule ip plait links ip saddr 127.0.1.2 ip daddr 127.0.1.1 numgen random mod 1000 < 50 drop\n"

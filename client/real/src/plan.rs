@@ -16,11 +16,12 @@ use std::time::Duration;
 /// The name of the unit that holds the servers' network namespace.
 pub const NETWORK: &str = "servers/network";
 /// The units of one node, each with its service and the last part of its name.
-pub const UNITS: [(Role, Service, &str); 4] = [
+pub const UNITS: [(Role, Service, &str); 5] = [
     (Role::Galera, Service::Sql, "galera"),
     (Role::Redis, Service::Cache, "redis"),
     (Role::Sentinel, Service::Cache, "sentinel"),
     (Role::RedisDoor, Service::Cache, "redis-door"),
+    (Role::Gluster, Service::Files, "gluster"),
 ];
 const START_MAX: Duration = Duration::from_secs(60);
 
@@ -49,6 +50,7 @@ pub(crate) fn listens(block: Block, role: Role, slot: Slot) -> Vec<SocketAddr> {
         Role::RedisDoor => {
             vec![local(block.port(&doors::CACHE, slot)), local(block.health(Service::Cache, slot))]
         }
+        Role::Gluster => vec![local(block.health(Service::Files, slot))],
         _ => Vec::new(),
     }
 }

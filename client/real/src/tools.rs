@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 
 pub const PROVIDER: &str = "libgalera_smm.so";
 /// Each program with Debian's package, and with the service that needs it. `None`: every service does.
-const NEEDED: [(&str, &str, Option<Service>); 10] = [
+const NEEDED: [(&str, &str, Option<Service>); 15] = [
     ("unshare", "util-linux", None),
     ("ip", "iproute2", None),
     ("nft", "nftables", None),
@@ -21,6 +21,11 @@ const NEEDED: [(&str, &str, Option<Service>); 10] = [
     ("ss", "iproute2", Some(Service::Sql)),
     ("ps", "procps", Some(Service::Sql)),
     ("redis-server", "redis-server", Some(Service::Cache)),
+    ("glusterd", "glusterfs-server", Some(Service::Files)),
+    ("gluster", "glusterfs-server", Some(Service::Files)),
+    ("glusterfs", "glusterfs-client", Some(Service::Files)),
+    ("nsenter", "util-linux", Some(Service::Files)),
+    ("mount", "mount", Some(Service::Files)),
 ];
 
 /// The directories of PATH, each with the `sbin` beside it, which an ordinary user's PATH lacks.
@@ -61,6 +66,25 @@ fn is_plain(path: &Path) -> bool {
     path.to_str().is_some_and(|path| path.chars().all(|c| c.is_ascii_alphanumeric() || "/._-+".contains(c)))
 }
 
+/// Checks that this process has the rights that GlusterFS needs.
+fn check_root() -> Res<()> {
+    if !rustix::process::geteuid().is_root() {
+        let why = "its bricks keep their state in extended attributes that only root can write";
+        return Err(
+            Fail::unfit("GlusterFS needs root", why).next("run this as root, or leave `files` out of --real")
+        );
+    }
+    let unfit = |why: String| Fail::unfit("GlusterFS can't run on this machine", why);
+    plait_mount::available().map_err(|why| unfit(why.to_string()))?;
+    let mut trial = Command::new(find("unshare")?);
+    trial.args(crate::gluster::UNSHARE).arg(find("ip")?).args(["link", "add", "type", "veth"]);
+    match trial.stdin(Stdio::null()).output().map_err(|why| unfit(why.to_string()))? {
+        output if output.status.success() => Ok(()),
+        output => Err(unfit(String::from_utf8_lossy(&output.stderr).trim().to_owned())
+            .next("it needs namespaces and the kernel's module veth; in a container, use --privileged")),
+    }
+}
+
 /// Names all programs that are missing. Then tries a network namespace and its firewall.
 pub fn check(place: &Place, real: &[Service]) -> Res<()> {
     let needed = NEEDED.into_iter().filter(|(.., service)| service.is_none_or(|it| real.contains(&it)));
@@ -77,6 +101,9 @@ pub fn check(place: &Place, real: &[Service]) -> Res<()> {
         let why = "its scripts take only paths of ASCII letters, digits and the signs / . _ - +";
         return Err(Fail::unfit(format!("Galera can't keep its data in {}", place.dir().display()), why)
             .next("choose another directory: --data-dir DIR"));
+    }
+    if real.contains(&Service::Files) {
+        check_root()?;
     }
     let mut trial = Command::new(find("unshare")?);
     trial.args(crate::network::UNSHARE).arg(find("nft")?).arg("add table ip plait").stdin(Stdio::null());

@@ -59,9 +59,12 @@ pub async fn serving_node(ctx: &Context) -> Res<Slot> {
     let look = async || {
         let accounts = account::all(&ctx.place, ASK_MAX).await;
         let reports = real::reports(&ctx.place).await;
-        let mut mounted = accounts.iter().filter(|it| it.is(|it| it.ready && it.files_mounted_at.is_some()));
+        let is_real = reports.iter().any(|it| it.service == plait_control::real::Service::Files);
+        let mut mounted =
+            accounts.iter().filter(|it| it.is(|it| it.ready && (is_real || it.files_mounted_at.is_some())));
         let first = mounted.find(|it| real::obstacle(&reports, it.slot).is_none());
-        let unmounted = accounts[0].status().and_then(|it| it.files_not_mounted_because.clone());
+        let unmounted =
+            accounts[0].status().and_then(|it| it.files_not_mounted_because.clone()).filter(|_| !is_real);
         let why = || {
             unmounted
                 .or_else(|| real::obstacle(&reports, Slot::ALL[0]))

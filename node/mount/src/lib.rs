@@ -38,7 +38,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use apparmor::forbidden;
-pub use point::{block, remove, vacate};
+pub use point::{block, open, remove, vacate};
 pub use system::{available, clear};
 
 /// Receives the answer to a request, on any thread. It must not block.

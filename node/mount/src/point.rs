@@ -91,7 +91,7 @@ fn check_unused(point: &Path) -> io::Result<()> {
 }
 
 /// Makes a directory to mount on, and returns its canonical path.
-pub(crate) fn open(point: &Path) -> io::Result<PathBuf> {
+pub fn open(point: &Path) -> io::Result<PathBuf> {
     check_unused(point)?;
     point.parent().map_or(Ok(()), make_passage)?;
     if is_note(point) || fs::symlink_metadata(point).is_err() {

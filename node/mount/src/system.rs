@@ -112,10 +112,9 @@ fn device(directory: &Path) -> Option<String> {
     let mounts = std::fs::read_to_string("/proc/self/mountinfo").ok()?;
     // Fields: mount id, parent id, device, root, mount point. If a directory has several mounts, the last line
     // describes the visible mount.
-    let lines = mounts
-        .lines()
-        .rev()
-        .filter(|line| line.contains(" - fuse.plait ") || line.contains(" - fuse plait "));
+    let lines = mounts.lines().rev().filter(|line| {
+        [" - fuse.plait ", " - fuse plait ", " - fuse.glusterfs "].iter().any(|kind| line.contains(kind))
+    });
     let fields = lines.map(|line| line.split(' ').collect::<Vec<_>>());
     let mut own = fields.filter(|fields| fields.get(4).is_some_and(|field| unescaped(field) == directory));
     own.next().map(|fields| fields[2].to_owned())

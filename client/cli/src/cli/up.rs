@@ -30,7 +30,7 @@ struct Typed {
 
 #[derive(Debug, Args)]
 pub(crate) struct RealArgs {
-    /// Services of a new cluster that real programs provide: sql (MariaDB Galera), cache (Redis), or both
+    /// Services of a new cluster that real programs provide: sql (MariaDB Galera), cache (Redis), files (GlusterFS; needs root)
     #[arg(long, value_name = "SERVICES")]
     real: Option<String>,
     /// Your own settings for MariaDB; the cluster keeps a copy

@@ -67,6 +67,7 @@ pub enum FilesVerb {
 }
 
 pub async fn run(ctx: &Ctx, node: Option<Slot>, verb: &FilesVerb) -> Res<()> {
+    files::refuse_real(&ctx.control())?;
     match verb {
         FilesVerb::Heal { .. } => return heal::heal(ctx).await.map(drop),
         FilesVerb::Scrub => return heal::scrub(ctx).await.map(drop),

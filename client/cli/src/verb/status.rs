@@ -111,7 +111,11 @@ impl Page<'_> {
     /// One table for each real service.
     fn real(&self) -> String {
         let table = |report: &Report| {
-            let position = if report.service == Service::Sql { "seqno" } else { "offset" };
+            let position = match report.service {
+                Service::Sql => "seqno",
+                Service::Cache => "offset",
+                Service::Files => "to heal",
+            };
             let head =
                 ["node", plait_control::real::program(report.service), position].map(str::to_owned).to_vec();
             let rows = Slot::ALL.iter().zip(&report.nodes).map(|(slot, it)| {
@@ -225,6 +229,9 @@ impl Page<'_> {
 
     /// Describes the size of the shared files.
     fn files(&self) -> String {
+        if self.1.iter().any(|report| report.service == Service::Files) {
+            return String::new();
+        }
         let Some(newest) = statuses(&self.0.accounts).max_by_key(|it| it.cache_applied) else {
             return String::new();
         };

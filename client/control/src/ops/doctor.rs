@@ -301,7 +301,7 @@ fn service_checks(
         Some(_) => {}
         None => put(Mark::Warn, "cache", "it has no primary now".into(), Some(ctx.command("status"))),
     }
-    if is_sound("files") && accounts.iter().any(|account| account.answered()) {
+    if of("files").is_none() && is_sound("files") && accounts.iter().any(|account| account.answered()) {
         let found =
             format!("no node that answers lacks a content; {} reads them all", ctx.command("files scrub"));
         put(Mark::Good, "files", found, None);
@@ -309,7 +309,7 @@ fn service_checks(
     for finding in findings {
         put(if finding.serious { Mark::Bad } else { Mark::Warn }, finding.about, finding.found, finding.next);
     }
-    for account in accounts {
+    for account in accounts.iter().filter(|_| of("files").is_none()) {
         if let Some(why) = account.status().and_then(|it| it.files_not_mounted_because.as_ref()) {
             put(Mark::Warn, "mounts", format!("{} has not mounted the files: {why}", account.slot), None);
         }

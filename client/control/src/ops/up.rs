@@ -188,7 +188,9 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     home::make_dir(&place.dir().join("logs"))?;
     // Skips the mounts: their files have their own permissions, and the node behind a mount may be gone.
     // The site was never open, and may have a great many files.
-    home::close_except(&place.dir(), &[&place.mounts(), &place.site()])?;
+    // A brick of GlusterFS has the permissions of the shared files.
+    let [n1, n2, n3] = Slot::ALL.map(|slot| crate::real::gluster_dir(place, slot));
+    home::close_except(&place.dir(), &[&place.mounts(), &place.site(), &n1, &n2, &n3])?;
     let warning = check_directory(place)?;
     step.done(&format!("{}", place.dir().display()));
     if let Some(warning) = warning {
@@ -311,6 +313,9 @@ async fn prove(
 
 /// Asks the first serving node where it has mounted the shared files. `Err` says why they are not mounted.
 async fn mounted(place: &Place, serving: &[Slot]) -> Result<String, String> {
+    if let Some(slot) = serving.first().filter(|_| crate::real::is_real(place, crate::real::Service::Files)) {
+        return Ok(place.mount(*slot).display().to_string());
+    }
     let accounts = account::all(place, MOUNTED_MAX).await;
     let account = &accounts[serving.first().map_or(0, |slot| slot.at())];
     let why = || {

@@ -32,6 +32,7 @@ pub enum Role {
     Sentinel,
     /// It leads a node's clients to the primary of Redis.
     RedisDoor,
+    Gluster,
     /// It holds the network namespace of the real servers.
     ServerNetwork,
     /// A role that this release does not know.
@@ -43,7 +44,15 @@ pub enum Role {
 impl Role {
     /// True for a unit of a real service. It belongs to the cluster, and is no part of the site.
     pub fn is_service(self) -> bool {
-        matches!(self, Role::Galera | Role::Redis | Role::Sentinel | Role::RedisDoor | Role::ServerNetwork)
+        matches!(
+            self,
+            Role::Galera
+                | Role::Redis
+                | Role::Sentinel
+                | Role::RedisDoor
+                | Role::Gluster
+                | Role::ServerNetwork
+        )
     }
 
     /// The role that a unit's name stood for before units had one, as in `n1`, `lb2`, `w1/php` or `n3/worker-mail`.

@@ -11,6 +11,10 @@ fn why(fail: Fail) -> String {
     format!("{}: {}", fail.what, fail.why)
 }
 
+pub fn invoice(name: &str) -> String {
+    format!("invoice {name}\n")
+}
+
 pub async fn open(ctx: &Context, node: Option<Slot>) -> Result<Client, String> {
     match node {
         Some(slot) => files::client(ctx, slot).await.map_err(why),
@@ -27,7 +31,6 @@ pub async fn ask(client: &mut Client, request: &str) -> Answer {
 async fn run(client: &mut Client, request: &str) -> Res<Vec<Option<String>>> {
     let words: Vec<&str> = request.split(' ').collect();
     let (path, mut row) = (format!("var/{}", words[1]), Vec::new());
-    let invoice = |name: &str| format!("invoice {name}\n");
     match words[..] {
         ["fresh", _] => {
             // If this fails for another reason than a missing directory, the next request fails too.

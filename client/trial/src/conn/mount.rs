@@ -3,6 +3,10 @@
 //! Each request runs in its own thread, because a call to a paused node blocks. After any unexpected error,
 //! the outcome is unknown.
 
+use plait_control::home::Place;
+use plait_control::ops::real;
+use plait_control::real::Service;
+use plait_control::slot::Slot;
 use plait_load::{Answer, Got};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
@@ -22,6 +26,15 @@ pub async fn open(mount: &Path, turn: &Arc<Mutex<()>>) -> Result<PathBuf, String
         Ok(directory)
     };
     spawn_blocking(look).await.expect("a system call does not panic")
+}
+
+/// The directory of the workloads on a node's GlusterFS, or on the first one that has a quorum.
+pub async fn of_gluster(place: &Place, node: Option<Slot>) -> Result<PathBuf, String> {
+    let report = real::reports(place).await.into_iter().find(|it| it.service == Service::Files);
+    let report = report.ok_or("the cluster has no GlusterFS")?;
+    let fits = |slot: &Slot| node.is_none_or(|node| node == *slot) && report.nodes[slot.at()].is_primary;
+    let slot = Slot::ALL.into_iter().find(fits).ok_or("its mount of GlusterFS does not serve")?;
+    Ok(place.mount(slot).join("var"))
 }
 
 pub async fn ask(directory: PathBuf, request: String) -> Answer {
@@ -63,8 +76,30 @@ fn run(directory: &Path, request: &str) -> io::Result<String> {
         ["read-locked", _] => add(&path, 0),
         ["add-locked", _, n] => add(&path, n.parse().map_err(io::Error::other)?),
         ["clear", prefix] => clear(&directory, prefix).map(done),
+        ["fresh", _] => {
+            fs::remove_dir_all(&path).map(done).or_else(unless(ErrorKind::NotFound))?;
+            fs::create_dir(path).map(done)
+        }
+        ["put", _, name] => {
+            let mut file = File::create(path.join(name))?;
+            file.write_all(super::files::invoice(name).as_bytes())?;
+            file.sync_all().map(done)
+        }
+        ["all", _] => invoices(&path),
         _ => unreachable!("no workload sends '{request}'"),
     }
+}
+
+/// The names of the shop's invoices that have the right content, one on each line.
+fn invoices(directory: &Path) -> io::Result<String> {
+    let mut names = String::new();
+    for entry in fs::read_dir(directory)? {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        if fs::read(directory.join(&name))? == super::files::invoice(&name).as_bytes() {
+            names += &(name + "\n");
+        }
+    }
+    Ok(names)
 }
 
 fn append(path: &Path, line: &str) -> io::Result<()> {
