@@ -180,10 +180,8 @@ fn an_instructors_lab_runs_from_its_folder_and_leaves_the_users_clusters_alone()
     let bad = learner.plait(&["lab", "start", "my class/first"]).refused(2);
     assert!(bad.err.contains("lab.toml, line 18: unknown field `nod`"), "{bad}");
     save(OWN_LAB);
-    assert_eq!(
-        learner.plait(&["lab", "ls", "--labs", "my class", "--json"]).ok().json()["labs"][21]["id"],
-        "first"
-    );
+    let listed = learner.plait(&["lab", "ls", "--labs", "my class", "--json"]).ok().json();
+    assert_eq!(listed["labs"].as_array().and_then(|labs| labs.last()).expect("a lab")["id"], "first");
     let started = learner.plait(&["lab", "start", "first", "--labs", "my class", "--json"]).ok().json();
     assert_eq!(started["cluster"], "lab-2");
     std::fs::remove_dir_all(&folder).expect("a lab under way has its own copy");
