@@ -6,6 +6,7 @@
 //! data, such as the row format, are ignored.
 //! Not here: the grammar (`parse::command`), and the effect of an operation (the row store).
 
+pub(crate) mod actions;
 pub(crate) mod alter;
 mod changes;
 pub(crate) mod column;
@@ -13,6 +14,7 @@ pub(crate) mod create;
 pub(crate) mod database;
 mod draft;
 pub(crate) mod routine;
+mod selected;
 pub(crate) mod trigger;
 pub(crate) mod view;
 pub(crate) mod written;

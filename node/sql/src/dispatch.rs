@@ -3,7 +3,7 @@
 //! A command (`parse::command`) defines, shows or sets something. [`FIRST_WORDS`] lists the other statements that have
 //! a function of their own, or are refused by their name. All others read or write rows, and go to `statement`.
 
-use crate::bridge;
+use crate::ddl::actions;
 use crate::parse::command::{self, Command};
 use crate::parse::cursor::unsupported;
 use crate::parse::rows;
@@ -130,11 +130,11 @@ pub(crate) fn planned(command: Command, vars: &mut Vars, ctx: &Context<'_>) -> A
     watch::command(&command, vars);
     let work = |show: Show| Work::Show(Box::new(show));
     Ok(vec![match command {
-        Command::Define(definition) => return bridge::define(definition, vars),
+        Command::Define(definition) => return actions::define(definition, vars),
         Command::Drop { tables, if_exists, views, temporary } => {
             let names = tables.iter().map(|table| vars.table(table)).collect::<Result<Vec<_>, _>>()?;
             if !views {
-                return bridge::drop_tables(names, if_exists, temporary, vars);
+                return actions::drop_tables(names, if_exists, temporary, vars);
             }
             Action::Drop(Drops { view: true, ..Drops::new(names, if_exists, false) })
         }

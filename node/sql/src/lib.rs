@@ -10,7 +10,6 @@
 //! Not here: isolation, certification and ids (the row store); the MySQL protocol (`wire`).
 
 mod bind;
-mod bridge;
 mod contention;
 mod ddl;
 mod dispatch;

@@ -3,6 +3,7 @@
 //! Each answer is a small table, to which LIKE, WHERE or LIMIT is applied. A subject that the node knows by itself is
 //! answered at once (`node`). The others read the newest catalogue, outside the session's transaction.
 
+mod filter;
 pub(crate) mod information_schema;
 pub(crate) mod node;
 pub(crate) mod stored;
@@ -10,9 +11,9 @@ mod tables;
 pub(crate) mod upkeep;
 mod users;
 
-use crate::bridge;
 use crate::ddl::database;
 use crate::ddl::routine::{self, Routine};
+use crate::function::like;
 use crate::parse::show::{Filter, OfCatalogue};
 use crate::session::Context;
 use crate::session::action::{Turn, Work};
@@ -107,10 +108,10 @@ impl Answer {
             Filter::All => {}
             Filter::Like(pattern) => {
                 let collation = self.heads[self.named_by].collation;
-                self.rows.retain(|row| bridge::like(&row[self.named_by].to_string(), pattern, collation));
+                self.rows.retain(|row| like::matches(&row[self.named_by].to_string(), pattern, collation));
             }
             Filter::Where(condition) => {
-                self.rows = bridge::filter(condition, &self.heads, self.rows, vars, ctx)?
+                self.rows = filter::chosen(condition, &self.heads, self.rows, vars, ctx)?
             }
             Filter::Limit { skip, count } => {
                 let size = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);

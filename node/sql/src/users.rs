@@ -61,7 +61,7 @@ pub fn all(store: &Store) -> Vec<(Account, User)> {
 pub fn for_login(store: &Store, user: &str, address: &str) -> Option<(Account, User)> {
     let local = matches!(address, "127.0.0.1" | "::1");
     let fits = |host: &str| {
-        (local && host == "localhost") || crate::bridge::like(address, host, Collation::default())
+        (local && host == "localhost") || crate::function::like::matches(address, host, Collation::default())
     };
     let fitting = all(store).into_iter().filter(|(account, _)| account.user == user && fits(&account.host));
     fitting.max_by_key(|(account, _)| account.host.find(['%', '_']).unwrap_or(usize::MAX))

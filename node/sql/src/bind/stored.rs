@@ -2,7 +2,7 @@
 
 use crate::bind::scope::{Names, Offer, Values};
 use crate::bind::tree::Table;
-use crate::bind::{Binder, Reach};
+use crate::bind::{Binder, Reach, refuse};
 use crate::expr::{Expr, Type};
 use crate::function::Checks;
 use crate::parse::complete::{self, Findings};
@@ -116,6 +116,39 @@ pub fn computed(def: &TableDef, at: usize, text: &str, reach: Reach) -> Result<E
         let expr = binder.over_row(heads(def), &def.name, &stored_expr(text)?, clause)?;
         Ok(binder.assignable(expr, def.columns[at].kind))
     })
+}
+
+/// Refuses a generated column or a computed default whose expression is not allowed.
+pub fn check_computed(def: &TableDef) -> Result<(), Error> {
+    for (at, column) in def.columns.iter().enumerate() {
+        let generated = column.generated.as_ref().map(|generated| (&generated.text, Reach::Row));
+        let Some((text, reach)) = generated.or(column.default_expr.as_ref().map(|text| (text, Reach::Clock)))
+        else {
+            continue;
+        };
+        let mut read = Vec::new();
+        computed(def, at, text, reach)?.columns(&mut |id| read.push(id));
+        // The columns are computed in their order, and the id comes last.
+        let late = |id: &usize| {
+            def.columns[*id].generated.is_some() && (*id >= at || reach == Reach::Clock)
+                || *id >= at && def.columns[*id].default_expr.is_some() && reach == Reach::Clock
+        };
+        if read.iter().any(late) {
+            return refuse(
+                3107,
+                "HY000",
+                format!("Column '{}' can refer only to computed columns defined before it", column.name),
+            );
+        }
+        if read.iter().any(|id| def.auto_increment == Some(*id)) {
+            return refuse(
+                3109,
+                "HY000",
+                format!("Column '{}' cannot refer to an auto-increment column", column.name),
+            );
+        }
+    }
+    Ok(())
 }
 
 /// Completes the text of an expression that a session with this mode adds to a table.

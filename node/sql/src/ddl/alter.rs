@@ -175,7 +175,7 @@ fn stay_sound(it: &mut Planner<'_>, pairs: &[(String, String)]) -> Result<(), Er
             let mut def = info.def.clone();
             rename::renamed(&mut def, name);
             def.checks.iter().try_for_each(|check| crate::compile_check(&def, check).map(drop))?;
-            crate::bridge::check_computed(&def)?;
+            crate::bind::stored::check_computed(&def)?;
             moved.push(def);
         }
     }

@@ -28,14 +28,14 @@ pub fn definition(it: &mut Planner<'_>, table: &CreateTable) -> Result<TableDef,
     let def = match &table.like {
         // As in MySQL, the copy has no foreign keys and no triggers.
         Some(like) => {
-            let model = crate::bridge::table(it.txn, it.store, it.vars, like)?;
+            let model = it.vars.look_up(it.txn, it.store, like)?;
             if model.is_view() {
                 return Err(view::not_of_type(it.vars, model.name(), "BASE TABLE"));
             }
             TableDef { name, foreign: Vec::new(), triggers: Vec::new(), ..model.def.clone() }
         }
         None => {
-            let selected = crate::bridge::selected(it, table)?;
+            let selected = super::selected::columns(it, table)?;
             built(it, name, table, &selected)?
         }
     };

@@ -306,7 +306,7 @@ impl Draft {
                            'sql_require_primary_key' is set";
             return Err(refuse(3750, "HY000", message));
         }
-        crate::bridge::check_computed(&def)?;
+        crate::bind::stored::check_computed(&def)?;
         Ok(def)
     }
 }

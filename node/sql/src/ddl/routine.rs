@@ -3,7 +3,6 @@
 //! A routine is an object of the catalogue. Its name is compared without regard to case.
 //! Not here: running a routine.
 
-use crate::bridge::{Program, check_body};
 use crate::ddl::alter::Planner;
 use crate::ddl::column::typed;
 use crate::ddl::written::{collation_clause, type_of};
@@ -194,7 +193,7 @@ pub fn create(it: &mut Planner<'_>, made: &CreateRoutine) -> Result<Option<Op>, 
         modified: it.vars.now(it.ctx),
     };
     routine.set(&made.traits);
-    check_body(Program::Routine(&routine), it.vars)?;
+    crate::program::Program::of_routine(&routine)?;
     if before.is_some() && made.if_exists != IfExists::Replace {
         let exists = refuse(1304, "42000", format!("{} {name} already exists", word(function)));
         return it.excused(made.if_exists == IfExists::Keep, exists);

@@ -4,7 +4,6 @@
 //! that wrote to the table without running the trigger cannot commit.
 //! Not here: running a trigger (the row writer).
 
-use crate::bridge::{Program, check_body};
 use crate::ddl::alter::Planner;
 use crate::ddl::{check_name, database, refuse};
 use crate::parse::name::TableRef;
@@ -63,7 +62,8 @@ pub fn create(it: &mut Planner<'_>, made: &CreateTrigger) -> Result<Option<Op>, 
         // A node that knows only version 1 of the rules can't read them.
         collations: (it.store.agreed_versions(it.store.applied()).rules > 1).then_some(collations),
     };
-    check_body(Program::Trigger(&info.def, &trigger), it.vars)?;
+    crate::parse::program::check_rows(&info.def, &trigger, it.vars.text_modes())?;
+    crate::program::Program::of_trigger(&info.def, &trigger, it.vars)?;
     let at = match &made.beside {
         None => triggers.len(),
         Some((name, precedes)) => {

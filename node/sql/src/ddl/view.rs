@@ -8,6 +8,7 @@ use crate::ddl::alter::Planner;
 use crate::ddl::refuse;
 use crate::parse::cursor::unsupported;
 use crate::parse::stored::{CreateView, IfExists};
+use crate::session::env::with_tables;
 use crate::session::vars::Vars;
 use plait_store::{Collation, Column, ColumnHead, ColumnType, Error, Op, TableDef, catalogue};
 
@@ -51,11 +52,11 @@ pub fn create(it: &mut Planner<'_>, view: &CreateView) -> Result<Option<Op>, Err
 /// The result columns of a view's query, and the text to store.
 fn completed(it: &mut Planner<'_>, name: &str, view: &CreateView) -> Result<Completed, Error> {
     if it.vars.database.as_deref() == Some(it.vars.split(name).0) {
-        return crate::bridge::view_query(it, view);
+        return bound(it, view);
     }
     // MySQL would look for a table without a database in the selected database, which the view does not store.
     let selected = it.vars.database.take();
-    let completed = crate::bridge::view_query(it, view);
+    let completed = bound(it, view);
     it.vars.database = selected;
     match completed {
         Err(Error::Sql { code: 1046, .. }) if it.vars.database.is_some() => {
@@ -80,4 +81,16 @@ fn column(head: ColumnHead) -> Column {
 pub fn not_of_type(vars: &Vars, stored: &str, kind: &str) -> Error {
     let (database, name) = vars.split(stored);
     refuse(1347, "HY000", format!("'{database}.{name}' is not of type '{kind}'"))
+}
+
+/// Binds and completes the query of a new view.
+fn bound(it: &mut Planner<'_>, view: &CreateView) -> Result<Completed, Error> {
+    let kept = view.columns.iter().filter(|_| it.vars.client.loads_old_views).cloned().collect();
+    // A view must not depend on a table that ends with the session.
+    let temporary = std::mem::take(&mut it.vars.temporary);
+    let completed = with_tables(it.txn, it.store, it.vars, it.ctx, |env| {
+        crate::bind::view::completed(env, &view.query.text, kept)
+    });
+    it.vars.temporary = temporary;
+    completed
 }

@@ -25,6 +25,11 @@ pub fn like(
     charged(found, steps, "the number of steps of one LIKE", checks)
 }
 
+/// Like [`like`], for a name and a pattern outside of any expression, as in `SHOW … LIKE`.
+pub fn matches(text: &str, pattern: &str, collation: Collation) -> bool {
+    like(text, pattern, None, collation, &Checks::default()).unwrap_or(false)
+}
+
 /// The characters that every match of a pattern begins with.
 pub fn prefix(pattern: &str, escape: Option<char>) -> String {
     let (mut prefix, mut rest) = (String::new(), pattern.chars());

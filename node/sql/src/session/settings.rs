@@ -1,16 +1,23 @@
 //! Statements that change the session: SET, savepoints, LOCK TABLES, and the beginning of transactions.
 
-use crate::bridge;
+use crate::bind::Reach;
+use crate::bind::cluster::Asks;
 use crate::contention::table_locks;
+use crate::parse::expression::Expression;
 use crate::parse::set::{Assigned, Setting, Transaction};
+use crate::parse::syntax::{Receiver, Syntax, Variable, What};
 use crate::parse::text::Tokens;
 use crate::script::done;
 use crate::session::Context;
 use crate::session::action::Action;
+use crate::session::env::without_tables;
 use crate::session::system::isolation_named;
 use crate::session::vars::Vars;
 use crate::statement::Statement;
+use crate::statement::compiled::Parsed;
+use crate::statement::run::Run;
 use plait_store::{Datum, Error, Isolation};
+use std::sync::Arc;
 
 /// Recognises the common statements that begin or end a transaction, without parsing. Parsing these
 /// statements would take longer than running them.
@@ -87,7 +94,7 @@ pub(crate) fn transaction(what: Transaction, vars: &mut Vars) -> Vec<Action> {
 pub(crate) fn set(list: &[Setting], vars: &mut Vars, ctx: &Context<'_>) -> Result<Vec<Action>, Error> {
     let had_autocommit = vars.autocommit;
     for setting in list {
-        let value = setting.expression().map(|value| bridge::value(value, vars, ctx)).transpose()?;
+        let value = setting.expression().map(|value| evaluate(value, vars, ctx)).transpose()?;
         apply(setting, value, vars)?;
     }
     vars.row_count = 0;
@@ -114,4 +121,21 @@ pub(crate) fn apply(setting: &Setting, value: Option<Datum<'_>>, vars: &mut Vars
             level.map_or(Ok(()), |level| vars.assign("transaction_isolation", Some(&Datum::text(level))))
         }
     }
+}
+
+/// The value of an expression in a SET that also sets variables of the system.
+fn evaluate(value: &Expression, vars: &mut Vars, ctx: &Context<'_>) -> Result<Datum<'static>, Error> {
+    // No client can write this name.
+    const RESULT: &str = "";
+    let parsed = Parsed::new(Syntax::of(What::Values(
+        vec![(*value.0).clone()],
+        Receiver::Variables(vec![Variable::User(RESULT.into())]),
+    )));
+    let warnings = std::mem::take(&mut vars.warnings);
+    let ran = without_tables(vars, ctx, |env| {
+        let compiled = parsed.compile(env, Reach::Session, Asks::Refused).0?;
+        Run::new(parsed, Arc::new(compiled), 0, env)?.run_to_end(env)
+    });
+    vars.warnings.splice(0..0, warnings);
+    ran.map(|_| vars.take_user_var(RESULT))
 }

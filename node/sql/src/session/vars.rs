@@ -19,8 +19,9 @@ use crate::show::information_schema;
 use crate::statement::prepared::PreparedStatements;
 use crate::users::access::Access;
 use plait_base::{Seqno, Slot};
-use plait_store::{Datum, Error, Isolation, Store, Value, names};
+use plait_store::{Datum, Error, Isolation, Store, TableInfo, Txn, Value, names};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Default name of the database.
 const DATABASE: &str = "shop";
@@ -243,6 +244,12 @@ impl Vars {
             return Err(Error::NoTable { table: stored });
         }
         Ok(stored)
+    }
+
+    /// The definition of the table that a command names. A temporary table hides any other.
+    pub fn look_up(&self, txn: &mut Txn, store: &Store, table: &TableRef) -> Result<Arc<TableInfo>, Error> {
+        let name = self.table(table)?;
+        self.temporary.table(&name).map_or_else(|| txn.table(store, &name), |table| Ok(table.info))
     }
 
     pub fn stored_name(&self, database: &str, table: &str) -> String {

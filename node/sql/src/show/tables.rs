@@ -1,8 +1,8 @@
 //! The subjects of SHOW that describe tables and views.
 
-use crate::bridge;
 use crate::ddl::view::not_of_type;
 use crate::ddl::written::{default_shown, extra, is_spatial, show_create, show_create_view, type_of};
+use crate::function::like;
 use crate::parse::name::TableRef;
 use crate::show::stored::written_in;
 use crate::show::{Answer, Catalogue, Listed, NULL, information_schema, row};
@@ -17,7 +17,7 @@ fn find(it: &mut Catalogue<'_>, table: &TableRef) -> Result<Listed, Error> {
     if !it.vars.sees(it.vars.database_or_selected(table.database.as_deref())?, Some(&table.name)) {
         it.vars.may_use(Privilege::SELECT, table)?;
     }
-    Ok(Listed::of(bridge::table(it.txn, it.store, it.vars, table)?, it.vars))
+    Ok(Listed::of(it.vars.look_up(it.txn, it.store, table)?, it.vars))
 }
 
 pub fn kind(table: &Listed) -> &'static str {
@@ -74,7 +74,7 @@ pub fn status(
                    #Data_free #Auto_increment Create_time Update_time Check_time Collation #Checksum Create_options Comment";
     let mut tables = it.tables_of(database)?;
     tables.retain(|table| {
-        pattern.is_none_or(|pattern| bridge::like(&table.name, pattern, Collation::default()))
+        pattern.is_none_or(|pattern| like::matches(&table.name, pattern, Collation::default()))
     });
     let rows = tables.iter().map(|table| [row![&table.name], status_cells(it, table)].concat());
     Ok(Answer::of(&columns.split(' ').collect::<Vec<_>>(), rows))

@@ -129,9 +129,8 @@ impl Rights {
     pub fn on(&self, database: Option<&str>, table: Option<&str>) -> Privilege {
         self.sum(|level| match level {
             Level::Server => true,
-            Level::Databases(pattern) => {
-                database.is_some_and(|name| crate::bridge::like(name, pattern, Collation::default()))
-            }
+            Level::Databases(pattern) => database
+                .is_some_and(|name| crate::function::like::matches(name, pattern, Collation::default())),
             Level::Table(own, name) => (Some(own.as_str()), Some(name.as_str())) == (database, table),
         })
     }
