@@ -11,9 +11,11 @@ mod aggregate;
 mod call;
 pub(crate) mod cluster;
 mod coerce;
+mod compare;
 mod expr;
 mod from;
 mod grouping;
+mod keyed;
 mod literal;
 mod query;
 mod scope;
@@ -99,6 +101,8 @@ pub struct Binder<'a, 'e> {
     pub annex: Annex,
     pub asks: cluster::Asks,
     reach: Reach,
+    /// True for an expression that was stored under version 1 of the rules, and keeps the meaning that it had there.
+    first_rules: bool,
     /// The frames of the statement and of the subqueries that are being bound, innermost last.
     frames: Vec<Frame>,
     /// The names of the queries that are being bound, innermost last.
@@ -153,6 +157,7 @@ impl<'a, 'e> Binder<'a, 'e> {
             annex: Annex::default(),
             asks: cluster::Asks::Refused,
             reach,
+            first_rules: false,
             frames: vec![Frame::default()],
             scopes: Vec::new(),
             named: None,
@@ -292,9 +297,15 @@ impl<'a, 'e> Binder<'a, 'e> {
     /// The value of an expression without columns; `None` if it fails or warns.
     fn evaluated(&self, expr: &Expr) -> Option<Datum<'static>> {
         let checks: Checks = self.env.checks(false);
+        checks.first_rules.set(self.first_rules);
         let datum = expr.pure(&[], &checks).ok()?.into_owned();
         let plain = checks.warnings.borrow().is_empty();
         plain.then_some(datum)
+    }
+
+    /// Refuses `what` in an expression that a node of an older release must be able to bind.
+    fn needs_new_rules(&self, what: &str) -> Result<(), Error> {
+        if self.first_rules { Err(crate::ddl::not_agreed(what)) } else { Ok(()) }
     }
 
     /// Fails unless the statement may read tables and stored programs.

@@ -13,6 +13,7 @@ pub(crate) mod column;
 pub(crate) mod create;
 pub(crate) mod database;
 mod draft;
+pub(crate) mod hidden;
 pub(crate) mod routine;
 mod selected;
 pub(crate) mod trigger;
@@ -59,4 +60,12 @@ fn check_name(name: &str, what: &str, code: u16) -> Result<(), Error> {
         return Err(refuse(code, "42000", format!("Incorrect {what} name '{name}'")));
     }
     Ok(())
+}
+
+/// Error 1235 for a definition that a node of an older release could not apply.
+pub(crate) fn not_agreed(what: &str) -> Error {
+    let message = format!(
+        "A definition can't have {what} until all nodes run this release. Upgrade the others, and try again"
+    );
+    refuse(1235, "42000", message)
 }

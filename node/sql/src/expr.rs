@@ -58,6 +58,12 @@ pub enum Op {
     Case(Option<Collation>),
     /// The first operand that is not NULL. Later ones are not evaluated.
     Coalesce,
+    /// Evaluates each operand once, in their order, and has the value of the last. Later ones read earlier ones by `Earlier`.
+    Sequence,
+    /// The value of the operand with this number in the innermost `Sequence`.
+    Earlier(usize),
+    /// Evaluates its operand as version 1 of the rules does; see [`Checks::first_rules`](crate::function::Checks).
+    FirstRules,
     /// The number of an ENUM's member, or the bits of a SET's members.
     Member(Arc<Members>),
     Cast(Target),
@@ -88,7 +94,7 @@ pub struct SortKey {
 
 impl Op {
     /// Returns whether two operators do the same.
-    fn same(&self, other: &Op) -> bool {
+    pub fn same(&self, other: &Op) -> bool {
         match (self, other) {
             (Op::Column(a), Op::Column(b)) => a == b,
             (Op::Call(a), Op::Call(b)) => std::ptr::eq(a.function, b.function),
@@ -190,11 +196,17 @@ impl Expr {
     /// Returns whether two evaluations on one row may differ, or change something. The planner neither repeats nor
     /// moves such an expression.
     pub fn is_volatile(&self) -> bool {
-        self.any(&mut |part| match &part.op {
+        self.varies(false)
+    }
+
+    /// A part of a `Sequence` can't be moved out of it, so `Earlier` counts as volatile unless it is `enclosed` by one.
+    fn varies(&self, enclosed: bool) -> bool {
+        match &self.op {
             Op::Variable(_) | Op::Assign(_) | Op::Stored(_) => true,
-            Op::Call(call) => !call.function.pure,
-            _ => false,
-        })
+            Op::Earlier(_) => !enclosed,
+            Op::Call(call) if !call.function.pure => true,
+            op => self.args.iter().any(|arg| arg.varies(enclosed || matches!(op, Op::Sequence))),
+        }
     }
 
     pub fn has_subquery(&self) -> bool {

@@ -22,6 +22,8 @@ pub mod types;
 
 pub use cast::Target;
 pub use checks::{Checks, WARNINGS_MAX, Warning, out_of_range, truncated};
+pub use choices::CURRENT_INSERT_ID;
+pub use dates::clock::FRACTIONAL_SECONDS;
 pub use encodings::from_hex;
 pub use operators::Arith;
 
@@ -74,8 +76,10 @@ pub enum Takes {
     Numbers,
     /// The arguments are converted to their common type.
     OneType,
-    /// The arguments are converted to a common type for comparison.
+    /// The arguments are converted to a common type for comparison, which is also that of the result.
     Comparable,
+    /// The arguments are compared with each other.
+    Compared,
 }
 
 /// The rule for the type of a function's result.
@@ -171,7 +175,7 @@ pub struct Call {
     pub function: &'static Function,
     pub yielded: Yielded,
     /// The collation by which the function compares texts.
-    collation: Collation,
+    pub collation: Collation,
     args: Box<[Typed]>,
 }
 
@@ -207,6 +211,11 @@ impl Cx<'_> {
     /// An optional argument as an integer; `None` for NULL.
     fn int_or(&self, arg: Option<&Datum>, default: i64) -> Result<Option<i64>, Error> {
         arg.map_or(Ok(Some(default)), |arg| self.int(arg))
+    }
+
+    /// Size of a text in the character set of the call, in bytes.
+    fn size(&self, text: &str) -> usize {
+        if self.collation.get().charset().bytes_max() == 1 { text.chars().count() } else { text.len() }
     }
 
     /// The function's name, as MySQL writes it in messages.
@@ -270,6 +279,7 @@ impl Call {
             (made, _) => made,
         };
         let bytes = match &made {
+            Datum::Text(text) if text.len() > TEXT_BYTES_MAX => Cx { call: self, checks }.size(text),
             Datum::Text(text) => text.len(),
             Datum::Bytes(bytes) => bytes.len(),
             _ => return Ok(made),

@@ -3,6 +3,7 @@
 pub(crate) mod alter;
 mod blocks;
 pub(crate) mod bulk;
+pub(crate) mod chains;
 pub(crate) mod column;
 pub(crate) mod command;
 pub(crate) mod complete;

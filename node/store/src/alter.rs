@@ -160,8 +160,14 @@ impl Store {
                     fits.and_then(|()| enter(info, built, key, entry))
                 }
                 Way::Copy(copy, formulas) => table.info().row(&entry.newest).map_or(Ok(()), |row| {
-                    let mut new =
-                        cells::converted(self.alter_rules, alter, &table.info().def, &copy.info().def, &row)?;
+                    let mut new = cells::converted(
+                        self.alter_rules,
+                        formulas.rules,
+                        alter,
+                        &table.info().def,
+                        &copy.info().def,
+                        &row,
+                    )?;
                     formulas.fill(self.compile, alter, &copy.info().def, copy.live, &mut new)?;
                     let row = copied(table.info(), copy, key, new, seqno)?;
                     meets(def, checks, &row)?;
@@ -208,6 +214,9 @@ impl Store {
         let unmoved = |cells: &[Source]| cells.iter().cloned().eq((0..old.columns.len()).map(Source::Column));
         let info =
             cells.filter(|cells| rows_stay(old, &def, cells, alter.def.mode) && (layouts || unmoved(cells)));
+        // A copy has another table id, so no block of ids that a node has reserved applies to it.
+        let restarts = alter.def.restarts_ids;
+        let info = info.filter(|_| !restarts);
         let info = info.map(|cells| table.info().altered(seqno, def.clone(), Some(cells), self.compile));
         let way = if let Some(info) = info.filter(|info| info.layouts.len() <= LAYOUTS_MAX) {
             let cells = cells.unwrap_or_default();
@@ -221,14 +230,15 @@ impl Store {
         } else {
             checks.clone_from(&def.checks);
             let mut info = TableInfo::new(TableId(self.next_table), 1, seqno, def.clone(), self.compile);
-            let counts_on = layouts && cells.is_some_and(|cells| same_ids(old, &def, cells));
+            let counts_on = layouts && !restarts && cells.is_some_and(|cells| same_ids(old, &def, cells));
             if counts_on {
                 info.ids_of = table.info().ids_of;
             }
-            // Ids are never reused, except that TRUNCATE creates a new table and restarts from 1.
+            // Ids are never reused, except after TRUNCATE and after a lower AUTO_INCREMENT.
             let renumbers =
                 def.auto_increment.zip(cells).is_some_and(|(at, cells)| cells[at] == Source::Computed);
-            let marks = if cells.is_some() && !renumbers { table.marks() } else { Marks::default() };
+            let marks =
+                if cells.is_some() && !renumbers && !restarts { table.marks() } else { Marks::default() };
             let mut copy = Table::new(info, (seqno, marks));
             if counts_on {
                 copy.known = table.known;
@@ -351,6 +361,7 @@ fn rows_stay(old: &TableDef, new: &TableDef, cells: &[Source], mode: Option<Mode
     };
     let was = |column: &usize| &cells[*column];
     new.primary.iter().map(was).eq(&columns(&old.primary))
+        && new.primary_parts == old.primary_parts
         && same_ids(old, new, cells)
         && cells.iter().zip(&new.columns).all(|(cell, column)| match cell {
             Source::Column(at) => fits(&old.columns[*at], column),

@@ -7,7 +7,7 @@ use crate::error::Error;
 use crate::layout::Layout;
 use crate::op::{COLUMNS_MAX, table_id};
 use crate::table::{Marks, Table, TableHead, TableId, TableInfo};
-use crate::value::SCALE_MAX;
+use crate::value::{DIGITS_MAX, SCALE_MAX};
 use crate::{check, foreign, row};
 use plait_base::Seqno;
 use plait_base::codec::{self, Reader, Writer};
@@ -22,7 +22,14 @@ fn refuse(code: u16, state: &'static str, message: String) -> Error {
 /// Checks a definition and returns the form in which it is stored: key columns are NOT NULL, and options that apply
 /// only to the creation are removed.
 pub fn normal(compile: Compile, def: &TableDef) -> Result<TableDef, Error> {
-    let mut def = TableDef { if_not_exists: false, unchecked: false, ids_from: 0, mode: None, ..def.clone() };
+    let mut def = TableDef {
+        if_not_exists: false,
+        unchecked: false,
+        ids_from: 0,
+        restarts_ids: false,
+        mode: None,
+        ..def.clone()
+    };
     if def.columns.is_empty() {
         return Err(refuse(1113, "42000", "A table must have at least 1 column".into()));
     }
@@ -54,6 +61,16 @@ pub fn normal(compile: Compile, def: &TableDef) -> Result<TableDef, Error> {
         if def.primary[..at].contains(place) {
             return Err(refuse(1060, "42S21", format!("Duplicate column name '{}'", column.name)));
         }
+    }
+    if !def.primary_parts.is_empty() {
+        if def.primary_parts.len() != def.primary.len() {
+            return Err(Error::Misuse { why: "each column of the primary key has one part".into() });
+        }
+        def.primary_key().iter().try_for_each(|part| prefix_fits(&def.columns[part.column], part.prefix))?;
+    }
+    let (visible, hidden) = def.columns.split_at(def.visible().len());
+    if visible.iter().any(|column| column.hidden) || hidden.iter().any(|column| column.generated.is_none()) {
+        return Err(Error::Misuse { why: "hidden columns are generated, and come last".into() });
     }
     for column in &def.columns {
         if column.default.as_ref().is_some_and(|value| row::fits(column, value).is_err()) {
@@ -121,10 +138,10 @@ fn column_type(column: &Column) -> Result<(), Error> {
             return Err(Error::Misuse { why });
         }
         ColumnType::Decimal { digits, scale }
-            if (1..=38).contains(&digits) && scale <= SCALE_MAX.min(digits) => {}
+            if (1..=DIGITS_MAX).contains(&digits) && scale <= SCALE_MAX.min(digits) => {}
         ColumnType::Decimal { .. } => {
             let message = format!(
-                "Too big precision or scale specified for '{}'. Maximum is 38 digits, 30 behind the point",
+                "Too big precision or scale specified for '{}'. Maximum is 65 digits, 30 behind the point",
                 column.name
             );
             return Err(refuse(1426, "42000", message));
@@ -241,19 +258,23 @@ fn indexes(def: &mut TableDef) -> Result<(), Error> {
             if index.parts[..n].iter().any(|other| other.column == part.column) {
                 return Err(refuse(1060, "42S21", format!("Duplicate column name '{}'", column.name)));
             }
-            let width = match column.kind {
-                ColumnType::Text { chars_max } => chars_max,
-                ColumnType::Bytes { bytes_max } => bytes_max,
-                _ => 0,
-            };
-            if part.prefix > width {
-                let why = "Incorrect prefix key; the used key part isn't a string, or the used length is \
-                           longer than the key part";
-                return Err(refuse(1089, "HY000", why.into()));
-            }
+            prefix_fits(column, part.prefix)?;
         }
     }
     Ok(())
+}
+
+fn prefix_fits(column: &Column, prefix: u32) -> Result<(), Error> {
+    let width = match column.kind {
+        ColumnType::Text { chars_max } => chars_max,
+        ColumnType::Bytes { bytes_max } => bytes_max,
+        _ => 0,
+    };
+    if prefix <= width {
+        return Ok(());
+    }
+    let why = "Incorrect prefix key; the used key part isn't a string, or the used length is longer than the key part";
+    Err(refuse(1089, "HY000", why.into()))
 }
 
 /// Encodes a table's definition and id high-water marks for an export.

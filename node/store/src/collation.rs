@@ -4,16 +4,18 @@
 //! weights of their characters, and a key holds those weights.
 //! Invariant: `compare(a, b)` is the order of the keys of `a` and `b`. So a comparison, an index lookup and
 //! certification agree on which rows are the same. Stored keys depend on the weights: they must never change.
-//! Not here: the weights themselves (`weights`), and which collation an expression has (the SQL crate).
+//! Not here: the weights themselves (`weights`, `languages`), and which collation an expression has (the SQL crate).
 
 mod charset;
+mod languages;
 mod weights;
 
 pub use charset::Charset;
 
 use crate::definition::ColumnType;
 use crate::key;
-use crate::value::time;
+use crate::value::{json, time};
+use languages::Language;
 use std::cmp::Ordering;
 use std::fmt;
 use weights::Weights;
@@ -26,7 +28,9 @@ pub struct Collation(u8);
 enum Order {
     Bytes,
     Weights(&'static Weights),
+    Language(&'static Language),
     Durations,
+    Json,
 }
 
 struct Entry {
@@ -47,11 +51,14 @@ const fn unpadded(name: &'static str, id: u16, charset: Charset, order: Order) -
     Entry { name, id, charset, order, pads: false }
 }
 
-const NAMED: usize = 17;
+/// Number of the collations with names that version 1 of the rules has. Those for TIME and JSON follow them, and then
+/// [`languages::ENTRIES`].
+const FIRST: usize = 17;
+const NAMED: usize = FIRST + languages::COUNT;
 
-static ENTRIES: [Entry; NAMED + 1] = {
+static ENTRIES: [Entry; FIRST + 2] = {
     use Charset::{Ascii, Binary, Latin1, Utf8mb3, Utf8mb4};
-    use Order::{Bytes, Durations, Weights};
+    use Order::{Bytes, Durations, Json, Weights};
     use weights::{GENERAL, SWEDISH, UCA, UCA_400, UCA_520};
     [
         padded("utf8mb4_bin", 46, Utf8mb4, Bytes),
@@ -72,6 +79,7 @@ static ENTRIES: [Entry; NAMED + 1] = {
         padded("utf8mb4_uca1400_ai_ci", 2304, Utf8mb4, Weights(&UCA)),
         padded("utf8mb3_uca1400_ai_ci", 2048, Utf8mb3, Weights(&UCA)),
         padded("binary", 63, Binary, Durations),
+        unpadded("utf8mb4_bin", 46, Utf8mb4, Json),
     ]
 };
 
@@ -88,12 +96,14 @@ impl Collation {
     pub const GENERAL: Collation = Collation(2);
     /// The order of TIME values. Their texts do not sort as bytes, because a duration may be negative or have
     /// three digits of hours. SQL cannot name this collation.
-    pub const TIME: Collation = Collation(NAMED as u8);
+    pub const TIME: Collation = Collation(FIRST as u8);
+    /// The order of JSON values, which only expressions have. SQL cannot name this collation.
+    pub const JSON: Collation = Collation(FIRST as u8 + 1);
     /// All collations that SQL can name.
     pub const ALL: [Collation; NAMED] = {
         let (mut all, mut at) = ([Collation(0); NAMED], 0);
         while at < NAMED {
-            all[at] = Collation(at as u8);
+            all[at] = Collation(if at < FIRST { at } else { at + 2 } as u8);
             at += 1;
         }
         all
@@ -101,7 +111,18 @@ impl Collation {
 
     #[inline]
     fn entry(self) -> &'static Entry {
-        &ENTRIES[usize::from(self.0)]
+        let at = usize::from(self.0);
+        ENTRIES.get(at).unwrap_or_else(|| &languages::ENTRIES[at - ENTRIES.len()])
+    }
+
+    /// Returns whether a node that follows version 1 of the rules knows this collation.
+    pub fn is_in_first_rules(self) -> bool {
+        usize::from(self.0) < ENTRIES.len()
+    }
+
+    /// Returns whether `a` and `A` are equal.
+    pub fn ignores_case(self) -> bool {
+        self.same('a', 'A')
     }
 
     /// Finds a collation by its name, in any case. `utf8_` stands for `utf8mb3_`.
@@ -168,6 +189,8 @@ impl Collation {
             Order::Bytes => a.cmp(b),
             Order::Weights(weights) => weights.compare(a, b),
             Order::Durations => time::sortable(a).cmp(&time::sortable(b)),
+            Order::Language(language) => language.compare(a, b),
+            Order::Json => json::sortable(a).cmp(&json::sortable(b)),
         }
     }
 
@@ -185,6 +208,8 @@ impl Collation {
             Order::Bytes if self == Collation::BINARY => key::open(out, key::BYTES, text.as_bytes()),
             Order::Bytes => key::open(out, key::TEXT, text.as_bytes()),
             Order::Durations => key::open(out, key::TEXT, time::sortable(text).as_bytes()),
+            Order::Language(language) => key::open(out, key::WEIGHTS, &language.key(text)),
+            Order::Json => key::open(out, key::WEIGHTS, &json::sortable(text)),
             Order::Weights(weights) => {
                 out.reserve(text.len() + 3);
                 let begin = out.len() + 1;
@@ -200,9 +225,12 @@ impl Collation {
 
     /// The weights of a text, without padding or escapes.
     pub fn weights(self, text: &str) -> Vec<u8> {
-        let Order::Weights(weights) = self.entry().order else { return text.as_bytes().to_vec() };
         let mut out = Vec::with_capacity(text.len());
-        weights.push(&mut out, text);
+        match self.entry().order {
+            Order::Weights(weights) => weights.push(&mut out, text),
+            Order::Language(language) => return language.key(text),
+            _ => out.extend_from_slice(text.as_bytes()),
+        }
         out
     }
 
@@ -211,18 +239,22 @@ impl Collation {
     pub fn same(self, a: char, b: char) -> bool {
         match self.entry().order {
             _ if a == b => true,
-            Order::Weights(_) if a.is_ascii_graphic() && b.is_ascii_graphic() => a.eq_ignore_ascii_case(&b),
-            Order::Weights(weights) => weights.of(a) == weights.of(b),
-            Order::Bytes | Order::Durations => false,
+            Order::Weights(weights) => weights.same(a, b),
+            Order::Language(language) => language.same(a, b),
+            Order::Bytes | Order::Durations | Order::Json => false,
         }
     }
 
     /// The range of key parts that holds every text that `LIKE 'prefix%'` matches: from the first, up to but not
     /// including the second. It may hold other texts too. `None` if the prefix narrows nothing.
     pub fn prefix_range(self, prefix: &str) -> Option<(Vec<u8>, Vec<u8>)> {
+        // The weights of a whole text need not begin with those of its start.
+        if matches!(self.entry().order, Order::Language(_) | Order::Durations | Order::Json) {
+            return None;
+        }
         let mut from = Vec::new();
         self.open_key(&mut from, self.trimmed(prefix));
-        if from.len() == 1 || self == Collation::TIME {
+        if from.len() == 1 {
             return None;
         }
         let last = from.iter().rposition(|byte| *byte != u8::MAX)?;

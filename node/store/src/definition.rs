@@ -126,6 +126,9 @@ pub struct Column {
     pub unsigned: bool,
     /// True if a client gets the number with leading zeros.
     pub zerofill: bool,
+    /// True for a generated column that holds the value of a key's expression. No statement can name it, and it comes
+    /// after all other columns.
+    pub hidden: bool,
 }
 
 impl Column {
@@ -247,6 +250,9 @@ pub struct TableDef {
     pub columns: Vec<Column>,
     /// Positions of the primary key's columns, in key order. If empty, the key is a hidden row id.
     pub primary: Vec<usize>,
+    /// The [`prefix`](IndexPart::prefix) and [`desc`](IndexPart::desc) of each column of the primary key. Empty if none
+    /// has either.
+    pub primary_parts: Vec<(u32, bool)>,
     /// Position of the column that gets a new id when NULL is inserted.
     pub auto_increment: Option<usize>,
     /// Secondary keys.
@@ -265,6 +271,9 @@ pub struct TableDef {
     pub if_not_exists: bool,
     /// Lowest id to assign; 0 means that there is no lower limit. It applies only to this operation and is not stored.
     pub ids_from: i64,
+    /// True if an ALTER forgets all ids but those of the rows, so that the next id can be lower. It applies only to this
+    /// operation.
+    pub restarts_ids: bool,
     /// Skip the checks of foreign keys (MySQL's `foreign_key_checks = 0`). It applies only to this operation.
     pub unchecked: bool,
     /// Collation of text columns that are added without one.
@@ -276,10 +285,58 @@ pub struct TableDef {
     pub mode: Option<Mode>,
 }
 
+impl TableDef {
+    /// The columns that are not hidden.
+    pub fn visible(&self) -> &[Column] {
+        &self.columns[..self.columns.iter().rposition(|column| !column.hidden).map_or(0, |at| at + 1)]
+    }
+
+    /// The primary key, in the form of a secondary key's parts.
+    pub fn primary_key(&self) -> Vec<IndexPart> {
+        let parts = self.primary_parts.iter().copied().chain(std::iter::repeat((0, false)));
+        self.primary
+            .iter()
+            .zip(parts)
+            .map(|(at, (prefix, desc))| IndexPart { column: *at, prefix, desc })
+            .collect()
+    }
+
+    pub fn set_primary_key(&mut self, parts: &[IndexPart]) {
+        self.primary = parts.iter().map(|part| part.column).collect();
+        self.primary_parts = parts.iter().map(|part| (part.prefix, part.desc)).collect();
+        if self.primary_parts.iter().all(|part| *part == (0, false)) {
+            self.primary_parts.clear();
+        }
+    }
+
+    /// The first columns of the primary key whose whole values are in it.
+    pub fn whole_primary(&self) -> &[usize] {
+        let cut = self.primary_parts.iter().position(|(prefix, _)| *prefix > 0);
+        cut.and_then(|cut| self.primary.get(..cut)).unwrap_or(&self.primary)
+    }
+
+    /// Names a part of the definition that version 1 of the rules lacks, if there is one.
+    pub fn beyond_first_rules(&self) -> Option<&'static str> {
+        let triggers = self.triggers.iter().flat_map(|trigger| trigger.collations).flatten();
+        let mut collations =
+            self.columns.iter().map(|column| column.collation).chain([self.collation]).chain(triggers);
+        let wide = |column: &Column| matches!(column.kind, ColumnType::Decimal { digits: 39.., .. });
+        [
+            (collations.any(|collation| !collation.is_in_first_rules()), "this collation"),
+            (self.columns.iter().any(wide), "a DECIMAL of more than 38 digits"),
+            (self.visible().len() < self.columns.len(), "a key on an expression"),
+            (!self.primary_parts.is_empty(), "a prefix or DESC in a primary key"),
+            (self.restarts_ids, "a lower AUTO_INCREMENT"),
+        ]
+        .into_iter()
+        .find_map(|(has, what)| has.then_some(what))
+    }
+}
+
 /// A CHECK condition. A row is refused if the condition is false, and accepted if it is true or NULL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Check {
-    /// Name of the condition. A column-level condition has the name of its column.
+    /// Name of the condition. A column-level condition, which only older releases made, has the name of its column.
     pub name: String,
     /// The column whose definition contains the condition, if any. The condition is dropped together with this column.
     pub column: Option<usize>,

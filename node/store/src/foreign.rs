@@ -33,10 +33,10 @@ pub enum Path {
 
 /// Finds a key that begins with `columns`; `None` if there is no such key.
 pub fn path(def: &TableDef, columns: &[usize]) -> Option<Path> {
-    if def.primary == columns {
+    if def.primary == columns && def.whole_primary() == columns {
         return Some(Path::Row);
     }
-    if def.primary.starts_with(columns) {
+    if def.whole_primary().starts_with(columns) {
         return Some(Path::Primary);
     }
     let begins = |index: &crate::IndexDef| {

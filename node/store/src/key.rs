@@ -125,7 +125,7 @@ pub fn push(out: &mut Vec<u8>, value: &Value) {
         }
         Value::Dec(n) => {
             out.push(DEC);
-            out.extend_from_slice(&n.sortable());
+            n.push_sortable(out);
             out.push(n.scale());
         }
         Value::Double(n) => {
@@ -212,7 +212,7 @@ pub fn decode(key: &[u8]) -> Result<Vec<Value>, Error> {
             BYTES => Value::Bytes(unescaped(&mut r)?),
             UINT => Value::UInt(u64::from_be_bytes(r.raw(8)?.try_into().expect("eight bytes"))),
             DEC => {
-                let bytes = r.raw(32)?.try_into().expect("32 bytes");
+                let bytes = r.raw(Decimal::sortable_length(&key[key.len() - r.left()..]))?;
                 let scale = r.u8()?;
                 let bad = Error::Tag { what: "a decimal in a key", tag: scale.into() };
                 Value::Dec(Decimal::sorted(bytes, scale).ok_or(bad)?)
@@ -234,7 +234,7 @@ pub fn length(key: &[u8], count: usize) -> Option<usize> {
         at += match *key.get(at)? {
             NULL => 1,
             INT | UINT | DOUBLE => 9,
-            DEC => 34,
+            DEC => 2 + Decimal::sortable_length(&key[at + 1..]),
             TEXT | BYTES | WEIGHTS => {
                 let mut end = at + 1;
                 loop {

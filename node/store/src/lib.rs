@@ -70,7 +70,9 @@ pub use store::{Report, Store};
 pub use table::{TableId, TableInfo};
 pub use txn::{Isolation, Scan, Txn, Walk};
 pub use value::convert;
-pub use value::{Datum, Decimal, Fit, Moment, Number, Real, SCALE_MAX, Time, Value, Zone, is_moment};
+pub use value::{
+    DIGITS_MAX, Datum, Decimal, Fit, Moment, Number, Real, SCALE_MAX, Time, Value, Zone, is_moment,
+};
 pub use verdict::Verdict;
 pub use versions::Versions;
 

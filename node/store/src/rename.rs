@@ -14,6 +14,18 @@ use crate::zoo::{self, Bug};
 use plait_base::Seqno;
 use std::collections::BTreeMap;
 
+/// Renames the checks that were named after the table, as MySQL does. `name` is the table's new name.
+pub fn rename_checks(def: &mut TableDef, name: &str) {
+    let (prefix, before) = (format!("{}_chk_", names::bare(&def.name)), def.checks.clone());
+    for check in def.checks.iter_mut().filter(|check| check.column.is_none()) {
+        let Some(number) = check.name.strip_prefix(&prefix) else { continue };
+        let new = format!("{}_chk_{number}", names::bare(name));
+        if before.iter().all(|other| !other.name.eq_ignore_ascii_case(&new)) {
+            check.name = new;
+        }
+    }
+}
+
 /// Gives a definition a new name. As in MySQL, foreign keys that were named after the table are renamed too.
 pub fn renamed(def: &mut TableDef, name: &str) {
     let prefix = format!("{}_ibfk_", names::bare(&def.name));
@@ -35,6 +47,9 @@ impl Store {
         for id in children.chain(moved.keys()) {
             let mut def = self.tables[id].info().def.clone();
             if let Some(name) = moved.get(id) {
+                if self.agreed_versions(seqno).rules > 1 {
+                    rename_checks(&mut def, name);
+                }
                 renamed(&mut def, name);
                 // A foreign key may wait for a table of this name.
                 if self.table(name, seqno).is_none() {

@@ -17,6 +17,8 @@ const BYTES: u8 = 3;
 const UINT: u8 = 4;
 const DEC: u8 = 5;
 const DOUBLE: u8 = 6;
+/// Tag for a decimal whose units do not fit 128 bits. Only columns of more than 38 digits have such values.
+const WIDE: u8 = 7;
 
 const WHOLE: &str = "a kept row was whole when it was applied";
 
@@ -32,7 +34,10 @@ pub fn push(w: &mut Writer, value: &Value) {
         Value::Null => w.u8(NULL),
         Value::Int(n) => w.u8(INT).varint(((n << 1) ^ (n >> 63)) as u64),
         Value::UInt(n) => w.u8(UINT).u64(*n),
-        Value::Dec(n) => w.u8(DEC).u8(n.scale()).raw(&n.units().to_le_bytes()),
+        Value::Dec(n) => match n.units() {
+            Some(units) => w.u8(DEC).u8(n.scale()).raw(&units.to_le_bytes()),
+            None => w.u8(WIDE).u8(n.scale()).raw(&n.to_bytes()),
+        },
         Value::Double(n) => w.u8(DOUBLE).u64(n.get().to_bits()),
         Value::Text(text) => w.u8(TEXT).str(text),
         Value::Bytes(bytes) => w.u8(BYTES).bytes(bytes),
@@ -57,6 +62,11 @@ pub fn pull(r: &mut Reader<'_>) -> Result<Value, codec::Error> {
                 return Err(codec::Error::Tag { what: "the scale of a decimal", tag: scale.into() });
             }
             Value::Dec(Decimal::new(units, scale))
+        }
+        WIDE => {
+            let scale = r.u8()?;
+            let n = Decimal::from_bytes(r.raw(Decimal::BYTES)?, scale);
+            Value::Dec(n.ok_or(codec::Error::Tag { what: "a decimal", tag: scale.into() })?)
         }
         DOUBLE => {
             let bits = r.u64()?;
@@ -121,6 +131,7 @@ fn skip<'a>(rest: &mut &'a [u8]) -> Result<&'a [u8], codec::Error> {
         INT => drop(r.varint()?),
         UINT | DOUBLE => drop(r.raw(8)?),
         DEC => drop(r.raw(17)?),
+        WIDE => drop(r.raw(1 + Decimal::BYTES)?),
         TEXT | BYTES => drop(r.bytes()?),
         tag => return Err(codec::Error::Tag { what: "a cell", tag: tag.into() }),
     }
@@ -169,6 +180,16 @@ pub fn take(row: &mut &[u8], cell: &mut Value) {
         (_, cell) => *cell = pull(&mut r).expect(WHOLE),
     }
     *row = &row[row.len() - r.left()..];
+}
+
+/// The cells of a stored row without those of its hidden columns.
+pub fn visible<'r>(row: &'r [u8], info: &crate::TableInfo) -> &'r [u8] {
+    let (mut rest, count) = (row, info.def.visible().len());
+    if count == info.heads.len() {
+        return row;
+    }
+    (0..count).for_each(|_| _ = skip(&mut rest).expect(WHOLE));
+    &row[..row.len() - rest.len()]
 }
 
 /// Decodes a stored row, which is always valid.
@@ -269,8 +290,7 @@ pub fn fits(column: &Column, value: &Value) -> Result<(), Error> {
         (ColumnType::UInt { bits: 64 }, Value::UInt(_)) => Ok(()),
         (ColumnType::UInt { .. }, Value::UInt(_)) => Err(Error::OutOfRange { column: column.name.clone() }),
         (ColumnType::Decimal { digits, scale }, Value::Dec(n)) if n.scale() == scale => {
-            let most = 10_i128.checked_pow(digits.into()).unwrap_or(i128::MAX);
-            if n.units().abs() < most {
+            if n.has_at_most(digits) {
                 Ok(())
             } else {
                 Err(Error::OutOfRange { column: column.name.clone() })
@@ -349,7 +369,7 @@ fn in_range(column: &Column, value: &Value) -> bool {
         (Form::Year, Value::Int(n)) => matches!(n, 0 | 1901..=2155),
         (Form::Bit(bits @ ..64), Value::Int(n)) => n >> bits == 0,
         (Form::Bit(..64), Value::UInt(_)) => false,
-        (_, Value::Dec(n)) => !column.unsigned || n.units() >= 0,
+        (_, Value::Dec(n)) => !column.unsigned || !n.is_negative(),
         (_, Value::Double(n)) => !column.unsigned || n.get() >= 0.0,
         _ => true,
     }

@@ -43,6 +43,8 @@ pub struct Store {
     /// Compiles the CHECK conditions of tables.
     pub(crate) compile: Compile,
     pub(crate) alter_rules: AlterRules,
+    /// True if no other node applies the operations, so that no rules need to be agreed on.
+    pub(crate) is_unshared: bool,
     /// All tables that a snapshot or checkpoint may need, including dropped ones.
     pub(crate) tables: BTreeMap<TableId, Table>,
     /// Maps a name to all tables with that current or former name, oldest first.
@@ -97,6 +99,7 @@ impl Store {
             settings,
             compile,
             alter_rules: AlterRules::default(),
+            is_unshared: false,
             tables: BTreeMap::new(),
             names: Map::keyed(map_key),
             next_table: 1,
@@ -245,6 +248,11 @@ impl Store {
         // Reserved blocks may push this estimate above the column's maximum value.
         let fits = crate::row::fits(column, &Value::Int(all)).is_ok();
         Some(if fits { all } else { seen })
+    }
+
+    /// Returns whether a node has used or reserved `id` or a higher id of the table.
+    pub fn has_passed_id(&self, table: TableId, id: i64) -> bool {
+        self.tables.get(&table).is_some_and(|table| table.marks().0.into_iter().any(|mark| mark >= id))
     }
 
     /// Seqno of the last change of the catalogue. A read that finds no table depends on this seqno.

@@ -64,8 +64,7 @@ impl TableInfo {
         };
         let heads = def.columns.iter().enumerate().map(head).collect();
         let conditions = Conditions::new(compile, &def, &def.checks);
-        let part = |column: &usize| IndexPart { column: *column, ..IndexPart::default() };
-        let primary = def.primary.iter().map(part).collect();
+        let primary = def.primary_key();
         TableInfo {
             id,
             schema_version,
@@ -138,26 +137,34 @@ impl TableInfo {
 
     /// Position of a column. Names are compared without regard to case, as in MySQL.
     pub fn column(&self, name: &str) -> Option<usize> {
-        self.def.columns.iter().position(|c| c.name.eq_ignore_ascii_case(name))
+        self.def.visible().iter().position(|c| c.name.eq_ignore_ascii_case(name))
     }
 
     /// The primary key of a row, encoded. The table must not have a hidden key.
     pub fn key_of(&self, row: &[Value]) -> Vec<u8> {
         assert!(!self.hidden_key(), "a hidden key is not made from a row");
         let mut out = Vec::with_capacity(self.def.primary.len() * 10);
-        self.def
-            .primary
-            .iter()
-            .for_each(|at| key::push_as(&mut out, &row[*at], self.def.columns[*at].order()));
+        self.primary.iter().for_each(|part| self.push_part(&mut out, part, &row[part.column]));
         out
+    }
+
+    #[inline]
+    fn push_part(&self, out: &mut Vec<u8>, part: &IndexPart, value: &Value) {
+        let order = self.def.columns[part.column].order();
+        match part.prefix {
+            0 => key::push_as(out, value, order),
+            prefix => key::push_as(out, &crate::index::prefixed(value.clone(), prefix), order),
+        }
     }
 
     /// Encodes the first values of a primary key, or a hidden key.
     pub fn key_from(&self, values: &[Value]) -> Vec<u8> {
         let mut out = Vec::with_capacity(values.len() * 10);
         for (at, value) in values.iter().enumerate() {
-            let order = self.def.primary.get(at).map(|column| self.def.columns[*column].order());
-            key::push_as(&mut out, value, order.unwrap_or_default());
+            match self.primary.get(at) {
+                Some(part) => self.push_part(&mut out, part, value),
+                None => key::push(&mut out, value),
+            }
         }
         out
     }

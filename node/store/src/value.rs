@@ -11,7 +11,7 @@ pub(crate) mod time;
 mod zone;
 
 pub use datum::{Datum, Fit, Number};
-pub use decimal::{Decimal, SCALE_MAX};
+pub use decimal::{DIGITS_MAX, Decimal, SCALE_MAX};
 pub use moment::{Moment, is_moment};
 pub use time::Time;
 pub use zone::Zone;

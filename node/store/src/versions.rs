@@ -91,7 +91,15 @@ fn name(slot: Option<Slot>) -> Name {
 }
 
 impl Store {
+    /// Makes this a store that no other node shares. It follows this build's rules from the start.
+    pub fn unshared(self) -> Store {
+        Store { is_unshared: true, ..self }
+    }
+
     pub fn agreed_versions(&self, at: Seqno) -> Versions {
+        if self.is_unshared {
+            return Versions::BUILD;
+        }
         Versions::decode(self.object(&name(None), at).as_deref())
     }
 

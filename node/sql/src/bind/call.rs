@@ -1,6 +1,7 @@
 //! Binds calls of functions: those of the library, those that are rewritten, and stored functions.
 
 use crate::bind::coerce::widest;
+use crate::bind::compare::{sequence, shared};
 use crate::bind::scope::Values;
 use crate::bind::tree::{Search, Table};
 use crate::bind::{Binder, Reach, parts, refuse, unsupported};
@@ -112,9 +113,10 @@ impl Binder<'_, '_> {
                 return self.choice(None, vec![when], vec![then.take()], other.take());
             }
             ("NULLIF", [value, other]) => {
+                let once = shared([&mut *value]);
                 let copy = self.copy(value)?;
                 let equal = self.compare(Comparison::Eq, copy, other.take())?;
-                return self.choice(None, vec![equal], vec![Expr::null()], value.take());
+                return Ok(sequence(once, self.choice(None, vec![equal], vec![Expr::null()], value.take())?));
             }
             // To ONLY_FULL_GROUP_BY, a COALESCE of one value is ANY_VALUE.
             ("COALESCE", [_, ..]) | ("IFNULL", [_, _]) | ("ANY_VALUE", [_]) => {
@@ -132,13 +134,19 @@ impl Binder<'_, '_> {
         if let Some(answer) = self.of_session(name, &args)? {
             return Ok(answer);
         }
+        if name.starts_with("CHAR_U") {
+            self.needs_new_rules("this character set")?;
+        }
         match function::find(name, args.len()) {
+            Some(Ok(_)) if name == "TIME_TO_SEC" && self.first_rules => {
+                self.library_call(&function::FRACTIONAL_SECONDS, args)
+            }
             Some(function) => self.library_call(function?, args),
             None => self.stored_call(&TableRef::new(None, name.to_ascii_lowercase()), args),
         }
     }
 
-    fn library_call(
+    pub(super) fn library_call(
         &mut self,
         function: &'static function::Function,
         mut args: Vec<Expr>,
@@ -150,8 +158,13 @@ impl Binder<'_, '_> {
         if self.reach == Reach::Row && (function.stable || !function.pure) && !steady {
             return Err(plait_store::check::not_allowed(&format!("{name}()")));
         }
+        let is_json =
+            matches!(function.takes, Takes::Comparable | Takes::Compared) && self.as_json(&mut args);
         match function.takes {
             Takes::Any => {}
+            _ if is_json => {}
+            Takes::Compared if self.first_rules || !args.iter().any(|arg| arg.ty.is_number()) => {}
+            Takes::Compared => args = args.into_iter().map(|arg| self.number(arg)).collect(),
             Takes::Texts => args = args.into_iter().map(|arg| self.as_shown(arg)).collect(),
             Takes::Numbers => args = args.into_iter().map(|arg| self.number(arg)).collect(),
             Takes::OneType => drop(self.unite(args.iter_mut().collect(), &name)?),
@@ -177,7 +190,7 @@ impl Binder<'_, '_> {
                 Arg { kind, form, collation, constant: constant.as_ref() }
             })
             .collect();
-        let call = Call::new(function, &described, collation)?;
+        let call = Call::new(function, &described, if is_json { Collation::JSON } else { collation })?;
         let ty = Type { form: call.yielded.form, ..Type::of(call.yielded.kind) };
         let ty = match ty.form {
             Form::Json => ty.collated(Collation::default(), Strength::Column),

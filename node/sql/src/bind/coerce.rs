@@ -1,17 +1,18 @@
 //! The conversions that MySQL makes without being asked. They depend on the operands' types, not on their values.
 //!
 //! A date is stored as a text, an ENUM as the name of its member, and `0x10` as bytes. In arithmetic all three are
-//! numbers. A text that is compared with a date is a date.
+//! numbers.
+//! Not here: the conversions for a comparison (`compare`).
 
 use crate::bind::{Binder, Reach};
 use crate::expr::{Expr, Op, Strength, Type};
 use crate::function::cast::Target;
-use crate::function::operators::Comparison;
+
 use crate::function::types::{BIGINT, UBIGINT, of_cast, wider};
 use plait_store::{Collation, ColumnType, Datum, Error, Form, is_moment};
 
 /// Returns whether values of this type have a date.
-fn has_date(kind: ColumnType) -> bool {
+pub fn has_date(kind: ColumnType) -> bool {
     is_moment(kind) && !kind.is_time()
 }
 
@@ -68,13 +69,15 @@ impl Binder<'_, '_> {
             Target::Text { charset: Some(charset), .. } => {
                 ty.collated(charset.default_collation(), Strength::Column)
             }
-            Target::Json | Target::JsonScalar => ty.collated(Collation::default(), Strength::Column),
+            Target::Json | Target::JsonValue(_) | Target::JsonScalar => {
+                ty.collated(Collation::default(), Strength::Column)
+            }
             _ => ty.collated(self.env.vars.connection_collation(), Strength::Number),
         };
         self.folded(Expr::new(Op::Cast(target), vec![expr], ty))
     }
 
-    fn convert(&self, expr: &mut Expr, target: Target) {
+    pub(super) fn convert(&self, expr: &mut Expr, target: Target) {
         *expr = self.converted(expr.take(), target);
     }
 
@@ -102,6 +105,13 @@ impl Binder<'_, '_> {
                 expr = self.number(expr);
             }
             _ => {}
+        }
+        if let Target::Decimal { digits: 39.., .. } = target {
+            self.needs_new_rules("a DECIMAL of more than 38 digits")?;
+        }
+        // A text is parsed, and any other value is taken as it is.
+        if target == Target::Json && !expr.ty.is_text() && !expr.ty.is_bytes() && !self.first_rules {
+            target = Target::JsonValue(crate::function::Yielded { kind: expr.ty.kind, form: expr.ty.form });
         }
         if target == Target::Signed && matches!(expr.ty.kind, ColumnType::UInt { .. }) {
             target = Target::SameBits;
@@ -156,7 +166,7 @@ impl Binder<'_, '_> {
 
     /// Converts a value to sort by. An ENUM or SET is sorted by its number.
     pub(super) fn sortable(&self, expr: Expr) -> Expr {
-        if expr.ty.members.is_some() || expr.ty.form == Form::Json { self.number(expr) } else { expr }
+        if expr.ty.members.is_some() { self.number(expr) } else { expr }
     }
 
     /// Converts a value that is assigned to a column or variable of this kind.
@@ -176,60 +186,10 @@ impl Binder<'_, '_> {
     }
 
     /// Gives a TIME today's date, if the type `wanted` has a date.
-    fn dated(&self, expr: &mut Expr, wanted: ColumnType) {
+    pub(super) fn dated(&self, expr: &mut Expr, wanted: ColumnType) {
         if has_date(wanted) && expr.ty.kind.is_time() {
             self.convert(expr, Target::Today(ColumnType::DateTime { digits: expr.ty.kind.fraction() }));
         }
-    }
-
-    /// Converts the operands of a comparison, and returns the collation for it. If one operand is a date or time, all
-    /// become that. Otherwise, if one is a number, all become numbers.
-    pub(super) fn alike(&mut self, parts: &mut [Expr], operation: &str) -> Result<Collation, Error> {
-        let text =
-            parts.iter().any(|part| part.ty.is_text() && part.ty.form != Form::Json && !part.ty.is_null());
-        for part in parts.iter_mut().filter(|part| part.ty.form == Form::Json) {
-            self.convert(part, Target::JsonScalar);
-            // Otherwise the number 0 would equal any text.
-            if text {
-                let ty = part.ty.clone();
-                self.convert(part, Target::Text { chars_max: None, charset: None });
-                part.ty = ty;
-            }
-        }
-        // A key can be used only for a column that is not converted. So a column decides the type, and of two
-        // columns the one of the later table.
-        let moments = parts.iter().filter(|part| is_moment(part.ty.kind));
-        let first = |part: &&Expr| (has_date(part.ty.kind), part.as_column());
-        if let Some(kind) = moments.max_by_key(first).map(|part| part.ty.kind) {
-            for part in parts {
-                self.dated(part, kind);
-                if part.ty.kind != kind && !part.ty.is_null() {
-                    self.convert(part, Target::Compared(kind));
-                }
-            }
-            return Ok(Collation::of(kind, Collation::default()));
-        }
-        if parts.iter().any(|part| part.ty.is_number()) {
-            let year = parts[0].ty.form == Form::Year && parts[0].as_column().is_some();
-            for part in parts.iter_mut() {
-                let short = |datum: Datum| {
-                    datum.to_text().is_some_and(|text| text.len() <= 2 && !text.starts_with('-'))
-                };
-                if year && self.literal_value(part).is_some_and(short) {
-                    self.convert(part, Target::Year);
-                }
-                *part = self.number(part.take());
-            }
-            // Texts among the operands are still compared with each other as texts.
-            return Ok(Type::comparing(parts.iter().map(|part| &part.ty), operation).unwrap_or_default());
-        }
-        Type::comparing(parts.iter().map(|part| &part.ty), operation)
-    }
-
-    pub(super) fn compare(&mut self, how: Comparison, left: Expr, right: Expr) -> Result<Expr, Error> {
-        let mut sides = vec![left, right];
-        let collation = self.alike(&mut sides, if how == Comparison::Eq { "=" } else { "comparison" })?;
-        Ok(Expr::test(Op::Compare(how, collation), sides))
     }
 
     /// If one of the values is a date or time, converts them all to the widest such type among them.

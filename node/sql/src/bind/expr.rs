@@ -1,18 +1,20 @@
 //! Binds expressions: operators, predicates and conversions.
 
+use crate::bind::compare::{sequence, shared};
 use crate::bind::literal::{charset, target};
 use crate::bind::{Binder, clipped, parts, refuse, unsupported};
-use crate::expr::equality::Equality;
+
 use crate::expr::{Expr, Op, Strength, Type};
 use crate::function::cast::Target;
 use crate::function::operators::{Arith, Bits, Comparison};
 use crate::function::types::{BIGINT, UBIGINT, of_arith, of_negate};
+use crate::parse::chains;
 use crate::session::mode::SqlMode;
-use plait_store::{Collation, ColumnType, Error, is_moment};
+use plait_store::{Collation, ColumnType, Error};
 use sqlparser::ast::{self, BinaryOperator as B, Expr as Ast, Spanned, UnaryOperator};
 
-/// An IN list with at least this many constants is hashed.
-const HASHED_MIN: usize = 12;
+/// Number of operators in one step of a long chain.
+const STEP_LEVELS: usize = 24;
 
 pub fn comparison(op: &B) -> Option<Comparison> {
     Some(match op {
@@ -56,16 +58,6 @@ pub fn wrong_width<T>(width: usize) -> Result<T, Error> {
     refuse(1241, "21000", format!("Operand should contain {width} column(s)"))
 }
 
-/// Returns whether a value is compared with some of the others as another type than with the rest.
-fn mixes_times<'e>(value: &Expr, mut others: impl Iterator<Item = &'e Expr>) -> bool {
-    let class = |part: &Expr| is_moment(part.ty.kind).then(|| part.ty.kind.is_time());
-    others.any(|other| class(other).is_some() && class(other) != class(value))
-}
-
-fn joined(op: Op, mut parts: Vec<Expr>) -> Expr {
-    if parts.len() == 1 { parts.remove(0) } else { Expr::test(op, parts) }
-}
-
 impl Binder<'_, '_> {
     pub(super) fn expr(&mut self, tree: &Ast) -> Result<Expr, Error> {
         self.grow(1)?;
@@ -90,6 +82,7 @@ impl Binder<'_, '_> {
             Ast::Identifier(name) => self.named(std::slice::from_ref(name)),
             Ast::CompoundIdentifier(name) => self.named(name),
             Ast::BinaryOp { .. } => self.chain(tree),
+            Ast::Function(_) if chains::parts(tree).is_some() => self.chain(tree),
             Ast::UnaryOp { op, expr } => self.unary(op, expr),
             Ast::IsNull(inner) | Ast::IsUnknown(inner) => self.is(inner, None, false),
             Ast::IsNotNull(inner) | Ast::IsNotUnknown(inner) => self.is(inner, None, true),
@@ -167,23 +160,26 @@ impl Binder<'_, '_> {
         Ok(test.negated(not))
     }
 
-    /// Binds binary operators. The parser builds a chain of them as a tree that is deep on the left, which is walked
-    /// here in a loop. A chain of AND or OR becomes one list; any other adds to the depth.
+    /// Binds a chain of binary operators in a loop. A chain of AND or OR becomes one list. Any other is cut into the steps
+    /// of a `Sequence`, so that its length does not add to the depth.
     fn chain(&mut self, tree: &Ast) -> Result<Expr, Error> {
-        let (mut chain, mut first) = (Vec::new(), tree);
-        while let Ast::BinaryOp { left, op, right } = first {
-            chain.push((op, &**right));
-            first = left;
-        }
-        let lists = |pair: &&[(&B, &Ast)]| pair[0].0 == pair[1].0 && matches!(pair[0].0, B::And | B::Or);
-        let levels = chain.len() - 1 - chain.windows(2).filter(lists).count();
-        self.nested(levels, |binder| {
-            let (op, right) = chain.pop().expect("the tree is an operator");
-            let mut all = binder.first_link(first, op, right)?;
-            while let Some((op, right)) = chain.pop() {
-                all = binder.link(all, op, right)?;
+        let (first, links) = chains::links(tree);
+        let lists = |pair: &[(&B, &Ast)]| pair[0].0 == pair[1].0 && matches!(pair[0].0, B::And | B::Or);
+        let levels = links.windows(2).filter(|pair| !lists(pair)).count();
+        self.grow(links.len())?;
+        self.nested(levels.min(STEP_LEVELS), |binder| {
+            let (mut all, mut steps, mut depth) =
+                (binder.first_link(first, links[0].0, links[0].1)?, Vec::new(), 0);
+            for pair in links.windows(2) {
+                depth += usize::from(!lists(pair));
+                if depth > STEP_LEVELS && !all.args.is_empty() {
+                    let earlier = Expr::new(Op::Earlier(steps.len()), Vec::new(), all.ty.clone());
+                    steps.push(std::mem::replace(&mut all, earlier));
+                    depth = 0;
+                }
+                all = binder.link(all, pair[1].0, pair[1].1)?;
             }
-            Ok(all)
+            Ok(sequence(steps, all))
         })
     }
 
@@ -313,74 +309,6 @@ impl Binder<'_, '_> {
         }
     }
 
-    /// Compares two rows. The first pair that differs decides their order.
-    fn compare_rows(&mut self, how: Comparison, left: Vec<Expr>, right: Vec<Expr>) -> Result<Expr, Error> {
-        self.nested(2 * left.len().min(100), |_| Ok(())).or_else(|error| match how {
-            Comparison::Eq | Comparison::Same | Comparison::NotEq => Ok(()),
-            _ => Err(error),
-        })?;
-        let pairs = left.into_iter().zip(right);
-        let strict = match how {
-            Comparison::Less | Comparison::LessEq => Comparison::Less,
-            Comparison::More | Comparison::MoreEq => Comparison::More,
-            _ => {
-                let tests = pairs.map(|(a, b)| self.compare(how, a, b)).collect::<Result<_, _>>()?;
-                return Ok(joined(if how == Comparison::NotEq { Op::Or } else { Op::And }, tests));
-            }
-        };
-        let mut pairs = pairs.rev();
-        let (a, b) = pairs.next().expect("a row has a value");
-        let mut all = self.compare(how, a, b)?;
-        for (a, b) in pairs {
-            let (x, y) = (self.copy(&a)?, self.copy(&b)?);
-            let tie = Expr::test(Op::And, vec![self.compare(Comparison::Eq, x, y)?, all]);
-            all = Expr::test(Op::Or, vec![self.compare(strict, a, b)?, tie]);
-        }
-        Ok(all)
-    }
-
-    fn in_list(&mut self, sought: &Ast, list: &[Ast], not: bool) -> Result<Expr, Error> {
-        let width = row_parts(sought).map_or(1, |parts| parts.len());
-        let sought = self.row(sought, width)?;
-        let rows = list.iter().map(|item| self.row(item, width)).collect::<Result<Vec<_>, _>>()?;
-        if width > 1 || mixes_times(&sought[0], rows.iter().flatten()) {
-            // Each item is compared by its own rules.
-            let mut tests = Vec::with_capacity(rows.len());
-            for row in rows {
-                let sought = sought.iter().map(|part| self.copy(part)).collect::<Result<_, _>>()?;
-                tests.push(self.compare_rows(Comparison::Eq, sought, row)?);
-            }
-            return Ok(joined(Op::Or, tests).negated(not));
-        }
-        let mut parts: Vec<Expr> = sought.into_iter().chain(rows.into_iter().flatten()).collect();
-        let collation = self.alike(&mut parts, " IN ")?;
-        let frame = self.frames.last().expect("the statement has a frame");
-        let hashed = parts.len() > HASHED_MIN
-            && self.reach >= super::Reach::Session
-            && parts[1..].iter().all(|item| frame.is_constant(item));
-        let op = match &parts[..] {
-            [_, _] => Op::Compare(Comparison::Eq, collation),
-            [sought, item, ..] if hashed => {
-                self.annex.lists += 1;
-                Op::InList(self.annex.lists - 1, Equality::of(&sought.ty, &item.ty, collation))
-            }
-            _ => Op::In(collation),
-        };
-        Ok(Expr::test(op, parts).negated(not))
-    }
-
-    fn between(&mut self, parts: [&Ast; 3], not: bool) -> Result<Expr, Error> {
-        let mut parts = self.exprs(parts)?;
-        let collation = self.alike(&mut parts, "between")?;
-        // If one operand is a number, two texts are compared as numbers too.
-        let string = |part: &Expr| (part.ty.is_text() || part.ty.is_bytes()) && !part.ty.is_null();
-        if string(&parts[0]) && parts.iter().any(|part| part.ty.is_number()) && parts[1..].iter().any(string)
-        {
-            parts[0] = self.cast(parts[0].take(), Target::Double)?;
-        }
-        Ok(Expr::test(Op::Between(collation), parts).negated(not))
-    }
-
     fn like(&mut self, sides: [&Ast; 2], escape: Option<&Ast>, not: bool) -> Result<Expr, Error> {
         let escape = match escape {
             None => None,
@@ -408,10 +336,11 @@ impl Binder<'_, '_> {
         other: Option<&Ast>,
     ) -> Result<Expr, Error> {
         let mut whens = self.exprs(operand.into_iter().chain(arms.iter().map(|arm| &arm.condition)))?;
-        let mut operand = operand;
-        if operand.is_some() && mixes_times(&whens[0], whens[1..].iter()) && !whens[0].is_volatile() {
+        let (mut operand, mut once) = (operand, Vec::new());
+        if operand.is_some() && self.is_mixed(&whens[0], whens[1..].iter()) {
             // Each WHEN is compared by its own rules.
-            let value = whens.remove(0);
+            let mut value = whens.remove(0);
+            once = shared([&mut value]);
             for when in &mut whens {
                 let value = self.copy(&value)?;
                 *when = self.compare(Comparison::Eq, value, when.take())?;
@@ -425,7 +354,7 @@ impl Binder<'_, '_> {
         }
         let thens = self.exprs(arms.iter().map(|arm| &arm.result))?;
         let other = other.map_or_else(|| Ok(Expr::null()), |tree| self.expr(tree))?;
-        self.choice(operand.zip(collation), whens, thens, other)
+        Ok(sequence(once, self.choice(operand.zip(collation), whens, thens, other)?))
     }
 
     /// CASE from its bound parts.
@@ -460,6 +389,9 @@ impl Binder<'_, '_> {
         let Some(collation) = Collation::named(&name) else {
             return refuse(1273, "HY000", format!("Unknown collation: '{name}'"));
         };
+        if !collation.is_in_first_rules() {
+            self.needs_new_rules("this collation")?;
+        }
         let inner = self.expr(inner)?;
         let (own, wanted) = (inner.ty.collation.charset(), collation.charset());
         let strong = inner.ty.is_bytes() || (inner.ty.is_text() && inner.ty.strength <= Strength::Column);

@@ -6,7 +6,7 @@ use crate::execute::eval::held;
 use crate::expr::{Expr, Op, Strength, Type};
 use crate::function::cast::Target;
 use crate::function::from_hex;
-use plait_store::{Charset, Collation, ColumnType, Datum, Decimal, Error, Fit, Moment, Time};
+use plait_store::{Charset, Collation, ColumnType, DIGITS_MAX, Datum, Decimal, Error, Fit, Moment, Time};
 use sqlparser::ast;
 
 /// The length that a text or binary parameter is said to have. Its real length is not part of its type, so that one plan
@@ -42,7 +42,10 @@ impl Binder<'_, '_> {
             V::Boolean(yes) => {
                 Expr::new(Op::Const(Datum::truth(*yes)), vec![], Type { nullable: false, ..Type::truth() })
             }
-            V::Number(digits, _) => Expr::constant(number(digits)?),
+            V::Number(digits, _) => Expr::constant(match number(digits)? {
+                Datum::Dec(n) if self.first_rules && n.units().is_none() => Datum::Double(n.to_f64()),
+                other => other,
+            }),
             V::SingleQuotedString(s) | V::DoubleQuotedString(s) | V::NationalStringLiteral(s) => self.text(s),
             V::HexStringLiteral(digits) => {
                 hex(from_hex(digits)
@@ -210,12 +213,14 @@ fn decimal(info: &ast::ExactNumberInfo) -> Result<Target, Error> {
         refuse(
             1426,
             "42000",
-            format!("Too big {what} specified for 'CAST'. Maximum is 38 digits, 30 behind the point"),
+            format!("Too big {what} specified for 'CAST'. Maximum is 65 digits, 30 behind the point"),
         )
     };
     match (u8::try_from(digits), u8::try_from(scale)) {
-        (Ok(digits @ 1..=38), Ok(scale @ 0..=30)) if scale <= digits => Ok(Target::Decimal { digits, scale }),
-        (Ok(1..=38), _) => bad("scale"),
+        (Ok(digits @ 1..=DIGITS_MAX), Ok(scale @ 0..=30)) if scale <= digits => {
+            Ok(Target::Decimal { digits, scale })
+        }
+        (Ok(1..=DIGITS_MAX), _) => bad("scale"),
         _ => bad("precision"),
     }
 }

@@ -87,7 +87,7 @@ pub struct Scope {
 impl Offer {
     pub fn heads(&self) -> &[ColumnHead] {
         match &self.values {
-            Values::Stored(info, _) => &info.heads,
+            Values::Stored(info, _) => &info.heads[..info.def.visible().len()],
             Values::Derived(heads, _) => heads,
         }
     }

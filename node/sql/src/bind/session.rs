@@ -58,6 +58,9 @@ impl Binder<'_, '_> {
             None => self.asks.value(name, &values, self.env.ctx)?,
         };
         let mut value = self.constant(datum, Strength::System);
+        if name == "LAST_INSERT_ID" && self.assigns && self.reach >= Reach::Session {
+            return self.library_call(&crate::function::CURRENT_INSERT_ID, vec![value]).map(Some);
+        }
         if known.is_none() {
             value.ty = Type::of(crate::function::types::BIGINT);
         }

@@ -3,7 +3,7 @@
 use crate::bind::scope::{Names, Offer, Values};
 use crate::bind::tree::Table;
 use crate::bind::{Binder, Reach, refuse};
-use crate::expr::{Expr, Type};
+use crate::expr::{Expr, Op, Type};
 use crate::function::Checks;
 use crate::parse::complete::{self, Findings};
 use crate::parse::name::TableRef;
@@ -105,17 +105,38 @@ fn apart<T>(reach: Reach, bind: impl FnOnce(&mut Binder<'_, '_>) -> Result<T, Er
     without_tables(&mut vars, &ctx, |env| bind(&mut Binder::new(env, reach)))
 }
 
+/// Binds a stored expression by the rules under which it was stored. `then` converts it for its use.
+fn bound(
+    def: &TableDef,
+    text: &str,
+    (reach, clause): (Reach, &'static str),
+    then: impl FnOnce(&Binder<'_, '_>, Expr) -> Expr,
+) -> Result<Expr, Error> {
+    apart(reach, |binder| {
+        binder.first_rules = !text.starts_with(complete::SECOND_RULES);
+        let expr = binder.over_row(heads(def), &def.name, &stored_expr(text)?, clause)?;
+        let expr = then(binder, expr);
+        Ok(if binder.first_rules {
+            Expr { ty: expr.ty.clone(), op: Op::FirstRules, args: vec![expr] }
+        } else {
+            expr
+        })
+    })
+}
+
+/// Binds the expression of a key.
+pub fn of_key(def: &TableDef, text: &str) -> Result<Expr, Error> {
+    bound(def, text, (Reach::Row, "functional index"), |_, expr| expr)
+}
+
 fn heads(def: &TableDef) -> Vec<ColumnHead> {
-    def.columns.iter().map(ColumnHead::of).collect()
+    def.visible().iter().map(ColumnHead::of).collect()
 }
 
 /// Binds the default or the definition of the column `at`.
 pub fn computed(def: &TableDef, at: usize, text: &str, reach: Reach) -> Result<Expr, Error> {
     let clause = if reach == Reach::Row { "GENERATED ALWAYS AS" } else { "DEFAULT" };
-    apart(reach, |binder| {
-        let expr = binder.over_row(heads(def), &def.name, &stored_expr(text)?, clause)?;
-        Ok(binder.assignable(expr, def.columns[at].kind))
-    })
+    bound(def, text, (reach, clause), |binder, expr| binder.assignable(expr, def.columns[at].kind))
 }
 
 /// Refuses a generated column or a computed default whose expression is not allowed.
@@ -171,8 +192,7 @@ pub fn compile_check(def: &TableDef, check: &Check) -> Result<Arc<dyn Condition>
     if let Some(at) = check.computes() {
         return Ok(Arc::new(Formula(computed(def, at, &check.condition, Reach::Row)?)));
     }
-    let tree = stored_expr(&check.condition)?;
-    Ok(Arc::new(apart(Reach::Row, |binder| binder.condition_on(heads(def), &def.name, &tree, "CHECK"))?))
+    Ok(Arc::new(bound(def, &check.condition, (Reach::Row, "CHECK"), |binder, expr| binder.number(expr))?))
 }
 
 impl Condition for Expr {

@@ -11,6 +11,7 @@ use crate::expr::equality::Equality;
 use crate::expr::{Expr, Op, Type};
 use crate::function::operators::Comparison;
 use crate::function::types::BIGINT;
+use crate::parse::chains;
 use plait_store::Error;
 use sqlparser::ast::{self, BinaryOperator, Expr as Ast, UnaryOperator};
 
@@ -23,7 +24,12 @@ fn conjuncts(tree: &Ast) -> Vec<&Ast> {
     while let Some(tree) = open.pop() {
         match bare(tree) {
             Ast::BinaryOp { left, op: BinaryOperator::And, right } => open.extend([&**right, left]),
-            other => all.push(other),
+            other => match chains::parts(other) {
+                Some((first, links)) if links.clone().all(|(op, _)| *op == BinaryOperator::And) => {
+                    open.extend(links.rev().map(|(_, right)| right).chain([first]));
+                }
+                _ => all.push(other),
+            },
         }
     }
     all
@@ -32,7 +38,7 @@ fn conjuncts(tree: &Ast) -> Vec<&Ast> {
 impl Binder<'_, '_> {
     /// Binds WHERE or ON into `joins`.
     pub(super) fn filter(&mut self, tree: &Ast, joins: &mut Joins) -> Result<(), Error> {
-        let mut semis = 0;
+        let (mut semis, keyed) = (0, self.keyed()?);
         for tree in conjuncts(tree) {
             let may = semis < SEMIS_MAX
                 && self.reach == Reach::Tables
@@ -43,7 +49,11 @@ impl Binder<'_, '_> {
                     semis += 1;
                     joins.parts.push(part);
                 }
-                None => self.condition(tree)?.conjuncts(&mut joins.conditions),
+                None => {
+                    let mut condition = self.condition(tree)?;
+                    self.use_keyed(&keyed, &mut condition);
+                    condition.conjuncts(&mut joins.conditions);
+                }
             }
         }
         Ok(())

@@ -514,7 +514,7 @@ fn columns_of(insert: &syntax::Insert, info: &TableInfo) -> Result<Vec<usize>, E
     let Some(names) = &insert.columns else {
         // `INSERT INTO t VALUES ()` inserts a row of defaults.
         let none = matches!(&insert.rows, syntax::Rows::Values(rows) if rows[0].is_empty());
-        return Ok(if none { Vec::new() } else { (0..info.heads.len()).collect() });
+        return Ok(if none { Vec::new() } else { (0..info.def.visible().len()).collect() });
     };
     let mut columns = Vec::with_capacity(names.len());
     for name in names {

@@ -36,7 +36,11 @@ impl Shape {
             && target.generated.is_empty()
             && !target.table.temporary
             && !change.ignore;
-        if !plain || info.def.primary.is_empty() || block.joins.conditions.len() != info.def.primary.len() {
+        if !plain
+            || info.def.primary.is_empty()
+            || info.def.whole_primary() != info.def.primary
+            || block.joins.conditions.len() != info.def.primary.len()
+        {
             return None;
         }
         // The other operand, if one of two is this column and the other a constant.

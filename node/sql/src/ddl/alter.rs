@@ -40,7 +40,15 @@ impl Alter {
         // A bug in planning must end only this statement and its session, not the node.
         let planned =
             catch_unwind(AssertUnwindSafe(|| self.operation(&mut Planner { txn, store, vars, ctx })));
-        planned.unwrap_or_else(|panic| Err(crate::script::panicked(&*panic)))
+        let op = planned.unwrap_or_else(|panic| Err(crate::script::panicked(&*panic)))?;
+        let def = match &op {
+            Some(Op::Create(def) | Op::Alter(op::Alter { def, .. })) => Some(def),
+            _ => None,
+        };
+        match def.and_then(TableDef::beyond_first_rules) {
+            Some(what) if !has_new_rules(store) => Err(crate::ddl::not_agreed(what)),
+            _ => Ok(op),
+        }
     }
 
     fn operation(&self, it: &mut Planner<'_>) -> Result<Option<Op>, Error> {
@@ -100,7 +108,22 @@ impl Alter {
     }
 }
 
+fn has_new_rules(store: &Store) -> bool {
+    store.agreed_versions(store.applied()).rules > 1
+}
+
 impl Planner<'_> {
+    /// Returns whether all nodes follow version 2 of the rules.
+    pub fn has_new_rules(&self) -> bool {
+        has_new_rules(self.store)
+    }
+
+    /// Refuses a collation that a node of the cluster may not know.
+    pub fn may_store(&self, collation: plait_store::Collation) -> Result<(), Error> {
+        let is_known = collation.is_in_first_rules() || self.has_new_rules();
+        if is_known { Ok(()) } else { Err(crate::ddl::not_agreed("this collation")) }
+    }
+
     /// Looks up a table, and refuses a view.
     pub fn base_table(&mut self, table: &TableRef) -> Result<Arc<TableInfo>, Error> {
         let info = self.txn.table(self.store, &self.vars.table(table)?)?;

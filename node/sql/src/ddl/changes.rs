@@ -7,7 +7,7 @@
 use crate::ddl::alter::{Planner, may_move};
 use crate::ddl::column::{collate, defined};
 use crate::ddl::draft::{Draft, size};
-use crate::ddl::{database, refuse};
+use crate::ddl::{database, hidden, refuse};
 use crate::parse::alter::{AlterTable, Change, Dropped, Position};
 use crate::parse::column::{ColumnSyntax, DefaultValue};
 use crate::parse::expression::{mentions, with_names};
@@ -23,7 +23,7 @@ pub fn planned(it: &mut Planner<'_>, alter: &AlterTable) -> Result<Option<Op>, E
     };
     let old = &info.def;
     let cells = (0..old.columns.len()).map(Source::Column).collect();
-    let mut altered = Altered { draft: Draft::of(old.clone()), cells, old };
+    let mut altered = Altered { draft: Draft::of(old.clone(), it), cells, old };
     altered.draft.options(&alter.options, old.collation, it.vars)?;
     let mut changes: Vec<&Change> = alter.changes.iter().collect();
     changes.sort_by_key(|change| match change {
@@ -34,6 +34,7 @@ pub fn planned(it: &mut Planner<'_>, alter: &AlterTable) -> Result<Option<Op>, E
         _ => 3,
     });
     changes.into_iter().try_for_each(|change| altered.change(change, it))?;
+    altered.tidy_hidden();
     if altered.cells.is_empty() {
         return Err(refuse(
             1090,
@@ -48,6 +49,16 @@ pub fn planned(it: &mut Planner<'_>, alter: &AlterTable) -> Result<Option<Op>, E
     recompute(old, &def, &mut cells);
     if def.auto_increment.is_some() {
         def.ids_from = alter.options.ids_from;
+        def.restarts_ids = it.store.has_passed_id(info.id, def.ids_from) && def.ids_from > 0;
+        // The hidden key of such a table has its numbers from the same counter.
+        if def.restarts_ids && (def.primary.is_empty() || info.hidden_key()) {
+            def.restarts_ids = false;
+            if it.store.next_id_about(info.id).is_some_and(|next| next > def.ids_from) {
+                return crate::parse::cursor::unsupported(
+                    "a lower AUTO_INCREMENT for a table without a primary key",
+                );
+            }
+        }
     }
     // An unchanged definition does not imply unchanged values: a column may have been dropped and added again.
     let keeps_values = cells.iter().enumerate().all(|(at, source)| *source == Source::Column(at));
@@ -129,6 +140,7 @@ impl Altered<'_> {
             Change::Rename(name) => {
                 let name = it.new_name(name)?;
                 may_move(it.vars, self.old, &name)?;
+                rename::rename_checks(&mut self.draft.def, &name);
                 rename::renamed(&mut self.draft.def, &name);
                 Ok(())
             }
@@ -168,8 +180,10 @@ impl Altered<'_> {
         // A prefix is dropped if the column has become too short for it, or is no string any more.
         let fits =
             |prefix: u32| size(column.kind).is_some_and(|size| size > prefix || column.form == Form::Tiny);
-        let parts = def.indexes.iter_mut().flat_map(|index| &mut index.parts);
+        let mut primary = def.primary_key();
+        let parts = def.indexes.iter_mut().flat_map(|index| &mut index.parts).chain(&mut primary);
         parts.filter(|part| part.column == at && !fits(part.prefix)).for_each(|part| part.prefix = 0);
+        def.set_primary_key(&primary);
         def.columns[at] = column;
         self.draft.attach(at, syntax, it.vars)
     }
@@ -190,20 +204,24 @@ impl Altered<'_> {
         let (index, column) = (self.draft.index_named(name), self.draft.column(name));
         let def = &mut self.draft.def;
         let key = def.foreign.iter().position(|key| key.name.eq_ignore_ascii_case(name));
-        // A CHECK that is declared with a column can only be changed by redefining the column.
-        let check = def
-            .checks
-            .iter()
-            .position(|check: &Check| check.column.is_none() && check.name.eq_ignore_ascii_case(name));
+        // A CHECK that an older release has stored with a column has that column's name.
+        let named =
+            |check: &Check, own: bool| check.column.is_some() == own && check.name.eq_ignore_ascii_case(name);
+        let [check, of_column] =
+            [false, true].map(|own| def.checks.iter().position(|check| named(check, own)));
         Ok(match what {
             Dropped::Column => return column.map_or(Ok(false), |at| self.drop_column(at).map(|()| true)),
             Dropped::Foreign => remove(&mut def.foreign, key),
-            _ if name.eq_ignore_ascii_case(PRIMARY) => !std::mem::take(&mut def.primary).is_empty(),
+            _ if name.eq_ignore_ascii_case(PRIMARY) => {
+                def.primary_parts.clear();
+                !std::mem::take(&mut def.primary).is_empty()
+            }
             Dropped::Index => remove(&mut def.indexes, index),
             Dropped::Constraint => {
                 remove(&mut def.foreign, key)
                     || remove(&mut def.checks, check)
                     || remove(&mut def.indexes, index)
+                    || remove(&mut def.checks, of_column)
             }
         })
     }
@@ -216,7 +234,9 @@ impl Altered<'_> {
                 format!("Cannot drop column '{name}': needed in a foreign key constraint '{}'", key.name);
             return Err(refuse(1828, "HY000", message));
         }
-        def.primary.retain(|column| *column != at);
+        hidden::may_drop(def, &name)?;
+        let primary: Vec<_> = def.primary_key().into_iter().filter(|part| part.column != at).collect();
+        def.set_primary_key(&primary);
         def.stamps.retain(|stamp| stamp.column != at);
         def.auto_increment.take_if(|column| *column == at);
         def.indexes.iter_mut().for_each(|index| index.parts.retain(|part| part.column != at));
@@ -229,6 +249,18 @@ impl Altered<'_> {
         let order: Vec<usize> = (0..self.cells.len()).filter(|other| *other != at).collect();
         self.reorder(&order);
         Ok(())
+    }
+
+    /// Drops the hidden columns whose keys are gone, and moves the others to the end.
+    fn tidy_hidden(&mut self) {
+        let def = &self.draft.def;
+        self.cells.resize(def.columns.len(), Source::Computed);
+        let is_keyed =
+            |at: &usize| def.indexes.iter().flat_map(|index| &index.parts).any(|part| part.column == *at);
+        let (hidden, mut order): (Vec<_>, Vec<_>) =
+            (0..def.columns.len()).partition(|at| def.columns[*at].hidden);
+        order.extend(hidden.into_iter().filter(is_keyed));
+        self.reorder(&order);
     }
 
     /// Refuses to drop an index that a remaining foreign key needs.

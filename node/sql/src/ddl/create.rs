@@ -32,7 +32,9 @@ pub fn definition(it: &mut Planner<'_>, table: &CreateTable) -> Result<TableDef,
             if model.is_view() {
                 return Err(view::not_of_type(it.vars, model.name(), "BASE TABLE"));
             }
-            TableDef { name, foreign: Vec::new(), triggers: Vec::new(), ..model.def.clone() }
+            let mut copy = model.def.clone();
+            plait_store::rename::rename_checks(&mut copy, &name);
+            TableDef { name, foreign: Vec::new(), triggers: Vec::new(), ..copy }
         }
         None => {
             let selected = super::selected::columns(it, table)?;
@@ -54,7 +56,7 @@ fn built(
     selected: &[Column],
 ) -> Result<TableDef, Error> {
     let outer = database::existing(it.store, it.vars, it.vars.split(&name).0)?;
-    let mut draft = Draft::of(TableDef { name, ..TableDef::default() });
+    let mut draft = Draft::of(TableDef { name, ..TableDef::default() }, it);
     draft.options(&table.options, outer, it.vars)?;
     let written = table.elements.iter().filter_map(|element| match element {
         Element::Column(syntax) => Some(&**syntax),

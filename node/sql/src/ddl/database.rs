@@ -53,6 +53,7 @@ fn edit(it: &mut Planner<'_>, name: &str, collation: Option<Collation>) -> Resul
     if is_reserved(name) {
         return Err(it.vars.denied(name));
     }
+    it.may_store(collation.unwrap_or_default())?;
     let object = object(it.vars, name);
     let missing = object.database.is_empty().then(Vec::new);
     let after = collation.map(|collation| collation.id().to_le_bytes().to_vec()).or(missing);

@@ -1,8 +1,10 @@
 //! A table's definition while it is being built: resolves the columns of keys and constraints, and names them.
 
+use crate::ddl::alter::Planner;
 use crate::ddl::column::constant;
-use crate::ddl::{ENGINES, long, refuse};
+use crate::ddl::{ENGINES, hidden, long, not_agreed, refuse};
 use crate::parse::column::{ColumnSyntax, DefaultValue};
+use crate::parse::complete::SECOND_RULES;
 use crate::parse::cursor::unsupported;
 use crate::parse::expression::{Expression, without_table};
 use crate::parse::table::{CheckSyntax, Element, Key, KeyKind, KeyPart, Options, Reference};
@@ -16,11 +18,18 @@ use plait_store::{
 #[derive(Debug, Default)]
 pub struct Draft {
     pub def: TableDef,
+    /// False while a node of an older release may have to apply the definition, and for one from such a release's backup.
+    has_new_rules: bool,
+    /// True while such a node may be in the cluster.
+    is_mixed: bool,
     /// For each new foreign key: its position, and the name of the index to create for it.
     foreign: Vec<(usize, Option<String>)>,
     /// New expressions, each with the name of its column, if any. They may refer to columns that are defined later.
     expressions: Vec<(Option<String>, Role, Expression)>,
 }
+
+/// Number of operators that a node of an older release can bind in any expression.
+const OLD_OPERATORS_MAX: usize = 190;
 
 /// What an expression is for.
 #[derive(Debug)]
@@ -36,12 +45,17 @@ fn one_auto_column() -> Error {
 }
 
 impl Draft {
-    pub fn of(def: TableDef) -> Draft {
-        Draft { def, ..Draft::default() }
+    pub fn of(def: TableDef, it: &Planner<'_>) -> Draft {
+        Draft {
+            def,
+            has_new_rules: it.has_new_rules() && !it.vars.client.loads_old_views,
+            is_mixed: !it.has_new_rules(),
+            ..Draft::default()
+        }
     }
 
     pub fn column(&self, name: &str) -> Option<usize> {
-        self.def.columns.iter().position(|column| column.name.eq_ignore_ascii_case(name))
+        self.def.columns.iter().position(|column| !column.hidden && column.name.eq_ignore_ascii_case(name))
     }
 
     pub fn index_named(&self, name: &str) -> Option<usize> {
@@ -83,7 +97,7 @@ impl Draft {
             self.expressions.push((Some(name.clone()), Role::Generated { stored: *stored }, value.clone()));
         }
         if syntax.primary {
-            self.primary(vec![at])?;
+            self.primary(&[IndexPart { column: at, ..IndexPart::default() }])?;
         }
         if syntax.unique {
             let parts = vec![IndexPart { column: at, ..IndexPart::default() }];
@@ -94,8 +108,8 @@ impl Draft {
         }
         self.def.checks.retain(|check| check.column != Some(at));
         for CheckSyntax { name: own, condition } in &syntax.checks {
-            // As in MySQL, a named CHECK constraint belongs to the table, not to the column.
-            let column = own.is_none().then(|| name.clone());
+            // As in MySQL, a CHECK belongs to the table. In older releases, one without a name belongs to its column.
+            let column = (own.is_none() && !self.has_new_rules).then(|| name.clone());
             self.expressions.push((column, Role::Check { name: own.clone() }, condition.clone()));
         }
         syntax
@@ -121,11 +135,11 @@ impl Draft {
         Ok(())
     }
 
-    fn primary(&mut self, places: Vec<usize>) -> Result<(), Error> {
+    fn primary(&mut self, parts: &[IndexPart]) -> Result<(), Error> {
         if !self.def.primary.is_empty() {
             return Err(refuse(1068, "42000", "Multiple primary key defined"));
         }
-        self.def.primary = places;
+        self.def.set_primary_key(parts);
         Ok(())
     }
 
@@ -138,8 +152,9 @@ impl Draft {
             }
             Some(name) => name.to_owned(),
             None => {
-                let base = &self.def.columns[index.parts[0].column].name;
-                let mut names = std::iter::once(base.clone()).chain((2..).map(|n| format!("{base}_{n}")));
+                let first = &self.def.columns[index.parts[0].column];
+                let base = if first.hidden { "functional_index" } else { &first.name };
+                let mut names = std::iter::once(base.to_owned()).chain((2..).map(|n| format!("{base}_{n}")));
                 names.find(|name| !taken(name)).expect("the numbers do not end")
             }
         };
@@ -177,6 +192,13 @@ impl Draft {
         }
         let fulltext = key.kind == KeyKind::Fulltext;
         let part = |part: &KeyPart| {
+            if let Some(value) = &part.expression {
+                return Ok(IndexPart {
+                    column: self.hidden_column(value, key.kind, vars.mode())?,
+                    prefix: 0,
+                    desc: part.desc,
+                });
+            }
             let column = self.key_column(&part.column)?;
             // No function searches by position, so a SPATIAL key is an ordinary one of the first bytes. MySQL shows it so.
             match (matches!(self.def.columns[column].form, Form::Geometry { .. }), key.kind) {
@@ -206,13 +228,33 @@ impl Draft {
                 IndexDef { name: String::new(), parts, unique, comment, fulltext },
             );
         }
-        if parts.iter().any(|part| part.prefix > 0) {
-            return unsupported("a primary key of the first characters of a column");
+        self.primary(&parts)
+    }
+
+    fn hidden_column(&mut self, value: &Expression, kind: KeyKind, mode: SqlMode) -> Result<usize, Error> {
+        match kind {
+            KeyKind::Primary => Err(refuse(3756, "HY000", "The primary key cannot be a functional index")),
+            KeyKind::Fulltext => Err(refuse(3759, "HY000", "Fulltext functional index is not supported.")),
+            KeyKind::Spatial => Err(refuse(3760, "HY000", "Spatial functional index is not supported.")),
+            _ if !self.has_new_rules => Err(not_agreed("a key on an expression")),
+            _ => {
+                let text = self.stored(value, mode)?;
+                Ok(hidden::add(&mut self.def, text))
+            }
         }
-        if parts.iter().any(|part| part.desc) {
-            return unsupported("DESC in a primary key");
+    }
+
+    /// The text in which an expression is stored.
+    fn stored(&self, value: &Expression, mode: SqlMode) -> Result<String, Error> {
+        let text = without_table(&value.stored(&self.def.columns), names::bare(&self.def.name));
+        let text = crate::bind::stored::completed(&self.def, &text, mode);
+        match self.has_new_rules {
+            true => Ok(format!("{SECOND_RULES}{text}")),
+            false if self.is_mixed && value.operators() > OLD_OPERATORS_MAX => {
+                Err(not_agreed("an expression of this length"))
+            }
+            false => Ok(text),
         }
-        self.primary(parts.iter().map(|part| part.column).collect())
     }
 
     fn foreign_key(
@@ -257,37 +299,53 @@ impl Draft {
     }
 
     /// Converts the new expressions to text, and names the CHECK constraints.
-    fn write_expressions(&mut self, mode: SqlMode) {
+    fn write_expressions(&mut self, mode: SqlMode) -> Result<(), Error> {
+        let own =
+            |(_, role, _): &(_, Role, _)| if let Role::Check { name } = role { name.clone() } else { None };
+        let named: Vec<String> = self.expressions.iter().filter_map(own).collect();
         for (column, role, value) in std::mem::take(&mut self.expressions) {
             let at = column.as_deref().and_then(|name| self.column(name));
-            let text = without_table(&value.stored(&self.def.columns), names::bare(&self.def.name));
-            let text = crate::bind::stored::completed(&self.def, &text, mode);
+            let text = self.stored(&value, mode)?;
             match (role, at) {
                 (Role::Default, Some(at)) => self.def.columns[at].default_expr = Some(text),
                 (Role::Generated { stored }, Some(at)) => {
                     self.def.columns[at].generated = Some(Generated { text, stored })
                 }
                 (Role::Check { name }, _) => {
-                    let checks = &self.def.checks;
-                    let taken =
-                        |name: &str| checks.iter().any(|other| other.column.is_none() && other.name == name);
-                    let numbered = || (1..).map(|n| format!("CONSTRAINT_{n}")).find(|name| !taken(name));
-                    let name = column.or(name).or_else(numbered).expect("the numbers do not end");
+                    let name = column.or(name).unwrap_or_else(|| self.check_name(&named));
                     self.def.checks.push(Check { name, column: at, condition: text });
                 }
                 (_, None) => {}
             }
         }
+        Ok(())
+    }
+
+    /// The name for a CHECK that has none. `named` has the names that the statement gives to others.
+    fn check_name(&self, named: &[String]) -> String {
+        let (table, checks) =
+            (names::bare(&self.def.name), self.def.checks.iter().filter(|check| check.column.is_none()));
+        let prefix = if self.has_new_rules { format!("{table}_chk_") } else { "CONSTRAINT_".to_owned() };
+        let numbers =
+            checks.clone().filter_map(|check| check.name.strip_prefix(&prefix)?.parse::<u32>().ok());
+        let last = u64::from(numbers.max().filter(|_| self.has_new_rules).unwrap_or(0));
+        let taken = |name: &String| checks.clone().any(|check| check.name == *name) || named.contains(name);
+        (last + 1..)
+            .map(|n| format!("{prefix}{n}"))
+            .find(|name| !taken(name))
+            .expect("the numbers do not end")
     }
 
     /// Checks and returns the definition.
     pub fn finished(mut self, vars: &Vars) -> Result<TableDef, Error> {
         self.keys_of_foreign()?;
-        self.write_expressions(vars.mode());
+        self.write_expressions(vars.mode())?;
         let mut def = self.def;
+        hidden::typed(&mut def)?;
+        let primary = def.primary_key();
         def.indexes.iter().filter(|index| index.fulltext).try_for_each(|index| of_words(&def, index))?;
         let ordered = def.indexes.iter().filter(|index| !index.fulltext).flat_map(|index| &index.parts);
-        let mut whole = ordered.filter(|part| part.prefix == 0).map(|part| &part.column).chain(&def.primary);
+        let mut whole = ordered.chain(&primary).filter(|part| part.prefix == 0).map(|part| &part.column);
         if whole.any(|at| long(def.columns[*at].kind) || def.columns[*at].form == Form::Tiny) {
             return Err(refuse(
                 1170,

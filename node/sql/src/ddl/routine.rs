@@ -193,6 +193,10 @@ pub fn create(it: &mut Planner<'_>, made: &CreateRoutine) -> Result<Option<Op>, 
         modified: it.vars.now(it.ctx),
     };
     routine.set(&made.traits);
+    it.may_store(routine.connection_collation)?;
+    for column in routine.params.iter().map(|(_, column)| column).chain(&routine.returns) {
+        it.may_store(column.collation)?;
+    }
     crate::program::Program::of_routine(&routine)?;
     if before.is_some() && made.if_exists != IfExists::Replace {
         let exists = refuse(1304, "42000", format!("{} {name} already exists", word(function)));

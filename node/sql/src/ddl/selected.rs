@@ -39,9 +39,11 @@ pub fn columns(it: &mut Planner<'_>, table: &CreateTable) -> Result<Vec<Column>,
         let ColumnHead { name, kind, form, members, collation, unsigned, zerofill, not_null, .. } = head;
         let own = stored.is_some();
         let kind = match kind {
-            ColumnType::Decimal { digits, scale } => {
-                ColumnType::Decimal { digits: digits.clamp(scale.max(1), 38), scale }
-            }
+            ColumnType::Decimal { digits, scale } => ColumnType::Decimal {
+                digits: digits
+                    .clamp(scale.max(1), if it.has_new_rules() { plait_store::DIGITS_MAX } else { 38 }),
+                scale,
+            },
             // The length of a computed text is only an estimate, so a long one gets all the room there is.
             ColumnType::Text { chars_max: 513.. } if !own => ColumnType::Text { chars_max: u32::MAX },
             ColumnType::Bytes { bytes_max: 513.. } if !own => ColumnType::Bytes { bytes_max: u32::MAX },

@@ -9,7 +9,7 @@ use crate::parse::stored::ACCESS;
 use crate::session::vars::Vars;
 use plait_store::value::geometry::SHAPES;
 use plait_store::{
-    Collation, Column, ColumnType, Event, Form, IndexDef, IndexPart, Store, TableDef, Trigger, Value,
+    Check, Collation, Column, ColumnType, Event, Form, IndexDef, IndexPart, Store, TableDef, Trigger, Value,
     foreign, names,
 };
 use std::fmt::Write as _;
@@ -222,19 +222,27 @@ fn column_line(def: &TableDef, at: usize, vars: &Vars) -> String {
         line += " AUTO_INCREMENT";
     }
     line += &comment(&column.comment, " ");
-    for check in def.checks.iter().filter(|check| check.column == Some(at)) {
+    for check in def.checks.iter().filter(|check| check.column == Some(at) && !has_own_name(def, check)) {
         line += &format!(" CHECK ({})", shown(&check.condition));
     }
     line
+}
+
+/// Returns whether a CHECK can be written with its name. Those that older releases have stored with a column may share it.
+fn has_own_name(def: &TableDef, check: &Check) -> bool {
+    check.column.is_none()
+        || def.checks.iter().filter(|other| other.name.eq_ignore_ascii_case(&check.name)).count() == 1
 }
 
 pub fn is_spatial(def: &TableDef, index: &IndexDef) -> bool {
     matches!(def.columns[index.parts[0].column].form, Form::Geometry { .. })
 }
 
-fn key_line(def: &TableDef, index: &IndexDef) -> String {
+fn key_parts(def: &TableDef, index: &IndexDef) -> String {
     let part = |part: &IndexPart| {
-        let name = quoted(&def.columns[part.column].name);
+        let column = &def.columns[part.column];
+        let name = crate::ddl::hidden::expression(column)
+            .map_or_else(|| quoted(&column.name), |text| format!("({})", shown(text)));
         let name = if part.prefix == 0 || is_spatial(def, index) {
             name
         } else {
@@ -242,22 +250,25 @@ fn key_line(def: &TableDef, index: &IndexDef) -> String {
         };
         if part.desc { name + " DESC" } else { name }
     };
-    let parts: Vec<_> = index.parts.iter().map(part).collect();
+    index.parts.iter().map(part).collect::<Vec<_>>().join(",")
+}
+
+fn key_line(def: &TableDef, index: &IndexDef) -> String {
     let kind = match (index.unique, index.fulltext) {
         (true, _) => "UNIQUE ",
         (_, true) => "FULLTEXT ",
         _ if is_spatial(def, index) => "SPATIAL ",
         _ => "",
     };
-    format!("{kind}KEY {} ({}){}", quoted(&index.name), parts.join(","), comment(&index.comment, " "))
+    format!("{kind}KEY {} ({}){}", quoted(&index.name), key_parts(def, index), comment(&index.comment, " "))
 }
 
 /// The statement that creates this table. `next_id` is the lowest id that the table may still assign.
 pub fn show_create(def: &TableDef, next_id: Option<i64>, vars: &Vars) -> String {
-    let mut lines: Vec<_> = (0..def.columns.len()).map(|at| column_line(def, at, vars)).collect();
+    let mut lines: Vec<_> = (0..def.visible().len()).map(|at| column_line(def, at, vars)).collect();
     if !def.primary.is_empty() {
-        let key: Vec<_> = def.primary.iter().map(|at| quoted(&def.columns[*at].name)).collect();
-        lines.push(format!("PRIMARY KEY ({})", key.join(",")));
+        let key = IndexDef { parts: def.primary_key(), ..IndexDef::default() };
+        lines.push(format!("PRIMARY KEY ({})", key_parts(def, &key)));
     }
     lines.extend(def.indexes.iter().map(|index| key_line(def, index)));
     // InnoDB lists foreign keys sorted by name.
@@ -266,7 +277,7 @@ pub fn show_create(def: &TableDef, next_id: Option<i64>, vars: &Vars) -> String 
     let (unnamed, home) =
         (format!("REFERENCES {}.", foreign::HOME), format!("REFERENCES {}.", quoted(&vars.home)));
     lines.extend(keys.into_iter().map(|key| foreign::shown(def, key).replacen(&unnamed, &home, 1)));
-    for check in def.checks.iter().filter(|check| check.column.is_none()) {
+    for check in def.checks.iter().filter(|check| has_own_name(def, check)) {
         lines.push(format!("CONSTRAINT {} CHECK ({})", quoted(&check.name), shown(&check.condition)));
     }
     let (name, body) = (quoted(names::bare(&def.name)), lines.join(",\n  "));

@@ -78,6 +78,9 @@ impl Expr {
             Op::Between(collation) => between(args, *collation, row, s),
             Op::Case(collation) => case(args, *collation, row, s),
             Op::Coalesce => coalesce(args, row, s),
+            Op::Sequence => sequence(args, row, s),
+            Op::Earlier(at) => Ok(s.checks().earlier.borrow()[*at].clone()),
+            Op::FirstRules => by_first_rules(&args[0], row, s),
             Op::Unsigned(shown) => unsigned(shown, &args[0], row, s),
             Op::Call(call) if call.function.pure => called(call, args, row, s),
             Op::Call(_)
@@ -293,6 +296,26 @@ fn coalesce<'a, S: Surroundings>(args: &'a [Expr], row: &'a [Value], s: &mut S) 
         }
     }
     Ok(Datum::Null)
+}
+
+fn sequence<'a, S: Surroundings>(args: &'a [Expr], row: &'a [Value], s: &mut S) -> Evaluated<'a> {
+    let (around, (last, first)) =
+        (s.checks().earlier.take(), args.split_last().expect("a sequence has an end"));
+    let kept = first.iter().try_for_each(|arg| {
+        let datum = arg.eval(row, s)?.into_owned();
+        s.checks().earlier.borrow_mut().push(datum);
+        Ok(())
+    });
+    let result = kept.and_then(|()| last.eval(row, s));
+    s.checks().earlier.replace(around);
+    result
+}
+
+fn by_first_rules<'a, S: Surroundings>(expr: &'a Expr, row: &'a [Value], s: &mut S) -> Evaluated<'a> {
+    s.checks().first_rules.set(true);
+    let result = expr.eval(row, s);
+    s.checks().first_rules.set(false);
+    result
 }
 
 pub fn values<'a, S: Surroundings>(

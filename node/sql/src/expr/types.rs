@@ -76,6 +76,9 @@ impl Type {
     pub fn collated(self, collation: Collation, strength: Strength) -> Type {
         match self.kind {
             _ if self.is_null() => self,
+            ColumnType::Text { .. } if self.is_json() => {
+                Type { collation: Collation::JSON, strength, ..self }
+            }
             ColumnType::Text { .. } => Type { collation, strength, ..self },
             ColumnType::Bytes { .. } => Type { strength, ..self },
             _ => self,
@@ -89,6 +92,15 @@ impl Type {
 
     pub fn is_text(&self) -> bool {
         matches!(self.kind, ColumnType::Text { .. })
+    }
+
+    pub fn is_json(&self) -> bool {
+        self.form == Form::Json
+    }
+
+    /// The collation that the value has where it is used as a text.
+    pub fn text_collation(&self) -> Collation {
+        if self.collation == Collation::JSON { Collation::default() } else { self.collation }
     }
 
     pub fn is_bytes(&self) -> bool {
@@ -105,7 +117,7 @@ impl Type {
 
     /// Describes a result column of this type.
     pub fn head(&self, name: String) -> ColumnHead {
-        let Type { kind, form, collation, .. } = *self;
+        let (kind, form, collation) = (self.kind, self.form, self.text_collation());
         let members = self.members.clone();
         ColumnHead { name, kind, form, collation, members, not_null: !self.nullable, ..ColumnHead::default() }
     }
@@ -118,7 +130,7 @@ impl Type {
     ) -> Result<Option<(Collation, Strength)>, Error> {
         let mut best: Option<(Collation, Strength)> = None;
         for ty in types.into_iter().filter(|ty| ty.is_text() && !ty.is_null()) {
-            let other = (ty.collation, ty.strength);
+            let other = (ty.text_collation(), ty.strength);
             best = Some(match best {
                 None => other,
                 Some(best) => winner(best, other).ok_or_else(|| illegal_mix(best, other, operation))?,

@@ -1,10 +1,10 @@
 //! Conversion of a value to another type: `CAST`, and the conversions that the binder adds.
 
 use super::operators::word;
-use super::{Checks, Evaluated, TEXT_BYTES_MAX, dates, json, or_null, too_long, truncated};
+use super::{Checks, Evaluated, TEXT_BYTES_MAX, Yielded, dates, json, or_null, too_long, truncated};
 use plait_store::convert::shortest_float;
 use plait_store::value::datum::leading_decimal;
-use plait_store::{Charset, ColumnType, Datum, Decimal, Fit, Moment, Number, Time};
+use plait_store::{Charset, ColumnType, DIGITS_MAX, Datum, Decimal, Fit, Form, Moment, Number, Time};
 use std::borrow::Cow;
 
 /// The type to which a value is converted.
@@ -32,7 +32,9 @@ pub enum Target {
     Widened,
     Year,
     Json,
-    /// A JSON value as the SQL value that it is compared and sorted by.
+    /// A value of this type as JSON. A text becomes a string, and is not parsed.
+    JsonValue(Yielded),
+    /// A JSON value as a number or a text.
     JsonScalar,
     /// A decimal, shown with the given number of digits after the point.
     Scale(u8),
@@ -100,6 +102,8 @@ pub fn cast<'a>(target: Target, datum: &'a Datum<'a>, checks: &Checks) -> Evalua
         }
         Target::Year => year(datum, checks)?,
         Target::Json => json::cast(datum, checks)?,
+        Target::JsonValue(Yielded { form: Form::Json, .. }) => datum.clone(),
+        Target::JsonValue(of) => Datum::text(json::quoted(datum, of.kind, of.form)?),
         Target::JsonScalar => json::scalar(datum, checks)?,
     })
 }
@@ -231,17 +235,17 @@ fn decimal<'a>(digits: u8, scale: u8, datum: &Datum<'_>, checks: &Checks) -> Eva
                 checks.doubt(1292, "22007", || truncated("DECIMAL", datum))?;
             }
             // If the number does not fit a decimal, use a value that exceeds every allowed precision.
-            let most = if n < 0.0 { i128::MIN + 1 } else { i128::MAX };
+            let most = Decimal::largest(DIGITS_MAX, 0).add(Decimal::new(5, 1)).expect("it has 65 digits");
             let exact = match datum {
                 Datum::Text(text) => leading_decimal(text),
                 _ => Decimal::of_double(n, scale),
             };
-            exact.unwrap_or(Decimal::new(most, 0))
+            exact.unwrap_or(if n < 0.0 { most.neg() } else { most })
         }
         _ => return Ok(Datum::Null),
     };
     let rounded = number.round(scale);
-    let most = Decimal::new(10_i128.pow(digits.min(38).into()) - 1, scale);
+    let most = Decimal::largest(digits, scale);
     if rounded.scale() != scale || rounded.abs() > most {
         checks.doubt(1264, "22003", || "Out of range value for column 'CAST' at row 1".to_owned())?;
         return Ok(Datum::Dec(if number < Decimal::from(0_i64) { most.neg() } else { most }));

@@ -27,6 +27,11 @@ pub struct Checks {
     pub zone: Zone,
     /// True while a generated column is computed.
     generating: Cell<bool>,
+    /// True while an expression is evaluated that was stored under version 1 of the rules. Decimals then have 38 digits,
+    /// and the classes of regular expressions hold ASCII only.
+    pub first_rules: Cell<bool>,
+    /// The values that the innermost [`Sequence`](crate::expr::Op::Sequence) has so far.
+    pub earlier: RefCell<Vec<Datum<'static>>>,
     /// The time of the statement.
     pub now: Wall,
     /// The source of `RAND()` and `UUID()`. It must differ for each statement and node.

@@ -11,7 +11,7 @@ pub static FUNCTIONS: &[Function] = &[
     row("LEAST", 2, ANY, Yields::Widest, |a, c| extreme(a, c, Ordering::Less)).takes(Takes::Comparable),
     row("ISNULL", 1, 1, Yields::Truth, |a, _| Ok(Datum::truth(a[0].is_null()))),
     row("ELT", 2, ANY, Yields::Joined, elt).binary(Binary::Letters),
-    row("FIELD", 2, ANY, INT, field),
+    row("FIELD", 2, ANY, INT, field).takes(Takes::Compared),
     row("INTERVAL", 2, ANY, INT, interval).takes(Takes::Numbers),
     row("LAST_INSERT_ID", 1, 1, INT, |a, c| {
         let id = c.int(&a[0])?;
@@ -20,6 +20,11 @@ pub static FUNCTIONS: &[Function] = &[
     })
     .impure(),
 ];
+
+/// `LAST_INSERT_ID()` in a statement that may set it. The argument is the value from before the statement.
+pub static CURRENT_INSERT_ID: Function =
+    row("LAST_INSERT_ID", 1, 1, INT, |a, c| Ok(c.insert_id.get().map_or_else(|| a[0].clone(), Datum::Int)))
+        .impure();
 
 fn coalesce<'a>(args: &[Datum<'a>], _: &Cx) -> Evaluated<'a> {
     Ok(args.iter().find(|arg| !arg.is_null()).cloned().unwrap_or(Datum::Null))
@@ -49,8 +54,12 @@ fn elt<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
 
 /// The 1-based position of the first argument among the other arguments; 0 if it is not found.
 fn field<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
+    // Unless all arguments are strings, they are all compared as numbers.
+    let mixed = matches!(args[0], Datum::Text(_) | Datum::Bytes(_)) && !cx.first_rules.get();
+    let mixed = mixed && cx.call.args.iter().any(|arg| super::types::is_number(arg.kind));
+    let sought = if mixed { or_null!(cx.number(&args[0])?).into() } else { args[0].clone() };
     for (at, other) in (1..).zip(&args[1..]) {
-        if cx.compare(&args[0], other)? == Some(Ordering::Equal) {
+        if cx.compare(&sought, other)? == Some(Ordering::Equal) {
             return Ok(Datum::Int(at));
         }
     }

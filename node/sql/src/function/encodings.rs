@@ -16,6 +16,9 @@ pub static FUNCTIONS: &[Function] = &[
     row("TO_BASE64", 1, 1, ENCODED, to_base64),
     row("FROM_BASE64", 1, 1, DECODED, from_base64),
     row("CHAR", 1, ANY, Yields::By(|args| Ok(bytes(4 * args.len() as u32))), codes).takes(Takes::Numbers),
+    row("CHAR_UCS2", 1, ANY, CHARACTERS, |a, c| wide_codes(a, c, 2)).takes(Takes::Numbers),
+    row("CHAR_UTF16", 1, ANY, CHARACTERS, |a, c| wide_codes(a, c, 2)).takes(Takes::Numbers),
+    row("CHAR_UTF32", 1, ANY, CHARACTERS, |a, c| wide_codes(a, c, 4)).takes(Takes::Numbers),
     row("CRC32", 1, 1, UNSIGNED, |a, c| Ok(Datum::Int(crc32fast::hash(&or_null!(c.bytes(a, 0))).into()))),
     row("MD5", 1, 1, chars(32), digest::<md5::Md5>).takes(Takes::Texts),
     row("SHA", 1, 1, chars(40), digest::<sha1::Sha1>).takes(Takes::Texts),
@@ -124,6 +127,28 @@ fn codes<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
         }
     }
     Ok(Datum::Bytes(out.into()))
+}
+
+const CHARACTERS: Yields = Yields::By(|args| Ok(ColumnType::Text { chars_max: 2 * args.len() as u32 }));
+
+/// `CHAR(… USING utf16)` and its like. `width` is the size of a code unit, in bytes.
+fn wide_codes<'a>(args: &[Datum<'a>], cx: &Cx, width: usize) -> Evaluated<'a> {
+    let mut units = Vec::new();
+    for arg in args {
+        let Some(code) = cx.int(arg)?.map(|code| code as u32) else { continue };
+        match width == 2 && code > 0xffff {
+            true => units.extend([code >> 16, code & 0xffff]),
+            false => units.push(code),
+        }
+    }
+    let text = match width {
+        2 => char::decode_utf16(units.iter().map(|unit| *unit as u16)).map(Result::ok).collect(),
+        _ => units.into_iter().map(char::from_u32).collect::<Option<String>>(),
+    };
+    if text.is_none() {
+        cx.doubt(1300, "HY000", || "Invalid character string".to_owned())?;
+    }
+    Ok(text.map_or(Datum::Null, Datum::text))
 }
 
 fn digest<'a, D: Digest>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {

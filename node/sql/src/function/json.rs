@@ -191,7 +191,7 @@ pub(super) fn cast<'a>(datum: &Datum, checks: &Checks) -> Evaluated<'a> {
     result(&parse(&or_null!(datum.to_text()), 0, || "cast_as_json".into(), checks)?)
 }
 
-/// The SQL value by which a JSON value is compared: a number (1 for `true`), the text of a string, or else the document with
+/// The SQL value that stands for a JSON value in arithmetic: a number (1 for `true`), the text of a string, or else the document with
 /// its keys in order.
 pub(super) fn scalar<'a>(datum: &Datum, checks: &Checks) -> Evaluated<'a> {
     match parse(&or_null!(datum.to_text()), 0, || "cast_as_json".into(), checks)? {

@@ -11,9 +11,9 @@ use plait_store::{ColumnType, Datum, Decimal, Error, Number, SCALE_MAX};
 
 pub static FUNCTIONS: &[Function] = &[
     numeric("ABS", 1, 1, Yields::By(|args| Ok(types::number(args[0].kind))), abs),
-    numeric("CEIL", 1, 1, WHOLE, |a, c| whole(&a[0], c, |n| -n.neg().floor(), f64::ceil)),
-    numeric("CEILING", 1, 1, WHOLE, |a, c| whole(&a[0], c, |n| -n.neg().floor(), f64::ceil)),
-    numeric("FLOOR", 1, 1, WHOLE, |a, c| whole(&a[0], c, Decimal::floor, f64::floor)),
+    numeric("CEIL", 1, 1, WHOLE, |a, c| whole(&a[0], c, |n| n.neg().floored().neg(), f64::ceil)),
+    numeric("CEILING", 1, 1, WHOLE, |a, c| whole(&a[0], c, |n| n.neg().floored().neg(), f64::ceil)),
+    numeric("FLOOR", 1, 1, WHOLE, |a, c| whole(&a[0], c, Decimal::floored, f64::floor)),
     numeric("MOD", 2, 2, REMAINDER, |a, c| arith(Arith::Rem, &a[0], &a[1], c)),
     numeric("ROUND", 1, 2, Yields::By(rounded), round),
     numeric("TRUNCATE", 2, 2, Yields::By(rounded), truncate),
@@ -86,7 +86,7 @@ fn abs<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
 fn whole<'a>(
     arg: &Datum<'a>,
     cx: &Cx,
-    exact: impl Fn(Decimal) -> i128,
+    exact: impl Fn(Decimal) -> Decimal,
     double: impl Fn(f64) -> f64,
 ) -> Evaluated<'a> {
     Ok(match cx.number(arg)? {
@@ -94,7 +94,7 @@ fn whole<'a>(
         Some(Number::Int(n)) => Datum::Int(n),
         Some(Number::Dec(n)) => {
             let n = exact(n);
-            i64::try_from(n).map_or_else(|_| Datum::Dec(Decimal::new(n, 0)), Datum::Int)
+            n.to_i64().map_or(Datum::Dec(n), Datum::Int)
         }
         Some(Number::Double(n)) => Datum::Double(double(n)),
     })
@@ -105,7 +105,7 @@ fn round<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     let (Some(n), Some(places)) = (cx.number(&args[0])?, places) else { return Ok(Datum::Null) };
     let exact = |n: Decimal| match u8::try_from(places) {
         Ok(places) => n.round(places),
-        Err(_) if places < 0 => n.round_left(places.unsigned_abs().min(40) as u32),
+        Err(_) if places < 0 => n.round_left(places.unsigned_abs().min(70) as u32),
         Err(_) => n,
     };
     Ok(match n {
@@ -140,14 +140,11 @@ fn truncate<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     if let Some(exact) = n.to_decimal() {
         // Rounds toward zero by subtracting the remainder.
         let digits = u8::try_from(places.max(0)).unwrap_or(SCALE_MAX).min(exact.scale());
-        let step = match u32::try_from(places.min(0).unsigned_abs())
-            .ok()
-            .and_then(|zeros| 10_i128.checked_pow(zeros))
-        {
-            Some(whole) if places < 0 => Decimal::new(whole, 0),
-            None => return Ok(Datum::Int(0)),
-            Some(_) => Decimal::new(1, digits),
+        let step = match places {
+            0.. => Some(Decimal::new(1, digits)),
+            _ => Decimal::from(1_i64).shifted(places.unsigned_abs().min(100) as i32, 0),
         };
+        let Some(step) = step else { return Ok(Datum::Int(0)) };
         let cut = exact.rem(step).and_then(|rest| exact.sub(rest)).map(|cut| cut.round(digits));
         return Ok(match (cut, n) {
             (Some(cut), Number::Int(_)) => cut.to_i64().map_or(Datum::Null, Datum::Int),

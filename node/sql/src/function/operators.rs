@@ -103,7 +103,12 @@ pub fn arith(how: Arith, a: &Datum, b: &Datum, checks: &Checks) -> Result<Datum<
         return done.map(Datum::Int).ok_or_else(|| out_of_range("BIGINT", &shown()));
     }
     if let (Some(x), Some(y)) = (x.to_decimal(), y.to_decimal()) {
+        let narrow = checks.first_rules.get();
         let done = match how {
+            Arith::Add if narrow => x.narrow_add(y),
+            Arith::Sub if narrow => x.narrow_add(y.neg()),
+            Arith::Mul if narrow => x.narrow_mul(y),
+            Arith::Div if narrow => x.narrow_div(y),
             Arith::Add => x.add(y),
             Arith::Sub => x.sub(y),
             Arith::Mul => x.mul(y),

@@ -1,13 +1,13 @@
 //! Regular expressions.
 //!
-//! The matcher does not backtrack, so one search takes at most (text length × pattern size) steps. It has no
-//! back-references and no look-around, and its classes such as `\w` hold ASCII only.
+//! They have no back-references and no look-around. Not here: the search itself, and its limit (`matcher`).
+
+mod matcher;
 
 use super::{Binary, Cx, Evaluated, Function, INT, LONG, TEXT_BYTES_MAX, Yields, or_null, row};
+use matcher::{Flags, Matcher, Search};
 use plait_store::{Datum, Error};
-use regex_lite::{Captures, Regex, RegexBuilder};
-use std::ops::ControlFlow;
-use std::sync::Arc;
+use std::ops::{ControlFlow, Range};
 
 pub static FUNCTIONS: &[Function] = &[
     row("REGEXP_LIKE", 2, 3, Yields::Truth, is_match).binary(Binary::Letters),
@@ -16,123 +16,89 @@ pub static FUNCTIONS: &[Function] = &[
     row("REGEXP_REPLACE", 3, 6, LONG, replace).binary(Binary::Letters),
 ];
 
-/// The sizes in bytes that a compiled pattern is tried with. The first that is enough estimates its cost.
-const SIZES: [usize; 5] = [1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10];
-/// Approximate size of one state of a compiled pattern, in bytes.
-const STATE_BYTES: usize = 32;
-/// Maximum number of steps of one call in the worst case. More is refused with `TooLarge`.
-const STEPS_MAX: usize = 256 << 20;
-/// Maximum number of groups of a pattern. Each state of a search holds their positions.
-const GROUPS_MAX: usize = 64;
 /// Number of compiled patterns that a statement keeps.
 const KEPT: usize = 8;
 
 /// The patterns that a statement has compiled most recently.
 #[derive(Debug, Default, Clone)]
-pub(super) struct Patterns(Vec<Arc<Pattern>>);
+pub(super) struct Patterns(Vec<(String, Flags, Matcher)>);
 
-#[derive(Debug)]
-struct Pattern {
-    source: String,
-    flags: Flags,
-    regex: Regex,
-    states: usize,
-}
-
-#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-struct Flags {
-    caseless: bool,
-    lines: bool,
-    dot_all: bool,
-}
-
-/// Rewrites the parts of MySQL's syntax that the matcher spells differently. It ignores the case of ASCII letters
-/// only, so other letters become classes.
-fn translated(source: &str, caseless: bool) -> String {
+/// Rewrites the parts of MySQL's syntax that the matcher spells differently. With `ascii`, so does it with the classes
+/// such as `\w`, which then hold ASCII only.
+fn translated(source: &str, ascii: bool) -> String {
+    const POSIX: [(&str, &str); 11] = [
+        (":alpha:]", r"\p{Alphabetic}"),
+        (":alnum:]", r"\p{Alphabetic}\d"),
+        (":digit:]", r"\d"),
+        (":lower:]", r"\p{Lowercase}"),
+        (":upper:]", r"\p{Uppercase}"),
+        (":space:]", r"\s"),
+        (":blank:]", r"\t\p{Zs}"),
+        (":punct:]", r"\p{P}"),
+        (":word:]", r"\w"),
+        (":graph:]", r"[^\s\p{Cc}\p{Cn}]"),
+        (":print:]", r"[^\p{Cc}\p{Cn}]"),
+    ];
     let source = source.replace("[[:<:]]", r"\b{start}").replace("[[:>:]]", r"\b{end}");
-    let (mut out, mut rest) = (String::new(), source.chars());
-    // Inside a class: the other cases of its letters, which are added at its end.
-    let mut class: Option<String> = None;
-    let other =
-        |c: char| c.to_lowercase().chain(c.to_uppercase()).find(|other| *other != c && !other.is_ascii());
+    let (mut out, mut rest, mut in_class) = (String::new(), source.chars(), false);
     while let Some(c) = rest.next() {
-        match (c, &mut class) {
-            ('\\', _) => match rest.next() {
+        match c {
+            '\\' => match rest.next() {
                 Some('Z') => out.push_str(r"\z"),
+                Some('h') => out.push_str(r"[\t\p{Zs}]"),
                 Some(plain @ ('<' | '>')) => out.push(plain),
+                Some(class @ ('d' | 'D' | 's' | 'S' | 'w' | 'W')) if ascii => {
+                    let name = ["digit", "space", "word"]
+                        .into_iter()
+                        .find(|name| name.starts_with(class.to_ascii_lowercase()));
+                    out += &format!(
+                        "[{}[:{}:]]",
+                        if class.is_uppercase() { "^" } else { "" },
+                        name.unwrap_or_default()
+                    );
+                }
+                Some(edge @ ('b' | 'B')) if ascii && !in_class => {
+                    let side = ["{start}", "{end}"].into_iter().find(|side| rest.as_str().starts_with(side));
+                    let side: String = rest.by_ref().take(side.map_or(0, str::len)).collect();
+                    out += &format!(r"(?-u:\{edge}{side})");
+                }
                 next => out.extend(std::iter::once(c).chain(next)),
             },
-            ('[', None) => {
+            '[' if !in_class => {
                 let head = ["^]", "^", "]"].into_iter().find(|head| rest.as_str().starts_with(head));
                 out.extend(std::iter::once(c).chain(rest.by_ref().take(head.map_or(0, str::len))));
-                class = Some(String::new());
+                in_class = true;
             }
-            ('[', Some(_)) => match rest.as_str().find(":]").filter(|_| rest.as_str().starts_with(':')) {
-                Some(end) => out.extend(std::iter::once(c).chain(rest.by_ref().take(end + 2))),
+            '[' => match rest.as_str().find(":]").filter(|_| rest.as_str().starts_with(':')) {
+                Some(end) => {
+                    let name: String = rest.by_ref().take(end + 2).collect();
+                    let wide = POSIX.iter().find(|(known, _)| *known == name && !ascii);
+                    out += &wide.map_or_else(|| format!("[{name}"), |(_, class)| class.to_string());
+                }
                 None => out.push_str(r"\["),
             },
-            (']', Some(cases)) => {
-                let dash = !cases.is_empty() && out.ends_with('-') && !out.ends_with(r"\-");
-                out.insert_str(out.len() - usize::from(dash), cases);
-                out.push(c);
-                class = None;
-            }
-            (_, Some(cases)) if caseless && other(c).is_some() => {
-                // The range `à-ö` adds `À-Ö`, if both ends are equally far from their other case.
-                let distance = |c: char| other(c).map(|other| other as i32 - c as i32);
-                let last = rest.as_str().strip_prefix('-').and_then(|rest| rest.chars().next());
-                let last = last.filter(|last| distance(*last) == distance(c)).and_then(other);
-                cases.extend(other(c).into_iter().chain(last.into_iter().flat_map(|last| ['-', last])));
+            _ => {
+                in_class &= c != ']';
                 out.push(c);
             }
-            (_, None) if caseless && other(c).is_some() => {
-                out.extend(['[', c].into_iter().chain(other(c)).chain([']']))
-            }
-            _ => out.push(c),
         }
     }
     out
 }
 
-fn compile(source: &str, flags: Flags) -> Result<Pattern, Error> {
-    let too_large = |what, got: usize, max: usize| Error::TooLarge { what, got: got as u64, max: max as u64 };
-    if source.len() > SIZES[3] {
-        return Err(too_large("a regular expression, in bytes,", source.len(), SIZES[3]));
-    }
-    let mut builder = RegexBuilder::new(&translated(source, flags.caseless));
-    builder.case_insensitive(flags.caseless).multi_line(flags.lines).dot_matches_new_line(flags.dot_all);
-    let mut why = String::new();
-    for size in SIZES {
-        match builder.size_limit(size).build() {
-            Ok(regex) if regex.captures_len() > GROUPS_MAX + 1 => {
-                return Err(too_large(
-                    "the number of groups of a regular expression",
-                    regex.captures_len() - 1,
-                    GROUPS_MAX,
-                ));
-            }
-            Ok(regex) => {
-                return Ok(Pattern { source: source.to_owned(), flags, regex, states: size / STATE_BYTES });
-            }
-            Err(error) => why = error.to_string(),
-        }
-    }
-    if why.contains("not supported") {
-        return Err(Error::Unsupported { what: format!("this regular expression: {why}") });
-    }
-    Err(Error::Sql {
-        code: 3685,
-        state: "HY000",
-        message: format!("Illegal argument to a regular expression: {why}"),
-    })
-}
-
-/// The compiled pattern of a call, whose match type is argument `flags_at`. `None` if any argument is NULL.
-fn pattern(args: &[Datum], flags_at: usize, cx: &Cx) -> Result<Option<Arc<Pattern>>, Error> {
-    let Some(source) = args[1].to_text().filter(|_| !args.iter().any(Datum::is_null)) else {
-        return Ok(None);
-    };
-    let mut flags = Flags { caseless: !cx.collation.get().is_bytewise(), ..Flags::default() };
+/// Runs `work` with a search for the call's pattern, whose match type is argument `flags_at`. The result is NULL if any
+/// argument is.
+fn searching<'a>(
+    args: &[Datum],
+    flags_at: usize,
+    cx: &Cx,
+    work: impl FnOnce(&mut Search<'_>, &str) -> Evaluated<'a>,
+) -> Evaluated<'a> {
+    let (text, source) =
+        or_null!(args[0].to_text().zip(args[1].to_text()).filter(|_| !args.iter().any(Datum::is_null)));
+    let collation = cx.collation.get();
+    let ascii = cx.first_rules.get() || collation == plait_store::Collation::BINARY;
+    let mut flags = Flags { caseless: collation.ignores_case(), ascii, ..Flags::default() };
     for flag in args.get(flags_at).and_then(Datum::to_text).unwrap_or_default().chars() {
         match flag {
             'c' | 'i' => flags.caseless = flag == 'i',
@@ -143,51 +109,13 @@ fn pattern(args: &[Datum], flags_at: usize, cx: &Cx) -> Result<Option<Arc<Patter
         }
     }
     let kept = &mut cx.patterns.borrow_mut().0;
-    if let Some(known) = kept.iter().find(|known| known.flags == flags && known.source == source) {
-        return Ok(Some(Arc::clone(known)));
+    let known = kept.iter().position(|(known, its, _)| *its == flags && *known == source);
+    if known.is_none() {
+        let matcher = Matcher::new(&translated(&source, ascii), flags, cx)?;
+        kept.truncate(KEPT - 1);
+        kept.insert(0, (source.into_owned(), flags, matcher));
     }
-    let pattern = Arc::new(compile(&source, flags)?);
-    cx.steps(pattern.states);
-    kept.truncate(KEPT - 1);
-    kept.insert(0, Arc::clone(&pattern));
-    Ok(Some(pattern))
-}
-
-fn within_limit(steps: usize) -> Result<(), Error> {
-    let (got, max) = (steps as u64, STEPS_MAX as u64);
-    if got > max {
-        Err(Error::TooLarge { what: "the number of steps of one regular expression", got, max })
-    } else {
-        Ok(())
-    }
-}
-
-impl Pattern {
-    /// Charges one pass over a text.
-    fn charge(&self, text: &str, cx: &Cx) -> Result<(), Error> {
-        cx.steps(text.len() * self.states / 16);
-        within_limit(text.len() * self.states)
-    }
-
-    /// Calls `each` with the number (from 1) and the groups of the matches in a text.
-    fn matches(
-        &self,
-        text: &str,
-        cx: &Cx,
-        mut each: impl FnMut(i64, &Captures) -> ControlFlow<()>,
-    ) -> Result<(), Error> {
-        self.charge(text, cx)?;
-        let mut steps = 0;
-        for (number, groups) in (1..).zip(self.regex.captures_iter(text)) {
-            // The search for each match may look at the whole rest of the text.
-            steps += text.len() - groups.get(0).map_or(0, |found| found.start());
-            within_limit(steps)?;
-            if each(number, &groups).is_break() {
-                break;
-            }
-        }
-        Ok(())
-    }
+    work(&mut kept[known.unwrap_or(0)].2.search(cx), &text)
 }
 
 /// The byte at which a search starts. `position` counts characters from 1.
@@ -199,71 +127,89 @@ fn start(text: &str, position: Option<&Datum>, cx: &Cx) -> Result<usize, Error> 
 }
 
 /// The byte range of the match that arguments 2 (position) and 3 (occurrence) select.
-fn selected(pattern: &Pattern, text: &str, args: &[Datum], cx: &Cx) -> Result<Option<(usize, usize)>, Error> {
+fn selected(
+    search: &mut Search<'_>,
+    text: &str,
+    args: &[Datum],
+    cx: &Cx,
+) -> Result<Option<Range<usize>>, Error> {
     let (begin, wanted) = (start(text, args.get(2), cx)?, cx.int_or(args.get(3), 1)?.unwrap_or(1));
     let mut range = None;
-    pattern.matches(&text[begin..], cx, |number, groups| {
-        if number < wanted {
-            return ControlFlow::Continue(());
-        }
-        range = groups.get(0).map(|found| (begin + found.start(), begin + found.end()));
-        ControlFlow::Break(())
+    search.each(&text[begin..], |_, number, found| {
+        range = (number >= wanted).then(|| begin + found.start..begin + found.end);
+        Ok(if range.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
     })?;
     Ok(range)
 }
 
 fn is_match<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
-    let (pattern, text) = (or_null!(pattern(args, 2, cx)?), or_null!(args[0].to_text()));
-    pattern.charge(&text, cx)?;
-    Ok(Datum::truth(pattern.regex.is_match(&text)))
+    searching(args, 2, cx, |search, text| search.is_match(text).map(Datum::truth))
 }
 
 fn position<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
-    let (pattern, text) = (or_null!(pattern(args, 5, cx)?), or_null!(args[0].to_text()));
-    let Some((from, to)) = selected(&pattern, &text, args, cx)? else { return Ok(Datum::Int(0)) };
-    let at = match cx.int_or(args.get(4), 0)? {
-        Some(0) => from,
-        Some(1) => to,
-        _ => return Err(cx.wrong_arguments()),
-    };
-    Ok(Datum::Int(text[..at].chars().count() as i64 + 1))
+    searching(args, 5, cx, |search, text| {
+        let Some(found) = selected(search, text, args, cx)? else { return Ok(Datum::Int(0)) };
+        let at = match cx.int_or(args.get(4), 0)? {
+            Some(0) => found.start,
+            Some(1) => found.end,
+            _ => return Err(cx.wrong_arguments()),
+        };
+        Ok(Datum::Int(text[..at].chars().count() as i64 + 1))
+    })
 }
 
 fn part<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
-    let (pattern, text) = (or_null!(pattern(args, 4, cx)?), or_null!(args[0].to_text()));
-    let (from, to) = or_null!(selected(&pattern, &text, args, cx)?);
-    Ok(Datum::text(text[from..to].to_owned()))
+    searching(args, 4, cx, |search, text| {
+        Ok(Datum::text(text[or_null!(selected(search, text, args, cx)?)].to_owned()))
+    })
 }
 
-/// Appends a replacement. It names a group as `$1` (MySQL) or as `\1` (MariaDB).
-fn expand(replacement: &str, groups: &Captures, out: &mut String) {
-    let mut rest = replacement.chars();
-    while let Some(c) = rest.next().filter(|_| out.len() <= TEXT_BYTES_MAX) {
+/// Splits a replacement into texts, each with the group that follows it. It names a group as `$1` (MySQL) or as `\1`
+/// (MariaDB).
+fn pieces(replacement: &str) -> Vec<(String, Option<usize>)> {
+    let (mut all, mut text, mut rest) = (Vec::new(), String::new(), replacement.chars());
+    while let Some(c) = rest.next() {
         match (c, rest.clone().next().and_then(|next| next.to_digit(10))) {
             ('$' | '\\', Some(group)) => {
-                out.push_str(groups.get(group as usize).map_or("", |found| found.as_str()));
+                all.push((std::mem::take(&mut text), Some(group as usize)));
                 rest.next();
             }
-            ('\\', None) => out.extend(rest.next()),
-            _ => out.push(c),
+            ('\\', None) => text.extend(rest.next()),
+            _ => text.push(c),
         }
     }
+    all.push((text, None));
+    all
 }
 
 fn replace<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
-    let (pattern, text) = (or_null!(pattern(args, 5, cx)?), or_null!(args[0].to_text()));
-    let (replacement, wanted) = (or_null!(args[2].to_text()), or_null!(cx.int_or(args.get(4), 0)?));
-    let (head, tail) = text.split_at(start(&text, args.get(3), cx)?);
-    let (mut out, mut copied, mut read) = (head.to_owned(), 0, 0);
-    pattern.matches(tail, cx, |number, groups| {
-        if let Some(found) = groups.get(0).filter(|_| wanted <= 0 || number == wanted) {
-            out.push_str(&tail[copied..found.start()]);
-            expand(&replacement, groups, &mut out);
-            (copied, read) = (found.end(), read + replacement.len());
-        }
-        let ended = number == wanted || out.len() > TEXT_BYTES_MAX || read > STEPS_MAX;
-        if ended { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    })?;
-    within_limit(read)?;
-    Ok(Datum::text(out + &tail[copied..]))
+    searching(args, 5, cx, |search, text| {
+        let (pieces, wanted) = (pieces(&or_null!(args[2].to_text())), or_null!(cx.int_or(args.get(4), 0)?));
+        let (head, tail) = text.split_at(start(text, args.get(3), cx)?);
+        // A character that stands for one byte takes up to three here. The caller checks the true size.
+        let (mut out, mut copied, max) = (head.to_owned(), 0, 3 * TEXT_BYTES_MAX);
+        search.each(tail, |search, number, found| {
+            if wanted <= 0 || number == wanted {
+                out.push_str(&tail[copied..found.start]);
+                copied = found.end;
+                search.charge(4 * pieces.len())?;
+                if pieces.iter().any(|(_, group)| group.is_some_and(|group| group > 0)) {
+                    search.find_groups(tail, found.clone())?;
+                }
+                for (text, group) in &pieces {
+                    let group = group
+                        .and_then(|group| if group == 0 { Some(found.clone()) } else { search.group(group) });
+                    if out.len() <= max {
+                        out.extend([text.as_str(), group.map_or("", |range| &tail[range])]);
+                    }
+                }
+            }
+            Ok(if number == wanted || out.len() > max {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            })
+        })?;
+        if out.len() > max { cx.too_long() } else { Ok(Datum::text(out + &tail[copied..])) }
+    })
 }

@@ -133,7 +133,8 @@ fn joined<'a, 'd>(
             out.extend_from_slice(between);
         }
         out.extend_from_slice(&part.to_bytes().unwrap_or_default());
-        if out.len() > TEXT_BYTES_MAX {
+        // A character that stands for one byte takes up to three here. The caller checks the true size.
+        if out.len() > TEXT_BYTES_MAX * if cx.collation.get().charset().bytes_max() == 1 { 3 } else { 1 } {
             return cx.too_long();
         }
     }
@@ -268,9 +269,7 @@ fn replaced_part<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     let Some(begin) = usize::try_from(from).ok().filter(|from| (1..=chars).contains(from)) else {
         return Ok(Datum::text(text.into_owned()));
     };
-    if text.len() + new.len() > TEXT_BYTES_MAX {
-        return cx.too_long();
-    }
+
     let count = usize::try_from(count).unwrap_or(chars);
     let (before, after) =
         (text.chars().take(begin - 1), text.chars().skip((begin - 1).saturating_add(count)));
@@ -287,7 +286,7 @@ fn pad<'a>(args: &[Datum<'a>], cx: &Cx, in_front: bool) -> Evaluated<'a> {
     if want <= have {
         return Ok(part(&text, 0, want));
     }
-    if want.saturating_mul(4) > TEXT_BYTES_MAX {
+    if want.saturating_mul(cx.collation.get().charset().bytes_max() as usize) > TEXT_BYTES_MAX {
         return cx.too_long();
     }
     if fill.is_empty() {
@@ -301,7 +300,7 @@ fn repeat<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     let Some(count) = cx.int(&args[1])? else { return Ok(Datum::Null) };
     let count = usize::try_from(count).unwrap_or(0);
     let Some(text) = args[0].to_text() else { return Ok(Datum::Null) };
-    if text.len().saturating_mul(count) > TEXT_BYTES_MAX {
+    if cx.size(&text).saturating_mul(count) > TEXT_BYTES_MAX {
         return cx.too_long();
     }
     Ok(Datum::text(text.repeat(count)))
@@ -314,7 +313,7 @@ fn replace<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     }
     let Some(to) = args[2].to_text() else { return Ok(Datum::Null) };
     let finds = text.matches(&*from).count();
-    if text.len() + finds.saturating_mul(to.len()) > TEXT_BYTES_MAX {
+    if cx.size(&text) - finds * cx.size(&from) + finds.saturating_mul(cx.size(&to)) > TEXT_BYTES_MAX {
         return cx.too_long();
     }
     Ok(Datum::text(text.replace(&*from, &to)))

@@ -1,12 +1,10 @@
 //! The rules for result types: of constants, arithmetic, casts, and expressions with several branches.
 
 use super::{Arith, Target, Yielded};
-use plait_store::{ColumnType, Datum, Form, SCALE_MAX, is_moment};
+use plait_store::{ColumnType, DIGITS_MAX, Datum, Form, SCALE_MAX, is_moment};
 
 pub const BIGINT: ColumnType = ColumnType::Int { bits: 64 };
 pub const UBIGINT: ColumnType = ColumnType::UInt { bits: 64 };
-/// Maximum decimal precision (number of digits) that is reported to clients.
-const DIGITS_MAX: u8 = 65;
 
 /// Number of digits before and after the point, if the type limits them.
 pub fn digits(kind: ColumnType) -> Option<(u8, u8)> {
@@ -79,7 +77,7 @@ pub fn of_cast(target: Target, inner: ColumnType) -> Yielded {
         Target::Digits(kind) if kind.fraction() > 0 => decimal(14, kind.fraction()),
         Target::Digits(_) => BIGINT,
         Target::Year => return Yielded { kind: ColumnType::UInt { bits: 16 }, form: Form::Year },
-        Target::Json => return Yielded::JSON,
+        Target::Json | Target::JsonValue(_) => return Yielded::JSON,
         Target::JsonScalar => Yielded::JSON.kind,
     })
 }
@@ -89,7 +87,7 @@ pub fn of_datum(datum: &Datum) -> ColumnType {
         Datum::Null => ColumnType::Text { chars_max: 0 },
         Datum::Int(_) => BIGINT,
         // An integer of 2^63 or more is stored as a decimal, but its type is unsigned BIGINT.
-        Datum::Dec(n) if n.scale() == 0 && u64::try_from(n.units()).is_ok_and(|n| n > i64::MAX as u64) => {
+        Datum::Dec(n) if n.scale() == 0 && (1 << 63..1 << 64).contains(&n.whole()) => {
             ColumnType::UInt { bits: 64 }
         }
         Datum::Dec(n) => {

@@ -39,6 +39,10 @@ pub struct Findings {
     pub named: BTreeMap<(Location, usize), String>,
 }
 
+/// The start of a table's expression that follows version 2 of the rules. Any other keeps the meaning that it had under
+/// version 1. The mark is never shown.
+pub const SECOND_RULES: &str = "/*2*/ ";
+
 /// Completes a stored expression.
 pub fn expression(text: &str, findings: &Findings) -> String {
     completed(text, findings, |p| drop(p.parse_expr()))
@@ -51,6 +55,7 @@ pub fn query(text: &str, findings: &Findings) -> String {
 
 /// A stored expression as it is shown. Older releases have stored `||`.
 pub fn shown(text: &str) -> String {
+    let text = text.strip_prefix(SECOND_RULES).unwrap_or(text);
     if text.contains("||") { expression(text, &Findings::default()) } else { text.to_owned() }
 }
 

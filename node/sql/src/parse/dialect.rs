@@ -4,9 +4,9 @@
 //! `||` is equal to `*`. So `3*2^2` would be 4 instead of 0, and `1=1 XOR 2=3` would be false.
 //! Source: MariaDB's `sql_yacc.yy`, "Operator precedence".
 
-use crate::parse::forms;
 use crate::parse::rows::is;
 use crate::parse::text::NESTING_MAX;
+use crate::parse::{chains, forms};
 use sqlparser::ast::Expr;
 use sqlparser::dialect::{BindPlaceholderStyle, Dialect, MySqlDialect, Precedence};
 use sqlparser::keywords::Keyword;
@@ -139,7 +139,9 @@ impl Dialect for MySql {
         expr: &Expr,
         precedence: u8,
     ) -> Option<Result<Expr, ParserError>> {
-        forms::infix(parser, expr, precedence).or_else(|| self.0.parse_infix(parser, expr, precedence))
+        chains::infix(parser, expr, precedence)
+            .or_else(|| forms::infix(parser, expr, precedence))
+            .or_else(|| self.0.parse_infix(parser, expr, precedence))
     }
 
     fn parse_prefix(&self, parser: &mut Parser) -> Option<Result<Expr, ParserError>> {

@@ -49,7 +49,8 @@ impl Expression {
         }
         let printed = parser_of(tokens).parse_expr().expect("these tokens were parsed before").to_string();
         let Ok(tokens) = Tokenizer::new(&GenericDialect {}, &printed).tokenize() else { return printed };
-        let mut out = String::with_capacity(printed.len());
+        let (mut out, tokens) =
+            (String::with_capacity(printed.len()), crate::parse::chains::unlisted(tokens));
         for (at, token) in tokens.iter().enumerate() {
             match token {
                 Token::SingleQuotedString(digits) => {
@@ -66,6 +67,13 @@ impl Expression {
             }
         }
         out
+    }
+
+    /// Number of operators, or somewhat more.
+    pub fn operators(&self) -> usize {
+        let is_value =
+            |token: &Token| matches!(token, Token::Number(..) | Token::SingleQuotedString(_) | Token::Comma);
+        self.1.iter().filter(|token| !is_value(&token.token)).count()
     }
 
     /// The tokens, with those that name a column in quotes. A keyword may have a column's name too, as in `INTERVAL day DAY`.

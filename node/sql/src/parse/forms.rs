@@ -25,6 +25,11 @@ pub fn prefix(p: &mut Parser<'_>) -> Option<Parsed> {
     let first = &p.peek_token_ref().token;
     let called = p.peek_nth_token_ref(1).token == Token::LParen;
     let read: fn(&mut Parser<'_>) -> Parsed = match first {
+        Token::LParen if called && opens_union(p, p.index()) => union,
+        // The library has read the parenthesis behind ANY already.
+        Token::LParen if is_quantified(p) && opens_union(p, p.index() - 1) => {
+            return Some(p.parse_query().map(Expr::Subquery));
+        }
         Token::ExclamationMark => |p| not(p.parse_subexpr(TIGHTEST)?),
         Token::DoubleExclamationMark => |p| not(not(p.parse_subexpr(TIGHTEST)?)?),
         Token::Word(word) if word.quote_style.is_none() && p.peek_nth_token_ref(1).token != Token::Period => {
@@ -81,12 +86,41 @@ pub fn infix(p: &mut Parser<'_>, left: &Expr, precedence: u8) -> Option<Parsed> 
     Some(right.map(|right| Expr::BinaryOp { left: Box::new(left.clone()), op, right }))
 }
 
+fn is_quantified(p: &Parser<'_>) -> bool {
+    p.index() >= 2
+        && p.token_at(p.index() - 1).token == Token::LParen
+        && ["ANY", "SOME", "ALL"].iter().any(|word| is(&p.token_at(p.index() - 2).token, word))
+}
+
+/// Returns whether the parenthesis at `from` encloses a query that begins with another, as in `((SELECT 1) UNION (SELECT 2))`.
+fn opens_union(p: &Parser<'_>, from: usize) -> bool {
+    let token = |at: usize| &p.token_at(from + at).token;
+    let first = (0..).map(token).find(|token| **token != Token::LParen);
+    if !first.is_some_and(|first| is(first, "SELECT") || is(first, "WITH")) {
+        return false;
+    }
+    let mut depth = 0_usize;
+    let end = (1..).find(|at| {
+        depth = depth + usize::from(*token(*at) == Token::LParen) - usize::from(*token(*at) == Token::RParen);
+        depth == 0 || *token(*at) == Token::EOF
+    });
+    end.is_some_and(|end| {
+        ["UNION", "EXCEPT", "INTERSECT", "ORDER", "LIMIT"].iter().any(|word| is(token(end + 1), word))
+    })
+}
+
+fn union(p: &mut Parser<'_>) -> Parsed {
+    let query = p.parse_query()?;
+    p.expect_token(&Token::RParen)?;
+    Ok(Expr::Subquery(query))
+}
+
 fn not(inner: Expr) -> Parsed {
     let nested = |inner| Expr::Nested(Box::new(inner));
     Ok(nested(Expr::UnaryOp { op: UnaryOperator::Not, expr: Box::new(nested(inner)) }))
 }
 
-fn call(name: &str, args: Vec<Expr>) -> Expr {
+pub fn call(name: &str, args: Vec<Expr>) -> Expr {
     let args = args.into_iter().map(|arg| FunctionArg::Unnamed(FunctionArgExpr::Expr(arg))).collect();
     let list = ast::FunctionArgumentList { duplicate_treatment: None, args, clauses: Vec::new() };
     Expr::Function(ast::Function {
@@ -225,10 +259,15 @@ fn cast(p: &mut Parser<'_>) -> Parsed {
 /// `CHAR(65, 66 [USING charset])`.
 fn char_of(p: &mut Parser<'_>) -> Parsed {
     p.expect_token(&Token::LParen)?;
-    let mut made = call("CHAR", p.parse_comma_separated(Parser::parse_expr)?);
-    if eat(p, "USING") {
-        made = convert(made, None, charset(p)?);
-    }
+    let codes = p.parse_comma_separated(Parser::parse_expr)?;
+    let made = match eat(p, "USING") {
+        false => call("CHAR", codes),
+        // No column or connection can have these character sets, so the characters are taken into the connection's.
+        true => match ["UCS2", "UTF16", "UTF32"].into_iter().find(|name| eat(p, name)) {
+            Some(name) => call(&format!("CHAR_{name}"), codes),
+            None => convert(call("CHAR", codes), None, charset(p)?),
+        },
+    };
     p.expect_token(&Token::RParen)?;
     Ok(made)
 }

@@ -45,9 +45,14 @@ pub fn parse(mut tokens: Vec<TokenWithSpan>, source: &Source, locals: Locals<'_>
         return Err(Error::Syntax { why: "the statement is empty".into() });
     }
     share_locks(&mut tokens);
+    locked_tables(&mut tokens);
     quoted_variables(&mut tokens);
     let into = cut_into(&mut tokens, locals)?;
-    let assigns = tokens.iter().any(|token| token.token == Token::Assignment) || is(&tokens[0].token, "SET");
+    let sets_id =
+        |three: &[TokenWithSpan]| is(&three[0].token, "LAST_INSERT_ID") && three[2].token != Token::RParen;
+    let assigns = tokens.iter().any(|token| token.token == Token::Assignment)
+        || tokens.windows(3).any(sets_id)
+        || is(&tokens[0].token, "SET");
     let asks = |token: &Token| matches!(token, Token::Word(word) if cluster::is_function(&word.value));
     let (asks, texts) = (tokens.iter().any(|token| asks(&token.token)), texts(&tokens, source));
     refuse_by_name(&tokens)?;
@@ -87,6 +92,28 @@ fn share_locks(tokens: &mut Vec<TokenWithSpan>) {
             tokens.remove(at + 3);
             tokens.remove(at + 1);
         }
+    }
+}
+
+/// Replaces `FOR UPDATE OF a, b NOWAIT` by one clause for each table, which the parser knows.
+fn locked_tables(tokens: &mut Vec<TokenWithSpan>) {
+    for from in (0..tokens.len().saturating_sub(3)).rev() {
+        if !(is(&tokens[from].token, "FOR") && is(&tokens[from + 2].token, "OF")) {
+            continue;
+        }
+        let mut end = from + 4;
+        while tokens.get(end).is_some_and(|it| matches!(it.token, Token::Comma | Token::Period))
+            && end + 1 < tokens.len()
+        {
+            end += 2;
+        }
+        let waits = |it: &&TokenWithSpan| ["NOWAIT", "SKIP", "LOCKED"].iter().any(|word| is(&it.token, word));
+        let between: Vec<_> =
+            tokens[end..].iter().take(2).take_while(waits).chain(&tokens[from..from + 3]).cloned().collect();
+        let names: Vec<_> = tokens[from + 3..end].split(|it| it.token == Token::Comma).collect();
+        let clauses: Vec<_> =
+            names.iter().flat_map(|name| between.iter().chain(*name)).skip(between.len()).cloned().collect();
+        tokens.splice(from + 3..end, clauses);
     }
 }
 

@@ -12,7 +12,7 @@ pub struct Syntax {
     /// The items of each SELECT as they were written, by the position of the word SELECT. They name the columns that
     /// have no alias.
     pub texts: Vec<(Location, Vec<String>)>,
-    /// True if the statement contains `:=`, so a user variable can change while it runs.
+    /// True if the statement contains `:=` or `LAST_INSERT_ID(n)`, so a value of the session can change while it runs.
     pub assigns: bool,
     /// True if it may call a function of the cluster, such as `GET_LOCK`.
     pub asks: bool,

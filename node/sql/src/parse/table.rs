@@ -56,7 +56,9 @@ pub struct Key {
 
 #[derive(Debug, Clone)]
 pub struct KeyPart {
+    /// Empty for an expression.
     pub column: String,
+    pub expression: Option<Expression>,
     /// Number of leading characters in the key; 0 means the whole value.
     pub prefix: u32,
     pub desc: bool,
@@ -281,7 +283,13 @@ pub fn key_tail(p: &mut Parser<'_>, key: &mut Key) -> Result<(), Error> {
 
 fn key_part(p: &mut Parser<'_>) -> Result<KeyPart, Error> {
     if p.sign_at(0, '(') {
-        return unsupported("an expression as a key part");
+        let expression = Some(enclosed(p)?);
+        return Ok(KeyPart {
+            column: String::new(),
+            expression,
+            prefix: 0,
+            desc: p.eat_one(&["ASC", "DESC"]) == Some("DESC"),
+        });
     }
     let (column, mut prefix) = (p.name()?, 0);
     if p.eat_sign('(') {
@@ -291,7 +299,7 @@ fn key_part(p: &mut Parser<'_>) -> Result<KeyPart, Error> {
         }
         p.want_sign(')')?;
     }
-    Ok(KeyPart { column, prefix, desc: p.eat_one(&["ASC", "DESC"]) == Some("DESC") })
+    Ok(KeyPart { column, expression: None, prefix, desc: p.eat_one(&["ASC", "DESC"]) == Some("DESC") })
 }
 
 /// Reads what follows the word CHECK.

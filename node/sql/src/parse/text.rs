@@ -1,8 +1,7 @@
 //! Splits the tokens of a request into statements, and checks their depth.
 //!
-//! The parser and its trees are recursive, and a stack overflow cannot be caught. The parser limits nesting,
-//! but not the length of operator chains, which it builds in a loop. So this module measures those chains
-//! before parsing.
+//! The parser and its trees are recursive, and a stack overflow cannot be caught. The parser limits nesting, and `chains`
+//! keeps chains of operators shallow. This module measures the chains that are left before parsing.
 
 use crate::parse::blocks::statement_length;
 use crate::parse::dialect::MySql;
@@ -14,10 +13,10 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer, Word};
 
-/// Maximum depth of a statement's syntax tree, which is dropped and compared recursively. Each operator in a
-/// chain such as `a OR b OR c` adds one level. Default 1,000; a deeper tree is refused with `TooLarge`.
+/// Maximum number of set operators in a statement, which each add a level to its tree. A long run of one UNION counts
+/// as far fewer.
 pub const TREE_DEPTH_MAX: usize = 1_000;
-/// Maximum depth of an expression during evaluation. A chain such as `a OR b OR c` is one level. Default 200.
+/// Maximum depth of an expression during evaluation. The length of a chain such as `a + b + c` does not count.
 pub const EXPR_DEPTH_MAX: usize = 200;
 /// Maximum nesting of an expression. Default 60; more is refused with `TooLarge`.
 pub const NESTING_MAX: usize = 60;
@@ -139,6 +138,7 @@ impl Tokens {
 
     /// Checks the statement's depth, and moves its tokens into a parser.
     pub fn parser(&mut self) -> Result<Parser<'static>, Error> {
+        self.tokens = crate::parse::chains::grouped(std::mem::take(&mut self.tokens));
         self.check_depth()?;
         Ok(parser_of(std::mem::take(&mut self.tokens)))
     }
@@ -227,64 +227,31 @@ impl Tokens {
     /// Refuses a statement whose tree would be too deep. Each operator in a chain adds one level, and parentheses
     /// add to the depth of the chain that contains them.
     fn check_depth(&self) -> Result<(), Error> {
-        #[derive(Default)]
-        struct Level {
-            /// Number of operators in the current chain.
-            chain: usize,
-            /// Greatest depth of any parenthesized expression in the current operator chain.
-            inner: usize,
-            /// Greatest depth of any earlier operator chain at this nesting level.
-            before: usize,
-        }
-        impl Level {
-            fn end_chain(&mut self) {
-                self.before = self.before.max(self.chain + self.inner);
-                (self.chain, self.inner) = (0, 0);
-            }
-        }
-        let mut levels = vec![Level::default()];
+        use Keyword::{EXCEPT, INTERSECT, MINUS, PIVOT, UNION, UNPIVOT};
+        // For each open parenthesis: the number of its operators, and the greatest depth of a parenthesis in it.
+        let (mut level, mut around) = ((0, 0), Vec::new());
         for token in &self.tokens {
-            let level = levels.last_mut().expect("the outermost level stays");
             match &token.token {
-                Token::LParen => levels.push(Level::default()),
+                Token::LParen => around.push(std::mem::take(&mut level)),
                 Token::RParen => {
-                    if let (Some(mut inner), Some(outer)) = (levels.pop(), levels.last_mut()) {
-                        inner.end_chain();
-                        outer.inner = outer.inner.max(inner.before + 1);
-                    } else {
-                        levels.push(Level::default());
-                    }
+                    let (chain, inner) = around.pop().unwrap_or_default();
+                    level = (chain, usize::max(inner, level.0 + level.1));
                 }
-                Token::Comma => level.end_chain(),
-                Token::Word(word) => match word.keyword {
-                    Keyword::FROM | Keyword::WHERE | Keyword::SET | Keyword::VALUES => level.end_chain(),
-                    Keyword::AND
-                    | Keyword::OR
-                    | Keyword::XOR
-                    | Keyword::NOT
-                    | Keyword::DIV
-                    | Keyword::MOD
-                    | Keyword::LIKE
-                    | Keyword::IN
-                    | Keyword::IS
-                    | Keyword::BETWEEN
-                    | Keyword::CASE
-                    | Keyword::WHEN
-                    | Keyword::COLLATE
-                    | Keyword::REGEXP
-                    | Keyword::UNION
-                    | Keyword::JOIN => level.chain += 1,
-                    _ => {}
-                },
-                Token::Number(..) | Token::SingleQuotedString(_) | Token::DoubleQuotedString(_) => {}
-                // Any other token may be an operator.
-                _ => level.chain += 1,
+                Token::Word(word) => {
+                    level.0 += usize::from(matches!(
+                        word.keyword,
+                        UNION | EXCEPT | INTERSECT | MINUS | PIVOT | UNPIVOT
+                    ));
+                }
+                other => level.0 += usize::from(*other == Token::LBracket),
             }
-            let level = levels.last().expect("the outermost level stays");
-            let depth = level.chain + level.inner;
-            if depth > TREE_DEPTH_MAX {
-                let (got, max) = (depth as u64, TREE_DEPTH_MAX as u64);
-                return Err(Error::TooLarge { what: "the number of operators in one expression", got, max });
+            let (got, max) = ((level.0 + level.1) as u64, TREE_DEPTH_MAX as u64);
+            if got > max {
+                return Err(Error::TooLarge {
+                    what: "the number of mixed set operators in one query",
+                    got,
+                    max,
+                });
             }
         }
         Ok(())

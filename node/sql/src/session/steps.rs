@@ -145,9 +145,9 @@ impl Steps {
             Step::Get { table, key, lock } => {
                 let info = env.txn.table(env.store, table)?;
                 let key = whole_key(&info, key)?;
-                let mut found = RowList::new(info.heads.len());
+                let mut found = RowList::new(info.def.visible().len());
                 if let Some(row) = env.txn.look(env.store, &info, &key, *lock)? {
-                    found.push_cells([&*row]);
+                    found.push_cells([row::visible(&row, &info)]);
                 }
                 Ok(Some(rows(&info, found)))
             }
@@ -159,14 +159,15 @@ impl Steps {
                         prefix(&info, from)?;
                         prefix(&info, to)?;
                         let to = (!to.is_empty()).then(|| info.key_from(to));
-                        let found = RowList::new(info.heads.len());
+                        let found = RowList::new(info.def.visible().len());
                         let from = info.key_from(from);
                         (Scan::new(info, from, to, *lock), found, 0)
                     }
                 };
+                let info = scan.info().clone();
                 let limit = if *limit == 0 { u64::MAX } else { *limit };
                 let walk = env.txn.walk(env.store, &mut scan, env.budget, &mut |_, row| {
-                    found.push_cells([row]);
+                    found.push_cells([row::visible(row, &info)]);
                     bytes += row.len() as u64;
                     if found.len() as u64 == limit || bytes > RESULT_BYTES_MAX {
                         ControlFlow::Break(())
@@ -189,6 +190,9 @@ impl Steps {
             }
             step @ (Step::Insert { table, row } | Step::Put { table, row }) => {
                 let info = env.txn.table(env.store, table)?;
+                // The writer computes the hidden columns.
+                let hidden = std::iter::repeat_n(Value::Null, info.heads.len() - info.def.visible().len());
+                let row: &Vec<Value> = &row.iter().cloned().chain(hidden).collect();
                 if row.len() != info.heads.len() {
                     row::check(&info.def, row)?;
                 }
@@ -250,7 +254,7 @@ impl Steps {
 }
 
 fn rows(info: &TableInfo, rows: RowList) -> StepResult {
-    StepResult::Rows(Rows { columns: info.heads.clone(), rows })
+    StepResult::Rows(Rows { columns: info.heads[..info.def.visible().len()].to_vec(), rows })
 }
 
 fn done(affected: u64, insert_id: i64) -> StepResult {

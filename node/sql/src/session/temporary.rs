@@ -39,7 +39,7 @@ impl std::fmt::Debug for Private {
 
 impl Private {
     fn new(ids: IdBlocks) -> Box<Private> {
-        let store = Store::new(Settings::default(), 0, crate::compile_check);
+        let store = Store::new(Settings::default(), 0, crate::compile_check).unshared();
         let txn = Txn::new(Isolation::ReadCommitted);
         Box::new(Private { store, txn, ids, committed: None, unfinished: false })
     }

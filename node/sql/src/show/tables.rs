@@ -101,8 +101,7 @@ pub fn create(it: &mut Catalogue<'_>, table: &TableRef, view: bool) -> Result<An
 
 /// All keys of a table, with the primary key first.
 pub fn keys(def: &TableDef) -> Vec<IndexDef> {
-    let parts =
-        def.primary.iter().map(|column| IndexPart { column: *column, ..IndexPart::default() }).collect();
+    let parts = def.primary_key();
     let primary = IndexDef { name: PRIMARY.into(), parts, unique: true, ..IndexDef::default() };
     std::iter::once(primary).filter(|key| !key.parts.is_empty()).chain(def.indexes.iter().cloned()).collect()
 }
@@ -124,7 +123,9 @@ pub fn key_cells(it: &Catalogue<'_>, Listed { info, .. }: &Listed) -> Vec<Vec<Va
                     "BTREE"
                 },
             );
-            let mut row = row![i64::from(!key.unique), &key.name, at + 1, &column.name, order, count];
+            let expression = crate::ddl::hidden::expression(column).map(crate::parse::complete::shown);
+            let name = expression.is_none().then_some(&column.name);
+            let mut row = row![i64::from(!key.unique), &key.name, at + 1, name, order, count];
             row.extend(row![
                 (part.prefix > 0).then_some(part.prefix),
                 NULL,
@@ -133,7 +134,7 @@ pub fn key_cells(it: &Catalogue<'_>, Listed { info, .. }: &Listed) -> Vec<Vec<Va
                 "",
                 &key.comment,
                 true,
-                NULL
+                expression
             ]);
             rows.push(row);
         }
@@ -197,5 +198,5 @@ pub fn columns(it: &mut Catalogue<'_>, table: &TableRef, full: bool) -> Result<A
         true => &["Field", "Type", "Collation", "Null", "Key", "Default", "Extra", "Privileges", "Comment"],
         false => &["Field", "Type", "Null", "Key", "Default", "Extra"],
     };
-    Ok(Answer::of(columns, def.columns.iter().enumerate().map(one)))
+    Ok(Answer::of(columns, def.visible().iter().enumerate().map(one)))
 }

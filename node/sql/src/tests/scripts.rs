@@ -8,7 +8,9 @@
 //! The scripts must give the same output for any size of the slices in which statements run.
 
 mod costs;
+mod flat;
 mod kept;
+mod older;
 mod planner;
 mod starts;
 
@@ -39,6 +41,17 @@ struct Node {
 
 impl Node {
     fn new(slice: u32) -> Node {
+        let mut node = Node::of_first_rules(slice);
+        node.agree();
+        node
+    }
+
+    fn agree(&mut self) {
+        self.apply(&plait_store::Op::Edit(plait_store::Versions::BUILD.first_agreement()).encode());
+    }
+
+    /// A node in a cluster with one of an older release.
+    fn of_first_rules(slice: u32) -> Node {
         Node {
             store: Store::new(Settings::default(), 1, crate::compile_check),
             local: Local::new(Slot::ALL[0]),
@@ -158,7 +171,8 @@ impl Node {
                 Progress::Yield => self.slices += 1,
                 Progress::Wait(_) => unreachable!("all sessions here are one client's"),
                 Progress::Order(op) => {
-                    let verdict = self.apply(&op);
+                    let rules = self.store.agreed_versions(applied).rules;
+                    let verdict = self.apply(&plait_store::Op::with_rules(op, rules));
                     session.resume(Ok(verdict));
                 }
                 Progress::Reply { reply, depends_on, .. } => return (reply, depends_on),
@@ -298,9 +312,11 @@ scripts!(
     collations,
     columns,
     comments,
+    comparisons,
     conversions,
     corners,
     databases,
+    decimals,
     deletes,
     definitions,
     explains,
@@ -316,7 +332,9 @@ scripts!(
     isolation,
     joins,
     json,
+    keyed,
     keys,
+    languages,
     lenient,
     library,
     members,
@@ -573,10 +591,11 @@ fn depth_is_bounded() {
         let nested = format!("SELECT {}a{} FROM t WHERE a = 1 LIMIT 1", open.repeat(25), close.repeat(25));
         assert_eq!(one(&mut node, &nested), Value::Int(1), "{open}");
     }
-    for length in [EXPR_DEPTH_MAX + 2, TREE_DEPTH_MAX, TREE_DEPTH_MAX + 2, 100 * TREE_DEPTH_MAX] {
-        let sum = vec!["a"; length].join("+");
-        let refused = node.sql("s", &format!("SELECT {sum} FROM t"));
-        assert!(matches!(refused, Err(Error::TooLarge { .. })), "{length}: {refused:?}");
+    for deep in
+        [format!("a{}", " IS NULL + 1".repeat(EXPR_DEPTH_MAX)), format!("a{}", " = 1".repeat(TREE_DEPTH_MAX))]
+    {
+        let refused = node.sql("s", &format!("SELECT {deep} FROM t"));
+        assert!(matches!(refused, Err(Error::TooLarge { .. })), "{refused:?}");
     }
 }
 

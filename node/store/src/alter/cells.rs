@@ -31,9 +31,10 @@ fn no_zero_date(column: &Column, zero: &Value) -> Error {
     Error::Cells { code: 1292, why }
 }
 
-/// The values of a stored row under the new definition.
+/// The values of a stored row under the new definition. `version` is that of the agreed rules.
 pub fn converted(
     rules: AlterRules,
+    version: u16,
     alter: &Alter,
     old: &TableDef,
     new: &TableDef,
@@ -49,7 +50,7 @@ pub fn converted(
         (Source::Value(value), _) if addable(column, value, mode) => Ok(value.clone()),
         (Source::Value(value), _) => Err(no_zero_date(column, value)),
         (Source::Column(at), Some(mode)) => {
-            cast(&old.columns[*at], column, &values[*at], mode).map_err(misfit)
+            cast(&old.columns[*at], column, &values[*at], mode, version).map_err(misfit)
         }
         (Source::Column(at), None)
             if old.columns[*at].kind == column.kind
@@ -71,7 +72,7 @@ pub struct Formulas {
     compiled: BTreeMap<usize, Arc<dyn Condition>>,
     /// Version 1 of the rules compiles an expression as a condition, which makes a number of a date or an ENUM. Later
     /// versions compute what an INSERT would.
-    rules: u16,
+    pub rules: u16,
 }
 
 impl Formulas {
@@ -122,7 +123,7 @@ impl Formulas {
     }
 }
 
-fn cast(old: &Column, new: &Column, value: &Value, mode: Mode) -> Result<Value, Error> {
+fn cast(old: &Column, new: &Column, value: &Value, mode: Mode, version: u16) -> Result<Value, Error> {
     use ColumnType::{Bytes, Text};
     if *value == Value::Null && !new.nullable && !mode.strict {
         return Ok(convert::implicit_default(new));
@@ -146,6 +147,12 @@ fn cast(old: &Column, new: &Column, value: &Value, mode: Mode) -> Result<Value, 
             } else {
                 Datum::Dec(at.digits())
             }
+        }
+        // Version 1 of the rules reads a number of more than 38 digits as a double.
+        (Value::Text(text), _)
+            if numeric && version == 1 && Datum::of(value).exact().is_some_and(|n| n.units().is_none()) =>
+        {
+            Datum::Double(crate::value::datum::leading_number(text).0)
         }
         (Value::Text(text), _) if matches!(new.kind, Bytes { .. }) => {
             Datum::Bytes(old.collation.charset().encode(text))
@@ -171,7 +178,7 @@ mod tests {
                 let altered = |mode| {
                     let (def, cells) = (TableDef { mode, ..def(kind) }, Some(vec![source.clone()]));
                     let alter = Alter { table: TableId(1), schema_version: 1, def, cells };
-                    converted(AlterRules::default(), &alter, &old, &alter.def, &row)
+                    converted(AlterRules::default(), 1, &alter, &old, &alter.def, &row)
                         .map_err(|error| error.code().0)
                 };
                 assert_eq!(altered(None), Err(1292));

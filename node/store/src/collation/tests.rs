@@ -42,6 +42,16 @@ fn no_weight_changes() {
     );
 }
 
+/// The same holds for the collations that came later. Their digests cover the alphabets, and letters that count as one.
+#[test]
+fn no_weight_of_a_language_changes() {
+    let letters = (' '..'\u{530}').chain('\u{1e00}'..'\u{1f00}').chain(('\u{530}'..'\u{a000}').step_by(97));
+    let text = letters.collect::<String>() + " aa ch cs dz dzs gy lj ll ly nj ny sz ty zs dž";
+    let later = Collation::ALL.into_iter().filter(|collation| !collation.is_in_first_rules());
+    let keys: Vec<u8> = later.flat_map(|collation| key_of(collation, &text)).collect();
+    assert_eq!(crate::row::hash(&keys), 0xf833_761b_504b_6640);
+}
+
 #[test]
 fn texts_compare_as_in_mysql() {
     use Ordering::{Equal, Greater, Less};
@@ -90,9 +100,11 @@ proptest! {
     fn keys_are_ordered_as_the_texts_are(
         a in "[aAbsßéè _^\\x00\\t\u{a0}\u{301}łøйж가🍣\u{ffff}]{0,4}",
         b in "[aAbsßéè _^\\x00\\t\u{a0}\u{301}łøйж가🍣\u{ffff}]{0,4}",
+        tenth in 0..10_u16,
     ) {
-        for collation in Collation::ALL {
-            let (x, y) = (key_of(collation, &a), key_of(collation, &b));
+        // Each case takes a tenth of the collations, and all that older releases have.
+ for collation in Collation::ALL.into_iter().filter(|it| it.is_in_first_rules() || it.id() % 10 == tenth) {
+ let (x, y) = (key_of(collation, &a), key_of(collation, &b));
             prop_assert_eq!(x.cmp(&y), collation.compare(&a, &b), "{:?}", collation);
             prop_assert_eq!(key::length(&[x.clone(), y].concat(), 1), Some(x.len()));
             if let Some((from, to)) = collation.prefix_range(&a) {

@@ -20,6 +20,16 @@ pub static UCA: Weights = Weights::new(uca, false);
 pub static UCA_520: Weights = Weights::new(uca_520, false);
 pub static UCA_400: Weights = Weights::new(uca_400, false);
 
+pub static GENERAL_500: Weights =
+    Weights::new(|c, out| push_char(if c == 'ß' { c } else { general(c) }, out), true);
+pub static LOWER: Weights = Weights::new(|c, out| push_char(c.to_lowercase().next().unwrap_or(c), out), true);
+pub static GERMAN1: Weights = Weights::new(|c, out| push_char(german1(c), out), true);
+pub static GERMAN2: Weights = Weights::new(german2, true);
+pub static DANISH: Weights = Weights::new(|c, out| push_char(danish(c), out), true);
+pub static SPANISH: Weights = Weights::new(spanish, false);
+pub static WESTERN_CI: Weights = Weights::new(|c, out| western(c, false, out), false);
+pub static WESTERN_CS: Weights = Weights::new(|c, out| western(c, true, out), false);
+
 const PAGE: usize = 256;
 const PAGES: usize = (char::MAX as usize + 1) / PAGE;
 
@@ -53,6 +63,15 @@ impl Weights {
         let pages = self.pages.get_or_init(|| (0..PAGES).map(|_| OnceLock::new()).collect());
         let page = pages[number].get_or_init(|| self.page(number));
         &page.bytes[page.starts[at].into()..page.starts[at + 1].into()]
+    }
+
+    /// Returns whether two characters have the same weight.
+    #[inline]
+    pub fn same(&self, a: char, b: char) -> bool {
+        match [a, b].map(|c| u8::try_from(c).map_or(0, |byte| self.ascii()[usize::from(byte)])) {
+            [0, _] | [_, 0] => self.of(a) == self.of(b),
+            [a, b] => a == b,
+        }
     }
 
     #[cold]
@@ -176,6 +195,65 @@ fn swedish(c: char) -> char {
         '\0'..='\x7f' | 'À'..='þ' => general(c),
         _ => latin1_byte(c).map_or(c, char::from),
     }
+}
+
+/// The weight under `latin1_german1_ci`, the order of dictionaries.
+fn german1(c: char) -> char {
+    match c {
+        'Æ' | 'æ' => 'A',
+        'Ø' | 'ø' => 'O',
+        'À'..='þ' => general(c),
+        _ => swedish(c),
+    }
+}
+
+/// The weight under `latin1_german2_ci`, the order of telephone books.
+fn german2(c: char, out: &mut Vec<u8>) {
+    match c {
+        'Ä' | 'ä' | 'Ö' | 'ö' | 'Ü' | 'ü' => out.extend([general(c) as u8, b'E']),
+        'ß' => out.extend(b"SS"),
+        'Å' | 'å' | 'ÿ' => push_char(general(c), out),
+        _ => push_char(swedish(c), out),
+    }
+}
+
+/// The weight under `latin1_danish_ci`. Æ, Ø and Å follow Z.
+fn danish(c: char) -> char {
+    match swedish(c) {
+        _ if c.is_ascii() => general(c),
+        '[' => ']',
+        '\\' => '[',
+        ']' | 'Ø' => '\\',
+        other => other,
+    }
+}
+
+/// The weight under `latin1_general_ci`, and with `cased` under `latin1_general_cs`. Each letter with an accent is a letter
+/// of its own, and follows its base letter.
+fn western(c: char, cased: bool, out: &mut Vec<u8>) {
+    let (base, letter) = match c {
+        '×' | '÷' => ('~', c),
+        'Ð' | 'ð' => ('D', 'Ð'),
+        'Þ' | 'þ' => ('Z', 'Þ'),
+        'ß' | 'ÿ' => (general(c), c),
+        '\0'..='\x7f' | 'À'..='þ' => (german1(c), upper(c)),
+        _ => (swedish(c), '\0'),
+    };
+    push_char(base, out);
+    out.push(letter as u8 | u8::from(letter == '\0'));
+    out.extend(cased.then_some(1 + u8::from(c.is_lowercase())));
+}
+
+/// The weight under `latin1_spanish_ci`, which ignores all accents but the tilde of Ñ.
+fn spanish(c: char, out: &mut Vec<u8>) {
+    let letter = match c {
+        'Ñ' | 'ñ' | 'ß' => c,
+        'Ð' | 'ð' => 'D',
+        'À'..='ÿ' if c != 'ÿ' => german1(c),
+        'ÿ' => 'Y',
+        _ => c,
+    };
+    western(letter, false, out);
 }
 
 static ROOT: LazyLock<CollatorBorrowed<'static>> = LazyLock::new(|| {

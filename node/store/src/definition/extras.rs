@@ -18,8 +18,11 @@ const DEFAULT_EXPR: u8 = 6;
 const GENERATED: u8 = 7;
 const SIGN: u8 = 8;
 const DEFINER: u8 = 9;
-/// Written only once a cluster has agreed on version 2 of the rules.
+// The following are written only once a cluster has agreed on version 2 of the rules.
 const TRIGGER_COLLATIONS: u8 = 10;
+const HIDDEN: u8 = 11;
+const PRIMARY_PART: u8 = 12;
+const RESTARTS_IDS: u8 = 13;
 
 /// Encodes the extras of a definition. The result is empty if there are none.
 pub fn encode(def: &TableDef) -> Vec<u8> {
@@ -32,6 +35,12 @@ pub fn encode(def: &TableDef) -> Vec<u8> {
     }
     if !def.definer.is_empty() || def.invoker {
         w.u8(DEFINER).str(&def.definer).bool(def.invoker);
+    }
+    if def.restarts_ids {
+        w.u8(RESTARTS_IDS);
+    }
+    for (prefix, desc) in &def.primary_parts {
+        w.u8(PRIMARY_PART).u32(*prefix).bool(*desc);
     }
     for (at, trigger) in (0..).zip(&def.triggers) {
         w.u8(TRIGGER).str(&trigger.name).bool(trigger.before).u8(trigger.event as u8);
@@ -52,6 +61,9 @@ pub fn encode(def: &TableDef) -> Vec<u8> {
         }
         if let Some(generated) = &column.generated {
             w.u8(GENERATED).varint(at).str(&generated.text).bool(generated.stored);
+        }
+        if column.hidden {
+            w.u8(HIDDEN).varint(at);
         }
         if column.unsigned || column.zerofill {
             w.u8(SIGN).varint(at).bool(column.unsigned).bool(column.zerofill);
@@ -80,6 +92,9 @@ pub fn decode(r: &mut Reader<'_>, def: &mut TableDef) -> Result<(), Error> {
                 let trigger = one(r, &mut def.triggers)?;
                 trigger.collations = Some([collation(r)?, collation(r)?]);
             }
+            HIDDEN => one(r, &mut def.columns)?.hidden = true,
+            PRIMARY_PART => def.primary_parts.push((r.u32()?, r.bool()?)),
+            RESTARTS_IDS => def.restarts_ids = true,
             FULLTEXT => one(r, &mut def.indexes)?.fulltext = true,
             COLLATION => {
                 let column = one(r, &mut def.columns)?;

@@ -71,6 +71,8 @@ proptest! {
 #[test]
 fn the_others_come_back() {
     let def = TableDef {
+        primary_parts: vec![(3, true)],
+        restarts_ids: true,
         name: "t".into(),
         columns: vec![
             Column {
@@ -81,6 +83,7 @@ fn the_others_come_back() {
                 ..Column::default()
             },
             Column {
+                hidden: true,
                 name: "name".into(),
                 kind: ColumnType::Text { chars_max: 20 },
                 nullable: true,

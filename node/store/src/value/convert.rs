@@ -45,7 +45,7 @@ pub fn into_column(column: &Column, datum: Datum) -> Result<Value, Error> {
             Value::unsigned(u64::try_from(number).map_err(|_| range())?)
         }
         (ColumnType::Decimal { scale, .. }, _) => {
-            let exact = match (datum.exact(), datum.to_number()) {
+            let exact = match (datum.exact().filter(|n| n.units().is_some()), datum.to_number()) {
                 (Some(n), _) => Some(n),
                 (None, Some((Number::Double(n), Fit::Whole))) => Decimal::of_double(n, scale),
                 _ => return Err(bad("decimal")),
@@ -162,7 +162,7 @@ fn whole_number(column: &Column, datum: &Datum) -> Result<i128, Error> {
         Number::Double(n) if n.abs() < 1e20 => Ok(n.round_ties_even() as i128),
         Number::Double(_) => Err(range()),
     };
-    if let Some(n) = datum.exact() {
+    if let Some(n) = datum.exact().filter(|n| n.units().is_some()) {
         return of(Number::Dec(n));
     }
     let text = match datum {

@@ -228,7 +228,7 @@ impl<'a> Datum<'a> {
             Datum::Bytes(bytes) => crate::key::push_bytes(out, bytes),
             Datum::Dec(n) => {
                 out.push(NUMBER);
-                out.extend_from_slice(&n.shown().sortable());
+                n.shown().push_sortable(out);
             }
             Datum::Double(n) => {
                 let bits = (if *n == 0.0 { 0.0 } else { *n }).to_bits();
@@ -300,12 +300,8 @@ pub fn leading_decimal(text: &str) -> Option<Decimal> {
     let number = split_number(text).0;
     let (digits, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
     let exact = Decimal::parse(digits).zip(exponent.parse::<i16>().ok()).and_then(|(n, exponent)| {
-        match i32::from(n.scale()) - i32::from(exponent) {
-            scale @ 0..=30 => Some(Decimal::new(n.units(), scale as u8)),
-            scale => {
-                Some(Decimal::new(n.units().checked_mul(10_i128.checked_pow((-scale).try_into().ok()?)?)?, 0))
-            }
-        }
+        let scale = i32::from(n.scale()) - i32::from(exponent);
+        (scale <= 30).then(|| n.shifted(exponent.into(), scale.max(0) as u8))?
     });
     exact.or_else(|| {
         [30, 18, 0].into_iter().find_map(|scale| Decimal::of_double(leading_number(text).0, scale))

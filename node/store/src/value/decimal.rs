@@ -3,12 +3,16 @@
 //! A number is `units / 10^scale`. Sums, products and comparisons are exact. A quotient shows four digits more than its
 //! dividend (MySQL's `div_precision_increment`). It is calculated with more digits, in MySQL's groups of nine, and the
 //! rest is truncated. So `1/3*3` is 0.999999999, which is shown with four digits, as 1.0000.
-//! Not here: MySQL's 65 digits. This type has 38, and a result that does not fit is an error, never a wrong number.
+//! Nearly all numbers have units that fit 128 bits. Not here: the slower arithmetic of the others (`wide`).
+
+mod wide;
 
 use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
+/// Maximum precision of a column, and maximum number of digits before the point. MySQL has the same limit.
+pub const DIGITS_MAX: u8 = 65;
 /// Maximum number of digits after the point. MySQL has the same limit.
 pub const SCALE_MAX: u8 = 30;
 /// A quotient shows `QUOTIENT_DIGITS` more digits after the point than its dividend.
@@ -18,9 +22,8 @@ const GROUP: u8 = 9;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Decimal {
-    /// The unscaled value, low 64 bits first. An `i128` would need an alignment of 16 bytes, and make every cell and
-    /// expression 50% larger.
-    halves: [u64; 2],
+    /// The unscaled value in two's complement, lowest byte first. A larger or aligned type would make every cell larger.
+    bytes: [u8; wide::BYTES],
     scale: u8,
     /// Number of digits after the point that are shown, at most `scale`. The hidden digits only make later
     /// calculations more precise.
@@ -52,7 +55,9 @@ impl Decimal {
     }
 
     fn of(units: i128, scale: u8, shown: u8) -> Decimal {
-        Decimal { halves: [units as u64, (units >> 64) as u64], scale, shown }
+        let mut bytes = [(units >> 127) as u8; wide::BYTES];
+        bytes[..16].copy_from_slice(&units.to_le_bytes());
+        Decimal { bytes, scale, shown }
     }
 
     #[inline]
@@ -89,25 +94,48 @@ impl Decimal {
         let exponent: i32 = exponent.parse().ok()?;
         let digits = Decimal::parse(digits)?;
         let scale = scale.min(SCALE_MAX);
-        let up = exponent + i32::from(scale) - i32::from(digits.scale);
+        digits.shifted(exponent, scale)
+    }
+
+    /// The number times `10^exponent`, rounded to `scale` digits after the point; `None` if that does not fit.
+    pub fn shifted(self, exponent: i32, scale: u8) -> Option<Decimal> {
+        let up = exponent + i32::from(scale) - i32::from(self.scale);
         let by = u8::try_from(up.unsigned_abs()).ok().and_then(power);
-        let units = match (by, up >= 0) {
-            _ if digits.units() == 0 => 0,
-            (Some(by), true) => digits.units().checked_mul(by)?,
-            (Some(by), false) => divided(digits.units(), by),
-            (None, true) => return None,
-            (None, false) => 0,
-        };
-        Some(Decimal::new(units, scale))
+        let units = self.units().zip(by).and_then(|(units, by)| match up >= 0 {
+            true => units.checked_mul(by),
+            false => Some(divided(units, by)),
+        });
+        units.map(|units| Decimal::new(units, scale)).or_else(|| wide::shifted(self, up, scale))
+    }
+
+    /// The largest number of the type `DECIMAL(digits, scale)`.
+    pub fn largest(digits: u8, scale: u8) -> Decimal {
+        power(digits).map_or_else(|| wide::nines(digits, scale), |most| Decimal::new(most - 1, scale))
+    }
+
+    /// Returns whether the units have at most this many digits.
+    #[inline]
+    pub fn has_at_most(self, digits: u8) -> bool {
+        match self.units() {
+            Some(units) => power(digits).is_none_or(|most| units.unsigned_abs() < most.unsigned_abs()),
+            None => self.abs() <= wide::nines(digits, self.scale),
+        }
+    }
+
+    pub fn is_negative(&self) -> bool {
+        self.bytes[wide::BYTES - 1] >= 0x80
     }
 
     pub fn is_zero(&self) -> bool {
-        self.units() == 0
+        self.units() == Some(0)
     }
 
     /// Number of digits as MySQL counts them: without leading zeros, but with all digits after the point.
     pub fn digits(&self) -> u8 {
-        let digits = self.units().unsigned_abs().checked_ilog10().map_or(1, |log| log as u8 + 1);
+        let digits = match self.units() {
+            Some(units) => units.unsigned_abs().checked_ilog10().map_or(1, |log| log as u8 + 1),
+            None => wide::text(*self).len() as u8,
+        };
         digits.max(self.scale + 1)
     }
 
@@ -127,14 +155,15 @@ impl Decimal {
             return None;
         }
         let kept = &fraction[..fraction.len().min(SCALE_MAX.into())];
-        let mut units = 0_i128;
-        for digit in whole.bytes().chain(kept.bytes()) {
-            units = units.checked_mul(10)?.checked_add((digit - b'0').into())?;
-        }
-        if fraction.as_bytes().get(kept.len()).is_some_and(|digit| *digit >= b'5') {
-            units = units.checked_add(1)?;
-        }
-        Some(Decimal::new(if negative { -units } else { units }, kept.len() as u8))
+        let up = fraction.as_bytes().get(kept.len()).is_some_and(|digit| *digit >= b'5');
+        let mut digits = whole.bytes().chain(kept.bytes());
+        let units =
+            digits.try_fold(0_i128, |units, digit| units.checked_mul(10)?.checked_add((digit - b'0').into()));
+        let n = match units.and_then(|units| units.checked_add(up.into())) {
+            Some(units) => Decimal::new(units, kept.len() as u8),
+            None => wide::parse(whole, kept, up)?,
+        };
+        Some(if negative { n.neg() } else { n })
     }
 
     /// Converts both numbers to a common scale. Returns their unscaled values and that scale, or `None` on
@@ -142,10 +171,10 @@ impl Decimal {
     fn aligned(self, other: Decimal) -> Option<(i128, i128, u8)> {
         // Multiplying large numbers is slow, and the scales are usually equal.
         if self.scale == other.scale {
-            return Some((self.units(), other.units(), self.scale));
+            return Some((self.units()?, other.units()?, self.scale));
         }
         let scale = self.scale.max(other.scale);
-        let up = |n: Decimal| n.units().checked_mul(power(scale - n.scale)?);
+        let up = |n: Decimal| n.units()?.checked_mul(power(scale - n.scale)?);
         Some((up(self)?, up(other)?, scale))
     }
 
@@ -155,7 +184,13 @@ impl Decimal {
         of(self, other).or_else(|| of(self.shown(), other.shown()))
     }
 
+    /// The sum; `None` if it has more than 65 digits before the point. The same holds for the other operations.
     pub fn add(self, other: Decimal) -> Option<Decimal> {
+        self.narrow_add(other).or_else(|| wide::add(self, other))
+    }
+
+    /// Like [`add`](Decimal::add), but the units of each step must fit 128 bits, as in version 1 of the rules.
+    pub fn narrow_add(self, other: Decimal) -> Option<Decimal> {
         self.with(other, |one, other| {
             let (a, b, scale) = one.aligned(other)?;
             Some(Decimal::of(a.checked_add(b)?, scale, one.shown.max(other.shown)))
@@ -167,37 +202,59 @@ impl Decimal {
     }
 
     pub fn mul(self, other: Decimal) -> Option<Decimal> {
-        self.with(other, |one, other| {
-            let units = one.units().checked_mul(other.units())?;
-            let (all, shown) = (one.scale + other.scale, (one.shown + other.shown).min(SCALE_MAX));
-            let scale = all.min(SCALE_MAX);
-            Some(Decimal::of(divided(units, power(all - scale)?), scale, shown))
-        })
+        self.product(other).or_else(|| wide::mul(self, other))
+    }
+
+    /// See [`narrow_add`](Decimal::narrow_add).
+    pub fn narrow_mul(self, other: Decimal) -> Option<Decimal> {
+        self.with(other, Decimal::product)
+    }
+
+    fn product(self, other: Decimal) -> Option<Decimal> {
+        let units = self.units()?.checked_mul(other.units()?)?;
+        let (all, shown) = (self.scale + other.scale, (self.shown + other.shown).min(SCALE_MAX));
+        let scale = all.min(SCALE_MAX);
+        Some(Decimal::of(divided(units, power(all - scale)?), scale, shown))
     }
 
     /// Divides by a number that is not zero; `None` if the result does not fit.
     pub fn div(self, by: Decimal) -> Option<Decimal> {
-        assert!(by.units() != 0, "a division by zero is NULL and is not asked for");
+        let (scale, shown) = self.quotient_scales(by);
+        self.long(by, scale, shown)
+            .filter(|n| n.scale == scale && shown < SCALE_MAX)
+            .or_else(|| wide::div(self, by, scale, shown))
+    }
+
+    /// See [`narrow_add`](Decimal::narrow_add).
+    pub fn narrow_div(self, by: Decimal) -> Option<Decimal> {
+        let (scale, shown) = self.quotient_scales(by);
+        self.long(by, scale, shown).or_else(|| self.shown().long(by.shown(), shown, shown))
+    }
+
+    /// The numbers of digits after the point that a quotient has, and that it shows.
+    fn quotient_scales(self, by: Decimal) -> (u8, u8) {
+        assert!(!by.is_zero(), "a division by zero is NULL and is not asked for");
         // The number of digits follows `do_div_mod` in MySQL's `decimal.c`.
         let full = |scale: u8| scale.div_ceil(GROUP) * GROUP;
         let (own, others) = (full(self.scale), full(by.scale));
         let more = QUOTIENT_DIGITS.saturating_sub(own - self.scale + others - by.scale);
         let scale = full(own + others + more).min(SCALE_MAX);
         let shown = (self.shown + QUOTIENT_DIGITS).min(SCALE_MAX);
-        self.long(by, scale.max(shown), shown).or_else(|| self.shown().long(by.shown(), shown, shown))
+        (scale.max(shown), shown)
     }
 
     /// Performs long division to `scale` digits after the point. If that would overflow, computes fewer digits,
     /// but at least `shown` digits.
     fn long(self, by: Decimal, scale: u8, shown: u8) -> Option<Decimal> {
-        let (mut quotient, mut rest) = (self.units() / by.units(), self.units() % by.units());
+        let (units, divisor) = (self.units()?, by.units()?);
+        let (mut quotient, mut rest) = (units.checked_div(divisor)?, units % divisor);
         // Current scale of the quotient (number of digits after the point).
         let mut digits = self.scale as i16 - i16::from(by.scale);
         while digits < scale.into() {
             let next = || {
                 let ten = rest.checked_mul(10)?;
-                let quotient = quotient.checked_mul(10)?.checked_add(ten / by.units())?;
-                Some((quotient, ten % by.units()))
+                let quotient = quotient.checked_mul(10)?.checked_add(ten / divisor)?;
+                Some((quotient, ten % divisor))
             };
             match next() {
                 Some(next) => (quotient, rest) = next,
@@ -215,107 +272,150 @@ impl Decimal {
 
     /// The integer part of the quotient.
     pub fn div_whole(self, by: Decimal) -> Option<i128> {
-        let (a, b, _) = self.aligned(by)?;
-        Some(a / b)
+        self.aligned(by).and_then(|(a, b, _)| a.checked_div(b)).or_else(|| wide::div_whole(self, by))
     }
 
     /// The remainder, with the sign of the dividend.
     pub fn rem(self, by: Decimal) -> Option<Decimal> {
-        let (a, b, scale) = self.aligned(by)?;
-        Some(Decimal::of(a % b, scale, self.shown.max(by.shown)))
+        let Some((a, b, scale)) = self.aligned(by) else { return wide::rem(self, by) };
+        Some(Decimal::of(a.wrapping_rem(b), scale, self.shown.max(by.shown)))
     }
 
     pub fn neg(self) -> Decimal {
-        // `i128::MIN` does not occur: parsing, adding and multiplying refuse it.
-        Decimal::of(self.units().checked_neg().unwrap_or(i128::MAX), self.scale, self.shown)
+        match self.units().and_then(i128::checked_neg) {
+            Some(units) => Decimal::of(units, self.scale, self.shown),
+            None => wide::neg(self),
+        }
     }
 
     pub fn abs(self) -> Decimal {
-        if self.units() < 0 { self.neg() } else { self }
+        if self.is_negative() { self.neg() } else { self }
     }
 
     /// Rounds to exactly `scale` digits after the point, half away from zero. Returns the number unchanged if
     /// adding digits would overflow.
     pub fn round(self, scale: u8) -> Decimal {
         let scale = scale.min(SCALE_MAX);
-        if scale >= self.scale {
-            let units = power(scale - self.scale).and_then(|by| self.units().checked_mul(by));
-            return units.map_or(self, |units| Decimal::new(units, scale));
-        }
-        match power(self.scale - scale) {
-            Some(by) => Decimal::new(divided(self.units(), by), scale),
-            None => Decimal::new(0, scale),
-        }
+        self.shifted(0, scale).unwrap_or(self)
     }
 
     /// Rounds to tens, hundreds and so on: `places` digits before the point become zero.
     pub fn round_left(self, places: u32) -> Decimal {
-        let whole = self.round(0).units();
-        let by = 10_i128.checked_pow(places);
-        let units = by.and_then(|by| divided(whole, by).checked_mul(by)).unwrap_or(0);
-        Decimal::new(units, 0)
+        let places = places.min(100) as i32;
+        let rounded = self.round(0).shifted(-places, 0).and_then(|n| n.shifted(places, 0));
+        rounded.unwrap_or(Decimal::new(0, 0))
     }
 
-    /// The integer part.
+    /// The integer part. If that does not fit, the nearest `i128`.
     pub fn whole(self) -> i128 {
-        self.units() / power(self.scale).expect("a scale of 30 has a power of ten")
+        match self.units() {
+            Some(units) => units / self.unit(),
+            None if self.is_negative() => -self.neg().floor(),
+            None => self.floor(),
+        }
     }
 
+    /// Like [`floored`](Decimal::floored), as the nearest `i128`.
     pub fn floor(self) -> i128 {
-        self.units().div_euclid(power(self.scale).expect("a scale of 30 has a power of ten"))
+        self.floored().units().unwrap_or(if self.is_negative() { i128::MIN } else { i128::MAX })
+    }
+
+    /// The largest integer that is not above the number.
+    pub fn floored(self) -> Decimal {
+        self.units()
+            .map_or_else(|| wide::split(self).0, |units| Decimal::new(units.div_euclid(self.unit()), 0))
+    }
+
+    /// The units of the number 1.
+    fn unit(self) -> i128 {
+        power(self.scale).expect("a scale of 30 has a power of ten")
     }
 
     /// The nearest integer, half away from zero; `None` if it does not fit 64 bits.
     pub fn to_i64(self) -> Option<i64> {
-        i64::try_from(self.round(0).units()).ok()
+        i64::try_from(self.round(0).units()?).ok()
     }
 
-    /// The number as an integer; `None` if it has a fraction.
+    /// The number as an integer; `None` if it has a fraction or does not fit.
     pub fn as_whole(self) -> Option<i128> {
-        let by = power(self.scale).expect("a scale of 30 has a power of ten");
-        (self.units() % by == 0).then_some(self.units() / by)
+        let (whole, rest) = self.split();
+        whole.units().filter(|_| rest == 0)
+    }
+
+    /// The floor, and the units of the rest.
+    fn split(self) -> (Decimal, i128) {
+        let narrow = |units: i128| (self.floored(), units.rem_euclid(self.unit()));
+        self.units().map_or_else(|| wide::split(self), narrow)
     }
 
     pub fn to_f64(self) -> f64 {
-        if self.scale == 0 {
-            return self.units() as f64;
+        if let (0, Some(units)) = (self.scale, self.units()) {
+            return units as f64;
         }
         self.whole_shown().to_string().parse().unwrap_or(f64::NAN)
     }
 
-    /// Encodes the number as 32 bytes with the same sort order.
-    pub fn sortable(self) -> [u8; 32] {
-        let whole = self.floor();
-        let by = power(self.scale).expect("a scale of 30 has a power of ten");
-        let rest =
-            self.units().rem_euclid(by) * power(SCALE_MAX - self.scale).expect("so has the rest of 30");
-        let mut out = [0; 32];
-        out[..16].copy_from_slice(&((whole as u128) ^ (1 << 127)).to_be_bytes());
-        out[16..].copy_from_slice(&rest.to_be_bytes());
-        out
+    /// Appends the number as bytes with the same sort order: 16 for its floor, and 16 for the rest. If the floor is
+    /// beyond those, they are all 0 or all 0xff, and the whole floor follows them.
+    pub fn push_sortable(self, out: &mut Vec<u8>) {
+        let ((whole, rest), floor) = (self.split(), self.floor());
+        out.extend_from_slice(&((floor as u128) ^ (1 << 127)).to_be_bytes());
+        if matches!(floor, i128::MIN | i128::MAX) {
+            out.extend(whole.bytes.iter().rev());
+        }
+        out.extend_from_slice(&(rest * power(SCALE_MAX - self.scale).expect("30 has a power")).to_be_bytes());
+    }
+
+    /// Length of the [sortable](Decimal::push_sortable) number at the start of these bytes.
+    pub fn sortable_length(bytes: &[u8]) -> usize {
+        let is_wide = bytes.first_chunk().is_some_and(|floor| [[0; 16], [0xff; 16]].contains(floor));
+        32 + usize::from(is_wide) * wide::BYTES
     }
 }
 
 impl Hash for Decimal {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.sortable().hash(state);
+        let mut bytes = Vec::new();
+        self.push_sortable(&mut bytes);
+        bytes.hash(state);
     }
 }
 
 impl Decimal {
-    /// The number multiplied by `10^scale`.
-    pub fn units(self) -> i128 {
-        let [low, high] = self.halves;
-        (u128::from(high) << 64 | u128::from(low)) as i128
+    /// The number multiplied by `10^scale`; `None` if that does not fit.
+    #[inline]
+    pub fn units(self) -> Option<i128> {
+        let (low, high) = self.bytes.split_first_chunk()?;
+        let units = i128::from_le_bytes(*low);
+        (*high == [(units >> 127) as u8; wide::BYTES - 16]).then_some(units)
     }
 
-    /// Inverse of [`sortable`](Decimal::sortable), for a number with `scale` digits after the point.
-    pub fn sorted(bytes: &[u8; 32], scale: u8) -> Option<Decimal> {
-        let half = |at: usize| u128::from_be_bytes(bytes[at..at + 16].try_into().expect("sixteen bytes"));
-        let (whole, rest) = ((half(0) ^ (1 << 127)) as i128, i128::try_from(half(16)).ok()?);
-        let spare = power(SCALE_MAX.checked_sub(scale)?)?;
-        let units = whole.checked_mul(power(scale)?)?.checked_add(rest / spare)?;
-        Some(Decimal::new(units, scale))
+    /// Length of [`to_bytes`](Decimal::to_bytes).
+    pub(crate) const BYTES: usize = wide::BYTES;
+
+    /// The units in two's complement, lowest byte first.
+    pub(crate) fn to_bytes(self) -> [u8; wide::BYTES] {
+        self.bytes
+    }
+
+    /// Inverse of [`to_bytes`](Decimal::to_bytes); `None` if no decimal has these bytes.
+    pub(crate) fn from_bytes(bytes: &[u8], scale: u8) -> Option<Decimal> {
+        let n = Decimal { bytes: bytes.try_into().ok()?, scale, shown: scale };
+        (scale <= SCALE_MAX && n.units().is_none()).then(|| wide::shifted(n, 0, scale))?
+    }
+
+    /// Inverse of [`push_sortable`](Decimal::push_sortable), for a number with `scale` digits after the point.
+    pub fn sorted(bytes: &[u8], scale: u8) -> Option<Decimal> {
+        let (whole, rest) = bytes.split_last_chunk()?;
+        let whole = match whole.split_first_chunk()? {
+            (floor, []) => Decimal::new((u128::from_be_bytes(*floor) ^ (1 << 127)) as i128, 0),
+            (_, all) => {
+                let bytes = all.iter().rev().copied().collect::<Vec<_>>().try_into().ok()?;
+                Decimal { bytes, scale: 0, shown: 0 }
+            }
+        };
+        let rest = i128::from_be_bytes(*rest) / power(SCALE_MAX.checked_sub(scale)?)?;
+        whole.add(Decimal::new(rest, scale)).filter(|n| n.scale == scale)
     }
 }
 
@@ -335,7 +435,7 @@ impl Ord for Decimal {
     fn cmp(&self, other: &Decimal) -> Ordering {
         match self.aligned(*other) {
             Some((a, b, _)) => a.cmp(&b),
-            None => self.sortable().cmp(&other.sortable()),
+            None => wide::compare(*self, *other),
         }
     }
 }
@@ -356,9 +456,13 @@ impl Eq for Decimal {}
 
 impl fmt::Display for Decimal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (units, scale) = (self.shown().units(), self.shown().scale);
-        let sign = if units < 0 { "-" } else { "" };
-        let units = units.unsigned_abs();
+        let shown = self.shown();
+        let (sign, scale) = (if shown.is_negative() { "-" } else { "" }, shown.scale);
+        let Some(units) = shown.units().map(i128::unsigned_abs) else {
+            let digits = wide::text(shown);
+            let (whole, fraction) = digits.split_at(digits.len() - usize::from(scale));
+            return write!(f, "{sign}{whole}{}{fraction}", if scale > 0 { "." } else { "" });
+        };
         if scale == 0 {
             return write!(f, "{sign}{units}");
         }
@@ -368,103 +472,4 @@ impl fmt::Display for Decimal {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use proptest::prelude::*;
-
-    fn decimal() -> impl Strategy<Value = Decimal> {
-        (-1_000_000_i64..1_000_000, 0_u8..6).prop_map(|(units, scale)| Decimal::new(units.into(), scale))
-    }
-
-    fn dec(text: &str) -> Decimal {
-        Decimal::parse(text).expect("a decimal")
-    }
-
-    #[test]
-    fn it_calculates_as_mysql_does() {
-        assert_eq!(dec("1.0").div(dec("3")).unwrap().to_string(), "0.33333");
-        assert_eq!(dec("1").div(dec("7.000")).unwrap().to_string(), "0.1429");
-        assert_eq!(dec("2").div(dec("-3")).unwrap().to_string(), "-0.6667");
-        assert_eq!(dec("1.10").mul(dec("2.255")).unwrap().to_string(), "2.48050");
-        assert_eq!(dec("7.5").rem(dec("2")).unwrap().to_string(), "1.5");
-        assert_eq!(dec("-7").div_whole(dec("2")), Some(-3));
-        assert_eq!(dec("2.5").round(0).to_string(), "3");
-        assert_eq!(dec("-2.5").round(0).to_string(), "-3");
-        assert_eq!(dec("1234").round_left(2).to_string(), "1200");
-        assert_eq!(dec("-1.5").floor(), -2);
-        assert_eq!(dec("-.5").to_string(), "-0.5");
-        assert_eq!((dec("0.05").digits(), dec("123.4").digits()), (3, 4));
-    }
-
-    #[test]
-    fn a_quotient_is_calculated_with_more_digits_than_it_shows() {
-        let third = dec("1").div(dec("3")).unwrap();
-        assert_eq!(
-            (third.to_string(), third.whole_shown().to_string()),
-            ("0.3333".into(), "0.333333333".into())
-        );
-        assert_eq!(third.mul(dec("3")).unwrap().to_string(), "1.0000");
-        assert_eq!(third.add(third).unwrap().add(third).unwrap().to_string(), "1.0000");
-        assert_eq!(third.div(dec("3")).unwrap().to_string(), "0.11111111");
-        // MySQL truncates the quotient. This quotient has no hidden digits to round, so it ends in 6, not 7.
-        assert_eq!(dec("2.00000").div(dec("3")).unwrap().to_string(), "0.666666666");
-        let large = dec(&"9".repeat(33)).div(dec("7")).unwrap();
-        assert_eq!(large.to_string(), "142857142857142857142857142857142.7143");
-        let product = large.mul(dec("1.5")).unwrap();
-        assert_eq!(product.to_string(), "214285714285714285714285714285714.07145");
-    }
-
-    #[test]
-    fn a_double_is_the_shortest_decimal_that_reads_as_it() {
-        let cases = [
-            (4e8, 2, "400000000.00"),
-            (1.005, 2, "1.01"),
-            (-2.675, 2, "-2.68"),
-            (1e-300, 2, "0.00"),
-            (0.0, 0, "0"),
-            (1e35, 2, "100000000000000000000000000000000000.00"),
-            (123.456, 30, "123.456000000000000000000000000000"),
-        ];
-        for (n, scale, want) in cases {
-            assert_eq!(Decimal::of_double(n, scale).map(|n| n.to_string()), Some(want.into()), "{n:e}");
-        }
-        assert!(Decimal::of_double(1e300, 0).is_none());
-        assert!(Decimal::of_double(1e30, 30).is_none());
-    }
-
-    #[test]
-    fn what_does_not_fit_is_nothing() {
-        let most = Decimal::new(i128::MAX, 0);
-        assert!(most.add(Decimal::from(1_i64)).is_none());
-        assert!(most.mul(Decimal::from(2_i64)).is_none());
-        assert!(Decimal::parse(&"9".repeat(40)).is_none());
-        for text in ["", "-", ".", "1e3", "1 ", "a", "1.2.3", "--1"] {
-            assert!(Decimal::parse(text).is_none(), "{text:?}");
-        }
-    }
-
-    proptest! {
-        #[test]
-        fn its_text_reads_as_itself(n in decimal()) {
-            let again = dec(&n.to_string());
-            prop_assert_eq!(again, n);
-            prop_assert_eq!(again.scale(), n.scale());
-        }
-
-        #[test]
-        fn its_order_is_that_of_the_numbers(a in decimal(), b in decimal()) {
-            let want = a.to_f64().partial_cmp(&b.to_f64()).expect("no NaN");
-            prop_assert_eq!(a.cmp(&b), want);
-            prop_assert_eq!(a.sortable().cmp(&b.sortable()), want);
-        }
-
-        #[test]
-        fn sums_and_quotients_are_near(a in decimal(), b in decimal()) {
-            prop_assert!((a.add(b).unwrap().to_f64() - (a.to_f64() + b.to_f64())).abs() < 1e-6);
-            if !b.is_zero() {
-                let want = a.to_f64() / b.to_f64();
-                prop_assert!((a.div(b).unwrap().to_f64() - want).abs() <= 1e-4 + want.abs() * 1e-9);
-            }
-        }
-    }
-}
+mod tests;

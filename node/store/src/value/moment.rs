@@ -181,7 +181,7 @@ impl Moment {
             Datum::Double(n) => Decimal::of_double(*n, 6)?,
         };
         let (whole, rest) = (n.whole(), n.sub(Decimal::new(n.whole(), 0))?);
-        let micros = i64::try_from(rest.round(6).units()).ok()?;
+        let micros = i64::try_from(rest.round(6).units()?).ok()?;
         if kind == ColumnType::Time && (0..1_000_000).contains(&whole) {
             let whole = whole as i64;
             let clock = clock_of(whole / 10_000, whole / 100 % 100, whole % 100)?;

@@ -10,13 +10,20 @@ pub static FUNCTIONS: &[Function] = &[
     row("MINUTE", 1, 1, INT, |a, c| Ok(Datum::Int(or_null!(read(&a[0], c)?).clamped().parts().1))),
     row("SECOND", 1, 1, INT, |a, c| Ok(Datum::Int(or_null!(read(&a[0], c)?).clamped().parts().2))),
     row("MICROSECOND", 1, 1, INT, |a, c| Ok(Datum::Int(or_null!(read(&a[0], c)?).clamped().parts().3))),
-    row("TIME_TO_SEC", 1, 1, SECONDS, |a, c| Ok(seconds(or_null!(read(&a[0], c)?).clamped().0, c))),
+    row("TIME_TO_SEC", 1, 1, INT, to_seconds),
     row("SEC_TO_TIME", 1, 1, TIME, |a, c| result(Time(or_null!(micros(&a[0], c)?)), c)),
     row("MAKETIME", 3, 3, Yields::By(|args| Ok(ColumnType::time(digits(&args[2..])))), make_time),
     row("TIMEDIFF", 2, 2, TIME, difference),
     row("ADDTIME", 2, 2, Yields::By(added), |a, c| add(a, c, 1)),
     row("SUBTIME", 2, 2, Yields::By(added), |a, c| add(a, c, -1)),
 ];
+
+/// TIME_TO_SEC under version 1 of the rules, which keeps the fraction.
+pub static FRACTIONAL_SECONDS: Function = row("TIME_TO_SEC", 1, 1, SECONDS, to_seconds);
+
+fn to_seconds<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
+    Ok(seconds(or_null!(read(&args[0], cx)?).clamped().0, cx))
+}
 
 const TIME: Yields = Yields::By(|args| Ok(ColumnType::time(digits(args))));
 

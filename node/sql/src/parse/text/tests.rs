@@ -31,11 +31,12 @@ fn statements_are_cut_at_semicolons_outside_of_texts() {
 #[test]
 fn depth_is_bounded_before_the_stack_is() {
     let too_deep = |sql: String| matches!(parse(sql), Err(Error::TooLarge { .. }));
-    assert!(too_deep(format!("SELECT 1{}", "+1".repeat(TREE_DEPTH_MAX + 1))));
+    assert!(too_deep(format!("SELECT 1{}", " = 1".repeat(TREE_DEPTH_MAX))));
+    assert!(too_deep(format!("SELECT 1{}", " UNION SELECT 1 EXCEPT SELECT 1".repeat(TREE_DEPTH_MAX))));
     assert!(too_deep(format!("SELECT {}1{}", "(".repeat(500), ")".repeat(500))));
     assert!(too_deep(format!("SELECT {}1", "- ".repeat(500))));
     // Nested operator chains: each parenthesized chain is the first operand of the enclosing chain.
-    assert!(too_deep(format!("SELECT {}1{}", "(".repeat(40), format!("{})", "+1".repeat(30)).repeat(40))));
+    parse(format!("SELECT {}1{}", "(".repeat(20), format!("{})", "+1".repeat(30)).repeat(20))).unwrap();
     // Here the parser's error does not say that the nesting is too deep, so accept any error.
     assert!(parse(format!("SELECT {}1", "NOT ".repeat(500))).is_err());
     // The parser must not take exponential time by parsing nested expressions twice at each level.
@@ -49,7 +50,19 @@ fn depth_is_bounded_before_the_stack_is() {
     parse(format!("SELECT 1 WHERE 1=1{}", " OR 2=2".repeat(TREE_DEPTH_MAX / 2 - 1))).unwrap();
     parse(format!("SELECT 1{}", "+1".repeat(TREE_DEPTH_MAX))).unwrap();
     parse(format!("SELECT 1 IN (1{})", ",2".repeat(50_000))).unwrap();
-    for chain in ["[1]", "::int", ".a", " IS NULL", " COLLATE x", " AND a BETWEEN 1 AND 2"] {
+    for chain in [
+        "[1]",
+        "::int",
+        ".a",
+        " IS NULL",
+        " COLLATE x",
+        " AND a BETWEEN 1 AND 2",
+        " ILIKE a",
+        " SOUNDS LIKE a",
+        " AT TIME ZONE 'a'",
+        " IS DISTINCT FROM a",
+        " -> '$'",
+    ] {
         let _ = parse(format!("SELECT a{}", chain.repeat(20_000)));
     }
 }

@@ -56,7 +56,9 @@ pub fn key_columns(it: &mut Catalogue<'_>) -> Rows {
             row!["def", database, key, "def", database, table, &info.def.columns[column].name, at + 1]
         };
         for key in keys(&info.def).iter().filter(|key| key.unique) {
-            for (at, part) in key.parts.iter().enumerate() {
+            for (at, part) in
+                key.parts.iter().enumerate().filter(|(_, part)| !info.def.columns[part.column].hidden)
+            {
                 rows.push([own(&key.name, part.column, at), row![NULL, NULL, NULL, NULL]].concat());
             }
         }

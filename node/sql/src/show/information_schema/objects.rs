@@ -55,7 +55,7 @@ pub fn views(it: &mut Catalogue<'_>) -> Rows {
 pub fn columns(it: &mut Catalogue<'_>) -> Rows {
     let mut rows = Vec::new();
     for Listed { database, name, info } in &it.tables() {
-        for (at, column) in info.def.columns.iter().enumerate() {
+        for (at, column) in info.def.visible().iter().enumerate() {
             let default = default_shown(&info.def, at, it.vars);
             let mut row = row!["def", database, name, &column.name, at + 1, default, column.nullable];
             row.extend(type_cells(column));

@@ -226,18 +226,21 @@ impl Assignment<'_> {
     fn decimal(&mut self, datum: &Datum, digits: u8, scale: u8) -> Result<Value, Error> {
         let (exact, near) = match datum {
             Datum::Int(n) => (Some(Decimal::from(*n)), *n as f64),
-            Datum::Dec(n) => (Some(*n), n.units().signum() as f64),
+            Datum::Dec(n) => (Some(*n), if n.is_negative() { -1.0 } else { 1.0 }),
             Datum::Double(n) => (Decimal::of_double(*n, scale), *n),
             _ => self.number(datum, "decimal")?,
         };
-        let most = 10_i128.pow(digits.min(38).into()) - 1;
-        let least = if self.column.unsigned { 0 } else { -most };
         let rounded = exact.map(|n| n.round(scale)).filter(|n| n.scale() == scale);
-        let units = rounded.map_or(if near < 0.0 { i128::MIN } else { i128::MAX }, Decimal::units);
-        if units < least || units > most {
-            self.out_of_range()?;
+        let fits = |n: &Decimal| n.has_at_most(digits) && !(self.column.unsigned && n.is_negative());
+        if let Some(n) = rounded.filter(fits) {
+            return Ok(Value::Dec(n));
         }
-        Ok(Value::Dec(Decimal::new(units.clamp(least, most), scale)))
+        self.out_of_range()?;
+        Ok(Value::Dec(match (near < 0.0, Decimal::largest(digits, scale)) {
+            (true, _) if self.column.unsigned => Decimal::new(0, scale),
+            (true, most) => most.neg(),
+            (false, most) => most,
+        }))
     }
 
     fn double(&mut self, datum: &Datum) -> Result<Value, Error> {

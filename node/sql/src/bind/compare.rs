@@ -1,0 +1,235 @@
+//! Binds comparisons. This is the one place that decides how two types compare.
+//!
+//! The first rule that fits decides. If one side is JSON, both are compared as JSON. If one is a date or time, both are
+//! that. If one is a number, both are numbers, and an ENUM is then the number of its member. Otherwise they are texts.
+//! IN and CASE apply these rules to each pair by itself. Sorts, groups and aggregates follow the collation of their type,
+//! which for JSON and TIME is one of their own.
+//! Source: the MySQL manual, "Type Conversion in Expression Evaluation".
+
+use crate::bind::coerce::has_date;
+use crate::bind::expr::row_parts;
+use crate::bind::{Binder, Reach};
+use crate::expr::equality::Equality;
+use crate::expr::{Expr, Op, Type};
+use crate::function::Yielded;
+use crate::function::cast::Target;
+use crate::function::operators::Comparison;
+use plait_store::{Collation, Datum, Error, Form, is_moment};
+use sqlparser::ast::Expr as Ast;
+use std::collections::BTreeMap;
+
+/// An IN list with at least this many constants is hashed.
+const HASHED_MIN: usize = 12;
+
+/// The type as which values are compared. Of two values, the greater basis wins.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Basis {
+    Text,
+    Number,
+    Time,
+    Date,
+    Json,
+}
+
+fn basis(ty: &Type) -> Basis {
+    match () {
+        () if ty.is_json() => Basis::Json,
+        () if has_date(ty.kind) => Basis::Date,
+        () if ty.kind.is_time() => Basis::Time,
+        () if ty.is_number() => Basis::Number,
+        () => Basis::Text,
+    }
+}
+
+fn joined(op: Op, mut parts: Vec<Expr>) -> Expr {
+    if parts.len() == 1 { parts.remove(0) } else { Expr::test(op, parts) }
+}
+
+/// Takes the values that may not be evaluated twice out of `values`. [`sequence`] evaluates them once.
+pub fn shared<'e>(values: impl IntoIterator<Item = &'e mut Expr>) -> Vec<Expr> {
+    let volatile = values.into_iter().filter(|value| value.is_volatile()).enumerate();
+    volatile
+        .map(|(at, value)| std::mem::replace(value, Expr::new(Op::Earlier(at), Vec::new(), value.ty.clone())))
+        .collect()
+}
+
+/// Evaluates `first`, and then `last`, which may read their values.
+pub fn sequence(mut first: Vec<Expr>, last: Expr) -> Expr {
+    if first.is_empty() {
+        return last;
+    }
+    let ty = last.ty.clone();
+    first.push(last);
+    Expr::new(Op::Sequence, first, ty)
+}
+
+impl Binder<'_, '_> {
+    /// Converts the operands of a comparison to one basis, and returns the collation for it.
+    pub(super) fn alike(&mut self, parts: &mut [Expr], operation: &str) -> Result<Collation, Error> {
+        if self.as_json(parts) {
+            return Ok(Collation::JSON);
+        }
+        // Version 1 of the rules compares the SQL values that stand for JSON.
+        let text =
+            parts.iter().any(|part| part.ty.is_text() && part.ty.form != Form::Json && !part.ty.is_null());
+        for part in parts.iter_mut().filter(|part| part.ty.form == Form::Json) {
+            self.convert(part, Target::JsonScalar);
+            // Otherwise the number 0 would equal any text.
+            if text {
+                let ty = part.ty.clone();
+                self.convert(part, Target::Text { chars_max: None, charset: None });
+                part.ty = ty;
+            }
+        }
+        // A key can be used only for a column that is not converted. So a column decides the type, and of two
+        // columns the one of the later table.
+        let moments = parts.iter().filter(|part| is_moment(part.ty.kind));
+        let first = |part: &&Expr| (has_date(part.ty.kind), part.as_column());
+        if let Some(kind) = moments.max_by_key(first).map(|part| part.ty.kind) {
+            for part in parts {
+                self.dated(part, kind);
+                if part.ty.kind != kind && !part.ty.is_null() {
+                    self.convert(part, Target::Compared(kind));
+                }
+            }
+            return Ok(Collation::of(kind, Collation::default()));
+        }
+        if parts.iter().any(|part| part.ty.is_number()) {
+            let year = parts[0].ty.form == Form::Year && parts[0].as_column().is_some();
+            for part in parts.iter_mut() {
+                let short = |datum: Datum| {
+                    datum.to_text().is_some_and(|text| text.len() <= 2 && !text.starts_with('-'))
+                };
+                if year && self.literal_value(part).is_some_and(short) {
+                    self.convert(part, Target::Year);
+                }
+                *part = self.number(part.take());
+            }
+            // Texts among the operands are still compared with each other as texts.
+            return Ok(Type::comparing(parts.iter().map(|part| &part.ty), operation).unwrap_or_default());
+        }
+        Type::comparing(parts.iter().map(|part| &part.ty), operation)
+    }
+
+    pub(super) fn compare(&mut self, how: Comparison, left: Expr, right: Expr) -> Result<Expr, Error> {
+        let mut sides = vec![left, right];
+        let collation = self.alike(&mut sides, if how == Comparison::Eq { "=" } else { "comparison" })?;
+        Ok(Expr::test(Op::Compare(how, collation), sides))
+    }
+
+    /// Converts values to JSON, if one of them is JSON. Returns whether one is.
+    pub(super) fn as_json(&self, parts: &mut [Expr]) -> bool {
+        let is_json = !self.first_rules && parts.iter().any(|part| part.ty.is_json());
+        for part in parts.iter_mut().filter(|part| is_json && !part.ty.is_null()) {
+            // A JSON column is converted too, so that no key on its text is used.
+            self.convert(part, Target::JsonValue(Yielded { kind: part.ty.kind, form: part.ty.form }));
+        }
+        is_json
+    }
+
+    /// Returns whether a value is compared with some of the items as another type than with the rest.
+    pub(super) fn is_mixed<'e>(&self, value: &Expr, items: impl Iterator<Item = &'e Expr>) -> bool {
+        let (own, mut items) =
+            (basis(&value.ty), items.filter(|item| !item.ty.is_null()).map(|item| basis(&item.ty)));
+        if self.first_rules {
+            return items.any(|other| matches!(other, Basis::Time | Basis::Date) && other != own);
+        }
+        let first = items.next().map(|other| other.max(own));
+        items.any(|other| Some(other.max(own)) != first)
+    }
+
+    /// Compares two rows. The first pair that differs decides their order.
+    pub(super) fn compare_rows(
+        &mut self,
+        how: Comparison,
+        mut left: Vec<Expr>,
+        mut right: Vec<Expr>,
+    ) -> Result<Expr, Error> {
+        let strict = match how {
+            Comparison::Less | Comparison::LessEq => Comparison::Less,
+            Comparison::More | Comparison::MoreEq => Comparison::More,
+            _ => {
+                let tests = left.into_iter().zip(right).map(|(a, b)| self.compare(how, a, b));
+                return Ok(joined(
+                    if how == Comparison::NotEq { Op::Or } else { Op::And },
+                    tests.collect::<Result<_, _>>()?,
+                ));
+            }
+        };
+        self.nested(2 * left.len().min(100), |_| Ok(()))?;
+        let once = shared(left.iter_mut().chain(&mut right));
+        let mut pairs = left.into_iter().zip(right).rev();
+        let (a, b) = pairs.next().expect("a row has a value");
+        let mut all = self.compare(how, a, b)?;
+        for (a, b) in pairs {
+            let (x, y) = (self.copy(&a)?, self.copy(&b)?);
+            let tie = Expr::test(Op::And, vec![self.compare(Comparison::Eq, x, y)?, all]);
+            all = Expr::test(Op::Or, vec![self.compare(strict, a, b)?, tie]);
+        }
+        Ok(sequence(once, all))
+    }
+
+    pub(super) fn in_list(&mut self, sought: &Ast, list: &[Ast], not: bool) -> Result<Expr, Error> {
+        let width = row_parts(sought).map_or(1, |parts| parts.len());
+        let mut sought = self.row(sought, width)?;
+        let mut tests = Vec::new();
+        if width > 1 {
+            let once = shared(&mut sought);
+            for item in list {
+                let (copy, row) = (
+                    sought.iter().map(|part| self.copy(part)).collect::<Result<_, _>>()?,
+                    self.row(item, width)?,
+                );
+                tests.push(self.compare_rows(Comparison::Eq, copy, row)?);
+            }
+            return Ok(sequence(once, joined(Op::Or, tests)).negated(not));
+        }
+        sought.reserve_exact(list.len());
+        for item in list {
+            sought.extend(self.row(item, 1)?);
+        }
+        if !self.is_mixed(&sought[0], sought[1..].iter()) {
+            return Ok(self.among(sought)?.negated(not));
+        }
+        let mut value = sought.remove(0);
+        let (once, mut groups) = (shared([&mut value]), BTreeMap::<_, Vec<_>>::new());
+        for item in sought {
+            groups.entry(basis(&item.ty).max(basis(&value.ty))).or_default().push(item);
+        }
+        for mut parts in groups.into_values() {
+            parts.insert(0, self.copy(&value)?);
+            tests.push(self.among(parts)?);
+        }
+        Ok(sequence(once, joined(Op::Or, tests)).negated(not))
+    }
+
+    /// Tests whether the first of these values equals one of the others. All have one basis.
+    fn among(&mut self, mut parts: Vec<Expr>) -> Result<Expr, Error> {
+        let collation = self.alike(&mut parts, " IN ")?;
+        let frame = self.frames.last().expect("the statement has a frame");
+        let hashed = parts.len() > HASHED_MIN
+            && self.reach >= Reach::Session
+            && parts[1..].iter().all(|item| frame.is_constant(item));
+        let op = match parts[1..].iter().find(|item| !item.ty.is_null()) {
+            _ if parts.len() == 2 => Op::Compare(Comparison::Eq, collation),
+            Some(item) if hashed => {
+                self.annex.lists += 1;
+                Op::InList(self.annex.lists - 1, Equality::of(&parts[0].ty, &item.ty, collation))
+            }
+            _ => Op::In(collation),
+        };
+        Ok(Expr::test(op, parts))
+    }
+
+    pub(super) fn between(&mut self, parts: [&Ast; 3], not: bool) -> Result<Expr, Error> {
+        let mut parts = self.exprs(parts)?;
+        let collation = self.alike(&mut parts, "between")?;
+        // If one operand is a number, two texts are compared as numbers too.
+        let string = |part: &Expr| (part.ty.is_text() || part.ty.is_bytes()) && !part.ty.is_null();
+        if string(&parts[0]) && parts.iter().any(|part| part.ty.is_number()) && parts[1..].iter().any(string)
+        {
+            parts[0] = self.cast(parts[0].take(), Target::Double)?;
+        }
+        Ok(Expr::test(Op::Between(collation), parts).negated(not))
+    }
+}

@@ -1,0 +1,58 @@
+//! Tests that definitions of older releases keep their meaning, and that a cluster with such a node stores no newer ones.
+
+use crate::tests::scripts::{Node, rows};
+
+const TABLE: &str = "(id INT PRIMARY KEY, n INT CHECK (n > 0), s VARCHAR(9), e ENUM('a', 'b'), j JSON, t TIME(1), \
+                     word VARCHAR(9) AS (REGEXP_REPLACE(s, '\\\\W', '')), listed INT AS (e IN (1, '2')), \
+                     zero INT AS (j = 0), seconds DOUBLE AS (TIME_TO_SEC(t)), CHECK (id > 0))";
+
+#[test]
+fn an_older_definition_keeps_its_meaning_and_its_names() {
+    let mut node = Node::of_first_rules(1000);
+    rows(&mut node, &format!("CREATE TABLE old {TABLE}"));
+    node.agree();
+    rows(&mut node, &format!("CREATE TABLE new {TABLE}"));
+    for (table, values, names) in [
+        ("old", "= Gre | 1 | 1 | 1.5", "= CONSTRAINT_1,n"),
+        ("new", "= Größe | 0 | 0 | 1", "= new_chk_1,new_chk_2"),
+    ] {
+        rows(&mut node, &format!("ALTER TABLE {table} ADD more INT"));
+        let insert =
+            format!("INSERT INTO {table} (id, s, e, j, t) VALUES (1, 'Größe', 'b', 'false', '00:00:01.5')");
+        rows(&mut node, &insert);
+        let told = node.told("s", &format!("SELECT word, listed, zero, seconds FROM {table}"));
+        assert_eq!(told.lines().last(), Some(values));
+        let checks =
+            "SELECT GROUP_CONCAT(constraint_name ORDER BY 1) FROM information_schema.check_constraints";
+        let told = node.told("s", &format!("{checks} WHERE table_name = '{table}'"));
+        assert_eq!(told.lines().last(), Some(names));
+    }
+    assert!(node.told("s", "SHOW CREATE TABLE old").contains("CONSTRAINT `n` CHECK (`n` > 0)"));
+    rows(&mut node, "ALTER TABLE old DROP CHECK n");
+    rows(&mut node, "UPDATE old SET n = 0");
+}
+
+#[test]
+fn newer_definitions_wait_until_all_nodes_know_them() {
+    let mut node = Node::of_first_rules(1000);
+    rows(&mut node, "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, s VARCHAR(9)) AUTO_INCREMENT=50");
+    let newer = [
+        "CREATE TABLE a (n DECIMAL(39,0))",
+        "CREATE TABLE b (s VARCHAR(9), PRIMARY KEY (s(2)))",
+        "CREATE TABLE c (n INT) COLLATE utf8mb4_swedish_ci",
+        "CREATE DATABASE d COLLATE utf8mb4_0900_as_cs",
+        "CREATE PROCEDURE p (s TEXT COLLATE utf8mb4_0900_as_cs) DO 1",
+        "CREATE INDEX k ON t ((LOWER(s)))",
+        "ALTER TABLE t AUTO_INCREMENT=1",
+        "ALTER TABLE t ADD CHECK (s COLLATE utf8mb4_0900_as_cs <> 'a')",
+        "ALTER TABLE t ADD CHECK (s <> CHAR(233 USING utf16))",
+        "ALTER TABLE t ADD CHECK (CAST(s AS DECIMAL(50,0)) > 0)",
+        &format!("ALTER TABLE t ADD CHECK (s{} > 0)", " + s".repeat(300)),
+    ];
+    for text in newer {
+        let refused = node.sql("s", text).expect_err(text);
+        assert!(refused.to_string().contains("until all nodes run this release"), "{text}: {refused}");
+    }
+    node.agree();
+    newer.into_iter().for_each(|text| drop(rows(&mut node, text)));
+}
