@@ -113,7 +113,7 @@ pub fn open(plan: &Plan, cx: &Cx<'_, '_>) -> Cursor {
         Plan::Optional(plan) => Box::new(flow::Optional::new(Arc::clone(plan), open(&plan.input))),
         Plan::Exists(plan) => Box::new(flow::Exists::new(plan.anti, open(&plan.input))),
         Plan::Lookup(plan) => Box::new(lookup::Lookup::new(Arc::clone(plan), open(&plan.input), cx)),
-        Plan::Derived(derived) => open(&derived.1),
+        Plan::Derived(derived) => open(&derived.input),
         Plan::Group(plan) => Box::new(group::Group::new(Arc::clone(plan), open(&plan.input), cx)),
         Plan::Distinct(plan) => Box::new(combine::Distinct::new(Arc::clone(plan), open(&plan.input), cx)),
         Plan::Sort(plan) => Box::new(sort::Sort::new(Arc::clone(plan), open(&plan.input), cx)),

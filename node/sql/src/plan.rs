@@ -1,31 +1,35 @@
 //! The planner: turns a bound statement into a tree of operators.
 //!
-//! `rewrite` simplifies the joins. `joins` orders them by estimated cost, and `access` chooses the key of each table.
-//! This file puts the other clauses on top.
+//! `rewrite`, `pushing` and `pruning` simplify the joins. `joins` orders them by estimated cost, and `choice` picks the key
+//! of each table. `groups` and this file put the other clauses on top.
 //! Invariant: a plan never changes, and gives the same rows whatever the estimates were. Each condition is evaluated
 //! even if a key has already found the row by it.
 //! Not here: the state of a run (`execute`).
 
 pub(crate) mod access;
+mod choice;
 mod estimate;
 pub(crate) mod explain;
 mod graph;
+mod groups;
 mod joins;
+mod leaves;
+mod pruning;
+mod pushing;
 mod rewrite;
 pub(crate) mod spans;
 pub(crate) mod tree;
 
-use crate::bind::tree::{Answer, Block, Fold, Frame, Grouping, Search, Set};
+use crate::bind::tree::{Answer, Block, Frame, Search, Set};
 use crate::bind::{self, write::Effect};
-use crate::expr::{ColumnId, Expr, Op, SortKey, Type};
-use crate::function::operators::Comparison;
+use crate::expr::{ColumnId, Expr, Op};
 use crate::program::Program;
 use crate::session::env::Env;
 use joins::{Step, Wish};
-use plait_store::{Collation, Error, Value};
+use plait_store::{Error, Value};
 use std::ops::Range;
 use std::sync::Arc;
-use tree::{Compute, Distinct, Filter, Group, Limit, Plan, Recursion, Sift, Sort, Windowed};
+use tree::{Compute, Distinct, Filter, Limit, Plan, Recursion, Sift, Sort, Windowed};
 
 /// The number of rows for which a correlated subquery is assumed to run.
 const CORRELATED_RUNS: f64 = 100.0;
@@ -62,8 +66,15 @@ pub struct Annex {
 struct Planner<'a, 'e> {
     env: &'a Env<'e>,
     frame: Frame,
-    /// For each column of the bound frame, whether anything reads it.
-    used: Vec<bool>,
+    /// For each column of the bound frame, the number of places that read it. It may be too high, but never too low.
+    uses: Vec<u32>,
+    /// The subqueries that the frame's expressions can have.
+    subqueries: &'a [Subquery],
+    /// True if the statement changes no rows.
+    reads_only: bool,
+    /// The numbers of conditions so far, and of derived tables that were planned twice.
+    conditions: usize,
+    splits: usize,
     /// See [`Frame::sample`].
     sample: Vec<Value>,
     /// False if the session has switched the planner off: tables are then scanned whole, in the written order.
@@ -81,6 +92,8 @@ pub fn statement(
 ) -> Result<(Query, Annex), Error> {
     let bind::Annex { subqueries, functions, searches, lists } = annex;
     let mut planned = Vec::with_capacity(subqueries.len());
+    let explained = if let Effect::Explain(effect, _) = effect { effect } else { effect };
+    let reads_only = matches!(explained, Effect::Query { .. });
     for bind::tree::Subquery { frame, block, answer } in subqueries {
         let correlated = frame.inputs.iter().any(|input| input.fixed.is_none());
         let wanted = match answer {
@@ -89,71 +102,105 @@ pub fn statement(
             Answer::Contains(_) => None,
         };
         let runs = if correlated { CORRELATED_RUNS } else { 1.0 };
-        let volatile = block.any(&mut Expr::is_volatile);
-        let query = query(env, frame, block, runs, wanted)?;
+        let planner = Planner::new(env, frame, &planned, reads_only);
+        let volatile = block.any(&mut |expr| planner.varies(expr));
+        let query = planner.query(block, runs, wanted)?;
         planned.push(Subquery { query, answer, correlated: correlated || volatile, volatile });
     }
     let wanted =
         matches!(effect, Effect::Query { receiver: crate::parse::syntax::Receiver::Variables(_), .. })
             .then_some(2.0);
-    let query = query(env, frame, block, 1.0, wanted)?;
+    let query = Planner::new(env, frame, &planned, reads_only).query(block, 1.0, wanted)?;
     Ok((query, Annex { subqueries: planned, functions, searches, lists }))
 }
 
-fn query(env: &Env<'_>, frame: Frame, block: Block, runs: f64, wanted: Option<f64>) -> Result<Query, Error> {
-    let mut used = vec![false; frame.width];
-    block.any(&mut |expr| {
-        expr.columns(&mut |id| used[id] = true);
-        false
-    });
-    let (sample, clever) = (frame.sample(), env.vars.planner());
-    let mut planner = Planner { env, frame, used, sample, clever, estimates: Default::default() };
-    let (step, items) = planner.block(block, Wish { runs, wanted, ..Wish::default() })?;
-    Ok(Query { frame: planner.frame, plan: step.plan, items })
-}
+impl<'a, 'e> Planner<'a, 'e> {
+    fn new(env: &'a Env<'e>, frame: Frame, subqueries: &'a [Subquery], reads_only: bool) -> Planner<'a, 'e> {
+        let (uses, sample, clever) = (vec![0; frame.width], frame.sample(), env.vars.planner());
+        let (conditions, splits, estimates) = Default::default();
+        Planner { env, frame, uses, subqueries, reads_only, conditions, splits, sample, clever, estimates }
+    }
 
-impl Planner<'_, '_> {
+    fn query(mut self, block: Block, runs: f64, wanted: Option<f64>) -> Result<Query, Error> {
+        block.any(&mut |expr| {
+            self.count(expr, 1);
+            false
+        });
+        let (step, items) = self.block(block, Wish { runs, wanted, ..Wish::default() })?;
+        Ok(Query { frame: self.frame, plan: step.plan, items })
+    }
+
+    /// Counts the columns of an expression that was added to the query (1), or removed from it (-1).
+    fn count(&mut self, expr: &Expr, by: i32) {
+        expr.columns(&mut |id| {
+            if let Some(uses) = self.uses.get_mut(id) {
+                *uses = uses.checked_add_signed(by).expect("a use that is removed was counted");
+            }
+        });
+    }
+
+    /// Like [`Expr::is_volatile`], but also looks into subqueries.
+    fn varies(&self, expr: &Expr) -> bool {
+        expr.is_volatile()
+            || expr.any(&mut |part| matches!(part.op, Op::Subquery(at) if self.subqueries[at].volatile))
+    }
+
     fn block(&mut self, mut block: Block, wish: Wish<'_>) -> Result<(Step, Vec<Expr>), Error> {
-        let mut joins = std::mem::take(&mut block.joins);
-        self.rewrite(&mut joins);
+        self.rewrite(&mut block);
+        let joins = std::mem::take(&mut block.joins);
         let own: Vec<Range<ColumnId>> =
             joins.relations().iter().map(|relation| relation.columns.clone()).collect();
         let graph = self.graph(joins, wish.runs)?;
         let count = |expr: &Expr| crate::execute::count(expr, &self.sample).map_or(f64::MAX, |n| n as f64);
         let skipped = block.offset.as_ref().map_or(0.0, count);
         let wanted = block.limit.as_ref().map(count).into_iter().chain(wish.wanted).reduce(f64::min);
-        let streams = block.grouping.is_none() && block.windows.is_empty();
-        let runs = wish.runs;
+        let stops = block.windows.is_empty() && !block.counts;
         let wish = Wish {
-            order: if streams { &block.order } else { &[] },
-            wanted: wanted.filter(|_| streams && !block.counts).map(|wanted| wanted + skipped),
+            wanted: wanted.filter(|_| stops).map(|wanted| wanted + skipped),
             straight: block.straight,
             ..wish
         };
-        let mut step = match &block.grouping {
-            None => self.join(&graph, wish),
-            Some(grouping) => {
-                let mut kept = self.read_by(block.late());
-                kept.retain(|id| own.iter().any(|columns| columns.contains(id)));
-                let extremes = if kept.is_empty() { self.extremes(&graph, grouping, wish) } else { None };
-                extremes.unwrap_or_else(|| {
-                    let step = self.join(&graph, wish);
-                    self.group(step, grouping.clone(), kept)
-                })
-            }
+        let (mut step, presorted) = if block.grouping.is_some() {
+            let mut kept = self.read_by(block.late());
+            kept.retain(|id| own.iter().any(|columns| columns.contains(id)));
+            (self.grouped(&graph, &mut block, kept, wish), false)
+        } else if block.windows.is_empty() {
+            self.ungrouped(&graph, &mut block, wish)
+        } else {
+            (self.join(&graph, wish), false)
         };
-        if step.sorted && streams {
-            block.order.clear();
-        }
-        block.order.extend(block.grouping.iter().flat_map(group_order));
-        step.plan = self.late(step.plan, &mut block);
+        step.plan = self.late(step.plan, &mut block, presorted);
         step.cost += if block.order.is_empty() { 0.0 } else { step.rows * estimate::SORT_ROW };
-        step.rows = wanted.map_or(step.rows, |wanted| step.rows.min(wanted * runs));
+        step.rows = wanted.map_or(step.rows, |wanted| step.rows.min(wanted * wish.runs));
         Ok((step, block.items))
     }
 
+    /// Plans the joins of a block without groups and windows, and clears its `order` if they give it. Also returns whether
+    /// they give just the order of its first key.
+    fn ungrouped(&mut self, graph: &graph::Graph, block: &mut Block, wish: Wish<'_>) -> (Step, bool) {
+        let wish = Wish { order: &block.order, ..wish };
+        let mut step = self.join(graph, wish);
+        if let Some(leaping) = if block.distinct { self.leaping_distinct(graph, block, wish) } else { None }
+            && leaping.total(wish) < step.total(wish) + step.rows * estimate::HASH_ROW
+        {
+            step = leaping;
+        }
+        if step.sorted {
+            block.order.clear();
+        } else if let ([first, _, ..], Some(wanted), Some(_)) = (wish.order, wish.wanted, &block.limit)
+            && first.expr.as_column().is_some()
+        {
+            let partly = Wish { order: std::slice::from_ref(first), wanted: Some(2.0 * wanted), ..wish };
+            let other = self.join(graph, partly);
+            if other.sorted && other.total(partly) < step.total(wish) {
+                return (other, true);
+            }
+        }
+        (step, false)
+    }
+
     /// Adds the operators for the clauses that follow GROUP BY.
-    fn late(&mut self, mut plan: Plan, block: &mut Block) -> Plan {
+    fn late(&mut self, mut plan: Plan, block: &mut Block, presorted: bool) -> Plan {
         plan = computed(plan, std::mem::take(&mut block.early), false);
         plan = filtered(plan, std::mem::take(&mut block.having).into_iter().map(Arc::new).collect());
         while let Some(mut window) = block.windows.pop() {
@@ -161,7 +208,13 @@ impl Planner<'_, '_> {
             let columns = self.read_by(block.late().chain(window.exprs()));
             let keys: Vec<_> = window.partition.iter().chain(&window.order).cloned().collect();
             if !keys.is_empty() {
-                plan = Plan::Sort(Arc::new(Sort { input: plan, keys, columns: columns.clone(), top: None }));
+                plan = Plan::Sort(Arc::new(Sort {
+                    input: plan,
+                    keys,
+                    columns: columns.clone(),
+                    top: None,
+                    presorted: false,
+                }));
             }
             plan = Plan::Window(Arc::new(Windowed { input: plan, window, columns }));
         }
@@ -174,7 +227,7 @@ impl Planner<'_, '_> {
             let top =
                 block.limit.clone().filter(|_| !block.counts).map(|limit| (limit, block.offset.clone()));
             let (keys, columns) = (block.order.clone(), self.read_by(block.items.iter()));
-            plan = Plan::Sort(Arc::new(Sort { input: plan, keys, columns, top }));
+            plan = Plan::Sort(Arc::new(Sort { input: plan, keys, columns, top, presorted }));
         }
         if block.limit.is_some() || block.offset.is_some() {
             let (limit, offset, counts) = (block.limit.take(), block.offset.take(), block.counts);
@@ -207,53 +260,6 @@ impl Planner<'_, '_> {
             values.push((self.frame.width - 1, std::mem::replace(expr, column)));
         }
         computed(input, values, false)
-    }
-
-    fn group(&mut self, mut step: Step, mut grouping: Grouping, kept: Vec<ColumnId>) -> Step {
-        let Grouping { keys, aggregates, .. } = &mut grouping;
-        let args = aggregates.iter_mut().flat_map(|(_, aggregate)| aggregate.exprs_mut());
-        let exprs = keys.iter_mut().map(|(_, key)| key).chain(args);
-        let input = self.settle(step.plan, exprs, |expr| expr.reaches_out() || expr.is_volatile());
-        step.setup += step.cost + step.rows * estimate::HASH_ROW;
-        step.rows = if grouping.keys.is_empty() { 1.0 } else { (step.rows / 2.0).max(1.0) };
-        Step {
-            plan: Plan::Group(Arc::new(Group { input, grouping, kept })),
-            cost: step.rows,
-            sorted: false,
-            ..step
-        }
-    }
-
-    /// Plans a query that has only MIN and MAX, if each is the first row of a key.
-    fn extremes(&mut self, graph: &graph::Graph, grouping: &Grouping, wish: Wish<'_>) -> Option<Step> {
-        if !grouping.keys.is_empty() || grouping.aggregates.len() > 4 || graph.leaves.len() != 1 {
-            return None;
-        }
-        let mut all: Option<Step> = None;
-        for (column, aggregate) in &grouping.aggregates {
-            let expr = aggregate.args.first().filter(|arg| arg.as_column().is_some())?.clone();
-            let descending = [Fold::Min, Fold::Max].iter().position(|fold| *fold == aggregate.fold)? == 1;
-            let present = Expr::test(Op::IsNull, vec![expr.clone()]).negated(true);
-            let order = [SortKey { expr, descending }];
-            let mut step = Some(self.join(graph, Wish { order: &order, wanted: Some(1.0), ..wish }))
-                .filter(|it| it.sorted)?;
-            let input = filtered(step.plan, vec![Arc::new(present)]);
-            step.plan = Plan::Limit(Arc::new(Limit {
-                input,
-                limit: Some(Expr::int(1)),
-                offset: None,
-                counts: false,
-            }));
-            (step.cost, step.rows) = (0.0, 1.0);
-            let one =
-                Grouping { keys: Vec::new(), aggregates: vec![(*column, aggregate.clone())], rollup: None };
-            let step = self.group(step, one, Vec::new());
-            all = Some(match all {
-                None => step,
-                Some(before) => Step { plan: before.plan.then(step.plan), ..step },
-            });
-        }
-        all
     }
 
     /// Plans queries that put their items into `columns`.
@@ -293,24 +299,6 @@ impl Planner<'_, '_> {
             }
         })
     }
-}
-
-/// The order in which groups are returned where ORDER BY leaves it open: that of their keys, as in MariaDB. A row of
-/// ROLLUP follows the rows that it sums up.
-fn group_order(grouping: &Grouping) -> Vec<SortKey> {
-    let mut order = Vec::new();
-    for (at, (column, key)) in grouping.keys.iter().enumerate() {
-        if let Some(level) = grouping.rollup {
-            let sides = vec![Expr::column(level, Type::truth()), Expr::int(at as i64)];
-            order.push(Expr::test(Op::Compare(Comparison::LessEq, Collation::default()), sides));
-        }
-        let value = Expr::column(*column, key.ty.clone());
-        order.push(match key.ty.members.clone() {
-            Some(members) => Expr::new(Op::Member(members), vec![value], Type::truth()),
-            None => value,
-        });
-    }
-    order.into_iter().map(|expr| SortKey { expr, descending: false }).collect()
 }
 
 fn computed(input: Plan, values: Vec<(ColumnId, Expr)>, rounds: bool) -> Plan {

@@ -1,28 +1,97 @@
 //! Estimates how selective a key is, for the planner. It looks at a few of the key's entries, so there are no statistics
 //! to keep or to replicate.
 
-use crate::key;
 use crate::store::Store;
-use crate::table::TableId;
+use crate::table::{Table, TableId, TableInfo};
 use crate::value::Value;
+use crate::{index, key};
+use std::borrow::Cow;
 use std::ops::Bound;
 
 /// Number of neighbouring entries that are sampled, and of values that are counted by jumping from one to the next.
 const SAMPLE: usize = 256;
 const JUMPS: usize = 64;
+/// Number of rows in a sample of a table.
+const SAMPLED_ROWS: usize = 64;
+
+impl Table {
+    /// The entries of a key from `key` on. `index` is the position of a secondary key; `None` means the primary key.
+    fn keys_from(&self, index: Option<usize>, key: &[u8]) -> Box<dyn Iterator<Item = &[u8]> + '_> {
+        let span = (Bound::Included(key), Bound::Unbounded);
+        match index {
+            Some(at) => Box::new(self.indexes[at].entries.range::<[u8], _>(span).map(|entry| &**entry)),
+            None => Box::new(self.rows.range::<[u8], _>(span).map(|(key, _)| &**key)),
+        }
+    }
+
+    /// Some primary keys from all over the table. A tree cannot be asked for its n-th key, so these are the keys near
+    /// evenly spaced numbers between the first and the last.
+    fn spread_keys(&self) -> Vec<&[u8]> {
+        let mut keys: Vec<&[u8]> = Vec::with_capacity(SAMPLED_ROWS);
+        if let Some((first, last)) = self.rows.keys().next().zip(self.rows.keys().next_back())
+            && self.rows.len() > SAMPLED_ROWS
+        {
+            let common = first.iter().zip(&**last).take_while(|(a, b)| a == b).count();
+            let number =
+                |key: &[u8]| (0..8).fold(0, |n, at| n << 8 | u64::from(*key.get(common + at).unwrap_or(&0)));
+            let step = (number(last) - number(first)) / SAMPLED_ROWS as u64;
+            for at in 0..SAMPLED_ROWS {
+                let near = [&first[..common], &(number(first) + step * at as u64).to_be_bytes()].concat();
+                // The offset keeps the sample from falling in step with a pattern in the rows.
+                keys.extend(self.keys_from(None, &near).nth(at * at % 11));
+            }
+            keys.sort_unstable();
+            keys.dedup();
+        }
+        if keys.len() < SAMPLED_ROWS / 2 {
+            keys = self.keys_from(None, &[]).take(SAMPLED_ROWS).collect();
+        }
+        keys
+    }
+}
 
 impl Store {
+    /// A table, if this is its newest definition.
+    pub(crate) fn table_as(&self, info: &TableInfo) -> Option<&Table> {
+        self.tables.get(&info.id).filter(|table| table.info().schema_version == info.schema_version)
+    }
+
+    /// The keys and newest versions of some rows from all over a table.
+    pub fn sample(&self, info: &TableInfo) -> Vec<(&[u8], Cow<'_, [u8]>)> {
+        let Some(table) = self.table_as(info) else { return Vec::new() };
+        let each = table.spread_keys().into_iter();
+        each.filter_map(|key| Some((key, info.row(&table.rows[key].newest)?))).collect()
+    }
+
+    /// The entries that the rows of a [`sample`](Store::sample) have in a key.
+    pub fn sample_of_key(&self, info: &TableInfo, index: Option<usize>) -> Vec<Vec<u8>> {
+        let entry = |(key, row): (&[u8], Cow<'_, [u8]>)| match index {
+            Some(at) => index::entry(index::place_of(info, &info.def.indexes[at], &row).0, key),
+            None => key.to_vec(),
+        };
+        self.sample(info).into_iter().map(entry).collect()
+    }
+
+    /// The encoded values that any version of a row has in the first column of a key, in their order. `None` if there are
+    /// more than `max`.
+    pub fn first_values(&self, info: &TableInfo, index: Option<usize>, max: usize) -> Option<Vec<Vec<u8>>> {
+        let (table, mut values, mut from) = (self.table_as(info)?, Vec::new(), Vec::new());
+        while let Some(entry) = table.keys_from(index, &from).next() {
+            if values.len() == max {
+                return None;
+            }
+            let value = &entry[..key::length(entry, 1)?];
+            from = key::past(value);
+            values.push(value.to_vec());
+        }
+        Some(values)
+    }
+
     /// The average number of rows that share a value in the first `parts` columns of a key. `index` is the position of a
     /// secondary key; `None` means the primary key. Rows with NULL in the first column are left out.
     pub fn rows_per_value(&self, id: TableId, index: Option<usize>, parts: usize) -> f64 {
         let Some(table) = self.tables.get(&id) else { return 1.0 };
-        let from = |key: &[u8]| -> Box<dyn Iterator<Item = &[u8]>> {
-            let span = (Bound::Included(key), Bound::Unbounded);
-            match index {
-                Some(at) => Box::new(table.indexes[at].entries.range::<[u8], _>(span).map(|entry| &**entry)),
-                None => Box::new(table.rows.range::<[u8], _>(span).map(|(key, _)| &**key)),
-            }
-        };
+        let from = |key: &[u8]| table.keys_from(index, key);
         let length = |entry: &[u8]| key::length(entry, parts).unwrap_or(entry.len());
         let mut start = key::past(&key::encode(&[Value::Null]));
         let sample: Vec<&[u8]> = from(&start).take(SAMPLE).map(|entry| &entry[..length(entry)]).collect();

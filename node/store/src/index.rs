@@ -22,6 +22,8 @@ pub(crate) struct Index {
     /// Seqno at which a row was last removed from this index, by a delete or an update. A read that finds nothing
     /// depends on this seqno.
     pub left: Seqno,
+    /// Seqno at which a row last got an entry, by an insert or an update. It is not kept for a FULLTEXT key.
+    pub entered: Seqno,
     /// Cost of the entries of the newest row versions ([`crate::memory`]).
     pub bytes: u64,
 }
@@ -120,6 +122,7 @@ pub(crate) fn enter(
             index.left = now.seqno;
         }
         if let Some(new) = new {
+            index.entered = index.entered.max(now.seqno);
             index.entries.insert(Key::from(entry(new, key).as_slice()));
         }
     }

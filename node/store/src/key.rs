@@ -8,6 +8,7 @@
 //! and in MyRocks' "memcomparable" format.
 
 use crate::collation::Collation;
+use crate::definition::{Column, ColumnType, Form};
 use crate::value::{Decimal, Real, Value};
 use plait_base::codec::{Error, Reader};
 use std::borrow::Borrow;
@@ -227,6 +228,37 @@ pub fn decode(key: &[u8]) -> Result<Vec<Value>, Error> {
     Ok(values)
 }
 
+/// Returns whether [`take`] gets the values of this column back. A key lacks the case and the trailing blanks that the
+/// collation ignores.
+pub fn gives_back(column: &Column) -> bool {
+    let order = column.order();
+    match column.kind {
+        ColumnType::Text { .. } => {
+            order.is_bytewise() && order != Collation::BINARY && (!order.pads() || column.form == Form::Fixed)
+        }
+        kind => !kind.is_time(),
+    }
+}
+
+/// Moves `key` behind its first value, and decodes that into `cell` if there is one. A text reuses the memory of the one
+/// in `cell`.
+#[inline]
+pub fn take(key: &mut &[u8], cell: Option<&mut Value>) {
+    const WHOLE: &str = "a stored key has all its values";
+    let part;
+    (part, *key) = key.split_at(if key[0] == INT { 9 } else { length(key, 1).expect(WHOLE) });
+    match (part, cell) {
+        (_, None) => {}
+        ([INT, bytes @ ..], Some(cell)) => {
+            *cell = Value::Int((u64::from_be_bytes(bytes.try_into().expect(WHOLE)) ^ (1 << 63)) as i64)
+        }
+        ([TEXT, bytes @ .., _, _], Some(Value::Text(cell))) if !bytes.contains(&0) => {
+            std::str::from_utf8(bytes).expect(WHOLE).clone_into(cell)
+        }
+        (_, Some(cell)) => *cell = decode(part).ok().and_then(|mut values| values.pop()).expect(WHOLE),
+    }
+}
+
 /// Length in bytes of the first `count` values of a key; `None` if it has fewer values.
 pub fn length(key: &[u8], count: usize) -> Option<usize> {
     let mut at = 0;
@@ -333,7 +365,13 @@ mod tests {
 
         #[test]
         fn a_key_comes_back(values in proptest::collection::vec(value(), 0..4)) {
-            prop_assert_eq!(decode(&encode(&values)), Ok(values));
+            let (key, mut cell) = (encode(&values), Value::Null);
+            let mut rest = &key[..];
+            for value in &values {
+                take(&mut rest, Some(&mut cell));
+                prop_assert_eq!(&cell, value);
+            }
+            prop_assert_eq!(decode(&key), Ok(values));
         }
 
         #[test]

@@ -24,6 +24,7 @@ const READ_KEYS_MAX: usize = 10_000;
 mod encode;
 mod extend;
 mod foreign;
+mod keys;
 mod places;
 mod savepoint;
 mod scan;

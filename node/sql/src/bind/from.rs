@@ -5,7 +5,7 @@
 
 use crate::bind::query::{Query, column_names, rename};
 use crate::bind::scope::{Names, Offer, Place, Values, same_name};
-use crate::bind::tree::{Joins, Part, Relation, Source, Table};
+use crate::bind::tree::{Hints, Joins, Part, Relation, Source, Table};
 use crate::bind::{Binder, clipped, parts, refuse, size_of, unsupported};
 use crate::expr::{ColumnId, Expr, Type};
 use crate::function::operators::Comparison;
@@ -13,7 +13,7 @@ use crate::parse::name::TableRef;
 use crate::parse::syntax::is_dual;
 use crate::show::information_schema;
 use crate::users::rights::Privilege;
-use plait_store::Error;
+use plait_store::{Error, PRIMARY, TableInfo};
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, Spanned, TableFactor};
 
 /// Maximum number of tables in one FROM. InnoDB has the same limit.
@@ -164,12 +164,12 @@ impl Binder<'_, '_> {
     fn factor(&mut self, factor: &TableFactor, before: &[&Names], optional: bool) -> Result<From, Error> {
         match factor {
             _ if is_dual(factor) => unsupported("DUAL in a JOIN"),
-            // Index hints do not change the result.
             TableFactor::Table {
                 name,
                 alias,
                 args: None,
                 with_hints,
+                index_directives,
                 version: None,
                 partitions,
                 sample: None,
@@ -182,7 +182,14 @@ impl Binder<'_, '_> {
                 if let Some(alias) = alias {
                     name.alias.clone_from(&alias.name.value);
                 }
-                self.named_table(&name, optional)
+                let mut from = self.named_table(&name, optional)?;
+                if let [Part::Relation(Relation { source: Source::Table { table, .. }, hints, .. })] =
+                    &mut from.0.parts[..]
+                    && !index_directives.is_empty()
+                {
+                    *hints = hints_of(index_directives, &table.info);
+                }
+                Ok(from)
             }
             TableFactor::Derived { alias: None, .. } => {
                 refuse(1248, "42000", "Every derived table must have its own alias")
@@ -229,8 +236,12 @@ impl Binder<'_, '_> {
         let database = Some(self.env.vars.split(table.info.name()).0.to_owned());
         let values = Values::Stored(table.info.clone(), columns.start);
         let names = Names::of(Offer { alias: alias.into(), database, values, nullable: false });
-        let relation =
-            Relation { alias: alias.into(), columns, source: Source::Table { table, lock: false } };
+        let relation = Relation {
+            alias: alias.into(),
+            hints: Hints::default(),
+            columns,
+            source: Source::Table { table, lock: false },
+        };
         Ok((Joins { parts: vec![Part::Relation(relation)], conditions: Vec::new() }, names))
     }
 
@@ -249,6 +260,7 @@ impl Binder<'_, '_> {
             alias: name.alias.clone(),
             columns,
             source: Source::Schema { name: name.name.clone(), heads },
+            hints: Hints::default(),
         };
         Ok((Joins { parts: vec![Part::Relation(relation)], conditions: Vec::new() }, names))
     }
@@ -294,6 +306,30 @@ impl Binder<'_, '_> {
             Names::of(Offer { alias: alias.into(), database: None, values, nullable: false }),
         ))
     }
+}
+
+/// Binds the index hints of a table. Those for ORDER BY or GROUP BY alone are left out, and so are names of no key.
+fn hints_of(written: &[ast::TableIndexDirective], info: &TableInfo) -> Hints {
+    let bit =
+        |name: &ast::Ident| match info.def.indexes.iter().position(|it| same_name(&it.name, &name.value)) {
+            None if !same_name(PRIMARY, &name.value) => 0,
+            index => Hints::bit(index),
+        };
+    let (mut hints, mut only) = (Hints::default(), None);
+    let written = written
+        .iter()
+        .filter_map(|it| if let ast::TableIndexDirective::MySql(hint) = it { Some(hint) } else { None });
+    for hint in written.filter(|it| matches!(it.for_clause, None | Some(ast::TableIndexHintForClause::Join)))
+    {
+        let keys = hint.index_names.iter().fold(0, |keys, name| keys | bit(name));
+        if hint.hint_type == ast::TableIndexHintType::Ignore {
+            hints.barred |= keys;
+        } else if keys != 0 {
+            only = Some(only.unwrap_or(0) | keys);
+            hints.forced |= hint.hint_type == ast::TableIndexHintType::Force;
+        }
+    }
+    Hints { barred: hints.barred | only.map_or(0, |keys: u128| !keys), ..hints }
 }
 
 fn few_tables(names: &Names) -> Result<(), Error> {

@@ -268,7 +268,7 @@ impl Binder<'_, '_> {
         let source = Source::Derived { set: Box::new(set), inner: first..columns.end, types };
         Ok((
             Joins {
-                parts: vec![Part::Relation(Relation { alias, columns, source })],
+                parts: vec![Part::Relation(Relation { alias, columns, source, hints: Default::default() })],
                 conditions: Vec::new(),
             },
             names,

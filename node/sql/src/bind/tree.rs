@@ -44,7 +44,7 @@ pub struct Table {
 }
 
 /// One SELECT. Its clauses apply in the order of the fields.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub struct Block {
     pub joins: Joins,
     pub grouping: Option<Grouping>,
@@ -64,13 +64,13 @@ pub struct Block {
 }
 
 /// Tables that can be joined in any order, and the conditions on their rows. Without tables there is one row.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub struct Joins {
     pub parts: Vec<Part>,
     pub conditions: Vec<Expr>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub enum Part {
     Relation(Relation),
     /// The right side of a LEFT JOIN, with its ON. If it has no row, it gives one row of NULLs.
@@ -82,14 +82,35 @@ pub enum Part {
 }
 
 /// Something in FROM.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Relation {
     pub alias: String,
     pub columns: Range<ColumnId>,
     pub source: Source,
+    pub hints: Hints,
 }
 
-#[derive(Debug)]
+/// What USE INDEX, FORCE INDEX and IGNORE INDEX say about the keys of a table.
+#[derive(Debug, Default, Clone, Copy)]
+pub struct Hints {
+    /// One bit for each key that is not to be used; see [`Hints::bit`].
+    pub barred: u128,
+    /// True if the whole table is read only when no other key can narrow the read.
+    pub forced: bool,
+}
+
+impl Hints {
+    /// `index` is the position of a secondary key; `None` means the primary key.
+    pub fn bit(index: Option<usize>) -> u128 {
+        1_u128.checked_shl(index.map_or(0, |at| at as u32 + 1)).unwrap_or(0)
+    }
+
+    pub fn allows(self, index: Option<usize>) -> bool {
+        self.barred & Hints::bit(index) == 0
+    }
+}
+
+#[derive(Debug, Clone)]
 pub enum Source {
     /// A table. Its last column is the key of the row. With `lock`, the reads are certified.
     Table { table: Table, lock: bool },
@@ -100,7 +121,7 @@ pub enum Source {
 }
 
 /// Queries whose items have the same types.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub enum Set {
     Block(Box<Block>),
     /// UNION ALL.

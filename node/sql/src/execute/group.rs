@@ -1,7 +1,9 @@
-//! GROUP BY, by hashing. The groups are returned in the order of their first rows.
+//! GROUP BY. The groups are returned in the order of their first rows.
+//!
+//! A hash table holds all groups until the input ends. If the input is sorted, only the current group is held.
 
 use crate::execute::eval::held;
-use crate::execute::held::{Kept, Keys, Packed};
+use crate::execute::held::{Kept, Keys, Packed, pack, unpack};
 use crate::execute::tally::Tally;
 use crate::execute::{Cursor, Cx, Operator, Stop};
 use crate::plan::tree;
@@ -24,6 +26,13 @@ pub struct Group {
     ends: Vec<usize>,
     /// The next group to return, once the input has ended.
     at: Option<usize>,
+    /// For a sorted input: the key of the current group, and the number of groups that were returned.
+    current: Vec<u8>,
+    returned: usize,
+    /// True if a sorted input is at the first row of the next group. `saved` has the columns of that row that the last
+    /// group has overwritten.
+    pending: bool,
+    saved: Vec<u8>,
 }
 
 impl Group {
@@ -40,6 +49,10 @@ impl Group {
             key: Vec::new(),
             ends: Vec::new(),
             at: None,
+            current: Vec::new(),
+            returned: 0,
+            pending: false,
+            saved: Vec::new(),
         }
     }
 
@@ -62,9 +75,9 @@ impl Group {
     fn take(&mut self, cx: &Cx<'_, '_>, row: &[Value]) -> Result<(), Stop> {
         cx.checks.next_row();
         let all = self.plan.grouping.keys.len();
-        if all == 0 {
+        if all == 0 || self.plan.sorted {
             if self.firsts.len() == 0 {
-                self.open(0, cx, row)?;
+                self.open(all, cx, row)?;
             }
             return self.add(0, cx, row);
         }
@@ -103,11 +116,62 @@ impl Group {
         }
         Ok(())
     }
+
+    /// Puts a group into the row.
+    fn give(&mut self, at: usize, cx: &Cx<'_, '_>, row: &mut [Value]) -> Result<(), Stop> {
+        self.returned += 1;
+        let grouping = &self.plan.grouping;
+        let columns = grouping
+            .keys
+            .iter()
+            .map(|(id, _)| *id)
+            .chain(grouping.rollup)
+            .chain(self.plan.kept.iter().copied());
+        cx.checks.reads(self.firsts.restore(at, row, columns));
+        for (tally, (id, aggregate)) in
+            self.tallies[at * grouping.aggregates.len()..].iter_mut().zip(&grouping.aggregates)
+        {
+            row[*id] = tally.value(aggregate, self.returned, cx.checks)?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the row of a sorted input has other keys than the one before it.
+    fn begins_group(&mut self, cx: &Cx<'_, '_>, row: &[Value]) -> Result<bool, Stop> {
+        self.key.clear();
+        for (_, expr) in &self.plan.grouping.keys {
+            expr.push_sortable(row, cx.checks, &mut self.key)?;
+        }
+        let differs = self.key != self.current;
+        std::mem::swap(&mut self.key, &mut self.current);
+        Ok(differs)
+    }
+
+    fn clear(&mut self) {
+        self.keys.clear();
+        self.firsts.clear();
+        self.tallies.clear();
+        self.seen.clear();
+        self.kept.clear();
+    }
 }
 
 impl Operator for Group {
     fn next(&mut self, cx: &mut Cx<'_, '_>, row: &mut [Value]) -> Result<bool, Stop> {
+        if std::mem::take(&mut self.pending) {
+            unpack(&self.saved, row, self.plan.kept.iter().copied());
+            self.take(cx, row)?;
+        }
         while self.at.is_none() && self.input.next(cx, row)? {
+            if self.plan.sorted && self.begins_group(cx, row)? && self.firsts.len() > 0 {
+                self.saved.clear();
+                pack(&mut self.saved, self.plan.kept.iter().map(|id| &row[*id]));
+                cx.checks.steps(16);
+                self.give(0, cx, row)?;
+                self.clear();
+                self.pending = true;
+                return Ok(true);
+            }
             self.take(cx, row)?;
         }
         // Without GROUP BY there is one group, even if it has no rows.
@@ -121,29 +185,12 @@ impl Operator for Group {
         }
         cx.spend()?;
         self.at = Some(at + 1);
-        let grouping = &self.plan.grouping;
-        let columns = grouping
-            .keys
-            .iter()
-            .map(|(id, _)| *id)
-            .chain(grouping.rollup)
-            .chain(self.plan.kept.iter().copied());
-        cx.checks.reads(self.firsts.restore(at, row, columns));
-        for (tally, (id, aggregate)) in
-            self.tallies[at * grouping.aggregates.len()..].iter_mut().zip(&grouping.aggregates)
-        {
-            row[*id] = tally.value(aggregate, at + 1, cx.checks)?;
-        }
-        Ok(true)
+        self.give(at, cx, row).map(|()| true)
     }
 
     fn rewind(&mut self) {
         self.input.rewind();
-        self.keys.clear();
-        self.firsts.clear();
-        self.tallies.clear();
-        self.seen.clear();
-        self.kept.clear();
-        self.at = None;
+        self.clear();
+        (self.at, self.returned, self.pending) = (None, 0, false);
     }
 }

@@ -6,16 +6,18 @@
 use crate::execute::held::Keys;
 use crate::execute::{Cx, Operator, Stop};
 use crate::function::Checks;
-use crate::plan::access::{Access, How};
+use crate::plan::access::{Access, How, Path};
 use crate::plan::spans::{Span, spans};
 use crate::plan::tree;
 use crate::show::information_schema;
-use plait_store::{Isolation, Scan as Range, Value, Walk, row};
+use plait_store::{Isolation, Scan as Range, Value, Walk, key, row};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
 /// Maximum number of rows in a batch.
 const BATCH_MAX: usize = 256;
+/// A skip scan reads the whole key if its first column has got more values than this since it was planned.
+const FIRST_VALUES_MAX: usize = 256;
 
 /// One read of the store.
 enum Read {
@@ -37,6 +39,28 @@ pub struct Scan {
     batch: usize,
 }
 
+#[inline]
+fn holds(plan: &tree::Scan, row: &[Value], mut checks: &Checks) -> Result<bool, Stop> {
+    checks.next_row();
+    for condition in &plan.filter {
+        if !condition.holds(row, &mut checks)? {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Moves the columns of a row that has passed to the end of a batch of `rows` rows.
+#[inline]
+fn keep(plan: &tree::Scan, row: &mut [Value], values: &mut Vec<Value>, rows: &mut usize) {
+    let width = plan.columns.len();
+    if values.len() < (*rows + 1) * width {
+        values.resize((*rows + 1) * width, Value::Null);
+    }
+    exchange(&plan.columns, row, &mut values[*rows * width..]);
+    *rows += 1;
+}
+
 /// Decodes a stored row into its columns, and returns whether it passes the filter.
 #[inline]
 fn passes(
@@ -44,16 +68,14 @@ fn passes(
     key: &[u8],
     bytes: &[u8],
     row: &mut [Value],
-    mut checks: &Checks,
+    checks: &Checks,
 ) -> Result<bool, Stop> {
     checks.reads(bytes.len());
-    row::pick(bytes, &plan.wanted, &mut row[plan.first..]);
-    checks.next_row();
-    for condition in &plan.filter {
-        if !condition.holds(row, &mut checks)? {
-            return Ok(false);
-        }
+    row::pick(bytes, &plan.tested, &mut row[plan.first..]);
+    if !holds(plan, row, checks)? {
+        return Ok(false);
     }
+    row::pick(bytes, &plan.wanted, &mut row[plan.first..]);
     if let Some(column) = plan.key {
         row[column] = Value::Bytes(key.to_vec());
     }
@@ -72,7 +94,10 @@ impl Scan {
         let mut found = cx.attempt(|cx| {
             let mut found = Vec::new();
             for path in plan.access.paths() {
-                let spans = spans(path, info, &mut |operand| operand.eval(row, cx))?;
+                let spans = match first_values(plan, path, cx) {
+                    Some(firsts) => spans(path, info, firsts, &mut |operand| operand.eval(row, cx))?,
+                    None => vec![Span::Range(Vec::new(), None)],
+                };
                 found.extend(spans.into_iter().map(|span| (path.index, span)));
             }
             Ok(found)
@@ -121,15 +146,11 @@ impl Scan {
         // What is read is certified, so a query that may stop must not read ahead.
         let careful = plan.wanted_rows.is_some() && (plan.lock || txn.isolation() == Isolation::Serializable);
         let most = if careful || skips { 1 } else { std::mem::replace(batch, (*batch * 2).min(BATCH_MAX)) };
-        let (mut failed, width) = (None, plan.columns.len());
+        let mut failed = None;
         let walk = txn.walk(store, range, budget, &mut |key, bytes| {
             match passes(plan, key, bytes, row, checks).and_then(|passes| Ok(passes && is_new(seen, key)?)) {
                 Ok(true) => {
-                    if values.len() < (*rows + 1) * width {
-                        values.resize((*rows + 1) * width, Value::Null);
-                    }
-                    exchange(&plan.columns, row, &mut values[*rows * width..]);
-                    *rows += 1;
+                    keep(plan, row, values, rows);
                     taken = skips.then(|| key.to_vec());
                 }
                 Ok(false) => {}
@@ -152,6 +173,83 @@ impl Scan {
         }
         failed.map_or(Ok(walk == Walk::End), Err)
     }
+}
+
+impl Scan {
+    /// Like [`read`](Scan::read), but leaves out what the plan does not need: the rows behind the entries of a key, and
+    /// the duplicates of a value.
+    fn read_least(
+        &mut self,
+        range: &mut Range,
+        cx: &mut Cx<'_, '_>,
+        row: &mut [Value],
+    ) -> Result<bool, Stop> {
+        let leap = self.plan.leap.filter(|_| is_plain(&self.plan, cx));
+        if leap.is_some() {
+            self.batch = 1;
+        }
+        let ended = match self.read_entries(range, cx, row)? {
+            Some(ended) => ended,
+            None => self.read(range, cx, row)?,
+        };
+        if let (Some(tree::Leap { parts, present }), 1) = (leap, self.rows) {
+            let mut values = self.plan.columns.iter().zip(&self.values);
+            if !values.any(|(id, value)| Some(*id) == present && *value == Value::Null) {
+                range.leap(parts);
+            }
+        }
+        Ok(ended)
+    }
+
+    /// Reads the next batch from the entries of a secondary key; `None` if the rows must be read.
+    fn read_entries(
+        &mut self,
+        range: &mut Range,
+        cx: &mut Cx<'_, '_>,
+        row: &mut [Value],
+    ) -> Result<Option<bool>, Stop> {
+        let Scan { plan, values, rows, batch, .. } = self;
+        let Some(covering) = plan.covering.as_ref().filter(|_| is_plain(plan, cx)) else { return Ok(None) };
+        let (checks, mut failed, mut shared) = (cx.checks, None, &[][..]);
+        checks.begin(*cx.env.budget);
+        let (txn, store, budget) = cx.env.reader(&plan.table);
+        let walk = txn.walk_entries(store, range, budget, |mut entry, stored| {
+            if covering.loose > 0 && (shared.is_empty() || !entry.starts_with(shared)) {
+                shared = &entry[..key::length(entry, covering.loose).expect("an entry has all its values")];
+                row::pick(&stored(), &plan.tested, &mut row[plan.first..]);
+            }
+            covering.columns.iter().for_each(|column| key::take(&mut entry, column.map(|id| &mut row[id])));
+            match holds(plan, row, checks) {
+                Ok(true) => keep(plan, row, values, rows),
+                Ok(false) => {}
+                Err(stop) => failed = Some(stop),
+            }
+            if *rows == *batch || failed.is_some() || checks.tired() {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        });
+        let Some(walk) = walk else { return Ok(None) };
+        checks.pay(budget);
+        *batch = (*batch * 2).min(BATCH_MAX);
+        failed.map_or(Ok(Some(walk == Walk::End)), Err)
+    }
+}
+
+/// Returns whether this run of a scan neither locks nor certifies what it reads.
+fn is_plain(plan: &tree::Scan, cx: &Cx<'_, '_>) -> bool {
+    !plan.lock && cx.env.txn.isolation() != Isolation::Serializable
+}
+
+/// The values of the key's first column, if the path skips it. `None` means that the whole key must be read.
+fn first_values(plan: &tree::Scan, path: &Path, cx: &mut Cx<'_, '_>) -> Option<Vec<Vec<u8>>> {
+    if !path.skips {
+        return Some(Vec::new());
+    }
+    is_plain(plan, cx).then_some(())?;
+    let (txn, store, _) = cx.env.reader(&plan.table);
+    txn.first_values(store, &plan.table.info, path.index, FIRST_VALUES_MAX)
 }
 
 /// Returns whether SKIP LOCKED leaves out this row.
@@ -205,7 +303,7 @@ impl Operator for Scan {
                 Some(Read::Range(mut range)) => {
                     // A range without rows costs its seek.
                     cx.checks.steps(16);
-                    if !self.read(&mut range, cx, row)? {
+                    if !self.read_least(&mut range, cx, row)? {
                         self.reads.as_mut().expect("they were found above").push(Read::Range(range));
                     }
                 }

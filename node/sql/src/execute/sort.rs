@@ -79,7 +79,17 @@ impl Sort {
         while self.input.next(cx, row)? {
             cx.checks.next_row();
             let from = self.bytes.len();
-            push_keys(&self.plan.keys, row, cx.checks, &mut self.bytes)?;
+            let (first, rest) = self.plan.keys.split_at(self.plan.presorted.into());
+            push_keys(first, row, cx.checks, &mut self.bytes)?;
+            // All further rows come behind those that are kept.
+            if self.plan.presorted
+                && self.top.len() as u64 >= most
+                && self.top.peek().is_none_or(|(last, ..)| !last.starts_with(&self.bytes))
+            {
+                self.bytes.clear();
+                break;
+            }
+            push_keys(rest, row, cx.checks, &mut self.bytes)?;
             if most <= TOP_MAX {
                 self.keep_if_early(most, row, cx.checks)?;
                 continue;

@@ -237,6 +237,7 @@ fn explain(p: &mut Parser<'_>) -> Result<What, Error> {
         p.want_sign('=')?;
         match p.name()?.to_ascii_uppercase().as_str() {
             "TREE" => layout = Layout::Tree,
+            "JSON" => layout = Layout::Json,
             "TRADITIONAL" => {}
             other => return unsupported(&format!("EXPLAIN FORMAT={other}")),
         }

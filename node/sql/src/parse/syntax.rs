@@ -57,6 +57,7 @@ pub enum Variable {
 pub enum Layout {
     Table,
     Tree,
+    Json,
 }
 
 /// `column = value`. The column may be qualified.

@@ -1,18 +1,22 @@
 //! Access paths: the key through which a table is read, and the conditions that narrow the read.
 //!
 //! With `FOR UPDATE` or SERIALIZABLE, every key that is read is also certified. So a narrow path also avoids conflicts.
-//! Not here: the keys themselves, which depend on the values of a run (`spans`).
+//! Not here: choosing a path (`choice`), and the keys themselves, which depend on the values of a run (`spans`).
 
-use crate::bind::tree::Table;
-use crate::expr::{ColumnId, Expr, Op, SortKey};
+use crate::expr::{ColumnId, Expr, Op};
 use crate::function::operators::Comparison;
-use crate::plan::graph::{Condition, Mask};
-use crate::plan::{Planner, estimate};
+use crate::plan::graph::Mask;
+use crate::plan::spans::SPANS_MAX;
 use plait_store::{Collation, IndexPart, TableInfo};
 use std::sync::Arc;
 
-/// Maximum number of alternatives of an OR that are each read through their own key.
-const BRANCHES_MAX: usize = 512;
+/// An AND of several ORs is multiplied out up to this number of alternatives. Further ORs narrow nothing.
+const PRODUCT_MAX: usize = 64;
+/// Maximum number of restrictions that are kept of one alternative.
+const BRANCH_MAX: usize = 32;
+
+/// Restrictions that all hold.
+pub type Branch = Vec<Arc<Restriction>>;
 
 /// What a condition says about one column.
 #[derive(Debug)]
@@ -22,6 +26,10 @@ pub struct Restriction {
     pub operands: Vec<Expr>,
     /// The leaves that the operands read.
     pub needs: Mask,
+    /// The [number](super::graph::Condition::number) of the condition.
+    pub source: usize,
+    /// True if it comes from `<>` or IS NOT NULL, which hold for most rows.
+    pub excludes: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,6 +45,8 @@ pub enum How {
     Below {
         equal: bool,
     },
+    /// The column is not NULL. There is no operand.
+    Present,
     /// The operand is a pattern of LIKE with this escape character.
     Like(Option<char>),
     /// The operand is the text of the full-text search with this number.
@@ -61,70 +71,97 @@ pub enum Access {
 pub struct Path {
     /// The position of a secondary key; `None` means the primary key.
     pub index: Option<usize>,
-    /// The values of the key's first columns.
+    /// True if the key's first column has no restriction, and the path is read for each of its values (a skip scan).
+    pub skips: bool,
+    /// The values of the key's first columns, or of those behind the skipped one.
     pub equal: Vec<Arc<Restriction>>,
     /// The bounds of the next column.
     pub bounds: Vec<Arc<Restriction>>,
-}
-
-/// An access path with its estimates for one run.
-#[derive(Debug, Clone)]
-pub struct Choice {
-    pub access: Access,
-    pub rows: f64,
-    pub cost: f64,
-    /// True if it returns the rows in the order that was asked for.
-    pub sorted: bool,
+    /// For each OR that narrows the read further, the paths of its alternatives. Each of them includes what `equal` and
+    /// `bounds` say.
+    pub any: Vec<Arc<[Path]>>,
 }
 
 impl Path {
-    pub fn parts<'i>(&self, info: &'i TableInfo) -> &'i [IndexPart] {
+    /// The columns with which the key was defined.
+    pub fn declared<'i>(&self, info: &'i TableInfo) -> &'i [IndexPart] {
         self.index.map_or(&info.primary, |at| &info.def.indexes[at].parts)
     }
 
+    /// The columns of the key's entries. Those of a secondary key end with the primary key.
+    pub fn parts<'i>(&self, info: &'i TableInfo) -> impl Iterator<Item = &'i IndexPart> + use<'i> {
+        self.declared(info).iter().chain(if self.index.is_some() { &info.primary[..] } else { &[] })
+    }
+
+    /// The columns to which `equal` and then `bounds` belong.
+    pub fn restricted<'i>(&self, info: &'i TableInfo) -> impl Iterator<Item = &'i IndexPart> + use<'i> {
+        self.parts(info).skip(self.skips.into())
+    }
+
+    /// The number of the key's columns that narrow the read.
+    pub fn width(&self) -> usize {
+        let own = usize::from(self.skips) + self.equal.len() + usize::from(!self.bounds.is_empty());
+        self.alternatives().map(Path::width).fold(own, usize::max)
+    }
+
     pub fn is_whole(&self) -> bool {
-        self.equal.is_empty() && self.bounds.is_empty()
+        self.equal.is_empty() && self.bounds.is_empty() && self.any.is_empty()
+    }
+
+    /// The number of combinations of the values in `equal`.
+    pub fn seeks(&self) -> usize {
+        self.equal.iter().map(|it| it.operands.len()).product()
+    }
+
+    fn alternatives(&self) -> impl Iterator<Item = &Path> {
+        self.any.iter().flat_map(|paths| paths.iter())
     }
 
     pub fn restrictions(&self) -> impl Iterator<Item = &Arc<Restriction>> {
-        self.equal.iter().chain(&self.bounds)
+        [self].into_iter().chain(self.alternatives()).flat_map(|path| path.equal.iter().chain(&path.bounds))
+    }
+
+    /// Returns whether the condition with this number narrows the read.
+    pub fn uses(&self, source: usize) -> bool {
+        // All alternatives of an OR use it, so the first one tells.
+        self.equal.iter().chain(&self.bounds).any(|it| it.source == source)
+            || self.any.iter().any(|paths| paths[0].uses(source))
     }
 
     /// Returns whether each value of `equal` finds one row at most.
     pub fn is_unique(&self, info: &TableInfo) -> bool {
         let unique = self.index.is_none_or(|at| info.def.indexes[at].unique);
-        let complete = !self.equal.is_empty() && self.equal.len() == self.parts(info).len();
+        let complete = !self.equal.is_empty() && !self.skips && self.equal.len() >= self.declared(info).len();
         unique && complete && self.equal.iter().all(|it| it.how == How::Among { null: false })
     }
 
-    /// The direction in which the path gives this order: `Some(true)` means backwards. `first` is the table's first
-    /// column.
-    fn gives(&self, order: &[SortKey], info: &TableInfo, first: ColumnId) -> Option<bool> {
-        let single = |it: &&Arc<Restriction>| it.operands.len() == 1;
-        let parts = self.parts(info);
-        let whole = self.equal.iter().zip(parts).filter(|(it, part)| single(it) && part.prefix == 0);
-        // A text is the same in all rows only if it is compared as a text; see `spans`.
-        let fixed: Vec<ColumnId> =
-            whole.map(|(it, _)| it).filter(|it| it.is_sharp(info, first)).map(|it| it.column).collect();
-        // The entries of a secondary key end with the primary key.
-        let behind = if self.index.is_some() { &info.primary[..] } else { &[] };
-        let mut key = parts.iter().chain(behind).filter(|part| !fixed.contains(&(first + part.column)));
-        let mut backwards = None;
-        for SortKey { expr, descending } in order {
-            let id = expr.as_column().filter(|id| (first..first + info.heads.len()).contains(id))?;
-            if fixed.contains(&id) {
-                continue;
+    /// Adds those of the restrictions that the key can express. `first` is the table's first column.
+    pub fn narrowed(mut self, info: &TableInfo, first: ColumnId, own: &[&Arc<Restriction>]) -> Path {
+        for part in self.restricted(info) {
+            if self.is_unique(info) {
+                break;
             }
-            match key.next() {
-                None if !info.hidden_key() => break,
-                Some(part) if first + part.column == id && part.prefix == 0 => {}
-                _ => return None,
-            }
-            if *backwards.get_or_insert(*descending) != *descending {
-                return None;
+            let on = || own.iter().copied().filter(|it| it.column == first + part.column);
+            let among =
+                on().filter(|it| matches!(it.how, How::Among { .. })).min_by_key(|it| it.operands.len());
+            // Several lists multiply the number of seeks. A list of primary keys is better read through that key.
+            let most = match self.seeks() {
+                _ if self.width() >= self.declared(info).len() => 1,
+                1 => usize::MAX,
+                seeks => (SPANS_MAX / seeks).max(1),
+            };
+            match among.filter(|it| it.operands.len() <= most) {
+                Some(among) => self.equal.push(Arc::clone(among)),
+                None => {
+                    self.bounds = on()
+                        .filter(|it| !matches!(it.how, How::Among { .. } | How::Words(_)))
+                        .cloned()
+                        .collect();
+                    break;
+                }
             }
         }
-        Some(backwards.unwrap_or(false))
+        self
     }
 }
 
@@ -141,22 +178,16 @@ impl Access {
         matches!(self, Access::Key { path, .. } if path.is_whole())
     }
 
-    pub fn uses(&self, condition: &Condition) -> bool {
-        let own = |it: &Arc<Restriction>| {
-            condition
-                .restrictions
-                .iter()
-                .chain(condition.branches.iter().flatten())
-                .any(|other| Arc::ptr_eq(it, other))
-        };
-        matches!(self, Access::Words(words) if own(words))
-            || self.paths().iter().flat_map(Path::restrictions).any(own)
+    /// Returns whether the condition with this number narrows the read.
+    pub fn uses(&self, source: usize) -> bool {
+        matches!(self, Access::Words(words) if words.source == source)
+            || self.paths().first().is_some_and(|path| path.uses(source))
     }
 }
 
 impl Restriction {
     /// Returns whether only one value of the column can equal an operand. Several integers can equal one double.
-    fn is_sharp(&self, info: &TableInfo, first: ColumnId) -> bool {
+    pub fn is_sharp(&self, info: &TableInfo, first: ColumnId) -> bool {
         use plait_store::ColumnType::{Decimal, Double, Float, Int, UInt};
         let coarse = |kind| matches!(kind, Decimal { .. } | Int { bits: 64 } | UInt { bits: 64 });
         !coarse(info.heads[self.column - first].kind)
@@ -164,34 +195,68 @@ impl Restriction {
     }
 }
 
-/// What a condition says about single columns, and for an OR what each alternative says.
-pub fn restrictions(
-    condition: &Expr,
-    needs: &dyn Fn(&Expr) -> Mask,
-) -> (Vec<Arc<Restriction>>, Vec<Vec<Arc<Restriction>>>) {
-    let shared = |list: Vec<Restriction>| list.into_iter().map(Arc::new).collect::<Vec<_>>();
-    if !matches!(condition.op, Op::Or) {
-        return (shared(found(condition, needs)), Vec::new());
+/// What a condition says about single columns. If it has alternatives, also what each of them says. `source` is its number.
+pub fn restrictions(condition: &Expr, source: usize, needs: &dyn Fn(&Expr) -> Mask) -> (Branch, Vec<Branch>) {
+    let mut branches = alternatives(condition, source, needs);
+    if branches.len() == 1 {
+        return (branches.remove(0), Vec::new());
     }
-    let branches: Vec<Vec<Restriction>> = condition.args.iter().map(|arg| found(arg, needs)).collect();
     // Alternatives for one column are a list of its values.
-    let among = |column| move |it: &&Restriction| it.column == column && it.how == How::Among { null: false };
-    let listed = |first: &Restriction| {
-        let each = branches
-            .iter()
-            .map(|branch| branch.iter().find(among(first.column)))
-            .collect::<Option<Vec<_>>>()?;
+    let listed = |first: &Arc<Restriction>| {
+        let among =
+            |it: &&Arc<Restriction>| it.column == first.column && it.how == How::Among { null: false };
+        let each = branches.iter().map(|branch| branch.iter().find(among)).collect::<Option<Vec<_>>>()?;
         let operands = each.iter().flat_map(|it| it.operands.iter().cloned()).collect();
         let needs = each.iter().fold(0, |needs, it| needs | it.needs);
-        Some(Restriction { column: first.column, how: How::Among { null: false }, operands, needs })
+        Some(Arc::new(Restriction { operands, needs, ..*each[0].as_ref() }))
     };
-    let lists = shared(branches[0].iter().filter_map(listed).collect());
-    let usable = branches.len() <= BRANCHES_MAX && branches.iter().all(|branch| !branch.is_empty());
-    (lists, if usable { branches.into_iter().map(shared).collect() } else { Vec::new() })
+    let lists: Branch = branches[0].iter().filter_map(listed).collect();
+    let says_more = branches.iter().any(|branch| branch.len() > 1) || lists.is_empty();
+    if !says_more || branches.len() > SPANS_MAX {
+        branches.clear();
+    }
+    (lists, branches)
+}
+
+/// Branches of which at least one holds for each row that the condition selects. One empty branch says nothing.
+fn alternatives(condition: &Expr, source: usize, needs: &dyn Fn(&Expr) -> Mask) -> Vec<Branch> {
+    let mut all = vec![Vec::new()];
+    match condition.op {
+        Op::Or => {
+            all.clear();
+            for arg in &condition.args {
+                let more = alternatives(arg, source, needs);
+                if more[0].is_empty() {
+                    return more;
+                }
+                all.extend(more);
+            }
+        }
+        Op::And => {
+            for arg in &condition.args {
+                let more = alternatives(arg, source, needs);
+                let small = all.len().max(more.len()) <= PRODUCT_MAX;
+                if small && !more[0].is_empty() && all.len() * more.len() <= PRODUCT_MAX {
+                    let both = |a: &Branch, b: &Branch| a.iter().chain(b).take(BRANCH_MAX).cloned().collect();
+                    all = all.iter().flat_map(|a| more.iter().map(move |b| both(a, b))).collect();
+                }
+            }
+        }
+        _ => {
+            let each = found(condition, needs).into_iter().map(|it| Arc::new(Restriction { source, ..it }));
+            all[0].extend(each);
+            // `a <> b` is `a < b OR a > b`.
+            if matches!(condition.op, Op::Compare(Comparison::NotEq, _)) && !all[0].is_empty() {
+                all = all[0].iter().map(|it| vec![Arc::clone(it)]).collect();
+            }
+        }
+    }
+    all
 }
 
 fn found(condition: &Expr, needs: &dyn Fn(&Expr) -> Mask) -> Vec<Restriction> {
     let args = &condition.args[..];
+    let excludes = matches!(condition.op, Op::Not | Op::Compare(Comparison::NotEq, _));
     let one = |own: &Expr, how: How, operands: &[Expr], collation: Option<Collation>| {
         let column = own.as_column()?;
         // The key must order the column's values as the comparison does. Equal bytes are equal in any collation.
@@ -200,16 +265,27 @@ fn found(condition: &Expr, needs: &dyn Fn(&Expr) -> Mask) -> Vec<Restriction> {
         let fits = own.ty.is_number() || (ordered && operands.iter().all(|it| !it.ty.is_number()));
         let needed = operands.iter().fold(0, |all, it| all | needs(it));
         let apart = needs(own) & needed & !super::graph::OUTSIDE == 0;
-        (fits && apart).then(|| Restriction { column, how, operands: operands.to_vec(), needs: needed })
+        (fits && apart).then(|| Restriction {
+            column,
+            how,
+            operands: operands.to_vec(),
+            needs: needed,
+            source: 0,
+            excludes,
+        })
     };
     let among = How::Among { null: false };
     match condition.op {
-        Op::And => return args.iter().flat_map(|arg| found(arg, needs)).collect(),
         Op::Compare(Comparison::More, _) if matches!(args[0].op, Op::Match(_)) => {
             let positive =
                 args[1].as_constant().and_then(|it| it.to_number()).is_some_and(|(n, _)| n.to_f64() >= 0.0);
             return if positive { found(&args[0], needs) } else { Vec::new() };
         }
+        Op::Compare(Comparison::NotEq, collation) => {
+            [How::Below { equal: false }, How::Above { equal: false }]
+                .map(|how| one(&args[0], how, &args[1..], Some(collation)))
+        }
+        Op::Not if matches!(args[0].op, Op::IsNull) => [one(&args[0].args[0], How::Present, &[], None), None],
         Op::Compare(how, collation) => {
             let (above, equal) = match how {
                 Comparison::NotEq => return Vec::new(),
@@ -247,122 +323,4 @@ fn found(condition: &Expr, needs: &dyn Fn(&Expr) -> Mask) -> Vec<Restriction> {
     .into_iter()
     .flatten()
     .collect()
-}
-
-/// A table for which a path is sought.
-#[derive(Clone, Copy)]
-pub struct Sought<'a> {
-    pub table: &'a Table,
-    pub first: ColumnId,
-    /// The leaves whose rows are known when it is read.
-    pub known: Mask,
-    pub order: &'a [SortKey],
-    /// True if only a path with that order will do.
-    pub ordered: bool,
-}
-
-impl Planner<'_, '_> {
-    /// The cheapest way to read the rows that meet these conditions. `None` if no path has the order that it must have.
-    pub(super) fn access(&mut self, sought: Sought<'_>, conditions: &[&Condition]) -> Option<Choice> {
-        let columns = sought.first..sought.first + sought.table.info.heads.len();
-        let usable = |it: &&Arc<Restriction>| columns.contains(&it.column) && it.needs & !sought.known == 0;
-        let own: Vec<_> = conditions.iter().flat_map(|it| &it.restrictions).filter(usable).collect();
-        let mut best = self.best_path(sought, &own);
-        if sought.ordered {
-            return best;
-        }
-        let mut offer = |other: Choice| {
-            if best.as_ref().is_none_or(|best| other.total() < best.total()) {
-                best = Some(other);
-            }
-        };
-        for condition in conditions.iter().filter(|it| !it.branches.is_empty()) {
-            let (mut paths, mut rows, mut cost) = (Vec::new(), 0.0, 0.0);
-            for branch in &condition.branches {
-                let all: Vec<_> = branch.iter().filter(usable).chain(own.iter().copied()).collect();
-                let choice =
-                    self.best_path(Sought { order: &[], ..sought }, &all).filter(|it| !it.access.is_whole());
-                let Some(Choice { access: Access::Key { path, .. }, rows: more, cost: dearer, .. }) = choice
-                else {
-                    break;
-                };
-                (rows, cost) = (rows + more, cost + dearer + more * estimate::HASH_ROW);
-                paths.push(path);
-            }
-            if paths.len() == condition.branches.len() {
-                offer(Choice { access: Access::Union(paths), rows, cost, sorted: sought.order.is_empty() });
-            }
-        }
-        if let Some(words) = own.iter().find(|it| matches!(it.how, How::Words(_))) {
-            let rows = self.rows_of(sought.table).sqrt();
-            let access = Access::Words(Arc::clone(words));
-            offer(Choice { access, rows, cost: estimate::SEEK + rows * estimate::INDEX_ROW, sorted: false });
-        }
-        best
-    }
-
-    fn best_path(&mut self, sought: Sought<'_>, own: &[&Arc<Restriction>]) -> Option<Choice> {
-        let info = &sought.table.info;
-        let indexes = info.def.indexes.iter().enumerate().filter(|(_, index)| !index.fulltext && self.clever);
-        let keys: Vec<_> = [None].into_iter().chain(indexes.map(|(at, _)| Some(at))).collect();
-        let mut best: Option<Choice> = None;
-        for index in keys {
-            let path = path_of(index, info, sought.first, own);
-            let backwards = path.gives(sought.order, info, sought.first).filter(|_| self.clever);
-            if if sought.ordered { backwards.is_none() } else { index.is_some() && path.is_whole() } {
-                continue;
-            }
-            let (rows, seeks) = self.estimate(sought.table, sought.first, &path);
-            let cost =
-                seeks * estimate::SEEK + rows * if index.is_some() { estimate::INDEX_ROW } else { 1.0 };
-            let one_row = path.is_unique(info) && seeks <= 1.0;
-            let access = Access::Key { path, backwards: backwards == Some(true) && !one_row };
-            let choice = Choice { access, rows, cost, sorted: backwards.is_some() };
-            if one_row {
-                return Some(choice);
-            }
-            // Of two paths that cost the same, the one with more conditions stays the better one when the table grows.
-            let worth = |it: &Choice| {
-                it.total() - it.access.paths()[0].restrictions().count() as f64 * estimate::INDEX_ROW
-            };
-            if best.as_ref().is_none_or(|best| worth(&choice) < worth(best)) {
-                best = Some(choice);
-            }
-        }
-        best
-    }
-}
-
-impl Choice {
-    /// The cost that is not saved when the query stops early.
-    pub fn setup(&self) -> f64 {
-        if self.access.is_whole() { estimate::WHOLE_TABLE } else { 0.0 }
-    }
-
-    pub fn total(&self) -> f64 {
-        self.cost + self.setup()
-    }
-}
-
-/// The narrowest path through one key.
-fn path_of(index: Option<usize>, info: &TableInfo, first: ColumnId, own: &[&Arc<Restriction>]) -> Path {
-    let mut path = Path { index, ..Path::default() };
-    let mut seeks = 1;
-    for part in path.parts(info) {
-        let on = || own.iter().copied().filter(|it| it.column == first + part.column);
-        let among = on().filter(|it| matches!(it.how, How::Among { .. })).min_by_key(|it| it.operands.len());
-        // Several lists multiply the number of seeks.
-        match among.filter(|it| seeks == 1 || seeks * it.operands.len() <= super::spans::SPANS_MAX) {
-            Some(among) => {
-                seeks *= among.operands.len();
-                path.equal.push(Arc::clone(among));
-            }
-            None => {
-                path.bounds =
-                    on().filter(|it| !matches!(it.how, How::Among { .. } | How::Words(_))).cloned().collect();
-                break;
-            }
-        }
-    }
-    path
 }

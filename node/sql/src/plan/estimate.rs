@@ -6,8 +6,10 @@ use crate::bind::tree::Table;
 use crate::expr::{ColumnId, Expr, Op};
 use crate::function::operators::Comparison;
 use crate::plan::Planner;
-use crate::plan::access::{How, Path};
+use crate::plan::access::{How, Path, Restriction};
+use crate::plan::graph::Condition;
 use crate::plan::spans::{Span, spans};
+use plait_store::row;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -18,6 +20,8 @@ pub const INDEX_ROW: f64 = 6.0;
 /// Putting a row into a hash table, or looking one up.
 pub const HASH_ROW: f64 = 3.0;
 pub const SORT_ROW: f64 = 5.0;
+/// Leaping to the next value of a key, and reading a row there.
+pub const LEAP: f64 = 16.0;
 /// Added to a read of a whole table. So a small table is still read through a key, which certifies fewer rows and stays
 /// right when the table grows.
 pub const WHOLE_TABLE: f64 = 2_000.0;
@@ -25,16 +29,28 @@ pub const WHOLE_TABLE: f64 = 2_000.0;
 pub const SCHEMA_ROWS: f64 = 1_000.0;
 
 /// The keys of a path are counted up to this number, in at most `SPANS_COUNTED` of its spans.
-const COUNTED_MAX: f64 = 8_192.0;
+const COUNTED_MAX: f64 = 4_096.0;
 const SPANS_COUNTED: usize = 8;
+/// A skip scan is planned for at most this many values of a key's first column, with `SKIPPED_ROWS_MIN` rows for each.
+pub const SKIPPED_MAX: usize = 64;
+const SKIPPED_ROWS_MIN: usize = 8;
+/// At most this many conditions of a query are tried on a sample of rows, each within `SAMPLE_BUDGET` units of work.
+const SAMPLED_MAX: usize = 32;
+const SAMPLE_BUDGET: u32 = 128;
 
 /// What has been counted for one statement.
 #[derive(Debug, Default)]
 pub struct Estimates {
-    /// The rows of each path that has only constants, with its table's first column.
-    counted: Vec<(ColumnId, Path, f64)>,
+    /// The rows and spans of each path that has only constants, by its key and the addresses of its restrictions.
+    counted: BTreeMap<(Option<usize>, Vec<usize>), (f64, f64)>,
+    /// The share of a sample that a condition has selected, by its number.
+    sampled: BTreeMap<usize, f64>,
+    /// The values of a key's first column if they are few, by the table's first column and the key.
+    firsts: BTreeMap<(ColumnId, Option<usize>), Option<Vec<Vec<u8>>>>,
     /// The rows for one value of a key's first columns, by the table's first column, the key, and the number of columns.
     per_value: BTreeMap<(ColumnId, Option<usize>, usize), f64>,
+    /// The restrictions in `counted`, so that no other one gets their addresses.
+    kept: Vec<Arc<Restriction>>,
     /// Number of members that have been tried in some place of a join.
     pub tries: usize,
 }
@@ -60,61 +76,132 @@ impl Planner<'_, '_> {
 
     /// The rows that one run of a path reads, and the number of its spans.
     pub(super) fn estimate(&mut self, table: &Table, first: ColumnId, path: &Path) -> (f64, f64) {
-        let all = self.rows_of(table);
-        let seeks: f64 = path.equal.iter().map(|it| it.operands.len() as f64).product();
-        if path.is_whole() || path.is_unique(&table.info) {
+        let (all, mut seeks) = (self.rows_of(table), path.seeks() as f64);
+        if path.is_whole() || (path.is_unique(&table.info) && path.any.is_empty()) {
             return (if path.is_whole() { all } else { seeks }, seeks);
         }
-        let constant =
-            |it: &Arc<super::access::Restriction>| it.operands.iter().all(|it| self.frame.is_constant(it));
-        if path.restrictions().all(constant) {
-            return (self.counted(table, first, path, seeks), seeks);
+        if path
+            .restrictions()
+            .all(|it| it.needs == 0 && it.operands.iter().all(|it| self.frame.is_constant(it)))
+        {
+            return self.counted(table, first, path);
         }
-        let narrowed = path.bounds.iter().map(|it| if matches!(it.how, How::Like(_)) { 0.1 } else { 0.3 });
-        ((seeks * self.per_value(table, first, path) * narrowed.product::<f64>()).min(all), seeks)
+        let each = path.any.iter().map(|paths| {
+            let tried = paths.iter().take(SPANS_COUNTED).map(|path| self.estimate(table, first, path));
+            let (rows, seeks) = tried.fold((0.0, 0.0), |(a, b), (rows, seeks)| (a + rows, b + seeks));
+            let times = paths.len() as f64 / paths.len().min(SPANS_COUNTED) as f64;
+            ((rows * times).min(all), seeks * times)
+        });
+        if let Some(least) = each.min_by(|a, b| a.0.total_cmp(&b.0)) {
+            return least;
+        }
+        if path.skips {
+            seeks *= self.first_values(table, first, path.index).map_or(0, Vec::len) as f64;
+        }
+        let narrowed = path.bounds.iter().map(|it| match it.how {
+            _ if it.excludes => 0.9,
+            How::Like(_) => 0.1,
+            _ => 0.3,
+        });
+        let per_value = self.per_value(table, first, path.index, path.equal.len() + usize::from(path.skips));
+        ((seeks * per_value * narrowed.product::<f64>()).min(all), seeks)
     }
 
-    fn per_value(&mut self, table: &Table, first: ColumnId, path: &Path) -> f64 {
-        if path.equal.is_empty() {
+    /// The average number of rows that share a value in the first `parts` columns of a key.
+    pub(super) fn per_value(
+        &mut self,
+        table: &Table,
+        first: ColumnId,
+        index: Option<usize>,
+        parts: usize,
+    ) -> f64 {
+        if parts == 0 {
             return self.rows_of(table);
         }
         let store = self.env.store_of(table);
-        let known = self.estimates.per_value.entry((first, path.index, path.equal.len()));
-        *known.or_insert_with(|| store.rows_per_value(table.info.id, path.index, path.equal.len()))
+        let known = self.estimates.per_value.entry((first, index, parts));
+        *known.or_insert_with(|| store.rows_per_value(table.info.id, index, parts))
     }
 
-    fn counted(&mut self, table: &Table, first: ColumnId, path: &Path, seeks: f64) -> f64 {
-        let same = |other: &Path| {
-            other.index == path.index
-                && other.restrictions().map(Arc::as_ptr).eq(path.restrictions().map(Arc::as_ptr))
-        };
-        if let Some((.., rows)) =
-            self.estimates.counted.iter().find(|(at, other, _)| *at == first && same(other))
-        {
-            return *rows;
+    /// The encoded values of a key's first column, if they are few enough for a skip scan.
+    pub(super) fn first_values(
+        &mut self,
+        table: &Table,
+        first: ColumnId,
+        index: Option<usize>,
+    ) -> Option<&Vec<Vec<u8>>> {
+        let (store, most) = (self.env.store_of(table), self.rows_of(table) as usize / SKIPPED_ROWS_MIN);
+        let find =
+            || store.first_values(&table.info, index, most.min(SKIPPED_MAX)).filter(|it| !it.is_empty());
+        self.estimates.firsts.entry((first, index)).or_insert_with(find).as_ref()
+    }
+
+    fn counted(&mut self, table: &Table, first: ColumnId, path: &Path) -> (f64, f64) {
+        let name = (path.index, path.restrictions().map(|it| Arc::as_ptr(it).addr()).collect());
+        if let Some(known) = self.estimates.counted.get(&name) {
+            return *known;
         }
+        let firsts = if path.skips { self.first_values(table, first, path.index).cloned() } else { None };
         let (all, checks, store) = (self.rows_of(table), self.env.checks(false), self.env.store_of(table));
-        // Beyond an eighth of the table, the exact number decides nothing.
+        // Beyond an eighth of the table, a sample is exact enough.
         let most = (all / 8.0).clamp(256.0, COUNTED_MAX);
-        let spans =
-            spans(path, &table.info, &mut |operand| operand.pure(&self.sample, &checks)).unwrap_or_default();
+        let evaluate = &mut |operand| Expr::pure(operand, &self.sample, &checks);
+        let spans = spans(path, &table.info, firsts.unwrap_or_default(), evaluate).unwrap_or_default();
         let tried: Vec<_> = spans.iter().step_by(spans.len().div_ceil(SPANS_COUNTED).max(1)).collect();
         let (mut rows, mut more) = (0.0, false);
         for span in &tried {
-            let Span::Range(from, to) = span else { continue };
-            let count =
-                store.keys_about(table.info.id, path.index, from, to.as_deref(), most as usize) as f64;
-            (rows, more) = (rows + count, more || count >= most);
+            let count = match span {
+                Span::Point(_) => 1,
+                Span::Range(from, to) => {
+                    store.keys_about(table.info.id, path.index, from, to.as_deref(), most as usize)
+                }
+            };
+            (rows, more) = (rows + count as f64, more || count >= most as usize);
         }
         rows *= spans.len() as f64 / tried.len().max(1) as f64;
         if more {
-            let share = if most < COUNTED_MAX { 0.3 } else { 0.1 };
-            let listed = if path.equal.is_empty() { all } else { seeks * self.per_value(table, first, path) };
-            rows = rows.max(if path.bounds.is_empty() { listed } else { listed * share });
+            let sample = store.sample_of_key(&table.info, path.index);
+            let inside = |key: &&Vec<u8>| {
+                spans[..spans.partition_point(|span| span.start() <= &key[..])]
+                    .last()
+                    .is_some_and(|it| it.contains(key))
+            };
+            rows = rows.max(all * sample.iter().filter(inside).count() as f64 / sample.len().max(1) as f64);
         }
         // The next values of the parameters may find more, so even none counts as one.
-        let rows = rows.clamp(1.0, all);
-        self.estimates.counted.push((first, path.clone(), rows));
-        rows
+        let seeks = if path.any.is_empty() && !path.skips { path.seeks() } else { spans.len().max(1) };
+        let found = (rows.clamp(1.0, all), seeks as f64);
+        self.estimates.counted.insert(name, found);
+        self.estimates.kept.extend(path.restrictions().cloned());
+        found
+    }
+
+    /// The share of a table's rows that a condition selects. It is tried on a sample if it reads only the row and
+    /// constants.
+    pub(super) fn share(&mut self, table: &Table, first: ColumnId, condition: &Condition) -> f64 {
+        if let Some(known) = self.estimates.sampled.get(&condition.number) {
+            return *known;
+        }
+        let guess = selectivity(&condition.expr);
+        if condition.needs.count_ones() != 1 || self.estimates.sampled.len() >= SAMPLED_MAX {
+            return guess;
+        }
+        let mut wanted = vec![false; table.info.heads.len()];
+        condition.expr.columns(&mut |id| {
+            id.checked_sub(first).and_then(|at| wanted.get_mut(at)).into_iter().for_each(|it| *it = true)
+        });
+        let (checks, mut tried, mut passed) = (self.env.checks(false), 0.0, 0.0);
+        checks.begin(SAMPLE_BUDGET);
+        for (_, bytes) in self.env.store_of(table).sample(&table.info).iter().take_while(|_| !checks.tired())
+        {
+            checks.next_row();
+            row::pick(bytes, &wanted, &mut self.sample[first..]);
+            tried += 1.0;
+            passed += f64::from(condition.expr.holds(&self.sample, &mut &checks).unwrap_or(true));
+        }
+        // The guess counts as one more row, so that the share is never 0.
+        let share = (passed + guess) / (tried + 1.0);
+        self.estimates.sampled.insert(condition.number, share);
+        share
     }
 }

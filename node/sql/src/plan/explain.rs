@@ -1,257 +1,197 @@
-//! EXPLAIN: shows a plan, as MySQL's table with one line for each table, or as the tree of its operators.
+//! EXPLAIN: shows a plan, as MySQL's table with one line for each table, as JSON, or as the tree of its operators.
 //!
 //! The numbers of rows are the planner's estimates for one run of the operator.
 
-use crate::bind::write::Effect;
-use crate::expr::{Expr, Op};
-use crate::parse::syntax::Layout;
-use crate::plan::access::{Access, How, Path};
-use crate::plan::tree::{Plan, Scan};
-use crate::plan::{Annex, Query};
-use plait_store::{ColumnHead, ColumnType, PRIMARY, Rows, Value};
+mod json;
+mod scans;
+mod tree;
 
-pub fn explain(query: &Query, annex: &Annex, effect: &Effect, layout: Layout) -> Rows {
-    let mut lines = Lines { annex, rows: Vec::new(), id: 1, extra: Vec::new(), text: String::new() };
+use crate::bind::write::Effect;
+use crate::parse::syntax::Layout;
+use crate::plan::tree::{Derived, Plan};
+use crate::plan::{Annex, Query};
+use plait_store::{ColumnHead, ColumnType, Rows, Value};
+use scans::Around;
+
+const FILESORT: &str = "Using filesort";
+const TEMPORARY: &str = "Using temporary";
+
+/// One SELECT of a statement.
+struct Select {
+    id: i64,
+    kind: &'static str,
+    lines: Vec<Line>,
+}
+
+/// The read of one table.
+#[derive(Default)]
+struct Line {
+    /// The line's `select_type`, if it is not that of its SELECT.
+    kind: Option<&'static str>,
+    table: Option<String>,
+    access: Option<&'static str>,
+    possible: Vec<String>,
+    /// The keys that are read, the bytes that are used of each, and the columns that are used.
+    keys: Vec<String>,
+    lengths: Vec<String>,
+    parts: Vec<String>,
+    /// What the columns of the key are compared with.
+    compared: Vec<String>,
+    /// The rows that are read, and the share of them that passes the table's conditions.
+    rows: Option<(f64, f64)>,
+    extra: Vec<&'static str>,
+    /// The SELECTs of a derived table.
+    derived: Vec<Select>,
+}
+
+/// `home` is the name of the cluster's first database.
+pub fn explain(query: &Query, annex: &Annex, effect: &Effect, layout: Layout, home: &str) -> Rows {
+    let text =
+        |text: String| Rows { columns: vec![head("EXPLAIN")], rows: vec![vec![Value::Text(text)]].into() };
     if layout == Layout::Tree {
-        lines.tree(&query.plan, &query.items, 0);
-        return Rows { columns: vec![head("EXPLAIN")], rows: vec![vec![Value::Text(lines.text)]].into() };
+        return text(tree::text(query, annex));
     }
+    let mut writer =
+        Writer { annex, home, id: 0, around: Around::default(), changed: None, extra: Vec::new() };
     let nested = !annex.subqueries.is_empty() || query.plan.any(&|plan| matches!(plan, Plan::Derived(_)));
-    let kind = match effect {
-        Effect::Change(change) if change.set.is_some() => "UPDATE",
-        Effect::Change(_) => "DELETE",
-        _ if nested => "PRIMARY",
-        _ => "SIMPLE",
-    };
+    if let Effect::Change(change) = effect {
+        writer.changed = Some(if change.set.is_some() { "UPDATE" } else { "DELETE" });
+    }
+    let mut top = writer.query(&query.plan, if nested { "PRIMARY" } else { "SIMPLE" });
     if let Effect::Insert(insert) = effect {
-        lines.line(1, "INSERT", &insert.target.table.info.heads[0].table, "ALL", [None, None], None);
+        let kind = Some(if insert.replace { "REPLACE" } else { "INSERT" });
+        let table = Some(insert.target.table.info.heads[0].table.clone());
+        top.lines.retain(|line| line.table.is_some());
+        top.lines.insert(0, Line { kind, table, access: Some("ALL"), ..Line::default() });
     }
-    if !matches!((effect, &query.plan), (Effect::Insert(_), Plan::One)) {
-        lines.select(&query.plan, 1, kind);
+    let each = annex.subqueries.iter();
+    let subqueries: Vec<_> = each
+        .map(|it| writer.query(&it.query.plan, if it.correlated { "DEPENDENT SUBQUERY" } else { "SUBQUERY" }))
+        .collect();
+    if layout == Layout::Json {
+        return text(json::text(&top, &subqueries));
     }
-    for subquery in &annex.subqueries {
-        lines.id += 1;
-        lines.select(
-            &subquery.query.plan,
-            lines.id,
-            if subquery.correlated { "DEPENDENT SUBQUERY" } else { "SUBQUERY" },
-        );
-    }
-    let names = ["id", "select_type", "table", "type", "possible_keys", "key", "rows", "Extra"];
-    Rows { columns: names.map(head).into(), rows: lines.rows.into() }
+    let mut rows = Vec::new();
+    [&top].into_iter().chain(&subqueries).for_each(|select| select.push_rows(&mut rows));
+    let names = "id select_type table partitions type possible_keys key key_len ref rows filtered Extra";
+    Rows { columns: names.split(' ').map(head).collect(), rows: rows.into() }
 }
 
 fn head(name: &str) -> ColumnHead {
-    let kind = if matches!(name, "id" | "rows") {
-        ColumnType::Int { bits: 64 }
-    } else {
-        ColumnType::Text { chars_max: 65_535 }
+    let kind = match name {
+        "id" | "rows" => ColumnType::Int { bits: 64 },
+        "filtered" => ColumnType::Decimal { digits: 5, scale: 2 },
+        _ => ColumnType::Text { chars_max: 65_535 },
     };
     ColumnHead { name: name.into(), kind, ..ColumnHead::default() }
 }
 
-struct Lines<'a> {
+impl Select {
+    fn push_rows(&self, rows: &mut Vec<Vec<Value>>) {
+        let text = |text: String| if text.is_empty() { Value::Null } else { Value::Text(text) };
+        for line in &self.lines {
+            rows.push(vec![
+                Value::Int(self.id),
+                line.kind.unwrap_or(self.kind).into(),
+                line.table.clone().map_or(Value::Null, Value::Text),
+                Value::Null,
+                line.access.map_or(Value::Null, Value::from),
+                text(line.possible.join(",")),
+                text(line.keys.join(",")),
+                text(line.lengths.join(",")),
+                text(line.compared.join(",")),
+                line.rows.map_or(Value::Null, |(rows, _)| Value::Int(rows.ceil() as i64)),
+                line.rows.map_or(Value::Null, |(_, share)| text(format!("{:.2}", share * 100.0))),
+                text(line.extra.join("; ")),
+            ]);
+        }
+        self.lines.iter().flat_map(|line| &line.derived).for_each(|select| select.push_rows(rows));
+    }
+}
+
+struct Writer<'a> {
     annex: &'a Annex,
-    rows: Vec<Vec<Value>>,
+    home: &'a str,
     /// The number of the last SELECT that has got one.
     id: i64,
+    around: Around<'a>,
+    /// UPDATE or DELETE, for the tables that the statement changes.
+    changed: Option<&'static str>,
     /// Remarks for the next line.
     extra: Vec<&'static str>,
-    text: String,
 }
 
-fn key_name(scan: &Scan, index: Option<usize>) -> &str {
-    index.map_or(PRIMARY, |at| &scan.table.info.def.indexes[at].name)
-}
-
-/// MySQL's name for the way in which a table is read.
-fn access_type(scan: &Scan) -> &'static str {
-    let Access::Key { path, backwards } = &scan.access else {
-        return if matches!(scan.access, Access::Words(_)) { "fulltext" } else { "index_merge" };
-    };
-    let single = path.bounds.is_empty() && path.equal.iter().all(|it| it.operands.len() == 1);
-    match () {
-        () if path.is_whole() && (path.index.is_some() || *backwards) => "index",
-        () if path.is_whole() => "ALL",
-        () if !single => "range",
-        () if !path.is_unique(&scan.table.info) => "ref",
-        () if path.equal.iter().all(|it| it.needs == 0) => "const",
-        () => "eq_ref",
-    }
-}
-
-impl Lines<'_> {
-    fn line(
-        &mut self,
-        id: i64,
-        kind: &str,
-        table: &str,
-        access: &str,
-        keys: [Option<String>; 2],
-        rows: Option<f64>,
-    ) {
-        let [possible, key] = keys.map(|it| it.map_or(Value::Null, Value::Text));
-        let rows = rows.map_or(Value::Null, |rows| Value::Int(rows.ceil() as i64));
-        self.extra.dedup();
-        let extra = Value::Text(std::mem::take(&mut self.extra).join("; "));
-        self.rows.push(vec![
-            Value::Int(id),
-            kind.into(),
-            table.into(),
-            access.into(),
-            possible,
-            key,
-            rows,
-            extra,
-        ]);
+impl<'a> Writer<'a> {
+    fn query(&mut self, plan: &'a Plan, kind: &'static str) -> Select {
+        self.around = Around::default();
+        self.around.add(plan);
+        self.select(plan, kind)
     }
 
-    fn keys(&self, scan: &Scan) -> String {
-        let mut names: Vec<&str> =
-            scan.access.paths().iter().map(|path| key_name(scan, path.index)).collect();
-        if let Access::Words(words) = &scan.access
-            && let How::Words(search) = words.how
-        {
-            names.push(key_name(scan, Some(self.annex.searches[search].index)));
+    fn select(&mut self, plan: &Plan, kind: &'static str) -> Select {
+        self.id += 1;
+        let mut select = Select { id: self.id, kind, lines: Vec::new() };
+        self.tables(plan, &mut select.lines);
+        if select.lines.is_empty() {
+            self.extra.clear();
+            select.lines.push(Line { extra: vec!["No tables used"], ..Line::default() });
         }
-        names.sort_unstable();
-        names.dedup();
-        names.join(",")
-    }
-
-    fn select(&mut self, plan: &Plan, id: i64, kind: &str) {
-        let before = self.rows.len();
-        self.tables(plan, id, kind);
-        if self.rows.len() == before {
-            self.extra = vec!["No tables used"];
-            self.line(id, kind, "", "", [None, None], None);
-        }
+        select
     }
 
     /// Adds a line for each table. What an operator above a table does is remarked on the first line below it.
-    fn tables(&mut self, plan: &Plan, id: i64, kind: &str) {
+    fn tables(&mut self, plan: &Plan, lines: &mut Vec<Line>) {
         match plan {
-            Plan::Scan(scan) => {
-                let remarks = [
-                    (matches!(scan.access, Access::Key { backwards: true, .. }), "Backward index scan"),
-                    (!scan.filter.is_empty(), "Using where"),
-                ];
-                remarks
-                    .into_iter()
-                    .filter(|(holds, _)| *holds)
-                    .for_each(|(_, remark)| self.extra.insert(0, remark));
-                let info = &scan.table.info;
-                let all = (!info.hidden_key()).then_some(PRIMARY).into_iter();
-                let all: Vec<_> =
-                    all.chain(info.def.indexes.iter().map(|index| index.name.as_str())).collect();
-                let access = access_type(scan);
-                let keys =
-                    if access == "ALL" { [None, None] } else { [Some(all.join(",")), Some(self.keys(scan))] };
-                return self.line(id, kind, &scan.alias, access, keys, Some(scan.rows));
-            }
-            Plan::Schema(schema) => return self.line(id, kind, &schema.name, "ALL", [None, None], None),
-            Plan::Derived(derived) => {
-                self.line(id, kind, "<derived>", "ALL", [None, None], None);
-                return self.derived(&derived.1);
-            }
-            Plan::Group(_) | Plan::Distinct(_) | Plan::Window(_) => self.extra.insert(0, "Using temporary"),
-            Plan::Sort(_) => self.extra.insert(0, "Using filesort"),
+            Plan::Group(group) if group.sorted || group.grouping.keys.is_empty() => {}
+            Plan::Group(_) | Plan::Distinct(_) | Plan::Window(_) => self.extra.insert(0, TEMPORARY),
+            Plan::Sort(_) => self.extra.insert(0, FILESORT),
             Plan::Lookup(lookup) if lookup.keys.is_empty() => self.extra.push("Using join buffer"),
             Plan::Lookup(_) => self.extra.push("Using join buffer (hash join)"),
             Plan::Exists(exists) => self.extra.push(if exists.anti { "Not exists" } else { "FirstMatch" }),
             _ => {}
         }
-        plan.inputs().into_iter().for_each(|input| self.tables(input, id, kind));
-    }
-
-    /// Adds the SELECTs of a derived table.
-    fn derived(&mut self, plan: &Plan) {
-        if let Plan::Compute(_) = plan {
-            self.id += 1;
-            return self.select(plan, self.id, "DERIVED");
+        if !matches!(plan, Plan::Scan(_) | Plan::Schema(_) | Plan::Derived(_)) {
+            return plan.inputs().into_iter().for_each(|input| self.tables(input, lines));
         }
-        plan.inputs().into_iter().for_each(|input| self.derived(input));
-    }
-
-    /// Writes an operator, the subqueries of these expressions and of its own, and its inputs.
-    fn tree(&mut self, plan: &Plan, exprs: &[Expr], depth: usize) {
-        let mut asked = Vec::new();
-        let mut note = |expr: &Expr| {
-            expr.any(&mut |part| {
-                asked.extend(if let Op::Subquery(at) = part.op { Some(at) } else { None });
-                false
-            });
-        };
-        exprs.iter().for_each(&mut note);
-        match plan {
-            Plan::Filter(filter) => filter.conditions.iter().for_each(|it| note(it)),
-            Plan::Compute(compute) => compute.values.iter().for_each(|(_, it)| note(it)),
-            _ => {}
-        }
-        self.text += &format!("{}-> {}\n", "    ".repeat(depth), self.described(plan));
-        plan.inputs().into_iter().for_each(|input| self.tree(input, &[], depth + 1));
-        for at in asked {
-            let subquery = &self.annex.subqueries[at];
-            let when = if subquery.correlated { "for each row" } else { "once" };
-            self.text += &format!("{}-> Subquery, run {when}\n", "    ".repeat(depth + 1));
-            self.tree(&subquery.query.plan, &subquery.query.items, depth + 2);
-        }
-    }
-
-    fn described(&self, plan: &Plan) -> String {
-        match plan {
-            Plan::Scan(scan) => return self.scanned(scan),
-            Plan::Schema(schema) => return format!("Read information_schema.{}", schema.name),
-            Plan::Derived(derived) => return format!("Derived table {}", derived.0).trim_end().into(),
-            Plan::One => "One row",
-            Plan::Filter(_) => "Filter",
-            Plan::Compute(_) => "Compute",
-            Plan::Join(_) => "Join",
-            Plan::Optional(_) => "Or a row of NULLs",
-            Plan::Exists(exists) if exists.anti => "Anti-join: no row in",
-            Plan::Exists(_) => "Semi-join: first row of",
-            Plan::Lookup(lookup) if lookup.keys.is_empty() => "Rows kept from",
-            Plan::Lookup(_) => "Hash lookup in",
-            Plan::Group(_) => "Group",
-            Plan::Distinct(_) => "Remove duplicates",
-            Plan::Sort(sort) if sort.top.is_some() => "Sort, keeping the first rows",
-            Plan::Sort(_) => "Sort",
-            Plan::Limit(_) => "Limit",
-            Plan::Window(_) => "Window",
-            Plan::Append(_) => "Append",
-            Plan::Sift(sift) if sift.common => "Intersect",
-            Plan::Sift(_) => "Except",
-            Plan::Recursion(_) => "Recursion",
-        }
-        .into()
-    }
-
-    fn scanned(&self, scan: &Scan) -> String {
-        let info = &scan.table.info;
-        let columns = |path: &Path| {
-            let count = path.equal.len() + usize::from(!path.bounds.is_empty());
-            let names: Vec<_> =
-                path.parts(info)[..count].iter().map(|part| info.heads[part.column].name.as_str()).collect();
-            if names.is_empty() { String::new() } else { format!(" ({})", names.join(", ")) }
-        };
-        let how = match (&scan.access, access_type(scan)) {
-            (_, "ALL") => format!("Table scan on {}", scan.alias),
-            (Access::Key { path, backwards }, access) => {
-                let verb = match access {
-                    "index" => "Index scan",
-                    "range" => "Index range scan",
-                    _ => "Index lookup",
-                };
-                let direction = if *backwards { ", backwards" } else { "" };
-                format!("{verb} on {} using {}{}{direction}", scan.alias, self.keys(scan), columns(path))
+        let mut above = std::mem::take(&mut self.extra);
+        above.dedup();
+        let mut line = match plan {
+            Plan::Scan(scan) => {
+                Line { kind: scan.key.and(self.changed), ..self.around.line(scan, self.annex, self.home) }
             }
-            (Access::Union(_), _) => format!("Index merge on {} using {}", scan.alias, self.keys(scan)),
-            (Access::Words(_), _) => format!("Full-text search on {} using {}", scan.alias, self.keys(scan)),
+            Plan::Derived(derived) => self.derived(derived),
+            Plan::Schema(schema) => {
+                Line { table: Some(schema.name.clone()), access: Some("ALL"), ..Line::default() }
+            }
+            _ => unreachable!("the others have inputs"),
         };
-        format!(
-            "{how}{}  (rows={})",
-            if scan.filter.is_empty() { "" } else { ", with filter" },
-            scan.rows.ceil()
-        )
+        line.extra.append(&mut above);
+        lines.push(line);
+    }
+
+    fn derived(&mut self, derived: &Derived) -> Line {
+        let (mut selects, mut open) = (Vec::new(), vec![&derived.input]);
+        while let Some(plan) = open.pop() {
+            // Each SELECT ends by putting its items into the table's columns.
+            let kind = match (plan, selects.is_empty(), derived.lateral) {
+                (Plan::Compute(_), true, false) => "DERIVED",
+                (Plan::Compute(_), true, true) => "DEPENDENT DERIVED",
+                (Plan::Compute(_), false, false) => "UNION",
+                (Plan::Compute(_), false, true) => "DEPENDENT UNION",
+                _ => {
+                    open.extend(plan.inputs().into_iter().rev());
+                    continue;
+                }
+            };
+            selects.push(self.select(plan, kind));
+        }
+        let table = selects.first().map(|first| format!("<derived{}>", first.id));
+        Line {
+            table,
+            access: Some("ALL"),
+            rows: Some((derived.rows, 1.0)),
+            derived: selects,
+            ..Line::default()
+        }
     }
 }

@@ -1,11 +1,11 @@
 //! The join graph of one SELECT: its tables, and which of them each condition needs.
 
 use crate::bind::refuse;
-use crate::bind::tree::{Joins, Part, Relation, Source, Table};
+use crate::bind::tree::{Hints, Joins, Part, Relation, Set, Source, Table};
 use crate::expr::{ColumnId, Expr};
-use crate::plan::access::{Restriction, restrictions};
+use crate::plan::access::{Branch, restrictions};
 use crate::plan::joins::Step;
-use crate::plan::tree::{Plan, Schema};
+use crate::plan::tree::{Derived, Plan, Schema};
 use crate::plan::{Planner, estimate};
 use plait_store::Error;
 use std::ops::Range;
@@ -29,6 +29,9 @@ pub struct Leaf {
     pub alias: String,
     pub columns: Range<ColumnId>,
     pub rows: Rows,
+    pub hints: Hints,
+    /// For a derived table, a plan that makes only the rows for the current rows of some other leaves, and those leaves.
+    pub split: Option<(Step, Mask)>,
 }
 
 #[derive(Debug)]
@@ -69,6 +72,8 @@ pub enum Kind {
 
 #[derive(Debug)]
 pub struct Condition {
+    /// It differs from the numbers of all other conditions of the query.
+    pub number: usize,
     pub expr: Arc<Expr>,
     pub needs: Mask,
     /// What each operand needs, if there are two.
@@ -78,8 +83,15 @@ pub struct Condition {
     /// True if it cannot be evaluated while the store is read.
     pub reaches_out: bool,
     /// What it says about single columns. For an OR, `branches` has that for each alternative.
-    pub restrictions: Vec<Arc<Restriction>>,
-    pub branches: Vec<Vec<Arc<Restriction>>>,
+    pub restrictions: Branch,
+    pub branches: Vec<Branch>,
+}
+
+impl Condition {
+    /// Returns whether a scan can evaluate it.
+    pub fn is_plain(&self) -> bool {
+        !self.reaches_out && !self.volatile
+    }
 }
 
 fn gather(joins: &Joins, all: &mut Vec<Range<ColumnId>>) {
@@ -116,7 +128,7 @@ impl Planner<'_, '_> {
         }
     }
 
-    fn needs(&self, expr: &Expr, ranges: &[Range<ColumnId>]) -> Mask {
+    pub(super) fn needs(&self, expr: &Expr, ranges: &[Range<ColumnId>]) -> Mask {
         let mut needs = 0;
         expr.columns(&mut |id| needs |= self.owner(id, ranges));
         needs
@@ -133,7 +145,7 @@ impl Planner<'_, '_> {
         for part in joins.parts {
             let (inner, kind): (_, fn(Nest) -> Kind) = match part {
                 Part::Relation(relation) => {
-                    let leaf = self.leaf(relation, &joins.conditions, runs)?;
+                    let leaf = self.leaf(relation, &joins.conditions, ranges, runs)?;
                     let depends =
                         if let Rows::Planned { depends, .. } = &leaf.rows { &depends[..] } else { &[] };
                     let needs = depends.iter().fold(0, |needs, id| needs | self.owner(*id, ranges));
@@ -157,13 +169,15 @@ impl Planner<'_, '_> {
             nest.members.push(Member { kind: kind(inner), own, needs });
         }
         for expr in joins.conditions {
-            let needs = |expr: &Expr| self.needs(expr, ranges);
+            self.conditions += 1;
+            let (number, needs) = (self.conditions, |expr: &Expr| self.needs(expr, ranges));
             let sides = if let [a, b] = &expr.args[..] { [needs(a), needs(b)] } else { [0, 0] };
             let (expr, all) = (Arc::new(expr), &needs);
             let (volatile, reaches_out) = (expr.is_volatile(), expr.reaches_out());
             let (restrictions, branches) =
-                if self.clever && !volatile { restrictions(&expr, all) } else { Default::default() };
+                if self.clever && !volatile { restrictions(&expr, number, all) } else { Default::default() };
             nest.conditions.push(Condition {
+                number,
                 needs: all(&expr),
                 expr,
                 sides,
@@ -176,8 +190,15 @@ impl Planner<'_, '_> {
         Ok(nest)
     }
 
-    fn leaf(&mut self, relation: Relation, conditions: &[Expr], runs: f64) -> Result<Leaf, Error> {
-        let Relation { alias, columns, source } = relation;
+    fn leaf(
+        &mut self,
+        relation: Relation,
+        conditions: &[Expr],
+        ranges: &[Range<ColumnId>],
+        runs: f64,
+    ) -> Result<Leaf, Error> {
+        let Relation { alias, columns, source, hints } = relation;
+        let mut split = None;
         let rows = match source {
             Source::Table { table, lock } => Rows::Table { table, lock },
             Source::Schema { name, heads } => {
@@ -205,16 +226,27 @@ impl Planner<'_, '_> {
                 depends.dedup();
                 let outputs: Vec<Expr> =
                     columns.clone().zip(types).map(|(id, ty)| Expr::column(id, ty)).collect();
-                let runs = if depends.is_empty() { 1.0 } else { runs.max(super::CORRELATED_RUNS) };
-                let step = self.set(*set, &outputs, runs)?;
-                let plan = Plan::Derived(Arc::new((alias.clone(), step.plan)));
-                Rows::Planned {
-                    step: Step { plan, rows: step.rows / runs, cost: step.cost / runs, ..step },
-                    depends,
+                // Planning the copy may remove uses of columns that the original still has.
+                if depends.is_empty() && self.may_split() {
+                    let uses = self.uses.clone();
+                    if let Some((copy, needs)) = self.split(&set, &columns, conditions, ranges) {
+                        split = Some((self.derived(copy, &alias, &outputs, super::CORRELATED_RUNS)?, needs));
+                    }
+                    self.uses = uses;
                 }
+                let runs = if depends.is_empty() { 1.0 } else { runs.max(super::CORRELATED_RUNS) };
+                Rows::Planned { step: self.derived(*set, &alias, &outputs, runs)?, depends }
             }
         };
-        Ok(Leaf { alias, columns, rows })
+        Ok(Leaf { alias, columns, rows, hints, split })
+    }
+
+    /// Plans a derived table. The estimates are those of one run.
+    fn derived(&mut self, set: Set, name: &str, outputs: &[Expr], runs: f64) -> Result<Step, Error> {
+        let step = self.set(set, outputs, runs)?;
+        let (rows, cost) = (step.rows / runs, step.cost / runs);
+        let derived = Derived { input: step.plan, name: name.into(), rows, lateral: runs > 1.0 };
+        Ok(Step { plan: Plan::Derived(Arc::new(derived)), rows, cost, ..step })
     }
 
     /// The constant text that a condition requires a column to be, byte for byte.

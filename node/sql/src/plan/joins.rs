@@ -1,16 +1,15 @@
-//! The order of joins, and the way in which each table is joined.
+//! The order of joins.
 //!
 //! Each promising table is tried as the first. After it, the member that is cheapest and adds the fewest rows comes
-//! next. A table is joined through a key, or else by a hash table. A semi-join either tests each row, or comes first and
-//! gives its distinct values to the keys of the other tables.
+//! next. A semi-join either tests each row, or comes first and gives its distinct values to the keys of the other tables.
+//! Not here: how one table is joined (`leaves`).
 
 use crate::expr::equality::Equality;
 use crate::expr::{ColumnId, Op, SortKey};
 use crate::function::operators::Comparison;
-use crate::plan::access::{Choice, Sought};
 use crate::plan::estimate::{HASH_ROW, SORT_ROW, selectivity};
-use crate::plan::graph::{Condition, Graph, Kind, Leaf, Mask, Member, Nest, OUTSIDE, Rows};
-use crate::plan::tree::{Distinct, Exists, HashKey, Lookup, Optional, Plan, Scan};
+use crate::plan::graph::{Condition, Graph, Kind, Mask, Member, Nest, OUTSIDE};
+use crate::plan::tree::{Distinct, Exists, Optional, Plan};
 use crate::plan::{Planner, filtered};
 use std::sync::Arc;
 
@@ -20,8 +19,6 @@ const STARTS_MAX: usize = 6;
 const TRIES_MAX: usize = 5_000;
 /// What one more row is assumed to cost the members that follow.
 const ROW_AHEAD: f64 = 8.0;
-/// A table is not hashed if its rows might exceed the memory of a statement. The unit is rows times columns.
-const HASHED_CELLS_MAX: f64 = 1_500_000.0;
 
 /// A plan with its estimates. `rows` and `cost` are sums over all its runs.
 #[derive(Debug, Clone)]
@@ -43,7 +40,11 @@ pub struct Wish<'a> {
     /// After how many rows each run stops.
     pub wanted: Option<f64>,
     pub order: &'a [SortKey],
+    /// True if rows without that order are grouped in a hash table, and not sorted.
+    pub hashes: bool,
     pub straight: bool,
+    /// The share of the runs that does not happen, because the query stops early.
+    pub spared: f64,
 }
 
 /// A join of some members of a nest.
@@ -60,7 +61,7 @@ struct Partial<'g> {
 
 /// How a member is joined.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Way {
+pub(super) enum Way {
     Cheapest,
     /// Through a key that has the order that was wished for.
     Ordered,
@@ -82,13 +83,22 @@ impl Step {
     }
 
     /// The cost of getting what was wished for.
-    fn total(&self, wish: Wish<'_>) -> f64 {
-        if !self.sorted {
-            return self.setup + self.cost + self.rows * SORT_ROW;
-        }
-        // Twice the share, because the wanted rows may not be spread evenly.
-        let share = wish.wanted.map_or(1.0, |wanted| (2.0 * wanted * wish.runs / self.rows).min(1.0));
-        self.setup + self.cost * share
+    pub fn total(&self, wish: Wish<'_>) -> f64 {
+        let each = if self.sorted {
+            0.0
+        } else if wish.hashes {
+            HASH_ROW
+        } else {
+            SORT_ROW
+        };
+        self.setup + (self.cost * self.share(wish) + self.rows * each) * (1.0 - wish.spared)
+    }
+
+    /// The share of the rows that is read before the query stops.
+    fn share(&self, wish: Wish<'_>) -> f64 {
+        // Twice as many, because the wanted rows may not be spread evenly.
+        let share = |wanted: f64| (2.0 * wanted * wish.runs / self.rows).min(1.0);
+        wish.wanted.filter(|_| self.sorted).map_or(1.0, share)
     }
 }
 
@@ -112,7 +122,7 @@ impl<'g> Partial<'g> {
 
 /// The equality, if a condition is one between something of the leaves `own` and something of others. Also tells which
 /// operand is the former.
-fn bridge(condition: &Condition, own: Mask) -> Option<(usize, Equality)> {
+pub(super) fn bridge(condition: &Condition, own: Mask) -> Option<(usize, Equality)> {
     let Op::Compare(Comparison::Eq, collation) = condition.expr.op else { return None };
     let inside = |at: usize| condition.sides[at] != 0 && condition.sides[at] & !own == 0;
     let at = (0..2).find(|at| inside(*at) && condition.sides[1 - at] & own == 0)?;
@@ -200,18 +210,19 @@ impl Planner<'_, '_> {
         if way == Way::Driving && !matches!(member.kind, Kind::Semi(_)) {
             return None;
         }
-        self.estimates.tries += 1;
+        self.estimates.tries += 1 + before.conditions.len() / 64;
         let mut next = before.clone();
         next.members.remove(at);
         // Even where one row is expected, there may be more.
         let runs = if before.begun { before.step.rows.max(2.0) } else { wish.runs };
-        let inner = Wish { runs, order: if before.begun { &[] } else { wish.order }, ..wish };
+        let mut inner = Wish { runs, ..wish };
+        if before.begun {
+            (inner.order, inner.spared) = (&[], 1.0 - (1.0 - wish.spared) * before.step.share(wish));
+        }
         let plain = Wish { order: &[], ..inner };
         let mut ready = next.ready(member.own);
         let mut step = match &member.kind {
-            Kind::Leaf(at) => {
-                self.leaf_step(&graph.leaves[*at], member.own, before.known, &mut ready, way, inner)?
-            }
+            Kind::Leaf(at) => self.leaf_step(graph, *at, before.known, &mut ready, way, inner)?,
             Kind::Semi(nest) if way == Way::Driving => self.driving(graph, member, nest, &mut next, plain)?,
             Kind::Optional(nest) => {
                 let step =
@@ -228,7 +239,7 @@ impl Planner<'_, '_> {
                 let first = Wish { wanted: Some(1.0), ..plain };
                 let step =
                     self.order(graph, &nest.members, nest.conditions.iter().collect(), before.known, first);
-                let (cost, anti) = (step.total(first) - step.setup, matches!(member.kind, Kind::Anti(_)));
+                let (cost, anti) = (step.cost * step.share(first), matches!(member.kind, Kind::Anti(_)));
                 let plan = Plan::Exists(Arc::new(Exists { input: step.plan, anti }));
                 Step { plan, rows: runs / 2.0, cost, setup: step.setup, sorted: false }
             }
@@ -251,7 +262,7 @@ impl Planner<'_, '_> {
     /// The columns of these leaves that are read.
     fn filled(&self, graph: &Graph, own: Mask) -> Vec<ColumnId> {
         let leaves = graph.leaves.iter().enumerate().filter(|(at, _)| own >> at & 1 == 1);
-        leaves.flat_map(|(_, leaf)| leaf.columns.clone()).filter(|id| self.used[*id]).collect()
+        leaves.flat_map(|(_, leaf)| leaf.columns.clone()).filter(|id| self.uses[*id] > 0).collect()
     }
 
     /// Plans a semi-join as the distinct values of its subquery. The equalities with the other tables are added to `next`.
@@ -287,120 +298,4 @@ impl Planner<'_, '_> {
         let plan = Plan::Distinct(Arc::new(Distinct { input: step.plan, keys }));
         Some(Step { plan, cost: step.cost + step.rows * HASH_ROW, sorted: false, ..step })
     }
-
-    /// Plans the reading of a leaf. It takes the conditions that it evaluates itself out of `ready`.
-    fn leaf_step(
-        &mut self,
-        leaf: &Leaf,
-        own: Mask,
-        known: Mask,
-        ready: &mut Vec<&Condition>,
-        way: Way,
-        wish: Wish<'_>,
-    ) -> Option<Step> {
-        let keys: Vec<_> = (ready.iter().filter(|it| self.clever && it.needs != own))
-            .filter_map(|it| {
-                let (at, equality) = bridge(it, own)?;
-                Some(HashKey {
-                    own: it.expr.args[at].clone(),
-                    sought: it.expr.args[1 - at].clone(),
-                    equality,
-                })
-            })
-            .collect();
-        let columns: Vec<_> = leaf.columns.clone().filter(|id| self.used[*id]).collect();
-        let (table, lock) = match &leaf.rows {
-            Rows::Table { table, lock } => (table, *lock),
-            Rows::Planned { .. } if way == Way::Ordered => return None,
-            Rows::Planned { step, .. } if wish.runs <= 1.0 => {
-                return Some(Step { sorted: wish.order.is_empty(), ..step.clone() });
-            }
-            Rows::Planned { step, depends } => {
-                let fills = if depends.is_empty() { 1.0 } else { wish.runs };
-                return Some(hashed(
-                    step,
-                    Lookup { input: step.plan.clone(), columns, keys, depends: depends.clone() },
-                    fills,
-                    wish,
-                ));
-            }
-        };
-        let sought = Sought {
-            table,
-            first: leaf.columns.start,
-            known,
-            order: wish.order,
-            ordered: way == Way::Ordered,
-        };
-        let choice = self.access(sought, ready)?;
-        let (mut rest, keyed) = (ready.clone(), !choice.access.is_whole());
-        let direct = self.scan(leaf, choice, &mut rest, wish);
-        let fits = self.rows_of(table) * (columns.len() + 2) as f64 <= HASHED_CELLS_MAX;
-        if wish.runs > 1.0 && !keys.is_empty() && way == Way::Cheapest && !(lock && keyed) {
-            let (mut local, joining): (Vec<_>, Vec<_>) =
-                ready.iter().partition(|it| it.needs == own && !it.volatile);
-            let choice = self.access(Sought { known: 0, order: &[], ..sought }, &local)?;
-            let small = fits || choice.rows * (columns.len() + 2) as f64 <= HASHED_CELLS_MAX;
-            let mut once = self.scan(leaf, choice, &mut local, Wish { runs: 1.0, ..Wish::default() });
-            once.plan = filtered(once.plan, local.iter().map(|it| Arc::clone(&it.expr)).collect());
-            let lookup = Lookup { input: once.plan.clone(), columns, keys, depends: Vec::new() };
-            let step = hashed(&once, lookup, 1.0, wish);
-            if small && (!keyed || step.setup + step.cost < direct.setup + direct.cost) {
-                *ready = joining;
-                return Some(step);
-            }
-        }
-        *ready = rest;
-        Some(direct)
-    }
-
-    /// Plans a scan, which takes the conditions that it can evaluate out of `ready`.
-    fn scan(&self, leaf: &Leaf, choice: Choice, ready: &mut Vec<&Condition>, wish: Wish<'_>) -> Step {
-        let Rows::Table { table, lock } = &leaf.rows else { unreachable!("only a table is scanned") };
-        let (first, key) = (leaf.columns.start, leaf.columns.end - 1);
-        let filter: Vec<_> = ready.extract_if(.., |it| !it.reaches_out && !it.volatile).collect();
-        // The conditions of the key are already in the estimate. Those that stay in `ready` will be counted again.
-        let share: f64 =
-            filter.iter().filter(|it| !choice.access.uses(it)).map(|it| selectivity(&it.expr)).product();
-        let again: f64 =
-            ready.iter().filter(|it| choice.access.uses(it)).map(|it| selectivity(&it.expr)).product();
-        let mut wanted = self.used[first..key].to_vec();
-        wanted.truncate(wanted.iter().rposition(|it| *it).map_or(0, |at| at + 1));
-        let (rows, cost, setup, sorted) =
-            (choice.rows * share / again, choice.cost, choice.setup(), choice.sorted);
-        let stops = sorted || wish.order.is_empty();
-        let scan = Scan {
-            table: table.clone(),
-            alias: leaf.alias.clone(),
-            first,
-            wanted,
-            columns: leaf.columns.clone().filter(|id| self.used[*id]).collect(),
-            key: self.used[key].then_some(key),
-            access: choice.access,
-            filter: filter.iter().map(|it| Arc::clone(&it.expr)).collect(),
-            lock: *lock,
-            wanted_rows: wish.wanted.filter(|_| stops).map(|wanted| wanted as usize),
-            rows: choice.rows,
-        };
-        Step {
-            plan: Plan::Scan(Arc::new(scan)),
-            rows: rows * wish.runs,
-            cost: cost * wish.runs,
-            setup,
-            sorted,
-        }
-    }
-}
-
-/// The step for a hash table over `input`, which is filled `fills` times.
-fn hashed(input: &Step, lookup: Lookup, fills: f64, wish: Wish<'_>) -> Step {
-    // Most joins find about one row for a key. The filter above counts the equalities once more, so that is undone.
-    let found = match lookup.keys.len() {
-        0 => input.rows,
-        keys => input.rows.min(2.0) * 10_f64.powi(keys as i32),
-    };
-    let read = if lookup.keys.is_empty() { input.rows } else { 2.0 };
-    let setup = input.setup + fills * (input.cost + input.rows * HASH_ROW);
-    let plan = Plan::Lookup(Arc::new(lookup));
-    Step { plan, rows: found * wish.runs, cost: (HASH_ROW + read) * wish.runs, setup, sorted: false }
 }

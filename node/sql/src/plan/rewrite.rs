@@ -1,11 +1,16 @@
 //! Rewrites that make a query cheaper whatever its tables hold.
 
-use crate::bind::tree::{Block, From, Input, Joins, Part, Relation, Set, Source};
+use crate::bind::tree::{Block, From, Input, Joins, Part};
 use crate::execute::eval::held;
 use crate::expr::{ColumnId, Expr, Op};
 use crate::function::operators::Comparison;
 use crate::plan::Planner;
 use plait_store::Value;
+use std::ops::Range;
+
+/// At most this many conditions of an OR's first alternative are looked for in the others. An OR with more alternatives
+/// than this implies no conditions.
+const FACTORS_MAX: usize = 16;
 
 /// Returns whether a condition cannot be true if the columns for which `is_null` holds are NULL.
 fn rejects(condition: &Expr, is_null: &dyn Fn(ColumnId) -> bool) -> bool {
@@ -35,43 +40,109 @@ fn drop_outer_joins(joins: &mut Joins) {
     }
 }
 
-/// Copies a condition on the item `at` into a query, where it can use keys and save work.
-fn push_into(block: &mut Block, condition: &Expr, column: ColumnId, at: usize) {
-    let mut item = &block.items[at];
-    if let Some(grouping) = &block.grouping {
-        let key = grouping.keys.iter().find(|(key, _)| Some(*key) == item.as_column());
-        let Some((_, key)) = key.filter(|_| grouping.rollup.is_none()) else { return };
-        item = key;
+/// The conditions that must all hold for this one to hold.
+fn factors(condition: &Expr) -> Vec<&Expr> {
+    if matches!(condition.op, Op::And) {
+        condition.args.iter().flat_map(factors).collect()
+    } else {
+        vec![condition]
     }
-    let whole =
-        block.limit.is_none() && block.offset.is_none() && block.windows.is_empty() && block.early.is_empty();
-    if !whole || item.as_column().is_none() || block.any(&mut Expr::is_volatile) {
-        return;
+}
+
+/// Joins conditions by AND or OR. An AND of none is true.
+fn joined(op: Op, mut parts: Vec<Expr>) -> Expr {
+    match parts.len() {
+        0 => Expr::int(1),
+        1 => parts.remove(0),
+        _ => Expr::test(op, parts),
     }
-    let mut copy = condition.clone();
-    copy.replace(&mut |part| (part.as_column() == Some(column)).then(|| item.clone()));
-    block.joins.conditions.push(copy);
 }
 
 impl Planner<'_, '_> {
-    pub(super) fn rewrite(&mut self, joins: &mut Joins) {
+    pub(super) fn rewrite(&mut self, block: &mut Block) {
         if !self.clever {
             return;
         }
+        self.push_having(block);
+        self.simplify(&mut block.joins);
+        self.prune(block);
+    }
+
+    fn simplify(&mut self, joins: &mut Joins) {
+        let mut more = Vec::new();
+        joins.conditions.iter_mut().for_each(|condition| self.factor_out(condition, &mut more));
+        joins.conditions.append(&mut more);
         drop_outer_joins(joins);
+        let relations: Vec<_> = joins.relations().iter().map(|it| it.columns.clone()).collect();
+        if relations.len() > 1 {
+            joins.conditions.iter().for_each(|condition| self.imply(condition, &relations, &mut more));
+            joins.conditions.append(&mut more);
+        }
         joins.conditions.iter_mut().for_each(|condition| self.hoist(condition));
         for part in &mut joins.parts {
             match part {
-                Part::Optional(inner) | Part::Semi(inner) | Part::Anti(inner) => self.rewrite(inner),
-                Part::Relation(relation) => {
-                    joins.conditions.iter().for_each(|it| self.push_down(it, relation))
-                }
+                Part::Optional(inner) | Part::Semi(inner) | Part::Anti(inner) => self.simplify(inner),
+                Part::Relation(relation) => self.push_down(&joins.conditions, relation),
+            }
+        }
+    }
+
+    /// Moves the conditions that all alternatives of an OR have into `common`. There they can join tables and use keys.
+    fn factor_out(&mut self, or: &mut Expr, common: &mut Vec<Expr>) {
+        if !matches!(or.op, Op::Or) {
+            return;
+        }
+        let everywhere =
+            |it: &&Expr| or.args[1..].iter().all(|arg| factors(arg).iter().any(|other| other.same(it)));
+        let first = factors(&or.args[0]).into_iter().take(FACTORS_MAX);
+        let found: Vec<Expr> = first.filter(everywhere).cloned().collect();
+        if found.is_empty() || self.varies(or) {
+            return;
+        }
+        self.count(or, -1);
+        for arg in &mut or.args {
+            let mut rest = Vec::new();
+            arg.take().conjuncts(&mut rest);
+            rest.retain(|it| !found.iter().any(|other| other.same(it)));
+            *arg = joined(Op::And, rest);
+        }
+        found.iter().chain([&*or]).for_each(|it| self.count(it, 1));
+        common.extend(found);
+    }
+
+    /// Adds what an OR on several tables says about each of them, so that a table's rows are filtered before the join.
+    fn imply(&mut self, or: &Expr, relations: &[Range<ColumnId>], implied: &mut Vec<Expr>) {
+        if !matches!(or.op, Op::Or) || or.args.len() > FACTORS_MAX || implied.len() > FACTORS_MAX {
+            return;
+        }
+        for columns in relations {
+            let is_own = |expr: &Expr| expr.as_column().is_some_and(|id| columns.contains(&id));
+            // The copy must give no warning that the original gives too.
+            let quiet = |it: &&Expr| {
+                let alike = |arg: &Expr| arg.ty.is_number() == it.args[0].ty.is_number();
+                let fixed = |arg: &Expr| arg.args.is_empty() && self.frame.is_constant(arg);
+                matches!(it.op, Op::Compare(..) | Op::In(_) | Op::Between(_) | Op::Like(..) | Op::IsNull)
+                    && is_own(&it.args[0])
+                    && it.args[1..].iter().all(|arg| alike(arg) && fixed(arg))
+            };
+            let of = |arg| Some(factors(arg).into_iter().filter(quiet).cloned().collect::<Vec<_>>());
+            let each =
+                or.args.iter().map(|arg| of(arg).filter(|it| !it.is_empty()).map(|it| joined(Op::And, it)));
+            let others = or.any(&mut |part| {
+                !is_own(part) && part.as_column().is_some_and(|id| !self.frame.is_fixed(id))
+            });
+            if let (Some(each), true) = (each.collect::<Option<Vec<_>>>(), others) {
+                implied.push(joined(Op::Or, each));
+                self.count(&implied[implied.len() - 1], 1);
             }
         }
     }
 
     /// Makes the constant operands of a condition inputs of the frame, so that they are evaluated once.
     fn hoist(&mut self, condition: &mut Expr) {
+        if matches!(condition.op, Op::And | Op::Or | Op::Not) {
+            return condition.args.iter_mut().for_each(|arg| self.hoist(arg));
+        }
         if !matches!(condition.op, Op::Compare(..) | Op::Between(_) | Op::In(_) | Op::Like(..)) {
             return;
         }
@@ -89,27 +160,6 @@ impl Planner<'_, '_> {
                 let from = From::Computed(std::mem::replace(arg, Expr::column(column, arg.ty.clone())));
                 self.frame.inputs.push(Input { column, from, fixed: Some(value), literal: false });
             }
-        }
-    }
-
-    /// Copies a condition into a derived table, if it compares one of its columns with constants.
-    fn push_down(&self, condition: &Expr, relation: &mut Relation) {
-        let Source::Derived { set, .. } = &mut relation.source else { return };
-        let (collation, constants) = match condition.op {
-            Op::Compare(_, collation) | Op::In(collation) | Op::Between(collation) => {
-                (collation, &condition.args[1..])
-            }
-            Op::InList(_, equality) => (equality.collation(), &condition.args[1..]),
-            _ => return,
-        };
-        let own = &condition.args[0];
-        let Some(column) = own.as_column().filter(|id| relation.columns.contains(id)) else { return };
-        // Values that a group or DISTINCT takes for the same must also be the same to the condition.
-        let alike = own.ty.is_number()
-            || (collation == own.ty.collation && constants.iter().all(|it| !it.ty.is_number()));
-        let plain = |set: &Set| !matches!(set, Set::Recursion { .. });
-        if alike && plain(set) && constants.iter().all(|it| self.frame.is_constant(it)) {
-            set.blocks(&mut |block| push_into(block, condition, column, column - relation.columns.start));
         }
     }
 }

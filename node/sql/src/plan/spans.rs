@@ -25,6 +25,23 @@ impl Span {
         let (Span::Point(start) | Span::Range(start, _)) = self;
         start
     }
+
+    pub fn contains(&self, key: &[u8]) -> bool {
+        match self {
+            Span::Point(point) => point == key,
+            Span::Range(from, to) => &from[..] <= key && to.as_deref().is_none_or(|to| key < to),
+        }
+    }
+
+    fn into_ends(self) -> Ends {
+        match self {
+            Span::Point(point) => {
+                let after = key::after(&point);
+                (point, Some(after))
+            }
+            Span::Range(from, to) => (from, to),
+        }
+    }
 }
 
 /// An operand as a value of a key's column.
@@ -87,16 +104,38 @@ fn meant(column: &Column, datum: &Datum) -> Meant {
 /// Evaluates an operand.
 pub type Evaluate<'a, 'r, E> = &'a mut dyn FnMut(&'r Expr) -> Result<Datum<'r>, E>;
 
-/// The spans of a path.
-pub fn spans<'r, E>(path: &'r Path, info: &TableInfo, evaluate: Evaluate<'_, 'r, E>) -> Result<Vec<Span>, E> {
-    let parts = path.parts(info);
-    let mut prefixes = vec![Vec::with_capacity(10 * parts.len() + 1)];
+/// The spans of a path. If it skips the key's first column, `firsts` has the encoded values of that column.
+pub fn spans<'r, E>(
+    path: &'r Path,
+    info: &TableInfo,
+    firsts: Vec<Vec<u8>>,
+    evaluate: Evaluate<'_, 'r, E>,
+) -> Result<Vec<Span>, E> {
+    let mut all: Option<Vec<Ends>> = None;
+    for paths in &path.any {
+        let mut each = Vec::with_capacity(paths.len());
+        for path in paths.iter() {
+            each.extend(spans(path, info, Vec::new(), evaluate)?.into_iter().map(Span::into_ends));
+        }
+        let each = united(each);
+        all = Some(if let Some(all) = all { common(&all, &each) } else { each });
+    }
+    if let Some(all) = all {
+        let is_point = |from: &[u8], to: &[u8]| path.index.is_none() && to.strip_suffix(&[0]) == Some(from);
+        let span = |(from, to): Ends| match to {
+            Some(to) if is_point(&from, &to) => Span::Point(from),
+            to => Span::Range(from, to),
+        };
+        return Ok(all.into_iter().map(span).collect());
+    }
+    let parts = path.restricted(info);
+    let mut prefixes = if path.skips { firsts } else { vec![Vec::with_capacity(10 * path.equal.len() + 11)] };
     for (restriction, part) in path.equal.iter().zip(parts) {
         let column = &info.def.columns[part.column];
         let push = |key: &mut Vec<u8>, value: Value| {
             key::push_as(key, &prefixed(value, part.prefix), column.order())
         };
-        let mut values = Vec::new();
+        let (mut values, mut sole) = (Vec::new(), false);
         for operand in &restriction.operands {
             let datum = evaluate(operand)?;
             let value = match (&datum, restriction.how) {
@@ -113,13 +152,13 @@ pub fn spans<'r, E>(path: &'r Path, info: &TableInfo, evaluate: Evaluate<'_, 'r,
             if restriction.operands.len() == 1 {
                 prefixes.iter_mut().rev().skip(1).for_each(|prefix| push(prefix, value.clone()));
                 prefixes.last_mut().into_iter().zip([value]).for_each(|(prefix, value)| push(prefix, value));
-                values.push(Vec::new());
+                sole = true;
             } else {
                 values.push(Vec::new());
                 values.last_mut().into_iter().zip([value]).for_each(|(key, value)| push(key, value));
             }
         }
-        if restriction.operands.len() > 1 || values.is_empty() {
+        if !sole {
             values.sort_unstable();
             values.dedup();
             prefixes = prefixes
@@ -128,22 +167,56 @@ pub fn spans<'r, E>(path: &'r Path, info: &TableInfo, evaluate: Evaluate<'_, 'r,
                 .collect();
         }
     }
-    if path.index.is_none() && !parts.is_empty() && path.equal.len() == parts.len() {
+    if path.index.is_none()
+        && !path.equal.is_empty()
+        && path.equal.len() + usize::from(path.skips) == info.primary.len()
+    {
         return Ok(prefixes.into_iter().map(Span::Point).collect());
     }
     let Some((from, to)) = bounds(path, info, evaluate)? else { return Ok(Vec::new()) };
     Ok(prefixes.into_iter().filter_map(|prefix| range(prefix, &from, to.as_deref())).collect())
 }
 
-/// What follows a prefix in the first key of a span, and in the key behind the span.
+/// The first key of a span and the key behind it, or what follows a prefix in them.
 type Ends = (Vec<u8>, Option<Vec<u8>>);
+
+/// Sorts spans, and joins those that overlap.
+fn united(mut spans: Vec<Ends>) -> Vec<Ends> {
+    spans.sort_unstable();
+    spans.dedup_by(|(from, to), (_, end)| {
+        let overlaps = end.as_ref().is_none_or(|end| *from <= *end);
+        if overlaps {
+            *end = end.take().zip(to.take()).map(|(a, b)| a.max(b));
+        }
+        overlaps
+    });
+    spans
+}
+
+/// The keys that are in both of two sorted lists of spans.
+fn common(mut a: &[Ends], mut b: &[Ends]) -> Vec<Ends> {
+    let mut both = Vec::new();
+    while let ([x, ..], [y, ..]) = (a, b) {
+        let ends_first = x.1.as_ref().is_some_and(|x| y.1.as_ref().is_none_or(|y| x <= y));
+        let (from, to) = ((&x.0).max(&y.0), if ends_first { &x.1 } else { &y.1 });
+        if to.as_ref().is_none_or(|to| from < to) {
+            both.push((from.clone(), to.clone()));
+        }
+        if ends_first { a = &a[1..] } else { b = &b[1..] }
+    }
+    both
+}
 
 /// The bounds of the column behind those that have values; `None` if no row can meet them.
 fn bounds<'r, E>(path: &'r Path, info: &TableInfo, evaluate: Evaluate<'_, 'r, E>) -> Result<Option<Ends>, E> {
     let (mut from, mut to) = (Vec::new(), None::<Vec<u8>>);
     for restriction in &path.bounds {
-        let part = path.parts(info)[path.equal.len()];
+        let part = path.restricted(info).nth(path.equal.len()).expect("a bound has its column");
         let column = &info.def.columns[part.column];
+        if restriction.how == How::Present {
+            from = from.max(key::past(&key::encode(&[Value::Null])));
+            continue;
+        }
         let datum = evaluate(&restriction.operands[0])?;
         if datum.is_null() {
             return Ok(None);
@@ -167,7 +240,7 @@ fn bounds<'r, E>(path: &'r Path, info: &TableInfo, evaluate: Evaluate<'_, 'r, E>
             (How::Above { .. }, Meant::After(value)) => (Some(encoded(value, true)), None),
             (How::Below { equal }, Meant::Exactly(value)) => (None, Some(encoded(value, equal || cut))),
             (How::Below { .. }, Meant::After(value)) => (None, Some(encoded(value, true))),
-            (How::Among { .. } | How::Words(_), _) => unreachable!("these are no bounds"),
+            (How::Among { .. } | How::Words(_) | How::Present, _) => unreachable!("these are no bounds"),
         };
         // NULL comes first in a key, and meets no bound.
         let low = low.or_else(|| column.nullable.then(|| encoded(Value::Null, true)));

@@ -3,7 +3,7 @@
 //! All operators of a query share one row. For each row that it returns, an operator fills its own columns and leaves
 //! the others as they are. So a join copies nothing, and an operator can read the current rows of the tables before it.
 
-use crate::bind::tree::{Grouping, Table, Window};
+use crate::bind::tree::{Grouping, Hints, Table, Window};
 use crate::expr::equality::Equality;
 use crate::expr::{ColumnId, Expr, SortKey};
 use crate::plan::access::Access;
@@ -22,8 +22,7 @@ pub enum Plan {
     Optional(Arc<Optional>),
     Exists(Arc<Exists>),
     Lookup(Arc<Lookup>),
-    /// Marks the plan of a derived table, for EXPLAIN. Holds its name.
-    Derived(Arc<(String, Plan)>),
+    Derived(Arc<Derived>),
     Group(Arc<Group>),
     Distinct(Arc<Distinct>),
     Sort(Arc<Sort>),
@@ -35,24 +34,51 @@ pub enum Plan {
 }
 
 /// Reads the rows of a table.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Scan {
     pub table: Table,
     pub alias: String,
     pub first: ColumnId,
-    /// For each column of the table up to the last that is needed, whether to decode it.
+    /// For each column of the table up to the last that is needed, whether to decode it: `tested` for the filter, and
+    /// `wanted` once the row has passed.
+    pub tested: Vec<bool>,
     pub wanted: Vec<bool>,
-    /// The columns that it fills, and among them the one for the row's key.
+    /// The columns that it fills for other operators, and among them the one for the row's key.
     pub columns: Vec<ColumnId>,
     pub key: Option<ColumnId>,
     pub access: Access,
+    pub covering: Option<Covering>,
+    pub leap: Option<Leap>,
     /// Conditions that need only the row. They are evaluated while the store is read.
     pub filter: Vec<Arc<Expr>>,
     pub lock: bool,
     /// The number of rows after which the query will probably stop.
     pub wanted_rows: Option<usize>,
-    /// The estimate of the rows that one run reads.
+    /// The estimates of the rows that one run reads, and of the share of them that passes the filter.
     pub rows: f64,
+    pub share: f64,
+    /// For EXPLAIN: the keys that the hints allow, and whether the query relies on the order of the key.
+    pub hints: Hints,
+    pub ordered: bool,
+}
+
+/// How a scan takes its columns from the entries of a secondary key, without reading the rows.
+#[derive(Debug, Default, Clone)]
+pub struct Covering {
+    /// For each value of an entry up to the last that is needed, the column that it fills.
+    pub columns: Vec<Option<ColumnId>>,
+    /// The number of an entry's first values among which the filter compares a text that the key does not give back. One
+    /// row is read for all entries that share these values.
+    pub loose: usize,
+}
+
+/// Lets a scan leave out the rows that share the first `parts` values of its key with a row that it has returned. It may
+/// still return them.
+#[derive(Debug, Clone, Copy)]
+pub struct Leap {
+    pub parts: usize,
+    /// The scan does not leap behind a row that has NULL in this column.
+    pub present: Option<ColumnId>,
 }
 
 /// The rows of a table of information_schema.
@@ -111,12 +137,26 @@ pub struct HashKey {
     pub equality: Equality,
 }
 
+/// Marks the plan of a derived table, for EXPLAIN.
+#[derive(Debug)]
+pub struct Derived {
+    pub input: Plan,
+    /// Empty for a union that is not written in FROM.
+    pub name: String,
+    /// The estimate of the rows of one run.
+    pub rows: f64,
+    /// True if it runs for each row of the tables before it.
+    pub lateral: bool,
+}
+
 #[derive(Debug)]
 pub struct Group {
     pub input: Plan,
     pub grouping: Grouping,
     /// The columns that are taken from the first row of each group.
     pub kept: Vec<ColumnId>,
+    /// True if the input has the rows of each group next to each other.
+    pub sorted: bool,
 }
 
 /// The first row for each value of the keys.
@@ -133,6 +173,8 @@ pub struct Sort {
     pub columns: Vec<ColumnId>,
     /// LIMIT and OFFSET, if later rows are not needed.
     pub top: Option<(Expr, Option<Expr>)>,
+    /// True if the input is in the order of the first key already.
+    pub presorted: bool,
 }
 
 #[derive(Debug)]
@@ -186,7 +228,7 @@ impl Plan {
             Plan::Optional(it) => vec![&it.input],
             Plan::Exists(it) => vec![&it.input],
             Plan::Lookup(it) => vec![&it.input],
-            Plan::Derived(it) => vec![&it.1],
+            Plan::Derived(it) => vec![&it.input],
             Plan::Group(it) => vec![&it.input],
             Plan::Distinct(it) => vec![&it.input],
             Plan::Sort(it) => vec![&it.input],

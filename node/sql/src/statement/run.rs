@@ -124,7 +124,13 @@ impl Run {
             (&mut Cx { env, checks: &self.checks, annex, memory: &mut self.memory }, &mut self.row[..]);
         if let Effect::Explain(effect, layout) = effect {
             cx.env.vars.row_count = -1;
-            return Ok(Ended::Whole(StepResult::Rows(explain(query, annex, effect, *layout))));
+            return Ok(Ended::Whole(StepResult::Rows(explain(
+                query,
+                annex,
+                effect,
+                *layout,
+                &cx.env.vars.home,
+            ))));
         }
         let state = self.state.get_or_insert_with(|| match effect {
             Effect::Insert(insert) => State::Inserting(Inserting::new(insert, || open(&query.plan, cx))),

@@ -12,6 +12,7 @@ mod flat;
 mod kept;
 mod older;
 mod planner;
+mod reads;
 mod starts;
 
 use crate::local::Local;

@@ -70,6 +70,11 @@ impl UnlockedReads {
         }
     }
 
+    /// Returns whether all reads so far are tracked.
+    pub fn is_complete(&self) -> bool {
+        !self.lost_count
+    }
+
     pub fn give_up(&mut self) {
         self.lost_count = true;
     }

@@ -2,6 +2,8 @@
 //!
 //! With the planner off, tables are scanned whole in their written order, and each subquery runs by itself.
 
+mod rules;
+
 use super::{Node, cell, rows};
 use plait_store::StepResult;
 
