@@ -36,24 +36,27 @@ pub struct Created {
     pub added_bytes: u64,
     /// True if the repository's key was made for this backup.
     pub has_new_key: bool,
-    /// One sentence for each object of MariaDB that the backup lacks.
+    /// One sentence for each object of a real service that the backup lacks.
     pub left_out: Vec<String>,
     /// One sentence for each table of MariaDB whose rows are less certain than the others.
     pub caveats: Vec<String>,
 }
 
-/// The words that let `plait-node backup` read a node's real services. `Err` inside says why it can't just now.
+/// The words that let `plait-node backup` read a node's real services: all if `is_whole`, otherwise only
+/// MariaDB. `Err` inside says why it can't just now.
 async fn real_words(
     place: &Place,
     slot: Slot,
     reports: &[Report],
-    with_cache: bool,
+    is_whole: bool,
 ) -> Res<Res<Vec<OsString>>> {
     let mut words = Vec::new();
     for report in reports {
         if report.service == Service::Sql {
             words.extend(["--mariadb".into(), Cluster::load(place)?.block().sql(slot).to_string().into()]);
-        } else if with_cache {
+        } else if is_whole && report.service == Service::Files {
+            words.extend(["--gluster".into(), place.mount(slot).into()]);
+        } else if is_whole {
             let is_primary = |it: &Slot| report.nodes[it.at()].is_primary && report.nodes[it.at()].serves;
             let Some(primary) = Slot::ALL.into_iter().find(is_primary) else {
                 return Ok(Err(Fail::state("the keys of Redis were not read", report.sentence())));
@@ -81,9 +84,10 @@ pub(crate) async fn from_a_node(
         let accounts = account::all(&ctx.place, ASK_MAX).await;
         let reports = ops::real::reports(&ctx.place).await;
         let galera = reports.iter().find(|report| report.service == Service::Sql);
-        let serving = accounts
-            .iter()
-            .filter(|it| it.serves() && galera.is_none_or(|sql| sql.nodes[it.slot.at()].serves));
+        let unfit = |slot: Slot| {
+            reports.iter().find(|report| report.service != Service::Cache && !report.nodes[slot.at()].serves)
+        };
+        let serving = accounts.iter().filter(|it| it.serves() && unfit(it.slot).is_none());
         // The nodes of Galera may have different rows, so it is always read at the first one.
         let best = serving.min_by_key(|it| (failures[it.slot.at()], it.leads() && galera.is_none()));
         let fail = if let Some(slot) = best.map(|it| it.slot) {
@@ -107,8 +111,8 @@ pub(crate) async fn from_a_node(
                 }
                 Err(fail) => return Err(fail),
             }
-        } else if let Some(galera) = galera.filter(|_| accounts.iter().any(|it| it.serves())) {
-            Fail::state(what, galera.sentence())
+        } else if let Some(report) = accounts.iter().find(|it| it.serves()).and_then(|it| unfit(it.slot)) {
+            Fail::state(what, report.sentence())
         } else {
             Fail::state(what, format!("no node serves; n1: {}", accounts[0].why_not()))
         };
@@ -123,10 +127,7 @@ pub(crate) async fn from_a_node(
 
 pub async fn create(repository: &Repository) -> Res<Created> {
     let (ctx, place) = (&repository.ctx, &repository.ctx.place);
-    let check = async {
-        services::check(&real::services(place), "a backup")?;
-        Record::load(place, &Cluster::load(place)?.id)
-    };
+    let check = async { Record::load(place, &Cluster::load(place)?.id) };
     operation::run(ctx, Title::new("backup"), check, async |run, record| {
         attempt(run, repository, record).await
     })
@@ -247,7 +248,6 @@ pub async fn schedule(repository: &Repository, every: Option<Duration>) -> Res<b
         let why = format!("it must be at least {} s", EVERY_MIN.as_secs());
         return Err(Fail::usage("the period is too short", why).next("for example: --every 1h"));
     }
-    every.map_or(Ok(()), |_| services::check(&real::services(place), "a backup"))?;
     let check = async { Record::load(place, &Cluster::load(place)?.id) };
     operation::run(&repository.ctx, Title::new("scheduling of backups"), check, async |run, record| {
         let has_new_key = every.is_some() && run.ctx.unless_cancelled(repository.prepare()).await?;

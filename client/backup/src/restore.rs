@@ -151,7 +151,6 @@ fn real_of(place: &Place, backup: &Backup, old: Option<&Cluster>, options: &Opti
         (None, None) if options.into.is_some() => Vec::new(),
         (None, None) => backup.services()?,
     };
-    services::check(&real, "a restore")?;
     if real.is_empty() { Ok(real) } else { real::check_programs(place, &real).map(|()| real) }
 }
 

@@ -14,16 +14,6 @@ use plait_control::slot::Slot;
 use std::ffi::OsStr;
 use std::path::Path;
 
-/// Fails if one of these real services has no place in a backup.
-pub(crate) fn check(real: &[Service], deed: &str) -> Res<()> {
-    if !real.contains(&Service::Files) {
-        return Ok(());
-    }
-    let what = format!("{deed} does not work on {}", real::program(Service::Files));
-    Err(Fail::state(what, "backups read and write only Plait's own shared files")
-        .next("use a cluster with --real sql,cache"))
-}
-
 /// Gives a new cluster these real services, and no setting that imitates one of them.
 pub(crate) fn choose(ctx: &Context, cluster: &mut Cluster, real: &[Service]) -> Res<()> {
     IMITATIONS.iter().filter(|(_, service)| real.contains(service)).for_each(|(key, _)| cluster.forget(key));
@@ -45,7 +35,7 @@ pub(crate) fn copy_files(from: &Path, to: &Path, real: &[Service]) -> Res<()> {
 }
 
 /// Fills the real servers of the stopped cluster in the scratch directory, and leaves it stopped. `words` are those of
-/// `plait-node backup load` after the verb. Returns the definitions that MariaDB has left out.
+/// `plait-node backup load` after the verb. Returns what they have left out.
 pub(crate) async fn fill(
     run: &Run<'_>,
     repository: &Repository,
@@ -55,20 +45,30 @@ pub(crate) async fn fill(
 ) -> Res<Vec<String>> {
     let (scratch, mut lost) = (repository.scratch(), Vec::new());
     let cluster = Cluster::load(&scratch)?;
-    if cluster.real().contains(&Service::Sql) {
+    let started: Vec<Service> = cluster.real().into_iter().filter(|it| *it != Service::Cache).collect();
+    if !started.is_empty() {
+        let programs = real::programs(&started);
         let quiet = repository.ctx.at(scratch.clone()).silent();
-        let step = run.step("fill", "starting MariaDB Galera on other ports, and filling it", async |_| {
-            choose_ports(&repository.ctx.place, &scratch, true)?;
-            let set = [flags, &["files.mount=false".to_owned()]].concat();
-            let up = up::up(&quiet, &up::Options { set, ..up::Options::default() }, None).await;
-            // The advice is about a cluster that is removed next.
-            let up = up.map_err(|fail| Fail { next: Vec::new(), ..fail })?;
-            up.out.map_or(Ok(()), Err)?;
-            let port = up.cluster.block().sql(Slot::ALL[0]).to_string();
-            let words = [&["fill".as_ref(), "--mariadb".as_ref(), port.as_ref()], words].concat();
-            let filled = repository.node("the backup was not restored into MariaDB", &words).await?;
-            down::down(&quiet, false).await.map(|_| left_out(&filled))
-        });
+        let step =
+            run.step("fill", format!("starting {programs} on other ports, to load the data"), async |_| {
+                choose_ports(&repository.ctx.place, &scratch, true)?;
+                let set = [flags, &["files.mount=false".to_owned()]].concat();
+                let up = up::up(&quiet, &up::Options { set, ..up::Options::default() }, None).await;
+                // The advice is about a cluster that is removed next.
+                let up = up.map_err(|fail| Fail { next: Vec::new(), ..fail })?;
+                up.out.map_or(Ok(()), Err)?;
+                let (port, mount) =
+                    (up.cluster.block().sql(Slot::ALL[0]).to_string(), scratch.mount(Slot::ALL[0]));
+                let targets = started.iter().flat_map(|service| match service {
+                    Service::Sql => ["--mariadb".as_ref(), port.as_ref()],
+                    _ => ["--gluster".as_ref(), mount.as_os_str()],
+                });
+                let words: Vec<&OsStr> =
+                    ["fill".as_ref()].into_iter().chain(targets).chain(words.iter().copied()).collect();
+                let filled =
+                    repository.node(&format!("the backup was not restored into {programs}"), &words).await?;
+                down::down(&quiet, false).await.map(|_| left_out(&filled))
+            });
         lost = step.await?;
         make_unused(&scratch, cluster.base)?;
     }

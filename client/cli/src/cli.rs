@@ -317,7 +317,7 @@ pub enum Verb {
     /// The same without a command of one's own, for programs that build this value.
     #[command(skip)]
     Drill { what: Vec<verb::drill::Deed> },
-    /// Run one trial on Plait's services and on the real Galera and Redis, and show both
+    /// Run one trial on Plait's services and on the real ones, and show both
     Compare(verb::compare::CompareArgs),
     /// Run a workload that checks itself
     #[command(subcommand)]

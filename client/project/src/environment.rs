@@ -360,12 +360,6 @@ impl Environment<'_> {
         {
             return Ok(());
         }
-        if plait_control::real::is_real(place, plait_control::real::Service::Files) {
-            self.ctx.note(
-                "backups do not work on GlusterFS, so none is scheduled, and later deploys here are refused",
-            );
-            return Ok(());
-        }
         let repository = Repository::open(&self.ctx, &Choice::default())?;
         if plait_backup::create::schedule(&repository, Some(HOUR)).await? {
             self.ctx.note(&format!(

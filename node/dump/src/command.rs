@@ -33,6 +33,9 @@ enum Verb {
         /// A file of Redis, which is read in the place of the node's cache.
         #[arg(long)]
         redis: Option<PathBuf>,
+        /// The node's mount of GlusterFS, which is read in the place of the node's files.
+        #[arg(long)]
+        gluster: Option<PathBuf>,
     },
     /// Prints the id counters of the running node.
     Ids {
@@ -45,17 +48,20 @@ enum Verb {
     Load {
         #[command(flatten)]
         from: Contents,
-        /// Services that the nodes begin without, because real programs provide them: sql, cache.
+        /// Services that the nodes begin without, because real programs provide them: sql, cache, files.
         #[arg(long, value_delimiter = ',')]
         real: Vec<String>,
     },
-    /// Runs the SQL on a new MariaDB server.
+    /// Runs the SQL on a new MariaDB server, and writes the files onto a new volume of GlusterFS.
     Fill {
         #[command(flatten)]
         from: Contents,
-        /// Its port.
+        /// The server's port.
         #[arg(long)]
-        mariadb: u16,
+        mariadb: Option<u16>,
+        /// A mount of the volume.
+        #[arg(long)]
+        gluster: Option<PathBuf>,
     },
     /// Lists the parts in which two directories differ.
     Compare { one: PathBuf, other: PathBuf },
@@ -123,9 +129,9 @@ fn pin(config: &Config) -> Result<Source> {
 
 fn run(verb: Verb) -> Result<Value> {
     Ok(match verb {
-        Verb::Dump { config, dir, mariadb, redis } => {
+        Verb::Dump { config, dir, mariadb, redis, gluster } => {
             let Manifest { position, taken_us, counts, left_out, caveats, .. } =
-                dump(&read_config(&config)?, &dir, mariadb, redis.as_deref())?;
+                dump(&read_config(&config)?, &dir, mariadb, redis.as_deref(), gluster.as_deref())?;
             json!({ "position": position, "taken_us": taken_us, "counts": counts, "left_out": left_out, "caveats": caveats })
         }
         Verb::Ids { config, mariadb: None } => {
@@ -139,15 +145,28 @@ fn run(verb: Verb) -> Result<Value> {
             )?)
         }
         Verb::Load { from, real } => load(&read_config(&from.config)?, &from.dir, &from.floors()?, &real)?,
-        Verb::Fill { from, mariadb } => {
+        Verb::Fill { from, mariadb, gluster } => {
             let (config, manifest) = (read_config(&from.config)?, Manifest::read(&from.dir)?);
-            json!({ "left_out": sql::fill(&server(&config, mariadb)?, &from.dir, &manifest, &from.floors()?)? })
+            let mut left_out = Vec::new();
+            if let Some(port) = mariadb {
+                left_out = sql::fill(&server(&config, port)?, &from.dir, &manifest, &from.floors()?)?;
+            }
+            if let Some(mount) = gluster {
+                left_out.extend(files::mounted::fill(&mount, &from.dir)?);
+            }
+            json!({ "left_out": left_out })
         }
         Verb::Compare { one, other } => json!(compare::differences(&one, &other, now_us() / 1000)?),
     })
 }
 
-fn dump(config: &Config, dir: &Path, mariadb: Option<u16>, redis: Option<&Path>) -> Result<Manifest> {
+fn dump(
+    config: &Config,
+    dir: &Path,
+    mariadb: Option<u16>,
+    redis: Option<&Path>,
+    gluster: Option<&Path>,
+) -> Result<Manifest> {
     let mut source = pin(config)?;
     let taken_us = now_us();
     let Services { index, store, cache, files } = source.services()?;
@@ -158,7 +177,10 @@ fn dump(config: &Config, dir: &Path, mariadb: Option<u16>, redis: Option<&Path>)
         taken_us,
         ..Manifest::default()
     };
-    manifest.counts.files = files::dump(&files, &mut source, dir)?;
+    match gluster {
+        Some(mount) => (manifest.counts.files, manifest.left_out) = files::mounted::dump(mount, dir)?,
+        None => manifest.counts.files = files::dump(&files, &mut source, dir)?,
+    }
     drop(source);
     cache::dump(&redis.map_or(Ok(cache), cache::of_redis)?, dir, &mut manifest)?;
     if let Some(port) = mariadb {
@@ -173,8 +195,11 @@ fn dump(config: &Config, dir: &Path, mariadb: Option<u16>, redis: Option<&Path>)
     } else {
         sql::dump(&mut sql::Engine::new(store, client(config), 0)?, dir, &mut manifest)?;
     }
-    manifest.real =
-        [mariadb.map(|_| "sql"), redis.map(|_| "cache")].into_iter().flatten().map(str::to_owned).collect();
+    manifest.real = [mariadb.map(|_| "sql"), redis.map(|_| "cache"), gluster.map(|_| "files")]
+        .into_iter()
+        .flatten()
+        .map(str::to_owned)
+        .collect();
     manifest.write(dir).map(|()| manifest)
 }
 
@@ -194,10 +219,12 @@ fn load(config: &Config, dir: &Path, floors: &[Ids], real: &[String]) -> Result<
             .try_for_each(|node| copy(&nodes[0].data_dir, &node.data_dir))
             .context("copying a node")
     };
+    let lines = if is_real("files") { Vec::new() } else { files::listing(dir)? };
     // The files mostly wait for the disk, and the SQL for the processor.
     let (files, sql) = std::thread::scope(|scope| {
-        let files = scope
-            .spawn(|| files::load(dir, &nodes[0].data_dir).and_then(|files| copy_first().map(|()| files)));
+        let files = scope.spawn(|| {
+            files::load(&lines, dir, &nodes[0].data_dir).and_then(|files| copy_first().map(|()| files))
+        });
         let store = Store::new(config.limits.store.clone(), 0, plait_sql::compile_check);
         let sql = if is_real("sql") {
             sql::Engine::new(store, client(config), manifest.taken_us).map(|mut engine| {

@@ -65,8 +65,9 @@ fn parts(dir: &Path, now_ms: u64) -> Result<Parts> {
         let content = if line.has_content() { fingerprint(&line.place(dir))? } else { Digest::default() };
         let name = format!("files/{}", line.path.bytes().escape_ascii());
         // A cluster gives the four writable directories to the user who runs it.
-        let is_given =
-            ["var", "pub/media", "pub/static", "app/etc"].iter().any(|it| it.as_bytes() == line.path.bytes());
+        let is_given = files::WRITABLE.iter().any(|it| it.as_bytes() == line.path.bytes());
+        // GlusterFS sets the times of the last access and of the last change by itself.
+        let line = if manifest.is_real("files") { Line { times: [line.times[1]; 3], ..line } } else { line };
         let line = if is_given { Line { uid: 0, gid: 0, times: [line.times[1]; 3], ..line } } else { line };
         parts.insert(name, Digest::of(&[&serde_json::to_vec(&line)?, &content.0]));
     }

@@ -5,6 +5,7 @@
 
 mod dump;
 mod load;
+pub mod mounted;
 
 pub use dump::dump;
 pub use load::load;
@@ -18,6 +19,7 @@ use std::io::{BufRead, BufReader};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
+pub const WRITABLE: [&str; 4] = ["var", "pub/media", "pub/static", "app/etc"];
 const LISTING: &str = "files.ndjson";
 /// A longer path might not fit behind that of the backup's directory.
 const PATH_BYTES_MAX: usize = 2048;

@@ -24,10 +24,10 @@ pub struct Manifest {
     pub passwords: Vec<Password>,
     /// The cache's configuration, users, scripts and functions.
     pub cache_settings: Vec<(Text, Text)>,
-    /// The services that real programs provided: `sql`, `cache`. Each of them was read at an instant of its own.
+    /// The services that real programs provided: `sql`, `cache`, `files`. Each of them was read at an instant of its own.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub real: Vec<String>,
-    /// One sentence for each object of MariaDB that the backup lacks.
+    /// One sentence for each object of a real service that the backup lacks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<String>,
     /// One sentence for each table of MariaDB whose rows are less certain than the others.

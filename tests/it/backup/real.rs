@@ -1,7 +1,75 @@
-//! Backups move a cluster to MariaDB Galera and Redis, and back.
+//! Backups move a cluster to MariaDB Galera, Redis and GlusterFS, and back.
+
+use super::{Home, LIMIT};
+use plait_tests::cluster::run;
+use plait_tests::need;
+use serde_json::json;
+use std::process::Command;
+
+/// Takes the third cluster down, which [`Home`] does not know.
+struct Three(Home);
+
+impl Drop for Three {
+    fn drop(&mut self) {
+        self.0.plait(&["down", "--wipe", "--name", "back"]);
+    }
+}
+
+const MAKE: &str = r#"
+    mkdir -p "pub/media/a b/$(printf 'caf\351')" var/empty; head -c 3000000 /dev/urandom > pub/media/big
+    echo one > "pub/media/a b/it's"; ln "pub/media/a b/it's" var/second; : > app/etc/nothing; mkfifo var/pipe
+    ln -s ../../nowhere pub/static/link; chown -h 33:34 pub/static/link pub/media/big; chmod 4750 pub/media/big
+    python3 -c 'import os; os.setxattr("var/second", "user.note", b"\0\xff")'
+    touch -d '2001-02-03 04:05:06.789' var/second var/empty"#;
+const LIST: &str = r#"
+    find var/* pub/*/* app/etc/* -printf '%p %y %m %U:%G %T@ %l\n' | sort | od -c
+    find var pub/media app/etc -type f -printf '%n ' -exec cksum {} \; | sort
+    python3 -c 'import os; print(os.getxattr("var/second", "user.note"))'"#;
+
+/// It needs root, so it runs only in the step `gluster`.
+#[test]
+fn gluster_takes_the_files_of_a_backup_and_gives_them_back() {
+    let Some(three) = Home::up().map(Three) else { return };
+    let home = &three.0;
+    let on_mount = |name: &str, node: &str, script: &str| {
+        let mut shell = Command::new("sh");
+        run(shell.args(["-ec", script]).current_dir(home.dir.join(name).join("files").join(node)), LIMIT)
+            .ok()
+            .out
+    };
+    on_mount("default", "n1", MAKE);
+    let (expected, id) = (on_mount("default", "n2", LIST), home.create());
+    let moved = home.plait(&["--json", "backup", "restore", &id, "--into", "copy", "--real", "files"]);
+    let said = format!("{}{}", moved.out, moved.err);
+    if !need::met(
+        "gluster",
+        !["programs are missing", "needs root"].iter().any(|it| said.contains(it)),
+        &said,
+    ) {
+        return;
+    }
+    assert_eq!(moved.ok().json()["left_out"], json!([]));
+    assert_eq!(on_mount("copy", "n3", LIST), expected);
+
+    on_mount("copy", "n2", "echo two > var/later; sync var/later");
+    let expected = on_mount("copy", "n2", LIST);
+    home.plait(&["--name", "copy", "kill", "n2"]).ok();
+    assert_eq!(home.json(&["--name", "copy", "backup", "create"])["is_one_instant"], false);
+    assert_eq!(home.json(&["--name", "copy", "backup", "verify", "latest"])["valid"], true);
+    home.json(&["--name", "copy", "backup", "restore", "latest", "--into", "back"]);
+    assert_eq!(on_mount("back", "n1", LIST), expected);
+
+    on_mount("copy", "n1", "echo stray > pub/stray");
+    let made = home.json(&["--name", "copy", "backup", "create"]);
+    assert!(made["left_out"].to_string().contains("pub/stray"), "{made}");
+    on_mount("copy", "n1", "rm var/second");
+    home.json(&["--name", "copy", "backup", "restore", "latest", "--replace"]);
+    assert_eq!(on_mount("copy", "n2", LIST), expected);
+}
 
 mod long {
     use super::super::{Home, LIMIT, has};
+    use super::Three;
     use plait_tests::cluster::run;
     use plait_tests::need;
     use plait_tests::ports::Ports;
@@ -21,15 +89,6 @@ mod long {
         CREATE TABLE parts (n INT PRIMARY KEY, hidden INT INVISIBLE) PARTITION BY HASH (n) PARTITIONS 2;
         INSERT INTO parts (n, hidden) VALUES (1, 6);
         CREATE SEQUENCE tickets INCREMENT BY 0";
-
-    /// Takes the third cluster down, which [`Home`] does not know.
-    struct Three(Home);
-
-    impl Drop for Three {
-        fn drop(&mut self) {
-            self.0.plait(&["down", "--wipe", "--name", "back"]);
-        }
-    }
 
     fn sql(port: u16, [user, password]: [&str; 2], text: &str) -> String {
         let mut command = Command::new("mariadb");

@@ -142,7 +142,7 @@ fn counts(counts: &Value) -> String {
 }
 
 fn left_out(sentences: &[String]) -> String {
-    let head = "All rows come back, but not these definitions; correct or drop them:\n".to_owned();
+    let head = "All rows come back, but not what follows; correct or drop it:\n".to_owned();
     let lines = sentences.iter().map(|sentence| format!("  {sentence}\n"));
     (!sentences.is_empty()).then_some(head).into_iter().chain(lines).collect()
 }

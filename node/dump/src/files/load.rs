@@ -2,7 +2,7 @@
 //!
 //! The attributes are set when all names exist. So no directory passes on its ACL, and no new entry changes its time.
 
-use super::{KINDS, Line, listing};
+use super::{KINDS, Line};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use plait_base::contents::{self, name_of};
 use plait_base::room::{Place, Replicated};
@@ -31,13 +31,13 @@ struct Load {
 }
 
 /// Returns the tree and the seqno of its last operation.
-pub fn load(dir: &Path, data_dir: &Path) -> Result<(Tree, Seqno)> {
+pub fn load(lines: &[Line], dir: &Path, data_dir: &Path) -> Result<(Tree, Seqno)> {
     let (report, done) = Report::new();
     let packs = Packs::open(data_dir, false, report)?;
     let mut load = Load { tree: Tree::new(), seqno: Seqno::ZERO, packs, done, chunks: Vec::new(), bytes: 0 };
-    let (lines, mut known) = (listing(dir)?, BTreeMap::from([(&b""[..], Ino::ROOT)]));
+    let mut known = BTreeMap::from([(&b""[..], Ino::ROOT)]);
     let about = |line: &Line| String::from_utf8_lossy(line.path.bytes()).into_owned();
-    for line in &lines {
+    for line in lines {
         let ino = load.name(line, &known).with_context(|| about(line))?;
         known.insert(line.path.bytes(), ino);
         if line.has_content() {
