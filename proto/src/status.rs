@@ -111,6 +111,8 @@ pub struct NodeStatus {
     pub files_disk_full: bool,
     pub files_disk_error: Option<String>,
     pub galera_compat: bool,
+    /// True if sessions begin with `innodb_snapshot_isolation = OFF`.
+    pub loses_updates: bool,
     pub cache_classic: bool,
     /// Their numbers, as in `0, 2`.
     pub cache_async_databases: String,

@@ -182,6 +182,9 @@ impl Bug {
                 S::ImportForgetsIndexes => &["chain", "panic", "memory"],
                 S::EditNotCertified | S::RenameHalfDone => &["objects"],
                 S::AgreedByTwo => &["refused"],
+                S::NewRowPassedOver | S::WriteSeesSnapshot | S::GapNotLocked | S::MissedKeyNotCertified => {
+                    &["copies"]
+                }
                 S::ReplayBlind => &["total"],
             },
         }

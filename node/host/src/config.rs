@@ -145,6 +145,8 @@ pub struct Sql {
     pub collation: plait_sql::Collation,
     /// Memory for the store; 0 means no limit. `None` derives it from the machine.
     pub memory_bytes_max: Option<u64>,
+    /// The value of `innodb_snapshot_isolation` with which sessions begin.
+    pub snapshot_isolation: bool,
     /// Passwords by user.
     pub users: BTreeMap<String, String>,
     /// True if clients are offered TLS, provided that the two PEM files are named.
@@ -291,6 +293,7 @@ impl Default for Config {
                 database: "shop".to_owned(),
                 collation: plait_sql::Collation::default(),
                 memory_bytes_max: None,
+                snapshot_isolation: true,
                 users: BTreeMap::from([("plait".into(), "plait".into())]),
                 tls: true,
                 tls_cert: String::new(),

@@ -288,6 +288,7 @@ fn open(config: &Config, disks: Disks, at: (Now, u64)) -> Result<Replica, Exit> 
         avoid: config.avoid,
         reads: config.reads,
         galera_compat: config.galera_compat,
+        snapshot_isolation: config.sql.snapshot_isolation,
         cache: if config.cache.classic { CacheMode::Classic } else { CacheMode::Safe },
         tally: false,
         versions: versions(),

@@ -262,6 +262,8 @@ pub struct Config {
     /// If true, transactions that begin on this node follow Galera's weaker rules, to demonstrate its anomalies.
     /// Reads are then always local, and `reads` is ignored.
     pub galera_compat: bool,
+    /// The value of `innodb_snapshot_isolation` with which sessions begin, unless `galera_compat` turns it off.
+    pub snapshot_isolation: bool,
     pub cache: CacheMode,
     /// True if nodes also have the room [`Tally`](crate::tally::Tally). Only tests set this.
     pub tally: bool,
@@ -484,6 +486,8 @@ pub struct Status {
     /// See [`Config::galera_compat`] and [`CacheMode::Classic`].
     pub galera_compat: bool,
     pub cache_classic: bool,
+    /// True if sessions begin with `innodb_snapshot_isolation = OFF`.
+    pub loses_updates: bool,
     /// End of this node's lease, on its own clock; `None` if it has no usable lease.
     pub lease_until: Option<Mono>,
     pub sessions: usize,

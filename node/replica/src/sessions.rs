@@ -254,6 +254,7 @@ impl Replica {
             if self.config.reads() == Reads::Index && self.refused_entry.is_none() {
                 may_read = if client.caught_up { Ok(()) } else { Err(NO_INDEX.to_owned()) };
             }
+            let locks = self.local.queues.counters();
             let status = || {
                 let general = [
                     ("Threads_connected".to_owned(), open.0.to_string()),
@@ -268,7 +269,7 @@ impl Replica {
                     self.state,
                     open,
                 );
-                general.into_iter().chain(wsrep).collect()
+                locks.rows().into_iter().chain(general).chain(wsrep).collect()
             };
             let verdict = |id| match self.rooms.store.verdicts.seen(id) {
                 Seen::Before(bytes) => {
@@ -283,6 +284,7 @@ impl Replica {
                 status: &status,
                 connection: id.0,
                 galera: self.config.galera_compat,
+                snapshot_isolation: self.config.snapshot_isolation,
                 epoch: self.consensus.epoch(),
                 cluster: self.config.cluster,
                 applied: self.rooms.store.state.applied(),

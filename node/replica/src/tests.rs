@@ -203,6 +203,7 @@ impl Table {
             avoid,
             reads,
             galera_compat: false,
+            snapshot_isolation: true,
             versions: crate::Versions::BUILD,
             cache: crate::CacheMode::Checked,
             tally: true,

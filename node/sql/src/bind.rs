@@ -82,6 +82,8 @@ pub struct Needs {
     pub nowait: bool,
     /// True if its locking reads leave out the rows that others have locked.
     pub skips: bool,
+    /// Its strongest locking clause.
+    pub locking: plait_store::Locking,
 }
 
 /// The parts of a statement to which its expressions refer by number.

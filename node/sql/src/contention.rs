@@ -2,7 +2,7 @@
 //!
 //! Certification alone decides which transaction commits; nothing here changes its verdict. The mechanisms,
 //! in the order in which they apply to a transaction:
-//! - `row_locks`: transactions of one node wait for each other's rows instead of conflicting.
+//! - `row_locks`: transactions of one node wait for each other's rows and gaps instead of conflicting.
 //! - `table_locks`: a statement waits while another session has locked one of its tables (`LOCK TABLES`).
 //! - `row_queues`: transactions of all nodes wait for each other's rows, if they read them `FOR UPDATE`.
 //! - `addition`: a standalone `UPDATE t SET n = n + 1 WHERE id = 7` goes into the log as a statement, so it

@@ -35,6 +35,7 @@ mod tests;
 pub use bind::stored::compile_check;
 pub use bind::view::view_rank;
 pub use contention::row_locks::RowLockTable;
+pub use contention::row_locks::report::LockCounters;
 pub use contention::row_queues;
 pub use function::Warning;
 pub use local::Local;

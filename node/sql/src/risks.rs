@@ -15,14 +15,14 @@ use std::collections::{BTreeMap, VecDeque};
 use watch::{Engine, Noticed};
 
 /// Number of this node's newest operations that it can tell from those of other nodes.
-const OWN_MAX: usize = 1024;
+const OWN_MAX: usize = 65_536;
 const INNODB: &str = "InnoDB";
 
 /// The risks of one node. Their number is bounded: see [`plait_base::risk`].
 #[derive(Debug, Default)]
 pub struct Risks {
     collected: Collected,
-    /// The seqnos of this node's newest operations.
+    /// The seqnos of this node's newest operations, in ascending order.
     own: VecDeque<Seqno>,
     /// True if there is something new to save. The caller may clear both.
     pub has_changed: bool,
@@ -63,13 +63,18 @@ impl Risks {
         if self.own.len() == OWN_MAX {
             self.own.pop_front();
         }
-        self.own.push_back(seqno);
+        self.own.insert(self.own.partition_point(|own| *own < seqno), seqno);
+    }
+
+    /// Returns whether the operation at `seqno` is known to come from this node.
+    pub(crate) fn is_own(&self, seqno: Seqno) -> bool {
+        self.own.binary_search(&seqno).is_ok()
     }
 
     /// Returns whether the operation at `seqno` is known to come from another node.
     fn is_foreign(&self, seqno: Seqno) -> bool {
         let is_forgotten = self.own.len() == OWN_MAX && seqno < self.own[0];
-        !is_forgotten && !self.own.iter().rev().any(|own| *own == seqno)
+        !is_forgotten && !self.is_own(seqno)
     }
 
     /// Takes what a session has noticed.

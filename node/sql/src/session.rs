@@ -53,6 +53,8 @@ pub struct Context<'a> {
     pub connection: u64,
     /// True if Galera's rules apply to transactions (`galera_compat`).
     pub galera: bool,
+    /// The value of `innodb_snapshot_isolation` in a session that has not set it.
+    pub snapshot_isolation: bool,
     /// Boot epoch of the node, which identifies the holder of a named lock.
     pub epoch: BootEpoch,
     pub cluster: ClusterId,
@@ -73,6 +75,7 @@ impl Context<'static> {
             status: &Vec::new,
             connection: 1,
             galera: false,
+            snapshot_isolation: true,
             epoch: BootEpoch::ZERO,
             cluster: ClusterId([0; 16]),
             applied: Seqno::ZERO,
@@ -104,6 +107,8 @@ pub struct Session {
     pub(crate) txn: Option<Txn>,
     /// The statements of the open transaction, for a replay at COMMIT.
     pub(crate) log: StatementLog,
+    /// True if a transaction has ended, and its locks are not released yet. The next one may be open already.
+    pub(crate) has_ended: bool,
     pub(crate) job: Option<Job>,
     pub(crate) vars: Vars,
     /// Number of successful replays at COMMIT. The caller may set it to 0.
@@ -123,6 +128,7 @@ impl Session {
             slot,
             txn: None,
             log: StatementLog::default(),
+            has_ended: false,
             job: None,
             vars: Vars::new(slot),
             replays: 0,
@@ -253,11 +259,8 @@ impl Session {
         }
         let progress = self.go_on(store, local, ctx, budget);
         local.risks.take(&mut self.vars, store, ctx.now.wall);
-        let own =
-            matches!(self.job.as_ref().map(|job| &job.phase), Some(Phase::Work(_) | Phase::Commit { .. }));
-        if self.txn.is_none() && !own {
-            local.queues.release(ctx.connection);
-        }
+        let phase = self.job.as_ref().map(|job| &job.phase);
+        self.settle_locks(!matches!(phase, Some(Phase::Work(_) | Phase::Commit { .. })), local, ctx);
         progress
     }
 
@@ -301,6 +304,7 @@ impl Session {
         ctx: &Context<'_>,
         budget: &mut u32,
     ) -> Flow {
+        self.settle_locks(matches!(job.phase, Phase::Next), local, ctx);
         match std::mem::replace(&mut job.phase, Phase::Next) {
             Phase::Next if job.replay.is_some() => self.go_on_replaying(job, store, ctx),
             Phase::Next => self.next(job, store, local, ctx),
@@ -357,7 +361,14 @@ impl Session {
         if between && job.fills_part(self.vars.client.part_bytes) {
             return self.part(job, Rest::Results);
         }
-        match job.next(&mut self.vars, &mut local.plans, ctx) {
+        let action = job.next(&mut self.vars, &mut local.plans, ctx);
+        // Any other action may commit the open transaction.
+        if let (Some(Ok(action)), Some(txn)) = (&action, &mut self.txn)
+            && !matches!(action, Action::Work(_) | Action::Answer(_) | Action::Savepoint(_))
+        {
+            txn.allow_local_inserts(store, |seqno| local.risks.is_own(seqno));
+        }
+        match action {
             Some(Ok(_)) if std::mem::take(&mut job.interrupted) => Flow::Fail(interrupted()),
             Some(Ok(action)) => self.act(job, action, store, ctx),
             Some(Err(error)) => Flow::Fail(error),
@@ -572,6 +583,7 @@ impl Session {
 
     /// After an implicit commit, runs the action `then` that caused it. Otherwise reports the result of COMMIT.
     fn committed(&mut self, job: &mut Job, store: &Store, ctx: &Context<'_>, then: Option<Action>) -> Flow {
+        self.has_ended = true;
         self.vars.temporary.commit();
         match then {
             Some(action) => self.act(job, action, store, ctx),

@@ -129,6 +129,7 @@ pub struct Catalogue<'a> {
     pub store: &'a Store,
     pub vars: &'a Vars,
     pub ctx: &'a Context<'a>,
+    pub locks: &'a crate::RowLockTable,
     /// The only database whose tables are wanted; `None` means all.
     pub schema: Option<&'a str>,
     /// The only table that is wanted; `None` means all.
@@ -273,8 +274,16 @@ impl Show {
             Show::Catalogue(subject, filter) => env.statement().and_then(|()| {
                 env.txn.read_catalogue(env.store);
                 let (store, vars, ctx) = (env.store, &*env.vars, env.ctx);
-                let answer = Catalogue { txn: env.txn, store, vars, ctx, schema: None, table: None }
-                    .answer(subject, filter)?;
+                let answer = Catalogue {
+                    txn: env.txn,
+                    store,
+                    vars,
+                    ctx,
+                    locks: &env.local.queues,
+                    schema: None,
+                    table: None,
+                }
+                .answer(subject, filter)?;
                 answer.filtered(filter, env.vars, env.ctx)
             }),
             Show::Upkeep(run) => match run.go_on(env).transpose() {

@@ -9,6 +9,7 @@ pub(crate) mod run;
 
 use crate::bind::Reach;
 use crate::bind::cluster::Asks;
+use crate::bind::write::Effect;
 use crate::execute::Stop;
 use crate::parse::syntax::What;
 use crate::program::Interpreter;
@@ -20,7 +21,7 @@ use crate::session::named::Named;
 use crate::session::vars::{Saved, Vars};
 use compiled::{Compiled, Parsed};
 use plait_base::Mono;
-use plait_store::{Error, Op, StepResult};
+use plait_store::{Error, LockMode, Locking, Op, StepResult};
 use prepared::Prepare;
 use run::{Ended, Run};
 use std::sync::Arc;
@@ -101,7 +102,11 @@ impl Statement {
             return Err(Error::Sql { code: 3024, state: "HY000", message }.into());
         }
         let (result, turn) = match self.run.as_mut().expect("it has begun").resume(env)? {
-            Ended::Part(rows) => (StepResult::Rows(rows), Turn::Part),
+            Ended::Part(rows) => {
+                // It can't wait for a lock any more. At SERIALIZABLE, the rest of its reads is only certified.
+                env.txn.plain_reads = Locking::None;
+                (StepResult::Rows(rows), Turn::Part)
+            }
             Ended::Whole(result) => (result, Turn::Done(Ok(()))),
         };
         env.results.push(result);
@@ -117,7 +122,10 @@ impl Statement {
         env.statement()?;
         let parsed = match &self.task {
             Task::Rows(parsed) => parsed,
-            Task::Snapshot => return Ok(Some(Turn::Done(Ok(())))),
+            Task::Snapshot => {
+                env.txn.keep_snapshot();
+                return Ok(Some(Turn::Done(Ok(()))));
+            }
             Task::Prepare(prepare) => return Ok(Some(Turn::Done(prepare.run(env)))),
         };
         if let Some(before) = &self.before {
@@ -135,9 +143,15 @@ impl Statement {
         if let (What::Select(..), None) = (&parsed.syntax.what, self.deadline) {
             self.deadline = env.vars.max_execution().map(|most| env.ctx.now.mono + most);
         }
-        let run = Run::new(Arc::clone(parsed), compiled, env.vars.client.part_bytes, env)?;
+        if matches!(compiled.effect, Effect::Insert(_) | Effect::Change(_)) {
+            env.writes();
+        }
+        // A locking read may have to run again, so it is not sent in parts.
+        let part_bytes = if compiled.needs.locking == Locking::None { env.vars.client.part_bytes } else { 0 };
+        let run = Run::new(Arc::clone(parsed), compiled, part_bytes, env)?;
         *env.budget -= 1;
         if let Some(add) = run.addition(env) {
+            env.txn.lock((add.table, None), &add.key, LockMode::Adding);
             let op = Op::Add(add);
             let encoded = op.encode();
             if let Op::Add(add) = op {

@@ -20,7 +20,7 @@ use crate::session::mode::SqlMode;
 use plait_store::convert::{assign, implicit_default, now};
 use plait_store::txn::Found;
 use plait_store::zoo::{self, Bug};
-use plait_store::{Column, ColumnType, Datum, Error, Event, IdRun, Value, key, row};
+use plait_store::{Column, ColumnType, Datum, Error, Event, IdRun, LockMode, Value, key, row};
 
 /// Making one cell of a row is charged like reading this many bytes.
 const CELL_BYTES: usize = 32;
@@ -219,11 +219,11 @@ impl RowWrite {
             return Ok(None);
         }
         let (info, (txn, store, _)) = (&target.table.info, cx.env.reader(&target.table));
-        let found = txn.find(store, info, &self.key)?;
+        let found = txn.claim(store, info, &self.key, LockMode::Exclusive)?;
         if found.row.is_some() {
             return Ok(Some((self.key.clone(), found)));
         }
-        let rival = txn.rivals(store, info, &[&self.key], &self.new)?.into_iter().next();
+        let rival = txn.rivals(store, info, &[&self.key], &self.new, LockMode::Exclusive)?.into_iter().next();
         rival.map(|(_, key)| txn.find(store, info, &key).map(|found| (key, found))).transpose()
     }
 

@@ -13,6 +13,12 @@ pub enum Error {
         "row {key} of {table} was written at seqno {winner}, after this transaction read at {read_at}; begin the transaction again"
     )]
     Conflict { table: String, key: String, read_at: Seqno, winner: Seqno },
+    /// A write or a locking read has met a row that is newer than the transaction's snapshot, and the snapshot could not
+    /// move. Nothing was written; retry the transaction.
+    #[error(
+        "row {key} of {table} was written at seqno {winner}, after this transaction read at {read_at}; begin the transaction again, or SET innodb_snapshot_isolation = OFF to act on the newer row"
+    )]
+    NewerRow { table: String, key: String, read_at: Seqno, winner: Seqno },
     /// The transaction cannot be certified, because its snapshot is older than the oldest retained tombstone.
     #[error(
         "the snapshot at seqno {read_at} is older than the horizon {horizon}; begin the transaction again"
@@ -114,6 +120,7 @@ impl Error {
         matches!(
             self,
             Error::Conflict { .. }
+                | Error::NewerRow { .. }
                 | Error::TooOld { .. }
                 | Error::SchemaChanged { .. }
                 | Error::Busy { .. }
@@ -164,9 +171,11 @@ impl Error {
     /// MySQL's error number and SQLSTATE.
     pub fn code(&self) -> (u16, &'static str) {
         match self {
-            Error::Conflict { .. } | Error::TooOld { .. } | Error::SchemaChanged { .. } | Error::Deadlock => {
-                (1213, "40001")
-            }
+            Error::Conflict { .. }
+            | Error::NewerRow { .. }
+            | Error::TooOld { .. }
+            | Error::SchemaChanged { .. }
+            | Error::Deadlock => (1213, "40001"),
             Error::Busy { .. } | Error::TimedOut { .. } => (1205, "HY000"),
             Error::NotPrimary { .. } => (1047, "08S01"),
             Error::DuplicateKey { .. } => (1062, "23000"),

@@ -315,6 +315,19 @@ pub fn past(prefix: &[u8]) -> Vec<u8> {
     end
 }
 
+/// Returns whether `end` is [`past`] of `prefix`.
+pub fn is_past(end: &[u8], prefix: &[u8]) -> bool {
+    end.strip_prefix(prefix) == Some(&[PAST])
+}
+
+/// Returns whether one of the encoded values is NULL.
+pub fn has_null(mut key: &[u8]) -> bool {
+    while let Some(end) = length(key, 1).filter(|_| key[0] != NULL) {
+        key = &key[end..];
+    }
+    key.first() == Some(&NULL)
+}
+
 /// Like [`past`], but modifies `prefix` in place.
 pub fn push_past(prefix: &mut Vec<u8>) {
     prefix.push(PAST);

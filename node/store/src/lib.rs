@@ -68,6 +68,7 @@ pub use row::Cell;
 pub use rowlist::RowList;
 pub use store::{Report, Store};
 pub use table::{TableId, TableInfo};
+pub use txn::locks::{LockMode, Locking};
 pub use txn::{Isolation, Scan, Txn, Walk};
 pub use value::convert;
 pub use value::{

@@ -6,12 +6,11 @@
 //! the commit. A transaction reads its own writes.
 //! Not here: begin, commit and retries (sessions), and the meaning of statements (the SQL crate).
 
-use crate::apply::{PRIMARY, duplicate};
 use crate::error::Error;
 use crate::store::Store;
-use crate::table::{Entry, TableId, TableInfo};
-use crate::value::Value;
-use crate::{key, names, row};
+use crate::table::{Entry, Table, TableId, TableInfo};
+use crate::zoo::{self, Bug};
+use crate::{key, names};
 use plait_base::Seqno;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,11 +24,16 @@ mod encode;
 mod extend;
 mod foreign;
 mod keys;
+mod locking;
+pub mod locks;
 mod places;
 mod savepoint;
 mod scan;
+mod write;
 
 use extend::UnlockedReads;
+pub use locking::Matcher;
+use locks::{LockRequest, Locking, Undone};
 pub use savepoint::Mark;
 pub use scan::{Scan, Visitor, Walk};
 
@@ -52,7 +56,26 @@ pub struct Txn {
     isolation: Isolation,
     /// True if Galera's rules apply: see [`Txn::as_galera`].
     galera: bool,
+    /// True if writes and locking reads act on rows that are newer than the snapshot, as with InnoDB's
+    /// `innodb_snapshot_isolation = OFF`. Updates can then be lost. `SERIALIZABLE` ignores it.
+    pub writes_newest: bool,
     snapshot: Option<Seqno>,
+    /// The newest published position when the current statement began.
+    current: Seqno,
+    /// True once a read without a lock has seen the snapshot. InnoDB takes its snapshot only at that read.
+    is_snapshot_seen: bool,
+    /// The meaning of a read without a locking clause in the current statement.
+    pub plain_reads: Locking,
+    /// See [`Txn::fall_behind`].
+    is_behind: bool,
+    /// True if the caller takes the requests for locks.
+    pub lists_locks: bool,
+    requests: Vec<LockRequest>,
+    undone: Option<Undone>,
+    /// Number of rows that scans of primary keys have locked as runs: now, and at the start of the statement.
+    rows_in_runs: [u64; 2],
+    /// The row of the last conflict.
+    too_new: Option<(TableId, Vec<u8>)>,
     tables: BTreeMap<TableId, Part>,
     /// Undo log for rolling back a failed statement: the previous content of each written key, newest last.
     undo: Vec<(TableId, Vec<u8>, Before)>,
@@ -64,11 +87,10 @@ pub struct Txn {
     /// unchanged. `unlocked_at_mark` is the number of these reads at the start of the statement.
     unlocked: UnlockedReads,
     unlocked_at_mark: (usize, usize),
-    /// Keys that the current statement read under lock.
+    /// Keys that the current statement read `FOR UPDATE`.
     locked: Vec<(TableId, Vec<u8>)>,
-    /// Reads that the current statement marked for certification, newest last: `Some` for a key, `None` for a
-    /// range.
-    noted: Vec<(TableId, Option<Vec<u8>>)>,
+    /// Reads that the current statement marked for certification, newest last.
+    noted: Vec<(TableId, Noted)>,
     /// Parent rows that the current statement requires.
     holding: Vec<(TableId, Vec<u8>)>,
     /// Approximate size of the written keys and rows: now (`bytes`) and at the start of the statement
@@ -87,6 +109,17 @@ pub struct Txn {
 /// The previous content of a written key: `None` if this transaction had not written the key, `Some(None)` if
 /// it had deleted the row, and otherwise the row.
 type Before = Option<Option<Vec<u8>>>;
+
+/// A secondary index or `None` for the primary one, and the encoded values that a write did not find there.
+type Missed = (Option<usize>, Vec<u8>);
+
+/// A read that was marked for certification.
+#[derive(Debug)]
+enum Noted {
+    Key(Vec<u8>),
+    Range,
+    Missed(Missed),
+}
 
 /// Result of looking up the existing row before a write.
 #[derive(Debug, Clone)]
@@ -107,6 +140,7 @@ struct Part {
     /// Parents of written rows, which must still exist at the commit.
     held: BTreeMap<Vec<u8>, Seqno>,
     ranges: Vec<Range>,
+    missed: BTreeMap<Missed, Seqno>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -133,7 +167,17 @@ impl Txn {
         Txn {
             isolation,
             galera: false,
+            writes_newest: false,
             snapshot: None,
+            current: Seqno::ZERO,
+            is_snapshot_seen: false,
+            plain_reads: Locking::None,
+            is_behind: false,
+            lists_locks: false,
+            requests: Vec::new(),
+            undone: None,
+            rows_in_runs: [0; 2],
+            too_new: None,
             tables: BTreeMap::new(),
             undo: Vec::new(),
             bytes: 0,
@@ -183,14 +227,43 @@ impl Txn {
         let fresh = self.snapshot.is_none() || self.isolation == Isolation::ReadCommitted || self.galera;
         let may = if fresh { may_read } else { may_go_on };
         may.as_ref().map_err(|why| Error::NotPrimary { why: why.clone() })?;
-        if self.snapshot.is_none() || self.isolation == Isolation::ReadCommitted {
+        self.current = store.applied();
+        let is_free = self.sees_newest() && !self.is_snapshot_seen;
+        if self.snapshot.is_none() || self.isolation == Isolation::ReadCommitted || is_free {
             self.look_now(store);
+        } else if self.sees_newest() {
+            self.rest_on(store.horizon.min(self.current));
         }
         Ok(())
     }
 
-    /// Switches to Galera's rules, for teaching. Writes and locking reads use the newest row, regardless of what
-    /// the transaction read before, and only written rows are certified. So updates are lost and write skew is
+    /// Lets a `SERIALIZABLE` transaction that has only read go on with its snapshot, without locks. It can still end as a
+    /// reader, though certification may refuse its writes. Returns false if that changes nothing.
+    pub fn fall_behind(&mut self) -> bool {
+        self.isolation == Isolation::Serializable
+            && !self.has_writes()
+            && !std::mem::replace(&mut self.is_behind, true)
+    }
+
+    pub fn is_behind(&self) -> bool {
+        self.is_behind
+    }
+
+    /// Counts the snapshot as seen, so that it no longer follows the newest state (`WITH CONSISTENT SNAPSHOT`).
+    pub fn keep_snapshot(&mut self) {
+        self.is_snapshot_seen = true;
+    }
+
+    /// Returns whether the writes and locking reads of each statement see the rows that were newest when it began.
+    pub fn sees_newest(&self) -> bool {
+        match self.isolation {
+            Isolation::ReadCommitted => true,
+            Isolation::RepeatableRead => self.writes_newest,
+            Isolation::Serializable => self.writes_newest && self.galera,
+        }
+    }
+
+    /// Switches to Galera's rules, for teaching: only written rows are certified. So write skew between nodes is
     /// possible, as in MariaDB 10.11 with galera-4 26.4.
     pub fn as_galera(&mut self, on: bool) {
         self.galera = on;
@@ -198,7 +271,7 @@ impl Txn {
 
     /// Moves the snapshot to the newest state.
     pub(crate) fn look_now(&mut self, store: &Store) {
-        self.snapshot = Some(store.applied());
+        (self.snapshot, self.current) = (Some(store.applied()), store.applied());
         // A row may be absent because of a delete whose tombstone is gone.
         self.rest_on(store.horizon.min(store.applied()));
     }
@@ -218,16 +291,16 @@ impl Txn {
         }
         self.mark = self.undo.len();
         self.bytes_at_mark = self.bytes;
+        self.rows_in_runs[1] = self.rows_in_runs[0];
         self.unlocked_at_mark = self.unlocked.len();
         self.locked.clear();
         self.noted.clear();
         self.holding.clear();
     }
 
-    /// Keys that were written or read under lock since the last call to `mark`.
-    pub fn touched(&self) -> impl Iterator<Item = (TableId, &[u8])> {
-        let written = self.undo[self.mark..].iter().map(|(table, key, _)| (*table, key.as_slice()));
-        written.chain(self.locked.iter().map(|(table, key)| (*table, key.as_slice())))
+    /// Returns whether a row was written or read `FOR UPDATE` since the last call to `mark`.
+    pub fn has_touched(&self) -> bool {
+        self.undo.len() > self.mark || !self.locked.is_empty()
     }
 
     /// Undoes all writes since the last call to `mark`. The reads stay recorded.
@@ -252,22 +325,39 @@ impl Txn {
     pub fn forget(&mut self) {
         self.take_back();
         self.unlocked.truncate(self.unlocked_at_mark);
+        self.rows_in_runs[0] = self.rows_in_runs[1];
         while let Some((table, key)) = self.holding.pop() {
             let part = self.tables.get_mut(&table).expect("who is held has its part");
             part.held.remove(&key);
         }
-        while let Some((table, key)) = self.noted.pop() {
+        while let Some((table, read)) = self.noted.pop() {
             let part = self.tables.get_mut(&table).expect("what was read has its part");
-            match key {
-                Some(key) => drop(part.reads.remove(&key)),
-                None => drop(part.ranges.pop()),
+            match read {
+                Noted::Key(key) => drop(part.reads.remove(&key)),
+                Noted::Range => drop(part.ranges.pop()),
+                Noted::Missed(missed) => drop(part.missed.remove(&missed)),
             }
         }
     }
 
     /// The seqno at which writes and locking reads see the rows.
-    fn written_at(&self, store: &Store) -> Seqno {
-        if self.galera { store.applied() } else { self.at() }
+    fn seen_by_writes(&self) -> Seqno {
+        if self.sees_newest() && !zoo::on(Bug::WriteSeesSnapshot) { self.current } else { self.at() }
+    }
+
+    /// The seqno at which a read that locks nothing sees the rows of a table.
+    fn seen_by(&mut self, store: &Store, info: &TableInfo, locking: Locking) -> Result<Seqno, Error> {
+        if locking == Locking::Skipping {
+            return self.unaltered(store, info).map(|_| self.seen_by_writes());
+        }
+        if !std::mem::replace(&mut self.is_snapshot_seen, true) {
+            // No scan may be under way, and the statement's tables must still be those that it has looked up.
+            let is_first = self.unlocked.len() == self.unlocked_at_mark && self.noted.is_empty();
+            if is_first && self.requests.is_empty() && self.current == store.applied() {
+                self.extend(store);
+            }
+        }
+        Ok(self.at())
     }
 
     fn at(&self) -> Seqno {
@@ -294,7 +384,10 @@ impl Txn {
         // Fail early if the table was dropped or altered since the snapshot, because the commit would fail anyway.
         let now = store.tables.get(&info.id).filter(|table| table.dropped.is_none());
         let now = now.and_then(|table| table.head_at(store.applied()));
-        if now.is_none_or(|head| head.info.schema_version != info.schema_version) {
+        let used = self.tables.get(&info.id).map_or(info.schema_version, |part| part.info.schema_version);
+        if now.is_none_or(|head| head.info.schema_version != info.schema_version)
+            || used != info.schema_version
+        {
             self.rest_on(store.catalogue_changed());
             return Err(Error::SchemaChanged { table: name.to_owned() });
         }
@@ -334,6 +427,7 @@ impl Txn {
             reads: BTreeMap::new(),
             held: BTreeMap::new(),
             ranges: Vec::new(),
+            missed: BTreeMap::new(),
         })
     }
 
@@ -346,35 +440,30 @@ impl Txn {
         key: &[u8],
         lock: bool,
     ) -> Result<Option<Vec<u8>>, Error> {
-        Ok(self.look(store, info, key, lock)?.map(Cow::into_owned))
+        Ok(self.look(store, info, key, Locking::for_update(lock))?.map(Cow::into_owned))
     }
 
-    /// Like [`get`](Txn::get), but does not copy the row.
+    /// Like [`get`](Txn::get), but for any purpose, and without a copy of the row.
     pub fn look<'s>(
         &'s mut self,
         store: &'s Store,
-        info: &Arc<TableInfo>,
+        info: &'s Arc<TableInfo>,
         key: &[u8],
-        lock: bool,
+        locking: Locking,
     ) -> Result<Option<Cow<'s, [u8]>>, Error> {
+        let locking = self.locking(locking);
         if self.tables.get(&info.id).is_some_and(|part| part.writes.contains_key(key)) {
             return Ok(self.tables[&info.id].writes[key].now.as_deref().map(Cow::Borrowed));
         }
-        self.still_reads(store, info)?;
-        let (at, entry) = (self.at(), entry(store, info, key));
-        // A locking read reports a conflict at once, because the commit would fail anyway.
-        let at = if lock { self.written_at(store) } else { at };
-        if let Some(winner) = entry.map(|e| e.newest.seqno).filter(|winner| lock && *winner > at) {
-            return Err(self.lost(info, key, winner));
+        if let Some(mode) = locking.mode() {
+            return self.look_locking(store, info, key, (locking, mode));
         }
-        let row = entry.and_then(|entry| entry.at(at)).and_then(|version| {
+        let at = self.seen_by(store, info, locking)?;
+        let row = entry(store, info, key).and_then(|entry| entry.at(at)).and_then(|version| {
             self.rest_on(version.seqno);
             info.row(version)
         });
-        if lock {
-            self.note_locked(info.id, key);
-        }
-        if lock || self.isolation == Isolation::Serializable {
+        if self.isolation == Isolation::Serializable {
             self.note_read(info, key);
         } else {
             self.unlocked.key(info.id, key);
@@ -383,252 +472,29 @@ impl Txn {
     }
 
     fn note_read(&mut self, info: &Arc<TableInfo>, key: &[u8]) {
-        let at = self.at();
+        let at = self.seen_by_writes();
         let part = self.part(info);
         if !part.reads.contains_key(key) {
             part.reads.insert(key.to_vec(), at);
             if part.reads.len() > READ_KEYS_MAX {
                 part.coarsen();
-                self.noted.clear();
+                self.noted.retain(|(_, read)| matches!(read, Noted::Missed(_)));
             } else {
-                self.noted.push((info.id, Some(key.to_vec())));
+                self.noted.push((info.id, Noted::Key(key.to_vec())));
             }
         }
     }
 
-    /// Reads the row that a write to `key` would replace. Reports a conflict if the row was written after the
-    /// snapshot.
-    pub fn get_to_write(
-        &mut self,
-        store: &Store,
-        info: &Arc<TableInfo>,
-        key: &[u8],
-    ) -> Result<Option<Vec<u8>>, Error> {
-        Ok(self.find(store, info, key)?.row)
-    }
-
-    /// Like [`get_to_write`](Txn::get_to_write), but the result can be passed to the write to avoid a second
-    /// lookup.
-    pub fn find(&mut self, store: &Store, info: &Arc<TableInfo>, key: &[u8]) -> Result<Found, Error> {
-        if let Some(write) = self.tables.get(&info.id).and_then(|part| part.writes.get(key)) {
-            return Ok(Found { row: write.now.clone(), own: true });
-        }
-        self.still_reads(store, info)?;
-        let at = self.written_at(store);
-        let entry = entry(store, info, key);
-        if let Some(winner) = entry.map(|entry| entry.newest.seqno).filter(|winner| *winner > at) {
-            return Err(self.lost(info, key, winner));
-        }
-        if self.isolation == Isolation::Serializable {
-            self.note_read(info, key);
-        }
-        // No version is newer than the snapshot, so the newest one is visible.
-        let row = entry.and_then(|entry| {
-            self.rest_on(entry.newest.seqno);
-            info.row(&entry.newest).map(Cow::into_owned)
-        });
-        // Track a missing row as a read, because the statement's result depends on the row being absent.
-        if row.is_none() {
-            self.unlocked.key(info.id, key);
-        }
-        Ok(Found { row, own: false })
-    }
-
-    /// Refuses the statement if the table was altered after the snapshot. This check is needed under Galera's
-    /// rules: a write may read newer rows, which would have different columns.
-    fn still_reads(&self, store: &Store, info: &TableInfo) -> Result<(), Error> {
-        let now = || store.tables.get(&info.id).map(|table| table.info().schema_version);
-        match self.galera && now() != Some(info.schema_version) {
-            true => Err(Error::SchemaChanged { table: info.name().to_owned() }),
-            false => Ok(()),
-        }
+    /// The table's rows, unless it was altered after the statement looked it up. Newer rows would have other columns.
+    fn unaltered<'s>(&self, store: &'s Store, info: &TableInfo) -> Result<&'s Table, Error> {
+        store.table_as(info).ok_or_else(|| Error::SchemaChanged { table: info.name().to_owned() })
     }
 
     fn lost(&mut self, info: &TableInfo, key: &[u8], winner: Seqno) -> Error {
         self.rest_on(winner);
-        let (table, key, read_at) = (info.name().to_owned(), key::show(key), self.at());
+        self.too_new = Some((info.id, key.to_vec()));
+        let (table, key, read_at) = (info.name().to_owned(), key::show(key), self.seen_by_writes());
         Error::Conflict { table, key, read_at, winner }
-    }
-
-    /// Records a row in the transaction's pending writes; `None` records a deletion.
-    fn set(
-        &mut self,
-        store: &Store,
-        info: &Arc<TableInfo>,
-        key: Vec<u8>,
-        found: Found,
-        now: Option<Vec<u8>>,
-    ) -> Result<(), Error> {
-        if key.len() > key::KEY_BYTES_MAX {
-            let (got, max) = (key.len() as u64, key::KEY_BYTES_MAX as u64);
-            return Err(Error::TooLarge { what: "a key, in bytes,", got, max });
-        }
-        self.bytes += key.len() as u64 + now.as_ref().map_or(0, |row| row.len() as u64) + 16;
-        let max = store.settings().writeset_bytes_max;
-        if self.bytes > max {
-            return Err(Error::TooLarge { what: "the size of a write-set, in bytes,", got: self.bytes, max });
-        }
-        // The apply decides whether the rows fit. This check only ends a hopeless transaction before it takes more memory.
-        if self.bytes > store.room() {
-            let base = self.tables.get(&info.id).and_then(|part| part.writes.get(&key)?.base.as_ref());
-            if now.as_ref().map(Vec::len) > base.or(found.row.as_ref()).map(Vec::len) {
-                store.admit_growth(info.name(), self.bytes)?;
-            }
-        }
-        let (id, at, galera) = (info.id, self.written_at(store), self.galera);
-        // Stop tracking the read of this key only if the current statement made it. Earlier reads must stay tracked,
-        // because this statement may still be undone.
-        if self.unlocked.len().0 > self.unlocked_at_mark.0 {
-            self.unlocked.written(id, &key);
-        }
-        let part = self.part(info);
-        let before = if found.own {
-            let write = part.writes.get_mut(&key).expect("it was found in the overlay");
-            let before = std::mem::replace(&mut write.now, now.clone());
-            part.moved(&key, before.as_deref(), now.as_deref());
-            Some(before)
-        } else {
-            part.moved(&key, None, now.as_deref());
-            // If the key was already read in an earlier snapshot, certify it against that snapshot.
-            let read_at = part.reads.get(&key).filter(|_| !galera).map_or(at, |read_at| at.min(*read_at));
-            part.writes.insert(key.clone(), Write { read_at, base: found.row, now });
-            None
-        };
-        self.undo.push((id, key, before));
-        Ok(())
-    }
-
-    /// Inserts a row. Fails if its key already exists.
-    pub fn insert(
-        &mut self,
-        store: &Store,
-        info: &Arc<TableInfo>,
-        key: Vec<u8>,
-        values: &[Value],
-    ) -> Result<(), Error> {
-        info.admits(values)?;
-        let found = self.find(store, info, &key)?;
-        if found.row.is_some() {
-            return Err(self.duplicate(info, None, values, &key));
-        }
-        self.unique(store, info, &[&key], values)?;
-        self.parents(store, info, None, values)?;
-        self.set(store, info, key, found, Some(row::encode(values)))
-    }
-
-    /// Builds a duplicate-key error and marks the existing row for certification. The error reveals that the row
-    /// exists, so it counts as a read.
-    fn duplicate(
-        &mut self,
-        info: &Arc<TableInfo>,
-        index: Option<&crate::IndexDef>,
-        row: &[Value],
-        key: &[u8],
-    ) -> Error {
-        self.note_read(info, key);
-        if index.is_none() && info.hidden_key() {
-            duplicate(info, PRIMARY, key)
-        } else {
-            info.duplicate(index, row)
-        }
-    }
-
-    /// Inserts a row or replaces it; returns whether it existed.
-    pub fn put(
-        &mut self,
-        store: &Store,
-        info: &Arc<TableInfo>,
-        key: Vec<u8>,
-        values: &[Value],
-    ) -> Result<bool, Error> {
-        info.admits(values)?;
-        let found = self.find(store, info, &key)?;
-        let before = found.row.clone();
-        self.unique(store, info, &[&key], values)?;
-        self.parents(store, info, before.as_deref(), values)?;
-        self.set(store, info, key, found, Some(row::encode(values)))?;
-        self.changed(store, info, before.as_deref(), Some(values))?;
-        Ok(before.is_some())
-    }
-
-    /// Replaces the row under `key`, if any, with `values`. The new row may have a different key. Returns whether
-    /// anything changed.
-    pub fn replace(
-        &mut self,
-        store: &Store,
-        info: &Arc<TableInfo>,
-        key: Vec<u8>,
-        values: &[Value],
-    ) -> Result<bool, Error> {
-        let found = self.find(store, info, &key)?;
-        if found.row.is_none() {
-            return Ok(false);
-        }
-        self.replace_found(store, info, key, found, values)
-    }
-
-    pub fn replace_found(
-        &mut self,
-        store: &Store,
-        info: &Arc<TableInfo>,
-        key: Vec<u8>,
-        found: Found,
-        values: &[Value],
-    ) -> Result<bool, Error> {
-        info.admits(values)?;
-        let after = row::encode(values);
-        if found.row.as_ref() == Some(&after) {
-            // The new row equals the old row, so nothing is written. The key is still certified.
-            self.note_read(info, &key);
-            return Ok(false);
-        }
-        self.parents(store, info, found.row.as_deref(), values)?;
-        let before = found.row.clone().filter(|_| self.has_children(store, info));
-        let moved =
-            if info.hidden_key() { None } else { Some(info.key_of(values)).filter(|moved| *moved != key) };
-        match moved {
-            None => {
-                self.unique(store, info, &[&key], values)?;
-                self.set(store, info, key, found, Some(after))?;
-            }
-            Some(moved) => {
-                let there = self.find(store, info, &moved)?;
-                if there.row.is_some() {
-                    return Err(self.duplicate(info, None, values, &moved));
-                }
-                self.unique(store, info, &[&key, &moved], values)?;
-                self.set(store, info, key, found, None)?;
-                self.set(store, info, moved, there, Some(after))?;
-            }
-        }
-        self.changed(store, info, before.as_deref(), Some(values))?;
-        Ok(true)
-    }
-
-    /// Queues the cascades to child rows after a parent row was changed or deleted.
-    fn changed(
-        &mut self,
-        store: &Store,
-        info: &Arc<TableInfo>,
-        before: Option<&[u8]>,
-        after: Option<&[Value]>,
-    ) -> Result<(), Error> {
-        match before.filter(|_| self.has_children(store, info)) {
-            Some(before) => self.set_off(store, info, before, after),
-            None => Ok(()),
-        }
-    }
-
-    /// Deletes a row; returns whether it existed.
-    pub fn delete(&mut self, store: &Store, info: &Arc<TableInfo>, key: Vec<u8>) -> Result<bool, Error> {
-        let found = self.find(store, info, &key)?;
-        if found.row.is_none() {
-            return Ok(false);
-        }
-        let before = found.row.clone().filter(|_| self.has_children(store, info));
-        self.set(store, info, key, found, None)?;
-        self.changed(store, info, before.as_deref(), None)?;
-        Ok(true)
     }
 
     /// Replaces `#id` in an error with the table's name. The apply step does not know the names of dropped

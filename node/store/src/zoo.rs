@@ -65,4 +65,12 @@ plait_base::planted_bugs! {
     GrowthNotCertified,
     /// A node that loads a checkpoint or a snapshot does not count the memory of its index entries.
     ImportForgetsIndexes,
+    /// The search of a write passes over a matching row that is newer than the snapshot.
+    NewRowPassedOver,
+    /// With `innodb_snapshot_isolation = OFF`, writes and locking reads still see the snapshot.
+    WriteSeesSnapshot,
+    /// A search locks the rows that it finds, but not the gaps between them.
+    GapNotLocked,
+    /// A key that a write looked for and did not find is not certified.
+    MissedKeyNotCertified,
 }

@@ -9,7 +9,7 @@ use plait_sql::Error;
 /// Checks the error with which a transaction ended.
 pub fn ended(error: &Error) -> Result<(), String> {
     match error {
-        Error::Conflict { .. } => {
+        Error::Conflict { .. } | Error::NewerRow { .. } => {
             Err(format!("no fault is in force, all writers queue, and one was told: {error}"))
         }
         _ => Ok(()),

@@ -24,6 +24,7 @@ fn look(slot: u8, change: impl Fn(&mut Look)) -> Look {
         refused_entry: None,
         reads: Reads::Lease,
         galera_compat: false,
+        loses_updates: false,
         versions: [plait_replica::Versions::BUILD; 2],
         is_agreeing: false,
         cache_classic: false,

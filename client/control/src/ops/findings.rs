@@ -61,6 +61,9 @@ pub fn outlook(accounts: &[Account]) -> String {
     if statuses(accounts).any(|it| it.galera_compat) {
         sentences
             .push("With galera_compat, one transaction can overwrite another's confirmed update.".to_owned());
+    } else if statuses(accounts).any(|it| it.loses_updates) {
+        let why = "With sql.innodb_snapshot_isolation=off, one transaction can overwrite another's confirmed update.";
+        sentences.push(why.to_owned());
     }
     sentences.join(" ")
 }
@@ -93,6 +96,8 @@ pub fn promises(accounts: &[Account]) -> Vec<(&'static str, String)> {
 pub fn mode(accounts: &[Account]) -> &'static str {
     if statuses(accounts).any(|it| it.galera_compat) {
         "galera_compat"
+    } else if statuses(accounts).any(|it| it.loses_updates) {
+        "innodb_snapshot_isolation=off"
     } else if statuses(accounts).any(|it| it.read == Reads::Local) {
         "read=local"
     } else if statuses(accounts).any(|it| it.cache_classic) {

@@ -237,12 +237,12 @@ impl Evidence {
     }
 }
 
-/// Asks each node for what it has noted, and whether it has `galera_compat`. An error is a sentence.
+/// Asks each node for what it has noted, and for the setting that lets it lose updates. An error is a sentence.
 async fn ask_nodes(
     ctx: &Context,
     slots: &[Slot],
     reset: bool,
-) -> BTreeMap<Slot, Result<(Collected, bool), String>> {
+) -> BTreeMap<Slot, Result<(Collected, Option<&'static str>), String>> {
     let mut asked = tokio::task::JoinSet::new();
     for &slot in slots {
         let socket = ctx.place.admin_socket(slot);
@@ -252,7 +252,10 @@ async fn ask_nodes(
             let json = admin.risks(reset).await.map_err(|_| "it does not answer")?;
             let json = json.ok_or("it runs an older release")?;
             let collected = serde_json::from_str(&json).map_err(|_| "it runs a newer release")?;
-            Ok((collected, admin.status().await.is_ok_and(|status| status["galera_compat"] == true)))
+            let status = admin.status().await.unwrap_or_default();
+            let weakening =
+                [("galera_compat", "galera_compat"), ("loses_updates", "sql.innodb_snapshot_isolation=off")];
+            Ok((collected, weakening.into_iter().find(|(field, _)| status[field] == true).map(|it| it.1)))
         };
         asked.spawn(async move {
             (slot, ask.await.map_err(|why: &str| format!("{slot} can't be asked: {why}.")))
@@ -275,12 +278,12 @@ pub async fn of_cluster(ctx: &Context, ignore: &[Ignore]) -> Res<Report> {
     }
     for (slot, answer) in ask_nodes(ctx, cluster.slots(), false).await {
         match answer {
-            Ok((collected, is_compat)) => {
+            Ok((collected, setting)) => {
                 evidence.watched_since_us.insert(slot.to_string(), collected.since_us);
                 evidence.statements.push(collected);
                 let note =
-                    || format!("{slot} has galera_compat, so it loses updates and does not notice them.");
-                evidence.notes.extend(is_compat.then(note));
+                    |setting| format!("{slot} has {setting}, so it loses updates and does not notice them.");
+                evidence.notes.extend(setting.map(note));
             }
             Err(why) => evidence.gaps.push(format!("{why} Its statements and declared engines are missing.")),
         }

@@ -22,8 +22,15 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The keys in which running nodes may differ, besides those that begin with `host.`.
-const OWN_KEYS: [&str; 6] =
-    ["cache.memory_bytes_max", "sql.memory_bytes_max", "files.classic", "galera_compat", "log", "read"];
+const OWN_KEYS: [&str; 7] = [
+    "cache.memory_bytes_max",
+    "sql.innodb_snapshot_isolation",
+    "sql.memory_bytes_max",
+    "files.classic",
+    "galera_compat",
+    "log",
+    "read",
+];
 /// Longest wait for the nodes that are to stay, at a timing scale of 1.
 const CHECK_MAX: Duration = Duration::from_secs(5);
 /// Longest wait for a node that has come back to fetch the contents that it has missed.

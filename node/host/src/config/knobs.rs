@@ -104,6 +104,7 @@ knobs! {
     "sql.database" sql.database: "name of the database that exists from the start";
     "sql.collation" sql.collation: "how texts compare unless a statement says otherwise; utf8mb4_bin is by bytes, and a new cluster gets utf8mb4_general_ci";
     "sql.memory_bytes_max" sql.memory_bytes_max: "memory for rows and keys; beyond it writes get 1114; auto = from the machine, 0 = no bound";
+    "sql.innodb_snapshot_isolation" sql.snapshot_isolation: "a write fails (1213) rather than act on a row that is newer than its snapshot; off = as in MySQL, updates can be lost";
     "sql.tls" sql.tls: "offer TLS to the clients of SQL";
     "sql.tls_cert" sql.tls_cert: "file with the certificate for them, and its chain; `plait up` makes one for 127.0.0.1";
     "sql.tls_key" sql.tls_key: "file with that certificate's private key";

@@ -27,10 +27,16 @@ impl Service {
     pub fn promise(self, account: &Account) -> String {
         let status = &account.status;
         let local = if status.galera_compat { "galera_compat" } else { "read=local" };
-        let reads_locally = Service::Sql.is_weakened(account);
+        let reads_locally = status.galera_compat || status.reads == Reads::Local;
         match self {
             Service::Sql if status.galera_compat => {
                 "galera_compat: lost updates, write skew and stale reads can occur".into()
+            }
+            Service::Sql if status.loses_updates && reads_locally => {
+                "innodb_snapshot_isolation=off, read=local: lost updates and stale reads can occur".into()
+            }
+            Service::Sql if status.loses_updates => {
+                "innodb_snapshot_isolation=off: no stale read, but lost updates can occur".into()
             }
             Service::Sql if reads_locally => {
                 "read=local: a confirmed write stays, but reads can be stale".into()
@@ -60,7 +66,7 @@ impl Service {
     pub fn is_weakened(self, account: &Account) -> bool {
         let reads_locally = account.status.galera_compat || account.status.reads == Reads::Local;
         match self {
-            Service::Sql => reads_locally,
+            Service::Sql => reads_locally || account.status.loses_updates,
             Service::Cache => account.status.cache_classic,
             Service::Files => reads_locally || account.files_classic,
         }

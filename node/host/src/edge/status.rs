@@ -105,6 +105,7 @@ pub fn of(account: &Account) -> NodeStatus {
         files_disk_full: files.refusal.as_ref().is_some_and(|refusal| refusal.full),
         files_disk_error: files.refusal.as_ref().map(|refusal| refusal.why.clone()),
         galera_compat: status.galera_compat,
+        loses_updates: status.loses_updates,
         cache_classic: status.cache_classic,
         cache_async_databases: health::async_databases(account),
         cache_out_of_memory: cache.out_of_memory,

@@ -9,7 +9,7 @@ use crate::bind::select::Tail;
 use crate::bind::tree::{Block, Joins, Part, Relation, Set, Source};
 use crate::bind::{Binder, clipped, refuse, unsupported};
 use crate::expr::{ColumnId, Expr, Type};
-use plait_store::{ColumnHead, ColumnType, Error};
+use plait_store::{ColumnHead, ColumnType, Error, Locking};
 use sqlparser::ast::{self, SetExpr, SetOperator, SetQuantifier};
 use std::cell::Cell;
 use std::rc::Rc;
@@ -148,6 +148,10 @@ impl Binder<'_, '_> {
     pub fn query(&mut self, query: &ast::Query) -> Result<Query, Error> {
         let tail = tail_of(query)?;
         self.needs.nowait |= query.locks.iter().any(|clause| clause.nonblock == Some(ast::NonBlock::Nowait));
+        for clause in &query.locks {
+            let shares = clause.lock_type == ast::LockType::Share && self.needs.locking != Locking::ForUpdate;
+            self.needs.locking = if shares { Locking::ForShare } else { Locking::ForUpdate };
+        }
         self.needs.skips |=
             query.locks.iter().any(|clause| clause.nonblock == Some(ast::NonBlock::SkipLocked));
         self.nested(QUERY_LEVELS, |binder| {

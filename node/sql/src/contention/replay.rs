@@ -160,12 +160,15 @@ impl Session {
     pub(crate) fn replay_failed(&mut self, job: &mut Job, error: Error) -> Result<(), Error> {
         let Some(replay) = &mut job.replay else { return Err(error) };
         job.results.truncate(replay.results);
-        if matches!(error, Error::Conflict { .. } | Error::Deadlock | Error::TooOld { .. })
-            && replay.tries_left > 0
+        if matches!(
+            error,
+            Error::Conflict { .. } | Error::NewerRow { .. } | Error::Deadlock | Error::TooOld { .. }
+        ) && replay.tries_left > 0
         {
             replay.tries_left -= 1;
             replay.at = 0;
             let isolation = replay.isolation;
+            self.has_ended = error == Error::Deadlock;
             self.open(isolation);
             return Ok(());
         }

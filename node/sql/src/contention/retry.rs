@@ -1,13 +1,14 @@
 //! Retries: a statement that conflicts is run again, if the client cannot notice the difference.
 //!
 //! - A statement that is a transaction of its own is run again in a new transaction.
-//! - A statement of an open transaction is run again if the transaction's snapshot can move past the
-//!   conflicting write (`plait_store::Txn::extend`). Otherwise the transaction must begin again.
-//! - If a statement wrote a row that is locked by another transaction of this node, the statement is undone.
-//!   It runs again once it has the lock (`row_locks`). The same holds for a locked table, and for the rows of
-//!   `FOR UPDATE`, which it must also get from the cluster's queue.
+//! - A statement of an open transaction is run again if it may see the newer row: because its writes always see the
+//!   newest rows, or because the transaction's snapshot can move past the conflicting write
+//!   (`plait_store::Txn::extend`). Otherwise the transaction must begin again.
+//! - If a statement needs a lock that another transaction of this node holds, the statement is undone. It runs again
+//!   once the lock is free (`row_locks`). The same holds for a locked table, and for the rows of `FOR UPDATE`, which it
+//!   must also get from the cluster's queue.
 
-use super::row_locks::{Awaited, HELD_MAX, RowLock};
+use super::row_locks::{Awaited, RowLock};
 use super::table_locks;
 use crate::local::Local;
 use crate::risks::watch;
@@ -16,12 +17,16 @@ use crate::session::named::UNLOCK;
 use crate::session::work::{WaitsFor, Working};
 use crate::session::{Context, Flow, Job, Phase, Progress, RETRIES_MAX, Session};
 use plait_base::Mono;
-use plait_store::{Error, StepResult, Store, Txn};
+use plait_store::{Error, Isolation, StepResult, Store, Txn};
 use std::ops::ControlFlow;
 use std::time::Duration;
 
 /// How long `NOWAIT` waits for the leader's grant.
 const GRANT_WAIT: Duration = Duration::from_secs(1);
+
+/// Maximum number of times that a statement runs again because its own node has changed a row ahead of its scan. It
+/// keeps the lock of that row, so each time it gets further.
+pub(crate) const OVERTAKEN_MAX: u32 = 64;
 
 type Waited = ControlFlow<Flow, Box<Working>>;
 
@@ -46,6 +51,7 @@ impl Session {
         if working.own.is_some() {
             if lost && working.tries_left > 0 {
                 working.tries_left -= 1;
+                self.has_ended |= error == Error::Deadlock && self.txn.is_none();
                 // An addition conflicts only with a table's lock. As an ordinary update, it waits for that lock.
                 working.as_statement &= !matches!(error, Error::Conflict { .. });
                 let waits_for = match error {
@@ -99,17 +105,74 @@ impl Session {
             return ControlFlow::Break(Flow::Return(Progress::Yield));
         }
         if let (Some(error), Some(txn)) = (error.take(), &mut self.txn)
-            && !txn.extend(store)
+            && !txn.sees_newest()
+            && !(working.tries_left == 0 && txn.fall_behind() || txn.extend(store) || txn.fall_behind())
         {
             watch::stale(txn, &error, &working.work, job.text(), store, &mut self.vars);
+            let has_choice =
+                txn.isolation() == Isolation::RepeatableRead && matches!(working.work, Work::Sql(_));
+            let error = match error {
+                Error::Conflict { table, key, read_at, winner } if has_choice => {
+                    Error::NewerRow { table, key, read_at, winner }
+                }
+                error => error,
+            };
             self.txn = None;
             return ControlFlow::Break(Flow::Fail(error));
         }
         ControlFlow::Continue(working)
     }
 
-    /// Checks that the statement has used no locked table, and requests the locks of all rows that it wrote or read
-    /// under lock.
+    /// Takes the locks that the statement has asked for in its last time slice. `Err` ends the statement.
+    pub(crate) fn take_locks(
+        &mut self,
+        working: &mut Working,
+        is_long: bool,
+        request: &str,
+        local: &mut Local,
+        ctx: &Context<'_>,
+    ) -> Result<RowLock, Error> {
+        let is_open = working.own.is_none();
+        let txn = working.own.as_mut().or(self.txn.as_mut()).expect("work has a transaction");
+        let requests = txn.take_requests();
+        // A statement that runs beside the open transaction has no locks.
+        let is_listed = is_open || requests.len() > 0;
+        // Whoever has a row of a locked table waits for that table, so the table's holder must not wait for the row.
+        let taken = local.queues.take(ctx.connection, requests.filter(|_| !self.vars.locks.has_tables()));
+        if is_listed {
+            let listed = local.queues.enter(ctx.connection, ctx.now.wall);
+            (listed.connection, listed.is_read_only) = (self.vars.connection(ctx), self.vars.read_only);
+            let before = listed.rows_written;
+            listed.follow(txn);
+            if taken.is_err() {
+                listed.rows_written = before;
+            }
+            if is_long || taken.is_err() {
+                listed.runs(request);
+            }
+        }
+        match taken {
+            Ok(()) => Ok(RowLock::Held),
+            Err(_) if working.work.is_nowait() => Err(not_waiting()),
+            Err(_) if working.is_told => Err(Error::TimedOut {
+                what: "a row's lock, which a statement can't await once it has sent rows,",
+                waited_ms: 0,
+            }),
+            Err(needed) => Ok(local.queues.enqueue(ctx.connection, needed, ctx.now.wall)),
+        }
+    }
+
+    /// Called between two steps of a request, and at its end. Releases the locks of a transaction that has ended.
+    pub(crate) fn settle_locks(&mut self, is_between_statements: bool, local: &mut Local, ctx: &Context<'_>) {
+        if std::mem::take(&mut self.has_ended) || is_between_statements && self.txn.is_none() {
+            local.queues.release(ctx.connection);
+        } else if let Some(txn) = self.txn.as_mut().filter(|_| is_between_statements) {
+            local.queues.end_statement(ctx.connection, txn);
+        }
+    }
+
+    /// Checks that the statement has used no locked table, and asks the cluster's queues for the rows that it has read
+    /// `FOR UPDATE`.
     pub(crate) fn lock_rows(
         &self,
         job: &Job,
@@ -121,21 +184,13 @@ impl Session {
         let txn = working.own.as_ref().or(self.txn.as_ref()).expect("work has a transaction");
         let has_rows =
             || job.results.iter().skip(working.results_before).any(|r| matches!(r, StepResult::Rows(_)));
-        // A statement that has sent a part of its rows has no tries left, and must not run again.
-        let is_told = working.tries_left == 0 && matches!(working.work, Work::Sql(_)) && has_rows();
+        let is_told = working.is_told;
         if !is_told && let Some(name) = table_locks::in_the_way(txn, &self.vars, store) {
             local.queues.wait_for(ctx.connection, Awaited::Table(name));
             return RowLock::Waits;
         }
-        // Whoever has a row of a locked table waits for that table, so the table's holder must not wait for the row.
         if self.vars.locks.has_tables() {
             return RowLock::Held;
-        }
-        for (table, key) in txn.touched().take(HELD_MAX) {
-            match local.queues.ask(ctx.connection, table, key) {
-                RowLock::Held => {}
-                other => return other,
-            }
         }
         let rows = txn.locked_keys();
         if rows.is_empty() || working.own.is_some() || is_told || ctx.galera || !has_rows() {
@@ -175,15 +230,15 @@ impl Session {
         if let Some(table) = local.queues.cluster.take_queued(ctx.connection) {
             watch::conflict(store.name_of(table), Some(job.text()), &mut self.vars);
         }
-        if local.queues.cluster.take_deadlock(ctx.connection) {
+        if !local.queues.waits(ctx.connection) {
+            local.queues.count_wait(ctx.connection, ctx.now.wall);
+        }
+        if local.queues.cluster.take_deadlock(ctx.connection) || local.queues.is_victim(ctx.connection) {
             return ControlFlow::Break(self.failed(job, working, Error::Deadlock, store));
         }
-        let nowait = matches!(&working.work, Work::Sql(statement) if statement.nowait);
+        let nowait = working.work.is_nowait();
         let (what, wait) = if local.queues.waits(ctx.connection) {
-            (
-                "another transaction of this node, for a row,",
-                if nowait { Duration::ZERO } else { self.vars.lock_wait() },
-            )
+            ("another transaction of this node, for a row,", self.vars.lock_wait())
         } else if local.queues.cluster.waits(ctx.connection) {
             (
                 "a transaction of another node, for a row,",
@@ -204,14 +259,18 @@ impl Session {
             job.phase = Phase::Work(working);
             return ControlFlow::Break(Flow::Return(Progress::Wait(since + wait)));
         }
+        local.queues.count_wait(ctx.connection, ctx.now.wall);
         local.queues.leave(ctx.connection);
         let error = if nowait && what != UNLOCK {
-            let message =
-                "Statement aborted because lock(s) could not be acquired immediately and NOWAIT is set.";
-            Error::Sql { code: 3572, state: "HY000", message: message.into() }
+            not_waiting()
         } else {
             Error::TimedOut { what, waited_ms: wait.as_millis() as u64 }
         };
         ControlFlow::Break(self.failed(job, working, error, store))
     }
+}
+
+fn not_waiting() -> Error {
+    let message = "Statement aborted because lock(s) could not be acquired immediately and NOWAIT is set.";
+    Error::Sql { code: 3572, state: "HY000", message: message.into() }
 }

@@ -1,31 +1,39 @@
-//! Row locks between the transactions of one node. If another transaction has written a row, a transaction
-//! waits for that row instead of failing with a conflict at commit.
+//! Locks on rows, gaps and unique values between the transactions of one node, as in InnoDB.
 //!
-//! Invariant: row locks are only an optimization. Certification ignores them, and other nodes know only
-//! those of `FOR UPDATE` (`row_queues`).
-//! A lock is taken at the end of the statement that wrote the row (or read it `FOR UPDATE`), and is held
-//! until the transaction ends. A request that would cause a deadlock is refused at once.
+//! A transaction lists the locks that it needs (`plait_store::txn::locks`), and keeps them until it ends. If one is not
+//! free, its statement is undone and stands in line. When the lock is free the session is called, and nobody can overtake it
+//! until its statement has run again.
+//! Invariant: no cycle of waiting transactions stays. Of those in a cycle, the one that has written the fewest rows is
+//! refused at once. Certification ignores all locks, and other nodes know only those of `FOR UPDATE` (`row_queues`).
 //! Not here: restarting statements (`retry`), waking sessions (replica).
 
+mod granted;
+mod ranges;
+pub(crate) mod report;
+#[cfg(test)]
+mod tests;
+
 use super::row_queues::{Letter, Member};
-use plait_base::{Mono, Seqno};
-use plait_store::key::Key;
+use granted::Granted;
+use plait_base::{Mono, Seqno, Wall};
+use plait_store::key::{self, Key};
+use plait_store::txn::locks::{KeyRange, KeySpace, LockRequest, Undone, Wanted};
 use plait_store::zoo::Bug;
-use plait_store::{Store, TableId, zoo};
-use std::collections::{BTreeMap, VecDeque};
+use plait_store::{LockMode, Store, TableId, Txn, zoo};
+use report::{LockCounters, Transaction};
+use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) type Place = (TableId, Key);
-
-/// Maximum number of locks that one transaction holds, or that one statement requests. Default 4,096.
-/// Conflicts on further rows are found at the commit.
-pub(crate) const HELD_MAX: usize = 4_096;
-
-/// The row locks of a node, with their holders and waiters. Sessions are identified by number.
+/// The locks of a node, with their holders and waiters. Sessions are identified by number.
 #[derive(Debug, Default)]
 pub struct RowLockTable {
-    lines: BTreeMap<Place, Line>,
-    held: BTreeMap<u64, Vec<Place>>,
-    waiting: BTreeMap<u64, Place>,
+    granted: Granted,
+    waiting: BTreeMap<u64, Waiter>,
+    /// The sessions of `waiting` for each key, in the order of their arrival.
+    lines: BTreeMap<(KeySpace, Key), Vec<u64>>,
+    /// The open transactions, and the statements outside of one that have asked for a lock.
+    transactions: BTreeMap<u64, Transaction>,
+    last_transaction: u64,
+    counters: LockCounters,
     /// Sessions that wait for something other than a row.
     awaiting: BTreeMap<u64, Awaited>,
     /// Sessions that can continue.
@@ -47,10 +55,28 @@ pub(crate) enum Awaited {
     FreeTable,
 }
 
+/// A lock that is not free.
 #[derive(Debug)]
-struct Line {
-    holder: u64,
-    next: VecDeque<u64>,
+pub(crate) struct Needed {
+    space: KeySpace,
+    key: Key,
+    mode: LockMode,
+}
+
+#[derive(Debug)]
+struct Waiter {
+    needed: Needed,
+    since: Wall,
+    state: State,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum State {
+    Waiting,
+    /// The lock is free, and the statement runs again.
+    Called,
+    /// The transaction must end, because it is part of a cycle.
+    Victim,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,41 +89,190 @@ pub(crate) enum RowLock {
 }
 
 impl RowLockTable {
-    /// Requests a lock. The session must not already be waiting for another lock.
-    pub(crate) fn ask(&mut self, me: u64, table: TableId, key: &[u8]) -> RowLock {
-        let place = (table, Key::from(key));
-        let Some(line) = self.lines.get_mut(&place) else {
-            let held = self.held.entry(me).or_default();
-            if held.len() >= HELD_MAX {
-                return RowLock::Held;
+    /// Takes locks in their order, up to the first one that is not free.
+    pub(crate) fn take(
+        &mut self,
+        me: u64,
+        requests: impl IntoIterator<Item = LockRequest>,
+    ) -> Result<(), Needed> {
+        for LockRequest { space, wanted } in requests {
+            match wanted {
+                Wanted::Key { key, mode, .. } if self.blockers(me, space, &key, mode).next().is_some() => {
+                    return Err(Needed { space, key, mode });
+                }
+                Wanted::Key { key, mode, keep: true } => self.granted.add_key(me, space, key, mode),
+                Wanted::Key { .. } => {}
+                Wanted::Gap { keys, below } => self.granted.add_gap(me, space, keys, below),
+                Wanted::Searched { keys, rows, mode, backwards, keep } => {
+                    let obstacle = self.obstacle(me, space, (&keys, rows.as_ref()), mode, backwards);
+                    let passed = |KeyRange { from, to }| match &obstacle {
+                        None => KeyRange { from, to },
+                        Some(key) if backwards => KeyRange { from: from.max(key::after(key)), to },
+                        Some(key) => KeyRange { from, to: to.into_iter().chain([key.to_vec()]).min() },
+                    };
+                    if keep {
+                        self.granted.add_range(me, space, passed(keys), None);
+                    }
+                    if let Some(rows) = rows {
+                        self.granted.add_range(me, space, passed(rows), Some(mode));
+                    }
+                    if let Some(key) = obstacle {
+                        return Err(Needed { space, key, mode });
+                    }
+                }
             }
-            held.push(place.clone());
-            self.lines.insert(place, Line { holder: me, next: VecDeque::new() });
-            return RowLock::Held;
-        };
-        if line.holder == me {
-            return RowLock::Held;
         }
-        let mut other = line.holder;
-        while let Some(place) = self.waiting.get(&other) {
-            other = self.lines[place].holder;
-            if other == me {
-                return RowLock::Deadlock;
-            }
-        }
-        self.lines.get_mut(&place).expect("it was there a moment ago").next.push_back(me);
-        self.waiting.insert(me, place);
-        RowLock::Waits
+        Ok(())
     }
 
-    /// True if another transaction is known to hold this row: one of this node, or one that the leader has named.
-    pub(crate) fn is_taken(&self, me: u64, table: TableId, key: &[u8]) -> bool {
-        self.lines.get(&(table, Key::from(key))).is_some_and(|line| line.holder != me)
+    /// The first key at which a search must wait.
+    fn obstacle(
+        &self,
+        me: u64,
+        space: KeySpace,
+        (keys, rows): (&KeyRange, Option<&KeyRange>),
+        mode: LockMode,
+        backwards: bool,
+    ) -> Option<Key> {
+        let held = self.granted.obstacles(me, space, (keys, rows), mode, backwards);
+        let awaited = self.lines.keys().filter(|(other, key)| {
+            *other == space
+                && rows.is_some_and(|rows| rows.contains(key))
+                && self.ahead(me, space, key, mode).next().is_some()
+        });
+        let all = held.into_iter().chain(awaited.map(|(_, key)| key.clone()));
+        if backwards { all.max() } else { all.min() }
+    }
+
+    /// The sessions that keep `me` from locking a key: first its holders, then those that stand in line for it.
+    fn blockers(&self, me: u64, space: KeySpace, key: &Key, mode: LockMode) -> impl Iterator<Item = u64> {
+        self.granted
+            .against(me, space, key, mode)
+            .map(|(session, _)| session)
+            .chain(self.ahead(me, space, key, mode))
+    }
+
+    /// The sessions that stand in line before `me`, and cannot share the key with it. An insert waits only for holders,
+    /// and so does a holder that wants a stronger mode.
+    fn ahead(&self, me: u64, space: KeySpace, key: &Key, mode: LockMode) -> impl Iterator<Item = u64> {
+        let line = self.lines.get(&(space, key.clone()));
+        let line = line.filter(|_| mode != LockMode::Inserting && !self.granted.holds(me, space, key));
+        line.into_iter().flatten().copied().take_while(move |other| *other != me).filter(move |other| {
+            let Waiter { needed, state, .. } = &self.waiting[other];
+            *state != State::Victim && needed.mode != LockMode::Inserting && !needed.mode.allows(mode)
+        })
+    }
+
+    /// The sessions for which a session waits.
+    fn awaited_by(&self, session: u64) -> impl Iterator<Item = u64> {
+        let waiter = self.waiting.get(&session).filter(|it| it.state == State::Waiting);
+        waiter
+            .into_iter()
+            .flat_map(move |it| self.blockers(session, it.needed.space, &it.needed.key, it.needed.mode))
+    }
+
+    /// Puts a session in line for a lock, unless that makes it the victim of a deadlock.
+    pub(crate) fn enqueue(&mut self, me: u64, needed: Needed, now: Wall) -> RowLock {
+        self.stop_waiting(me);
+        self.lines.entry((needed.space, needed.key.clone())).or_default().push(me);
+        self.waiting.insert(me, Waiter { needed, since: now, state: State::Waiting });
+        let mut answer = RowLock::Waits;
+        while let Some(cycle) = self.cycle(me) {
+            let weight = |session: &u64| self.transactions.get(session).map_or(0, |it| it.rows_written);
+            // The cycle begins with `me`, which loses if it is as light as any other.
+            let victim = cycle.into_iter().min_by_key(weight).expect("a cycle has sessions");
+            self.counters.deadlocks += 1;
+            self.waiting.get_mut(&victim).expect("all in a cycle wait").state = State::Victim;
+            if victim == me {
+                answer = RowLock::Deadlock;
+                self.stop_waiting(me);
+            } else {
+                self.called.push(victim);
+            }
+        }
+        self.counters.waits += u64::from(answer == RowLock::Waits);
+        self.call_free();
+        answer
+    }
+
+    /// The sessions of a cycle of waits through `me`, which comes first.
+    fn cycle(&self, me: u64) -> Option<Vec<u64>> {
+        // A long line for one row is common, and its last session usually holds nothing that others want.
+        let is_wanted = |(other, Waiter { needed: it, .. }): (&u64, &Waiter)| {
+            self.granted.against(*other, it.space, &it.key, it.mode).any(|(holder, _)| holder == me)
+        };
+        if !self.waiting.iter().any(is_wanted) {
+            return None;
+        }
+        let (mut path, mut seen) = (vec![(me, self.awaited_by(me))], BTreeSet::new());
+        while let Some((_, others)) = path.last_mut() {
+            match others.next() {
+                None => drop(path.pop()),
+                Some(other) if other == me => {
+                    return Some(path.into_iter().map(|(session, _)| session).collect());
+                }
+                Some(other) if seen.insert(other) => path.push((other, self.awaited_by(other))),
+                Some(_) => {}
+            }
+        }
+        None
+    }
+
+    /// Calls the waiting sessions whose locks are free.
+    fn call_free(&mut self) {
+        let sessions = self.lines.values().flatten().copied().filter(|session| self.waits(*session));
+        let (free, blocked): (Vec<_>, Vec<_>) =
+            sessions.partition(|it| self.awaited_by(*it).next().is_none());
+        self.counters.current_waits = blocked.len() as u64;
+        for session in free {
+            self.waiting.get_mut(&session).expect("it stands in a line").state = State::Called;
+            if !zoo::on(Bug::WaiterForgotten) {
+                self.called.push(session);
+            }
+        }
+    }
+
+    /// Takes a session out of its line.
+    fn stop_waiting(&mut self, session: u64) {
+        let Some(Waiter { needed, .. }) = self.waiting.remove(&session) else { return };
+        let place = (needed.space, needed.key);
+        let line = self.lines.get_mut(&place).expect("who waits stands in a line");
+        line.retain(|other| *other != session);
+        if line.is_empty() {
+            self.lines.remove(&place);
+        }
+        self.call_free();
+    }
+
+    /// Called between the statements of an open transaction. Gives up its place in a line, and the locks of inserts that
+    /// were undone.
+    pub(crate) fn end_statement(&mut self, session: u64, txn: &mut Txn) {
+        self.stop_waiting(session);
+        if let Some(undone) = txn.take_undone() {
+            self.granted.drop_inserts(session, undone == Undone::ToSavepoint, |space, key| {
+                txn.has_inserted(space, key)
+            });
+            self.call_free();
+        }
+        self.granted.end_statement(session);
+        if let Some(transaction) = self.transactions.get_mut(&session) {
+            transaction.follow(txn);
+            transaction.query = None;
+        }
+    }
+
+    /// True if `me` could not lock this row at once, because of a transaction of this node or one that the leader has named.
+    pub(crate) fn is_taken(&self, me: u64, table: TableId, key: &[u8], mode: LockMode) -> bool {
+        self.blockers(me, (table, None), &key.into(), mode).next().is_some()
             || self.cluster.is_taken(me, table, key)
     }
 
     pub(crate) fn waits(&self, session: u64) -> bool {
-        self.waiting.contains_key(&session)
+        self.waiting.get(&session).is_some_and(|it| it.state == State::Waiting)
+    }
+
+    pub(crate) fn is_victim(&self, session: u64) -> bool {
+        self.waiting.get(&session).is_some_and(|it| it.state == State::Victim)
     }
 
     pub(crate) fn awaits_table(&self, session: u64) -> bool {
@@ -111,8 +286,17 @@ impl RowLockTable {
 
     /// At a tick: repeats this node's requests to the cluster's queues, and tells the leader that its transactions live.
     pub fn tick(&mut self, now: Mono) {
-        let (waiting, lines) = (&self.waiting, &self.lines);
-        self.cluster.tick(now, |session| waiting.get(&session).map(|place| lines[place].holder));
+        let mut cluster = std::mem::take(&mut self.cluster);
+        cluster.tick(now, |session| {
+            let (mut all, mut seen) = (Vec::from_iter(self.awaited_by(session)), BTreeSet::new());
+            let mut at = 0;
+            while let Some(other) = all.get(at).copied() {
+                all.extend(self.awaited_by(other).filter(|next| seen.insert(*next)));
+                at += 1;
+            }
+            all
+        });
+        self.cluster = cluster;
     }
 
     /// Takes the messages for the leader. `applied` is this node's published position.
@@ -154,30 +338,16 @@ impl RowLockTable {
     pub(crate) fn leave(&mut self, session: u64) {
         self.awaiting.remove(&session);
         self.cluster.leave(session);
-        if let Some(place) = self.waiting.remove(&session) {
-            let line = self.lines.get_mut(&place).expect("who waits stands in a line");
-            line.next.retain(|other| *other != session);
-        }
+        self.stop_waiting(session);
     }
 
-    /// Releases a session's locks when its transaction has ended. Each lock is granted to the next waiting
-    /// session.
+    /// Releases a session's locks when its transaction has ended.
     pub fn release(&mut self, session: u64) {
         self.cluster.release(session);
         self.leave(session);
-        for place in self.held.remove(&session).unwrap_or_default() {
-            let line = self.lines.get_mut(&place).expect("who holds a key has its line");
-            match line.next.pop_front() {
-                None => drop(self.lines.remove(&place)),
-                Some(next) => {
-                    line.holder = next;
-                    self.waiting.remove(&next);
-                    self.held.entry(next).or_default().push(place);
-                    if !zoo::on(Bug::WaiterForgotten) {
-                        self.called.push(next);
-                    }
-                }
-            }
+        self.transactions.remove(&session);
+        if self.granted.release(session) && !self.waiting.is_empty() {
+            self.call_free();
         }
     }
 
@@ -190,66 +360,13 @@ impl RowLockTable {
     /// Removes all locks and waiting sessions.
     pub fn clear(&mut self) {
         self.cluster.clear();
-        *self = RowLockTable { cluster: std::mem::take(&mut self.cluster), ..RowLockTable::default() };
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const T: TableId = TableId(1);
-
-    #[test]
-    fn each_in_turn() {
-        crate::tests::plant();
-        let mut queues = RowLockTable::default();
-        assert_eq!(queues.ask(1, T, b"a"), RowLock::Held);
-        assert_eq!(queues.ask(1, T, b"a"), RowLock::Held);
-        assert_eq!(queues.ask(2, T, b"b"), RowLock::Held);
-        assert_eq!(queues.ask(2, T, b"a"), RowLock::Waits);
-        assert_eq!(queues.ask(3, T, b"a"), RowLock::Waits);
-        queues.release(1);
-        assert_eq!(queues.called(), [2]);
-        assert!(!queues.waits(2) && queues.waits(3));
-        queues.release(2);
-        assert_eq!(queues.called(), [3]);
-        queues.release(3);
-        assert!(queues.lines.is_empty() && queues.held.is_empty() && queues.called().is_empty());
-    }
-
-    #[test]
-    fn lines_are_kept_for_so_many_keys() {
-        let mut queues = RowLockTable::default();
-        (0..HELD_MAX + 1).for_each(|key| assert_eq!(queues.ask(1, T, &key.to_be_bytes()), RowLock::Held));
-        assert_eq!(queues.ask(2, T, &0_usize.to_be_bytes()), RowLock::Waits);
-        assert_eq!(queues.ask(3, T, &HELD_MAX.to_be_bytes()), RowLock::Held);
-        queues.release(1);
-        assert_eq!(queues.called(), [2]);
-    }
-
-    #[test]
-    fn nobody_waits_for_himself() {
-        let mut queues = RowLockTable::default();
-        for (session, key) in [(1, b"a"), (2, b"b"), (3, b"c")] {
-            assert_eq!(queues.ask(session, T, key), RowLock::Held);
-        }
-        assert_eq!(queues.ask(1, T, b"b"), RowLock::Waits);
-        assert_eq!(queues.ask(2, T, b"c"), RowLock::Waits);
-        assert_eq!(queues.ask(3, T, b"a"), RowLock::Deadlock);
-        queues.release(3);
-        assert_eq!(queues.called(), [2]);
-    }
-
-    #[test]
-    fn who_leaves_the_line_is_not_called() {
-        let mut queues = RowLockTable::default();
-        queues.ask(1, T, b"a");
-        queues.ask(2, T, b"a");
-        queues.ask(3, T, b"a");
-        queues.leave(2);
-        queues.release(1);
-        assert_eq!(queues.called(), [3]);
-        assert!(!queues.waits(3));
+        let (cluster, counters) =
+            (std::mem::take(&mut self.cluster), LockCounters { current_waits: 0, ..self.counters });
+        *self = RowLockTable {
+            cluster,
+            counters,
+            last_transaction: self.last_transaction,
+            ..RowLockTable::default()
+        };
     }
 }

@@ -31,8 +31,7 @@ pub struct Memory {
     pub found: Option<u64>,
     /// The tables that the statement writes. Its triggers and functions may not.
     pub writing: Vec<(TableId, bool)>,
-    /// True under SKIP LOCKED.
-    pub skips: bool,
+    pub locks: super::locking::Locks,
 }
 
 /// The results of the operators that one evaluation has finished.

@@ -10,7 +10,7 @@ use crate::plan::access::{Access, How, Path};
 use crate::plan::spans::{Span, spans};
 use crate::plan::tree;
 use crate::show::information_schema;
-use plait_store::{Isolation, Scan as Range, Value, Walk, key, row};
+use plait_store::{Isolation, Locking, Scan as Range, Value, Walk, key, row};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -107,8 +107,7 @@ impl Scan {
         if let Access::Union(_) = plan.access {
             found.sort_by(|(a, x), (b, y)| (a, x.start()).cmp(&(b, y.start())));
         }
-        // SKIP LOCKED locks only the rows that it takes, because their neighbours are about to change.
-        let lock = plan.lock && !cx.memory.skips;
+        let lock = plan.lock;
         let range = |index, from, to| match index {
             None => Range::new(Arc::clone(info), from, to, lock),
             Some(index) => Range::through(Arc::clone(info), index, from, to, lock),
@@ -140,14 +139,24 @@ impl Scan {
     /// Reads the next batch of a range. Returns whether the range has ended.
     fn read(&mut self, range: &mut Range, cx: &mut Cx<'_, '_>, row: &mut [Value]) -> Result<bool, Stop> {
         let Scan { plan, seen, values, rows, batch, .. } = self;
-        let (checks, skips, mut taken) = (cx.checks, plan.lock && cx.memory.skips, None);
+        let locking = cx.locking(plan);
+        let (checks, skips, mut taken) = (cx.checks, locking == Locking::Skipping, None);
         checks.begin(*cx.env.budget);
         let (txn, store, budget) = cx.env.reader(&plan.table);
-        // What is read is certified, so a query that may stop must not read ahead.
-        let careful = plan.wanted_rows.is_some() && (plan.lock || txn.isolation() == Isolation::Serializable);
+        // What is read is locked or certified, so a query that may stop must not read ahead.
+        let careful = plan.wanted_rows.is_some()
+            && (locking != Locking::None || txn.isolation() == Isolation::Serializable);
         let most = if careful || skips { 1 } else { std::mem::replace(batch, (*batch * 2).min(BATCH_MAX)) };
         let mut failed = None;
-        let walk = txn.walk(store, range, budget, &mut |key, bytes| {
+        range.lock_for(locking, plan.wanted_rows.is_none());
+        let mut trial = locking.mode().map_or_else(Vec::new, |_| row.to_vec());
+        let mut matches = |bytes: &[u8]| {
+            let warnings = checks.warnings.borrow().len();
+            let passes = passes(plan, &[], bytes, &mut trial, checks).unwrap_or(true);
+            checks.warnings.borrow_mut().truncate(warnings);
+            passes
+        };
+        let walk = txn.walk_where(store, range, budget, &mut matches, &mut |key, bytes| {
             match passes(plan, key, bytes, row, checks).and_then(|passes| Ok(passes && is_new(seen, key)?)) {
                 Ok(true) => {
                     keep(plan, row, values, rows);
@@ -163,13 +172,10 @@ impl Scan {
             }
         })?;
         checks.pay(budget);
-        match taken {
-            Some(key) if is_skipped(plan, &key, cx) => *rows = 0,
-            Some(key) => {
-                let (txn, store, _) = cx.env.reader(&plan.table);
-                txn.look(store, &plan.table.info, &key, true)?;
-            }
-            None => {}
+        if let Some(key) = taken
+            && !cx.takes(plan, &key)?
+        {
+            *rows = 0;
         }
         failed.map_or(Ok(walk == Walk::End), Err)
     }
@@ -239,7 +245,7 @@ impl Scan {
 
 /// Returns whether this run of a scan neither locks nor certifies what it reads.
 fn is_plain(plan: &tree::Scan, cx: &Cx<'_, '_>) -> bool {
-    !plan.lock && cx.env.txn.isolation() != Isolation::Serializable
+    cx.locking(plan) == Locking::None && cx.env.txn.isolation() != Isolation::Serializable
 }
 
 /// The values of the key's first column, if the path skips it. `None` means that the whole key must be read.
@@ -250,13 +256,6 @@ fn first_values(plan: &tree::Scan, path: &Path, cx: &mut Cx<'_, '_>) -> Option<V
     is_plain(plan, cx).then_some(())?;
     let (txn, store, _) = cx.env.reader(&plan.table);
     txn.first_values(store, &plan.table.info, path.index, FIRST_VALUES_MAX)
-}
-
-/// Returns whether SKIP LOCKED leaves out this row.
-#[inline]
-fn is_skipped(plan: &tree::Scan, key: &[u8], cx: &Cx<'_, '_>) -> bool {
-    let skips = cx.memory.skips && plan.lock && !plan.table.temporary;
-    skips && cx.env.local.queues.is_taken(cx.env.ctx.connection, plan.table.info.id, key)
 }
 
 #[inline]
@@ -289,13 +288,15 @@ impl Operator for Scan {
             }
             match reads.pop() {
                 None => return Ok(false),
-                Some(Read::Point(key)) if is_skipped(&self.plan, &key, cx) => {}
                 Some(Read::Point(key)) => {
                     cx.spend()?;
-                    let (txn, store, _) = cx.env.reader(&self.plan.table);
-                    if let Some(bytes) = txn.look(store, &self.plan.table.info, &key, self.plan.lock)?
-                        && passes(&self.plan, &key, &bytes, row, cx.checks)?
-                        && is_new(&mut self.seen, &key)?
+                    let (plan, locking) = (&*self.plan, cx.locking(&self.plan));
+                    let (txn, store, _) = cx.env.reader(&plan.table);
+                    let Some(bytes) = txn.look(store, &plan.table.info, &key, locking)? else { continue };
+                    if !passes(plan, &key, &bytes, row, cx.checks)? {
+                        txn.pass_over(&plan.table.info, &key, locking);
+                    } else if is_new(&mut self.seen, &key)?
+                        && (locking != Locking::Skipping || cx.takes(plan, &key)?)
                     {
                         return Ok(true);
                     }
@@ -337,16 +338,8 @@ impl Operator for Schema {
                 let datum = expr.as_ref().map(|expr| expr.pure(row, cx.checks)).transpose()?;
                 *hint = datum.and_then(|datum| Some(datum.to_text()?.trim_end_matches(' ').to_owned()));
             }
-            let ([schema, table], env) = (hints.each_ref().map(Option::as_deref), &mut *cx.env);
-            let rows = information_schema::rows(
-                &self.plan.name,
-                env.txn,
-                env.store,
-                env.vars,
-                env.ctx,
-                schema,
-                table,
-            );
+            let [schema, table] = hints.each_ref().map(Option::as_deref);
+            let rows = information_schema::rows(&self.plan.name, cx.env, schema, table);
             self.rows = Some(rows.into_iter());
         }
         let Some(values) = self.rows.as_mut().and_then(Iterator::next) else { return Ok(false) };

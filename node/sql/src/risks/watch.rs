@@ -200,9 +200,9 @@ pub(crate) fn added(job: &Job, working: &Working, store: &Store, risks: &Risks, 
 /// A statement ends its transaction, because it has met a row that is newer than the snapshot. InnoDB would go on with
 /// the newer row.
 pub(crate) fn stale(txn: &Txn, error: &Error, work: &Work, request: &str, store: &Store, vars: &mut Vars) {
-    if let (Error::Conflict { table, key, .. }, Work::Sql(statement)) = (error, work)
+    if let (Error::Conflict { table, .. }, Work::Sql(statement)) = (error, work)
         && !statement.is_select()
-        && txn.may_have_read(store, table, key)
+        && txn.may_have_read_too_new(store)
     {
         notice(Rule::LostUpdate, Some(table), Some(request), (0, 0), vars);
     }

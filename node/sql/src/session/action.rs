@@ -127,6 +127,11 @@ impl Work {
         }
     }
 
+    /// Returns whether the work must fail rather than wait for a row (`NOWAIT`).
+    pub(crate) fn is_nowait(&self) -> bool {
+        matches!(self, Work::Sql(statement) if statement.nowait)
+    }
+
     pub(crate) fn restart(&mut self) {
         match self {
             Work::Steps(steps) => steps.restart(),

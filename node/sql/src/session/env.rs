@@ -7,13 +7,15 @@ use crate::local::Local;
 use crate::session::Context;
 use crate::session::vars::Vars;
 use plait_store::txn::Mark;
-use plait_store::{Error, IdRun, Isolation, Settings, StepResult, Store, TableId, Txn};
+use plait_store::{Error, IdRun, Isolation, Locking, Settings, StepResult, Store, TableId, Txn};
 use std::sync::LazyLock;
 
 /// The environment in which a `Work` runs.
 pub(crate) struct Env<'a> {
     /// True if the work is a whole transaction, so it may go into the log as a statement instead of a write-set.
     pub alone: bool,
+    /// True if `txn` is the session's open transaction, and not the work's own.
+    pub is_open: bool,
     pub txn: &'a mut Txn,
     pub store: &'a Store,
     pub local: &'a mut Local,
@@ -39,7 +41,18 @@ pub(crate) fn with_tables<T>(
     work: impl FnOnce(&mut Env<'_>) -> T,
 ) -> T {
     let (local, results, budget) = (&mut Local::new(vars.slot), &mut Vec::new(), &mut { u32::MAX });
-    work(&mut Env { alone: false, txn, store, local, ctx, budget, vars, results, wants_ids: None })
+    work(&mut Env {
+        alone: false,
+        is_open: false,
+        txn,
+        store,
+        local,
+        ctx,
+        budget,
+        vars,
+        results,
+        wants_ids: None,
+    })
 }
 
 /// Runs `work` where there are no tables.
@@ -57,8 +70,21 @@ impl Env<'_> {
     /// Begins a statement. It takes a snapshot if the isolation level needs one, and must be called before any read.
     pub fn statement(&mut self) -> Result<(), Error> {
         self.txn.as_galera(self.ctx.galera);
+        self.txn.writes_newest = !self.vars.snapshot_isolation(self.ctx);
+        // As in InnoDB, a query that is a transaction of its own needs no locks to be serializable.
+        let shares = self.is_open && self.txn.isolation() == Isolation::Serializable && !self.txn.is_behind();
+        self.txn.plain_reads = if shares { Locking::ForShare } else { Locking::None };
         self.txn.foreign_checks = self.vars.foreign_checks();
         self.txn.statement(self.store, &self.ctx.may_read, &self.ctx.may_go_on)
+    }
+
+    /// Notes that the statement writes. Above `READ COMMITTED`, it then also locks what it only reads.
+    pub fn writes(&mut self) {
+        self.txn.plain_reads = match self.txn.isolation() {
+            Isolation::ReadCommitted => Locking::None,
+            Isolation::RepeatableRead => Locking::Source,
+            Isolation::Serializable => Locking::ForShare,
+        };
     }
 
     /// Looks up a table by its name in the store. A temporary table hides any other.

@@ -100,6 +100,7 @@ pub static KNOWN: &[Known] = &[
     Known("innodb_lock_wait_timeout", Range(1, 1 << 30), Is("50")),
     Known("innodb_page_size", Fixed, Is("16384")),
     Known("innodb_read_only", Fixed, Flag(false)),
+    Known("innodb_snapshot_isolation", Free, Flag(true)),
     Known("innodb_strict_mode", Free, Flag(true)),
     Known("innodb_version", Fixed, Is("8.0.42")),
     Known("interactive_timeout", SECONDS, Is("28800")),

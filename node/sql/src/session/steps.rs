@@ -12,7 +12,9 @@ use crate::write::{RowWrite, Rules, Written};
 use plait_base::Bytes;
 use plait_store::may_add;
 use plait_store::op::Add;
-use plait_store::{Done, Error, Op, RowList, Rows, Scan, StepResult, TableInfo, Value, Walk, key, row};
+use plait_store::{
+    Done, Error, LockMode, Locking, Op, RowList, Rows, Scan, StepResult, TableInfo, Value, Walk, key, row,
+};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -59,7 +61,10 @@ impl Steps {
             }
             match self.addition(env) {
                 Ok(None) => {}
-                Ok(Some(add)) => return Turn::Order(Op::Add(add).encode()),
+                Ok(Some(add)) => {
+                    env.txn.lock((add.table, None), &add.key, LockMode::Adding);
+                    return Turn::Order(Op::Add(add).encode());
+                }
                 Err(error) => return Turn::Done(Err(error)),
             }
             match self.step(env) {
@@ -146,7 +151,7 @@ impl Steps {
                 let info = env.txn.table(env.store, table)?;
                 let key = whole_key(&info, key)?;
                 let mut found = RowList::new(info.def.visible().len());
-                if let Some(row) = env.txn.look(env.store, &info, &key, *lock)? {
+                if let Some(row) = env.txn.look(env.store, &info, &key, Locking::for_update(*lock))? {
                     found.push_cells([row::visible(&row, &info)]);
                 }
                 Ok(Some(rows(&info, found)))
@@ -200,7 +205,7 @@ impl Steps {
                     && info.def.primary.iter().all(|at| row::fits(&info.def.columns[*at], &row[*at]).is_ok());
                 if keyed && matches!(step, Step::Put { .. }) {
                     let key = info.key_of(row);
-                    let found = env.txn.find(env.store, &info, &key)?;
+                    let found = env.txn.occupant(env.store, &info, &key, LockMode::Exclusive)?;
                     if found.row.is_some() {
                         let mut write = RowWrite::update(key, found, EXACT);
                         write.new.clone_from(row);

@@ -33,6 +33,8 @@ pub struct System {
     /// The time of `SET timestamp`; `None` means the clock.
     timestamp: Option<Wall>,
     foreign_checks: bool,
+    /// `innodb_snapshot_isolation`; `None` means the node's setting.
+    snapshot_isolation: Option<bool>,
     safe_updates: bool,
     /// True if transactions may not write unless they say so.
     pub read_only: bool,
@@ -55,6 +57,7 @@ impl System {
             planner: true,
             timestamp: None,
             foreign_checks: true,
+            snapshot_isolation: None,
             safe_updates: false,
             read_only: false,
             group_concat_max: 1024,
@@ -151,6 +154,11 @@ impl Vars {
         self.system.foreign_checks
     }
 
+    /// Returns whether a write may not act on a row that is newer than the snapshot (`innodb_snapshot_isolation`).
+    pub fn snapshot_isolation(&self, ctx: &Context<'_>) -> bool {
+        self.system.snapshot_isolation.unwrap_or(ctx.snapshot_isolation && !ctx.galera)
+    }
+
     /// The time of the statement.
     pub fn now(&self, ctx: &Context<'_>) -> Wall {
         self.system.timestamp.unwrap_or(ctx.now.wall)
@@ -206,6 +214,7 @@ impl Vars {
     fn value_on_node(&self, entry: &Known, ctx: &Context<'_>) -> String {
         match entry.0 {
             "galera_compat" => digit(ctx.galera),
+            "innodb_snapshot_isolation" => digit(self.snapshot_isolation(ctx)),
             "server_uuid" => ctx.cluster.to_string(),
             _ => self.value(entry),
         }
@@ -275,6 +284,10 @@ impl Vars {
             return Err(refuse(1238, "HY000", format!("Variable '{name}' is a read only variable")));
         }
         let text = match value.map(Datum::to_text) {
+            None if *name == "innodb_snapshot_isolation" => {
+                self.system.snapshot_isolation = None;
+                return Ok(());
+            }
             None => self.fresh().value(entry),
             Some(Some(text)) => self.checked(entry, &text)?,
             Some(None) if *name == "character_set_results" => {
@@ -329,6 +342,7 @@ impl Vars {
             "sql_mode" => system.mode = SqlMode::parse(&text)?,
             "optimizer_switch" => system.planner = planner(&text, system.planner)?,
             "foreign_key_checks" => system.foreign_checks = on,
+            "innodb_snapshot_isolation" => system.snapshot_isolation = Some(on),
             "sql_safe_updates" => system.safe_updates = on,
             "group_concat_max_len" => system.group_concat_max = number,
             "sql_select_limit" => system.select_limit = number,

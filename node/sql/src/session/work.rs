@@ -1,6 +1,7 @@
 //! Runs a session's statement in time slices, until the statement is complete or must wait.
 
 use super::{Flow, Job, Phase, Progress, Session, bounded, interrupted};
+use crate::contention::retry::OVERTAKEN_MAX;
 use crate::contention::row_locks::RowLock;
 use crate::local::Local;
 use crate::request::Rest;
@@ -23,6 +24,10 @@ pub(crate) struct Working {
     pub(crate) as_statement: bool,
     /// Number of retries left after a conflict.
     pub(crate) tries_left: u32,
+    /// Number of further retries after conflicts with this node's own commits.
+    overtaken_left: u32,
+    /// True if the client has got a part of the result. The statement can't run again then.
+    pub(crate) is_told: bool,
     /// Number of results that the request had before this statement.
     pub(crate) results_before: usize,
     pub(crate) waits_for: WaitsFor,
@@ -50,7 +55,16 @@ impl Working {
     pub(crate) fn new(work: Work, own: Option<Txn>, tries_left: u32, results_before: usize) -> Box<Working> {
         let as_statement = own.is_some();
         let waits_for = WaitsFor::Nothing;
-        Box::new(Working { work, own, as_statement, tries_left, results_before, waits_for })
+        Box::new(Working {
+            work,
+            own,
+            as_statement,
+            tries_left,
+            overtaken_left: OVERTAKEN_MAX,
+            is_told: false,
+            results_before,
+            waits_for,
+        })
     }
 }
 
@@ -71,13 +85,31 @@ impl Session {
             ControlFlow::Break(flow) => return flow,
         };
         working.waits_for = WaitsFor::Nothing;
-        match self.slice(job, &mut working, store, local, ctx, budget) {
+        let turn = self.slice(job, &mut working, store, local, ctx, budget);
+        if !matches!(turn, Turn::Done(Err(Error::Internal { .. }))) {
+            let is_long = matches!(turn, Turn::Yield | Turn::Part);
+            match self.take_locks(&mut working, is_long, job.text(), local, ctx) {
+                Ok(RowLock::Held) => {}
+                Ok(RowLock::Waits) => return self.wait_for_row_lock(job, working, ctx),
+                Ok(RowLock::Deadlock) => return self.failed(job, working, Error::Deadlock, store),
+                Err(error) => return self.failed(job, working, error, store),
+            }
+        }
+        if let Turn::Done(Err(Error::Conflict { winner, .. })) = &turn
+            && working.tries_left > 0
+            && working.overtaken_left > 0
+            && local.risks.is_own(*winner)
+        {
+            (working.tries_left, working.overtaken_left) =
+                (working.tries_left.saturating_add(1), working.overtaken_left - 1);
+        }
+        match turn {
             Turn::Yield => {
                 job.phase = Phase::Work(working);
                 Flow::Return(Progress::Yield)
             }
             Turn::Part => {
-                (working.tries_left, working.results_before) = (0, 0);
+                (working.tries_left, working.results_before, working.is_told) = (0, 0, true);
                 job.phase = Phase::Work(working);
                 self.part(job, Rest::Rows)
             }
@@ -109,6 +141,7 @@ impl Session {
         let free =
             matches!(working.waits_for, WaitsFor::Nothing | WaitsFor::Position(..) | WaitsFor::RowLock(_));
         if free && std::mem::take(&mut job.interrupted) {
+            local.queues.count_wait(ctx.connection, ctx.now.wall);
             local.queues.leave(ctx.connection);
             return ControlFlow::Break(self.failed(job, working, interrupted(), store));
         }
@@ -211,8 +244,12 @@ impl Session {
         ctx: &Context<'_>,
         budget: &mut u32,
     ) -> Turn {
+        let is_open = working.own.is_none();
         let txn = working.own.as_mut().or(self.txn.as_mut()).expect("work has a transaction");
+        // Lock functions such as `GET_LOCK` must also wait for other nodes, so node-local row locks would not help.
+        txn.lists_locks = !matches!(working.work, Work::Named(_));
         let mut env = Env {
+            is_open,
             alone: working.as_statement && self.vars.locks.is_empty(),
             txn,
             store,
@@ -237,8 +274,7 @@ impl Session {
         turn
     }
 
-    /// Called when the statement has run to its end. Takes its row locks, and commits if the statement runs in
-    /// its own transaction.
+    /// Called when the statement has run to its end. Commits if the statement runs in its own transaction.
     fn ran(
         &mut self,
         job: &mut Job,
@@ -247,7 +283,6 @@ impl Session {
         local: &mut Local,
         ctx: &Context<'_>,
     ) -> Flow {
-        // Lock functions such as `GET_LOCK` must also wait for other nodes, so node-local row locks would not help.
         let locks_rows = !matches!(working.work, Work::Named(_));
         if locks_rows {
             match self.lock_rows(job, &working, store, local, ctx) {
@@ -266,6 +301,7 @@ impl Session {
         if locks_rows && let Err(error) = self.vars.locks.stand_behind(own, store) {
             return self.failed(job, working, error, store);
         }
+        own.allow_local_inserts(store, |seqno| local.risks.is_own(seqno));
         match own.encode(store) {
             None => self.finished(job, working, ctx, None),
             Some(op) => match bounded(&op, store) {

@@ -4,14 +4,14 @@
 //! columns are MySQL 8's. Tables for features that Plait does not have (partitions, events) are empty.
 
 mod keys;
+mod locks;
 mod objects;
 
 use crate::ddl::refuse;
-use crate::session::Context;
-use crate::session::vars::Vars;
+use crate::session::env::Env;
 use crate::show::{Catalogue, head, node, row, users};
 use crate::users::rights::Level;
-use plait_store::{Column, ColumnHead, Error, Store, TableDef, Txn, Value};
+use plait_store::{Column, ColumnHead, Error, TableDef, Value};
 
 /// The name of the schema.
 pub const NAME: &str = "information_schema";
@@ -80,6 +80,9 @@ static TABLES: &[Table] = &[
         "#page_size #buffer_pool_instance #pages_used #pages_free #relocation_ops #relocation_time",
         none,
     ),
+    Table("INNODB_LOCKS", locks::LOCKS, locks::locks),
+    Table("INNODB_LOCK_WAITS", locks::WAITS, locks::waits),
+    Table("INNODB_TRX", locks::TRX, locks::transactions),
     Table(
         "KEY_COLUMN_USAGE",
         "CONSTRAINT_CATALOG =CONSTRAINT_SCHEMA CONSTRAINT_NAME TABLE_CATALOG =TABLE_SCHEMA =TABLE_NAME COLUMN_NAME \
@@ -211,18 +214,13 @@ pub fn definition(name: &str) -> Result<TableDef, Error> {
 
 /// The rows of one of the schema's tables. `schema` and `table` are the values that the query demands of the columns
 /// `TABLE_SCHEMA` and `TABLE_NAME`. Rows with other values may be left out.
-pub fn rows(
-    name: &str,
-    txn: &mut Txn,
-    store: &Store,
-    vars: &Vars,
-    ctx: &Context<'_>,
-    schema: Option<&str>,
-    table: Option<&str>,
-) -> Rows {
+pub fn rows(name: &str, env: &mut Env<'_>, schema: Option<&str>, table: Option<&str>) -> Rows {
     // The columns ignore blanks at the end of a name.
     let (schema, table) =
         (schema.map(|name| name.trim_end_matches(' ')), table.map(|name| name.trim_end_matches(' ')));
-    txn.read_catalogue(store);
-    find(name).map_or_else(Vec::new, |found| found.2(&mut Catalogue { txn, store, vars, ctx, schema, table }))
+    let (store, vars, ctx, locks) = (env.store, &*env.vars, env.ctx, &env.local.queues);
+    env.txn.read_catalogue(store);
+    find(name).map_or_else(Vec::new, |found| {
+        found.2(&mut Catalogue { txn: env.txn, store, vars, ctx, locks, schema, table })
+    })
 }

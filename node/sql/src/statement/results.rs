@@ -90,7 +90,7 @@ impl Reading {
             (self.pending, self.count) = (false, self.count + 1);
             if self.part_bytes > 0 && self.rows.bytes() >= self.part_bytes {
                 // A statement that locks rows may be restarted, so its answer must not be sent in parts.
-                if cx.env.txn.touched().next().is_none() {
+                if !cx.env.txn.has_touched() {
                     return Ok(Ended::Part(self.part(heads)));
                 }
                 self.part_bytes = 0;

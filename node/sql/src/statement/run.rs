@@ -4,6 +4,7 @@ use crate::bind::refuse;
 use crate::bind::tree::From;
 use crate::bind::write::Effect;
 use crate::execute::eval::held;
+use crate::execute::locking::Locks;
 use crate::execute::{Cx, Memory, Stop, fill, open};
 use crate::function::Checks;
 use crate::parse::syntax::{Rows, What};
@@ -59,7 +60,7 @@ impl Run {
             _ => (Vec::new(), false),
         };
         let mut memory = Memory::new(&compiled.annex);
-        memory.skips = compiled.needs.skips;
+        memory.locks = Locks::of(&compiled.needs, &compiled.effect);
         for table in &targets {
             if env.vars.read_only && !table.temporary {
                 return refuse(1792, "25006", "Cannot execute statement in a READ ONLY transaction");

@@ -194,6 +194,7 @@ proptest! {
                 &reply,
                 Ok(_) | Err(
                     Error::Conflict { .. }
+                        | Error::NewerRow { .. }
                         | Error::DuplicateKey { .. }
                         | Error::NoParent { .. }
                         | Error::HasChildren { .. }

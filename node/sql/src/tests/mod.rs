@@ -8,6 +8,7 @@ mod ids;
 mod indexes;
 mod kit;
 mod layouts;
+mod locks;
 mod memory;
 mod named;
 mod queues;

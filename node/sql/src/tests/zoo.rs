@@ -34,6 +34,9 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         Bug::LockNotFenced => "tests::named::who_lost_a_lock_commits_nothing_under_it",
         Bug::ReplayBlind => "tests::replay::who_would_be_answered_otherwise_is_refused",
         Bug::OldRowNewSchema => "tests::layouts::old_rows_read_as_if_they_had_been_copied",
+        Bug::NewRowPassedOver | Bug::WriteSeesSnapshot | Bug::GapNotLocked | Bug::MissedKeyNotCertified => {
+            "tests::locks::scripts_of_several_sessions"
+        }
         Bug::IdMarkLost => "tests::ids::no_id_is_handed_out_twice_nor_outside_its_class",
     })
 }

@@ -34,7 +34,7 @@ privileges! {
     5 "DROP" Table DROP,
     6 "RELOAD" Server RELOAD,
     7 "SHUTDOWN" Server,
-    8 "PROCESS" Server,
+    8 "PROCESS" Server PROCESS,
     9 "FILE" Server,
     10 "REFERENCES" Table REFERENCES,
     11 "INDEX" Table INDEX,

@@ -2,6 +2,7 @@
 
 use crate::op::{Op, ReadKey, ReadRange, RowChange, RowOp, WriteSet};
 use crate::store::Store;
+use crate::txn::locking::missed_range;
 use crate::txn::{Part, Range, Txn};
 use crate::zoo::Bug;
 use crate::{key, row, zoo};
@@ -19,7 +20,7 @@ impl Txn {
         let mut set = WriteSet::default();
         for part in self.tables.values() {
             let untouched = part.writes.is_empty() && part.held.is_empty();
-            if untouched && part.reads.is_empty() && part.ranges.is_empty() {
+            if untouched && part.reads.is_empty() && part.ranges.is_empty() && part.missed.is_empty() {
                 continue;
             }
             let table = set.tables.len();
@@ -55,6 +56,8 @@ impl Txn {
                     set.reads.push(ReadKey { table, key, read_at, held: false });
                 }
             }
+            let missed = part.missed.iter();
+            set.ranges.extend(missed.map(|((index, values), at)| missed_range(table, *index, values, *at)));
             // Under Galera's rules, a range is certified only if it was read for a foreign key check.
             for range in part.ranges.iter().filter(|range| range.foreign || !self.galera) {
                 set.ranges.push(ReadRange {

@@ -6,8 +6,8 @@
 
 use crate::op::{ReadKey, ReadRange, WriteSet};
 use crate::store::Store;
-use crate::table::TableId;
-use crate::txn::{Isolation, Txn};
+use crate::table::{TableId, Version};
+use crate::txn::Txn;
 use crate::zoo;
 use crate::zoo::Bug;
 use plait_base::{Bytes, Seqno, Slot};
@@ -19,7 +19,7 @@ const KEYS_MAX: usize = 1_024;
 const RANGES_MAX: usize = 512;
 /// Maximum number of keys that one snapshot extension examines when it rechecks ranges.
 const LOOKS_MAX: u32 = 16_384;
-/// Maximum number of keys tracked for row locks, per statement.
+/// Maximum number of keys for which one statement asks the queues of the cluster.
 const LOCKED_MAX: usize = 1_000;
 
 type Range = (TableId, Option<usize>, Vec<u8>, Option<Vec<u8>>);
@@ -96,7 +96,7 @@ impl Txn {
         }
     }
 
-    /// Keys that the current statement has read under lock.
+    /// Keys that the current statement has read `FOR UPDATE`.
     pub fn locked_keys(&self) -> &[(TableId, Vec<u8>)] {
         &self.locked
     }
@@ -108,26 +108,34 @@ impl Txn {
         let keys = self.unlocked.keys.iter().skip(keys).map(|key| key.0);
         let ranges = self.unlocked.ranges.iter().skip(ranges).map(|range| range.0);
         let certified = self.noted.iter().map(|read| read.0);
+        let written = self.undo[self.mark..].iter().map(|write| write.0);
         let mut tables = BTreeSet::new();
-        tables.extend(self.touched().map(|(table, _)| table).chain(certified).chain(keys).chain(ranges));
+        tables.extend(
+            written.chain(self.locked.iter().map(|key| key.0)).chain(certified).chain(keys).chain(ranges),
+        );
         tables
     }
 
-    /// Returns whether the transaction may have read a row without a lock. The row is named as in a conflict.
-    pub fn may_have_read(&self, store: &Store, table: &str, key: &str) -> bool {
-        let (reads, is_of) = (&self.unlocked, |id: TableId| store.name_of(id) == Some(table));
-        reads.lost_count
-            || reads.ranges.iter().any(|range| is_of(range.0))
-            || reads.keys.iter().any(|(id, read)| is_of(*id) && crate::key::show(read) == key)
+    /// Returns whether the transaction may have read the row of its last conflict without a lock.
+    pub fn may_have_read_too_new(&self, store: &Store) -> bool {
+        let (Some((table, key)), Some(at)) = (&self.too_new, self.snapshot) else { return false };
+        let version = store.tables.get(table).and_then(|table| table.rows.get(&key[..])?.at(at));
+        let covers = |(id, index, from, to): &Range| {
+            (id, *index) == (table, None) && from <= key && to.as_ref().is_none_or(|to| key < to)
+        };
+        let reads = &self.unlocked;
+        self.is_snapshot_seen
+            && version.is_some_and(Version::is_row)
+            && (reads.lost_count
+                || reads.ranges.iter().any(covers)
+                || reads.keys.iter().any(|read| (&read.0, &read.1) == (table, key)))
     }
 
     /// Moves the snapshot to the newest published state if all reads and writes are still valid in that state.
     /// Returns whether the snapshot moved.
     pub fn extend(&mut self, store: &Store) -> bool {
         let (Some(at), now) = (self.snapshot, store.applied()) else { return false };
-        // At READ COMMITTED each statement has its own snapshot, so only the writes must be valid.
-        let all = self.isolation != Isolation::ReadCommitted;
-        if now <= at || self.galera || (all && self.unlocked.lost_count) {
+        if now <= at || self.sees_newest() || self.unlocked.lost_count {
             return false;
         }
         let mut set = WriteSet::default();
@@ -162,17 +170,15 @@ impl Txn {
                 read_at: range.read_at,
             }));
         }
-        if all {
-            for (id, key) in &self.unlocked.keys {
-                let Some(table) = place(&mut set, *id) else { return false };
-                let key = Bytes::copy_from_slice(key);
-                set.reads.push(ReadKey { table, key, read_at: at, held: false });
-            }
-            for (id, index, from, to) in &self.unlocked.ranges {
-                let Some(table) = place(&mut set, *id) else { return false };
-                let (from, to) = (Bytes::copy_from_slice(from), to.as_deref().map(Bytes::copy_from_slice));
-                set.ranges.push(ReadRange { table, index: *index, from, to, read_at: at });
-            }
+        for (id, key) in &self.unlocked.keys {
+            let Some(table) = place(&mut set, *id) else { return false };
+            let key = Bytes::copy_from_slice(key);
+            set.reads.push(ReadKey { table, key, read_at: at, held: false });
+        }
+        for (id, index, from, to) in &self.unlocked.ranges {
+            let Some(table) = place(&mut set, *id) else { return false };
+            let (from, to) = (Bytes::copy_from_slice(from), to.as_deref().map(Bytes::copy_from_slice));
+            set.ranges.push(ReadRange { table, index: *index, from, to, read_at: at });
         }
         let (mut budget, origin) = (LOOKS_MAX, Slot::ALL[0]);
         let stands = set.reads.iter().all(|read| store.certify_read(&set, read, origin).is_ok())

@@ -14,11 +14,13 @@ use crate::error::Error;
 use crate::foreign::{Path, has_children, no_parent};
 use crate::store::Store;
 use crate::table::{TableId, TableInfo, Version};
+use crate::txn::locks::{LockMode, Locking};
 use crate::txn::{Scan, Txn, Walk, entry};
 use crate::value::Value;
 use crate::value::convert::{Mode, assign};
 use crate::zoo::Bug;
 use crate::{foreign, key, row, zoo};
+use plait_base::Seqno;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -110,18 +112,27 @@ impl Txn {
         let now = store.applied();
         let version = entry(store, info, key).and_then(|entry| entry.at(now));
         let there = version.is_some_and(Version::is_row);
+        match there {
+            true => self.lock((info.id, None), key, LockMode::Shared),
+            false => self.lock_absent(store, info, key, LockMode::Shared),
+        }
         if let Some(version) = version {
             self.rest_on(version.seqno);
         }
         if there && !zoo::on(Bug::ParentNotCertified) {
-            let part = self.part(info);
-            if !part.held.contains_key(key) {
-                part.held.insert(key.to_vec(), now);
-                self.holding.push((info.id, key.to_vec()));
-                self.bytes += key.len() as u64 + 16;
-            }
+            self.note_held(info, key, now);
         }
         there
+    }
+
+    /// Makes certification check that a row, which existed at `read_at`, still exists.
+    pub(super) fn note_held(&mut self, info: &Arc<TableInfo>, key: &[u8], read_at: Seqno) {
+        let part = self.part(info);
+        if !part.held.contains_key(key) && !part.writes.contains_key(key) {
+            part.held.insert(key.to_vec(), read_at);
+            self.holding.push((info.id, key.to_vec()));
+            self.bytes += key.len() as u64 + 16;
+        }
     }
 
     /// Returns whether a change of a row in this table may affect rows of other tables.
@@ -289,5 +300,5 @@ fn scan(info: &Arc<TableInfo>, path: Path, place: &[u8]) -> Scan {
         Path::Row | Path::Primary => Scan::new(info, from, to, true),
         Path::Index(at) => Scan::through(info, at, from, to, true),
     };
-    Scan { foreign: true, ..scan }
+    Scan { foreign: true, locking: Locking::ForShare, ..scan }
 }

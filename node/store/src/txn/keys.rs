@@ -6,6 +6,7 @@
 
 use crate::store::Store;
 use crate::table::{Table, TableInfo};
+use crate::txn::locks::Locking;
 use crate::txn::scan::Ahead;
 use crate::txn::{Isolation, Scan, Txn, Walk};
 use crate::{index, key};
@@ -28,7 +29,8 @@ impl Scan {
 
 impl Txn {
     /// The table, if the transaction's reads of it are not certified and it has written none of its rows.
-    fn untouched<'s>(&self, store: &'s Store, info: &TableInfo) -> Option<&'s Table> {
+    fn untouched<'s>(&mut self, store: &'s Store, info: &TableInfo) -> Option<&'s Table> {
+        self.seen_by(store, info, Locking::None).ok()?;
         let written = self.tables.get(&info.id).is_some_and(|part| !part.writes.is_empty());
         store.table_as(info).filter(|_| !written && self.isolation != Isolation::Serializable)
     }
@@ -46,7 +48,11 @@ impl Txn {
         let (info, index) = (table.info(), &table.indexes[n]);
         let (def, changed) = (&info.def.indexes[n], index.entered.max(index.left));
         // Each row has one entry for its newest version, so any further entry belongs to an older version.
-        if scan.lock || def.fulltext || changed > self.at() || index.entries.len() as u64 != table.live {
+        if self.locking(scan.locking).mode().is_some()
+            || def.fulltext
+            || changed > self.at()
+            || index.entries.len() as u64 != table.live
+        {
             return None;
         }
         let mut entries =
@@ -76,7 +82,7 @@ impl Txn {
             scan.last = Some(last.to_vec());
         }
         self.rest_on(changed);
-        self.walked(scan, ended);
+        self.walked(scan, ended, false);
         Some(ended)
     }
 

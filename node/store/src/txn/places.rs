@@ -3,18 +3,20 @@
 //!
 //! Invariant: an index entry yields a row if and only if the row's visible version matches the entry's
 //! values.
-//! A read under lock, or at `SERIALIZABLE`, is certified twice. Each row is certified by its key, because the
+//! A certified read through an index is certified twice. Each row is certified by its key, because the
 //! row may change or leave the range. The range is certified because new rows may enter it.
 
 use crate::definition::{IndexDef, IndexPart};
 use crate::error::Error;
 use crate::index::stands;
 use crate::store::Store;
-use crate::table::{Entry, TableInfo, Version};
+use crate::table::TableInfo;
+use crate::txn::locks::{LockMode, Undone};
 use crate::txn::scan::{Ahead, earlier};
 use crate::txn::{Isolation, Part, Scan, Txn, Visitor, Walk};
 use crate::value::Value;
 use crate::{index, key};
+use plait_base::Seqno;
 use std::borrow::Cow;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -38,31 +40,21 @@ impl Part {
     }
 }
 
-/// Result of following an index entry to its row.
-enum Seen<'s> {
-    Row(&'s [u8], Cow<'s, [u8]>),
-    /// The entry points to no visible row.
-    Nobody,
-    /// A conflict: the row was written after the snapshot. Its newest version or its snapshot version matches
-    /// this index entry.
-    Lost(&'s [u8], &'s Entry),
-}
-
 impl Txn {
+    /// Continues a scan of a secondary key that locks nothing, and sees the rows as they were at `at`.
     pub(super) fn walk_places(
         &mut self,
         store: &Store,
         scan: &mut Scan,
+        at: Seqno,
         budget: &mut u32,
         each: &mut Visitor<'_>,
     ) -> Result<Walk, Error> {
-        let (info, at) = (Arc::clone(&scan.info), self.at());
+        let info = Arc::clone(&scan.info);
         let n = scan.index.expect("the caller looked");
         let def = &info.def.indexes[n];
-        let Some(table) = store.tables.get(&info.id).filter(|table| same(table.info(), &info)) else {
-            return Err(Error::SchemaChanged { table: info.name().to_owned() });
-        };
-        let certified = scan.lock || self.isolation == Isolation::Serializable;
+        let table = self.unaltered(store, &info)?;
+        let certified = self.isolation == Isolation::Serializable;
         let (part, rest) = (self.tables.get(&info.id), scan.rest());
         let mut theirs =
             Ahead::new(rest.map(|rest| table.indexes[n].entries.range::<[u8], _>(rest)), scan.backwards);
@@ -74,7 +66,6 @@ impl Txn {
         let mut ended = Walk::End;
         let mut newest = table.indexes[n].left.min(at);
         let mut read: Vec<&[u8]> = Vec::new();
-        let mut lost = None;
         loop {
             let (first, second) = (theirs.first.map(|entry| &**entry), own.first.map(Vec::as_slice));
             let order = earlier(first, second, scan.backwards);
@@ -93,51 +84,24 @@ impl Txn {
             }
             let (place, key) = index::split(def, entry);
             let write = part.and_then(|part| part.writes.get(key));
-            let seen = match (mine, write) {
-                (true, Some(write)) => {
-                    write.now.as_deref().map_or(Seen::Nobody, |row| Seen::Row(key, row.into()))
-                }
+            let row = match (mine, write) {
+                (true, Some(write)) => write.now.as_deref().map(Cow::Borrowed),
                 // Rows written by this transaction are found through the transaction's own index entries.
-                (false, Some(_)) => Seen::Nobody,
-                _ => match table.rows.get(key) {
-                    None => Seen::Nobody,
-                    Some(row) => {
-                        let version = row.at(at);
-                        // A row without older versions has only the entries of its newest one.
-                        let sure = row.older.is_empty() && version.is_some_and(Version::is_row);
-                        let here = sure || stands(&info, def, version, place);
-                        let newer = row.newest.seqno > at;
-                        if let Some(version) = version {
-                            newest = newest.max(version.seqno);
-                        }
-                        if scan.lock && newer && (here || stands(&info, def, Some(&row.newest), place)) {
-                            Seen::Lost(key, row)
-                        } else if here {
-                            let bytes = version.and_then(|version| info.row(version));
-                            bytes.map_or(Seen::Nobody, |bytes| Seen::Row(key, bytes))
-                        } else {
-                            Seen::Nobody
-                        }
-                    }
-                },
+                (false, Some(_)) => None,
+                _ => table.rows.get(key).and_then(|row| {
+                    let version = row.at(at)?;
+                    newest = newest.max(version.seqno);
+                    // A row without older versions has only the entries of its newest one.
+                    let here = row.older.is_empty() || stands(&info, def, Some(version), place);
+                    info.row(version).filter(|_| here)
+                }),
             };
             last = Some(entry);
-            match seen {
-                Seen::Nobody => {}
-                Seen::Lost(key, row) => {
-                    let winner = row.newest.seqno;
-                    newest = newest.max(winner);
-                    let (table, key) = (info.name().to_owned(), key::show(key));
-                    lost = Some(Error::Conflict { table, key, read_at: at, winner });
-                    break;
-                }
-                Seen::Row(key, row) => {
-                    read.extend(first.filter(|_| !mine).map(|entry| &entry[place.len()..]));
-                    if each(key, &row).is_break() {
-                        ended = Walk::Stopped;
-                        break;
-                    }
-                }
+            let Some(row) = row else { continue };
+            read.extend(first.filter(|_| !mine).map(|entry| &entry[place.len()..]));
+            if each(key, &row).is_break() {
+                ended = Walk::Stopped;
+                break;
             }
         }
         let last = last.map(<[u8]>::to_vec);
@@ -147,28 +111,23 @@ impl Txn {
                 true => self.note_read(&info, key),
                 false => self.unlocked.key(info.id, key),
             }
-            if scan.lock {
-                self.note_locked(info.id, key);
-            }
         }
         if last.is_some() {
             scan.last = last;
         }
-        if let Some(lost) = lost {
-            return Err(lost);
-        }
-        self.walked(scan, ended);
+        self.walked(scan, ended, certified);
         Ok(ended)
     }
 
     /// Finds rows, other than `except`, that collide with `values` in a unique index. Returns pairs of (index
-    /// position, primary key), sorted by index position.
+    /// position, primary key), sorted by index position. Their unique values are locked in `mode`.
     pub fn rivals(
         &mut self,
         store: &Store,
         info: &Arc<TableInfo>,
         except: &[&[u8]],
         values: &[Value],
+        mode: LockMode,
     ) -> Result<Vec<(usize, Vec<u8>)>, Error> {
         let mut rivals = Vec::new();
         for (n, def) in info.def.indexes.iter().enumerate().filter(|(_, def)| def.unique) {
@@ -176,10 +135,7 @@ impl Txn {
             if null {
                 continue;
             }
-            let at = self.at();
-            let Some(table) = store.tables.get(&info.id).filter(|table| same(table.info(), info)) else {
-                return Err(Error::SchemaChanged { table: info.name().to_owned() });
-            };
+            let (at, table) = (self.seen_by_writes(), self.unaltered(store, info)?);
             let range = (Bound::Included(place.clone()), Bound::Excluded(key::past(&place)));
             let part = self.tables.get(&info.id);
             let own = part.into_iter().flat_map(|part| part.places[n].range(range.clone()));
@@ -201,7 +157,7 @@ impl Txn {
                 let Some(row) = table.rows.get(key) else { continue };
                 let here = stands(info, def, row.at(at), &place);
                 // The conflict is reported at once, because the commit would fail.
-                if row.newest.seqno > at && (here || stands(info, def, Some(&row.newest), &place)) {
+                if row.newest.seqno > at && here != stands(info, def, Some(&row.newest), &place) {
                     lost = Some((key.to_vec(), row.newest.seqno));
                     break;
                 }
@@ -212,6 +168,13 @@ impl Txn {
                 }
             }
             self.rest_on(newest);
+            if lost.is_some() || rivals.last().is_some_and(|(index, _)| *index == n) {
+                // InnoDB locks the gap below a duplicate too, at every level.
+                self.lock_gap_below(store, info, Some(n), &place);
+                self.lock((info.id, Some(n)), &place, mode);
+                // The primary key that the new row has claimed may not be needed.
+                self.undone = self.undone.max(Some(Undone::InStatement));
+            }
             if let Some((key, winner)) = lost {
                 return Err(self.lost(info, &key, winner));
             }
@@ -240,14 +203,9 @@ impl Txn {
                 return Err(Error::TooLarge { what: "a key, in bytes,", got, max });
             }
         }
-        match self.rivals(store, info, except, values)?.into_iter().next() {
+        match self.rivals(store, info, except, values, LockMode::Shared)?.into_iter().next() {
             None => Ok(()),
             Some((n, key)) => Err(self.duplicate(info, Some(&info.def.indexes[n]), values, &key)),
         }
     }
-}
-
-/// Returns whether two definitions are the same.
-fn same(a: &TableInfo, b: &TableInfo) -> bool {
-    a.schema_version == b.schema_version
 }

@@ -3,6 +3,7 @@
 use crate::error::Error;
 use crate::table::TableId;
 use crate::txn::Txn;
+use crate::txn::locks::Undone;
 
 /// Maximum number of savepoints in one transaction.
 const SAVEPOINTS_MAX: usize = 1_000;
@@ -61,6 +62,7 @@ impl Txn {
         // The client has seen the results of the undone writes, so the snapshot must not move forward any more.
         self.unlocked.give_up();
         self.undo_to(length, bytes);
+        self.undone = Some(Undone::ToSavepoint);
         Ok(())
     }
 
@@ -76,6 +78,7 @@ impl Txn {
     }
 
     pub(super) fn undo_to(&mut self, length: usize, bytes: u64) {
+        self.undone = self.undone.max(Some(Undone::InStatement));
         while self.undo.len() > length {
             let Some((table, key, before)) = self.undo.pop() else { break };
             let part = self.tables.get_mut(&table).expect("a write belongs to a table that was looked up");

@@ -1,15 +1,17 @@
 //! Scans a range of keys in a transaction: the store's rows, merged with the transaction's own writes.
 //!
 //! A scan can be interrupted after each row and continued later.
-//! Invariant: a scan under lock, or at `SERIALIZABLE`, certifies its whole range, including keys that have no
-//! row. If the visitor stops early, the certified range ends at the last visited row.
+//! Invariant: a certified scan covers its whole range, including keys that have no row. If the visitor stops early,
+//! the certified range ends at the last visited row.
+//! Not here: scans that lock (`locking`).
 
 use crate::error::Error;
 use crate::key;
 use crate::key::Key;
 use crate::store::Store;
 use crate::table::{Entry, TableInfo};
-use crate::txn::{Isolation, Range, Txn, Write};
+use crate::txn::locks::Locking;
+use crate::txn::{Isolation, Noted, Range, Txn, Write};
 use plait_base::Seqno;
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -29,7 +31,12 @@ pub struct Scan {
     pub(super) index: Option<usize>,
     pub(super) from: Vec<u8>,
     pub(super) to: Option<Vec<u8>>,
-    pub(super) lock: bool,
+    pub(super) locking: Locking,
+    /// True if the caller will not stop before the end.
+    pub(super) goes_to_end: bool,
+    /// Number of keys that a locking scan has looked at, and whether one of them had a row.
+    pub(super) looked: u64,
+    pub(super) has_found: bool,
     /// True if the scan looks for children of a foreign key.
     pub(super) foreign: bool,
     pub(super) backwards: bool,
@@ -57,7 +64,19 @@ impl Scan {
     /// Scans the rows with `from <= key < to` (encoded keys) in key order. If `to` is `None`, scans to the end of
     /// the table. If `lock` is true (`FOR UPDATE`), the reads are certified.
     pub fn new(info: Arc<TableInfo>, from: Vec<u8>, to: Option<Vec<u8>>, lock: bool) -> Scan {
-        Scan { info, index: None, from, to, lock, foreign: false, backwards: false, last: None }
+        Scan {
+            info,
+            index: None,
+            from,
+            to,
+            locking: Locking::for_update(lock),
+            goes_to_end: false,
+            looked: 0,
+            has_found: false,
+            foreign: false,
+            backwards: false,
+            last: None,
+        }
     }
 
     /// Like [`new`](Scan::new), but scans a secondary index, in index order.
@@ -68,7 +87,12 @@ impl Scan {
         to: Option<Vec<u8>>,
         lock: bool,
     ) -> Scan {
-        Scan { info, index: Some(index), from, to, lock, foreign: false, backwards: false, last: None }
+        Scan { index: Some(index), ..Scan::new(info, from, to, lock) }
+    }
+
+    /// Gives the scan another purpose. `goes_to_end` tells whether the caller will read the whole range.
+    pub fn lock_for(&mut self, locking: Locking, goes_to_end: bool) {
+        (self.locking, self.goes_to_end) = (locking, goes_to_end);
     }
 
     /// With `backwards`, the scan begins at the greatest key.
@@ -102,15 +126,21 @@ impl Txn {
         budget: &mut u32,
         each: &mut Visitor<'_>,
     ) -> Result<Walk, Error> {
-        if scan.index.is_some() {
-            return self.walk_places(store, scan, budget, each);
-        }
-        let at = self.at();
+        self.walk_where(store, scan, budget, &mut |_| true, each)
+    }
+
+    /// Continues a scan of the primary key that locks nothing, and sees the rows as they were at `at`.
+    pub(super) fn walk_rows(
+        &mut self,
+        store: &Store,
+        scan: &mut Scan,
+        at: Seqno,
+        budget: &mut u32,
+        each: &mut Visitor<'_>,
+    ) -> Result<Walk, Error> {
         let mut seen: Option<Vec<u8>> = None;
         let mut ended = Walk::End;
-        let mut lost = None;
         let mut newest = Seqno::ZERO;
-        let mut locked: Vec<Vec<u8>> = Vec::new();
         if let Some(rest) = scan.rest() {
             let rows = store.tables.get(&scan.info.id).map(|t| t.rows.range::<[u8], _>(rest));
             let own = self.tables.get(&scan.info.id).map(|p| p.writes.range::<[u8], _>(rest));
@@ -130,30 +160,15 @@ impl Txn {
                 last = Some(key);
                 let row = match (write, entry) {
                     (Some(write), _) => write.now.as_deref().map(Cow::Borrowed),
-                    (None, Some(entry)) => {
-                        if scan.lock && entry.newest.seqno > at {
-                            newest = newest.max(entry.newest.seqno);
-                            lost = Some(Error::Conflict {
-                                table: scan.info.name().to_owned(),
-                                key: key::show(key),
-                                read_at: at,
-                                winner: entry.newest.seqno,
-                            });
-                            break;
+                    (None, Some(entry)) => match entry.at(at) {
+                        Some(version) => {
+                            newest = newest.max(version.seqno);
+                            scan.info.row(version)
                         }
-                        match entry.at(at) {
-                            Some(version) => {
-                                newest = newest.max(version.seqno);
-                                scan.info.row(version)
-                            }
-                            None => None,
-                        }
-                    }
+                        None => None,
+                    },
                     (None, None) => unreachable!("one of the two was there"),
                 };
-                if scan.lock && write.is_none() && row.is_some() {
-                    locked.push(key.to_vec());
-                }
                 if let Some(row) = row
                     && each(key, &row).is_break()
                 {
@@ -167,25 +182,19 @@ impl Txn {
         if seen.is_some() {
             scan.last = seen;
         }
-        if let Some(lost) = lost {
-            return Err(lost);
-        }
-        if scan.lock {
-            locked.iter().for_each(|key| self.note_locked(scan.info.id, key));
-        }
-        self.walked(scan, ended);
+        self.walked(scan, ended, self.isolation == Isolation::Serializable);
         Ok(ended)
     }
 
     /// Records the scanned part of a range, for certification or for snapshot extension.
-    pub(super) fn walked(&mut self, scan: &Scan, ended: Walk) {
+    pub(super) fn walked(&mut self, scan: &Scan, ended: Walk, certified: bool) {
         let (from, to) = match (ended, &scan.last) {
             (Walk::Yield, _) => return,
             (Walk::Stopped, Some(last)) if scan.backwards => (last.clone(), scan.to.clone()),
             (Walk::Stopped, Some(last)) => (scan.from.clone(), Some(key::after(last))),
             _ => (scan.from.clone(), scan.to.clone()),
         };
-        if scan.lock || self.isolation == Isolation::Serializable {
+        if certified {
             self.note_range(scan, from, to);
         } else {
             self.unlocked.range(scan.info.id, scan.index, from, to);
@@ -194,7 +203,7 @@ impl Txn {
 
     /// Marks the scanned range for certification.
     fn note_range(&mut self, scan: &Scan, from: Vec<u8>, to: Option<Vec<u8>>) {
-        let read_at = self.at();
+        let read_at = self.seen_by_writes();
         let Scan { index, foreign, .. } = *scan;
         let range = Range { index, from, to, read_at, foreign };
         let part = self.part(&scan.info);
@@ -211,9 +220,9 @@ impl Txn {
             part.ranges.push(range);
             if part.ranges.len() > READ_RANGES_MAX {
                 part.coarsen();
-                self.noted.clear();
+                self.noted.retain(|(_, read)| matches!(read, Noted::Missed(_)));
             } else {
-                self.noted.push((scan.info.id, None));
+                self.noted.push((scan.info.id, Noted::Range));
             }
         }
     }

@@ -1,12 +1,13 @@
 //! The leader's side of the row queues: holders, waiters and deadlocks.
 
 use super::{Answer, Letter, Standing};
-use crate::contention::row_locks::Place;
 use plait_base::{Mono, Seqno, Slot};
 use plait_store::key::Key;
 use plait_store::zoo::{self, Bug};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
+
+type Place = (plait_store::TableId, plait_store::key::Key);
 
 /// A transaction: its node, and its number there.
 type Id = (Slot, u64);

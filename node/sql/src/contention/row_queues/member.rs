@@ -1,7 +1,7 @@
 //! A node's side of the row queues: the requests of its sessions, and their repetition after a loss.
 
 use super::{Answer, Letter, Standing};
-use crate::contention::row_locks::{HELD_MAX, RowLock};
+use crate::contention::row_locks::RowLock;
 use plait_base::{Mono, Seqno};
 use plait_store::TableId;
 use plait_store::zoo::{self, Bug};
@@ -10,6 +10,8 @@ use std::time::Duration;
 
 type Row = (TableId, Vec<u8>);
 
+/// A transaction that has this many rows asks for no more. Conflicts on further rows are found at the commit.
+const HELD_MAX: usize = 4_096;
 /// Maximum number of requests of one statement. It may find new rows each time that it runs.
 const ASKS_MAX: u32 = 8;
 /// Number of times that a request is sent before its transaction goes on without an answer.
@@ -146,8 +148,8 @@ impl Member {
         }
     }
 
-    /// `holder` gives the session whose row lock a session waits for on this node.
-    pub(in crate::contention) fn tick(&mut self, now: Mono, holder: impl Fn(u64) -> Option<u64>) {
+    /// `holders` gives the sessions for which a session waits on this node, directly or through others.
+    pub(in crate::contention) fn tick(&mut self, now: Mono, holders: impl Fn(u64) -> Vec<u64>) {
         let Some(patience) = self.patience.filter(|_| !self.txns.is_empty()) else { return };
         for (session, claim) in &mut self.txns {
             let State::Asking { rows, sent, heard, .. } = &mut claim.state else { continue };
@@ -160,10 +162,10 @@ impl Member {
                 self.letters.push(Letter::Ask { txn: claim.txn, number: claim.number, rows: rows.clone() });
             }
         }
-        // The leader knows only the transactions that have asked, so the others in a chain of waiters are skipped.
+        // The leader learns of one awaited transaction. Only one that waits in its queues can be part of a cycle.
         let awaited = |session: u64| {
-            let mut chain = std::iter::successors(holder(session), |other| holder(*other));
-            chain.find_map(|other| self.txns.get(&other)).map(|claim| claim.txn)
+            let claims = holders(session).into_iter().filter_map(|other| self.txns.get(&other));
+            claims.min_by_key(|claim| !matches!(claim.state, State::Asking { .. })).map(|claim| claim.txn)
         };
         let txns = self.txns.iter().map(|(session, claim)| (claim.txn, awaited(*session))).collect();
         self.letters.push(Letter::Alive { txns });

@@ -1,0 +1,213 @@
+//! The locks that the transactions of a node hold: single keys, runs of rows, and gaps.
+//!
+//! A run of rows is one range for all rows that a scan of a primary key has locked, so a scan of a large table needs little
+//! memory. A lock on a gap keeps out inserts and nothing else.
+//! Not here: waiting (`row_locks`).
+
+use super::ranges::RangeSet;
+use plait_store::LockMode;
+use plait_store::key::{self, Key};
+use plait_store::txn::locks::{KeyRange, KeySpace};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Maximum number of keys and ranges that one transaction holds. It still waits for further ones, but does not keep them,
+/// so a conflict on them is found at the commit.
+pub(super) const LOCKS_MAX: usize = 65_536;
+
+/// A key, the session that holds it, and the mode.
+type KeyLock = (KeySpace, Key, u64, LockMode);
+
+#[derive(Debug, Default)]
+pub(super) struct Granted {
+    keys: BTreeSet<KeyLock>,
+    ranges: BTreeMap<(KeySpace, u64), Ranges>,
+    holders: BTreeMap<u64, Holder>,
+}
+
+/// The ranges that one session holds in one index.
+#[derive(Debug, Default)]
+struct Ranges {
+    gaps: RangeSet,
+    shared: RangeSet,
+    exclusive: RangeSet,
+}
+
+#[derive(Debug, Default)]
+struct Holder {
+    /// Its keys, in the order in which it got them. Those from `statement` on belong to the current statement.
+    keys: Vec<(KeySpace, Key, LockMode)>,
+    statement: usize,
+    /// The indexes in which it has ranges, and the number of those ranges.
+    spaces: Vec<KeySpace>,
+    ranges: usize,
+}
+
+impl Ranges {
+    /// The runs of rows that keep others from locking them in this mode.
+    fn against(&self, mode: LockMode) -> impl Iterator<Item = &RangeSet> {
+        [Some(&self.exclusive), Some(&self.shared).filter(|_| mode != LockMode::Shared)].into_iter().flatten()
+    }
+}
+
+impl Granted {
+    fn at(&self, space: KeySpace, key: &Key) -> impl Iterator<Item = &KeyLock> {
+        let from = self.keys.range((space, key.clone(), 0, LockMode::Shared)..);
+        from.take_while(move |lock| (lock.0, &lock.1) == (space, key))
+    }
+
+    fn within(&self, space: KeySpace, keys: &KeyRange) -> impl DoubleEndedIterator<Item = &KeyLock> {
+        let first = |space, key: &[u8]| (space, Key::from(key), 0, LockMode::Shared);
+        let next_space = (space.0, Some(space.1.map_or(0, |index| index + 1)));
+        let from = first(space, &keys.from);
+        let to = keys.to.as_ref().map_or_else(|| first(next_space, &[]), |to| first(space, to));
+        self.keys.range(from.clone()..to.max(from))
+    }
+
+    fn ranges_in(&self, space: KeySpace) -> impl Iterator<Item = (u64, &Ranges)> {
+        self.ranges.range((space, 0)..=(space, u64::MAX)).map(|((_, session), ranges)| (*session, ranges))
+    }
+
+    /// The sessions other than `me` whose locks keep it from locking a key. Each comes with the mode of its lock, or with
+    /// `None` for a gap.
+    pub fn against(
+        &self,
+        me: u64,
+        space: KeySpace,
+        key: &Key,
+        mode: LockMode,
+    ) -> impl Iterator<Item = (u64, Option<LockMode>)> {
+        let keys =
+            self.at(space, key).filter(move |lock| !lock.3.allows(mode)).map(|lock| (lock.2, Some(lock.3)));
+        let ranges = self.ranges_in(space).filter_map(move |(session, it)| match mode {
+            LockMode::Inserting => it.gaps.contains(key).then_some((session, None)),
+            _ if it.exclusive.contains(key) => Some((session, Some(LockMode::Exclusive))),
+            LockMode::Shared => None,
+            _ => it.shared.contains(key).then_some((session, Some(LockMode::Shared))),
+        });
+        keys.chain(ranges).filter(move |(session, _)| *session != me)
+    }
+
+    /// Returns whether the session holds a key in any mode.
+    pub fn holds(&self, me: u64, space: KeySpace, key: &Key) -> bool {
+        let own = self.ranges.get(&(space, me));
+        self.at(space, key).any(|lock| lock.2 == me)
+            || own.is_some_and(|it| it.shared.contains(key) || it.exclusive.contains(key))
+    }
+
+    /// The keys at which a search by `me` may have to wait: the first insert of another session among `keys`, and for each
+    /// kind of lock the first of the `rows` that another session holds.
+    pub fn obstacles(
+        &self,
+        me: u64,
+        space: KeySpace,
+        (keys, rows): (&KeyRange, Option<&KeyRange>),
+        mode: LockMode,
+        backwards: bool,
+    ) -> Vec<Key> {
+        let is_in_the_way = |(_, key, session, held): &&KeyLock| {
+            *session != me
+                && (*held == LockMode::Inserting
+                    || !held.allows(mode) && rows.is_some_and(|it| it.contains(key)))
+        };
+        let mut locks = self.within(space, keys).filter(is_in_the_way);
+        let mut found =
+            Vec::from_iter(if backwards { locks.next_back() } else { locks.next() }.map(|it| it.1.clone()));
+        if let Some(rows) = rows {
+            let runs = self
+                .ranges_in(space)
+                .filter(|(session, _)| *session != me)
+                .flat_map(|(_, it)| it.against(mode));
+            found.extend(runs.filter_map(|run| run.first_in(rows, backwards)).map(|key| Key::from(&key[..])));
+        }
+        found
+    }
+
+    /// The holder, if it may take another lock.
+    fn with_room(holders: &mut BTreeMap<u64, Holder>, me: u64) -> Option<&mut Holder> {
+        Some(holders.entry(me).or_default()).filter(|it| it.keys.len() + it.ranges < LOCKS_MAX)
+    }
+
+    pub fn add_key(&mut self, me: u64, space: KeySpace, key: Key, mode: LockMode) {
+        let is_in_run = |own: &Ranges| mode != LockMode::Inserting && own.exclusive.contains(&key);
+        if !self.ranges.get(&(space, me)).is_some_and(is_in_run)
+            && let Some(holder) = Granted::with_room(&mut self.holders, me)
+            && self.keys.insert((space, key.clone(), me, mode))
+        {
+            holder.keys.push((space, key, mode));
+        }
+    }
+
+    /// Adds a run of rows in this mode, or with `None` a gap.
+    pub fn add_range(&mut self, me: u64, space: KeySpace, keys: KeyRange, mode: Option<LockMode>) {
+        let Some(holder) = Granted::with_room(&mut self.holders, me).filter(|_| !keys.is_empty()) else {
+            return;
+        };
+        let ranges = self.ranges.entry((space, me)).or_insert_with(|| {
+            holder.spaces.push(space);
+            Ranges::default()
+        });
+        let set = match mode {
+            None => &mut ranges.gaps,
+            Some(LockMode::Shared) => &mut ranges.shared,
+            Some(_) => &mut ranges.exclusive,
+        };
+        holder.ranges -= set.len();
+        set.insert(keys);
+        holder.ranges += set.len();
+    }
+
+    /// Adds the part of a gap that reaches from one of its ends to the nearest insert.
+    pub fn add_gap(&mut self, me: u64, space: KeySpace, mut keys: KeyRange, below: bool) {
+        let nearest = {
+            let mut inserts = self.within(space, &keys).filter(|lock| lock.3 == LockMode::Inserting);
+            if below { inserts.next_back() } else { inserts.next() }.map(|lock| lock.1.to_vec())
+        };
+        match nearest {
+            Some(insert) if below => keys.from = key::after(&insert),
+            Some(insert) => keys.to = Some(insert),
+            None => {}
+        }
+        self.add_range(me, space, keys, None);
+    }
+
+    /// Removes the session's locks for inserts that are gone: of the whole transaction, or only of its current statement.
+    pub fn drop_inserts(&mut self, me: u64, whole: bool, is_there: impl Fn(KeySpace, &[u8]) -> bool) {
+        let Some(holder) = self.holders.get_mut(&me) else { return };
+        let from = if whole { 0 } else { holder.statement };
+        let is_gone = |lock: &mut (KeySpace, Key, LockMode)| {
+            lock.2 == LockMode::Inserting && !is_there(lock.0, &lock.1)
+        };
+        for (space, key, mode) in holder.keys.extract_if(from.., is_gone) {
+            self.keys.remove(&(space, key, me, mode));
+        }
+    }
+
+    pub fn end_statement(&mut self, me: u64) {
+        self.holders.get_mut(&me).into_iter().for_each(|holder| holder.statement = holder.keys.len());
+    }
+
+    /// Removes all locks of a session. Returns whether it may have had any.
+    pub fn release(&mut self, me: u64) -> bool {
+        let Some(holder) = self.holders.remove(&me) else { return false };
+        for (space, key, mode) in holder.keys {
+            self.keys.remove(&(space, key, me, mode));
+        }
+        for space in holder.spaces {
+            self.ranges.remove(&(space, me));
+        }
+        true
+    }
+
+    /// The numbers of a session's locks, and of the rows that it has locked one by one.
+    pub fn count(&self, me: u64) -> (usize, usize) {
+        let Some(holder) = self.holders.get(&me) else { return (0, 0) };
+        let rows: BTreeSet<_> =
+            holder.keys.iter().filter(|it| it.0.1.is_none()).map(|it| (it.0.0, &it.1)).collect();
+        (holder.keys.len() + holder.ranges, rows.len())
+    }
+
+    #[cfg(test)]
+    pub fn is_empty(&self) -> bool {
+        self.keys.is_empty() && self.ranges.is_empty() && self.holders.is_empty()
+    }
+}

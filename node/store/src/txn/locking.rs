@@ -1,0 +1,509 @@
+//! Reads that lock: the searches of writes, and `FOR UPDATE`, `FOR SHARE` and all reads at `SERIALIZABLE`.
+//!
+//! Every access path comes through [`Txn::look`] or [`Txn::walk_where`], so none can forget a lock.
+//! Invariant: such a read never passes over a row that matches in the newest state. If the row is newer than what the
+//! statement sees, the read reports a conflict, and the session runs the statement again or ends the transaction.
+//!
+//! | read | certified |
+//! |---|---|
+//! | with a locking clause, at `SERIALIZABLE`, or for a foreign key | its rows and its whole range |
+//! | with a locking clause at `READ COMMITTED` | the rows that match |
+//! | the search of a write | the values of a key that it looked for and did not find |
+
+use crate::error::Error;
+use crate::op::{ReadRange, WriteSet};
+use crate::store::Store;
+use crate::table::{Entry, Table, TableInfo, Version};
+use crate::txn::locks::{KeyRange, LockMode, Locking, Wanted, is_unique_value, lock_key};
+use crate::txn::scan::{Ahead, earlier};
+use crate::txn::{Isolation, Noted, Part, Scan, Txn, Visitor, Walk};
+use crate::zoo::{self, Bug};
+use crate::{index, key};
+use plait_base::{Bytes, Seqno, Slot};
+use std::borrow::Cow;
+use std::sync::Arc;
+
+/// Maximum number of absent keys that a transaction certifies in one table.
+const MISSED_MAX: usize = 100_000;
+/// A scan that will read its whole range locks the rest at once after this many keys. Otherwise each write ahead of it
+/// would make it begin again.
+const STEPWISE_MAX: u64 = 1_000;
+
+/// Tells whether the bytes of a row meet the conditions of a scan.
+pub type Matcher<'a> = dyn FnMut(&[u8]) -> bool + 'a;
+
+/// The rules of one locking scan.
+#[derive(Clone, Copy)]
+struct Rules {
+    locking: Locking,
+    mode: LockMode,
+    /// True if the gaps and all rows of the range are locked, and not only the rows that match.
+    gaps: bool,
+    /// True if the whole range is certified.
+    certified: bool,
+}
+
+/// What one call of a scan has found.
+struct Trail {
+    /// Each entry that has a row, with whether that row stays locked. Of a primary index whose rows are all locked, only
+    /// the first and the last.
+    rows: Vec<(Vec<u8>, bool)>,
+    /// Number of rows between those ends.
+    run: u64,
+    /// The keys of the committed rows that were visited and stay locked.
+    read: Vec<Vec<u8>>,
+    last: Option<Vec<u8>>,
+    newest: Seqno,
+    /// The key and the seqno of a row that is too new.
+    lost: Option<(Vec<u8>, Seqno)>,
+    ended: Walk,
+}
+
+type Entries<'a> = Box<dyn DoubleEndedIterator<Item = (&'a [u8], Option<&'a Entry>)> + 'a>;
+
+/// The entries that a scan has left: those of the store, and the transaction's own.
+fn entries<'a>(table: &'a Table, part: Option<&'a Part>, scan: &Scan) -> [Ahead<Entries<'a>>; 2] {
+    let rest = scan.rest();
+    let theirs = rest.map(|rest| -> Entries<'a> {
+        match scan.index {
+            None => Box::new(table.rows.range::<[u8], _>(rest).map(|(key, row)| (&**key, Some(row)))),
+            Some(at) => Box::new(table.indexes[at].entries.range::<[u8], _>(rest).map(|it| (&**it, None))),
+        }
+    });
+    let own = rest.zip(part).map(|(rest, part)| -> Entries<'a> {
+        match scan.index {
+            None => Box::new(part.writes.range::<[u8], _>(rest).map(|(key, _)| (&**key, None))),
+            Some(at) => Box::new(part.places[at].range::<[u8], _>(rest).map(|it| (&**it, None))),
+        }
+    });
+    [theirs, own].map(|entries| Ahead::new(entries, scan.backwards))
+}
+
+impl Scan {
+    /// Returns whether the scan looks for one value of the first columns of its index.
+    fn is_equality(&self) -> bool {
+        !self.from.is_empty() && self.to.as_deref().is_some_and(|to| key::is_past(to, &self.from))
+    }
+
+    fn is_fulltext(&self) -> bool {
+        self.index.is_some_and(|at| self.info.def.indexes[at].fulltext)
+    }
+
+    fn lock_key<'e>(&self, entry: &'e [u8]) -> &'e [u8] {
+        self.index.map_or(entry, |at| lock_key(&self.info.def.indexes[at], entry))
+    }
+
+    fn row_key<'e>(&self, entry: &'e [u8]) -> &'e [u8] {
+        self.index.map_or(entry, |at| index::split(&self.info.def.indexes[at], entry).1)
+    }
+
+    /// The keys behind the entry `after`, up to and with the entry `through`. `None` is that end of the scan's range.
+    fn stretch(&self, after: Option<&[u8]>, through: Option<&[u8]>) -> KeyRange {
+        let (from, to) = match self.backwards {
+            false => (after.map(key::after), through.map(key::after)),
+            true => {
+                (through.map(|it| self.lock_key(it).to_vec()), after.map(|it| self.lock_key(it).to_vec()))
+            }
+        };
+        KeyRange { from: from.unwrap_or_else(|| self.from.clone()), to: to.or_else(|| self.to.clone()) }
+    }
+}
+
+impl Txn {
+    /// How a read with this purpose is done in the current statement.
+    pub fn locking(&self, asked: Locking) -> Locking {
+        if asked == Locking::None { self.plain_reads } else { asked }
+    }
+
+    fn rules(&self, locking: Locking, mode: LockMode, foreign: bool) -> Rules {
+        let certified = match self.isolation {
+            Isolation::ReadCommitted => foreign,
+            Isolation::RepeatableRead => locking.is_clause(),
+            Isolation::Serializable => true,
+        };
+        Rules { locking, mode, gaps: self.isolation != Isolation::ReadCommitted, certified }
+    }
+
+    /// Reads a row by its key for a purpose that locks it. The transaction has not written that key.
+    pub(super) fn look_locking<'s>(
+        &mut self,
+        store: &'s Store,
+        info: &'s Arc<TableInfo>,
+        key: &[u8],
+        (locking, mode): (Locking, LockMode),
+    ) -> Result<Option<Cow<'s, [u8]>>, Error> {
+        let row = self.newest(store, info, key, mode)?;
+        let certified = self.rules(locking, mode, false).certified;
+        if certified || locking.is_clause() && row.is_some() {
+            self.note_read(info, key);
+        } else {
+            self.unlocked.key(info.id, key);
+        }
+        if locking == Locking::ForUpdate && (certified || row.is_some()) {
+            self.note_locked(info.id, key);
+        }
+        if row.is_none() {
+            self.lock_absent(store, info, key, mode);
+            if !certified && !locking.is_clause() {
+                self.note_missed(info, None, key);
+            }
+        }
+        Ok(row)
+    }
+
+    /// Reads the newest row with this key, and locks it if there is one. Reports a conflict if the statement does not see
+    /// that version.
+    pub(super) fn newest<'s>(
+        &mut self,
+        store: &'s Store,
+        info: &'s TableInfo,
+        key: &[u8],
+        mode: LockMode,
+    ) -> Result<Option<Cow<'s, [u8]>>, Error> {
+        let Some(entry) = self.unaltered(store, info)?.rows.get(key) else { return Ok(None) };
+        if entry.newest.is_row() {
+            self.lock((info.id, None), key, mode);
+        }
+        if entry.newest.seqno > self.seen_by_writes() {
+            return Err(self.lost(info, key, entry.newest.seqno));
+        }
+        self.rest_on(entry.newest.seqno);
+        Ok(info.row(&entry.newest))
+    }
+
+    /// Requests the gap in which a primary key would be.
+    pub(super) fn lock_absent(&mut self, store: &Store, info: &TableInfo, key: &[u8], mode: LockMode) {
+        let (keys, keep) = (KeyRange::between(key, key), self.locks_gaps());
+        self.want((info.id, None), Wanted::Searched { keys, rows: None, mode, backwards: false, keep });
+        if keep {
+            self.lock_gap_below(store, info, None, key);
+            self.lock_gap_above(store, info, None, &key::after(key));
+        }
+    }
+
+    /// Tells that the row of the last [`look`](Txn::look) does not match. At `READ COMMITTED` it is not certified,
+    /// and a write does not keep its lock.
+    pub fn pass_over(&mut self, info: &TableInfo, key: &[u8], locking: Locking) {
+        if self.isolation != Isolation::ReadCommitted || locking.mode().is_none() {
+            return;
+        }
+        if let Some(request) = self.requests.last_mut().filter(|it| it.space == (info.id, None))
+            && !locking.is_clause()
+            && let Wanted::Key { key: locked, keep, .. } = &mut request.wanted
+            && **locked == *key
+        {
+            *keep = false;
+        }
+        self.locked.pop_if(|last| (last.0, &*last.1) == (info.id, key));
+        if self
+            .noted
+            .pop_if(|last| last.0 == info.id && matches!(&last.1, Noted::Key(it) if it == key))
+            .is_some()
+        {
+            self.tables.get_mut(&info.id).expect("what was read has its part").reads.remove(key);
+            self.unlocked.key(info.id, key);
+        }
+    }
+
+    /// Like [`walk`](Txn::walk), for a caller that wants only some of the rows. `each` still gets all of them. A locking
+    /// scan asks `matches` about rows that it may be able to leave alone.
+    pub fn walk_where(
+        &mut self,
+        store: &Store,
+        scan: &mut Scan,
+        budget: &mut u32,
+        matches: &mut Matcher<'_>,
+        each: &mut Visitor<'_>,
+    ) -> Result<Walk, Error> {
+        let locking = self.locking(scan.locking);
+        let Some(mode) = locking.mode() else {
+            let at = self.seen_by(store, &scan.info, locking)?;
+            return match scan.index {
+                None => self.walk_rows(store, scan, at, budget, each),
+                Some(_) => self.walk_places(store, scan, at, budget, each),
+            };
+        };
+        let (rules, table) = (self.rules(locking, mode, scan.foreign), self.unaltered(store, &scan.info)?);
+        let before = *budget;
+        let trail = self.visit(table, scan, rules, budget, matches, each);
+        self.lock_trail(store, scan, rules, &trail);
+        let was_short = scan.looked <= STEPWISE_MAX;
+        scan.looked += u64::from(before - *budget);
+        let is_long = was_short && scan.looked > STEPWISE_MAX && trail.ended != Walk::End;
+        if is_long && scan.goes_to_end && rules.gaps && scan.index.is_none() {
+            let rest = scan.stretch(trail.last.as_deref(), None);
+            self.lock_searched(scan, rest.clone(), Some(rest), rules.mode);
+        }
+        self.rows_in_runs[0] += trail.run;
+        self.rest_on(trail.newest);
+        if let Some((key, winner)) = &trail.lost {
+            return Err(self.lost(&scan.info, key, *winner));
+        }
+        for key in &trail.read {
+            match (rules.certified, scan.index) {
+                (true, None) => {}
+                (true, Some(_)) => self.note_read(&scan.info, key),
+                (false, _) if locking.is_clause() => self.note_read(&scan.info, key),
+                (false, Some(_)) => self.unlocked.key(scan.info.id, key),
+                (false, None) => {}
+            }
+            if locking == Locking::ForUpdate {
+                self.note_locked(scan.info.id, key);
+            }
+        }
+        scan.has_found |= !trail.rows.is_empty();
+        scan.last = trail.last.or(scan.last.take());
+        self.walked(scan, trail.ended, rules.certified);
+        let missed = trail.ended == Walk::End && !scan.has_found && scan.is_equality();
+        if missed && !rules.certified && !locking.is_clause() {
+            self.note_missed(&scan.info, scan.index, &scan.from);
+        }
+        Ok(trail.ended)
+    }
+
+    /// Gives the next rows of a locking scan to the visitor.
+    fn visit(
+        &self,
+        table: &Table,
+        scan: &Scan,
+        rules: Rules,
+        budget: &mut u32,
+        matches: &mut Matcher<'_>,
+        each: &mut Visitor<'_>,
+    ) -> Trail {
+        let (info, at, part) = (&*scan.info, self.seen_by_writes(), self.tables.get(&scan.info.id));
+        let def = scan.index.map(|at| &info.def.indexes[at]);
+        let newest = scan.index.map_or(Seqno::ZERO, |index| table.indexes[index].left.min(at));
+        let mut trail = Trail {
+            rows: Vec::new(),
+            run: 0,
+            read: Vec::new(),
+            last: None,
+            newest,
+            lost: None,
+            ended: Walk::End,
+        };
+        let ([mut theirs, mut own], mut last) = (entries(table, part, scan), None);
+        loop {
+            let order = earlier(theirs.first.map(|it| it.0), own.first.map(|it| it.0), scan.backwards);
+            let Some((entry, stored)) = (if order.is_ge() { own.first } else { theirs.first }) else { break };
+            if *budget == 0 {
+                trail.ended = Walk::Yield;
+                break;
+            }
+            *budget -= 1;
+            if order.is_ge() {
+                own.take();
+            }
+            if order.is_le() {
+                theirs.take();
+            }
+            last = Some(entry);
+            let (place, key) = def.map_or((&[][..], entry), |def| index::split(def, entry));
+            let here =
+                |version: Option<&'_ Version>| def.is_none_or(|def| index::stands(info, def, version, place));
+            let write = part.and_then(|part| part.writes.get(key));
+            let (mut is_row, mut row) = (false, None);
+            if let Some(write) = write {
+                row = write.now.as_deref().filter(|_| order.is_ge()).map(Cow::Borrowed);
+                // A row that the transaction has deleted still ends a gap.
+                is_row = row.is_some() || write.base.is_some() && def.is_none();
+            } else if let Some(versions) = stored.or_else(|| table.rows.get(key)) {
+                let seen = versions.at(at);
+                trail.newest = trail.newest.max(seen.map_or(Seqno::ZERO, |it| it.seqno));
+                row = seen.filter(|_| here(seen)).and_then(|version| info.row(version));
+                is_row = row.is_some();
+                if versions.newest.seqno > at && (is_row || !zoo::on(Bug::NewRowPassedOver)) {
+                    let new = info.row(&versions.newest).filter(|_| here(Some(&versions.newest)));
+                    let mut both = row.iter().chain(&new);
+                    if rules.certified && def.is_none() || both.any(|row| rules.certified || matches(row)) {
+                        trail.lost = Some((key.to_vec(), versions.newest.seqno));
+                    }
+                    (is_row, row) = (new.is_some(), None);
+                }
+            }
+            let keep = rules.gaps || trail.lost.is_some() || row.as_ref().is_some_and(|row| matches(row));
+            if is_row {
+                trail.pass(entry, keep, rules.gaps && def.is_none());
+            }
+            if trail.lost.is_some() {
+                trail.ended = Walk::Stopped;
+                break;
+            }
+            let Some(row) = row else { continue };
+            if keep && write.is_none() && (def.is_some() || rules.locking.is_clause()) {
+                trail.read.push(key.to_vec());
+            }
+            if each(key, &row).is_break() {
+                trail.ended = Walk::Stopped;
+                break;
+            }
+        }
+        Trail { last: last.map(<[u8]>::to_vec), ..trail }
+    }
+
+    /// Requests the locks for what one call of a scan has passed.
+    fn lock_trail(&mut self, store: &Store, scan: &Scan, rules: Rules, trail: &Trail) {
+        // As in MariaDB, such an UPDATE passes over locked rows whose committed values do not match.
+        let passes =
+            rules.locking == Locking::Update && !rules.gaps && scan.index.is_none() && self.writes_newest;
+        if passes || scan.is_fulltext() {
+            for (entry, _) in trail.rows.iter().filter(|(_, keep)| *keep) {
+                self.lock((scan.info.id, None), scan.row_key(entry), rules.mode);
+            }
+            return;
+        }
+        let (info, index, keep) = (Arc::clone(&scan.info), scan.index, self.locks_gaps());
+        if keep && scan.last.is_none() {
+            match (scan.backwards, &scan.to) {
+                (false, _) if trail.rows.first().is_some_and(|(first, _)| *first == scan.from) => {}
+                (false, _) => self.lock_gap_below(store, &info, index, &scan.from),
+                (true, Some(to)) => self.lock_gap_above(store, &info, index, to),
+                (true, None) => {}
+            }
+        }
+        let mut after = scan.last.as_deref();
+        if let (None, true, Some((first, _)), Some((last, _))) =
+            (index, rules.gaps, trail.rows.first(), trail.rows.last())
+        {
+            let rows = KeyRange::between(first.min(last), first.max(last));
+            self.lock_searched(scan, scan.stretch(after, Some(last)), Some(rows), rules.mode);
+            after = Some(last);
+        } else {
+            for (entry, keep) in &trail.rows {
+                self.lock_searched(scan, scan.stretch(after, Some(entry)), None, rules.mode);
+                self.lock_entry(scan, entry, rules.mode, *keep);
+                after = Some(entry);
+            }
+        }
+        let last = trail.last.as_deref().or(after);
+        if trail.ended == Walk::End {
+            let is_unique = index.is_some_and(|at| is_unique_value(&info.def.indexes[at], &scan.from));
+            if !(is_unique && scan.is_equality() && (scan.has_found || !trail.rows.is_empty())) {
+                self.lock_searched(scan, scan.stretch(after, None), None, rules.mode);
+                self.lock_beyond(store, scan, rules);
+            }
+            return;
+        }
+        if last != after {
+            self.lock_searched(scan, scan.stretch(after, last), None, rules.mode);
+        }
+        if let Some(last) = last.filter(|_| keep && scan.backwards && trail.ended == Walk::Stopped) {
+            self.lock_gap_below(store, &info, index, scan.lock_key(last));
+        }
+    }
+
+    fn lock_searched(&mut self, scan: &Scan, keys: KeyRange, rows: Option<KeyRange>, mode: LockMode) {
+        if !keys.is_empty() {
+            let (backwards, keep) = (scan.backwards, self.locks_gaps());
+            self.want((scan.info.id, scan.index), Wanted::Searched { keys, rows, mode, backwards, keep });
+        }
+    }
+
+    /// Requests an entry and its row. As in MariaDB, those of a secondary index stay locked even if they do not match.
+    fn lock_entry(&mut self, scan: &Scan, entry: &[u8], mode: LockMode, keep: bool) {
+        let keep = keep || scan.index.is_some();
+        self.want((scan.info.id, scan.index), Wanted::Key { key: scan.lock_key(entry).into(), mode, keep });
+        self.want((scan.info.id, None), Wanted::Key { key: scan.row_key(entry).into(), mode, keep });
+    }
+
+    /// Requests the gap behind a range that a scan has finished. As in MariaDB, a range with bounds also locks the row
+    /// that shows its end.
+    fn lock_beyond(&mut self, store: &Store, scan: &Scan, rules: Rules) {
+        let (info, keep, mode) = (&*scan.info, self.locks_gaps(), rules.mode);
+        let edge =
+            if scan.backwards { Some(&scan.from).filter(|it| !it.is_empty()) } else { scan.to.as_ref() };
+        let Some(edge) = edge.filter(|_| self.lists_locks) else { return };
+        if scan.is_equality() {
+            match (keep, scan.backwards) {
+                (false, _) => {}
+                (true, false) => self.lock_gap_above(store, info, scan.index, edge),
+                (true, true) => self.lock_gap_below(store, info, scan.index, edge),
+            }
+            return;
+        }
+        let next = self.neighbour(store, info, scan.index, edge, scan.backwards);
+        let keys = match scan.backwards {
+            false => KeyRange { from: edge.clone(), to: next.as_deref().map(key::after) },
+            true => KeyRange {
+                from: next.as_ref().map_or(&[][..], |it| scan.lock_key(it)).to_vec(),
+                to: Some(edge.clone()),
+            },
+        };
+        self.lock_searched(scan, keys, None, mode);
+        if let Some(next) = next {
+            match rules.locking {
+                Locking::Update | Locking::Delete => self.lock_entry(scan, &next, mode, keep),
+                // A query sees the end of the range in the entry, and does not fetch its row.
+                _ => {
+                    let keep = keep || scan.index.is_some();
+                    self.want(
+                        (info.id, scan.index),
+                        Wanted::Key { key: scan.lock_key(&next).into(), mode, keep },
+                    );
+                }
+            }
+            if keep && scan.backwards {
+                self.lock_gap_below(store, info, scan.index, scan.lock_key(&next));
+            }
+        }
+    }
+
+    /// Notes that a write has found no row whose key begins with `values`.
+    pub(super) fn note_missed(&mut self, info: &Arc<TableInfo>, index: Option<usize>, values: &[u8]) {
+        if self.galera || !self.lists_locks || zoo::on(Bug::MissedKeyNotCertified) {
+            return;
+        }
+        let (at, missed) = (self.seen_by_writes(), (index, values.to_vec()));
+        let part = self.part(info);
+        if part.missed.len() < MISSED_MAX && !part.missed.contains_key(&missed) {
+            part.missed.insert(missed.clone(), at);
+            self.noted.push((info.id, Noted::Missed(missed)));
+        }
+    }
+
+    /// Prepares the commit at `READ COMMITTED`, where this node's other transactions may insert what a write did not
+    /// find. Such keys are no longer certified. `is_local` tells whether an operation came from this node.
+    pub fn allow_local_inserts(&mut self, store: &Store, is_local: impl Fn(Seqno) -> bool) {
+        if self.isolation != Isolation::ReadCommitted {
+            return;
+        }
+        for (id, part) in &mut self.tables {
+            let version = part.info.schema_version;
+            let Some(table) = store.tables.get(id).filter(|it| it.info().schema_version == version) else {
+                continue;
+            };
+            part.missed.retain(|(index, values), read_at| {
+                if table.changed <= *read_at {
+                    return true;
+                }
+                let ranges = vec![missed_range(0, *index, values, *read_at)];
+                let set = WriteSet { tables: vec![(*id, version)], ranges, ..WriteSet::default() };
+                let verdict = store.certify_range(&set, 0, &mut None, Slot::ALL[0], &mut { u32::MAX });
+                !matches!(verdict, Some(Err(Error::Conflict { winner, .. })) if is_local(winner))
+            });
+        }
+    }
+}
+
+/// The range in which certification looks for a row that a write did not find.
+pub(super) fn missed_range(table: usize, index: Option<usize>, values: &[u8], read_at: Seqno) -> ReadRange {
+    ReadRange {
+        table,
+        index,
+        from: Bytes::copy_from_slice(values),
+        to: Some(key::past(values).into()),
+        read_at,
+    }
+}
+
+impl Trail {
+    /// Notes an entry that has a row. With `only_ends`, it replaces the last one unless that is the first.
+    fn pass(&mut self, entry: &[u8], keep: bool, only_ends: bool) {
+        self.run += u64::from(only_ends);
+        match &mut self.rows[..] {
+            [_, (last, _)] if only_ends => entry.clone_into(last),
+            _ => self.rows.push((entry.to_vec(), keep)),
+        }
+    }
+}

@@ -1,0 +1,260 @@
+//! The writes of a transaction: each finds the newest row under its key, checks keys and parents, and is kept until the
+//! commit.
+
+use crate::apply::{PRIMARY, duplicate};
+use crate::error::Error;
+use crate::store::Store;
+use crate::table::TableInfo;
+use crate::txn::locks::LockMode;
+use crate::txn::{Found, Isolation, Txn, Write};
+use crate::value::Value;
+use crate::{key, row};
+use std::borrow::Cow;
+use std::sync::Arc;
+
+impl Txn {
+    /// Reads and locks the row that an update or a delete of `key` would change. If there is none, its gap is locked and
+    /// its absence is certified. Reports a conflict if the row is newer than what the statement sees.
+    pub fn find(&mut self, store: &Store, info: &Arc<TableInfo>, key: &[u8]) -> Result<Found, Error> {
+        let found = self.occupant(store, info, key, LockMode::Exclusive)?;
+        if found.row.is_none() && !found.own {
+            self.lock_absent(store, info, key, LockMode::Exclusive);
+            self.note_missed(info, None, key);
+        }
+        Ok(found)
+    }
+
+    /// Like [`find`](Txn::find), for a key that will be inserted if it is absent. So no gap is locked.
+    pub fn occupant(
+        &mut self,
+        store: &Store,
+        info: &Arc<TableInfo>,
+        key: &[u8],
+        mode: LockMode,
+    ) -> Result<Found, Error> {
+        if let Some(write) = self.tables.get(&info.id).and_then(|part| part.writes.get(key)) {
+            return Ok(Found { row: write.now.clone(), own: true });
+        }
+        let row = self.newest(store, info, key, mode)?.map(Cow::into_owned);
+        if self.isolation == Isolation::Serializable {
+            self.note_read(info, key);
+        }
+        // Track a missing row as a read, because the statement's result depends on the row being absent.
+        if row.is_none() {
+            self.unlocked.key(info.id, key);
+        }
+        Ok(Found { row, own: false })
+    }
+
+    /// Looks up the key of a new row, and locks it. If another row has the key, that row is locked in `mode`.
+    pub fn claim(
+        &mut self,
+        store: &Store,
+        info: &Arc<TableInfo>,
+        key: &[u8],
+        mode: LockMode,
+    ) -> Result<Found, Error> {
+        let found = self.occupant(store, info, key, mode)?;
+        if found.row.is_none() && !found.own {
+            self.lock((info.id, None), key, LockMode::Inserting);
+        }
+        Ok(found)
+    }
+
+    /// Records a row in the transaction's pending writes; `None` records a deletion.
+    fn set(
+        &mut self,
+        store: &Store,
+        info: &Arc<TableInfo>,
+        key: Vec<u8>,
+        found: Found,
+        now: Option<Vec<u8>>,
+    ) -> Result<(), Error> {
+        if key.len() > key::KEY_BYTES_MAX {
+            let (got, max) = (key.len() as u64, key::KEY_BYTES_MAX as u64);
+            return Err(Error::TooLarge { what: "a key, in bytes,", got, max });
+        }
+        self.bytes += key.len() as u64 + now.as_ref().map_or(0, |row| row.len() as u64) + 16;
+        let max = store.settings().writeset_bytes_max;
+        if self.bytes > max {
+            return Err(Error::TooLarge { what: "the size of a write-set, in bytes,", got: self.bytes, max });
+        }
+        // The apply decides whether the rows fit. This check only ends a hopeless transaction before it takes more memory.
+        if self.bytes > store.room() {
+            let base = self.tables.get(&info.id).and_then(|part| part.writes.get(&key)?.base.as_ref());
+            if now.as_ref().map(Vec::len) > base.or(found.row.as_ref()).map(Vec::len) {
+                store.admit_growth(info.name(), self.bytes)?;
+            }
+        }
+        let (id, at, galera) = (info.id, self.seen_by_writes(), self.galera);
+        // Stop tracking the read of this key only if the current statement made it. Earlier reads must stay tracked,
+        // because this statement may still be undone.
+        if self.unlocked.len().0 > self.unlocked_at_mark.0 {
+            self.unlocked.written(id, &key);
+        }
+        let base = self.tables.get(&id).filter(|_| found.own).and_then(|part| part.writes[&key].base.clone());
+        self.lock_entries(
+            info,
+            &key,
+            [
+                base.as_deref().or(found.row.as_deref().filter(|_| !found.own)),
+                found.row.as_deref(),
+                now.as_deref(),
+            ],
+        );
+        let part = self.part(info);
+        let before = if found.own {
+            let write = part.writes.get_mut(&key).expect("it was found in the overlay");
+            let before = std::mem::replace(&mut write.now, now.clone());
+            part.moved(&key, before.as_deref(), now.as_deref());
+            Some(before)
+        } else {
+            part.moved(&key, None, now.as_deref());
+            // If the key was already read in an earlier snapshot, certify it against that snapshot.
+            let read_at = part.reads.get(&key).filter(|_| !galera).map_or(at, |read_at| at.min(*read_at));
+            part.writes.insert(key.clone(), Write { read_at, base: found.row, now });
+            None
+        };
+        self.undo.push((id, key, before));
+        Ok(())
+    }
+
+    /// Inserts a row. Fails if its key already exists.
+    pub fn insert(
+        &mut self,
+        store: &Store,
+        info: &Arc<TableInfo>,
+        key: Vec<u8>,
+        values: &[Value],
+    ) -> Result<(), Error> {
+        info.admits(values)?;
+        let found = self.claim(store, info, &key, LockMode::Shared)?;
+        if found.row.is_some() {
+            return Err(self.duplicate(info, None, values, &key));
+        }
+        self.unique(store, info, &[&key], values)?;
+        self.parents(store, info, None, values)?;
+        self.set(store, info, key, found, Some(row::encode(values)))
+    }
+
+    /// Builds a duplicate-key error and marks the existing row for certification. The error reveals that the row
+    /// exists, so it counts as a read.
+    pub(super) fn duplicate(
+        &mut self,
+        info: &Arc<TableInfo>,
+        index: Option<&crate::IndexDef>,
+        row: &[Value],
+        key: &[u8],
+    ) -> Error {
+        if index.is_none() || self.isolation == Isolation::Serializable {
+            self.note_read(info, key);
+        } else {
+            // Only the unique value is locked, so others may change the rest of the row.
+            self.note_held(info, key, self.seen_by_writes());
+            self.unlocked.key(info.id, key);
+        }
+        if index.is_none() && info.hidden_key() {
+            duplicate(info, PRIMARY, key)
+        } else {
+            info.duplicate(index, row)
+        }
+    }
+
+    /// Inserts a row or replaces it; returns whether it existed.
+    pub fn put(
+        &mut self,
+        store: &Store,
+        info: &Arc<TableInfo>,
+        key: Vec<u8>,
+        values: &[Value],
+    ) -> Result<bool, Error> {
+        info.admits(values)?;
+        let found = self.claim(store, info, &key, LockMode::Exclusive)?;
+        let before = found.row.clone();
+        self.unique(store, info, &[&key], values)?;
+        self.parents(store, info, before.as_deref(), values)?;
+        self.set(store, info, key, found, Some(row::encode(values)))?;
+        self.changed(store, info, before.as_deref(), Some(values))?;
+        Ok(before.is_some())
+    }
+
+    /// Replaces the row under `key`, if any, with `values`. The new row may have a different key. Returns whether
+    /// anything changed.
+    pub fn replace(
+        &mut self,
+        store: &Store,
+        info: &Arc<TableInfo>,
+        key: Vec<u8>,
+        values: &[Value],
+    ) -> Result<bool, Error> {
+        let found = self.find(store, info, &key)?;
+        if found.row.is_none() {
+            return Ok(false);
+        }
+        self.replace_found(store, info, key, found, values)
+    }
+
+    pub fn replace_found(
+        &mut self,
+        store: &Store,
+        info: &Arc<TableInfo>,
+        key: Vec<u8>,
+        found: Found,
+        values: &[Value],
+    ) -> Result<bool, Error> {
+        info.admits(values)?;
+        let after = row::encode(values);
+        if found.row.as_ref() == Some(&after) {
+            // The new row equals the old row, so nothing is written. The key is still certified.
+            self.note_read(info, &key);
+            return Ok(false);
+        }
+        self.parents(store, info, found.row.as_deref(), values)?;
+        let before = found.row.clone().filter(|_| self.has_children(store, info));
+        let moved =
+            if info.hidden_key() { None } else { Some(info.key_of(values)).filter(|moved| *moved != key) };
+        match moved {
+            None => {
+                self.unique(store, info, &[&key], values)?;
+                self.set(store, info, key, found, Some(after))?;
+            }
+            Some(moved) => {
+                let there = self.claim(store, info, &moved, LockMode::Shared)?;
+                if there.row.is_some() {
+                    return Err(self.duplicate(info, None, values, &moved));
+                }
+                self.unique(store, info, &[&key, &moved], values)?;
+                self.set(store, info, key, found, None)?;
+                self.set(store, info, moved, there, Some(after))?;
+            }
+        }
+        self.changed(store, info, before.as_deref(), Some(values))?;
+        Ok(true)
+    }
+
+    /// Queues the cascades to child rows after a parent row was changed or deleted.
+    fn changed(
+        &mut self,
+        store: &Store,
+        info: &Arc<TableInfo>,
+        before: Option<&[u8]>,
+        after: Option<&[Value]>,
+    ) -> Result<(), Error> {
+        match before.filter(|_| self.has_children(store, info)) {
+            Some(before) => self.set_off(store, info, before, after),
+            None => Ok(()),
+        }
+    }
+
+    /// Deletes a row; returns whether it existed.
+    pub fn delete(&mut self, store: &Store, info: &Arc<TableInfo>, key: Vec<u8>) -> Result<bool, Error> {
+        let found = self.find(store, info, &key)?;
+        if found.row.is_none() {
+            return Ok(false);
+        }
+        let before = found.row.clone().filter(|_| self.has_children(store, info));
+        self.set(store, info, key, found, None)?;
+        self.changed(store, info, before.as_deref(), None)?;
+        Ok(true)
+    }
+}
