@@ -126,3 +126,42 @@ fn a_node_that_is_cut_off_lets_nobody_wait() {
     assert!(there.is_empty() || commit.error() == Some(1180) && there == ["1"], "{commit:?}: {there:?}");
     cluster.down();
 }
+
+mod long {
+    use super::*;
+
+    /// Each of these statements has steps that are longer than an election's time-out, or had them.
+    #[test]
+    fn no_statement_causes_an_election() {
+        if !need::program("mariadb") {
+            return;
+        }
+        let cluster = Cluster::up("steps");
+        let leader = cluster.leader();
+        let mut session = Session::open(&cluster, leader);
+        let joined = |count: usize, between: &str, each: fn(usize) -> String| {
+            (0..count).map(each).collect::<Vec<_>>().join(between)
+        };
+        session.rows("CREATE TABLE t (id INT PRIMARY KEY, body LONGTEXT, FULLTEXT (body))");
+        session.rows(&format!("INSERT INTO t VALUES (7, '{}')", joined(500_000, " ", |n| format!("w{n}"))));
+        for (text, expected) in [
+            (format!("SELECT id FROM t WHERE id IN ({})", joined(500_000, ",", |n| n.to_string())), "7"),
+            (format!("SELECT id FROM t WHERE {}", joined(100_000, " OR ", |n| format!("id = {n}"))), "7"),
+            (
+                format!(
+                    "SELECT CASE {} END FROM t",
+                    joined(100_000, " ", |n| format!("WHEN id = {n} THEN {n}"))
+                ),
+                "7",
+            ),
+            ("SELECT id FROM t WHERE MATCH (body) AGAINST ('w499999')".to_owned(), "7"),
+            ("SELECT LENGTH(REGEXP_REPLACE(body, ' +', '')) FROM t".to_owned(), "3388890"),
+        ] {
+            assert_eq!(session.rows(&text), [expected], "{}", &text[..40]);
+        }
+        session.rows("DELETE FROM t");
+        assert_eq!(session.rows("SELECT COUNT(*) FROM t WHERE MATCH (body) AGAINST ('w499999')"), ["0"]);
+        assert_eq!(cluster.leader(), leader, "nobody was elected meanwhile");
+        cluster.down();
+    }
+}

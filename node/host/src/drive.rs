@@ -36,7 +36,9 @@ use crate::trail::Trail;
 use crate::turned_away::{self, TurnedAway};
 use plait_base::{Bytes, Mono, Slot};
 use plait_replica::cache::{End, Then};
-use plait_replica::{Input, Lane, Output, Refusal, Replica, Reply, Request, SessionId, Stop, Ticket};
+use plait_replica::{
+    Input, Lane, Output, Refusal, Replica, Reply, Request, SessionId, SqlStep, Stop, Ticket,
+};
 use std::collections::{HashMap, HashSet};
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -94,6 +96,7 @@ pub struct Drive {
     /// Runs the cache's steps; `None` if they run inside the machine. `stepped` is the step that has just run.
     runner: Option<StepRunner>,
     stepped: Option<threads::Stepped>,
+    sql_stepped: Option<Box<SqlStep>>,
     steps: Steps,
     trail: Trail,
     turned_away: TurnedAway,
@@ -125,6 +128,7 @@ impl Drive {
             unread_bytes_max: 0,
             runner: None,
             stepped: None,
+            sql_stepped: None,
             steps: Steps::default(),
             trail: Trail::default(),
             turned_away: TurnedAway::default(),
@@ -140,10 +144,11 @@ impl Drive {
         }
     }
 
-    /// Lets `runner`, if there is one, run the cache's steps. The main loop then goes on during a long step.
+    /// Lets `runner`, if there is one, run the cache's steps and the long slices of SQL. The main loop then goes on during a long step.
     pub fn with_runner(mut self, runner: Option<StepRunner>) -> Drive {
         if runner.is_some() {
             self.parts.replica.lend_cache_steps();
+            self.parts.replica.lend_sql_steps();
         }
         Drive { runner, ..self }
     }
@@ -196,7 +201,8 @@ impl Drive {
         if deadline != Mono(0) {
             let left = deadline.since(self.parts.clock.now().mono).min(Duration::from_secs(3600));
             let due = Instant::now() + left;
-            let due = self.stopping.map_or(due, |end| end.min(due));
+            let due =
+                self.stopping.filter(|_| !self.parts.replica.is_sql_lent()).map_or(due, |end| end.min(due));
             self.timer.as_mut().reset(due);
         }
         Ok(deadline == Mono(0))
@@ -204,10 +210,18 @@ impl Drive {
 
     /// Ready when an input is ready or the deadline has come.
     fn poll(&mut self, cx: &mut Context<'_>, eager: bool) -> Poll<()> {
-        let open = self.parts.files.figures().queued_bytes < self.parts.disk_queue_bytes_max;
-        self.stepped = self.runner.as_mut().and_then(|runner| runner.poll(cx));
+        while let Some(back) = self.runner.as_mut().and_then(|runner| runner.poll(cx)) {
+            match back {
+                threads::Back::Cache(stepped) => self.stepped = Some(stepped),
+                threads::Back::Sql(step) => self.sql_stepped = Some(step),
+            }
+        }
+        // While the store is lent, requests and bulk frames stay in their bounded queues.
+        let is_lent = self.parts.replica.is_sql_lent() && self.sql_stepped.is_none();
+        let open = !is_lent && self.parts.files.figures().queued_bytes < self.parts.disk_queue_bytes_max;
+        let is_back = !is_lent && (self.stepped.is_some() || self.sql_stepped.is_some());
         let has_input = self.parts.inbox.poll(cx, &mut self.ready, open, self.parts.wake_inputs_max);
-        if has_input || self.stepped.is_some() || eager || self.timer.as_mut().poll(cx).is_ready() {
+        if has_input || is_back || eager || self.timer.as_mut().poll(cx).is_ready() {
             Poll::Ready(())
         } else {
             Poll::Pending
@@ -219,12 +233,16 @@ impl Drive {
         let begin = self.parts.clock.now().mono;
         let mut ready = std::mem::take(&mut self.ready);
         let mut inputs = 0;
-        match self.stepped.take() {
+        if let Some(step) = self.sql_stepped.take() {
+            self.parts.replica.end_sql_step(self.parts.clock.now(), step);
+        }
+        let is_lent = self.parts.replica.is_sql_lent();
+        match self.stepped.take_if(|_| !is_lent) {
             Some(Ok(step)) => self.parts.replica.end_cache_step(self.parts.clock.now(), step),
             Some(Err(exit)) => return Some(exit),
             None => {}
         }
-        for control in ready.control.drain(..) {
+        for control in ready.control.extract_if(.., |_| !is_lent) {
             self.control(control);
         }
         for done in ready.done.drain(..) {
@@ -247,6 +265,7 @@ impl Drive {
         for arrival in ready.frames.drain(..) {
             inputs += self.take(arrival.into());
         }
+        self.parts.replica.set_traffic(self.parts.doors.traffic.read());
         for asked in ready.asked.drain(..) {
             inputs += self.asked(asked, begin);
         }
@@ -261,14 +280,16 @@ impl Drive {
             }
             inputs += self.take(Input::Tick);
         }
-        if !self.parts.replica.is_cache_lent() {
+        if !self.parts.replica.is_cache_lent() && !is_lent {
             self.renew_facts(now);
             self.unread_bytes_max = self.parts.replica.cache_server().config.unread_bytes_max;
         }
         let mut out = std::mem::take(&mut self.out);
         let flushed = self.parts.clock.now();
         self.parts.replica.flush(flushed, &mut out);
-        self.save_risks(flushed.mono);
+        if !is_lent {
+            self.save_risks(flushed.mono);
+        }
         self.trail.mark(flushed.mono, self.parts.replica.positions());
         let mut exit = None;
         for output in out.drain(..) {
@@ -291,7 +312,16 @@ impl Drive {
         }
         self.parts.doors.set_primary(self.parts.replica.is_cache_primary(now));
         self.steps.note(self.parts.clock.now().mono.since(begin), inputs);
-        exit.or_else(|| self.stopped())
+        if is_lent {
+            return exit;
+        }
+        let exit = exit.or_else(|| self.stopped());
+        if let (Some(runner), None) = (&self.runner, &exit)
+            && let Some(step) = self.parts.replica.take_sql_step(self.parts.clock.now())
+        {
+            runner.begin_sql(step);
+        }
+        exit
     }
 
     fn take(&mut self, input: Input) -> usize {

@@ -31,6 +31,7 @@ mod replies;
 mod rooms;
 mod row_queues;
 mod sessions;
+mod sql_step;
 mod status;
 pub mod tally;
 mod tally_requests;
@@ -53,6 +54,7 @@ pub use plait_consensus::zoo as consensus_zoo;
 pub use plait_files as tree;
 pub use plait_store::Versions;
 pub use plait_store::zoo as store_zoo;
+pub use sql_step::SqlStep;
 pub use status::Positions;
 pub use transfer::Message as TransferMessage;
 

@@ -78,7 +78,7 @@ impl Frame {
         Frame::decode_as(Versions::BUILD, from, bytes)
     }
 
-    fn decode_as(build: Versions, from: Slot, bytes: &Bytes) -> Result<Frame, codec::Error> {
+    pub(crate) fn decode_as(build: Versions, from: Slot, bytes: &Bytes) -> Result<Frame, codec::Error> {
         let mut r = Reader::new(Frame::sound(bytes)?);
         let protocol = r.u16()?;
         if !build.knows_protocol(protocol) {

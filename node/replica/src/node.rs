@@ -38,6 +38,8 @@ pub struct Replica {
     /// The log entry named by [`Config::avoid`]; `None` until this node reaches that entry.
     pub(crate) refused_entry: Option<Index>,
     pub(crate) sessions: Sessions,
+    /// Set while a slice of a session is lent to the host, with the store, `local` and all sessions.
+    pub(crate) deferred: Option<crate::sql_step::Deferred>,
     pub(crate) cache_clients: CacheClients,
     pub(crate) files: FilesClients,
     pub(crate) adding: Adding,
@@ -135,6 +137,7 @@ impl Replica {
         let mut replica = Replica {
             local: local(&config),
             arbiter: Arbiter::default(),
+            deferred: None,
             sessions: Sessions::new(config.limits.sessions_max),
             cache_clients: CacheClients::new(
                 map_key ^ config.nonce ^ u64::from(config.slot.get()),
@@ -178,6 +181,9 @@ impl Replica {
     pub fn take(&mut self, now: Now, input: Input) {
         if self.stopped {
             return;
+        }
+        if self.is_sql_lent() {
+            return self.take_lent(now, input);
         }
         match input {
             Input::Tick => self.tick(now),
@@ -254,7 +260,9 @@ impl Replica {
 
     /// Processes the inputs taken so far, within a budget, and appends the outputs to `out`.
     pub fn flush(&mut self, now: Now, out: &mut Vec<Output>) {
-        if !self.stopped {
+        if self.is_sql_lent() {
+            self.flush_lent(now);
+        } else if !self.stopped {
             self.consult(now);
             self.lead();
             self.apply(now);
@@ -298,7 +306,7 @@ impl Replica {
         self.effects = effects;
     }
 
-    fn hear(&mut self, now: Now, effect: Effect) {
+    pub(crate) fn hear(&mut self, now: Now, effect: Effect) {
         match effect {
             Effect::Send { .. } | Effect::Committed { .. } if self.refused_entry.is_some() => {}
             Effect::Send { to, lane, envelope } => {
@@ -467,6 +475,7 @@ impl Replica {
     pub fn deadline(&self) -> Mono {
         match () {
             _ if self.stopped => Mono::MAX,
+            _ if self.is_sql_lent() => self.consensus.deadline(),
             _ if self.has_work() => Mono(0),
             // Time-outs of replies and sessions are checked at each tick of consensus, which is often enough.
             _ => self.consensus.deadline().min(self.cache_deadline()),

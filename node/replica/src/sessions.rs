@@ -9,10 +9,11 @@ use crate::locks::OWN_SESSION;
 use crate::node::Replica;
 use crate::replies::{Held, NO_LEADER};
 use plait_base::{Bytes, Index, Mono, Now, Outcome, ProposalId, Room, Seqno};
+use plait_consensus::Reads;
 use plait_consensus::zoo::{self, Bug};
-use plait_consensus::{Reads, Seen};
-use plait_sql::{Context, Error, Progress, Request, Session};
+use plait_sql::{Context, Counts, Error, Others, Process, Progress, Request, Session, Traffic};
 use plait_store::Verdict;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -38,20 +39,37 @@ enum Doing {
     Held,
 }
 
-struct Client {
-    session: Session,
+pub(crate) struct Client {
+    pub session: Session,
     ticket: Ticket,
     doing: Doing,
     /// The current request, kept in case it must be retried because this node has no lease.
     again: Option<Again>,
     /// True once this node has applied the log up to the read index of the current request.
-    caught_up: bool,
+    pub caught_up: bool,
     /// The most recent proposal made by the current request.
     ordered: Option<ProposalId>,
     /// This node's applied position at the time of the last proposal (`ordered`).
     ordered_at: Seqno,
     /// This node's applied position when the session's transaction or request began.
     began_at: Seqno,
+    /// The time at which the last request came, or was answered.
+    since: Mono,
+}
+
+impl Client {
+    fn process(&self, now: Now) -> Option<Process> {
+        let state = match self.doing {
+            Doing::Nothing => None,
+            Doing::Running => Some("executing"),
+            Doing::Ordering => Some("Waiting for the log"),
+            Doing::Waiting(_) => Some(self.session.waiting_state()),
+            Doing::AwaitingLease(..) => Some("Waiting for a lease"),
+            Doing::AwaitingIndex { .. } => Some("Waiting for the read index"),
+            Doing::Held => Some("Waiting for the other nodes"),
+        };
+        self.session.process(now.mono.since(self.since), state)
+    }
 }
 
 /// A request that may have to be retried once this node has a lease.
@@ -64,8 +82,11 @@ struct Again {
 
 /// All sessions of this node.
 pub(crate) struct Sessions {
-    clients: BTreeMap<SessionId, Client>,
+    clients: BTreeMap<SessionId, Box<Client>>,
     run: VecDeque<SessionId>,
+    /// True if long slices run outside the machine, and the sessions that wait for that.
+    pub lends: bool,
+    long: VecDeque<SessionId>,
     ordering: BTreeMap<u64, SessionId>,
     /// Sessions that wait for a row lock, sorted by the time at which they stop waiting.
     waiting: BTreeSet<(Mono, SessionId)>,
@@ -74,6 +95,9 @@ pub(crate) struct Sessions {
     /// Number of sessions with an open transaction.
     open: usize,
     max: usize,
+    /// The statements of the sessions that have ended.
+    ended: Counts,
+    traffic: Traffic,
 }
 
 /// Error text for a read that got no read index in time.
@@ -91,12 +115,16 @@ impl Sessions {
         Sessions {
             clients: BTreeMap::new(),
             run: VecDeque::new(),
+            lends: false,
+            long: VecDeque::new(),
             ordering: BTreeMap::new(),
             waiting: BTreeSet::new(),
             awaiting_lease: Vec::new(),
             awaiting_index: Vec::new(),
             open: 0,
             max,
+            ended: Counts::default(),
+            traffic: Traffic::default(),
         }
     }
 
@@ -104,8 +132,16 @@ impl Sessions {
         self.clients.len()
     }
 
+    pub fn others(&self, now: Now) -> Others {
+        let mut counts = self.ended;
+        self.clients.values().for_each(|client| counts.add(client.session.counts()));
+        let processes = self.clients.values().filter_map(|client| client.process(now)).collect();
+        Others { processes, counts, traffic: self.traffic }
+    }
+
     fn close(&mut self, id: SessionId) {
         if let Some(client) = self.clients.remove(&id) {
+            self.ended.add(client.session.counts());
             self.open -= usize::from(client.session.in_transaction());
             if let Doing::Waiting(until) = client.doing {
                 self.waiting.remove(&(until, id));
@@ -113,6 +149,24 @@ impl Sessions {
         }
         self.awaiting_lease.retain(|other| *other != id);
         self.awaiting_index.retain(|other| *other != id);
+    }
+
+    /// Takes a session out if it is running, so that it can look at the others while it runs.
+    fn take_running(&mut self, id: SessionId) -> Option<Box<Client>> {
+        match self.clients.entry(id) {
+            Entry::Occupied(entry) if matches!(entry.get().doing, Doing::Running) => Some(entry.remove()),
+            _ => None,
+        }
+    }
+
+    /// Takes out the next session whose slice must run outside the machine.
+    pub fn take_long(&mut self) -> Option<(SessionId, Box<Client>)> {
+        loop {
+            let id = self.long.pop_front()?;
+            if let Some(client) = self.take_running(id) {
+                return Some((id, client));
+            }
+        }
     }
 
     /// The oldest snapshot that any session holds.
@@ -125,7 +179,7 @@ impl Sessions {
         let active = |c: &&Client| {
             !matches!(c.doing, Doing::Nothing) || c.session.in_transaction() || c.session.snapshot().is_some()
         };
-        self.clients.values().filter(active).map(|c| c.began_at).min()
+        self.clients.values().map(Box::as_ref).filter(active).map(|c| c.began_at).min()
     }
 
     /// True if the session cannot be holding `lock`: the session has ended, or it is idle and does not have the
@@ -154,7 +208,7 @@ impl Sessions {
     }
 
     pub fn has_runnable(&self) -> bool {
-        !self.run.is_empty()
+        !self.run.is_empty() || !self.long.is_empty()
     }
 }
 
@@ -162,6 +216,11 @@ impl Replica {
     /// The risks that this node has noted, and the store to which they refer. They have no effect on the machine.
     pub fn risks(&mut self) -> (&mut plait_sql::Risks, &plait_store::Store) {
         (&mut self.local.risks, &self.rooms.store.state)
+    }
+
+    /// Gives the node the counters of its door for MySQL clients. Only `SHOW STATUS` reads them.
+    pub fn set_traffic(&mut self, traffic: Traffic) {
+        self.sessions.traffic = traffic;
     }
 
     pub(crate) fn start_request(&mut self, now: Now, ticket: Ticket, id: SessionId, request: Request) {
@@ -176,15 +235,18 @@ impl Replica {
             self.tell(ticket, reply);
             return;
         }
-        let client = sessions.clients.entry(id).or_insert_with(|| Client {
-            session: Session::on(&self.local),
-            ticket,
-            doing: Doing::Nothing,
-            again: None,
-            caught_up: false,
-            ordered: None,
-            ordered_at: Seqno::ZERO,
-            began_at: Seqno::ZERO,
+        let client = sessions.clients.entry(id).or_insert_with(|| {
+            Box::new(Client {
+                session: Session::on(&self.local),
+                ticket,
+                doing: Doing::Nothing,
+                again: None,
+                caught_up: false,
+                ordered: None,
+                ordered_at: Seqno::ZERO,
+                began_at: Seqno::ZERO,
+                since: now.mono,
+            })
         });
         if !matches!(client.doing, Doing::Nothing) {
             let why = "the session's last request is not answered yet; wait for its reply".to_owned();
@@ -199,6 +261,7 @@ impl Replica {
         if !client.session.in_transaction() {
             client.began_at = self.rooms.store.state.applied();
         }
+        client.since = now.mono;
         client.ordered = None;
         client.caught_up = false;
         let deadline = now.mono + self.config.limits.lease_timeout;
@@ -240,88 +303,112 @@ impl Replica {
         self.serve_row_queues(now);
         self.call_waiting();
         let mut budget = self.config.limits.step_work_max;
-        let cut_off = self.is_cut_off(now) || self.refused_entry.is_some();
         while budget > 0 {
             let Some(id) = self.sessions.run.pop_front() else { return };
-            let mut may_read = self.may_read(now);
-            let may_go_on = if cut_off { may_read.clone() } else { Ok(()) };
-            let open = (self.sessions.len(), self.sessions.open);
-            let Some(client) = self.sessions.clients.get_mut(&id) else { continue };
-            if !matches!(client.doing, Doing::Running) {
+            let Some(mut client) = self.sessions.take_running(id) else { continue };
+            if self.sessions.lends && client.session.is_long() {
+                self.sessions.clients.insert(id, client);
+                self.sessions.long.push_back(id);
                 continue;
             }
             budget -= 1;
-            if self.config.reads() == Reads::Index && self.refused_entry.is_none() {
-                may_read = if client.caught_up { Ok(()) } else { Err(NO_INDEX.to_owned()) };
-            }
-            let locks = self.local.queues.counters();
-            let status = || {
-                let general = [
-                    ("Threads_connected".to_owned(), open.0.to_string()),
-                    ("Uptime".to_owned(), now.mono.since(self.started).as_secs().to_string()),
-                ];
-                let wsrep = crate::status::wsrep_rows(
-                    &self.config,
-                    &self.consensus,
-                    &self.counters,
-                    &self.rooms.store.state,
-                    self.rooms.store.history.chain(),
-                    self.state,
-                    open,
-                );
-                locks.rows().into_iter().chain(general).chain(wsrep).collect()
-            };
-            let verdict = |id| match self.rooms.store.verdicts.seen(id) {
-                Seen::Before(bytes) => {
-                    Verdict::decode(&bytes).ok().map(|verdict| matches!(verdict, Verdict::Done { .. }))
-                }
-                Seen::New | Seen::Stale => None,
-            };
-            let ctx = Context {
-                now,
-                may_read,
-                may_go_on,
-                status: &status,
-                connection: id.0,
-                galera: self.config.galera_compat,
-                snapshot_isolation: self.config.snapshot_isolation,
-                epoch: self.consensus.epoch(),
-                cluster: self.config.cluster,
-                applied: self.rooms.store.state.applied(),
-                verdict: &verdict,
-            };
-            let (session, store, local) = (&mut client.session, &self.rooms.store.state, &mut self.local);
-            let had = session.in_transaction();
-            let ran = catch_unwind(AssertUnwindSafe(|| session.run(store, local, &ctx, &mut budget)));
-            self.sessions.open =
-                self.sessions.open + usize::from(session.in_transaction()) - usize::from(had);
-            let replays = std::mem::take(&mut session.replays);
-            if replays > 0 {
-                self.counters.local_replays += replays;
-                self.out.push(Output::Event(Event::Replayed { session: id.0 }));
-            }
-            match ran {
-                Ok(Progress::Yield) => self.sessions.run.push_back(id),
-                Ok(Progress::Wait(until)) => {
-                    client.doing = Doing::Waiting(until);
-                    self.sessions.waiting.insert((until, id));
-                }
-                Ok(Progress::Order(op)) => self.order(now, id, op),
-                Ok(Progress::Reply { reply, depends_on, hangup }) => {
-                    if let Err(Error::Internal { why }) = &reply {
-                        self.event(Event::StatementPanicked { why: why.clone() });
-                    }
-                    self.answered(now, id, reply, depends_on, hangup);
-                }
-                Err(panic) => {
-                    let why = panic_text(&*panic);
-                    self.event(Event::StatementPanicked { why: why.clone() });
-                    self.answered(now, id, Err(Error::Internal { why }), Seqno::ZERO, true);
-                }
-            }
-            self.serve_row_queues(now);
-            self.call_waiting();
+            let (had, session) = (client.session.in_transaction(), &mut client.session);
+            let ran = self.with_context(now, id, client.caught_up, |store, local, ctx| {
+                catch_unwind(AssertUnwindSafe(|| session.run(store, local, ctx, &mut budget)))
+            });
+            self.ran(now, id, client, had, ran);
         }
+    }
+
+    /// Calls `work` with all that a slice of a session needs. See [`Client`] for `caught_up`.
+    pub(crate) fn with_context<T>(
+        &mut self,
+        now: Now,
+        id: SessionId,
+        caught_up: bool,
+        work: impl FnOnce(&plait_store::Store, &mut plait_sql::Local, &Context<'_>) -> T,
+    ) -> T {
+        let cut_off = self.is_cut_off(now) || self.refused_entry.is_some();
+        let mut may_read = self.may_read(now);
+        let may_go_on = if cut_off { may_read.clone() } else { Ok(()) };
+        let open = (self.sessions.len() + 1, self.sessions.open);
+        if self.config.reads() == Reads::Index && self.refused_entry.is_none() {
+            may_read = if caught_up { Ok(()) } else { Err(NO_INDEX.to_owned()) };
+        }
+        let locks = self.local.queues.counters();
+        let status = || {
+            let general = [
+                ("Threads_connected".to_owned(), open.0.to_string()),
+                ("Uptime".to_owned(), now.mono.since(self.started).as_secs().to_string()),
+            ];
+            let wsrep = crate::status::wsrep_rows(
+                &self.config,
+                &self.consensus,
+                &self.counters,
+                &self.rooms.store.state,
+                self.rooms.store.history.chain(),
+                self.state,
+                open,
+            );
+            locks.rows().into_iter().chain(general).chain(wsrep).collect()
+        };
+        let verdict = |id| crate::sql_step::verdict(&self.rooms.store.verdicts, id);
+        let ctx = Context {
+            now,
+            may_read,
+            may_go_on,
+            may_block: !self.sessions.lends,
+            status: &status,
+            others: &|| self.sessions.others(now),
+            connection: id.0,
+            galera: self.config.galera_compat,
+            snapshot_isolation: self.config.snapshot_isolation,
+            epoch: self.consensus.epoch(),
+            cluster: self.config.cluster,
+            applied: self.rooms.store.state.applied(),
+            verdict: &verdict,
+        };
+        work(&self.rooms.store.state, &mut self.local, &ctx)
+    }
+
+    /// Puts a session back, and handles the outcome of its slice. `had` is true if a transaction was open before it.
+    pub(crate) fn ran(
+        &mut self,
+        now: Now,
+        id: SessionId,
+        mut client: Box<Client>,
+        had: bool,
+        ran: std::thread::Result<Progress>,
+    ) {
+        self.sessions.open =
+            self.sessions.open + usize::from(client.session.in_transaction()) - usize::from(had);
+        let replays = std::mem::take(&mut client.session.replays);
+        if let Ok(Progress::Wait(until)) = ran {
+            client.doing = Doing::Waiting(until);
+        }
+        self.sessions.clients.insert(id, client);
+        if replays > 0 {
+            self.counters.local_replays += replays;
+            self.out.push(Output::Event(Event::Replayed { session: id.0 }));
+        }
+        match ran {
+            Ok(Progress::Yield) => self.sessions.run.push_back(id),
+            Ok(Progress::Wait(until)) => drop(self.sessions.waiting.insert((until, id))),
+            Ok(Progress::Order(op)) => self.order(now, id, op),
+            Ok(Progress::Reply { reply, depends_on, hangup }) => {
+                if let Err(Error::Internal { why }) = &reply {
+                    self.event(Event::StatementPanicked { why: why.clone() });
+                }
+                self.answered(now, id, reply, depends_on, hangup);
+            }
+            Err(panic) => {
+                let why = panic_text(&*panic);
+                self.event(Event::StatementPanicked { why: why.clone() });
+                self.answered(now, id, Err(Error::Internal { why }), Seqno::ZERO, true);
+            }
+        }
+        self.serve_row_queues(now);
+        self.call_waiting();
     }
 
     /// Wakes the waiting sessions that have been granted their row lock.
@@ -452,6 +539,9 @@ impl Replica {
             return;
         }
         client.doing = Doing::Held;
+        if !client.session.busy() {
+            client.since = now.mono;
+        }
         let ticket = client.ticket;
         let commit = client.ordered.filter(|_| reply.as_ref().is_ok_and(|r| r.seqno.is_some()));
         let free = match commit {
@@ -497,7 +587,7 @@ impl Replica {
         }
         for id in &self.sessions.awaiting_index {
             if let Some(Client { doing: Doing::AwaitingIndex { round: asked, index, .. }, .. }) =
-                self.sessions.clients.get_mut(id)
+                self.sessions.clients.get_mut(id).map(Box::as_mut)
                 && *asked <= round
             {
                 index.get_or_insert(read_index);
@@ -538,12 +628,14 @@ impl Replica {
         self.sessions.open = 0;
         self.sessions.ordering.clear();
         self.sessions.run.clear();
+        self.sessions.long.clear();
         self.sessions.waiting.clear();
         self.local.queues.clear();
         self.sessions.awaiting_lease.clear();
         self.sessions.awaiting_index.clear();
         for session in ids {
             let client = self.sessions.clients.remove(&session).expect("it was found a moment ago");
+            self.sessions.ended.add(client.session.counts());
             if !matches!(client.doing, Doing::Nothing) {
                 let why = "its state was replaced by a snapshot while the request was under way".to_owned();
                 let refusal = match client.ordered {

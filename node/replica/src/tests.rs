@@ -2,6 +2,7 @@
 
 mod file_locks;
 mod files;
+mod sql_steps;
 
 use crate::*;
 use plait_base::disk::{self, Disk, File};

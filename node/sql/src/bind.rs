@@ -48,9 +48,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 use tree::{Frame, From, Input, Search, Subquery, Table};
 
-/// Maximum number of operators and columns in a bound statement. A short text can mean far more, because a view or a
-/// WITH query counts each time it is named.
-const SIZE_MAX: usize = 500_000;
+/// A statement with more operators and columns takes long to bind and plan. A short text can have that many, because a
+/// view or a WITH query counts each time it is named.
+const SHORT_SIZE_MAX: usize = 10_000;
 
 /// What the expressions of a statement may use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,6 +76,8 @@ pub struct Needs {
     pub once: bool,
     /// True if the statement reads or changes something that a rollback does not restore, such as a user variable.
     pub session: bool,
+    /// True if a step of the statement may take long.
+    pub long: bool,
     /// True if binding has failed because it had no tables.
     pub snapshot: bool,
     /// True if the statement must fail rather than wait for a row.
@@ -102,6 +104,8 @@ pub struct Binder<'a, 'e> {
     pub needs: Needs,
     pub annex: Annex,
     pub asks: cluster::Asks,
+    /// True if binding must fail as soon as the statement is found to be long, so that it is bound again where it may block.
+    pub defers: bool,
     reach: Reach,
     /// True for an expression that was stored under version 1 of the rules, and keeps the meaning that it had there.
     first_rules: bool,
@@ -116,6 +120,8 @@ pub struct Binder<'a, 'e> {
     /// See [`Syntax::texts`].
     texts: Rc<[(Location, Vec<String>)]>,
     assigns: bool,
+    /// See [`Syntax::lists`].
+    lists: Vec<Arc<crate::parse::lists::List>>,
     /// The types that `:=` has given to user variables.
     assigned: Vec<(Arc<str>, Type)>,
     /// The database of the view that is being bound, and how deep views are nested.
@@ -158,6 +164,7 @@ impl<'a, 'e> Binder<'a, 'e> {
             needs: Needs::default(),
             annex: Annex::default(),
             asks: cluster::Asks::Refused,
+            defers: false,
             reach,
             first_rules: false,
             frames: vec![Frame::default()],
@@ -166,6 +173,7 @@ impl<'a, 'e> Binder<'a, 'e> {
             locals: Visible::default(),
             texts: Rc::new([]),
             assigns: false,
+            lists: Vec::new(),
             assigned: Vec::new(),
             view: None,
             owner: None,
@@ -180,6 +188,7 @@ impl<'a, 'e> Binder<'a, 'e> {
     pub fn begin(&mut self, syntax: &Syntax, locals: &Visible) {
         (self.texts, self.assigns) = (syntax.texts.as_slice().into(), syntax.assigns);
         self.locals = locals.clone();
+        self.lists.clone_from(&syntax.lists);
     }
 
     /// Takes the frame of the statement.
@@ -203,11 +212,28 @@ impl<'a, 'e> Binder<'a, 'e> {
 
     fn grow(&mut self, by: usize) -> Result<(), Error> {
         self.size += by;
-        if self.size <= SIZE_MAX {
+        if self.size <= SHORT_SIZE_MAX {
             return Ok(());
         }
-        let (got, max) = (self.size as u64, SIZE_MAX as u64);
-        Err(Error::TooLarge { what: "the number of operators and columns in a statement", got, max })
+        let (got, max) = (self.size as u64, self.env.vars.held.parts_max() as u64);
+        if got > max {
+            let what =
+                "the number of operators and columns in a statement, which `limits.held_bytes_max` limits,";
+            return Err(Error::TooLarge { what, got, max });
+        }
+        self.takes_long()
+    }
+
+    /// Notes that a step of the statement may take long; see [`Session::is_long`](crate::Session::is_long).
+    fn takes_long(&mut self) -> Result<(), Error> {
+        self.needs.long = true;
+        self.env.vars.is_long |= self.defers;
+        if self.defers { Err(Error::Busy { what: "the length of a step", max: 0 }) } else { Ok(()) }
+    }
+
+    /// Notes work on a value of this type. One that can be larger than a TEXT takes long.
+    fn works_on(&mut self, ty: &Type) -> Result<(), Error> {
+        if crate::function::types::width(ty.kind) > crate::ddl::TEXT { self.takes_long() } else { Ok(()) }
     }
 
     /// Copies an expression, which counts towards the statement's size.

@@ -13,6 +13,7 @@ pub(crate) mod eval;
 mod flow;
 mod group;
 pub(crate) mod held;
+mod list;
 pub(crate) mod locking;
 mod lookup;
 mod members;
@@ -107,6 +108,7 @@ pub fn open(plan: &Plan, cx: &Cx<'_, '_>) -> Cursor {
     match plan {
         Plan::One => Box::new(flow::One::default()),
         Plan::Scan(plan) => Box::new(scan::Scan::new(Arc::clone(plan))),
+        Plan::List(list, first) => Box::new(list::Listed::new(Arc::clone(list), *first)),
         Plan::Schema(plan) => Box::new(scan::Schema::new(Arc::clone(plan))),
         Plan::Filter(plan) => Box::new(flow::Filter::new(Arc::clone(plan), open(&plan.input))),
         Plan::Compute(plan) => Box::new(flow::Compute::new(Arc::clone(plan), open(&plan.input))),

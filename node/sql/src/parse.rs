@@ -15,6 +15,7 @@ pub(crate) mod expression;
 pub(crate) mod forms;
 mod items;
 mod joins;
+pub(crate) mod lists;
 pub(crate) mod load;
 pub(crate) mod name;
 pub(crate) mod program;

@@ -4,6 +4,7 @@ use crate::function::Warning;
 use crate::parse::delimited::{File, WantedFile};
 use plait_base::Seqno;
 use plait_store::{Charset, Collation, ColumnHead, Datum, Isolation, StepResult, TableDef, Value};
+use std::collections::BTreeMap;
 
 /// A request to a session.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -102,6 +103,8 @@ pub struct Client {
     pub account_host: Option<String>,
     /// The names of the configuration's users.
     pub configured: Vec<String>,
+    /// `SHA1(SHA1(password))` of those that have a password.
+    pub configured_hashes: BTreeMap<String, [u8; 20]>,
     /// Address of the client.
     pub host: String,
     /// The selected database; `None` if there is none. An unknown name is refused with error 1049.
@@ -129,6 +132,8 @@ pub struct Client {
     pub connections_max: usize,
     /// True if CREATE VIEW takes its list of columns for those that a `*` stands for. Backups of older releases need this.
     pub loads_old_views: bool,
+    /// The value of `slow_query_log_file`; empty if the node writes none.
+    pub slow_log: String,
     pub tls_offered: bool,
     /// The version and the cipher of TLS, if the connection uses it.
     pub tls: Option<(&'static str, String)>,
@@ -160,11 +165,13 @@ pub struct Patience {
     pub read_s: u32,
     /// Time-out for sending one block of an answer to the client (`net_write_timeout`). Default 60 seconds.
     pub write_s: u32,
+    /// A statement that takes this many microseconds goes into the slow log (`long_query_time`). Default 10 seconds.
+    pub slow_us: u64,
 }
 
 impl Default for Patience {
     fn default() -> Patience {
-        Patience { wait_s: 28_800, idle_transaction_s: 0, read_s: 30, write_s: 60 }
+        Patience { wait_s: 28_800, idle_transaction_s: 0, read_s: 30, write_s: 60, slow_us: 10_000_000 }
     }
 }
 
@@ -267,6 +274,8 @@ pub struct Reply {
     pub texts: Texts,
     /// The last statement is a LOAD DATA. It has no result yet: it runs when [`Request::File`] brings this file.
     pub wants_file: Option<Box<WantedFile>>,
+    /// The database that the session has selected since the last reply.
+    pub selected: Option<String>,
 }
 
 impl Default for Reply {
@@ -283,6 +292,10 @@ impl Default for Reply {
             patience: Patience::default(),
             texts: Texts::default(),
             wants_file: None,
+            selected: None,
         }
     }
 }
+
+/// Maximum size of a request, or of a view, that is surely read without delaying the node, in bytes.
+pub(crate) const SHORT_BYTES_MAX: usize = 32 << 10;

@@ -10,7 +10,7 @@ use crate::parse::delimited::File;
 use crate::parse::load::{self, Load};
 use crate::parse::syntax::{self, Rows};
 use crate::parse::text::{self, Tokens};
-use crate::parse::{bulk, rows};
+use crate::parse::{bulk, lists, rows};
 use crate::program::{Interpreter, Next};
 use crate::request::Param;
 use crate::risks::watch::Text;
@@ -199,6 +199,7 @@ impl Script {
         }
         interpreter.exchange(vars);
         *running = true;
+        vars.counts.called += 1;
         match next {
             Next::Run(parsed) if parsed.syntax.asks => Ok(vec![start(parsed, vars, ctx)?]),
             Next::Run(parsed) => Ok(vec![Statement::action(parsed)]),
@@ -223,12 +224,15 @@ impl Script {
         if let What::Execute(asked) = &mut self.what {
             let Some((number, params)) = asked.take() else { return Ok(None) };
             let prepared = vars.prepared_statements.get(number)?.clone();
+            vars.counts.executed += 1;
+            vars.counts.count_text(&prepared.beginning);
             let params = params.into_iter().map(Datum::from).collect();
             return execute(&prepared, params, "mysqld_stmt_execute", vars, ctx).map(Some);
         }
         if self.rest.is_none() {
             let runs = matches!(self.what, What::Run);
             if let Some(action) = if runs { self.known(vars, plans, ctx)? } else { None } {
+                vars.counts.count_text(&self.sql);
                 self.rest = Some(VecDeque::new());
                 return Ok(Some(vec![action]));
             }
@@ -246,6 +250,10 @@ impl Script {
         }
         let Some(mut tokens) = self.rest.as_mut().and_then(VecDeque::pop_front) else { return Ok(None) };
         match self.what {
+            What::Prepare => vars.counts.prepared += 1,
+            _ => vars.counts.count(|word| tokens.is(0, word)),
+        }
+        match self.what {
             What::Run if tokens.begins(&["LOAD", "DATA"]) => {
                 if self.rest.as_ref().is_some_and(|rest| !rest.is_empty()) {
                     return Err(Error::Unsupported {
@@ -262,7 +270,7 @@ impl Script {
         }
     }
 
-    /// Recognises a frequent statement by its text, or reads a long INSERT in parts.
+    /// Recognises a frequent statement by its text, or one with long lists, which are read in parts.
     fn known(&self, vars: &mut Vars, plans: &mut Plans, ctx: &Context<'_>) -> Result<Option<Action>, Error> {
         if let Some(action) = plain(&self.sql, vars) {
             return Ok(Some(action));
@@ -271,10 +279,8 @@ impl Script {
             vars.params = values;
             return start(query, vars, ctx).map(Some);
         }
-        if vars.text_modes() != text::Modes::default() {
-            return Ok(None);
-        }
-        let Some((short, bulk)) = bulk::cut(&self.sql) else { return Ok(None) };
+        let bulk = (vars.text_modes() == text::Modes::default()).then(|| bulk::cut(&self.sql)).flatten();
+        let Some((short, bulk)) = bulk else { return self.with_lists(vars, ctx) };
         let mut statements = text::statements(&short, text::Modes::default())?;
         let mut syntax = rows::statement(&mut statements.swap_remove(0))?;
         let syntax::What::Insert(insert) = &mut syntax.what else { unreachable!("only an INSERT is cut") };
@@ -282,9 +288,21 @@ impl Script {
         start(Parsed::new(syntax), vars, ctx).map(Some)
     }
 
+    /// Reads a single statement on rows that has long IN lists.
+    fn with_lists(&self, vars: &mut Vars, ctx: &Context<'_>) -> Result<Option<Action>, Error> {
+        let Some((short, lists)) = lists::cut(&self.sql) else { return Ok(None) };
+        bulk::readable(&short, vars.held.parts_max())?;
+        match &mut text::statements(&short, vars.text_modes())?[..] {
+            [only] if only.is_on_rows() && !only.is(0, "CALL") => {
+                start(Parsed::new(syntax::Syntax { lists, ..rows::statement(only)? }), vars, ctx).map(Some)
+            }
+            _ => Ok(None),
+        }
+    }
+
     /// Splits the text into statements and their tokens.
     fn read(&self, vars: &Vars) -> Result<VecDeque<Tokens>, Error> {
-        bulk::readable(&self.sql)?;
+        bulk::readable(&self.sql, vars.held.parts_max())?;
         let statements = text::statements(&self.sql, vars.text_modes())?;
         if statements.len() > 1 && !self.multi {
             let place = statements[1].place();

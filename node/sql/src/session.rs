@@ -21,10 +21,11 @@ pub(crate) mod temporary;
 pub(crate) mod vars;
 pub(crate) mod work;
 
+use crate::activity::Others;
 use crate::contention::replay::StatementLog;
 use crate::ddl::alter::Alter;
 use crate::local::Local;
-use crate::request::{Reply, Request, Rest};
+use crate::request::{Param, Reply, Request, Rest, SHORT_BYTES_MAX};
 use crate::risks::watch;
 use crate::script::Script;
 use crate::session::action::{Action, Drops, Savepoint, Work};
@@ -49,10 +50,14 @@ pub struct Context<'a> {
     pub may_go_on: Result<(), String>,
     /// The rows of `SHOW STATUS`.
     pub status: &'a dyn Fn() -> Vec<(String, String)>,
+    /// The other sessions of the node.
+    pub others: &'a dyn Fn() -> Others,
     /// The session's number, for `CONNECTION_ID()`.
     pub connection: u64,
     /// True if Galera's rules apply to transactions (`galera_compat`).
     pub galera: bool,
+    /// True if this slice may take long, because the node stays in its cluster meanwhile; see [`Session::is_long`].
+    pub may_block: bool,
     /// The value of `innodb_snapshot_isolation` in a session that has not set it.
     pub snapshot_isolation: bool,
     /// Boot epoch of the node, which identifies the holder of a named lock.
@@ -73,8 +78,10 @@ impl Context<'static> {
             may_read: Ok(()),
             may_go_on: Ok(()),
             status: &Vec::new,
+            others: &Others::default,
             connection: 1,
             galera: false,
+            may_block: true,
             snapshot_isolation: true,
             epoch: BootEpoch::ZERO,
             cluster: ClusterId([0; 16]),
@@ -160,6 +167,16 @@ impl Session {
                 why: "a session has one request at a time; wait for the reply, or use another session".into(),
             });
         }
+        let bytes = |param: &Param| match param {
+            Param::Text(text) => text.len(),
+            Param::Bytes(bytes) => bytes.len(),
+            _ => 16,
+        };
+        self.vars.is_long = match &request {
+            Request::Sql { text, .. } | Request::Prepare(text) => text.len() > SHORT_BYTES_MAX,
+            Request::Execute { params, .. } => params.iter().map(bytes).sum::<usize>() > SHORT_BYTES_MAX,
+            _ => false,
+        };
         let action = match request {
             Request::Begin { isolation } => Action::Begin(Some(isolation)),
             Request::Run(steps) => Action::Work(Work::Steps(Steps::new(steps))),
@@ -247,17 +264,25 @@ impl Session {
         job.verdict = Some(verdict);
     }
 
+    /// Returns whether a slice of the current request may take long. Parsing, binding, planning and the functions of one
+    /// row can't pause. Such a request yields until it is run with [`Context::may_block`].
+    pub fn is_long(&self) -> bool {
+        self.vars.is_long
+    }
+
     /// Continues the request until the session yields, waits, has an operation for the log, or has a reply.
     pub fn run(&mut self, store: &Store, local: &mut Local, ctx: &Context<'_>, budget: &mut u32) -> Progress {
         if !self.vars.held.is(&local.held) {
             self.vars.held = local.held.clone();
         }
         self.vars.access.refresh(store);
+        self.vars.global_slow_us = local.slow_us;
         if let Some(Ok(Verdict::Done { seqno, .. })) = self.job.as_ref().and_then(|job| job.verdict.as_ref())
         {
             local.risks.committed(*seqno);
         }
         let progress = self.go_on(store, local, ctx, budget);
+        local.slow_us = self.vars.global_slow_us;
         local.risks.take(&mut self.vars, store, ctx.now.wall);
         let phase = self.job.as_ref().map(|job| &job.phase);
         self.settle_locks(!matches!(phase, Some(Phase::Work(_) | Phase::Commit { .. })), local, ctx);
@@ -389,6 +414,9 @@ impl Session {
             patience: self.vars.patience,
             texts: self.vars.texts(),
             wants_file: self.vars.wants_file.take(),
+            selected: std::mem::take(&mut self.vars.has_selected)
+                .then(|| self.vars.database.clone())
+                .flatten(),
         };
         Flow::Return(Progress::Reply { reply: Ok(reply), depends_on: job.depends_on, hangup: false })
     }

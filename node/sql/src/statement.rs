@@ -128,10 +128,16 @@ impl Statement {
             }
             Task::Prepare(prepare) => return Ok(Some(Turn::Done(prepare.run(env)))),
         };
+        let is_first = self.before.is_none();
         if let Some(before) = &self.before {
             env.vars.restore(before);
         }
-        let compiled = parsed.compiled(env)?;
+        let compiled = parsed.compiled(env);
+        env.vars.is_long |= compiled.as_ref().is_ok_and(|compiled| compiled.needs.long);
+        if env.vars.is_long && !env.ctx.may_block {
+            return Err(Stop::Pause);
+        }
+        let compiled = compiled?;
         self.nowait = compiled.needs.nowait;
         if self.before.is_none() && env.vars.locals.program.is_none() || compiled.needs.skips {
             env.local.queues.cluster.begin(env.ctx.connection, compiled.needs.skips, self.before.is_some());
@@ -144,6 +150,10 @@ impl Statement {
             self.deadline = env.vars.max_execution().map(|most| env.ctx.now.mono + most);
         }
         if matches!(compiled.effect, Effect::Insert(_) | Effect::Change(_)) {
+            // It must see every row that was confirmed before it was sent, also if its snapshot is older.
+            if let (Err(why), true) = (&env.ctx.may_read, is_first) {
+                return Err(Error::NotPrimary { why: why.clone() }.into());
+            }
             env.writes();
         }
         // A locking read may have to run again, so it is not sent in parts.
@@ -172,6 +182,10 @@ pub(crate) fn start(parsed: Arc<Parsed>, vars: &mut Vars, ctx: &Context<'_>) -> 
         .syntax
         .has_no_from()
         .then(|| without_tables(vars, ctx, |env| parsed.without_tables(env, Asks::Gathered(None))));
+    if alone.as_ref().is_some_and(Result::is_err) && vars.is_long && !ctx.may_block {
+        vars.warnings.clear();
+        return Ok(Action::Aside(Work::Sql(Box::new(Statement::new(Task::Rows(parsed))))));
+    }
     let alone = alone.transpose()?.flatten();
     vars.warnings.clear();
     Ok(match alone {

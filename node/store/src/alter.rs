@@ -416,7 +416,12 @@ fn enter(info: &TableInfo, built: &mut [Built], key: &[u8], row: &Entry) -> Resu
             }
         }
         if let Some(now) = info.row(&row.newest) {
-            index::places(info, index_def, &now, |place| index.bytes += index::cost([&place], key));
+            match index_def.fulltext {
+                true => index.bytes += crate::fulltext::large::cost(info, index_def, &now, key),
+                false => {
+                    index::places(info, index_def, &now, |place| index.bytes += index::cost([&place], key))
+                }
+            }
         }
         for version in index::versions(row).filter_map(|version| info.row(version)) {
             let entries = &mut index.entries;
@@ -469,7 +474,7 @@ fn copied(
     let value = row_value(&version).expect("a row is remembered");
     copy.hash.add(&row_key(info.id, &key), &value);
     copy.live += 1;
-    index::enter(&mut copy.indexes, &info, &key, None, &version);
+    index::enter(&mut copy.indexes, &info, &key, &version);
     copy.rows.insert(Key::from(key.as_slice()), Entry::new(version));
     Ok(new)
 }

@@ -183,7 +183,7 @@ impl Store {
                 Err(error) => work.refuse(error),
             }
         }
-        while work.stage != Stage::Purge && *budget > 0 {
+        while work.stage != Stage::Purge && self.go_on_entering(budget) && *budget > 0 {
             let length = match work.stage {
                 Stage::Rows | Stage::Write => set.rows.len(),
                 Stage::Reads => set.reads.len(),
@@ -243,6 +243,19 @@ impl Store {
         work.stage == Stage::Purge
     }
 
+    /// Adds index entries of the large texts that were just written. Returns true once all are there.
+    fn go_on_entering(&mut self, budget: &mut u32) -> bool {
+        while let Some((id, key, rest)) = self.entering.last_mut() {
+            let table = self.tables.get_mut(id).expect("the row was written a moment ago");
+            let info = Arc::clone(table.info());
+            if !rest.go_on(&mut table.indexes, &info, key, &table.rows[&*key].newest, budget) {
+                return false;
+            }
+            self.entering.pop();
+        }
+        true
+    }
+
     /// Checks a write-set as far as possible without looking at rows.
     fn admit(&self, set: &WriteSet, seqno: Seqno) -> Result<(), Error> {
         for (id, schema_version) in &set.tables {
@@ -292,7 +305,8 @@ impl Store {
         let gone = !version.is_row();
         let value = row_value(&version).expect("a new version is remembered");
         let before = entry.as_ref().map(|entry| &entry.newest);
-        index::enter(&mut table.indexes, &info, key, before, &version);
+        let rest = index::begin_entering(&mut table.indexes, &info, key, before, &version);
+        self.entering.extend(rest.into_iter().map(|rest| (id, Key::from(key), rest)));
         match entry {
             Some(entry) => {
                 if let Some(value) = row_value(&entry.newest) {

@@ -27,10 +27,16 @@ impl Store {
                 return true;
             }
             *budget -= 1;
-            let (_, id, key) = self.superseded.pop_front().expect("it was there a moment ago");
-            if let Some(table) = self.tables.get_mut(&id) {
-                table.prune(&key, oldest);
+            let (_, id, key) = self.superseded.front().expect("it was there a moment ago");
+            if let Some(table) = self.tables.get_mut(id) {
+                let mut sweep = self.sweep.take().or_else(|| table.begin_sweep(key, oldest));
+                if sweep.as_mut().is_some_and(|sweep| !table.sweep(key, sweep, budget)) {
+                    self.sweep = sweep;
+                    return true;
+                }
+                table.prune(key, sweep.map_or(oldest, |sweep| sweep.oldest));
             }
+            self.superseded.pop_front();
         }
         while self.purged.front().is_some_and(|(seqno, ..)| *seqno <= oldest) {
             if *budget == 0 {

@@ -300,7 +300,7 @@ impl Importer {
                 let info = std::sync::Arc::clone(table.info());
                 let used = info.row(&version).and_then(|row| used_id(&info, place, &row));
                 used.into_iter().for_each(|id| table.known.lift(class_of(id), id));
-                crate::index::enter(&mut table.indexes, &info, place, None, &version);
+                crate::index::enter(&mut table.indexes, &info, place, &version);
                 table.rows.insert(Key::from(place), Entry::new(version));
             }
             tag => return Err(codec::Error::Tag { what: "a row of the state", tag: tag.into() }),

@@ -5,7 +5,9 @@
 //! Invariant: the words of a text depend on nothing but the rules here, not even on a version of Unicode, because
 //! verdicts depend on them.
 //! Source: InnoDB's default parser, its token sizes and its list of stopwords.
-//! Not here: the meaning of `MATCH … AGAINST` (the SQL crate).
+//! Not here: the work for a large text, which is done in slices (`large`), and the meaning of `MATCH … AGAINST` (the SQL crate).
+
+pub(crate) mod large;
 
 use crate::collation::Collation;
 use crate::definition::IndexDef;
@@ -19,6 +21,9 @@ use std::sync::Arc;
 
 /// Lengths of the words that are indexed, in characters.
 pub const WORD_CHARS: RangeInclusive<usize> = 3..=84;
+
+/// Maximum size of a [`piece`], in bytes.
+const PIECE_BYTES: usize = 4 << 10;
 
 const STOPWORDS: [&str; 18] = [
     "about", "are", "com", "for", "from", "how", "that", "the", "this", "und", "was", "what", "when",
@@ -45,10 +50,25 @@ pub fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c| !is_letter(c)).filter(|word| !word.is_empty())
 }
 
+/// The piece of a UTF-8 text from byte `at` on that can be read without a pause, and the byte at which the next begins.
+/// No piece ends inside a word. A word that is far too long to be indexed may be left out.
+pub fn piece(text: &[u8], at: usize) -> (&str, usize) {
+    let window = &text[at..text.len().min(at + PIECE_BYTES)];
+    let valid = window.utf8_chunks().next().map_or("", |chunk| chunk.valid());
+    if at + window.len() == text.len() {
+        return (valid, text.len());
+    }
+    match valid.char_indices().rfind(|(_, c)| !is_letter(*c)) {
+        Some((last, c)) => (&valid[..last], at + last + c.len_utf8()),
+        // The next piece begins with enough of this word to leave it out too.
+        None => ("", at + valid.floor_char_boundary(PIECE_BYTES / 2).max(1)),
+    }
+}
+
 /// Returns false for a word that is too short, too long or too common to be indexed.
 pub fn is_indexed(word: &str) -> bool {
-    let common = STOPWORDS.iter().any(|stopword| stopword.eq_ignore_ascii_case(word));
-    WORD_CHARS.contains(&word.chars().count()) && !common
+    WORD_CHARS.contains(&word.chars().count())
+        && !STOPWORDS.iter().any(|stopword| stopword.eq_ignore_ascii_case(word))
 }
 
 /// The key part of a word. Words that are equal under the collation have the same term.
@@ -88,6 +108,12 @@ pub(crate) fn has_term(info: &TableInfo, def: &IndexDef, row: &[u8], wanted: &[u
 }
 
 impl Scan {
+    /// Scans the rows with large texts that the transaction has written itself. Their words are not in the key yet.
+    pub fn unindexed(info: Arc<TableInfo>, index: usize, lock: bool) -> Scan {
+        let place = large::unindexed();
+        Scan::through(info, index, place.clone(), Some(key::past(&place)), lock)
+    }
+
     /// Scans the rows that contain a word, through the FULLTEXT key at position `index`. With `prefix`, scans the rows
     /// with a word that begins so; a row then comes once for each such word.
     pub fn words(info: Arc<TableInfo>, index: usize, word: &str, prefix: bool, lock: bool) -> Scan {

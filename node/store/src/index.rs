@@ -8,11 +8,13 @@
 //! Source: PostgreSQL, whose indexes also refer to versions and know nothing of visibility.
 
 use crate::definition::{IndexDef, TableDef};
+use crate::fulltext::large::{self, Entering};
 use crate::key::Key;
 use crate::table::{Entry, Table, TableInfo, Version};
 use crate::value::Value;
 use crate::{fulltext, key, row};
 use plait_base::Seqno;
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 #[derive(Debug, Clone, Default)]
@@ -72,6 +74,11 @@ pub(crate) fn places(info: &TableInfo, def: &IndexDef, row: &[u8], mut each: imp
     }
 }
 
+/// Like [`places`], for a transaction's own row. A large text has only one place there.
+pub(crate) fn own_places(info: &TableInfo, def: &IndexDef, row: &[u8], mut each: impl FnMut(Vec<u8>)) {
+    if large::is_large(def, row) { each(large::unindexed()) } else { places(info, def, row, each) }
+}
+
 /// An index entry: the encoded values and the row's key.
 pub(crate) fn entry(mut place: Vec<u8>, key: &[u8]) -> Vec<u8> {
     place.extend_from_slice(key);
@@ -92,16 +99,45 @@ pub(crate) fn stands(info: &TableInfo, def: &IndexDef, version: Option<&Version>
     })
 }
 
-/// Adds the index entries of a version that is about to replace `before`.
-pub(crate) fn enter(
+/// Like [`stands`], but always true for a large text. That is enough for a search, which reads the text anyway.
+pub(crate) fn may_stand(info: &TableInfo, def: &IndexDef, version: Option<&Version>, place: &[u8]) -> bool {
+    large::any_large(info, def, version) || stands(info, def, version, place)
+}
+
+/// Adds all index entries of a row's first version.
+pub(crate) fn enter(indexes: &mut [Index], info: &TableInfo, key: &[u8], now: &Version) {
+    for mut rest in begin_entering(indexes, info, key, None, now) {
+        rest.go_on(indexes, info, key, now, &mut { u32::MAX });
+    }
+}
+
+/// Adds the index entries of a version that is about to replace `before`, except those of large texts. The caller must
+/// add those with the result.
+#[must_use]
+pub(crate) fn begin_entering(
     indexes: &mut [Index],
     info: &TableInfo,
     key: &[u8],
     before: Option<&Version>,
     now: &Version,
-) {
-    for (index, def) in indexes.iter_mut().zip(&info.def.indexes) {
+) -> Vec<Entering> {
+    let mut rest = Vec::new();
+    for (at, (index, def)) in indexes.iter_mut().zip(&info.def.indexes).enumerate() {
         if def.fulltext {
+            let (old, new) = (before.and_then(|version| info.row(version)), info.row(now));
+            if old.as_ref().map(|row| large::texts(def, row))
+                == new.as_ref().map(|row| large::texts(def, row))
+            {
+                continue;
+            }
+            if large::any_large(info, def, before.into_iter().chain([now])) {
+                let cost =
+                    |row: &Option<Cow<[u8]>>| row.as_ref().map_or(0, |row| large::cost(info, def, row, key));
+                index.bytes = index.bytes + cost(&new) - cost(&old);
+                index.left = if old.is_some() { now.seqno } else { index.left };
+                rest.push(Entering::new(at));
+                continue;
+            }
             let (old, new) = (terms(info, def, before), terms(info, def, [now]));
             index.bytes = index.bytes + cost(&new, key) - cost(&old, key);
             if !old.is_subset(&new) {
@@ -126,6 +162,7 @@ pub(crate) fn enter(
             index.entries.insert(Key::from(entry(new, key).as_slice()));
         }
     }
+    rest
 }
 
 /// Cost of the entries of one row at these places.
@@ -148,7 +185,7 @@ fn terms<'v>(
 
 impl Table {
     /// Drops a row's obsolete versions and their index entries. A version is obsolete if no snapshot at or above
-    /// `oldest` can see it.
+    /// `oldest` can see it. The entries of large texts must have been [swept](Table::sweep).
     pub fn prune(&mut self, key: &[u8], oldest: Seqno) {
         let Some(row) = self.rows.get_mut(key) else { return };
         if self.indexes.is_empty() {
@@ -160,6 +197,9 @@ impl Table {
         let row = &self.rows[key];
         for version in gone.iter().filter_map(|version| info.row(version)) {
             for (index, def) in self.indexes.iter_mut().zip(&info.def.indexes) {
+                if large::any_large(&info, def, gone.iter().chain(versions(row))) {
+                    continue;
+                }
                 if def.fulltext {
                     for term in
                         fulltext::terms(&info, def, &version).difference(&terms(&info, def, versions(row)))

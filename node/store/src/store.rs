@@ -12,6 +12,7 @@ use crate::Settings;
 use crate::alter::AlterRules;
 use crate::apply::Work;
 use crate::check::Compile;
+use crate::fulltext::large;
 use crate::key::Key;
 use crate::table::{Body, Entry, Table, TableId, TableInfo, Version};
 use crate::value::Value;
@@ -45,6 +46,10 @@ pub struct Store {
     pub(crate) alter_rules: AlterRules,
     /// True if no other node applies the operations, so that no rules need to be agreed on.
     pub(crate) is_unshared: bool,
+    /// The work that is left for large texts in FULLTEXT keys: for the row that was written last, and for the first one
+    /// of `superseded`.
+    pub(crate) entering: Vec<(TableId, Key, large::Entering)>,
+    pub(crate) sweep: Option<large::Sweep>,
     /// All tables that a snapshot or checkpoint may need, including dropped ones.
     pub(crate) tables: BTreeMap<TableId, Table>,
     /// Maps a name to all tables with that current or former name, oldest first.
@@ -100,6 +105,8 @@ impl Store {
             compile,
             alter_rules: AlterRules::default(),
             is_unshared: false,
+            entering: Vec::new(),
+            sweep: None,
             tables: BTreeMap::new(),
             names: Map::keyed(map_key),
             next_table: 1,

@@ -63,6 +63,9 @@ impl Drive {
 
     /// Writes the last version, and waits for it.
     pub(super) fn close_risk_file(&mut self) {
+        if self.parts.replica.is_sql_lent() {
+            return;
+        }
         let Some(RiskFile { versions, writer, .. }) = self.risk_file.take() else { return };
         let (risks, store) = self.parts.replica.risks();
         if risks.has_changed {

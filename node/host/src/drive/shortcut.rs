@@ -62,7 +62,7 @@ impl Shortcut {
 impl Drive {
     fn ask_at_once(&mut self, request: &Request) -> Option<Result<Answer, Errno>> {
         let has_queue = !self.parts.inbox.asked.is_empty() || !self.ready.asked.is_empty();
-        if has_queue || self.exit.is_some() {
+        if has_queue || self.exit.is_some() || self.parts.replica.is_sql_lent() {
             return None;
         }
         let (now, mut out) = (self.parts.clock.now(), Vec::new());

@@ -1,6 +1,6 @@
-//! Keeps a node running while a step of the cache takes long.
+//! Keeps a node running while a step of the cache, or a slice of a SQL session, takes long.
 //!
-//! One thread does all the work of a node: it runs the tasks, and leaves the runtime for each step of the cache. Nearly
+//! One thread does all the work of a node: it runs the tasks, and leaves the runtime for each such step. Nearly
 //! all steps take microseconds, and none of them changes threads. The process's main thread only watches. If it finds
 //! the same step still running after [`PATIENCE`], it *stands in*: it runs the tasks until that step has ended.
 //! So no command has to know that it is long, or has to be able to pause.
@@ -9,7 +9,7 @@
 
 use super::panic_text;
 use crate::exit::Exit;
-use plait_replica::CacheStep;
+use plait_replica::{CacheStep, SqlStep};
 use std::future::Future;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -31,10 +31,16 @@ const STACK_BYTES: usize = 8 << 20;
 /// A step that has run, or the reason why the node must end because the step has panicked.
 pub(super) type Stepped = Result<Box<CacheStep>, Exit>;
 
-/// The main loop's connection to the thread that runs the cache's steps. It carries one step at a time.
+/// The main loop's connection to the thread that runs the steps. It carries one of each kind at a time.
 pub struct StepRunner {
     jobs: mpsc::UnboundedSender<Job>,
-    stepped: mpsc::UnboundedReceiver<Stepped>,
+    stepped: mpsc::UnboundedReceiver<Back>,
+}
+
+/// A step that is handed back.
+pub(super) enum Back {
+    Cache(Stepped),
+    Sql(Box<SqlStep>),
 }
 
 impl StepRunner {
@@ -42,7 +48,11 @@ impl StepRunner {
         assert!(self.jobs.send(Job::Step(step)).is_ok(), "the working thread outlives the main loop");
     }
 
-    pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Option<Stepped> {
+    pub(super) fn begin_sql(&self, step: Box<SqlStep>) {
+        assert!(self.jobs.send(Job::Sql(step)).is_ok(), "the working thread outlives the main loop");
+    }
+
+    pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Option<Back> {
         match self.stepped.poll_recv(cx) {
             Poll::Ready(stepped) => stepped,
             Poll::Pending => None,
@@ -52,6 +62,7 @@ impl StepRunner {
 
 enum Job {
     Step(Box<CacheStep>),
+    Sql(Box<SqlStep>),
     End,
 }
 
@@ -118,7 +129,7 @@ impl Threads {
     }
 
     /// The working thread: runs the tasks and the steps in turn.
-    fn work(&self, mut jobs: mpsc::UnboundedReceiver<Job>, hand_back: &mpsc::UnboundedSender<Stepped>) {
+    fn work(&self, mut jobs: mpsc::UnboundedReceiver<Job>, hand_back: &mpsc::UnboundedSender<Back>) {
         crate::alloc::mark_working_thread();
         let (mut stepped, mut released) = (None, Instant::now());
         loop {
@@ -129,28 +140,27 @@ impl Threads {
                 }
                 jobs.recv().await
             });
-            let Some(Job::Step(step)) = job else { return };
-            stepped = Some(self.run(step, &mut released));
+            stepped = Some(match job {
+                Some(Job::Step(step)) => Back::Cache(self.run(step, &mut released)),
+                Some(Job::Sql(mut step)) => {
+                    self.watched(false, || step.run());
+                    Back::Sql(step)
+                }
+                Some(Job::End) | None => return,
+            });
         }
     }
 
-    /// Runs a step. `released` is the last time at which free memory was returned to the system.
-    fn run(&self, mut step: Box<CacheStep>, released: &mut Instant) -> Stepped {
+    /// Runs `work` while the main thread is ready to stand in.
+    fn watched<T>(&self, is_long: bool, work: impl FnOnce() -> T) -> T {
         let mut state = self.lock();
-        (state.begun, state.is_running, state.is_long) = (state.begun + 1, true, step.is_long());
+        (state.begun, state.is_running, state.is_long) = (state.begun + 1, true, is_long);
         if state.is_long || !std::mem::replace(&mut state.is_watched, true) {
             self.look.notify_one();
         }
         drop(state);
 
-        let mut since = None;
-        let goes_on = || since.get_or_insert_with(Instant::now).elapsed() < SLICE;
-        let ran = catch_unwind(AssertUnwindSafe(|| step.run(goes_on)));
-        // After millions of keys were freed, this takes long too. Even an idle cache has two steps a second.
-        if released.elapsed() >= RELEASE_EVERY {
-            crate::alloc::release();
-            *released = Instant::now();
-        }
+        let result = work();
 
         let mut state = self.lock();
         state.is_running = false;
@@ -158,6 +168,22 @@ impl Threads {
             self.leave.notify_one();
             drop(self.left.wait_while(state, |state| state.stands_in));
         }
+        result
+    }
+
+    /// Runs a step of the cache. `released` is the last time at which free memory was returned to the system.
+    fn run(&self, mut step: Box<CacheStep>, released: &mut Instant) -> Stepped {
+        let ran = self.watched(step.is_long(), || {
+            let mut since = None;
+            let goes_on = || since.get_or_insert_with(Instant::now).elapsed() < SLICE;
+            let ran = catch_unwind(AssertUnwindSafe(|| step.run(goes_on)));
+            // After millions of keys were freed, this takes long too. Even an idle cache has two steps a second.
+            if released.elapsed() >= RELEASE_EVERY {
+                crate::alloc::release();
+                *released = Instant::now();
+            }
+            ran
+        });
         let Err(panic) = ran else { return Ok(step) };
         let (why, index) = (panic_text(&*panic), step.at_work());
         // The step is not dropped, because its state may be inconsistent.

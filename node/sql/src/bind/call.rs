@@ -158,6 +158,9 @@ impl Binder<'_, '_> {
         if self.reach == Reach::Row && (function.stable || !function.pure) && !steady {
             return Err(plait_store::check::not_allowed(&format!("{name}()")));
         }
+        if name.starts_with("regexp_") {
+            self.takes_long()?;
+        }
         let is_json =
             matches!(function.takes, Takes::Comparable | Takes::Compared) && self.as_json(&mut args);
         match function.takes {

@@ -61,7 +61,11 @@ pub fn wrong_width<T>(width: usize) -> Result<T, Error> {
 impl Binder<'_, '_> {
     pub(super) fn expr(&mut self, tree: &Ast) -> Result<Expr, Error> {
         self.grow(1)?;
-        self.nested(1, |binder| binder.node(tree))
+        let expr = self.nested(1, |binder| binder.node(tree))?;
+        if !expr.args.is_empty() {
+            expr.args.iter().chain([&expr]).try_for_each(|part| self.works_on(&part.ty))?;
+        }
+        Ok(expr)
     }
 
     /// Binds an expression that is used as true or false.

@@ -215,6 +215,13 @@ impl Binder<'_, '_> {
 
     /// Binds a name in FROM: a WITH query, a table of information_schema, a view or a table.
     pub(super) fn named_table(&mut self, name: &TableRef, optional: bool) -> Result<From, Error> {
+        let number = name
+            .name
+            .strip_prefix(crate::parse::lists::TABLE)
+            .and_then(|number| number.parse::<usize>().ok());
+        if let Some(list) = number.and_then(|at| self.lists.get(at)).filter(|_| self.view.is_none()) {
+            return self.list(list.clone());
+        }
         if name.database.is_none()
             && let Some(named) = self.named_query(&name.name, &name.alias, optional)?
         {
@@ -222,6 +229,9 @@ impl Binder<'_, '_> {
         }
         if (name.database.is_some() || self.view.is_none()) && self.env.vars.is_information_schema(name) {
             return self.schema_table(name);
+        }
+        if let Some(own) = information_schema::of_mysql(self.env.vars, name) {
+            return self.schema_table(&TableRef { name: own.to_owned(), ..name.clone() });
         }
         let table = self.table(name, Privilege::SELECT)?;
         if table.info.is_view() {
@@ -245,16 +255,37 @@ impl Binder<'_, '_> {
         Ok((Joins { parts: vec![Part::Relation(relation)], conditions: Vec::new() }, names))
     }
 
+    /// The rows of a long IN list. Its texts have the collation of literals.
+    fn list(&mut self, list: std::sync::Arc<crate::parse::lists::List>) -> Result<From, Error> {
+        self.may_read()?;
+        let (columns, collation) = (self.columns(list.kinds.len())?, self.env.vars.connection_collation());
+        let ty = |kind: &Option<_>| {
+            kind.map_or(Expr::null().ty, |kind| {
+                Type::of(kind).collated(collation, crate::expr::Strength::Literal)
+            })
+        };
+        let exprs: Vec<_> =
+            columns.clone().zip(&list.kinds).map(|(id, kind)| Expr::column(id, ty(kind))).collect();
+        let heads = exprs.iter().enumerate().map(|(at, expr)| expr.ty.head(format!("column_{at}"))).collect();
+        let (alias, values) = ("<list>".to_owned(), Values::Derived(heads, exprs.into()));
+        let names = Names::of(Offer { alias: alias.clone(), database: None, values, nullable: false });
+        let relation = Relation { alias, columns, source: Source::List(list), hints: Hints::default() };
+        Ok((Joins { parts: vec![Part::Relation(relation)], conditions: Vec::new() }, names))
+    }
+
     fn schema_table(&mut self, name: &TableRef) -> Result<From, Error> {
         self.may_read()?;
         let Some(heads) = information_schema::heads(&name.name) else {
             return refuse(1109, "42S02", format!("Unknown table '{}' in information_schema", name.name));
         };
+        let (database, table) = name.name.split_once('.').unwrap_or((information_schema::NAME, ""));
+        if !table.is_empty() {
+            self.env.vars.may(Privilege::SELECT, "mysql", Some(&table.to_ascii_lowercase()))?;
+        }
         let columns = self.columns(heads.len())?;
         let exprs =
             columns.clone().zip(&heads).map(|(id, head)| Expr::column(id, Type::of_head(head))).collect();
-        let (database, values) =
-            (Some("information_schema".into()), Values::Derived(heads.clone().into(), exprs));
+        let (database, values) = (Some(database.into()), Values::Derived(heads.clone().into(), exprs));
         let names = Names::of(Offer { alias: name.alias.clone(), database, values, nullable: false });
         let relation = Relation {
             alias: name.alias.clone(),

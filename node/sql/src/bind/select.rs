@@ -149,6 +149,7 @@ impl Binder<'_, '_> {
         for tree in keys {
             let key = self.key(tree, false)?;
             self.found_key(tree);
+            self.works_on(&key.ty)?;
             self.scope().keys.push(key);
         }
         self.scope().may_aggregate = true;
@@ -176,6 +177,7 @@ impl Binder<'_, '_> {
         if key.options.nulls_first.is_some() || key.with_fill.is_some() {
             return unsupported("NULLS FIRST and NULLS LAST");
         }
+        self.works_on(&expr.ty)?;
         let descending = match key.options.sort {
             None | Some(ast::OrderBySort::Asc) => false,
             Some(ast::OrderBySort::Desc) => true,

@@ -47,6 +47,7 @@ impl Binder<'_, '_> {
         for trigger in &info.def.triggers {
             let program = self.env.local.programs.trigger(&info, trigger, self.env.vars)?;
             target.triggers.push((trigger.event, trigger.before, program));
+            self.takes_long()?;
             self.needs.session = true;
         }
         Ok(target)
@@ -65,6 +66,7 @@ impl Binder<'_, '_> {
         };
         (self.needs.once, self.needs.session) = (true, true);
         self.demand(crate::users::rights::Privilege::EXECUTE, &routine.database, None)?;
+        self.takes_long()?;
         self.env.local.programs.routine(&routine).map(Some)
     }
 
@@ -122,6 +124,17 @@ fn bound(
             expr
         })
     })
+}
+
+/// Returns whether a stored expression follows version 1 of the rules, and can have other values under version 2.
+pub fn needs_first_rules(def: &TableDef, text: &str) -> bool {
+    let bind = |text: &str| bound(def, text, (Reach::Clock, ""), |_, expr| expr);
+    let searches = |part: &Expr| matches!(&part.op, Op::Call(call) if call.function.name.starts_with("REGEXP_") || call.function.name == "FIELD");
+    !text.starts_with(complete::SECOND_RULES)
+        && match (bind(text), bind(&format!("{}{text}", complete::SECOND_RULES))) {
+            (Ok(first), Ok(second)) => !first.args[0].same(&second) || second.any(&mut |part| searches(part)),
+            (first, _) => first.is_ok(),
+        }
 }
 
 /// Binds the expression of a key.

@@ -116,6 +116,8 @@ pub enum Source {
     Table { table: Table, lock: bool },
     /// A query, with the types of its items. `inner` has the columns that it uses by itself.
     Derived { set: Box<Set>, inner: Range<ColumnId>, types: Vec<Type> },
+    /// The values of a long IN list.
+    List(Arc<crate::parse::lists::List>),
     /// A table of information_schema, by its name.
     Schema { name: String, heads: Vec<ColumnHead> },
 }

@@ -105,6 +105,9 @@ impl Binder<'_, '_> {
         }
         let (def, (database, name)) = (&view.info.def, self.env.vars.split(view.info.name()));
         let (database, whole) = (database.to_owned(), format!("{database}.{name}"));
+        if def.query.as_ref().is_some_and(|text| text.len() > crate::request::SHORT_BYTES_MAX) {
+            self.takes_long()?;
+        }
         let outside = (
             std::mem::take(&mut self.scopes),
             self.named.take(),

@@ -248,7 +248,7 @@ impl Draft {
     fn stored(&self, value: &Expression, mode: SqlMode) -> Result<String, Error> {
         let text = without_table(&value.stored(&self.def.columns), names::bare(&self.def.name));
         let text = crate::bind::stored::completed(&self.def, &text, mode);
-        match self.has_new_rules {
+        match self.has_new_rules && !value.has_first_rules() {
             true => Ok(format!("{SECOND_RULES}{text}")),
             false if self.is_mixed && value.operators() > OLD_OPERATORS_MAX => {
                 Err(not_agreed("an expression of this length"))

@@ -2,9 +2,10 @@
 //!
 //! Parsing the output gives the same definition again. Dumps rely on this.
 
+use crate::bind::stored::needs_first_rules;
 use crate::ddl::routine::{Direction, Routine, word};
 use crate::ddl::{LONGTEXT, MEDIUMTEXT, TEXT, long};
-use crate::parse::complete::shown;
+use crate::parse::complete::{FIRST_RULES, shown};
 use crate::parse::stored::ACCESS;
 use crate::session::vars::Vars;
 use plait_store::value::geometry::SHAPES;
@@ -182,6 +183,11 @@ pub fn extra(def: &TableDef, at: usize) -> String {
     }
 }
 
+/// A stored expression as a statement defines it again.
+fn expression(def: &TableDef, text: &str) -> String {
+    if needs_first_rules(def, text) { format!("/*{FIRST_RULES}*/ {}", shown(text)) } else { shown(text) }
+}
+
 fn column_line(def: &TableDef, at: usize, vars: &Vars) -> String {
     let column = &def.columns[at];
     let mut line = format!("{} {}", quoted(&column.name), type_of(column));
@@ -191,7 +197,7 @@ fn column_line(def: &TableDef, at: usize, vars: &Vars) -> String {
     if let Some(generated) = &column.generated {
         line += &format!(
             " GENERATED ALWAYS AS ({}) {}",
-            shown(&generated.text),
+            expression(def, &generated.text),
             if generated.stored { "STORED" } else { "VIRTUAL" }
         );
     }
@@ -208,7 +214,7 @@ fn column_line(def: &TableDef, at: usize, vars: &Vars) -> String {
     let stamp = def.stamps.iter().find(|stamp| stamp.column == at);
     match (&column.default_expr, default_value(column, vars)) {
         _ if stamp.is_some_and(|stamp| stamp.default) => line += &format!(" DEFAULT {}", now(column.kind)),
-        (Some(computed), _) => line += &format!(" DEFAULT ({})", shown(computed)),
+        (Some(computed), _) => line += &format!(" DEFAULT ({})", expression(def, computed)),
         (_, Some(bits)) if matches!(column.form, Form::Bit(_)) => line += &format!(" DEFAULT {bits}"),
         (_, Some(value)) => line += &format!(" DEFAULT {}", literal(&value)),
         // MySQL omits `DEFAULT NULL` for TEXT and BLOB.
@@ -223,7 +229,7 @@ fn column_line(def: &TableDef, at: usize, vars: &Vars) -> String {
     }
     line += &comment(&column.comment, " ");
     for check in def.checks.iter().filter(|check| check.column == Some(at) && !has_own_name(def, check)) {
-        line += &format!(" CHECK ({})", shown(&check.condition));
+        line += &format!(" CHECK ({})", expression(def, &check.condition));
     }
     line
 }
@@ -278,7 +284,11 @@ pub fn show_create(def: &TableDef, next_id: Option<i64>, vars: &Vars) -> String 
         (format!("REFERENCES {}.", foreign::HOME), format!("REFERENCES {}.", quoted(&vars.home)));
     lines.extend(keys.into_iter().map(|key| foreign::shown(def, key).replacen(&unnamed, &home, 1)));
     for check in def.checks.iter().filter(|check| has_own_name(def, check)) {
-        lines.push(format!("CONSTRAINT {} CHECK ({})", quoted(&check.name), shown(&check.condition)));
+        lines.push(format!(
+            "CONSTRAINT {} CHECK ({})",
+            quoted(&check.name),
+            expression(def, &check.condition)
+        ));
     }
     let (name, body) = (quoted(names::bare(&def.name)), lines.join(",\n  "));
     // MySQL omits the AUTO_INCREMENT option if no id has been used yet.

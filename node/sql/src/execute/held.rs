@@ -33,6 +33,12 @@ impl Held {
         Held(Arc::new((AtomicU64::new(0), max)))
     }
 
+    /// Maximum number of tokens of a request, and of operators of a statement. Each takes about 256 bytes until the
+    /// statement ends.
+    pub fn parts_max(&self) -> usize {
+        (self.0.1.max(HELD_BYTES_MAX) / 256) as usize
+    }
+
     /// Returns whether this and `other` are the same account.
     pub fn is(&self, other: &Held) -> bool {
         Arc::ptr_eq(&self.0, &other.0)

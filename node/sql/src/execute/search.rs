@@ -9,7 +9,7 @@ use crate::bind::unsupported;
 use crate::execute::eval::{Evaluated, values};
 use crate::execute::{Cx, Stop};
 use crate::expr::Expr;
-use plait_store::fulltext::{collation, is_indexed, is_letter, words};
+use plait_store::fulltext::{collation, is_indexed, is_letter, piece, words};
 use plait_store::{Collation, Datum, Error, Scan, Value, Walk};
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -26,8 +26,8 @@ struct Term(char, Sought);
 enum Sought {
     /// The word with this number.
     Word(usize),
-    /// These words in sequence. The numbers are those of the words that the key has.
-    Phrase(Vec<String>, Vec<usize>),
+    /// The phrase with this number, and the numbers of those of its words that the key has.
+    Phrase(usize, Vec<usize>),
     Group(Vec<Term>),
 }
 
@@ -36,16 +36,18 @@ struct Parsed {
     terms: Vec<Term>,
     /// Each word, and whether it is only the start of one.
     words: Vec<(String, bool)>,
+    phrases: Vec<Vec<String>>,
 }
 
 impl Parsed {
     fn of(sought: &Datum, boolean: bool) -> Result<Parsed, Error> {
         let (text, mut parsed) = (sought.to_text().unwrap_or_default(), Parsed::default());
         parsed.terms = parsed.terms(&mut &*text, boolean, 0)?;
-        if parsed.words.len() > WORDS_MAX {
+        let got = parsed.words.len().max(parsed.phrases.iter().map(Vec::len).sum());
+        if got > WORDS_MAX {
             return Err(Error::TooLarge {
                 what: "the number of words in a search",
-                got: parsed.words.len() as u64,
+                got: got as u64,
                 max: WORDS_MAX as u64,
             });
         }
@@ -71,8 +73,10 @@ impl Parsed {
                     let (phrase, after) = rest.split_once('"').unwrap_or((rest, ""));
                     *rest = after;
                     let numbers: Vec<_> = words(phrase).filter_map(|word| self.word(word, false)).collect();
-                    (!numbers.is_empty())
-                        .then(|| Sought::Phrase(words(phrase).map(str::to_owned).collect(), numbers))
+                    (!numbers.is_empty()).then(|| {
+                        self.phrases.push(words(phrase).map(str::to_owned).collect());
+                        Sought::Phrase(self.phrases.len() - 1, numbers)
+                    })
                 }
                 '(' if boolean && depth == DEPTH_MAX => {
                     return unsupported("a search with parentheses this deep");
@@ -120,7 +124,9 @@ impl Parsed {
 pub fn ranges(search: &Search, sought: &Datum, lock: bool) -> Result<Vec<Scan>, Error> {
     let (parsed, mut needed) = (Parsed::of(sought, search.boolean)?, Vec::new());
     Parsed::needed(&parsed.terms, &mut needed);
-    Ok(needed.into_iter().map(|number| parsed.range(number, search, lock)).collect())
+    let own =
+        (!needed.is_empty()).then(|| Scan::unindexed(Arc::clone(&search.table.info), search.index, lock));
+    Ok(needed.into_iter().map(|number| parsed.range(number, search, lock)).chain(own).collect())
 }
 
 /// A search, with the number of rows that have each of its words.
@@ -129,31 +135,63 @@ pub struct Searching {
     counts: Vec<u64>,
     /// The count that is under way.
     counting: Option<(Scan, u64)>,
+    /// The row that is being read.
+    document: Option<Document>,
 }
 
-/// The words of one row's columns.
-struct Document<'a> {
-    columns: Vec<Vec<&'a str>>,
-    collation: Collation,
+/// What a search has found in one row's texts so far.
+#[derive(Default)]
+struct Document {
+    /// The text that is being read, and the byte in it.
+    text: usize,
+    at: usize,
+    /// The last words before that byte, with which a phrase may begin.
+    before: Vec<String>,
+    /// How often the row has each word of the search, and whether it has each phrase.
+    times: Vec<usize>,
+    phrases: Vec<bool>,
     /// What each word of the search adds to the row's rank; `None` if the row lacks it.
     ranks: Vec<Option<f64>>,
 }
 
-impl Document<'_> {
+impl Document {
+    /// Reads the next piece of a text. Returns the number of its words.
+    fn read(&mut self, text: &str, parsed: &Parsed, collation: Collation) -> usize {
+        let (piece, next) = piece(text.as_bytes(), self.at);
+        let before = std::mem::take(&mut self.before);
+        let all: Vec<&str> = before.iter().map(String::as_str).chain(words(piece)).collect();
+        self.times.resize(parsed.words.len(), 0);
+        for (times, (word, start)) in self.times.iter_mut().zip(&parsed.words) {
+            let letters = if *start { word.chars().count() } else { usize::MAX };
+            let is_it = |other: &&&str| {
+                let end = other.char_indices().nth(letters).map_or(other.len(), |(end, _)| end);
+                collation.compare(&other[..end], word).is_eq() && is_indexed(other)
+            };
+            *times += all[before.len()..].iter().filter(is_it).count();
+        }
+        self.phrases.resize(parsed.phrases.len(), false);
+        for (has, words) in self.phrases.iter_mut().zip(&parsed.phrases) {
+            let same = |part: &[&str]| part.iter().zip(words).all(|(a, b)| collation.compare(a, b).is_eq());
+            *has = *has || all.windows(words.len()).any(same);
+        }
+        if next < text.len() {
+            let longest = parsed.phrases.iter().map(Vec::len).max().unwrap_or(0);
+            self.before =
+                all[all.len().saturating_sub(longest)..].iter().map(|word| word.to_string()).collect();
+        }
+        (self.text, self.at) = if next < text.len() { (self.text, next) } else { (self.text + 1, 0) };
+        all.len()
+    }
+
     /// The rank for these terms; `None` if the row does not match.
     fn rank(&self, terms: &[Term]) -> Option<f64> {
         let mut rank = None;
         for Term(operator, sought) in terms {
             let own = match sought {
-                Sought::Word(number) => self.ranks[*number],
+                Sought::Word(number) => self.ranks.get(*number).copied().flatten(),
                 Sought::Group(terms) => self.rank(terms),
-                Sought::Phrase(words, numbers) => {
-                    let same = |part: &[&str]| {
-                        part.iter().zip(words).all(|(a, b)| self.collation.compare(a, b).is_eq())
-                    };
-                    let has = self.columns.iter().any(|column| column.windows(words.len()).any(same));
-                    has.then(|| numbers.iter().filter_map(|number| self.ranks[*number]).sum())
-                }
+                Sought::Phrase(at, numbers) => (self.phrases.get(*at) == Some(&true))
+                    .then(|| numbers.iter().filter_map(|number| self.ranks[*number]).sum()),
             };
             let weight = match (operator, own) {
                 ('+', None) | ('-', Some(_)) => return None,
@@ -176,9 +214,9 @@ impl Cx<'_, '_> {
         if self.memory.searches[at].is_none() {
             let parsed = Parsed::of(&args[0], search.boolean)?;
             self.memory.searches[at] =
-                Some(Box::new(Searching { parsed, counts: Vec::new(), counting: None }));
+                Some(Box::new(Searching { parsed, counts: Vec::new(), counting: None, document: None }));
         }
-        let Searching { parsed, counts, counting } =
+        let Searching { parsed, counts, counting, document } =
             &mut **self.memory.searches[at].as_mut().expect("it was made above");
         while counts.len() < parsed.words.len() {
             let (range, count) =
@@ -194,25 +232,29 @@ impl Cx<'_, '_> {
             counts.extend(counting.take().map(|(_, count)| count));
         }
         let texts: Vec<_> = args[1..].iter().filter_map(Datum::to_text).collect();
-        let columns: Vec<Vec<&str>> = texts.iter().map(|text| words(text).collect()).collect();
+
         let (collation, all) = (
             collation(&search.table.info, &search.table.info.def.indexes[search.index]),
             self.env.rows_about(&search.table) as f64,
         );
-        self.checks.steps(2 * parsed.words.len() * columns.iter().map(Vec::len).sum::<usize>());
-        let rank = |((word, start), count): (&(String, bool), &u64)| {
-            let letters = if *start { word.chars().count() } else { usize::MAX };
-            let is_it = |other: &&&str| {
-                let end = other.char_indices().nth(letters).map_or(other.len(), |(end, _)| end);
-                collation.compare(&other[..end], word).is_eq() && is_indexed(other)
-            };
-            let times = columns.iter().flatten().filter(is_it).count();
+        let mut read = document.take().unwrap_or_default();
+        while let Some(text) = texts.get(read.text) {
+            self.checks.steps(2 * parsed.words.len() * read.read(text, parsed, collation));
+            if read.at > 0 {
+                self.checks.pay(self.env.budget);
+                if *self.env.budget == 0 {
+                    *document = Some(read);
+                    return Err(Stop::Pause);
+                }
+            }
+        }
+        let rank = |(times, count): (&usize, &u64)| {
             // A word that every row has still counts a little.
             let rarity = (all / (*count).max(1) as f64).max(1.0001).log10();
-            (times > 0).then_some(times as f64 * rarity * rarity)
+            (*times > 0).then_some(*times as f64 * rarity * rarity)
         };
-        let ranks = parsed.words.iter().zip(&*counts).map(rank).collect();
-        let rank = Document { columns, collation, ranks }.rank(&parsed.terms);
+        read.ranks = read.times.iter().zip(&*counts).map(rank).collect();
+        let rank = read.rank(&parsed.terms);
         // InnoDB calculates with 32 bits.
         Ok(Datum::Double(rank.map_or(0.0, |rank| f64::from(rank as f32))))
     }

@@ -4,7 +4,7 @@
 //! second, and use many times its size in memory. So the text is first split between rows, which is fast.
 //! Invariant: the result is the same as if the text had been parsed as a whole. A syntax error is found only
 //! when its row is reached; the whole statement is then rolled back.
-//! If the row boundaries are unclear, the text is parsed as a whole, subject to the limit [`COMMAS_MAX`].
+//! If the row boundaries are unclear, the text is parsed as a whole,  if it is [`readable`].
 
 use crate::parse::cursor::Cursor;
 use crate::parse::delimited::File;
@@ -20,9 +20,6 @@ use std::sync::Arc;
 const LONG_BYTES: usize = 32 << 10;
 /// Approximate size of the rows that are parsed at a time, in bytes.
 const PIECE_BYTES: usize = 8 << 10;
-/// Maximum number of commas, parentheses and semicolons in SQL text that is parsed as a whole. Exceeding it
-/// fails with `TooLarge`. At the default limit of 200,000, parsing takes about 50 ms.
-const COMMAS_MAX: usize = 200_000;
 
 /// The rows of an INSERT that are not parsed yet.
 #[derive(Debug)]
@@ -158,18 +155,14 @@ fn plain_rows(sql: &str) -> Option<Vec<Vec<Ast>>> {
     None
 }
 
-/// Refuses a text that would take too long to parse as a whole.
-pub fn readable(sql: &str) -> Result<(), Error> {
-    if sql.len() <= COMMAS_MAX {
+/// Refuses a text that has more than `max` tokens, because its tree would take too much memory.
+pub fn readable(sql: &str, max: usize) -> Result<(), Error> {
+    let got = if sql.len() <= max { 0 } else { Lexer::new(sql).count() };
+    if got <= max {
         return Ok(());
     }
-    let counts = |token: &Token| matches!(token.kind, Kind::Sign(b',' | b'(' | b')' | b';'));
-    let got = Lexer::new(sql).filter(counts).count();
-    if got <= COMMAS_MAX {
-        return Ok(());
-    }
-    let what = "the number of commas and parentheses of a request that is no INSERT … VALUES";
-    Err(Error::TooLarge { what, got: got as u64, max: COMMAS_MAX as u64 })
+    let what = "the number of words, values and signs of a request, which `limits.held_bytes_max` limits,";
+    Err(Error::TooLarge { what, got: got as u64, max: max as u64 })
 }
 
 impl Bulk {

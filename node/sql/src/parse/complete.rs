@@ -40,8 +40,11 @@ pub struct Findings {
 }
 
 /// The start of a table's expression that follows version 2 of the rules. Any other keeps the meaning that it had under
-/// version 1. The mark is never shown.
+/// version 1. This mark is never shown.
 pub const SECOND_RULES: &str = "/*2*/ ";
+
+/// The comment with which SHOW CREATE TABLE marks an expression that would mean something else under version 2.
+pub const FIRST_RULES: &str = "plait rules 1";
 
 /// Completes a stored expression.
 pub fn expression(text: &str, findings: &Findings) -> String {

@@ -17,12 +17,13 @@ use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer, Whitespace
 
 /// An expression that is parsed, but whose names are not resolved.
 #[derive(Debug, Clone)]
-pub struct Expression(pub Box<ast::Expr>, Vec<TokenWithSpan>);
+pub struct Expression(pub Box<ast::Expr>, Vec<TokenWithSpan>, bool);
 
 pub fn expression(p: &mut Parser<'_>) -> Result<Expression, Error> {
-    let first = p.index();
+    let is_marked = crate::parse::text::marks_first_rules(&p.token_at(p.index()).token);
+    let first = p.index() + usize::from(is_marked);
     let tree = p.parse_expr().map_err(refused)?;
-    Ok(Expression(Box::new(tree), (first..p.index()).map(|at| p.token_at(at).clone()).collect()))
+    Ok(Expression(Box::new(tree), (first..p.index()).map(|at| p.token_at(at).clone()).collect(), is_marked))
 }
 
 /// An expression in parentheses.
@@ -67,6 +68,11 @@ impl Expression {
             }
         }
         out
+    }
+
+    /// Returns whether a dump has marked the expression as one that follows version 1 of the rules.
+    pub fn has_first_rules(&self) -> bool {
+        self.2
     }
 
     /// Number of operators, or somewhat more.

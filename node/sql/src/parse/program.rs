@@ -286,11 +286,13 @@ impl Reader {
             let condition = self.condition()?;
             self.conditions.push((names[0].clone(), condition));
         } else if names.len() == 1 && self.p.eat("CURSOR FOR") {
-            let Syntax { what: What::Select(query, Receiver::Client), texts, assigns, asks } = self.rows()?
+            let Syntax { what: What::Select(query, Receiver::Client), texts, assigns, asks, lists } =
+                self.rows()?
             else {
                 return refuse(1322, "42000", "Cursor statement must be a SELECT");
             };
             let syntax = Syntax {
+                lists,
                 what: What::Select(query, Receiver::Cursor(self.program.cursors)),
                 texts,
                 assigns,

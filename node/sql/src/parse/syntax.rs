@@ -16,6 +16,8 @@ pub struct Syntax {
     pub assigns: bool,
     /// True if it may call a function of the cluster, such as `GET_LOCK`.
     pub asks: bool,
+    /// The long IN lists that were taken out of its text.
+    pub lists: Vec<std::sync::Arc<crate::parse::lists::List>>,
 }
 
 #[derive(Debug)]
@@ -113,7 +115,7 @@ pub struct Delete {
 impl Syntax {
     /// A statement whose columns need no names.
     pub fn of(what: What) -> Syntax {
-        Syntax { what, texts: Vec::new(), assigns: true, asks: false }
+        Syntax { what, texts: Vec::new(), assigns: true, asks: false, lists: Vec::new() }
     }
 
     /// Returns whether the statement has the form of a query without FROM.

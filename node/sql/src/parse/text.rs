@@ -4,6 +4,7 @@
 //! keeps chains of operators shallow. This module measures the chains that are left before parsing.
 
 use crate::parse::blocks::statement_length;
+use crate::parse::complete::FIRST_RULES;
 use crate::parse::dialect::MySql;
 use crate::parse::escapes::without_c_escapes;
 pub use crate::parse::source::Source;
@@ -11,7 +12,7 @@ use crate::parse::source::versioned;
 use plait_store::Error;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
-use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer, Word};
+use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer, Whitespace, Word};
 
 /// Maximum number of set operators in a statement, which each add a level to its tree. A long run of one UNION counts
 /// as far fewer.
@@ -72,7 +73,11 @@ fn tokenized(sql: &str, modes: Modes) -> Result<(Vec<TokenWithSpan>, Source), Er
     }
     let tokens = Tokenizer::new(&DIALECT, &without_c_escapes(&sql)).tokenize_with_location();
     let mut tokens = tokens.map_err(|error| Error::Syntax { why: error.to_string() })?;
-    tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
+    let mut after_parenthesis = false;
+    tokens.retain(|TokenWithSpan { token, .. }| {
+        let is_first = std::mem::replace(&mut after_parenthesis, *token == Token::LParen);
+        !matches!(token, Token::Whitespace(_)) || is_first && marks_first_rules(token)
+    });
     for TokenWithSpan { token, .. } in &mut tokens {
         match token {
             Token::DoubleQuotedString(name) if modes.ansi_quotes => {
@@ -90,6 +95,11 @@ fn tokenized(sql: &str, modes: Modes) -> Result<(Vec<TokenWithSpan>, Source), Er
         }
     }
     Ok((tokens, Source(sql.into())))
+}
+
+/// Returns whether this is the comment [`FIRST_RULES`], which is the only one that stays among the tokens.
+pub fn marks_first_rules(token: &Token) -> bool {
+    matches!(token, Token::Whitespace(Whitespace::MultiLineComment(text)) if text == FIRST_RULES)
 }
 
 /// A parser for these tokens.

@@ -150,7 +150,7 @@ impl<'a> Writer<'a> {
             Plan::Exists(exists) => self.extra.push(if exists.anti { "Not exists" } else { "FirstMatch" }),
             _ => {}
         }
-        if !matches!(plan, Plan::Scan(_) | Plan::Schema(_) | Plan::Derived(_)) {
+        if !matches!(plan, Plan::Scan(_) | Plan::Schema(_) | Plan::Derived(_) | Plan::List(..)) {
             return plan.inputs().into_iter().for_each(|input| self.tables(input, lines));
         }
         let mut above = std::mem::take(&mut self.extra);
@@ -160,6 +160,7 @@ impl<'a> Writer<'a> {
                 Line { kind: scan.key.and(self.changed), ..self.around.line(scan, self.annex, self.home) }
             }
             Plan::Derived(derived) => self.derived(derived),
+            Plan::List(..) => Line { table: Some("<list>".into()), access: Some("ALL"), ..Line::default() },
             Plan::Schema(schema) => {
                 Line { table: Some(schema.name.clone()), access: Some("ALL"), ..Line::default() }
             }

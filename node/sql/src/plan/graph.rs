@@ -201,6 +201,13 @@ impl Planner<'_, '_> {
         let mut split = None;
         let rows = match source {
             Source::Table { table, lock } => Rows::Table { table, lock },
+            Source::List(list) => {
+                let (rows, plan) = (list.rows as f64, Plan::List(list, columns.start));
+                Rows::Planned {
+                    step: Step { plan, rows, cost: rows, setup: 0.0, sorted: false },
+                    depends: Vec::new(),
+                }
+            }
             Source::Schema { name, heads } => {
                 let hints = ["TABLE_SCHEMA", "TABLE_NAME"].map(|name| {
                     let id = columns.start + heads.iter().position(|head| head.name == name)?;

@@ -54,7 +54,7 @@ fn is_single(inner: &Joins) -> bool {
                 .as_ref()
                 .is_some_and(|it| it.rollup.is_none() && it.keys.iter().all(|(id, _)| is_pinned(*id)))
         }
-        Source::Schema { .. } => false,
+        Source::Schema { .. } | Source::List(_) => false,
     }
 }
 

@@ -15,6 +15,8 @@ pub enum Plan {
     One,
     Scan(Arc<Scan>),
     Schema(Arc<Schema>),
+    /// The values of a long IN list, and the first column that gets them.
+    List(Arc<crate::parse::lists::List>, ColumnId),
     Filter(Arc<Filter>),
     Compute(Arc<Compute>),
     /// Runs the second plan for each row of the first.
@@ -221,7 +223,7 @@ impl Plan {
 
     pub fn inputs(&self) -> Vec<&Plan> {
         match self {
-            Plan::One | Plan::Scan(_) | Plan::Schema(_) => Vec::new(),
+            Plan::One | Plan::Scan(_) | Plan::Schema(_) | Plan::List(..) => Vec::new(),
             Plan::Filter(it) => vec![&it.input],
             Plan::Compute(it) => vec![&it.input],
             Plan::Join(sides) => sides.iter().collect(),

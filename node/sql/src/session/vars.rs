@@ -2,6 +2,7 @@
 //!
 //! Not here: the system variables (`system`).
 
+use crate::activity::Counts;
 use crate::ddl::{database, refuse};
 use crate::execute::held::Held;
 use crate::function::{WARNINGS_MAX, Warning};
@@ -78,6 +79,8 @@ pub struct Vars {
     pub params: Vec<Datum<'static>>,
     /// Number of rows that the last statement changed; -1 after a read.
     pub row_count: i64,
+    /// See [`Session::is_long`](crate::Session::is_long).
+    pub is_long: bool,
     /// Named locks of the session.
     pub locks: named::Held,
     /// The variables of the stored program that is running.
@@ -95,6 +98,11 @@ pub struct Vars {
     pub(crate) held: Held,
     /// How long the server waits for the client.
     pub patience: Patience,
+    /// A copy of [`Local::slow_us`](crate::Local::slow_us) while the session runs.
+    pub(crate) global_slow_us: Option<u64>,
+    /// True if a database was selected, and no reply has said so yet.
+    pub(super) has_selected: bool,
+    pub(crate) counts: Counts,
     pub(crate) watch: Watch,
 }
 
@@ -116,6 +124,7 @@ impl Vars {
             user: BTreeMap::new(),
             warnings: Vec::new(),
             last_insert_id: 0,
+            is_long: false,
             locked: false,
             param_variables: Vec::new(),
             read_only: false,
@@ -134,6 +143,9 @@ impl Vars {
             uncommitted: false,
             held: Held::default(),
             patience: Patience::default(),
+            global_slow_us: None,
+            has_selected: false,
+            counts: Counts::default(),
             watch: Watch::default(),
         }
     }
@@ -170,12 +182,21 @@ impl Vars {
     pub(crate) fn fresh(&self) -> Vars {
         let (client, system) = (self.client.clone(), System::new(&self.client));
         let home = if client.home.is_empty() { DATABASE.into() } else { client.home.clone() };
-        Vars { home, database: None, patience: client.patience, client, system, ..self.blank() }
+        let slow_us = self.global_slow_us.unwrap_or(client.patience.slow_us);
+        Vars {
+            home,
+            database: None,
+            patience: Patience { slow_us, ..client.patience },
+            client,
+            system,
+            ..self.blank()
+        }
     }
 
     /// The variables of a new session on the same node.
     pub(super) fn blank(&self) -> Vars {
-        Vars { has_dense_ids: self.has_dense_ids, ..Vars::new(self.slot) }
+        let Vars { has_dense_ids, global_slow_us, counts, .. } = *self;
+        Vars { has_dense_ids, global_slow_us, counts, ..Vars::new(self.slot) }
     }
 
     /// Gives each `?` a dummy value, so that a prepared statement can be planned before it is executed.
@@ -284,6 +305,7 @@ impl Vars {
             (found, _) => found?,
         };
         let own = name.eq_ignore_ascii_case(information_schema::NAME);
+        self.has_selected = true;
         self.database = Some(if own { information_schema::NAME } else { name }.into());
         Ok(())
     }

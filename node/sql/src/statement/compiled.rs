@@ -162,6 +162,11 @@ impl Parsed {
     ) -> (Result<Compiled, Error>, Option<Asks>) {
         let mut binder = Binder::new(env, reach);
         binder.begin(&self.syntax, &self.locals);
+        // Only a client's own statement can be begun again.
+        binder.defers = !binder.env.ctx.may_block
+            && binder.env.vars.locals.program.is_none()
+            && !self.syntax.asks
+            && matches!((&asks, reach), (Asks::Gathered(_), _) | (Asks::Refused, Reach::Tables));
         binder.asks = asks;
         let (bound, frame) = (binder.statement(&self.syntax.what), binder.take_frame());
         let Binder { env, needs, annex, asks, .. } = binder;

@@ -38,6 +38,8 @@ struct Node {
     may_read: Result<(), String>,
     /// Total number of work slices used by statements.
     slices: u64,
+    /// Total number of pauses while operations were applied.
+    applies: u64,
 }
 
 impl Node {
@@ -62,6 +64,7 @@ impl Node {
             part_bytes: 0,
             may_read: Ok(()),
             slices: 0,
+            applies: 0,
         }
     }
 
@@ -78,6 +81,7 @@ impl Node {
             if let Some(verdict) = self.store.apply(seqno, id, op, &mut 1000) {
                 break verdict;
             }
+            self.applies += 1;
         };
         self.store.publish();
         verdict

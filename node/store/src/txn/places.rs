@@ -31,10 +31,10 @@ impl Part {
         let info = Arc::clone(&self.info);
         for (places, def) in self.places.iter_mut().zip(&info.def.indexes) {
             if let Some(row) = before {
-                index::places(&info, def, row, |place| _ = places.remove(&index::entry(place, key)));
+                index::own_places(&info, def, row, |place| _ = places.remove(&index::entry(place, key)));
             }
             if let Some(row) = now {
-                index::places(&info, def, row, |place| _ = places.insert(index::entry(place, key)));
+                index::own_places(&info, def, row, |place| _ = places.insert(index::entry(place, key)));
             }
         }
     }
@@ -92,7 +92,7 @@ impl Txn {
                     let version = row.at(at)?;
                     newest = newest.max(version.seqno);
                     // A row without older versions has only the entries of its newest one.
-                    let here = row.older.is_empty() || stands(&info, def, Some(version), place);
+                    let here = row.older.is_empty() || index::may_stand(&info, def, Some(version), place);
                     info.row(version).filter(|_| here)
                 }),
             };

@@ -46,6 +46,7 @@ impl Lines<'_> {
     fn described(&self, plan: &Plan) -> String {
         match plan {
             Plan::Scan(scan) => return self.scanned(scan),
+            Plan::List(list, _) => return format!("Read a list of {} values", list.rows),
             Plan::Schema(schema) => return format!("Read information_schema.{}", schema.name),
             Plan::Derived(derived) => return format!("Derived table {}", derived.name).trim_end().into(),
             Plan::One => "One row",

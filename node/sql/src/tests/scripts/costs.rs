@@ -198,6 +198,6 @@ fn a_long_insert_is_read_in_pieces() {
         assert_eq!(told.unwrap_err().code().0, code, "{row}");
     }
     assert!(node.told("s", "SELECT COUNT(*) FROM t").ends_with("= 5000\n"));
-    let refused = node.sql("s", &format!("SELECT 1 IN ({})", vec!["2"; 200_001].join(",")));
+    let refused = node.sql("s", &format!("SELECT 1 IN ({})", vec!["2 + 2"; 300_000].join(",")));
     assert!(matches!(refused, Err(Error::TooLarge { .. })), "{refused:?}");
 }

@@ -12,7 +12,11 @@ fn an_older_definition_keeps_its_meaning_and_its_names() {
     rows(&mut node, &format!("CREATE TABLE old {TABLE}"));
     node.agree();
     rows(&mut node, &format!("CREATE TABLE new {TABLE}"));
+    let shown = node.told("s", "SHOW CREATE TABLE old").replace("\\n", "\n");
+    rows(&mut node, &shown[shown.find("CREATE TABLE").unwrap()..].replacen("`old`", "loaded", 1));
+    assert_eq!(shown.matches("/*plait rules 1*/").count(), 4);
     for (table, values, names) in [
+        ("loaded", "= Gre | 1 | 1 | 1.5", "= CONSTRAINT_1,n"),
         ("old", "= Gre | 1 | 1 | 1.5", "= CONSTRAINT_1,n"),
         ("new", "= Größe | 0 | 0 | 1", "= new_chk_1,new_chk_2"),
     ] {

@@ -1,0 +1,65 @@
+//! Tests of the slices of SQL sessions that a node lends to its host.
+
+use super::*;
+
+fn sql(text: &str) -> plait_sql::Request {
+    plait_sql::Request::Sql { text: text.into(), multi: false }
+}
+
+impl Table {
+    fn node(&mut self, at: Slot) -> &mut Replica {
+        self.nodes.get_mut(&at).expect("it is up")
+    }
+
+    /// Gives a node a statement, and flushes it once.
+    fn give(&mut self, at: Slot, session: u64, text: &str) -> Ticket {
+        self.tickets += 1;
+        let (ticket, now, mut out) = (Ticket(self.tickets), self.now, Vec::new());
+        let input =
+            Input::Request { ticket, session: SessionId(session), request: Request::Store(sql(text)) };
+        self.node(at).step(now, input, &mut out);
+        out.into_iter().for_each(|output| self.perform(at, output));
+        ticket
+    }
+
+    fn value(&mut self, ticket: Ticket) -> Value {
+        let reply = self.replies.remove(&ticket).expect("it is answered").into_sql().expect("it succeeds");
+        match &reply.results[0] {
+            StepResult::Rows(rows) => rows.rows.values()[0][0].clone(),
+            StepResult::Done(done) => Value::unsigned(done.affected),
+        }
+    }
+}
+
+/// While the step is away for ten election time-outs, the term stays, and what others ask meanwhile is done afterwards.
+#[test]
+fn a_long_step_causes_no_election_and_loses_nothing() {
+    for at in Slot::ALL {
+        let (mut table, other) = (Table::laid(), at.others().next().expect("there are three"));
+        table.ask(1, 1, sql("CREATE TABLE t (id INT PRIMARY KEY, s TEXT)")).unwrap();
+        table.ask(1, 1, sql("INSERT INTO t VALUES (1, 'a')")).unwrap();
+        table.node(at).lend_sql_steps();
+        let term = table.node(at).positions().term;
+
+        let short = table.give(at, 2, "SELECT COUNT(*) FROM t WHERE s LIKE 'a%'");
+        assert_eq!(table.value(short), Value::Int(1));
+        let (long, now) = (table.give(at, 2, "SELECT COUNT(*) FROM t WHERE s REGEXP 'a'"), table.now);
+        let mut step = table.node(at).take_sql_step(now).expect("a regular expression may take long");
+        let write = table.give(other, 3, "INSERT INTO t VALUES (2, 'a')");
+        let read = table.give(at, 4, "SELECT s FROM t WHERE id = 1");
+        table.pass(Duration::from_millis(2500));
+        assert!(!table.replies.contains_key(&read));
+        step.run();
+        let now = table.now;
+        table.node(at).end_sql_step(now, step);
+        table.pass(Duration::from_millis(200));
+
+        assert_eq!(
+            [long, write, read].map(|ticket| table.value(ticket)),
+            [Value::Int(1), Value::Int(1), "a".into()]
+        );
+        let after = table.give(at, 4, "SELECT COUNT(*) FROM t");
+        assert_eq!(table.value(after), Value::Int(2));
+        assert!(table.nodes.values().all(|node| node.positions().term == term), "{at}");
+    }
+}
