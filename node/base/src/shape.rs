@@ -1,6 +1,7 @@
 //! Takes the values out of a statement, so that it can be counted and shown. A value may be a password.
 
 use crate::lexer::{Kind, Lexer};
+use std::borrow::Cow;
 
 /// Maximum size of an outline, and of the text that is read for it, in bytes.
 const OUTLINE_BYTES_MAX: usize = 240;
@@ -23,6 +24,13 @@ pub fn shape(text: &str) -> String {
         end = token.end;
     }
     shape
+}
+
+/// A statement as it is, or its [`shape`] if it may set a password.
+pub fn without_secrets(text: &str) -> Cow<'_, str> {
+    let is_secret = |word: &str| ["IDENTIFIED", "PASSWORD"].iter().any(|it| it.eq_ignore_ascii_case(word));
+    let mut words = Lexer::new(text).filter_map(|token| text.get(token.start..token.end));
+    if words.any(is_secret) { shape(text).into() } else { text.into() }
 }
 
 /// The beginning of a statement's [`shape`], with one row in place of a list of equal rows.

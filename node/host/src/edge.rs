@@ -35,6 +35,8 @@ pub struct Shared<'a> {
     pub replica_places: std::sync::Arc<places::Places>,
     /// Present if the SQL door offers TLS.
     pub sql_tls: Option<tokio_rustls::TlsAcceptor>,
+    /// The writer of the slow log.
+    pub lines: Option<crate::lines::Lines>,
 }
 
 /// Starts the task that serves the door of this name.

@@ -13,6 +13,9 @@ use std::thread::JoinHandle;
 /// Maximum number of queued lines. Further lines are dropped and counted.
 const WAITING_MAX: usize = 8192;
 const SPANS: Rotation = Rotation { bytes_max: 4 << 20, files_max: 2 };
+const SLOW: Rotation = Rotation { bytes_max: 64 << 20, files_max: 2 };
+/// The name of the slow log, beside the events.
+pub const SLOW_LOG: &str = "slow.log";
 const STACK_BYTES: usize = 128 << 10;
 
 enum Message {
@@ -22,6 +25,8 @@ enum Message {
     Loss(Loss),
     /// A line for the file `spans.ndjson`.
     Span(String),
+    /// An entry of the slow log.
+    Slow(String),
     /// A log line for standard error.
     Log(Vec<u8>),
     /// A flush request. It is answered once all earlier lines are written.
@@ -69,6 +74,10 @@ impl Lines {
         self.send(Message::Span(line));
     }
 
+    pub fn slow(&self, entry: String) {
+        self.send(Message::Slow(entry));
+    }
+
     pub fn loss(&self, loss: Loss) {
         self.send(Message::Loss(loss));
     }
@@ -91,15 +100,14 @@ impl Lines {
 }
 
 fn write(mut file: Option<Rotated>, messages: Receiver<Message>) {
-    let mut spans = None;
+    let (mut spans, mut slow) = (None, None);
     while let Ok(message) = messages.recv() {
         match message {
-            Message::Span(line) => {
-                let open =
-                    |events: &Rotated| Rotated::open(&events.path.with_file_name("spans.ndjson"), SPANS).ok();
-                // A span that can't be written is dropped, and the next one opens the file again.
-                spans = spans.or_else(|| file.as_ref().and_then(open));
-                spans.take_if(|spans| spans.line(&line).is_err());
+            Message::Span(line) => write_beside(file.as_ref(), &mut spans, ("spans.ndjson", SPANS), &line),
+            Message::Slow(entry) => {
+                // People empty this log by removing it.
+                slow.take_if(|slow: &mut Rotated| !slow.path.exists());
+                write_beside(file.as_ref(), &mut slow, (SLOW_LOG, SLOW), &entry);
             }
             Message::Event(line) => {
                 let failed = file.as_mut().and_then(|file| file.line(&line).err());
@@ -127,6 +135,19 @@ fn write(mut file: Option<Rotated>, messages: Receiver<Message>) {
             }
         }
     }
+}
+
+/// Writes to a file beside the events. A line that can't be written is dropped, and the next one opens the file again.
+fn write_beside(
+    events: Option<&Rotated>,
+    file: &mut Option<Rotated>,
+    (name, rotation): (&str, Rotation),
+    line: &str,
+) {
+    if file.is_none() {
+        *file = events.and_then(|events| Rotated::open(&events.path.with_file_name(name), rotation).ok());
+    }
+    file.take_if(|file| file.line(line).is_err());
 }
 
 /// Lists rolled-back cache writes in a file beside `events`. The file is `undecided-TERM` at first, and is

@@ -180,6 +180,7 @@ pub async fn run_with<N: Net>(
         files: &shared_files,
         replica_places: edge::places::Places::shared(config.host.connections_max["replica"]),
         sql_tls,
+        lines: lines.clone(),
     };
     serve(&shared, sockets, peer, keys.as_deref(), events.ring(), &mut tasks);
     if !config.files.directory.as_os_str().is_empty() {

@@ -3,6 +3,7 @@
 //! A command (`parse::command`) defines, shows or sets something. [`FIRST_WORDS`] lists the other statements that have
 //! a function of their own, or are refused by their name. All others read or write rows, and go to `statement`.
 
+use crate::contention::table_locks;
 use crate::ddl::actions;
 use crate::parse::command::{self, Command};
 use crate::parse::cursor::unsupported;
@@ -12,6 +13,7 @@ use crate::parse::text::Tokens;
 use crate::risks::watch;
 use crate::session::Context;
 use crate::session::action::{Action, Drops, Work};
+use crate::session::named::{READ_LOCK, has_read_lock};
 use crate::session::settings;
 use crate::session::vars::Vars;
 use crate::show::{self, Show};
@@ -111,6 +113,9 @@ pub(crate) fn planned(command: Command, vars: &mut Vars, ctx: &Context<'_>) -> A
         vars.warnings.clear();
     }
     match &command {
+        Command::Define(_) | Command::Drop { temporary: false, .. } if vars.locks.has(READ_LOCK) => {
+            return Err(has_read_lock());
+        }
         Command::Define(definition) => may_define(definition, vars)?,
         Command::Drop { temporary: false, .. } if vars.system.read_only => {
             return Err(crate::ddl::read_only());
@@ -124,7 +129,7 @@ pub(crate) fn planned(command: Command, vars: &mut Vars, ctx: &Context<'_>) -> A
         Command::Upkeep(_, tables) => {
             tables.iter().try_for_each(|table| vars.may_use(Privilege::SELECT, table))?
         }
-        Command::Flush => vars.may_everywhere(Privilege::RELOAD)?,
+        Command::Flush { .. } => vars.may_everywhere(Privilege::RELOAD)?,
         _ => {}
     }
     watch::command(&command, vars);
@@ -153,7 +158,8 @@ pub(crate) fn planned(command: Command, vars: &mut Vars, ctx: &Context<'_>) -> A
                 Action::AfterCommit(Box::new(Action::Aside(run)))
             }
         }
-        Command::Flush => Action::Commit,
+        Command::Flush { locks: true } => table_locks::read_lock(vars)?,
+        Command::Flush { locks: false } => Action::Commit,
         Command::Set(list) => return settings::set(&list, vars, ctx),
         Command::Transaction(what) => return Ok(settings::transaction(what, vars)),
         Command::Use(name) => Action::Use(name),

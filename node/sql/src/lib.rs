@@ -9,6 +9,7 @@
 //! into operators, and `execute` runs them. Every changed row goes through `write`.
 //! Not here: isolation, certification and ids (the row store); the MySQL protocol (`wire`).
 
+mod activity;
 mod bind;
 mod contention;
 mod ddl;
@@ -32,6 +33,7 @@ mod write;
 #[cfg(test)]
 mod tests;
 
+pub use activity::{Counts, Others, Process, Traffic};
 pub use bind::stored::compile_check;
 pub use bind::view::view_rank;
 pub use contention::row_locks::RowLockTable;

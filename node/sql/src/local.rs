@@ -17,6 +17,8 @@ pub struct Local {
     pub(crate) plans: Plans,
     pub(crate) programs: Programs,
     pub(crate) held: Held,
+    /// The value of `SET GLOBAL long_query_time`, in microseconds.
+    pub(crate) slow_us: Option<u64>,
 }
 
 impl Local {
@@ -29,6 +31,7 @@ impl Local {
             plans,
             programs: Programs::default(),
             held,
+            slow_us: None,
         }
     }
 

@@ -3,6 +3,9 @@
 //! Each answer is a small table, to which LIKE, WHERE or LIMIT is applied. A subject that the node knows by itself is
 //! answered at once (`node`). The others read the newest catalogue, outside the session's transaction.
 
+mod accounts;
+mod activity;
+mod engine;
 mod filter;
 pub(crate) mod information_schema;
 pub(crate) mod node;
@@ -252,6 +255,8 @@ impl Catalogue<'_> {
             OfCatalogue::Routines { function } => Ok(stored::routines(self, *function)),
             OfCatalogue::CreateRoutine { name, function } => stored::create_routine(self, name, *function),
             OfCatalogue::Grants(account) => users::grants(self, account.as_ref()),
+            OfCatalogue::EngineStatus => engine::status(self),
+            OfCatalogue::CreateUser(account) => accounts::create_user(self, account.as_ref()),
             OfCatalogue::Login { user, address } => Ok(users::login(self, user, address)),
         }
     }

@@ -165,6 +165,7 @@ knobs! {
     "host.sql_login_timeout" host.sql_login_timeout: "how long a login may take, over gRPC too (connect_timeout)";
     "host.sql_wait_timeout" host.sql_wait_timeout: "how long a client may be idle (wait_timeout, which a session may change)";
     "host.sql_write_timeout" host.sql_write_timeout: "how long a client may take to read 64 KiB of its answer (net_write_timeout)";
+    "host.sql_long_query_time" host.sql_long_query_time: "a statement that takes this long goes into slow.log (long_query_time)";
     "host.shutdown_timeout" host.shutdown_timeout: "how long an ordered end waits for what is in flight";
     "host.answer_timeout" host.answer_timeout: "how long an edge waits for the node's own account of itself";
     "host.checkpoint_bytes_per_s" host.checkpoint_bytes_per_s: "rate at which a checkpoint is written; 0 = no bound";

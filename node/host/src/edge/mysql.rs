@@ -12,8 +12,10 @@ mod columns;
 mod files;
 mod kill;
 mod login;
+mod slow_log;
 mod timing;
 pub mod tls;
+pub mod traffic;
 
 use super::Shared;
 use super::accept::Door;
@@ -21,6 +23,7 @@ use super::brake::Brake;
 use super::places::{Place, Places};
 use crate::config::{Config, Host, Sql};
 use crate::inbox::{Answer, Asked, Doors, ReplyTo};
+use crate::lines::{Lines, SLOW_LOG};
 use crate::net::Net;
 use crate::sys;
 use columns::{Shape, column};
@@ -62,9 +65,10 @@ thread_local! {
 }
 
 pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<()>) {
-    let Config { cluster, slot, sql, host, .. } = shared.config;
+    let Config { cluster, slot, sql, host, data_dir, .. } = shared.config;
     let plain = MysqlDoor::new(shared.doors.clone(), (*cluster, *slot), sql, host);
-    tasks.spawn(MysqlDoor { tls: shared.sql_tls.clone(), ..plain }.serve(door));
+    let slow_log = shared.lines.clone().map(|lines| (lines, data_dir.join(SLOW_LOG)));
+    tasks.spawn(MysqlDoor { tls: shared.sql_tls.clone(), slow_log, ..plain }.serve(door));
 }
 
 /// State that all connections share.
@@ -77,6 +81,7 @@ pub struct MysqlDoor {
     users: BTreeMap<String, Stored>,
     brake: Brake,
     tls: Option<TlsAcceptor>,
+    slow_log: Option<(Lines, std::path::PathBuf)>,
     /// Permits for the files of LOAD DATA.
     files: Semaphore,
     packet_bytes_max: usize,
@@ -91,6 +96,7 @@ impl MysqlDoor {
         let patience = store::Patience {
             wait_s: seconds(host.sql_wait_timeout),
             write_s: seconds(host.sql_write_timeout),
+            slow_us: host.sql_long_query_time.as_micros() as u64,
             ..store::Patience::default()
         };
         let users = sql.users.iter().map(|(user, password)| (user.clone(), auth::stored(password))).collect();
@@ -103,6 +109,7 @@ impl MysqlDoor {
             users,
             brake: Brake::default(),
             tls: None,
+            slow_log: None,
             files: Semaphore::new(files::FILES_MAX),
             packet_bytes_max: host.sql_packet_bytes_max,
             login_timeout: host.sql_login_timeout,
@@ -121,6 +128,7 @@ impl MysqlDoor {
         let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
         loop {
             let (mut stream, from) = door.accept().await;
+            shared.doors.traffic.connections.add(1);
             let number = next;
             next = next.checked_add(3).unwrap_or(first);
             let Some(place) = shared.places.enter(number, shared.doors.session()) else {
@@ -223,6 +231,7 @@ impl Silence {
 
 impl<S> Drop for Talk<S> {
     fn drop(&mut self) {
+        self.shared.doors.traffic.aborted_connects.add(usize::from(!self.logged_in));
         self.shared.doors.close(self.place.session());
     }
 }
@@ -306,8 +315,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                     Err(_) => return Err(io::Error::new(io::ErrorKind::TimedOut, "the login took too long")),
                 }
             };
-            if read? == 0 {
-                return Ok(());
+            match read? {
+                0 => return Ok(()),
+                bytes => shared.doors.traffic.bytes_received.add(bytes),
             }
             self.silence.heard = true;
         }
@@ -356,6 +366,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             if self.stream.buffers() {
                 timeout(within, self.stream.flush()).await??;
             }
+            self.shared.doors.traffic.bytes_sent.add(sent);
             self.out.clear();
             if self.out.capacity() > KEPT_BYTES_MAX {
                 self.out = Vec::new();
@@ -426,7 +437,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
     /// previous part.
     async fn answer(&mut self, request: store::Request, schema: Option<&str>) -> io::Result<()> {
         let mut answer = self.ask(request).await?;
-        self.timing.end(&answer, &self.shared.doors.slow);
+        let took = self.timing.end(&answer, &self.shared.doors.slow);
+        let took = took.filter(|took| took.as_micros() >= self.patience.slow_us.into());
+        let mut slow = took.map(|took| slow_log::Slow { took, ..Default::default() });
         loop {
             if let Ok(reply) = &mut answer
                 && let Some(wanted) = reply.wants_file.take()
@@ -435,8 +448,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 answer = self.load(*wanted).await?;
             }
             let rest = answer.as_ref().map_or(store::Rest::Nothing, |reply| reply.rest);
+            slow.iter_mut().for_each(|slow| slow.count(&answer));
             self.tell(answer, schema);
             if rest == store::Rest::Nothing {
+                self.log_slow(slow);
                 return Ok(());
             }
             self.write().await?;
@@ -465,8 +480,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                     None => return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the node is over")),
                 },
                 read = read(&mut self.stream, &mut self.conn), if ahead => {
-                    if read? == 0 {
-                        return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the client went away"));
+                    match read? {
+                        0 => return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the client went away")),
+                        bytes => self.shared.doors.traffic.bytes_received.add(bytes),
                     }
                 }
             }
@@ -476,7 +492,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
     /// Writes the answer to a command. `schema`: the database that the command chose.
     fn tell(&mut self, answer: Result<store::Reply, store::Error>, schema: Option<&str>) {
         match answer {
-            Ok(reply) => {
+            Ok(mut reply) => {
+                self.client.database = reply.selected.take().or(self.client.database.take());
                 (self.in_transaction, self.patience) = (reply.in_transaction, reply.patience);
                 self.set_texts(reply.texts);
                 self.conn.set_status(reply.in_transaction, reply.autocommit);

@@ -9,10 +9,10 @@ use crate::parse::cursor::Cursor;
 use crate::parse::name::TableRef;
 use crate::parse::text::Tokens;
 use crate::session::action::{Action, Work};
-use crate::session::named::{Ask, Named, WAIT_MAX};
+use crate::session::named::{Ask, Named, READ_LOCK, WAIT_MAX};
 use crate::session::vars::Vars;
 use crate::users::rights::Privilege;
-use plait_store::named::lock_of_table;
+use plait_store::named::{Lock, lock_of_table};
 use plait_store::{Error, Store, Txn};
 use sqlparser::parser::Parser;
 use std::time::Duration;
@@ -57,6 +57,21 @@ pub(crate) fn unlock(vars: &Vars, answers: bool) -> Option<Action> {
     vars.locks.has_tables().then(|| aside(Ask::UnlockTables { answers }))
 }
 
+/// Plans `FLUSH TABLES WITH READ LOCK`: the locks of all tables, which let readers pass.
+pub(crate) fn read_lock(vars: &Vars) -> Result<Action, Error> {
+    if vars.locks.has_tables() {
+        let why =
+            "Can't execute the given command because you have active locked tables or an active transaction";
+        return Err(crate::ddl::refuse(1192, "HY000", why.to_owned()));
+    }
+    Ok(if vars.locks.has(READ_LOCK) { Action::Commit } else { aside(Ask::ReadLock { wait: patience(vars) }) })
+}
+
+/// Releases the locks of [`read_lock`]. As in MySQL, the open transaction stays open.
+pub(crate) fn read_unlock() -> Action {
+    Action::Aside(Work::Named(Box::new(Named::of_tables(Ask::UnlockTables { answers: true }))))
+}
+
 fn aside(ask: Ask) -> Action {
     Action::AfterCommit(Box::new(Action::Aside(Work::Named(Box::new(Named::of_tables(ask))))))
 }
@@ -72,5 +87,7 @@ pub(super) fn in_the_way(txn: &Txn, vars: &Vars, store: &Store) -> Option<String
         return None;
     }
     let mut locks = txn.tables_used().into_iter().filter_map(|id| store.name_of(id)).map(lock_of_table);
-    locks.find(|name| store.named_lock_row(name).is_some() && !vars.locks.has(name))
+    let holder = |name: &str| store.named_lock_row(name).and_then(Lock::read);
+    let lets_pass = |lock: &Lock| !txn.has_writes() && holder(READ_LOCK).is_some_and(|it| it.is_of(lock));
+    locks.find(|name| holder(name).is_some_and(|lock| !vars.locks.has(name) && !lets_pass(&lock)))
 }

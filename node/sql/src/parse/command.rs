@@ -30,7 +30,9 @@ pub enum Command {
     },
     Show(Subject, Filter),
     Upkeep(Upkeep, Vec<TableRef>),
-    Flush,
+    Flush {
+        locks: bool,
+    },
     Set(Vec<Setting>),
     Transaction(Transaction),
     Use(String),
@@ -144,7 +146,7 @@ fn command(p: &mut Parser<'_>, source: &Source) -> Result<Command, Error> {
             Ok(Command::Define(Definition::Truncate(p.table()?)))
         }
         Some("USE") => p.name().map(Command::Use),
-        Some(_) => show::flush(p).map(|()| Command::Flush),
+        Some(_) => show::flush(p).map(|locks| Command::Flush { locks }),
         None => set::transaction(p).map(Command::Transaction),
     }
 }

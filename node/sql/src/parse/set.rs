@@ -14,6 +14,8 @@ pub enum Setting {
     User(String, Expression),
     /// A variable of the session.
     System(String, Assigned),
+    /// A variable of the server.
+    Global(String, Assigned),
     /// `NAMES charset [COLLATE collation]`; `None` stands for DEFAULT.
     Names { charset: Option<String>, collation: Option<String> },
     /// `CHARACTER SET charset`.
@@ -26,7 +28,9 @@ impl Setting {
     /// The expression that gives the value, if there is one.
     pub fn expression(&self) -> Option<&Expression> {
         match self {
-            Setting::User(_, value) | Setting::System(_, Assigned::Expression(value)) => Some(value),
+            Setting::User(_, value)
+            | Setting::System(_, Assigned::Expression(value))
+            | Setting::Global(_, Assigned::Expression(value)) => Some(value),
             _ => None,
         }
     }
@@ -54,7 +58,20 @@ pub fn set(p: &mut Parser<'_>) -> Result<Vec<Setting>, Error> {
     if let Some(what) = p.eat_one(&["STATEMENT", "ROLE", "DEFAULT ROLE", "RESOURCE GROUP"]) {
         return unsupported(format!("SET {what}"));
     }
-    p.list(setting)
+    // GLOBAL also holds for the following items that name no scope.
+    let mut is_global = false;
+    p.list(|p| {
+        is_global = p.at("GLOBAL") || is_global && !p.at("SESSION") && !p.at("LOCAL");
+        let is_bare = p.word_at(0).is_none_or(|word| !word.starts_with('@'));
+        let is_named = p.eat("GLOBAL") || p.eat("@@GLOBAL") && p.eat_sign('.');
+        match setting(p)? {
+            Setting::System(name, value) if is_named || is_global && is_bare => {
+                Ok(Setting::Global(name, value))
+            }
+            _ if is_named => unsupported("SET GLOBAL of anything but a variable"),
+            other => Ok(other),
+        }
+    })
 }
 
 /// Reads one item of a SET statement.
@@ -103,7 +120,7 @@ pub fn user_variable(p: &mut Parser<'_>) -> Result<Option<String>, Error> {
 /// Takes the scope of a variable. Returns whether it is the session's, and refuses the server's.
 fn scope(p: &mut Parser<'_>) -> Result<bool, Error> {
     if p.eat_one(&["GLOBAL", "@@GLOBAL"]).is_some() {
-        return unsupported("SET GLOBAL");
+        return unsupported("SET GLOBAL in a stored program");
     }
     if p.eat_one(&["PERSIST", "PERSIST_ONLY", "@@PERSIST", "@@PERSIST_ONLY"]).is_some() {
         return unsupported("SET PERSIST");

@@ -26,7 +26,9 @@ pub enum OfNode {
     Variables {
         global: bool,
     },
-    Status,
+    Status {
+        global: bool,
+    },
     Warnings {
         errors: bool,
     },
@@ -36,7 +38,10 @@ pub enum OfNode {
     Engines,
     Collations,
     Charsets,
-    Processes,
+    Processes {
+        full: bool,
+    },
+    Privileges,
     /// A list of things that Plait does not have; holds its columns.
     Empty(&'static [&'static str]),
 }
@@ -75,6 +80,8 @@ pub enum OfCatalogue {
     },
     /// `None` is the session's own account.
     Grants(Option<Account>),
+    EngineStatus,
+    CreateUser(Option<Account>),
     /// No statement asks for this; see [`Request::Account`](crate::Request::Account).
     Login {
         user: String,
@@ -120,7 +127,7 @@ const REPLICAS: &[&str] = &["Slave_IO_State", "Master_Host", "Master_User", "Mas
 /// Reads what follows the word SHOW.
 pub fn show(p: &mut Parser<'_>) -> Result<(Subject, Filter), Error> {
     let full = p.eat("FULL");
-    let subject = match of_node(p)? {
+    let subject = match of_node(p, full)? {
         Some(subject) => Subject::Node(subject),
         None => Subject::Catalogue(of_catalogue(p, full)?),
     };
@@ -136,12 +143,12 @@ pub fn show(p: &mut Parser<'_>) -> Result<(Subject, Filter), Error> {
     Ok((subject, filter))
 }
 
-fn of_node(p: &mut Parser<'_>) -> Result<Option<OfNode>, Error> {
+fn of_node(p: &mut Parser<'_>, full: bool) -> Result<Option<OfNode>, Error> {
     let scope = p.eat_one(&["GLOBAL", "SESSION", "LOCAL"]);
     Ok(Some(if p.eat("VARIABLES") {
         OfNode::Variables { global: scope == Some("GLOBAL") }
     } else if p.eat("STATUS") {
-        OfNode::Status
+        OfNode::Status { global: scope == Some("GLOBAL") }
     } else if scope.is_some() {
         return Err(p.unexpected("VARIABLES or STATUS"));
     } else if let Some(word) = p.eat_one(&["WARNINGS", "ERRORS"]) {
@@ -157,7 +164,15 @@ fn of_node(p: &mut Parser<'_>) -> Result<Option<OfNode>, Error> {
     } else if p.eat_one(&["CHARACTER SET", "CHAR SET", "CHARSET"]).is_some() {
         OfNode::Charsets
     } else if p.eat("PROCESSLIST") {
-        OfNode::Processes
+        OfNode::Processes { full }
+    } else if p.eat("PRIVILEGES") {
+        OfNode::Privileges
+    } else if p.eat_one(&["MASTER STATUS", "BINARY LOG STATUS", "BINLOG STATUS"]).is_some() {
+        OfNode::Empty(&["File", "#Position", "Binlog_Do_DB", "Binlog_Ignore_DB", "Executed_Gtid_Set"])
+    } else if p.eat_one(&["MASTER LOGS", "BINARY LOGS"]).is_some() {
+        return Err(crate::ddl::refuse(1381, "HY000", "You are not using binary logging".to_owned()));
+    } else if p.eat_one(&["SLAVE HOSTS", "REPLICAS"]).is_some() {
+        OfNode::Empty(&["#Server_id", "Host", "#Port", "#Master_id", "Slave_UUID"])
     } else if p.eat("PLUGINS") {
         OfNode::Empty(&["Name", "Status", "Type", "Library", "License"])
     } else if p.eat("EVENTS") {
@@ -212,6 +227,10 @@ fn of_catalogue(p: &mut Parser<'_>, full: bool) -> Result<OfCatalogue, Error> {
         OfCatalogue::CreateTrigger(p.table()?)
     } else if let Some(words) = p.eat_one(&["CREATE FUNCTION", "CREATE PROCEDURE"]) {
         OfCatalogue::CreateRoutine { name: p.table()?, function: words.ends_with("FUNCTION") }
+    } else if p.eat_one(&["ENGINE INNODB STATUS", "INNODB STATUS"]).is_some() {
+        OfCatalogue::EngineStatus
+    } else if p.eat("CREATE USER") {
+        OfCatalogue::CreateUser(p.account()?)
     } else if p.eat("GRANTS") {
         OfCatalogue::Grants(if p.eat("FOR") { p.account()? } else { None })
     } else if p.word_at(0).is_some() {
@@ -252,14 +271,17 @@ pub fn upkeep(p: &mut Parser<'_>, first: &str) -> Result<(Upkeep, Vec<TableRef>)
 }
 
 /// Reads what follows the word FLUSH. Accepts the caches and logs that Plait does not have, or that are never stale.
-pub fn flush(p: &mut Parser<'_>) -> Result<(), Error> {
+/// Returns whether all tables are to be locked.
+pub fn flush(p: &mut Parser<'_>) -> Result<bool, Error> {
     p.eat_one(&["NO_WRITE_TO_BINLOG", "LOCAL"]);
     if p.eat_one(&["TABLES", "TABLE"]).is_some() {
-        if p.at_name() && !p.at("WITH") && !p.at("FOR") {
+        if p.eat("WITH READ LOCK") {
+            return Ok(true);
+        } else if p.at_name() && !p.at("WITH") && !p.at("FOR") {
             p.list(Cursor::table)?;
         }
         let locks = p.eat_one(&["WITH READ LOCK", "FOR EXPORT"]);
-        return locks.map_or(Ok(()), |what| unsupported(format!("FLUSH TABLES {what}")));
+        return locks.map_or(Ok(false), |what| unsupported(format!("FLUSH TABLES {what} of single tables")));
     }
     let idle = ["PRIVILEGES", "HOSTS", "LOGS", "QUERY CACHE", "OPTIMIZER_COSTS", "USER_RESOURCES"];
     let one = |p: &mut Parser<'_>| {
@@ -270,5 +292,5 @@ pub fn flush(p: &mut Parser<'_>) -> Result<(), Error> {
             unsupported(format!("FLUSH {}", p.name()?.to_uppercase()))
         }
     };
-    p.list(one).map(drop)
+    p.list(one).map(|_| false)
 }

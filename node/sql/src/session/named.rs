@@ -25,6 +25,18 @@ pub const WAIT_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
 /// The event that a session waits for while a table is locked, for the error of a time-out.
 pub(crate) const UNLOCK: &str = "another session's UNLOCK TABLES";
 
+/// The lock that `FLUSH TABLES WITH READ LOCK` takes beside those of all tables. No table's lock has this name.
+pub(crate) const READ_LOCK: &str = "TABLE (all, for reading)";
+
+/// The error for a write of the session that has [`READ_LOCK`].
+pub(crate) fn has_read_lock() -> Error {
+    crate::ddl::refuse(
+        1223,
+        "HY000",
+        "Can't execute the query because you have a conflicting read lock".to_owned(),
+    )
+}
+
 /// A call of a lock function; names are in lower case.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Ask {
@@ -45,6 +57,10 @@ pub(crate) enum Ask {
     /// Takes the locks of all these tables at once, so two such statements never wait for each other in a cycle.
     LockTables {
         tables: Vec<String>,
+        wait: Duration,
+    },
+    /// Takes [`READ_LOCK`], and the locks of all tables that exist.
+    ReadLock {
         wait: Duration,
     },
     /// Releases the locks of tables. Without `answers`, the statement goes on with another action.
@@ -80,9 +96,9 @@ impl Held {
         self.0.contains_key(name)
     }
 
-    /// True if the session holds the lock of a table.
+    /// True if the session holds locks of `LOCK TABLES`.
     pub fn has_tables(&self) -> bool {
-        self.0.keys().any(|name| name.starts_with(OF_TABLE))
+        !self.has(READ_LOCK) && self.0.keys().any(|name| name.starts_with(OF_TABLE))
     }
 
     /// The names of the locks of tables, or of all other locks.
@@ -112,6 +128,9 @@ impl Held {
     pub fn stand_behind(&self, txn: &mut Txn, store: &Store) -> Result<(), Error> {
         if self.0.is_empty() || !txn.has_writes() || zoo::on(Bug::LockNotFenced) {
             return Ok(());
+        }
+        if self.has(READ_LOCK) {
+            return Err(has_read_lock());
         }
         for (name, hold) in &self.0 {
             if txn.insist(store, TABLE, &key_of(name), &hold.row, hold.since)? {
@@ -159,6 +178,16 @@ impl Named {
         matches!(self.ask, Ask::Get { .. })
     }
 
+    /// What the call waits for, in the words of MySQL's process list.
+    pub fn waiting_state(&self) -> &'static str {
+        match self.ask {
+            Ask::Sleep(_) => "User sleep",
+            Ask::LockTables { .. } | Ask::ReadLock { .. } => "Waiting for table metadata lock",
+            Ask::Upto { .. } => "Waiting for GTID to be committed",
+            _ => "User lock",
+        }
+    }
+
     pub fn restart(&mut self) {
         self.found = Found::Nothing;
     }
@@ -196,7 +225,7 @@ impl Named {
         };
         let info = match (env.txn.table(env.store, TABLE), &self.ask) {
             (Ok(info), _) => info,
-            (Err(Error::NoTable { .. }), Ask::Get { .. } | Ask::LockTables { .. }) => {
+            (Err(Error::NoTable { .. }), Ask::Get { .. } | Ask::LockTables { .. } | Ask::ReadLock { .. }) => {
                 return Ok(Turn::Create(table()));
             }
             // The table of locks does not exist, so no lock has ever been taken.
@@ -245,6 +274,16 @@ impl Named {
                 }
                 if names.iter().any(|name| env.store.named_lock_row(name).is_some()) {
                     return self.wait_for_tables(wait, env);
+                }
+                take(env, &info, names, &me)?
+            }
+            Ask::ReadLock { wait } => {
+                let tables = env.txn.tables(env.store);
+                let tables =
+                    tables.iter().filter(|table| !table.is_view()).map(|table| lock_of_table(table.name()));
+                let names: BTreeSet<String> = tables.chain([READ_LOCK.to_owned()]).collect();
+                if names.iter().any(|name| env.store.named_lock_row(name).is_some()) {
+                    return self.wait_for_tables(*wait, env);
                 }
                 take(env, &info, names, &me)?
             }
@@ -330,7 +369,9 @@ fn take(
     if names.is_empty() {
         return Ok(Found::Answer(Some(1)));
     }
-    env.vars.locks.check_room(names.len())?;
+    if !names.contains(READ_LOCK) {
+        env.vars.locks.check_room(names.len())?;
+    }
     let locks: Vec<Lock> = names.into_iter().map(|name| Lock { name, ..me.clone() }).collect();
     for lock in &locks {
         env.txn.insert(env.store, info, key_of(&lock.name), &lock.values())?;

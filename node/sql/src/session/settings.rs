@@ -11,6 +11,7 @@ use crate::script::done;
 use crate::session::Context;
 use crate::session::action::Action;
 use crate::session::env::without_tables;
+use crate::session::named::{READ_LOCK, has_read_lock};
 use crate::session::system::isolation_named;
 use crate::session::vars::Vars;
 use crate::statement::Statement;
@@ -50,6 +51,9 @@ pub(crate) fn lock_tables(
 ) -> Result<Vec<Action>, Error> {
     vars.warnings.clear();
     let writes = tokens.count("WRITE") > 0;
+    if writes && vars.locks.has(READ_LOCK) {
+        return Err(has_read_lock());
+    }
     let mut actions = Vec::from_iter(table_locks::unlock(vars, false));
     if !writes {
         vars.read_only = false;
@@ -68,6 +72,10 @@ pub(crate) fn lock_tables(
 pub(crate) fn unlock_tables(vars: &mut Vars) -> Vec<Action> {
     vars.warnings.clear();
     let commit = std::mem::take(&mut vars.locked).then_some(Action::Commit);
+    if vars.locks.has(READ_LOCK) {
+        let release = table_locks::read_unlock();
+        return vec![if commit.is_some() { Action::AfterCommit(Box::new(release)) } else { release }];
+    }
     vec![table_locks::unlock(vars, true).or(commit).unwrap_or_else(done)]
 }
 
@@ -108,6 +116,10 @@ pub(crate) fn apply(setting: &Setting, value: Option<Datum<'_>>, vars: &mut Vars
         Setting::User(name, _) => vars.set_user_var(name, value.unwrap_or(Datum::Null)),
         Setting::System(name, Assigned::Word(word)) => vars.assign(name, Some(&Datum::text(word.clone()))),
         Setting::System(name, _) => vars.assign(name, value.as_ref()),
+        Setting::Global(name, Assigned::Word(word)) => {
+            vars.assign_global(name, Some(&Datum::text(word.clone())))
+        }
+        Setting::Global(name, _) => vars.assign_global(name, value.as_ref()),
         Setting::Names { charset, collation } => vars.names(charset.as_deref(), collation.as_deref()),
         Setting::CharacterSet(charset) => vars.character_set(charset.as_deref()),
         Setting::Transaction { session, isolation, read_only } => {

@@ -12,6 +12,7 @@ use crate::session::collations::{Defaults, charset_named, collation_named};
 use crate::session::known::{Initial, KNOWN, Known, Rule, known};
 use crate::session::mode::SqlMode;
 use crate::session::vars::Vars;
+use crate::users::rights::Privilege;
 use plait_base::Wall;
 use plait_store::{Charset, Collation, Datum, Error, Isolation, Zone};
 use std::collections::BTreeMap;
@@ -243,6 +244,8 @@ impl Vars {
             "net_read_timeout" => self.patience.read_s.to_string(),
             "net_write_timeout" => self.patience.write_s.to_string(),
             "wait_timeout" => self.patience.wait_s.to_string(),
+            "long_query_time" => format!("{:.6}", self.patience.slow_us as f64 / 1e6),
+            "slow_query_log_file" => self.client.slow_log.clone(),
             "max_allowed_packet" => self.client.packet_bytes_max.unwrap_or(16 << 20).to_string(),
             "sql_mode" => system.mode.to_string(),
             "optimizer_switch" => format!("planner={}", if system.planner { "on" } else { "off" }),
@@ -306,6 +309,20 @@ impl Vars {
         }
     }
 
+    /// `SET GLOBAL name = value`. Only `long_query_time` can get another value than it has.
+    pub fn assign_global(&mut self, name: &str, value: Option<&Datum>) -> Result<(), Error> {
+        self.may_everywhere(Privilege::SUPER)?;
+        let entry = known(name).ok_or_else(|| unknown(name))?;
+        let (before, mut after) = (self.fresh(), self.fresh());
+        after.assign(name, value)?;
+        if entry.0 == "long_query_time" {
+            self.global_slow_us = value.map(|_| after.patience.slow_us);
+        } else if before.value(entry) != after.value(entry) {
+            return Err(Error::Unsupported { what: format!("SET GLOBAL {}", entry.0) });
+        }
+        Ok(())
+    }
+
     /// Checks a value against its variable's type, and returns it as it is kept.
     fn checked(&mut self, Known(name, rule, initial): &Known, text: &str) -> Result<String, Error> {
         if let Initial::Flag(_) = initial {
@@ -339,6 +356,11 @@ impl Vars {
             "net_read_timeout" => self.patience.read_s = number as u32,
             "net_write_timeout" => self.patience.write_s = number as u32,
             "wait_timeout" => self.patience.wait_s = number as u32,
+            "long_query_time" => {
+                let seconds =
+                    text.parse::<f64>().ok().filter(|it| it.is_finite()).ok_or_else(|| wrong_type(name))?;
+                self.patience.slow_us = (seconds.clamp(0.0, 31_536_000.0) * 1e6).round() as u64;
+            }
             "sql_mode" => system.mode = SqlMode::parse(&text)?,
             "optimizer_switch" => system.planner = planner(&text, system.planner)?,
             "foreign_key_checks" => system.foreign_checks = on,

@@ -8,8 +8,10 @@ mod locks;
 mod objects;
 
 use crate::ddl::refuse;
+use crate::parse::name::TableRef;
 use crate::session::env::Env;
-use crate::show::{Catalogue, head, node, row, users};
+use crate::session::vars::Vars;
+use crate::show::{Catalogue, accounts, activity, head, node, row, users};
 use crate::users::rights::Level;
 use plait_store::{Column, ColumnHead, Error, TableDef, Value};
 
@@ -109,7 +111,9 @@ static TABLES: &[Table] = &[
          PLUGIN_AUTHOR PLUGIN_DESCRIPTION PLUGIN_LICENSE LOAD_OPTION",
         none,
     ),
-    Table("PROCESSLIST", "#ID USER HOST DB COMMAND #TIME STATE INFO", |it| node::processes(it.vars, it.ctx)),
+    Table("PROCESSLIST", "#ID USER HOST DB COMMAND #TIME STATE INFO", |it| {
+        activity::processes(usize::MAX, it.vars, it.ctx)
+    }),
     Table(
         "REFERENTIAL_CONSTRAINTS",
         "CONSTRAINT_CATALOG =CONSTRAINT_SCHEMA CONSTRAINT_NAME UNIQUE_CONSTRAINT_CATALOG =UNIQUE_CONSTRAINT_SCHEMA \
@@ -182,8 +186,25 @@ static TABLES: &[Table] = &[
     ),
 ];
 
+/// The tables of the database `mysql`, which are made in the same way.
+static ACCOUNTS: &[Table] = &[
+    Table("mysql.columns_priv", "Host =Db =User =Table_name Column_name Column_priv", none),
+    Table("mysql.db", accounts::DB, accounts::db),
+    Table("mysql.default_roles", "HOST =USER DEFAULT_ROLE_HOST =DEFAULT_ROLE_USER", none),
+    Table("mysql.procs_priv", "Host =Db =User Routine_name Routine_type Proc_priv", none),
+    Table("mysql.role_edges", "FROM_HOST =FROM_USER TO_HOST =TO_USER WITH_ADMIN_OPTION", none),
+    Table("mysql.tables_priv", accounts::TABLES_PRIV, accounts::tables_priv),
+    Table("mysql.user", accounts::USER, accounts::user),
+];
+
+/// The name under which this module knows a table of the database `mysql`; `None` for any other table.
+pub fn of_mysql(vars: &Vars, table: &TableRef) -> Option<&'static str> {
+    let database = table.database.as_deref().filter(|name| *name == "mysql" && vars.home != "mysql")?;
+    find(&format!("{database}.{}", table.name)).map(|found| found.0)
+}
+
 fn find(name: &str) -> Option<&'static Table> {
-    TABLES.iter().find(|table| table.0.eq_ignore_ascii_case(name))
+    TABLES.iter().chain(ACCOUNTS).find(|table| table.0.eq_ignore_ascii_case(name))
 }
 
 pub fn names() -> impl Iterator<Item = &'static str> {

@@ -3,7 +3,7 @@
 use crate::parse::show::OfNode;
 use crate::session::Context;
 use crate::session::vars::Vars;
-use crate::show::{Answer, row};
+use crate::show::{Answer, accounts, activity, row};
 use plait_store::{Charset, Collation, Value};
 
 pub fn answer(subject: &OfNode, vars: &Vars, ctx: &Context<'_>) -> Answer {
@@ -14,11 +14,7 @@ pub fn answer(subject: &OfNode, vars: &Vars, ctx: &Context<'_>) -> Answer {
         |errors: bool| vars.warnings.iter().filter(move |warning| !errors || warning.level == "Error");
     match subject {
         OfNode::Variables { global } => pairs(vars.all(*global, ctx)),
-        OfNode::Status => {
-            let (version, cipher) = vars.client.tls.clone().unwrap_or_default();
-            let tls = [("Ssl_cipher".to_owned(), cipher), ("Ssl_version".to_owned(), version.to_owned())];
-            pairs(tls.into_iter().chain((ctx.status)()).collect())
-        }
+        OfNode::Status { global } => pairs(activity::status(*global, vars, ctx)),
         OfNode::Warnings { errors } => {
             let rows = warnings(*errors)
                 .map(|warning| row![warning.level, u32::from(warning.code), &warning.message]);
@@ -42,9 +38,10 @@ pub fn answer(subject: &OfNode, vars: &Vars, ctx: &Context<'_>) -> Answer {
             });
             Answer::of(&["Charset", "Description", "Default collation", "#Maxlen"], rows)
         }
-        OfNode::Processes => Answer::of(
+        OfNode::Privileges => Answer::of(&["Privilege", "Context", "Comment"], accounts::privileges()),
+        OfNode::Processes { full } => Answer::of(
             &["#Id", "User", "Host", "db", "Command", "#Time", "State", "Info"],
-            processes(vars, ctx),
+            activity::processes(if *full { usize::MAX } else { activity::SHORT_CHARS }, vars, ctx),
         ),
         OfNode::Empty(columns) => Answer::new(columns),
     }
@@ -79,19 +76,4 @@ pub fn charsets(vars: &Vars) -> Vec<Vec<Value>> {
         row![charset, vars.defaults().of_charset(charset), description, charset.bytes_max()]
     };
     all.map(one).into()
-}
-
-/// Lists only the current session, because a session does not know about other sessions.
-pub fn processes(vars: &Vars, ctx: &Context<'_>) -> Vec<Vec<Value>> {
-    let (client, database) = (&vars.client, vars.database.as_ref());
-    vec![row![
-        vars.connection(ctx),
-        &client.user,
-        &client.host,
-        database,
-        "Query",
-        0,
-        "executing",
-        "SHOW PROCESSLIST"
-    ]]
 }

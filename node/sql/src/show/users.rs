@@ -9,7 +9,7 @@ use crate::users::rights::{Level, Privilege, Rights};
 use plait_store::{ColumnType, Error, Value};
 
 /// Returns whether the session may see the rights of other users.
-fn sees_others(it: &Catalogue<'_>) -> Result<(), Error> {
+pub(super) fn sees_others(it: &Catalogue<'_>) -> Result<(), Error> {
     it.vars.may_everywhere(Privilege::CREATE_USER).or_else(|_| it.vars.may(Privilege::SELECT, "mysql", None))
 }
 

@@ -57,6 +57,10 @@ impl Plans {
 fn read(text: &str) -> Option<Arc<Parsed>> {
     let mut statements = text::statements(text, text::Modes::default()).ok()?;
     let mut tokens = statements.pop().filter(|_| statements.is_empty())?;
+    // The process list shows the statement that reads it, and only tokens keep the text.
+    if tokens.count("PROCESSLIST") > 0 {
+        return None;
+    }
     rows::statement(&mut tokens).ok().map(Parsed::new)
 }
 

@@ -40,8 +40,8 @@ pub struct PreparedStatement {
     /// Number of `?` placeholders.
     pub params: usize,
     bytes: usize,
-    /// The beginning of its text, for the notes of risks.
-    beginning: Arc<str>,
+    /// The beginning of its text, for the notes of risks and the process list.
+    pub beginning: Arc<str>,
     /// The database that must be selected, if the statement changes a definition.
     defines_in: Option<String>,
 }

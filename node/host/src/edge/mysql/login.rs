@@ -102,10 +102,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
     ) -> io::Result<Result<store::Reply, store::Error>> {
         self.place.belongs_to(&login.user);
         self.may_kill = account.may_kill;
+        let users = self.shared.users.iter();
         self.client = store::Client {
             user: login.user,
             account_host: account.host,
             configured: self.shared.users.keys().cloned().collect(),
+            configured_hashes: users
+                .filter_map(|(name, stored)| Some((name.clone(), stored.as_ref()?.0)))
+                .collect(),
             host: self.host.clone(),
             database: login.database,
             keeps_database: false,
@@ -119,6 +123,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             patience: self.shared.patience,
             connections_max: self.shared.places.clients_max(),
             loads_old_views: false,
+            slow_log: self.shared.slow_log.iter().map(|(_, path)| path.display().to_string()).collect(),
             tls_offered: self.shared.tls.is_some(),
             tls: self.stream.cipher(),
         };

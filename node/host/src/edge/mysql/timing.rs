@@ -5,6 +5,7 @@
 use crate::slow::{SLOW_MIN, SlowStatements, TEXT_BYTES_MAX};
 use crate::spans::TARGET;
 use std::collections::BTreeMap;
+use std::time::Duration;
 use tokio::time::Instant;
 use tracing::Span;
 use tracing::field::Empty;
@@ -13,6 +14,8 @@ const OPENING: &str = "/*traceparent='00-";
 const CLOSING: &str = "-01'*/";
 const TRACE_DIGITS: usize = 32;
 const PARENT_DIGITS: usize = 16;
+/// The part of a statement that the slow log gets, in bytes.
+const LOGGED_BYTES_MAX: usize = 16 << 10;
 
 #[derive(Default)]
 pub(super) struct Timing {
@@ -24,7 +27,7 @@ pub(super) struct Timing {
 }
 
 pub(super) fn beginning(text: &str) -> &str {
-    &text[..text.floor_char_boundary(TEXT_BYTES_MAX)]
+    &text[..text.floor_char_boundary(LOGGED_BYTES_MAX)]
 }
 
 /// The ids of the trace and of the parent span, if the statement is traced.
@@ -37,12 +40,26 @@ fn traced(text: &str) -> Option<(&str, &str)> {
 }
 
 impl Timing {
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    fn short(&self) -> &str {
+        &self.text[..self.text.floor_char_boundary(TEXT_BYTES_MAX)]
+    }
+
+    /// Frees a long text, so that an idle connection needs little memory.
+    pub fn forget(&mut self) {
+        self.text.clear();
+        self.text.shrink_to(TEXT_BYTES_MAX);
+    }
+
     pub fn begin(&mut self, text: &str) {
         self.text.clear();
         self.text.push_str(beginning(text));
         self.began = Some(Instant::now());
         self.span = traced(text).map(|(trace, parent)| {
-            let statement = plait_base::shape::shape(&self.text);
+            let statement = plait_base::shape::shape(self.short());
             tracing::info_span!(target: TARGET, "sql", trace, parent, statement, seqno = Empty, error = Empty)
         });
     }
@@ -66,12 +83,17 @@ impl Timing {
         }
     }
 
-    /// Notes the first answer of the running statement. The time in which a client reads a long result is left out.
-    pub fn end(&mut self, answer: &Result<plait_sql::Reply, plait_sql::Error>, slow: &SlowStatements) {
-        let Some(began) = self.began.take() else { return };
+    /// Notes the first answer of the running statement, and returns how long it took. The time
+    /// in which a client reads a long result is left out.
+    pub fn end(
+        &mut self,
+        answer: &Result<plait_sql::Reply, plait_sql::Error>,
+        slow: &SlowStatements,
+    ) -> Option<Duration> {
+        let began = self.began.take()?;
         let now = Instant::now();
         if now - began >= SLOW_MIN {
-            slow.note(&self.text, now - began, now);
+            slow.note(self.short(), now - began, now);
         }
         if let Some(span) = self.span.take() {
             match answer {
@@ -79,6 +101,7 @@ impl Timing {
                 Err(error) => span.record("error", error.code().0),
             };
         }
+        Some(now - began)
     }
 }
 
