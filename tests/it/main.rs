@@ -43,6 +43,7 @@ mod stories;
 mod surface;
 mod tidy;
 mod tools;
+mod transactions;
 mod trials;
 mod turns;
 mod units;

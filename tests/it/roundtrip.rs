@@ -87,14 +87,14 @@ INSERT INTO native VALUES
 ";
 
 /// A MariaDB server that belongs to the test.
-struct Maria {
+pub struct Maria {
     child: Child,
-    port: u16,
+    pub port: u16,
 }
 
 impl Maria {
     /// Starts the server. Prints a message and returns `None` if MariaDB is not installed.
-    fn start(cluster: &Cluster) -> Option<Maria> {
+    pub fn start(cluster: &Cluster) -> Option<Maria> {
         if !there("mariadbd") || !there("mariadb-install-db") || !there("mariadb-dump") || !there("mariadb") {
             return None;
         }

@@ -119,6 +119,8 @@ fn title(plan: &Plan, report: &Report, needed: &[&Fault]) -> String {
         "leader" => "Two leaders in one term",
         "ids" => "An id that was given twice",
         "skew" => "Write skew",
+        "missed" => "A write that passed over a row",
+        "gaps" => "Two transactions of one node that did not wait for each other",
         "live" | "stall" | "busy" | "renewal" | "queue" => "A cluster that does not answer",
         other => other,
     };

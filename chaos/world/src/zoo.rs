@@ -182,9 +182,9 @@ impl Bug {
                 S::ImportForgetsIndexes => &["chain", "panic", "memory"],
                 S::EditNotCertified | S::RenameHalfDone => &["objects"],
                 S::AgreedByTwo => &["refused"],
-                S::NewRowPassedOver | S::WriteSeesSnapshot | S::GapNotLocked | S::MissedKeyNotCertified => {
-                    &["copies"]
-                }
+                S::NewRowPassedOver => &["missed", "gaps"],
+                S::MissedKeyNotCertified => &["missed"],
+                S::WriteSeesSnapshot | S::GapNotLocked => &["gaps"],
                 S::ReplayBlind => &["total"],
             },
         }
@@ -227,6 +227,12 @@ impl Bug {
             Bug::Store(store::Bug::AgreedByTwo) => "upgrades",
             Bug::Store(store::Bug::DenseBlocksOverlap) | Bug::Files(files::Bug::SingleSkipsDisk) => "single",
             Bug::Store(store::Bug::CollationNotCertified) => "names",
+            Bug::Store(
+                store::Bug::NewRowPassedOver
+                | store::Bug::MissedKeyNotCertified
+                | store::Bug::WriteSeesSnapshot
+                | store::Bug::GapNotLocked,
+            ) => "gaps",
             Bug::Store(store::Bug::TriggerSkipped) => "triggers",
             Bug::Store(store::Bug::GrowthNotCertified | store::Bug::ImportForgetsIndexes) => "memory",
             Bug::Store(store::Bug::PurgedUnderOthers | store::Bug::RemovalNotExported) => "purges",

@@ -10,6 +10,7 @@ pub mod busy;
 pub mod chain;
 pub mod commit;
 pub mod count;
+pub mod gaps;
 pub mod horizon;
 pub mod ids;
 pub mod kernel;
@@ -19,6 +20,7 @@ pub mod ledger;
 pub mod list;
 pub mod live;
 pub mod loss;
+pub mod missed;
 pub mod names;
 pub mod orders;
 pub mod queue;
@@ -64,6 +66,8 @@ pub struct Judge {
     pub now_ns: u64,
     /// True if the cluster has one node.
     pub is_single: bool,
+    /// True if the plan has any fault.
+    pub has_faults: bool,
     pub violations: Vec<Violation>,
     pub ledger: ledger::Ledger,
     pub leaders: leader::Leaders,

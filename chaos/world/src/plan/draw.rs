@@ -19,12 +19,13 @@ use plait_base::Draws;
 /// grant of a lease takes longer than the time between two requests; half of its seeds have faults. In `queues`,
 /// clients compete for rows, tables and ids; two thirds of its seeds have faults. `names` is alike, with
 /// texts that differ only in case.
+/// In `gaps`, writes meet new rows and locked gaps; half of its seeds have faults.
 /// In `triggers`, each write fires a trigger. In `purges`, rows are deleted and tombstones purged; in `objects`, tables
 /// swap their names and databases are created; in `memory`, the store is full. These have faults as `queues` has. In `backups`, backups are taken while
 /// nodes die, freeze and are cut off. In `handovers`, the cache's clients follow a primary that hands over.
 /// In `recoveries`, disks are wiped in a row, majorities are lost, and transfers are slow.
 /// In `upgrades`, nodes die and come back with a newer build. In `single`, the cluster has one node.
-pub const PROFILES: [&str; 17] = [
+pub const PROFILES: [&str; 18] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -34,6 +35,7 @@ pub const PROFILES: [&str; 17] = [
     "queues",
     "names",
     "triggers",
+    "gaps",
     "purges",
     "memory",
     "objects",
@@ -75,7 +77,8 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "handovers" if seed.is_multiple_of(3) => faults(seed, &[CRASH_LOOP, PARTITION, PAUSE, SLOW]),
         "upgrades" => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, WIPE]),
         "single" => faults_among(seed, &kinds_for_one_node(seed), Some(1)),
-        "backups" | "handovers" | RECOVERIES => Vec::new(),
+        "gaps" if seed.is_multiple_of(2) => faults(seed, &kinds),
+        "gaps" | "backups" | "handovers" | RECOVERIES => Vec::new(),
         "queues" | "names" | "purges" | "memory" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
         "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "memory" | "objects" => Vec::new(),
         _ => return None,
@@ -163,6 +166,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         RECOVERIES => super::recoveries::recovering(plan),
         "single" => with_one_node(plan),
         "triggers" => with_triggers(plan),
+        "gaps" => with_gaps(plan),
         "names" => namesakes(plan),
         _ => plan,
     })
@@ -332,6 +336,22 @@ fn with_triggers(mut plan: Plan) -> Plan {
     let triggers =
         LoadPlan { kind: "triggers".to_owned(), clients: 6, keys: 8, pause_us: 250_000, ..audit.clone() };
     plan.loads = vec![triggers, audit];
+    plan
+}
+
+/// Lets clients on all nodes write where others have searched.
+fn with_gaps(mut plan: Plan) -> Plan {
+    plan.limits.step_work_max = plan.limits.step_work_max.max(16);
+    let audit = plan.loads.pop().expect("each plan has an audit");
+    let like = |kind: &str, clients: u32| LoadPlan {
+        kind: kind.to_owned(),
+        clients,
+        keys: 5,
+        pause_us: 100_000,
+        think_us: 8000,
+        ..audit.clone()
+    };
+    plan.loads = vec![like("copies", 9), like("gaps", 9), audit];
     plan
 }
 

@@ -12,10 +12,12 @@ pub mod batches;
 pub mod bulk;
 pub mod cache;
 pub mod churn;
+pub mod copies;
 mod counts;
 pub mod ddl;
 pub mod files;
 pub mod filling;
+pub mod gaps;
 pub mod handovers;
 pub mod increments;
 pub mod inserts;
@@ -70,6 +72,8 @@ pub fn names() -> Vec<&'static str> {
         "turns",
         "names",
         "triggers",
+        "copies",
+        "gaps",
         "churn",
         "filling",
         "objects",
@@ -320,6 +324,8 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         "batches" => drive(plan, batches::Batches::default()),
         "table-locks" => drive(plan, table_locks::TableLocks::new(plan)),
         "triggers" => drive(plan, triggers::Triggers::new(plan.clone())),
+        "copies" => drive(plan, copies::Copies::new(plan)),
+        "gaps" => drive(plan, gaps::Gaps::new(plan)),
         "turns" => drive(plan, turns::Turns::new(plan)),
         "names" => drive(plan, names::Names::new(plan.clone())),
         "filling" => drive(plan, filling::Filling::default()),
@@ -333,6 +339,10 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
 }
 
 // Helpers for all workloads.
+
+/// Isolation levels to draw from. The default one comes twice.
+const LEVELS: [Isolation; 4] =
+    [Isolation::ReadCommitted, Isolation::RepeatableRead, Isolation::RepeatableRead, Isolation::Serializable];
 
 fn int_table(name: &str, columns: &[&str], primary: usize) -> TableDef {
     let column = |name: &&str| Column {

@@ -194,7 +194,7 @@ impl World {
             net: Net::new(seed, plan.net.clone()),
             connections: [None; 3],
             connecting: [false; 3],
-            judge: Judge::new(plan.single),
+            judge: Judge { has_faults: !plan.faults.is_empty(), ..Judge::new(plan.single) },
             loads,
             clients,
             clerk: Clerk::new(),

@@ -35,6 +35,11 @@ fn the_rows_of_a_trigger_commit_or_vanish_with_their_statement() {
 }
 
 #[test]
+fn writes_meet_new_rows_and_locked_gaps() {
+    are_valid("gaps", 2);
+}
+
+#[test]
 fn tombstones_are_purged_behind_open_transactions() {
     are_valid("purges", 3);
 }

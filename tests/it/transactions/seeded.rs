@@ -1,0 +1,162 @@
+//! Random turns of two or three sessions, at each isolation level, with `innodb_snapshot_isolation` on and off.
+//!
+//! A round ends at its first difference, which must be of a kind that docs/transactions.md explains.
+
+use super::stage::{Answers, Stage};
+use plait_base::Draws;
+use std::collections::BTreeMap;
+
+const TURNS: usize = 14;
+const LEVELS: [&str; 3] = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"];
+const TABLES: &str = "CREATE TABLE t (id INT PRIMARY KEY, k INT, g INT, v INT, UNIQUE KEY (k), KEY (g)); \
+                      CREATE TABLE u (id INT PRIMARY KEY, v INT); \
+                      INSERT INTO t VALUES (10, 30, 10, 0), (20, 10, 30, 1), (30, 50, 30, 0), (40, 20, 50, 2), (50, 40, 20, 0)";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Outcome {
+    Same,
+    /// MariaDB fails at a newer row, and Plait moves its snapshot or does not need that row.
+    SnapshotMoves,
+    /// Both find a deadlock, and end different transactions.
+    OtherVictim,
+    /// The holder of a shared lock wants an exclusive one, for which another session waits. Only MariaDB calls that a deadlock.
+    LockRaised,
+    /// Two sessions have waited, and go on in another order.
+    OrderOfWaiters,
+    /// InnoDB locks the entry of a deleted row, and ends a gap there.
+    DeletedEntry,
+}
+
+/// A key: one that exists at first, or one in a gap.
+fn key(draws: &mut Draws) -> u64 {
+    if draws.chance(600) { 10 * draws.between(1, 5) } else { *draws.pick(&[5, 15, 25, 26, 35, 45, 55]) }
+}
+
+/// The table with the index that MariaDB must use, a condition, and the order of that index.
+fn search(draws: &mut Draws) -> (String, String, &'static str) {
+    let ways = [
+        ("id", "PRIMARY", "id"),
+        ("id", "PRIMARY", "id"),
+        ("k", "k", "k"),
+        ("g", "g", "g, id"),
+        ("v", "PRIMARY", "id"),
+    ];
+    let ((column, index, order), key) = (*draws.pick(&ways), key(draws));
+    let condition = match draws.below(6) {
+        _ if column == "v" => format!("v = {}", draws.below(3)),
+        0 => format!("{column} BETWEEN {key} AND {}", key + draws.pick(&[7, 10, 15])),
+        1 => format!("{column} > {key}"),
+        2 => format!("{column} = {key} AND v = 0"),
+        _ => format!("{column} = {key}"),
+    };
+    (format!("t FORCE INDEX ({index})"), condition, order)
+}
+
+fn statement(draws: &mut Draws) -> String {
+    let ((table, condition, order), number) = (search(draws), draws.drawn());
+    let select = format!("SELECT * FROM {table} WHERE {condition} ORDER BY {order}");
+    let (id, k, g, v) =
+        (key(draws) + draws.below(2), key(draws) + draws.below(3), key(draws), draws.below(3));
+    match draws.below(17) {
+        0 | 1 => select,
+        2 => select + " FOR UPDATE",
+        3 => select + " LOCK IN SHARE MODE",
+        4 => select + " LIMIT 1 FOR UPDATE",
+        5 => format!("UPDATE {table} SET v = v + 1 WHERE {condition}"),
+        6 => format!("UPDATE {table} SET v = {v} WHERE {condition}"),
+        7 => format!("UPDATE t SET {} = {g} WHERE id = {}", draws.pick(&["k", "g"]), key(draws)),
+        8 => format!("DELETE t FROM {table} WHERE {condition}"),
+        9 | 10 => format!("INSERT INTO t VALUES ({id}, {k}, {g}, {v})"),
+        11 => format!("INSERT INTO t VALUES ({id}, {k}, {g}, {v}) ON DUPLICATE KEY UPDATE v = v + 1"),
+        12 => format!("INSERT INTO u SELECT {number}, SUM(v) FROM {table} WHERE {condition}"),
+        13 => "ROLLBACK".into(),
+        _ => "COMMIT".into(),
+    }
+}
+
+/// What a round has done before a turn.
+#[derive(Default)]
+struct Past {
+    has_deleted: bool,
+    waiters: usize,
+    told: String,
+}
+
+/// The kind of a difference; `None` if it has no excuse.
+fn explained([theirs, ours]: &[Answers; 2], past: &Past) -> Option<Outcome> {
+    let count = |answers: &Answers, what: &str| answers.values().filter(|answer| *answer == what).count();
+    // Those who have got an answer on both servers have the same one.
+    let only_waits_differ =
+        theirs.iter().all(|(name, answer)| ours.get(name).is_none_or(|own| own == answer));
+    match (count(theirs, "deadlock"), count(ours, "deadlock")) {
+        _ if count(theirs, "newer row") > count(ours, "newer row") => Some(Outcome::SnapshotMoves),
+        (1.., 1..) => Some(Outcome::OtherVictim),
+        (1.., 0) => Some(Outcome::LockRaised),
+        _ if past.waiters == 2 => Some(Outcome::OrderOfWaiters),
+        _ if past.has_deleted && only_waits_differ => Some(Outcome::DeletedEntry),
+        _ => None,
+    }
+}
+
+/// Plays one round. `Err` tells it up to a difference that has no excuse.
+fn round(stages: &mut [Stage; 2], seed: u64) -> Result<Outcome, String> {
+    let (mut draws, mut past) = (Draws::new(seed, "turns", 0), Past::default());
+    let (level, is_on, names) =
+        (LEVELS[seed as usize % 3], seed / 3 % 2, &['a', 'b', 'c'][..2 + seed as usize / 6 % 2]);
+    let settings = format!(
+        "SET SESSION TRANSACTION ISOLATION LEVEL {level}; SET innodb_snapshot_isolation = {is_on}, autocommit = 0"
+    );
+    for stage in stages.iter_mut() {
+        stage.clear();
+        stage.play('s', TABLES);
+        names.iter().for_each(|name| drop(stage.play(*name, &settings)));
+    }
+    let mut open = names.to_vec();
+    for turn in 0.. {
+        let free: Vec<char> = open.iter().copied().filter(|name| !stages[0].waiting.contains(name)).collect();
+        let (name, text) = match free.first() {
+            Some(_) if turn < TURNS => (*draws.pick(&free), statement(&mut draws)),
+            Some(name) => (*name, "COMMIT".into()),
+            None => ('s', "SELECT * FROM t UNION ALL SELECT id, v, -1, -1 FROM u ORDER BY 3, 1".into()),
+        };
+        open.retain(|other| turn < TURNS || *other != name);
+        past.waiters = stages[0].waiting.len();
+        let answers = stages.each_mut().map(|stage| stage.play(name, &text));
+        past.told += &format!("{name}> {text}\n    {:?}\n", answers[0]);
+        if answers[0] != answers[1] {
+            let story = || {
+                format!(
+                    "seed {seed}: {settings}\n{}on MariaDB, and on Plait\n    {:?}",
+                    past.told, answers[1]
+                )
+            };
+            return explained(&answers, &past).ok_or_else(story);
+        }
+        past.has_deleted |= text.starts_with("DELETE") || text.starts_with("UPDATE t SET");
+        if name == 's' {
+            break;
+        }
+    }
+    Ok(Outcome::Same)
+}
+
+pub fn compare(stages: &mut [Stage; 2], rounds: u64) {
+    let (mut counts, mut stories) = (BTreeMap::<Outcome, u64>::new(), Vec::new());
+    for seed in 0..rounds {
+        match round(stages, seed) {
+            Ok(outcome) => *counts.entry(outcome).or_default() += 1,
+            Err(story) => stories.push(story),
+        }
+    }
+    println!("{counts:?}");
+    assert!(
+        stories.is_empty(),
+        "{} rounds differ without an excuse:\n{}",
+        stories.len(),
+        stories.join("\n\n")
+    );
+    assert!(
+        counts.get(&Outcome::Same) >= Some(&(rounds * 3 / 4)),
+        "too many rounds needed an excuse: {counts:?}"
+    );
+}
