@@ -40,7 +40,7 @@ struct Cli {
 enum Verb {
     #[command(flatten)]
     OfSql(BenchVerb),
-    /// The queries of a shop, on this cluster and on MariaDB Galera in turns
+    /// Queries of many shapes, on this cluster and on MariaDB Galera in turns
     Queries(queries::Args),
     /// redis-benchmark on this cluster and on Redis with two replicas, in the same run
     Cache(cache::Args),
@@ -111,7 +111,7 @@ mod tests {
         for line in [
             "plait-bench failover --rounds 3",
             "plait-bench txn --for 5s --clients 32 --name demo",
-            "plait-bench queries --products 50000",
+            "plait-bench queries --sets shop --products 50000",
             "plait-bench sql --quick --workloads oltp_insert,hot_row --threads 8,32 --auto_inc=off",
         ] {
             if let Err(e) = Cli::try_parse_from(line.split(' ')) {

@@ -13,6 +13,7 @@ fn mix(mut z: u64) -> u64 {
 }
 
 /// A random number that depends only on the four parts of the key.
+#[inline]
 pub fn draw(seed: u64, stream: u64, entity: u64, counter: u64) -> u64 {
     mix(mix(mix(mix(seed) ^ stream) ^ entity) ^ counter)
 }

@@ -77,6 +77,7 @@ impl BuildHasher for Keyed {
 struct Mixer(u64);
 
 impl Hasher for Mixer {
+    #[inline]
     fn write(&mut self, bytes: &[u8]) {
         for chunk in bytes.chunks(8) {
             let mut word = [0; 8];
@@ -86,10 +87,12 @@ impl Hasher for Mixer {
         self.write_u64(bytes.len() as u64);
     }
 
+    #[inline]
     fn write_u64(&mut self, word: u64) {
         self.0 = (self.0.rotate_left(5) ^ word).wrapping_mul(0x517c_c1b7_2722_0a95);
     }
 
+    #[inline]
     fn finish(&self) -> u64 {
         crate::draw::draw(self.0, 0, 0, 0)
     }

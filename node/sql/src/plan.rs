@@ -8,6 +8,8 @@
 
 pub(crate) mod access;
 mod choice;
+mod dependence;
+mod equalities;
 mod estimate;
 pub(crate) mod explain;
 mod graph;
@@ -72,6 +74,8 @@ struct Planner<'a, 'e> {
     subqueries: &'a [Subquery],
     /// True if the statement changes no rows.
     reads_only: bool,
+    /// The keys of GROUP BY while the query of one table is planned, if all are columns of that table.
+    group_keys: Vec<ColumnId>,
     /// The numbers of conditions so far, and of derived tables that were planned twice.
     conditions: usize,
     splits: usize,
@@ -117,8 +121,20 @@ pub fn statement(
 impl<'a, 'e> Planner<'a, 'e> {
     fn new(env: &'a Env<'e>, frame: Frame, subqueries: &'a [Subquery], reads_only: bool) -> Planner<'a, 'e> {
         let (uses, sample, clever) = (vec![0; frame.width], frame.sample(), env.vars.planner());
-        let (conditions, splits, estimates) = Default::default();
-        Planner { env, frame, uses, subqueries, reads_only, conditions, splits, sample, clever, estimates }
+        let (group_keys, conditions, splits, estimates) = Default::default();
+        Planner {
+            env,
+            frame,
+            uses,
+            subqueries,
+            reads_only,
+            group_keys,
+            conditions,
+            splits,
+            sample,
+            clever,
+            estimates,
+        }
     }
 
     fn query(mut self, block: Block, runs: f64, wanted: Option<f64>) -> Result<Query, Error> {
@@ -169,6 +185,8 @@ impl<'a, 'e> Planner<'a, 'e> {
         } else {
             (self.join(&graph, wish), false)
         };
+        step.rows *=
+            block.having.iter().map(|it| estimate::selectivity(it).powi(2)).product::<f64>().max(0.01);
         step.plan = self.late(step.plan, &mut block, presorted);
         step.cost += if block.order.is_empty() { 0.0 } else { step.rows * estimate::SORT_ROW };
         step.rows = wanted.map_or(step.rows, |wanted| step.rows.min(wanted * wish.runs));

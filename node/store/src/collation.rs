@@ -184,6 +184,9 @@ impl Collation {
 
     #[inline]
     pub fn compare(self, a: &str, b: &str) -> Ordering {
+        if a == b {
+            return Ordering::Equal;
+        }
         let (a, b) = (self.trimmed(a), self.trimmed(b));
         match self.entry().order {
             Order::Bytes => a.cmp(b),
@@ -242,6 +245,17 @@ impl Collation {
             Order::Weights(weights) => weights.same(a, b),
             Order::Language(language) => language.same(a, b),
             Order::Bytes | Order::Durations | Order::Json => false,
+        }
+    }
+
+    /// The length of a start of `text` in which no character is the [`same`](Collation::same) as `c`. It need not be the
+    /// longest one.
+    #[inline]
+    pub fn without(self, text: &str, c: char) -> usize {
+        match self.entry().order {
+            Order::Weights(weights) => weights.without(text, c),
+            Order::Bytes => text.find(c).unwrap_or(text.len()),
+            _ => 0,
         }
     }
 

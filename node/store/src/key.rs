@@ -7,6 +7,10 @@
 //! weights of a collation instead, so such a key does not give the text back. Zero bytes are escaped as in Orderly
 //! and in MyRocks' "memcomparable" format.
 
+mod tree;
+
+pub(crate) use tree::{KeyMap, between};
+
 use crate::collation::Collation;
 use crate::definition::{Column, ColumnType, Form};
 use crate::value::{Decimal, Real, Value};
@@ -51,6 +55,7 @@ impl Key {
 }
 
 impl From<&[u8]> for Key {
+    #[inline]
     fn from(key: &[u8]) -> Key {
         if key.len() > INLINE {
             return Key(Repr::There(key.into()));
@@ -69,6 +74,7 @@ impl fmt::Debug for Key {
 
 impl Deref for Key {
     type Target = [u8];
+    #[inline]
     fn deref(&self) -> &[u8] {
         match &self.0 {
             Repr::Here { len, bytes } => &bytes[..usize::from(*len)],
@@ -78,6 +84,7 @@ impl Deref for Key {
 }
 
 impl Borrow<[u8]> for Key {
+    #[inline]
     fn borrow(&self) -> &[u8] {
         self
     }
@@ -98,8 +105,15 @@ impl PartialOrd for Key {
 }
 
 impl Ord for Key {
+    #[inline]
     fn cmp(&self, other: &Key) -> Ordering {
-        (**self).cmp(&**other)
+        let (Repr::Here { len: m, bytes: a }, Repr::Here { len: n, bytes: b }) = (&self.0, &other.0) else {
+            return (**self).cmp(&**other);
+        };
+        // The bytes behind a key are zero, so of two keys that agree in all bytes the shorter one comes first.
+        let head = |bytes: &[u8; INLINE]| u128::from_be_bytes(*bytes.first_chunk().expect("it is longer"));
+        let tail = |bytes: &[u8; INLINE]| u64::from_be_bytes(*bytes.last_chunk().expect("it is longer"));
+        head(a).cmp(&head(b)).then_with(|| (tail(a), m).cmp(&(tail(b), n)))
     }
 }
 
@@ -270,11 +284,9 @@ pub fn length(key: &[u8], count: usize) -> Option<usize> {
             TEXT | BYTES | WEIGHTS => {
                 let mut end = at + 1;
                 loop {
-                    match (*key.get(end)?, key.get(end + 1)) {
-                        (0, Some(1)) => break end + 2 - at,
-                        (0, Some(_)) => end += 2,
-                        (0, None) => return None,
-                        _ => end += 1,
+                    end += key.get(end..)?.iter().position(|byte| *byte == 0)? + 2;
+                    if *key.get(end - 1)? == 1 {
+                        break end - at;
                     }
                 }
             }
@@ -374,6 +386,15 @@ mod tests {
             b in proptest::collection::vec(value(), 0..4),
         ) {
             prop_assert_eq!(encode(&a).cmp(&encode(&b)), a.cmp(&b));
+        }
+
+        #[test]
+        fn short_and_long_keys_are_ordered_as_their_bytes(
+            start in proptest::collection::vec(0..2_u8, 0..24),
+            ends in proptest::array::uniform2(proptest::collection::vec(0..2_u8, 0..4)),
+        ) {
+            let [a, b] = ends.map(|end| [&start[..], &end].concat());
+            prop_assert_eq!(Key::from(&a[..]).cmp(&Key::from(&b[..])), a.cmp(&b));
         }
 
         #[test]

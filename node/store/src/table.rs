@@ -10,7 +10,7 @@ use crate::check::{Compile, Conditions};
 use crate::definition::{ColumnHead, ColumnType, IndexDef, IndexPart, Origin, TableDef};
 use crate::error::Error;
 use crate::index::Index;
-use crate::key::Key;
+use crate::key::{Key, KeyMap};
 use crate::layout::Layout;
 use crate::op::Source;
 use crate::value::Value;
@@ -283,7 +283,7 @@ pub(crate) struct Table {
     pub known: Marks,
     /// Seqno of the last change of the table.
     pub changed: Seqno,
-    pub rows: BTreeMap<Key, Entry>,
+    pub rows: KeyMap<Entry>,
     /// Keys that have left `rows`, each with the seqno of its purge. Only the next incremental checkpoint needs them.
     pub removed: BTreeMap<Key, Seqno>,
     /// The indexes, in the order of the definition's secondary keys.
@@ -307,7 +307,7 @@ impl Table {
             heads: vec![TableHead { seqno: marks.0, info: Arc::new(info), marks: marks.1 }],
             dropped: None,
             known: Marks::default(),
-            rows: BTreeMap::new(),
+            rows: KeyMap::default(),
             removed: BTreeMap::new(),
             live: 0,
             tombstone_bytes: 0,

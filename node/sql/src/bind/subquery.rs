@@ -84,7 +84,12 @@ impl Binder<'_, '_> {
         };
         let sought = sought.map(|tree| self.sought(tree)).transpose()?;
         let first = self.frame().width;
-        let query = self.query(query)?;
+        let mut query = self.query(query)?;
+        // A LIMIT above 0 does not change whether there is a row.
+        let keeps_one = |limit: &mut Expr| matches!(limit.as_constant(), Some(plait_store::Datum::Int(1..)));
+        if sought.is_none() && query.block.offset.is_none() {
+            query.block.limit.take_if(keeps_one);
+        }
         let (mut joins, items) = self.opened(query, first)?;
         if let Some(sought) = sought {
             if sought.len() != items.len() {

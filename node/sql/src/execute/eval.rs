@@ -7,9 +7,9 @@ use crate::execute::Stop;
 use crate::expr::{Expr, Op};
 use crate::function::cast::cast;
 use crate::function::like::like;
-use crate::function::operators::{Comparison, arith, bits, compare, invert, negate};
+use crate::function::operators::{Arith, Comparison, arith, bits, compare, invert, negate};
 use crate::function::{Call, Checks, letters, out_of_range};
-use plait_store::{Collation, ColumnType, Datum, Error, Members, Value};
+use plait_store::{Collation, ColumnType, Datum, Decimal, Error, Members, Value};
 use std::cmp::Ordering;
 
 pub type Evaluated<'a> = Result<Datum<'a>, Stop>;
@@ -109,6 +109,18 @@ impl Expr {
     /// Returns whether a condition selects the row.
     #[inline]
     pub fn holds<S: Surroundings>(&self, row: &[Value], s: &mut S) -> Result<bool, Stop> {
+        // Most conditions compare a column with another one or with a parameter.
+        if let (Op::Compare(how, collation), [a, b]) = (&self.op, &self.args[..])
+            && let (Op::Column(a), Op::Column(b)) = (&a.op, &b.op)
+            && let Some(order) = match (&row[*a], &row[*b]) {
+                (Value::Int(a), Value::Int(b)) => Some(a.cmp(b)),
+                (Value::Text(a), Value::Text(b)) => Some(collation.compare(a, b)),
+                _ => None,
+            }
+        {
+            s.checks().steps(3);
+            return Ok(how.holds(order));
+        }
         Ok(match self.eval(row, s)? {
             Datum::Int(n) => n != 0,
             other => s.checks().truth(&other)? == Some(true),
@@ -179,10 +191,42 @@ fn member<'a>(members: &Members, text: &str) -> Datum<'a> {
 fn binary<'a, S: Surroundings>(expr: &'a Expr, row: &'a [Value], s: &mut S) -> Evaluated<'a> {
     let a = expr.args[0].eval(row, s)?;
     let b = expr.args[1].eval(row, s)?;
-    if let (Op::Compare(how, _), Datum::Int(a), Datum::Int(b)) = (&expr.op, &a, &b) {
-        return Ok(Datum::truth(how.holds(a.cmp(b))));
+    match (&expr.op, &a, &b) {
+        (Op::Compare(how, _), Datum::Int(a), Datum::Int(b)) => Ok(Datum::truth(how.holds(a.cmp(b)))),
+        (Op::Arith(how), ..) => {
+            small_arith(*how, &a, &b).map_or_else(|| Ok(of_pair(expr, &a, &b, s.checks())?), Ok)
+        }
+        _ => Ok(of_pair(expr, &a, &b, s.checks())?),
     }
-    Ok(of_pair(expr, &a, &b, s.checks())?)
+}
+
+/// The units and the scale of an integer, or of a decimal that is small enough for any sum or product to be exact.
+#[inline]
+fn small(datum: &Datum) -> Option<(i128, u8)> {
+    match datum {
+        Datum::Int(n) => Some(((*n).into(), 0)),
+        Datum::Dec(n) if !n.hides() && n.scale() <= 15 => {
+            Some((i64::try_from(n.units()?).ok()?.into(), n.scale()))
+        }
+        _ => None,
+    }
+}
+
+/// The sum, difference or product of two usual numbers; `None` leaves the others to [`arith`].
+#[inline]
+fn small_arith<'a>(how: Arith, a: &Datum, b: &Datum) -> Option<Datum<'a>> {
+    let ((x, m), (y, n)) = (small(a)?, small(b)?);
+    let up = |units: i128, by: u8| if by == 0 { units } else { units * i128::from(10_i64.pow(by.into())) };
+    let (units, scale) = match how {
+        Arith::Add => (up(x, m.max(n) - m) + up(y, m.max(n) - n), m.max(n)),
+        Arith::Sub => (up(x, m.max(n) - m) - up(y, m.max(n) - n), m.max(n)),
+        Arith::Mul => (x * y, m + n),
+        _ => return None,
+    };
+    match (a, b) {
+        (Datum::Int(_), Datum::Int(_)) => i64::try_from(units).ok().map(Datum::Int),
+        _ => Some(Datum::Dec(Decimal::new(units, scale))),
+    }
 }
 
 fn of_pair(expr: &Expr, a: &Datum, b: &Datum, checks: &Checks) -> Result<Datum<'static>, Error> {
@@ -221,8 +265,12 @@ fn fold<'a, S: Surroundings>(args: &'a [Expr], ends: bool, row: &'a [Value], s: 
 }
 
 /// Compares all digits of two values. `None` means unknown.
+#[inline]
 pub fn order(a: &Datum, b: &Datum, collation: Collation, checks: &Checks) -> Result<Option<Ordering>, Error> {
     checks.steps(1);
+    if let (Datum::Int(a), Datum::Int(b)) = (a, b) {
+        return Ok(Some(a.cmp(b)));
+    }
     checks.collation.set(collation);
     checks.compare(a, b)
 }

@@ -7,10 +7,11 @@ use crate::execute::held::Keys;
 use crate::execute::{Cx, Operator, Stop};
 use crate::function::Checks;
 use crate::plan::access::{Access, How, Path};
-use crate::plan::spans::{Span, spans};
+use crate::plan::spans::{Span, of_integers, spans};
 use crate::plan::tree;
 use crate::show::information_schema;
 use plait_store::{Isolation, Locking, Scan as Range, Value, Walk, key, row};
+use std::borrow::Cow;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -27,8 +28,10 @@ enum Read {
 
 pub struct Scan {
     plan: Arc<tree::Scan>,
-    /// The reads that are left, the next one last. `None` before they are known.
-    reads: Option<Vec<Read>>,
+    /// True once the reads of this run are known.
+    begun: bool,
+    /// The reads that are left, the next one last.
+    reads: Vec<Read>,
     /// The keys of the rows that were returned, if a row can be found twice.
     seen: Option<Keys>,
     /// The values of the batch's rows, one row after the other.
@@ -84,16 +87,27 @@ fn passes(
 
 impl Scan {
     pub fn new(plan: Arc<tree::Scan>) -> Scan {
-        Scan { plan, reads: None, seen: None, values: Vec::new(), rows: 0, at: 0, batch: 0 }
+        Scan {
+            plan,
+            begun: false,
+            reads: Vec::new(),
+            seen: None,
+            values: Vec::new(),
+            rows: 0,
+            at: 0,
+            batch: 0,
+        }
     }
 
     fn begin(&mut self, cx: &mut Cx<'_, '_>, row: &[Value]) -> Result<(), Stop> {
         let plan = &*self.plan;
         let (info, backwards) =
             (&plan.table.info, matches!(plan.access, Access::Key { backwards: true, .. }));
+        let sole =
+            if let Access::Key { path, .. } = &plan.access { of_integers(path, info, row) } else { None };
         let mut found = cx.attempt(|cx| {
             let mut found = Vec::new();
-            for path in plan.access.paths() {
+            for path in plan.access.paths().iter().filter(|_| sole.is_none()) {
                 let spans = match first_values(plan, path, cx) {
                     Some(firsts) => spans(path, info, firsts, &mut |operand| operand.eval(row, cx))?,
                     None => vec![Span::Range(Vec::new(), None)],
@@ -102,7 +116,7 @@ impl Scan {
             }
             Ok(found)
         })?;
-        cx.checks.steps(8 * found.len());
+        cx.checks.steps(8 * found.len().max(sole.is_some().into()));
         // So the rows of several paths through one key come in the order of that key.
         if let Access::Union(_) = plan.access {
             found.sort_by(|(a, x), (b, y)| (a, x.start()).cmp(&(b, y.start())));
@@ -116,7 +130,9 @@ impl Scan {
             Span::Point(key) => Read::Point(key),
             Span::Range(from, to) => Read::Range(range(index, from, to).reversed(backwards)),
         };
-        let mut reads: Vec<Read> = found.into_iter().map(read).collect();
+        let reads = &mut self.reads;
+        reads.clear();
+        reads.extend(sole.into_iter().chain(found).map(read));
         if let Access::Words(words) = &plan.access
             && let How::Words(search) = words.how
         {
@@ -131,8 +147,8 @@ impl Scan {
             reads.reverse();
         }
         self.seen = (!matches!(plan.access, Access::Key { .. })).then(|| Keys::new(cx));
-        (self.reads, self.batch) =
-            (Some(reads), plan.wanted_rows.map_or(BATCH_MAX, |rows| rows.clamp(1, BATCH_MAX)));
+        (self.begun, self.batch) =
+            (true, plan.wanted_rows.map_or(BATCH_MAX, |rows| rows.clamp(1, BATCH_MAX)));
         Ok(())
     }
 
@@ -216,17 +232,32 @@ impl Scan {
     ) -> Result<Option<bool>, Stop> {
         let Scan { plan, values, rows, batch, .. } = self;
         let Some(covering) = plan.covering.as_ref().filter(|_| is_plain(plan, cx)) else { return Ok(None) };
-        let (checks, mut failed, mut shared) = (cx.checks, None, &[][..]);
+        let (checks, mut failed, mut shared, mut passed) = (cx.checks, None, &[][..], false);
+        let mut bytes = Cow::Borrowed(&[][..]);
         checks.begin(*cx.env.budget);
         let (txn, store, budget) = cx.env.reader(&plan.table);
         let walk = txn.walk_entries(store, range, budget, |mut entry, stored| {
-            if covering.loose > 0 && (shared.is_empty() || !entry.starts_with(shared)) {
-                shared = &entry[..key::length(entry, covering.loose).expect("an entry has all its values")];
-                row::pick(&stored(), &plan.tested, &mut row[plan.first..]);
+            if covering.loose > 0 {
+                let fresh = shared.is_empty() || !entry.starts_with(shared);
+                if fresh {
+                    shared =
+                        &entry[..key::length(entry, covering.loose).expect("an entry has all its values")];
+                    passed = false;
+                }
+                // A group must begin with the texts of one of its own rows.
+                if fresh || (covering.groups && !passed) {
+                    bytes = stored();
+                }
+                if fresh || covering.groups {
+                    row::pick(&bytes, &covering.stored, &mut row[plan.first..]);
+                }
             }
             covering.columns.iter().for_each(|column| key::take(&mut entry, column.map(|id| &mut row[id])));
             match holds(plan, row, checks) {
-                Ok(true) => keep(plan, row, values, rows),
+                Ok(true) => {
+                    keep(plan, row, values, rows);
+                    passed = true;
+                }
                 Ok(false) => {}
                 Err(stop) => failed = Some(stop),
             }
@@ -271,7 +302,7 @@ fn exchange(columns: &[usize], row: &mut [Value], values: &mut [Value]) {
 
 impl Operator for Scan {
     fn next(&mut self, cx: &mut Cx<'_, '_>, row: &mut [Value]) -> Result<bool, Stop> {
-        if self.reads.is_none() {
+        if !self.begun {
             self.begin(cx, row)?;
         }
         loop {
@@ -282,11 +313,10 @@ impl Operator for Scan {
                 return Ok(true);
             }
             (self.at, self.rows) = (0, 0);
-            let reads = self.reads.as_mut().expect("they were found above");
-            if !reads.is_empty() && *cx.env.budget == 0 {
+            if !self.reads.is_empty() && *cx.env.budget == 0 {
                 return Err(Stop::Pause);
             }
-            match reads.pop() {
+            match self.reads.pop() {
                 None => return Ok(false),
                 Some(Read::Point(key)) => {
                     cx.spend()?;
@@ -305,7 +335,7 @@ impl Operator for Scan {
                     // A range without rows costs its seek.
                     cx.checks.steps(16);
                     if !self.read_least(&mut range, cx, row)? {
-                        self.reads.as_mut().expect("they were found above").push(Read::Range(range));
+                        self.reads.push(Read::Range(range));
                     }
                 }
             }
@@ -313,7 +343,7 @@ impl Operator for Scan {
     }
 
     fn rewind(&mut self) {
-        (self.reads, self.at, self.rows) = (None, 0, 0);
+        (self.begun, self.at, self.rows) = (false, 0, 0);
     }
 }
 

@@ -48,6 +48,14 @@ impl Tally {
             return add_piece(pieces, bytes, aggregate, row, checks);
         }
         let datum = aggregate.args[0].eval(row, &mut checks)?;
+        if let (Tally::Sum(count, Number::Dec(sum)), Datum::Dec(n)) = (&mut *self, &datum)
+            && sum.scale() == n.scale()
+            && !(sum.hides() || n.hides())
+            && let Some(units) = sum.units().zip(n.units()).and_then(|(a, b)| a.checked_add(b))
+        {
+            (*count, *sum) = (*count + 1, Decimal::new(units, n.scale()));
+            return Ok(0);
+        }
         if let Tally::Best(best) = self {
             let wins = if aggregate.fold == Fold::Min { Ordering::Less } else { Ordering::Greater };
             let order = order(&datum, &Datum::of(best), aggregate.args[0].ty.collation, checks)?;

@@ -45,7 +45,10 @@ fn search(text: &str, pattern: &str, escape: char, collation: Collation) -> (Opt
     let (mut text, mut pattern) = (text.chars(), pattern.chars());
     // Where to resume in the text and the pattern if the last `%` must match one more character.
     let mut again: Option<(std::str::Chars, std::str::Chars)> = None;
+    // The steps for characters that were passed over without a comparison.
+    let mut passed = 0;
     for steps in 1..=STEPS_MAX {
+        let steps = steps + passed;
         let fits = match pattern.next() {
             None if text.as_str().is_empty() => return (Some(true), steps),
             None => false,
@@ -64,6 +67,10 @@ fn search(text: &str, pattern: &str, escape: char, collation: Collation) -> (Opt
             let Some((rest, after)) = &mut again else { return (Some(false), steps) };
             if rest.next().is_none() {
                 return (Some(false), steps);
+            }
+            if let Some(c) = after.clone().next().filter(|c| !matches!(c, '%' | '_') && *c != escape) {
+                let length = collation.without(rest.as_str(), c);
+                (*rest, passed) = (rest.as_str()[length..].chars(), passed + length / 4);
             }
             (text, pattern) = (rest.clone(), after.clone());
         }

@@ -9,7 +9,7 @@ use crate::plan::graph::{Condition, Mask};
 use crate::plan::spans::SPANS_MAX;
 use crate::plan::tree::Covering;
 use crate::plan::{Planner, estimate};
-use plait_store::{TableInfo, key};
+use plait_store::key;
 use std::sync::Arc;
 
 /// At most this many restrictions of a table, and this many of its ORs, are tried on its keys.
@@ -48,7 +48,7 @@ pub struct Choice {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Need {
     Nothing,
-    /// Only the scan's filter reads it, and any text that is equal in the column's collation will do.
+    /// Only the scan's filter and GROUP BY read it, and any text that is equal in the column's collation will do.
     Weights,
     Value,
 }
@@ -139,6 +139,12 @@ impl Planner<'_, '_> {
                 }
             });
         }
+        if conditions.iter().all(|it| it.is_plain()) {
+            self.group_keys
+                .iter()
+                .filter_map(|id| id.checked_sub(sought.first))
+                .for_each(|at| blind[at] += 1);
+        }
         let need = |(uses, blind): (&u32, u32)| match *uses {
             0 => Need::Nothing,
             uses if uses == blind => Need::Weights,
@@ -189,11 +195,15 @@ impl Planner<'_, '_> {
             if if sought.ordered { backwards.is_none() } else { index.is_some() && path.is_whole() } {
                 continue;
             }
-            let covering = if sought.plain { covering(&path, info, first, given.needs) } else { None };
+            let covering =
+                if sought.plain { covering(&path, sought, given.needs, &self.group_keys) } else { None };
             let (rows, seeks) = self.estimate(sought.table, first, &path);
             let cost = seeks * estimate::SEEK
                 + match &covering {
-                    Some(covering) if covering.loose > 0 => rows + seeks * estimate::INDEX_ROW,
+                    Some(covering) if covering.loose > 0 => {
+                        let alike = self.per_value(sought.table, first, index, covering.loose);
+                        rows + (rows / alike).max(seeks) * estimate::INDEX_ROW
+                    }
                     None if index.is_some() => rows * estimate::INDEX_ROW,
                     _ => rows,
                 };
@@ -279,19 +289,27 @@ fn gives(path: &Path, sought: Sought<'_>, own: &[&Arc<Restriction>]) -> Option<b
 }
 
 /// How the entries of a secondary key give all that the query needs of the table; `None` if they do not.
-fn covering(path: &Path, info: &TableInfo, first: ColumnId, needs: &[Need]) -> Option<Covering> {
+fn covering(path: &Path, sought: Sought<'_>, needs: &[Need], group_keys: &[ColumnId]) -> Option<Covering> {
     path.index?;
-    let mut covering = Covering::default();
+    let (info, first, mut covering) = (&sought.table.info, sought.first, Covering::default());
+    let place = |column: usize| path.parts(info).position(|part| part.column == column && part.prefix == 0);
     for (column, need) in needs.iter().enumerate().filter(|(_, need)| **need != Need::Nothing) {
-        let at = path.parts(info).position(|part| part.column == column && part.prefix == 0)?;
+        let at = place(column)?;
         if key::gives_back(&info.def.columns[column]) {
             covering.columns.resize(covering.columns.len().max(at + 1), None);
             covering.columns[at] = Some(first + column);
-        } else if *need == Need::Weights && at < path.equal.len() + usize::from(path.skips) {
+        } else if *need == Need::Weights {
             covering.loose = covering.loose.max(at + 1);
+            covering.groups |= group_keys.contains(&(first + column));
+            covering.stored.resize(column, false);
+            covering.stored.push(true);
         } else {
             return None;
         }
+    }
+    // Entries that share a row must belong to one group.
+    for id in group_keys.iter().filter(|_| covering.groups).collect::<Vec<_>>() {
+        covering.loose = covering.loose.max(place(id - first)? + 1);
     }
     Some(covering)
 }

@@ -78,6 +78,8 @@ pub struct Condition {
     pub needs: Mask,
     /// What each operand needs, if there are two.
     pub sides: [Mask; 2],
+    /// True if it belongs to a set of equal values in which each pair has a condition.
+    pub ties: bool,
     /// True if it must be evaluated once for each row of the whole nest.
     pub volatile: bool,
     /// True if it cannot be evaluated while the store is read.
@@ -136,12 +138,12 @@ impl Planner<'_, '_> {
 
     fn nest(
         &mut self,
-        joins: Joins,
+        mut joins: Joins,
         ranges: &[Range<ColumnId>],
         leaves: &mut Vec<Leaf>,
         runs: f64,
     ) -> Result<Nest, Error> {
-        let mut nest = Nest::default();
+        let (mut nest, ties) = (Nest::default(), self.complete_equalities(&mut joins));
         for part in joins.parts {
             let (inner, kind): (_, fn(Nest) -> Kind) = match part {
                 Part::Relation(relation) => {
@@ -168,7 +170,7 @@ impl Planner<'_, '_> {
             let needs = needs.fold(0, |all, needs| all | needs) & !own;
             nest.members.push(Member { kind: kind(inner), own, needs });
         }
-        for expr in joins.conditions {
+        for (at, expr) in joins.conditions.into_iter().enumerate() {
             self.conditions += 1;
             let (number, needs) = (self.conditions, |expr: &Expr| self.needs(expr, ranges));
             let sides = if let [a, b] = &expr.args[..] { [needs(a), needs(b)] } else { [0, 0] };
@@ -178,6 +180,7 @@ impl Planner<'_, '_> {
                 if self.clever && !volatile { restrictions(&expr, number, all) } else { Default::default() };
             nest.conditions.push(Condition {
                 number,
+                ties: ties.contains(&at),
                 needs: all(&expr),
                 expr,
                 sides,

@@ -7,18 +7,30 @@ use crate::bind::tree::{Block, Fold, Grouping};
 use crate::expr::{ColumnId, Expr, Op, SortKey, Type};
 use crate::function::operators::Comparison;
 use crate::plan::access::Access;
-use crate::plan::graph::{Graph, Rows};
+use crate::plan::dependence::Dependence;
+use crate::plan::graph::Graph;
 use crate::plan::joins::{Step, Wish};
-use crate::plan::tree::{Group, Leap, Limit, Plan};
+use crate::plan::tree::{Group, Leap, Limit, Plan, Scan};
 use crate::plan::{Planner, estimate, filtered};
 use plait_store::Collation;
 use std::sync::Arc;
 
-/// The number of rows that a group is assumed to have, where a LIMIT counts groups.
+/// The number of rows that a group is assumed to have.
 const GROUP_ROWS: f64 = 4.0;
 
 fn ascending(expr: &Expr) -> SortKey {
     SortKey { expr: expr.clone(), descending: false }
+}
+
+/// The scan of a plan that has nothing else but conditions on constants.
+fn sole_scan(plan: &mut Plan) -> Option<&mut Scan> {
+    match plan {
+        Plan::Scan(scan) => Some(Arc::make_mut(scan)),
+        Plan::Join(sides) if matches!(&sides[0], Plan::Filter(it) if matches!(it.input, Plan::One)) => {
+            sole_scan(&mut Arc::make_mut(sides)[1])
+        }
+        _ => None,
+    }
 }
 
 impl Planner<'_, '_> {
@@ -38,8 +50,13 @@ impl Planner<'_, '_> {
         }
         let by_columns =
             grouping.rollup.is_none() && grouping.keys.iter().all(|(_, key)| key.as_column().is_some());
+        // `ORDER BY NULL` asks for no order.
+        let any_order = matches!(&block.order[..], [key] if key.expr.as_constant().is_some())
+            && grouping.rollup.is_none();
+        let usual_order = if any_order { Vec::new() } else { group_order(&grouping) };
+        block.order.retain(|key| key.expr.as_constant().is_none());
         if !by_columns || !self.clever {
-            block.order.extend(group_order(&grouping));
+            block.order.extend(usual_order);
             let step = self.join(graph, unordered);
             return self.group(step, grouping, kept, false);
         }
@@ -48,9 +65,22 @@ impl Planner<'_, '_> {
         let as_usual =
             block.windows.is_empty() && grouping.keys.iter().all(|(_, key)| key.ty.members.is_none());
         let finished = asked.is_some() && as_usual;
-        let order = asked.unwrap_or_else(|| grouping.keys.iter().map(|(_, key)| ascending(key)).collect());
+        let mut order =
+            asked.unwrap_or_else(|| grouping.keys.iter().map(|(_, key)| ascending(key)).collect());
+        if graph.leaves.len() > 1 {
+            // A key of the first table gives the order of the columns that follow from it.
+            let mut known = Dependence::new(graph);
+            order.retain(|key| {
+                key.expr.as_column().filter(|id| !known.knows(*id)).map(|id| known.add(id)).is_some()
+            });
+        }
         let wanted = wish.wanted.filter(|_| finished && !order.is_empty()).map(|groups| groups * GROUP_ROWS);
         let wish = Wish { order: &order, wanted, hashes: true, ..wish };
+        if let [leaf] = &graph.leaves[..] {
+            let keys =
+                grouping.keys.iter().map(|(_, key)| key.as_column().filter(|id| leaf.columns.contains(id)));
+            self.group_keys = keys.collect::<Option<_>>().unwrap_or_default();
+        }
         let mut step = self.join(graph, wish);
         if let Some(leaping) =
             if kept.is_empty() { self.leaping_groups(graph, &grouping, wish) } else { None }
@@ -58,11 +88,12 @@ impl Planner<'_, '_> {
         {
             step = leaping;
         }
+        self.group_keys.clear();
         let sorted = step.sorted && !order.is_empty();
         if sorted && finished {
             block.order.clear();
         } else if !(sorted && as_usual) {
-            block.order.extend(group_order(&grouping));
+            block.order.extend(usual_order);
         }
         self.group(step, grouping, kept, sorted)
     }
@@ -74,7 +105,7 @@ impl Planner<'_, '_> {
         let exprs = keys.iter_mut().map(|(_, key)| key).chain(args);
         let input = self.settle(step.plan, exprs, |expr| expr.reaches_out() || expr.is_volatile());
         step.cost += step.rows * if sorted { 1.0 } else { estimate::HASH_ROW };
-        step.rows = if grouping.keys.is_empty() { 1.0 } else { (step.rows / 2.0).max(1.0) };
+        step.rows = if grouping.keys.is_empty() { 1.0 } else { (step.rows / GROUP_ROWS).max(1.0) };
         Step { plan: Plan::Group(Arc::new(Group { input, grouping, kept, sorted })), sorted: false, ..step }
     }
 
@@ -175,8 +206,7 @@ impl Planner<'_, '_> {
             return None;
         }
         let mut step = self.join(graph, Wish { order: &all, wanted: Some(1.0), ..wish });
-        let (Plan::Scan(scan), true) = (&mut step.plan, step.sorted) else { return None };
-        let scan = Arc::make_mut(scan);
+        let scan = sole_scan(&mut step.plan).filter(|_| step.sorted)?;
         let Access::Key { path, .. } = &scan.access else { return None };
         let place = |key: &SortKey| {
             let mut parts = path.parts(&scan.table.info);
@@ -197,20 +227,16 @@ impl Planner<'_, '_> {
 /// An order of the rows that keeps each group together, and gives the groups the order of ORDER BY. `None` if ORDER BY
 /// reads more than the keys of the groups and the columns that follow from them.
 fn asked_order(graph: &Graph, block: &Block, grouping: &Grouping) -> Option<Vec<SortKey>> {
-    let is_key = |id| grouping.keys.iter().any(|(_, key)| key.as_column() == Some(id));
-    let follows = |id: ColumnId| {
-        graph.leaves.iter().filter(|leaf| leaf.columns.contains(&id)).any(|leaf| {
-            let Rows::Table { table, .. } = &leaf.rows else { return false };
-            let mut primary = table.info.primary.iter();
-            primary.len() > 0
-                && primary.all(|part| part.prefix == 0 && is_key(leaf.columns.start + part.column))
-        })
-    };
+    let mut known = Dependence::new(graph);
+    grouping.keys.iter().filter_map(|(_, key)| key.as_column()).for_each(|id| known.add(id));
     let mut order = Vec::new();
     for SortKey { expr, descending } in &block.order {
         let id = expr.as_column()?;
         let key = grouping.keys.iter().find(|(column, _)| *column == id).map(|(_, key)| key);
-        order.push(SortKey { expr: key.or(follows(id).then_some(expr))?.clone(), descending: *descending });
+        order.push(SortKey {
+            expr: key.or(known.knows(id).then_some(expr))?.clone(),
+            descending: *descending,
+        });
     }
     // Ties are in the order of the keys. Only the gain of a LIMIT is worth reversing it.
     let descending = block.limit.is_some() && order.last().is_some_and(|key| key.descending);

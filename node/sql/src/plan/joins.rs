@@ -106,13 +106,30 @@ impl<'g> Partial<'g> {
     /// Takes the conditions that can be evaluated once these leaves are known too.
     fn ready(&mut self, own: Mask) -> Vec<&'g Condition> {
         let (known, last) = (self.known | own, self.members.is_empty());
-        self.conditions.extract_if(.., |it| it.needs & !known == 0 && (last || !it.volatile)).collect()
+        let mut ready: Vec<_> =
+            self.conditions.extract_if(.., |it| it.needs & !known == 0 && (last || !it.volatile)).collect();
+        // The known values of a set are equal already, so a new column is compared with just one: a constant if there is one.
+        let mut tied: Vec<(Option<ColumnId>, &Condition)> = Vec::new();
+        let column = |it: &Condition| {
+            it.ties.then(|| bridge(it, own)).flatten().map(|(at, _)| it.expr.args[at].as_column())
+        };
+        ready.iter().for_each(|it| tied.extend(column(it).map(|column| (column, *it))));
+        tied.sort_by_key(|(column, it)| (*column, it.needs));
+        tied.dedup_by_key(|(column, _)| *column);
+        ready.retain(|it| column(it).is_none() || tied.iter().any(|(_, kept)| kept.number == it.number));
+        ready
     }
 
     fn filter(&mut self, conditions: &[&Condition]) {
         self.step.rows *= conditions.iter().map(|it| selectivity(&it.expr)).product::<f64>();
         let plan = std::mem::replace(&mut self.step.plan, Plan::One);
         self.step.plan = filtered(plan, conditions.iter().map(|it| Arc::clone(&it.expr)).collect());
+    }
+
+    /// Returns whether a condition joins a member to the leaves that are known.
+    fn reaches(&self, member: &Member) -> bool {
+        let joins = |needs: Mask| needs & self.known != 0 && needs & !self.known == member.own;
+        member.needs != 0 || self.conditions.iter().any(|it| joins(it.needs))
     }
 
     fn score(&self) -> f64 {
@@ -189,10 +206,17 @@ impl Planner<'_, '_> {
     fn complete(&mut self, graph: &Graph, mut partial: Partial<'_>, wish: Wish<'_>) -> Step {
         while !partial.members.is_empty() {
             let each = self.candidates(&partial, wish).into_iter();
-            let next = each.filter_map(|at| self.extend(graph, &partial, at, Way::Cheapest, wish));
+            let next = each.filter_map(|at| {
+                let next = self.extend(graph, &partial, at, Way::Cheapest, wish)?;
+                // A small table without a condition looks cheap, but multiplies the cost of all that follow.
+                let crosses =
+                    !partial.reaches(partial.members[at]) && next.step.rows > 2.0 * partial.step.rows;
+                Some((crosses, next))
+            });
             partial = next
-                .min_by(|a, b| a.score().total_cmp(&b.score()))
-                .expect("a member needs only those before it");
+                .min_by(|(x, a), (y, b)| x.cmp(y).then(a.score().total_cmp(&b.score())))
+                .expect("a member needs only those before it")
+                .1;
         }
         partial.step
     }

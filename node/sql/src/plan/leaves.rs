@@ -1,7 +1,7 @@
 //! Plans how one table or derived table is joined: through a key for each row before it, or by a hash table.
 
 use crate::plan::choice::{Choice, Sought};
-use crate::plan::estimate::{HASH_ROW, selectivity};
+use crate::plan::estimate::{HASH_ROW, SEEK, selectivity};
 use crate::plan::graph::{Condition, Graph, Leaf, Mask, Rows};
 use crate::plan::joins::{Step, Way, Wish, bridge};
 use crate::plan::tree::{HashKey, Lookup, Plan, Scan};
@@ -119,7 +119,7 @@ impl Planner<'_, '_> {
             return whole;
         };
         // The filter above counts the equalities once more, so that is undone.
-        let (rows, cost) = (part.rows.min(2.0) * again * wish.runs, part.cost * wish.runs);
+        let (rows, cost) = (part.rows.min(2.0) * again * wish.runs, (part.cost + SEEK) * wish.runs);
         let parts = Step { rows, cost, sorted: wish.order.is_empty(), ..part.clone() };
         if paid(&parts, wish) < paid(&whole, wish) { parts } else { whole }
     }

@@ -70,6 +70,12 @@ impl Planner<'_, '_> {
 
     fn simplify(&mut self, joins: &mut Joins) {
         let mut more = Vec::new();
+        for mut condition in std::mem::take(&mut joins.conditions) {
+            if matches!(condition.op, Op::Or) {
+                self.drop_switches(&mut condition);
+            }
+            condition.conjuncts(&mut joins.conditions);
+        }
         joins.conditions.iter_mut().for_each(|condition| self.factor_out(condition, &mut more));
         joins.conditions.append(&mut more);
         drop_outer_joins(joins);
@@ -84,6 +90,22 @@ impl Planner<'_, '_> {
                 Part::Optional(inner) | Part::Semi(inner) | Part::Anti(inner) => self.simplify(inner),
                 Part::Relation(relation) => self.push_down(&joins.conditions, relation),
             }
+        }
+    }
+
+    /// Decides the alternatives of an OR that test a parameter for NULL, as in `? IS NULL OR a = ?`. A plan is made anew
+    /// when a parameter becomes NULL, or stops being so.
+    fn drop_switches(&mut self, or: &mut Expr) {
+        let is_null = |test: &Expr| {
+            let arg = test.args.first().filter(|_| matches!(test.op, Op::IsNull))?;
+            let param = arg.as_column().and_then(|id| self.frame.input(id)).filter(|input| input.literal);
+            arg.as_constant().map(|it| it.is_null()).or(param.map(|it| it.fixed == Some(Value::Null)))
+        };
+        if or.args.iter().any(|arg| is_null(arg) == Some(true)) && !self.varies(or) {
+            self.count(&std::mem::replace(or, Expr::int(1)), -1);
+        } else if or.args.iter().any(|arg| is_null(arg).is_none()) {
+            or.args.retain(|arg| is_null(arg) != Some(false));
+            *or = joined(Op::Or, std::mem::take(&mut or.args));
         }
     }
 

@@ -104,6 +104,26 @@ fn meant(column: &Column, datum: &Datum) -> Meant {
 /// Evaluates an operand.
 pub type Evaluate<'a, 'r, E> = &'a mut dyn FnMut(&'r Expr) -> Result<Datum<'r>, E>;
 
+/// The key and the only span of a path that compares integer columns with integers in the row, as most joins do. `None` for
+/// any other path.
+#[inline]
+pub fn of_integers(path: &Path, info: &TableInfo, row: &[Value]) -> Option<(Option<usize>, Span)> {
+    if path.equal.is_empty() || path.skips || !path.bounds.is_empty() || !path.any.is_empty() {
+        return None;
+    }
+    let mut start = Vec::with_capacity(9 * path.equal.len());
+    for (restriction, part) in path.equal.iter().zip(path.parts(info)) {
+        let [operand] = &restriction.operands[..] else { return None };
+        match (info.def.columns[part.column].kind, &row[operand.as_column()?]) {
+            (ColumnType::Int { .. }, value @ Value::Int(_))
+            | (ColumnType::UInt { .. }, value @ Value::Int(0..)) => key::push(&mut start, value),
+            _ => return None,
+        }
+    }
+    let is_point = path.index.is_none() && path.equal.len() == info.primary.len();
+    Some((path.index, if is_point { Span::Point(start) } else { range(start, &[], None)? }))
+}
+
 /// The spans of a path. If it skips the key's first column, `firsts` has the encoded values of that column.
 pub fn spans<'r, E>(
     path: &'r Path,

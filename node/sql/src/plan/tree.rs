@@ -69,9 +69,12 @@ pub struct Scan {
 pub struct Covering {
     /// For each value of an entry up to the last that is needed, the column that it fills.
     pub columns: Vec<Option<ColumnId>>,
-    /// The number of an entry's first values among which the filter compares a text that the key does not give back. One
-    /// row is read for all entries that share these values.
+    /// The number of an entry's first values among which is a text that the key does not give back. One row is read for all
+    /// entries that share these values, and `stored` marks the columns that are taken from it.
     pub loose: usize,
+    pub stored: Vec<bool>,
+    /// True if such a text is a key of GROUP BY. Otherwise only the filter reads them.
+    pub groups: bool,
 }
 
 /// Lets a scan leave out the rows that share the first `parts` values of its key with a row that it has returned. It may

@@ -37,7 +37,7 @@ pub struct Weights {
     weigh: fn(char, &mut Vec<u8>),
     /// True if each weight is a character in UTF-8, so that a key can be shown as text.
     text: bool,
-    ascii: OnceLock<[u8; 256]>,
+    ascii: OnceLock<[u32; 256]>,
     pages: OnceLock<Box<[OnceLock<Box<Page>>]>>,
 }
 
@@ -86,15 +86,28 @@ impl Weights {
         page
     }
 
-    /// For each byte of a text: its weight if it is an ASCII character with a weight of one byte, and 0 otherwise.
+    /// For each byte of a text that is an ASCII character with a weight of one to three bytes: those bytes from the
+    /// highest on, and their number in the lowest. 0 for any other byte.
     #[inline]
-    fn ascii(&self) -> &[u8; 256] {
+    fn ascii(&self) -> &[u32; 256] {
         self.ascii.get_or_init(|| {
-            std::array::from_fn(|byte| match self.of(char::from(byte as u8)) {
-                [weight] if byte < 128 => *weight,
+            std::array::from_fn(|byte| match *self.of(char::from(byte as u8)) {
+                _ if byte >= 128 => 0,
+                [a] => u32::from_be_bytes([a, 0, 0, 1]),
+                [a, b] => u32::from_be_bytes([a, b, 0, 2]),
+                [a, b, c] => u32::from_be_bytes([a, b, c, 3]),
                 _ => 0,
             })
         })
+    }
+
+    /// The length of a start of `text` that has no character with the weight of `c`.
+    #[inline]
+    pub fn without(&self, text: &str, c: char) -> usize {
+        let ascii = self.ascii();
+        let sought = u8::try_from(c).map_or(0, |byte| ascii[usize::from(byte)]);
+        let differs = |byte: &u8| ascii[usize::from(*byte)] != sought && ascii[usize::from(*byte)] != 0;
+        if sought == 0 { 0 } else { text.bytes().take_while(differs).count() }
     }
 
     /// Removes trailing characters that weigh as a blank or as nothing.
@@ -112,7 +125,10 @@ impl Weights {
         let ascii = self.ascii();
         for c in text.chars() {
             match u8::try_from(c).map(|byte| ascii[usize::from(byte)]) {
-                Ok(weight @ 1..) => out.push(weight),
+                Ok(weight @ 1..) => {
+                    out.extend_from_slice(&weight.to_be_bytes());
+                    out.truncate(out.len() - 4 + usize::from(weight as u8));
+                }
                 _ => out.extend_from_slice(self.of(c)),
             }
         }
@@ -126,11 +142,16 @@ impl Weights {
             if x != y {
                 match (ascii[usize::from(x)], ascii[usize::from(y)]) {
                     (0, _) | (_, 0) => break,
-                    (x, y) if x != y => return x.cmp(&y),
-                    _ => {}
+                    (x, y) if x == y => {}
+                    // Otherwise one weight may be the start of the other.
+                    (x, y) if x as u8 == y as u8 || x >> 24 != y >> 24 => return x.cmp(&y),
+                    _ => break,
                 }
             }
             at += 1;
+        }
+        if at == a.len() && at == b.len() {
+            return Ordering::Equal;
         }
         // Both texts have the same bytes in the character that was cut, so its start is the same in both.
         while !a.is_char_boundary(at) {

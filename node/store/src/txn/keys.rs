@@ -56,7 +56,7 @@ impl Txn {
             return None;
         }
         let mut entries =
-            Ahead::new(scan.rest().map(|rest| index.entries.range::<[u8], _>(rest)), scan.backwards);
+            Ahead::new(scan.rest().map(|rest| key::between(&index.entries, rest)), scan.backwards);
         let (mut last, mut ended) = (None, Walk::End);
         let at = self.at();
         while let Some(entry) = entries.take() {
@@ -70,7 +70,7 @@ impl Txn {
                 self.unlocked.key(info.id, index::split(def, entry).1);
             }
             let row = || {
-                let version = table.rows[index::split(def, entry).1].at(at);
+                let version = table.rows.get(index::split(def, entry).1).and_then(|row| row.at(at));
                 version.and_then(|version| info.row(version)).expect("the snapshot has the row of each entry")
             };
             if each(entry, &row).is_break() {

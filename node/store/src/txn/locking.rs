@@ -66,7 +66,7 @@ fn entries<'a>(table: &'a Table, part: Option<&'a Part>, scan: &Scan) -> [Ahead<
     let rest = scan.rest();
     let theirs = rest.map(|rest| -> Entries<'a> {
         match scan.index {
-            None => Box::new(table.rows.range::<[u8], _>(rest).map(|(key, row)| (&**key, Some(row)))),
+            None => Box::new(table.rows.between(rest).map(|(key, row)| (&**key, Some(row)))),
             Some(at) => Box::new(table.indexes[at].entries.range::<[u8], _>(rest).map(|it| (&**it, None))),
         }
     });

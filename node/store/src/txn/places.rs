@@ -57,7 +57,7 @@ impl Txn {
         let certified = self.isolation == Isolation::Serializable;
         let (part, rest) = (self.tables.get(&info.id), scan.rest());
         let mut theirs =
-            Ahead::new(rest.map(|rest| table.indexes[n].entries.range::<[u8], _>(rest)), scan.backwards);
+            Ahead::new(rest.map(|rest| key::between(&table.indexes[n].entries, rest)), scan.backwards);
         let mut own = Ahead::new(
             part.zip(rest).map(|(part, rest)| part.places[n].range::<[u8], _>(rest)),
             scan.backwards,

@@ -142,7 +142,7 @@ impl Txn {
         let mut ended = Walk::End;
         let mut newest = Seqno::ZERO;
         if let Some(rest) = scan.rest() {
-            let rows = store.tables.get(&scan.info.id).map(|t| t.rows.range::<[u8], _>(rest));
+            let rows = store.tables.get(&scan.info.id).map(|t| t.rows.between(rest));
             let own = self.tables.get(&scan.info.id).map(|p| p.writes.range::<[u8], _>(rest));
             let mut merged =
                 Merged { rows: Ahead::new(rows, scan.backwards), own: Ahead::new(own, scan.backwards) };
@@ -188,6 +188,9 @@ impl Txn {
 
     /// Records the scanned part of a range, for certification or for snapshot extension.
     pub(super) fn walked(&mut self, scan: &Scan, ended: Walk, certified: bool) {
+        if !certified && !self.unlocked.is_complete() {
+            return;
+        }
         let (from, to) = match (ended, &scan.last) {
             (Walk::Yield, _) => return,
             (Walk::Stopped, Some(last)) if scan.backwards => (last.clone(), scan.to.clone()),

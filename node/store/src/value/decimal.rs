@@ -30,8 +30,17 @@ pub struct Decimal {
     shown: u8,
 }
 
+#[inline]
 const fn power(n: u8) -> Option<i128> {
-    10_i128.checked_pow(n as u32)
+    const POWERS: [i128; 39] = {
+        let (mut all, mut at) = ([1; 39], 1);
+        while at < all.len() {
+            all[at] = all[at - 1] * 10;
+            at += 1;
+        }
+        all
+    };
+    if (n as usize) < POWERS.len() { Some(POWERS[n as usize]) } else { None }
 }
 
 /// `units / by`, rounded half away from zero.
@@ -49,11 +58,13 @@ fn divided(units: i128, by: i128) -> i128 {
 
 #[allow(clippy::should_implement_trait, reason = "each says with `None` that its result does not fit")]
 impl Decimal {
+    #[inline]
     pub fn new(units: i128, scale: u8) -> Decimal {
         assert!(scale <= SCALE_MAX, "a decimal has at most {SCALE_MAX} digits behind the point");
         Decimal::of(units, scale, scale)
     }
 
+    #[inline]
     fn of(units: i128, scale: u8, shown: u8) -> Decimal {
         let mut bytes = [(units >> 127) as u8; wide::BYTES];
         bytes[..16].copy_from_slice(&units.to_le_bytes());
@@ -72,6 +83,7 @@ impl Decimal {
     }
 
     /// Rounds the number to its displayed digits.
+    #[inline]
     pub fn shown(self) -> Decimal {
         if self.hides() { self.round(self.shown) } else { self }
     }
@@ -168,6 +180,7 @@ impl Decimal {
 
     /// Converts both numbers to a common scale. Returns their unscaled values and that scale, or `None` on
     /// overflow.
+    #[inline]
     fn aligned(self, other: Decimal) -> Option<(i128, i128, u8)> {
         // Multiplying large numbers is slow, and the scales are usually equal.
         if self.scale == other.scale {
@@ -420,6 +433,7 @@ impl Decimal {
 }
 
 impl From<i64> for Decimal {
+    #[inline]
     fn from(n: i64) -> Decimal {
         Decimal::new(n.into(), 0)
     }
@@ -432,6 +446,7 @@ impl From<u64> for Decimal {
 }
 
 impl Ord for Decimal {
+    #[inline]
     fn cmp(&self, other: &Decimal) -> Ordering {
         match self.aligned(*other) {
             Some((a, b, _)) => a.cmp(&b),

@@ -72,6 +72,22 @@ fn clock_of(hour: i64, minute: i64, second: i64) -> Option<(i64, i64, i64)> {
     (hour < 24 && minute < 60 && second < 60).then_some((hour, minute, second))
 }
 
+/// Reads a date, or a date with a time, in the form in which columns store it. This is quicker than reading any form.
+fn stored(text: &[u8]) -> Option<Moment> {
+    let two = |at: usize| {
+        let [a, b] = [at, at + 1].map(|at| text[at].wrapping_sub(b'0'));
+        (a < 10 && b < 10).then(|| i64::from(a * 10 + b))
+    };
+    let [_, _, _, _, b'-', _, _, b'-', _, _, rest @ ..] = text else { return None };
+    let date = date_of(two(0)? * 100 + two(2)?, two(5)?, two(8)?);
+    let [b' ', _, _, b':', _, _, b':', _, _, rest @ ..] = rest else {
+        return date.filter(|_| rest.is_empty()).map(|_| Moment { date, clock: None, micros: 0 });
+    };
+    let (clock, mut rest) = (clock_of(two(11)?, two(14)?, two(17)?)?, rest);
+    let micros = fraction(&mut rest);
+    date.filter(|_| rest.is_empty()).map(|_| Moment { date, clock: Some(clock), micros })
+}
+
 impl Moment {
     /// `0000-00-00`, which MySQL stores for a missing date.
     pub const ZERO: Moment = Moment { date: Some((0, 0, 0)), clock: None, micros: 0 };
@@ -95,6 +111,9 @@ impl Moment {
 
     /// Like [`read`](Moment::read), but also accepts `0000-00-00`, `2024-00-10` and `2024-02-31`.
     pub fn read_any(text: &str) -> Option<(Moment, Fit)> {
+        if let Some(moment) = stored(text.as_bytes()) {
+            return Some((moment, Fit::Whole));
+        }
         let mut rest = text.trim_ascii().as_bytes();
         let run = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
         let compact = run > 4 && matches!(rest.get(run), None | Some(b'.' | b'T'));

@@ -48,7 +48,12 @@ fn a_few_rows_cost_little() {
         "SELECT id FROM u ORDER BY v DESC, k LIMIT 10",
         "SELECT t.id, COUNT(u.id) FROM t LEFT JOIN u ON u.k = t.id GROUP BY t.id ORDER BY t.id LIMIT 25",
         "SELECT t.id, t.s, SUM(u.v) FROM t JOIN u ON u.k = t.id WHERE a = 2 GROUP BY t.id ORDER BY t.b DESC LIMIT 10",
+        "SELECT u.id, t.id, COUNT(x.id) FROM u LEFT JOIN t ON t.id = u.k JOIN u x ON x.k = u.v GROUP BY u.id, t.id LIMIT 9",
         "SELECT k, COUNT(*) FROM u GROUP BY k HAVING k = 9",
+        "SELECT DISTINCT a FROM t WHERE 1 = 1",
+        "SELECT STRAIGHT_JOIN x.id FROM t, u x, u y WHERE t.id = 5 AND y.k = t.b AND x.k = y.k",
+        "SELECT id FROM u WHERE (7 IS NULL OR k = 7) AND (NULL IS NULL OR v = NULL)",
+        "SELECT id FROM t WHERE EXISTS (SELECT 1 FROM u WHERE u.v = 9 AND u.k = t.id LIMIT 1)",
         "SELECT u.id FROM t, u WHERE (u.k = t.id AND t.id = 5 AND u.v = 0) OR (u.k = t.id AND t.id = 900 AND u.v > 1)",
         "SELECT g.n FROM t JOIN (SELECT k, COUNT(*) n FROM u GROUP BY k) g ON g.k = t.id WHERE t.id < 9",
         "SELECT g.n FROM t LEFT JOIN (SELECT k, COUNT(*) n FROM u GROUP BY k) g ON g.k = t.id WHERE t.id = 9",
@@ -64,7 +69,11 @@ fn a_few_rows_cost_little() {
 #[test]
 fn a_key_answers_alone_unless_the_snapshot_needs_the_rows() {
     let mut node = node();
-    let queries = ["SELECT SUM(b + id) FROM t WHERE a = 1", "SELECT SUM(b) FROM t WHERE s = 'S1'"];
+    let queries = [
+        "SELECT SUM(b + id) FROM t WHERE a = 1",
+        "SELECT SUM(b) FROM t WHERE s = 'S1'",
+        "SELECT s, COUNT(*) FROM t WHERE s > 's3' GROUP BY s",
+    ];
     let costs = |node: &mut Node| queries.map(|text| work(node, text));
     assert!(costs(&mut node).iter().all(|work| *work < ROWS / 2), "{:?}", costs(&mut node));
     rows(&mut node, "START TRANSACTION WITH CONSISTENT SNAPSHOT");

@@ -101,6 +101,7 @@ impl Draw {
             6 => format!("{} AND {}", self.test(a), self.test(b)),
             7 | 8 => self.test(b),
             9 => self.test(a),
+            10 => format!("({x} IS NULL OR w.{a} = {x})"),
             _ => "TRUE".into(),
         }
     }
@@ -116,7 +117,12 @@ impl Draw {
             .one(&["MIN(#) v", "MAX(#) v", "MIN(#) v, MAX(#)", "COUNT(DISTINCT #) v", "COUNT(#) v"])
             .replace('#', b);
         let seen_v = if ends.starts_with('M') && seen_b != b { likeness("v") } else { "v".into() };
-        match self.below(9) {
+        match self.below(10) {
+            // The text of a group must be that of a row in it.
+            9 => format!(
+                "SELECT COUNT(*) FROM (SELECT {a} v, MIN(id) m, COUNT(*) n {rest} AND id % 3 = 1 GROUP BY {a}) g \
+                 WHERE EXISTS (SELECT 1 {rest} AND id % 3 = 1 AND HEX({a}) = HEX(v))"
+            ),
             0 => format!("SELECT COUNT(*), COUNT({b}) {rest}"),
             1 => format!("SELECT id, {b} {rest} ORDER BY {a}{down}, {b}{down}, id{down}{limit}"),
             2 => format!("SELECT id, {a} {rest} ORDER BY {a}{down}, d, id{limit}"),
@@ -148,7 +154,30 @@ impl Draw {
         ]);
         let derived = derived.replace('#', a).replace('?', &filter);
         let (x, y) = (self.test(a), self.test(b));
-        match self.below(9) {
+        match self.below(13) {
+            11 | 12 => {
+                let sides = ["t.id", "t.k", "t.n", "u.k", "u.id", "w.a", "w.b", "w.id", "2", "3"];
+                let equal =
+                    [0; 3].map(|_| format!("{} = {}", self.one(&sides), self.one(&sides))).join(" AND ");
+                format!(
+                    "SELECT t.id, u.id, w.id FROM t, t u {join} w ON w.p = u.k AND w.id < 20 WHERE {equal} ORDER BY 1, 2, 3"
+                )
+            }
+            9 => {
+                let (on, keys) = (
+                    self.one(&["id", "id", "k"]),
+                    self.one(&["w.id, t.id", "w.p, w.id, t.k", "w.a, t.id", "t.id, w.id"]),
+                );
+                format!(
+                    "SELECT {keys}, COUNT(*) FROM w {join} t ON t.{on} = w.a AND t.n <> w.b WHERE {filter} GROUP BY {keys}{limit}"
+                )
+            }
+            10 => {
+                let (not, limit) = (self.one(&["", "NOT "]), self.one(&["0", "1", "1", "2, 1"]));
+                format!(
+                    "SELECT id FROM t WHERE {not}EXISTS (SELECT 1 FROM w WHERE w.{a} = t.{own} AND {y} LIMIT {limit}) ORDER BY 1"
+                )
+            }
             0 | 1 => format!(
                 "SELECT t.id, g.n FROM t {join} ({derived}) g ON g.v = t.{own} WHERE {few} ORDER BY 1, 2"
             ),
