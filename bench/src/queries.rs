@@ -10,7 +10,7 @@ use crate::peer::{self, Peer};
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, OptsBuilder, Row, Value};
 use plait_client::cli::Ctx;
-use plait_client::cluster::{self, Cluster, Login};
+use plait_client::cluster::{Cluster, Login};
 use plait_client::fail::{Code, Fail, Res};
 use plait_client::say;
 use plait_client::slot::Slot;
@@ -144,8 +144,7 @@ async fn measure_all(ctx: &Ctx, args: &Args, mut sides: [Conn; 2]) -> Res<Vec<Ti
 
 pub async fn run(ctx: &Ctx, args: &Args) -> Res<ExitCode> {
     let cluster = Cluster::load(&ctx.place)?;
-    let env = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-    let login = Login::of(&cluster::settings(&cluster, &cluster::keys()?, &[], &env)?);
+    let login = Login::told(&ctx.place)?;
     let plait =
         connect(cluster.block().sql(Slot::ALL[0]), [&login.user, &login.password, &login.database]).await?;
     let step = ctx.say.step("peer", "three nodes of MariaDB Galera");

@@ -11,7 +11,7 @@ use super::sysbench::{Figures, Sysbench, WORKLOADS};
 use super::{Over, PeerKind, SqlBenchArgs};
 use crate::calibrate::{self, Calibrator};
 use plait_client::cli::Ctx;
-use plait_client::cluster::{self, Cluster, Login};
+use plait_client::cluster::{Cluster, Login};
 use plait_client::fail::{Code, Fail, Res};
 use plait_client::ports::Block;
 use plait_client::process::{self, Process};
@@ -77,8 +77,7 @@ pub async fn run(ctx: &Ctx, args: &SqlBenchArgs) -> Res<ExitCode> {
             Fail::state("the measurement needs three nodes", "one does not run").next(ctx.command("up"))
         );
     }
-    let env = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-    let login = Login::of(&cluster::settings(&cluster, &cluster::keys()?, &[], &env)?);
+    let login = Login::told(&ctx.place)?;
     let block = cluster.block();
     let plait = Side {
         name: "plait",
