@@ -130,6 +130,31 @@ fn a_node_that_is_cut_off_lets_nobody_wait() {
 mod long {
     use super::*;
 
+    #[test]
+    fn a_transaction_of_140_megabytes_commits_and_outlasts_a_power_cut() {
+        if !need::program("mariadb") {
+            return;
+        }
+        let cluster = Cluster::up("large");
+        let mut session = Session::open(&cluster, 2);
+        session.rows("CREATE TABLE t (id INT PRIMARY KEY, body TEXT)");
+        session.rows(
+            "INSERT INTO t WITH RECURSIVE n (i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 199) \
+             SELECT a.i * 200 + b.i, REPEAT('x', 3500) FROM n a, n b",
+        );
+        // The locks of a large transaction end with its connection.
+        session.rows("BEGIN");
+        session.rows("UPDATE t SET body = REPEAT('y', 3500)");
+        drop(session);
+        Session::open(&cluster, 2).rows("DELETE FROM t WHERE id = 0");
+        cluster.plait(&["power-off", "site"]).ok();
+        cluster.plait(&["up"]).ok();
+        cluster.whole();
+        let count = "SELECT COUNT(*) FROM t WHERE body = REPEAT('x', 3500)";
+        assert_eq!([1, 2, 3].map(|node| Session::open(&cluster, node).rows(count)), [["39999"]; 3]);
+        cluster.down();
+    }
+
     /// Each of these statements has steps that are longer than an election's time-out, or had them.
     #[test]
     fn no_statement_causes_an_election() {

@@ -151,6 +151,9 @@ pub struct LimitsPlan {
     /// If set, the limit on the store's memory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_bytes_max: Option<u64>,
+    /// If set, the size of the pieces of a write-set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub writeset_piece_bytes: Option<usize>,
 }
 
 /// Default for older plans, in which the whole log is in memory.
@@ -185,6 +188,7 @@ impl LimitsPlan {
             lock_timeout_ms: ms(limits.lock_timeout),
             purge_interval_ms: None,
             memory_bytes_max: None,
+            writeset_piece_bytes: None,
         }
     }
 
@@ -213,6 +217,7 @@ impl LimitsPlan {
             (limits.tombstones_kept, limits.purge_interval) = (0, Duration::from_millis(ms));
         }
         limits.capacity.bytes = self.memory_bytes_max.unwrap_or(u64::MAX);
+        limits.writeset_piece_bytes = self.writeset_piece_bytes.unwrap_or(limits.writeset_piece_bytes);
         limits.store.id_block = self.id_block;
         limits.store.tombstone_seqnos_max = self.tombstone_seqnos_max;
         limits

@@ -186,6 +186,7 @@ impl Bug {
                 S::MissedKeyNotCertified => &["missed"],
                 S::WriteSeesSnapshot | S::GapNotLocked => &["gaps"],
                 S::ReplayBlind => &["total"],
+                S::PiecesCommitAlone => &["total", "ledger", "orders", "seats"],
             },
         }
     }
@@ -233,6 +234,7 @@ impl Bug {
                 | store::Bug::WriteSeesSnapshot
                 | store::Bug::GapNotLocked,
             ) => "gaps",
+            Bug::Store(store::Bug::PiecesCommitAlone) => "pieces",
             Bug::Store(store::Bug::TriggerSkipped) => "triggers",
             Bug::Store(store::Bug::GrowthNotCertified | store::Bug::ImportForgetsIndexes) => "memory",
             Bug::Store(store::Bug::PurgedUnderOthers | store::Bug::RemovalNotExported) => "purges",

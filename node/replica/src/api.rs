@@ -333,6 +333,8 @@ pub struct Limits {
     /// Maximum size of the proposals in one log entry, in bytes. Default 1 MiB. A larger proposal gets
     /// an entry of its own.
     pub entry_bytes_max: usize,
+    /// A write-set of 16 times this size or more travels in such pieces. Default 256 KiB.
+    pub writeset_piece_bytes: usize,
     /// Log growth, in bytes, that triggers the next checkpoint. For a large state, the threshold rises to twice
     /// the state's size, up to eight times this value. Default 4 MiB.
     pub checkpoint_log_bytes: u64,
@@ -395,6 +397,7 @@ impl Default for Limits {
             row_queues: true,
             proposals_max: 4096,
             entry_bytes_max: 1 << 20,
+            writeset_piece_bytes: plait_sql::PIECE_BYTES,
             checkpoint_log_bytes: 4 << 20,
             cache_batch_bytes: 64 << 10,
             files_logged_bytes: 64 << 10,

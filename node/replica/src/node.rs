@@ -496,6 +496,7 @@ impl Replica {
 /// Creates the node-local SQL state. Called at startup, and after the replicated state was replaced.
 pub(crate) fn local(config: &Config) -> Local {
     let mut local = Local::new(config.slot).with_held_max(config.limits.held_bytes_max);
+    local.piece_bytes = config.limits.writeset_piece_bytes;
     if config.single {
         local = local.with_dense_ids();
     }

@@ -1,7 +1,7 @@
-//! Purges the tombstones that no open transaction of any node can conflict with.
+//! Purges the tombstones that no open transaction of any node can conflict with, and the abandoned pieces of write-sets.
 //!
-//! While there are many tombstones, each node regularly puts into the log how far back its transactions have read, and up
-//! to where the newest reports of all nodes allow a purge. A node that stays silent is not waited for.
+//! While there are many tombstones or any piece, each node regularly puts into the log how far back its transactions have read,
+//! and up to where the newest reports of all nodes allow a purge. A node that stays silent is not waited for.
 //! Invariant: safety does not depend on this file. A transaction that has read before a purged tombstone is refused.
 
 use crate::node::Replica;
@@ -30,7 +30,7 @@ impl Replica {
         }
         let (it, store, me) = (&mut self.purging, &self.rooms.store.state, self.config.slot);
         it.due = now.mono + self.config.limits.purge_interval;
-        if store.tombstones() <= self.config.limits.tombstones_kept {
+        if store.tombstones() <= self.config.limits.tombstones_kept && store.oldest_piece().is_none() {
             (it.missed, it.waited) = ([0; 3], None);
             return;
         }

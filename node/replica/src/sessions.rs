@@ -17,6 +17,9 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+/// The outcome of a slice, or its panic.
+pub(crate) type Ran = Result<Progress, Box<dyn std::any::Any + Send>>;
+
 /// State of a session.
 enum Doing {
     Nothing,
@@ -87,6 +90,8 @@ pub(crate) struct Sessions {
     /// True if long slices run outside the machine, and the sessions that wait for that.
     pub lends: bool,
     long: VecDeque<SessionId>,
+    /// Closed sessions whose transactions are too large to be freed inside the machine.
+    pub closed: Vec<(SessionId, Box<Client>)>,
     ordering: BTreeMap<u64, SessionId>,
     /// Sessions that wait for a row lock, sorted by the time at which they stop waiting.
     waiting: BTreeSet<(Mono, SessionId)>,
@@ -117,6 +122,7 @@ impl Sessions {
             run: VecDeque::new(),
             lends: false,
             long: VecDeque::new(),
+            closed: Vec::new(),
             ordering: BTreeMap::new(),
             waiting: BTreeSet::new(),
             awaiting_lease: Vec::new(),
@@ -145,6 +151,9 @@ impl Sessions {
             self.open -= usize::from(client.session.in_transaction());
             if let Doing::Waiting(until) = client.doing {
                 self.waiting.remove(&(until, id));
+            }
+            if self.lends && client.session.is_large() {
+                self.closed.push((id, client));
             }
         }
         self.awaiting_lease.retain(|other| *other != id);
@@ -182,11 +191,11 @@ impl Sessions {
         self.clients.values().map(Box::as_ref).filter(active).map(|c| c.began_at).min()
     }
 
-    /// True if the session cannot be holding `lock`: the session has ended, or it is idle and does not have the
-    /// lock.
+    /// True if the session cannot be holding `lock`: the session has ended, or it neither has the lock nor is
+    /// taking one.
     pub fn has_let_go(&self, session: SessionId, lock: &str) -> bool {
         let client = self.clients.get(&session).map(|client| &client.session);
-        client.is_none_or(|session| !session.busy() && !session.has_lock(lock))
+        client.is_none_or(|session| !session.is_taking_locks() && !session.has_lock(lock))
     }
 
     /// Notes that the session's request was answered.
@@ -208,7 +217,7 @@ impl Sessions {
     }
 
     pub fn has_runnable(&self) -> bool {
-        !self.run.is_empty() || !self.long.is_empty()
+        !self.run.is_empty() || !self.long.is_empty() || !self.closed.is_empty()
     }
 }
 
@@ -372,14 +381,7 @@ impl Replica {
     }
 
     /// Puts a session back, and handles the outcome of its slice. `had` is true if a transaction was open before it.
-    pub(crate) fn ran(
-        &mut self,
-        now: Now,
-        id: SessionId,
-        mut client: Box<Client>,
-        had: bool,
-        ran: std::thread::Result<Progress>,
-    ) {
+    pub(crate) fn ran(&mut self, now: Now, id: SessionId, mut client: Box<Client>, had: bool, ran: Ran) {
         self.sessions.open =
             self.sessions.open + usize::from(client.session.in_transaction()) - usize::from(had);
         let replays = std::mem::take(&mut client.session.replays);
@@ -447,12 +449,15 @@ impl Replica {
     /// Removes a session and releases its row locks.
     pub(crate) fn close_session(&mut self, id: SessionId) {
         self.sessions.close(id);
-        self.local.queues.release(id.0);
+        if !self.sessions.closed.iter().any(|(other, _)| *other == id) {
+            self.local.queues.release(id.0);
+        }
         self.call_waiting();
     }
 
     fn order(&mut self, now: Now, id: SessionId, op: Bytes) {
         let (bytes, op) = (op.len() as u64, plait_store::Op::with_rules(op, self.versions().rules));
+        let commits = !plait_store::Op::is_piece(&op);
         match self.consensus.propose(now, Room::Store, op) {
             Ok(proposal) => {
                 self.counters.replicated += 1;
@@ -460,7 +465,7 @@ impl Replica {
                 self.sessions.ordering.insert(proposal.counter, id);
                 let client = self.sessions.clients.get_mut(&id).expect("it ran a moment ago");
                 client.doing = Doing::Ordering;
-                client.ordered = Some(proposal);
+                client.ordered = commits.then_some(proposal).or(client.ordered);
                 client.ordered_at = self.rooms.store.state.applied();
             }
             Err(refusal) => {

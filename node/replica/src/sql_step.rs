@@ -8,10 +8,10 @@
 use crate::api::{Input, SessionId};
 use crate::mail::Frame;
 use crate::node::Replica;
-use crate::sessions::{Client, Sessions};
+use crate::sessions::{Client, Ran, Sessions};
 use plait_base::{BootEpoch, ClusterId, Now, Seqno};
 use plait_consensus::{Effect, Seen, Verdicts};
-use plait_sql::{Context, Local, Progress};
+use plait_sql::{Context, Local};
 use plait_store::{Store, Verdict};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -27,7 +27,9 @@ pub struct SqlStep {
     budget: u32,
     /// True if a transaction was open before the slice.
     had: bool,
-    ran: Option<std::thread::Result<Progress>>,
+    /// True if the session is closed, and only has to be freed.
+    is_closed: bool,
+    ran: Option<Ran>,
 }
 
 /// The parts of a [`Context`], as they were when the step was lent.
@@ -60,6 +62,10 @@ impl SqlStep {
     /// Runs the slice. A panic ends only its session.
     pub fn run(&mut self) {
         let SqlStep { id, client, sessions, store, local, verdicts, facts, budget, .. } = self;
+        if self.is_closed {
+            client.session = plait_sql::Session::on(local);
+            return local.queues.release(id.0);
+        }
         let ctx = Context {
             now: facts.now,
             may_read: facts.may_read.clone(),
@@ -95,7 +101,8 @@ impl Replica {
         if self.is_sql_lent() || self.stopped {
             return None;
         }
-        let (id, client) = self.sessions.take_long()?;
+        let is_closed = !self.sessions.closed.is_empty();
+        let (id, client) = self.sessions.closed.pop().or_else(|| self.sessions.take_long())?;
         // A tick may transfer the lead, so all acknowledged writes of the cache must be in the log.
         self.end_cache_wave(now);
         let facts = self.with_context(now, id, client.caught_up, |_, _, ctx| {
@@ -121,6 +128,7 @@ impl Replica {
             facts,
             budget,
             had,
+            is_closed,
             ran: None,
         }))
     }
@@ -131,7 +139,10 @@ impl Replica {
         (self.rooms.store.state, self.rooms.store.verdicts, self.local) = (store, verdicts, local);
         self.sessions = sessions;
         let Deferred { inputs, effects } = self.deferred.take().expect("a step was lent");
-        self.ran(now, id, client, had, ran.expect("the step has run"));
+        match ran {
+            Some(ran) => self.ran(now, id, client, had, ran),
+            None => self.close_session(id),
+        }
         // Consensus has moved on, so the rooms must know all its effects before any input makes them ask it.
         effects.into_iter().for_each(|effect| self.hear(now, effect));
         inputs.into_iter().for_each(|input| self.take(now, input));

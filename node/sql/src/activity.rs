@@ -76,6 +76,10 @@ pub struct Traffic {
     pub connections: u64,
     /// Connections that have ended without a login.
     pub aborted_connects: u64,
+    /// Clients that have gone without COM_QUIT.
+    pub aborted_clients: u64,
+    /// The most clients that were logged in at once.
+    pub max_used_connections: u64,
     pub bytes_received: u64,
     pub bytes_sent: u64,
     pub slow_queries: u64,

@@ -15,4 +15,5 @@ pub(crate) mod replay;
 pub(crate) mod retry;
 pub(crate) mod row_locks;
 pub mod row_queues;
+pub(crate) mod starving;
 pub(crate) mod table_locks;

@@ -51,5 +51,6 @@ pub use request::{
     Change, Client, OUT_PARAMETERS, PART_BYTES, Param, Patience, Prepared, Reply, Request, Rest, Step, Texts,
 };
 pub use risks::Risks;
+pub use session::sending::PIECE_BYTES;
 pub use session::{Context, Progress, RETRIES_MAX, Session};
 pub use users::logins::Login;

@@ -13,6 +13,8 @@ use plait_store::IdBlocks;
 pub struct Local {
     pub queues: RowLockTable,
     pub risks: Risks,
+    /// A large write-set travels in pieces of this size.
+    pub piece_bytes: usize,
     pub(crate) ids: IdBlocks,
     pub(crate) plans: Plans,
     pub(crate) programs: Programs,
@@ -27,6 +29,7 @@ impl Local {
         Local {
             queues,
             risks: Risks::default(),
+            piece_bytes: crate::PIECE_BYTES,
             ids: IdBlocks::new(slot),
             plans,
             programs: Programs::default(),

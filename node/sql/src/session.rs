@@ -14,6 +14,7 @@ mod job;
 mod known;
 pub(crate) mod mode;
 pub(crate) mod named;
+pub(crate) mod sending;
 pub(crate) mod settings;
 pub(crate) mod steps;
 pub(crate) mod system;
@@ -267,7 +268,19 @@ impl Session {
     /// Returns whether a slice of the current request may take long. Parsing, binding, planning and the functions of one
     /// row can't pause. Such a request yields until it is run with [`Context::may_block`].
     pub fn is_long(&self) -> bool {
-        self.vars.is_long
+        self.vars.is_long || self.is_large()
+    }
+
+    /// Returns whether the session's transaction is so large that encoding, undoing or freeing it takes long.
+    pub fn is_large(&self) -> bool {
+        let own = match self.job.as_ref().map(|job| &job.phase) {
+            Some(Phase::Work(working)) => working.own.as_ref(),
+            Some(Phase::Commit { txn, .. }) => Some(&**txn),
+            _ => None,
+        };
+        own.into_iter()
+            .chain(&self.txn)
+            .any(|txn| txn.bytes() / sending::PIECES_MIN >= sending::PIECE_BYTES as u64)
     }
 
     /// Continues the request until the session yields, waits, has an operation for the log, or has a reply.
@@ -292,6 +305,11 @@ impl Session {
     fn go_on(&mut self, store: &Store, local: &mut Local, ctx: &Context<'_>, budget: &mut u32) -> Progress {
         let mut job = self.job.take().expect("a session is run for a request");
         assert!(!job.waits() || job.verdict.is_some(), "a session that waits for a verdict is not run");
+        job.piece_bytes = local.piece_bytes;
+        if let Some(op) = job.send_more(ctx.now.mono) {
+            self.job = Some(job);
+            return Progress::Order(op);
+        }
         loop {
             match self.advance(&mut job, store, local, ctx, budget) {
                 Flow::Continue => {}
@@ -302,6 +320,7 @@ impl Session {
                     return progress;
                 }
                 Flow::Fail(error) => {
+                    self.end_starving(&mut job);
                     let Err(error) = self.replay_failed(&mut job, error) else { continue };
                     let Err(error) = job.recover(error, &mut self.vars) else { continue };
                     self.vars.failed(&error);
@@ -378,6 +397,7 @@ impl Session {
 
     /// Begins the request's next action, or answers.
     fn next(&mut self, job: &mut Job, store: &Store, local: &mut Local, ctx: &Context<'_>) -> Flow {
+        self.end_starving(job);
         self.vars.temporary.settle(self.txn.is_some());
         let between = match &mut job.plan {
             Plan::Sql(script) => script.settle(&mut job.results, &mut self.vars),
@@ -641,16 +661,14 @@ impl Session {
             return Flow::Fail(error);
         }
         job.rest_on(txn.depends_on());
-        match txn.encode(store) {
-            Some(op) => {
-                if let Err(error) = bounded(&op, store) {
-                    return Flow::Fail(error);
-                }
+        match job.send(&txn, store, ctx.now.mono) {
+            Err(error) => Flow::Fail(error),
+            Ok(Some(op)) => {
                 let log = std::mem::take(&mut self.log);
                 job.phase = Phase::Commit { txn: Box::new(txn), log, then };
                 Flow::Return(Progress::Order(op))
             }
-            None => self.committed(job, store, ctx, then),
+            Ok(None) => self.committed(job, store, ctx, then),
         }
     }
 }
@@ -663,12 +681,4 @@ fn interrupted() -> Error {
 /// Returns whether the client's connection must be closed after this error.
 pub(crate) fn hangs_up(error: &Error) -> bool {
     matches!(error, Error::Unknown { .. } | Error::Internal { .. } | Error::LockLost { .. })
-}
-
-fn bounded(op: &Bytes, store: &Store) -> Result<(), Error> {
-    let (got, max) = (op.len() as u64, store.settings().writeset_bytes_max);
-    if got > max {
-        return Err(Error::TooLarge { what: "the size of a write-set, in bytes,", got, max });
-    }
-    Ok(())
 }

@@ -38,8 +38,10 @@ pub(crate) struct Work {
     from: Option<Key>,
     /// Unique index entries claimed by the rows checked so far, as (table, index, entry).
     taken: BTreeSet<(usize, usize, Vec<u8>)>,
-    /// Length of the encoded operation.
-    length: usize,
+    /// Length of the encoded write-set; `None` if it came in pieces.
+    length: Option<usize>,
+    /// The pieces that are not yet part of `op`.
+    pieces: std::vec::IntoIter<Seqno>,
     /// Bytes that the rows checked so far add to the store; `None` if the write-set certainly fits.
     growth: Option<i64>,
     /// State of an ALTER in progress.
@@ -90,7 +92,8 @@ impl Store {
             at: 0,
             from: None,
             taken: BTreeSet::new(),
-            length: bytes.len(),
+            length: Some(bytes.len()),
+            pieces: Default::default(),
             growth: None,
             altering: None,
             verdict: None,
@@ -105,6 +108,7 @@ impl Store {
             return work;
         }
         match Op::decode(bytes) {
+            Ok(Op::Assemble(pieces)) => (work.pieces, work.length) = (pieces.into_iter(), None),
             Ok(op) => work.op = op,
             Err(error) => {
                 let why = format!("operation {id} at seqno {seqno} is not readable: it {error}");
@@ -116,6 +120,16 @@ impl Store {
 
     /// Continues an operation; returns whether it is complete.
     fn go_on(&mut self, work: &mut Work, id: ProposalId, budget: &mut u32) -> bool {
+        while let (Op::WriteSet(set), 1..) = (&mut work.op, *budget)
+            && let Some(piece) = work.pieces.next()
+        {
+            if let Err(error) = self.append_piece(work.seqno, piece, set, budget) {
+                work.refuse(error);
+            }
+        }
+        if work.pieces.len() > 0 {
+            return false;
+        }
         if work.stage != Stage::Purge {
             let seqno = work.seqno;
             match &work.op {
@@ -161,14 +175,22 @@ impl Store {
                     let verdict = self.reserve(seqno, *table, *slot, *above, *count);
                     work.rule(verdict);
                 }
-                Op::Purge { oldest, .. } => {
+                Op::Piece(piece) => {
+                    let verdict = self.keep_piece(seqno, piece, budget);
+                    work.rule(verdict);
+                }
+                Op::Assemble(_) => unreachable!("it has become a write-set"),
+                Op::Purge { oldest, through } => {
+                    if !self.purge_pieces(seqno, *through, budget) {
+                        return false;
+                    }
                     self.reports[id.slot.at()] = Report { seqno, oldest: *oldest };
                     work.rule(Ok(Verdict::done(seqno)));
                 }
             }
         }
         let through = if let Op::Purge { through, .. } = work.op { through } else { Seqno::ZERO };
-        self.purge(work.seqno, through, budget)
+        work.free(budget) && self.purge(work.seqno, through, budget)
     }
 
     /// Certifies and then writes a write-set; returns whether both are complete.
@@ -179,7 +201,9 @@ impl Store {
         let begins = work.stage == Stage::Rows && work.at == 0;
         if begins {
             match self.admit(&set, work.seqno) {
-                Ok(()) => work.growth = self.may_outgrow(&set, work.length).then_some(0),
+                Ok(()) => {
+                    work.growth = work.length.is_none_or(|length| self.may_outgrow(&set, length)).then_some(0)
+                }
                 Err(error) => work.refuse(error),
             }
         }
@@ -501,6 +525,18 @@ impl Store {
 }
 
 impl Work {
+    /// Frees a write-set that came in pieces, because that is too long for one step. Returns true once it is empty.
+    fn free(&mut self, budget: &mut u32) -> bool {
+        let (Op::WriteSet(set), None) = (&mut self.op, self.length) else { return true };
+        while set.rows.pop().is_some() | set.reads.pop().is_some() | self.taken.pop_last().is_some() {
+            *budget = budget.saturating_sub(1);
+            if *budget == 0 {
+                return false;
+            }
+        }
+        true
+    }
+
     fn refuse(&mut self, error: Error) {
         self.verdict = Some(Verdict::Refused(error));
         self.stage = Stage::Purge;

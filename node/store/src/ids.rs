@@ -80,8 +80,12 @@ impl Class {
 
 /// True if the column has enough ids left above its highest one.
 fn has_room(table: &Table) -> bool {
+    has_room_above(table, table.known_max())
+}
+
+fn has_room_above(table: &Table, id: i64) -> bool {
     let last = table.info().last_id();
-    last.saturating_sub(table.known_max()) >= ROOM.min(last / 2)
+    last.saturating_sub(id) >= ROOM.min(last / 2)
 }
 
 impl Blocks {
@@ -130,6 +134,21 @@ impl IdBlocks {
 
     pub fn slot(&self) -> Slot {
         self.slot
+    }
+
+    /// Moves past the ids that a transaction has chosen itself. The store learns of them only at the commit.
+    pub fn pass_chosen(&mut self, store: &Store, txn: &crate::Txn, table: TableId, run: &mut IdRun) {
+        let id = txn.highest_id(table);
+        let Some(table) = store.tables.get(&table).filter(|table| id > 0 && has_room_above(table, id)) else {
+            return;
+        };
+        let blocks = self.tables.entry(table.info().ids_of).or_default();
+        blocks.given = blocks.given.max(id);
+        if run.left > 0 && run.next <= id {
+            let passed = (id - run.next) / run.step + 1;
+            (run.next, run.left) =
+                (run.next + passed * run.step, run.left.saturating_sub(passed.unsigned_abs()));
+        }
     }
 
     /// Returns the next id of a table; `None` means that a block must be reserved first, by
@@ -229,7 +248,8 @@ impl IdBlocks {
 
     /// Drops the blocks of tables that no longer exist.
     pub fn tidy(&mut self, store: &Store) {
-        let there = |id: &TableId| store.tables.values().any(|table| table.info().ids_of == *id);
-        self.tables.retain(|id, _| there(id));
+        let existing = store.tables.values().filter(|table| table.dropped.is_none());
+        let owners: std::collections::BTreeSet<TableId> = existing.map(|table| table.info().ids_of).collect();
+        self.tables.retain(|id, _| owners.contains(id));
     }
 }

@@ -35,6 +35,7 @@ pub mod named;
 pub mod names;
 pub mod objects;
 pub mod op;
+mod pieces;
 pub mod rename;
 mod results;
 mod room;
@@ -84,7 +85,8 @@ pub struct Settings {
     pub tombstone_seqnos_max: u64,
     /// Maximum size of the kept tombstones' keys, in bytes. Default 64 MiB.
     pub tombstone_bytes_max: u64,
-    /// Maximum size of a write-set, in bytes. Default 64 MiB.
+    /// Size that any write-set may have, in bytes. Default 64 MiB. With less than that, it is also the maximum;
+    /// otherwise see [`Store::writeset_bytes_max`].
     pub writeset_bytes_max: u64,
     /// Maximum number of ids that a node reserves in one block. Default 1,000. The first block has one id. Each
     /// later block is as large as all earlier blocks together, up to this limit.

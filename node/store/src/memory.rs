@@ -18,6 +18,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 pub(crate) const ROW_BYTES: u64 = 136;
 /// Cost of an index entry that is short enough to be stored in its slot.
 const ENTRY_BYTES: u64 = 56;
+/// Maximum size of a write-set, as in Galera.
+const WRITESET_BYTES_MAX: u64 = 2 << 30;
+/// Until its commit is applied, a transaction needs so many copies of its bytes, and so much more for each row.
+const WRITTEN_COPIES: u64 = 6;
+const WRITTEN_ROW_BYTES: u64 = 600;
 /// MySQL's `ER_RECORD_FILE_FULL`.
 pub const FULL: u16 = 1114;
 
@@ -73,7 +78,44 @@ impl Table {
     }
 }
 
+impl crate::Txn {
+    /// The memory that the transaction's writes need on its node, at the most.
+    pub fn memory_bytes(&self) -> u64 {
+        self.bytes() * WRITTEN_COPIES + self.written().map(|(_, rows)| rows).sum::<u64>() * WRITTEN_ROW_BYTES
+    }
+}
+
 impl Store {
+    /// The maximum size of a write-set, if memory allows it.
+    pub fn writeset_bytes_max(&self) -> u64 {
+        let set = self.settings.writeset_bytes_max;
+        let is_lowered = set < crate::Settings::default().writeset_bytes_max;
+        if is_lowered || !self.takes_pieces() { set } else { set.max(WRITESET_BYTES_MAX) }
+    }
+
+    /// The memory for a node's open transactions: the reserve for the copy of an ALTER, and the room that the rows leave.
+    pub fn transactions_bytes_max(&self) -> u64 {
+        self.room().saturating_add(self.memory.max.unwrap_or(0))
+    }
+
+    /// Refuses a write-set of `bytes` that is too large. `memory` gives the memory of the node's open transactions.
+    pub fn admit_transaction(&self, bytes: u64, memory: impl FnOnce() -> u64) -> Result<(), Error> {
+        if bytes <= self.settings.writeset_bytes_max {
+            return Ok(());
+        }
+        let (what, got, max) = match self.writeset_bytes_max() {
+            max if bytes > max => {
+                ("the size of a write-set (limits.store.writeset_bytes_max), in bytes,", bytes, max)
+            }
+            _ => (
+                "the memory for this node's open transactions (from sql.memory_bytes_max), in bytes,",
+                memory(),
+                self.transactions_bytes_max(),
+            ),
+        };
+        if got > max { Err(Error::TooLarge { what, got, max }) } else { Ok(()) }
+    }
+
     pub fn usage(&self) -> Usage {
         let is_full = self.room() <= self.memory.refused_with.load(Ordering::Relaxed);
         Usage { bytes: self.memory_bytes(), bytes_max: self.memory.max, is_full }
@@ -88,11 +130,12 @@ impl Store {
         self.memory.max.map_or(u64::MAX, |max| max.saturating_sub(self.memory_bytes()))
     }
 
-    /// Reads the limit and adds up the tables. Call it after a change of the catalogue, and after an import.
+    /// Reads the agreement and adds up the tables. Call it after a change of the catalogue, and after an import.
     pub(crate) fn count_memory(&mut self) {
         let existing = self.tables.values().filter(|table| table.dropped.is_none());
         self.memory.overhead = existing.map(Table::overhead).sum();
         self.memory.max = self.agreed_memory(self.newest);
+        self.rules = self.agreed_versions(self.newest).rules;
     }
 
     /// Refuses to let `table` grow by more than there is room for. Hidden tables hold locks and are not limited.

@@ -180,19 +180,21 @@ impl Store {
             self.create(seqno, &table())?;
         }
         dropped.into_iter().for_each(|id| self.take_out(seqno, id));
-        let info = self.table(TABLE, seqno).expect("it was created above");
-        let set = WriteSet { tables: vec![(info.id, info.schema_version)], ..WriteSet::default() };
         for (name, after) in writes {
-            let change = after.map_or(RowChange::Delete { before: 0 }, |value| {
-                let mut cells = name.cells();
-                cells.push(Value::Bytes(value));
-                RowChange::Insert(row::encode(&cells).into())
-            });
-            self.write(&set, &RowOp { table: 0, key: name.key().into(), read_at: seqno, change }, seqno);
+            let row = after.map(|value| row::encode(&[name.cells(), vec![Value::Bytes(value)]].concat()));
+            self.write_hidden(TABLE, name.key(), row, seqno);
         }
         self.catalogue_changed = seqno;
         self.refer();
         Ok(Verdict::done(seqno))
+    }
+
+    /// Sets or deletes a row of a hidden table, without certification.
+    pub(crate) fn write_hidden(&mut self, table: &str, key: Vec<u8>, row: Option<Vec<u8>>, seqno: Seqno) {
+        let info = self.table(table, seqno).expect("the caller has created it");
+        let set = WriteSet { tables: vec![(info.id, info.schema_version)], ..WriteSet::default() };
+        let change = row.map_or(RowChange::Delete { before: 0 }, |row| RowChange::Insert(row.into()));
+        self.write(&set, &RowOp { table: 0, key: key.into(), read_at: seqno, change }, seqno);
     }
 
     /// Lists the tables of a database. Fails if a table of another database refers to one of them.

@@ -46,12 +46,16 @@ pub enum Op {
     Rename(Vec<(String, String)>),
     /// Changes databases, routines or users.
     Edit(Edit),
-    /// Purges the tombstones up to `through`. `oldest` tells the other nodes that no transaction of this one has read before
+    /// Purges the tombstones and pieces up to `through`. `oldest` tells the other nodes that no transaction of this one has read before
     /// that seqno; it changes no replicated state.
     Purge {
         oldest: Seqno,
         through: Seqno,
     },
+    /// Stores one of the results of [`WriteSet::split`].
+    Piece(Bytes),
+    /// Certifies and writes the pieces at these seqnos as one write-set.
+    Assemble(Vec<Seqno>),
 }
 
 /// Drops a table or a view.
@@ -235,6 +239,13 @@ impl Op {
             }
             Op::Edit(edit) => edit.encode(w.u8(21)),
             Op::Purge { oldest, through } => drop(w.u8(22).varint(oldest.0).varint(through.0)),
+            Op::Piece(piece) => drop(w.u8(23).bytes(piece)),
+            Op::Assemble(pieces) => {
+                w.u8(24).varint(pieces.len() as u64);
+                for piece in pieces {
+                    w.varint(piece.0);
+                }
+            }
         }
         w.finish()
     }
@@ -250,6 +261,11 @@ impl Op {
     /// True if `bytes` encodes a purge of tombstones.
     pub fn is_purge(bytes: &[u8]) -> bool {
         bytes.starts_with(&[VERSION, 22])
+    }
+
+    /// True if `bytes` encodes a piece of a write-set, which commits nothing.
+    pub fn is_piece(bytes: &[u8]) -> bool {
+        bytes.starts_with(&[VERSION, 23])
     }
 
     /// The version of the rules that an encoded operation follows; `None` if it depends on none.
@@ -329,6 +345,11 @@ impl Op {
             }
             21 => Op::Edit(Edit::decode(&mut r)?),
             22 => Op::Purge { oldest: Seqno(r.varint()?), through: Seqno(r.varint()?) },
+            23 => Op::Piece(bytes.slice_ref(r.bytes()?)),
+            24 => {
+                let each = (0..r.count("the pieces of a write-set")?).map(|_| r.varint().map(Seqno));
+                Op::Assemble(each.collect::<Result<_, _>>()?)
+            }
             tag => return Err(Error::Tag { what: "an operation", tag: tag.into() }),
         };
         r.end()?;

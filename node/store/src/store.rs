@@ -46,6 +46,8 @@ pub struct Store {
     pub(crate) alter_rules: AlterRules,
     /// True if no other node applies the operations, so that no rules need to be agreed on.
     pub(crate) is_unshared: bool,
+    /// The version of the rules that the nodes have agreed on, after the newest operation.
+    pub(crate) rules: u16,
     /// The work that is left for large texts in FULLTEXT keys: for the row that was written last, and for the first one
     /// of `superseded`.
     pub(crate) entering: Vec<(TableId, Key, large::Entering)>,
@@ -105,6 +107,7 @@ impl Store {
             compile,
             alter_rules: AlterRules::default(),
             is_unshared: false,
+            rules: crate::Versions::FIRST.rules,
             entering: Vec::new(),
             sweep: None,
             tables: BTreeMap::new(),

@@ -141,6 +141,8 @@ struct Part {
     held: BTreeMap<Vec<u8>, Seqno>,
     ranges: Vec<Range>,
     missed: BTreeMap<Missed, Seqno>,
+    /// The highest value that an insert has given the auto-increment column, or 0.
+    highest_id: i64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -428,6 +430,7 @@ impl Txn {
             held: BTreeMap::new(),
             ranges: Vec::new(),
             missed: BTreeMap::new(),
+            highest_id: 0,
         })
     }
 

@@ -73,4 +73,6 @@ plait_base::planted_bugs! {
     GapNotLocked,
     /// A key that a write looked for and did not find is not certified.
     MissedKeyNotCertified,
+    /// Each piece of a large write-set is certified and written as soon as it arrives.
+    PiecesCommitAlone,
 }

@@ -19,13 +19,13 @@ use plait_base::Draws;
 /// grant of a lease takes longer than the time between two requests; half of its seeds have faults. In `queues`,
 /// clients compete for rows, tables and ids; two thirds of its seeds have faults. `names` is alike, with
 /// texts that differ only in case.
-/// In `gaps`, writes meet new rows and locked gaps; half of its seeds have faults.
+/// In `gaps`, writes meet new rows and locked gaps; half of its seeds have faults. In `pieces`, each row travels alone.
 /// In `triggers`, each write fires a trigger. In `purges`, rows are deleted and tombstones purged; in `objects`, tables
 /// swap their names and databases are created; in `memory`, the store is full. These have faults as `queues` has. In `backups`, backups are taken while
 /// nodes die, freeze and are cut off. In `handovers`, the cache's clients follow a primary that hands over.
 /// In `recoveries`, disks are wiped in a row, majorities are lost, and transfers are slow.
 /// In `upgrades`, nodes die and come back with a newer build. In `single`, the cluster has one node.
-pub const PROFILES: [&str; 18] = [
+pub const PROFILES: [&str; 19] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -36,6 +36,7 @@ pub const PROFILES: [&str; 18] = [
     "names",
     "triggers",
     "gaps",
+    "pieces",
     "purges",
     "memory",
     "objects",
@@ -72,7 +73,8 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "rebuild" if seed.is_multiple_of(2) => faults(seed, &kinds),
         "failover" => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW_CPU]),
         "distant" if seed.is_multiple_of(2) => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW]),
-        "triggers" => faults(seed, &kinds),
+        "pieces" if seed.is_multiple_of(2) => faults(seed, &[PAUSE, SLOW, CRASH_LOOP, WIPE]),
+        "triggers" | "pieces" => faults(seed, &kinds),
         "backups" if seed % 3 != 1 => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, PAUSE, SLOW, WIPE]),
         "handovers" if seed.is_multiple_of(3) => faults(seed, &[CRASH_LOOP, PARTITION, PAUSE, SLOW]),
         "upgrades" => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, WIPE]),
@@ -144,6 +146,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
             lock_timeout_ms: *waits.pick(&[5000, 150, 150]),
             purge_interval_ms: None,
             memory_bytes_max: None,
+            writeset_piece_bytes: None,
         },
         step_us: if starts { *d.pick(&[15, 60, 1000, 1000]) } else { *d.pick(&[15, 15, 60, 1000]) },
         proof_per_mille: if loops { *d.pick(&[500, 0, 0]) } else { *d.pick(&[1000, 500, 0]) },
@@ -158,6 +161,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "distant" => far_apart(plan),
         "queues" => competing(plan),
         "purges" => purging(plan),
+        "pieces" => in_pieces(plan),
         "memory" => filling(plan),
         "objects" => with_objects(plan),
         "backups" => with_backups(plan),
@@ -219,10 +223,21 @@ fn purging(mut plan: Plan) -> Plan {
         keys: 4,
         pause_us: 200_000,
         think_us,
+        read_per_mille: 200,
         ..audit.clone()
     };
     plan.loads = vec![like("churn", 2, 300_000), like("seats", 4, 4000), like("orders", 3, 4000)];
     plan.loads.push(audit);
+    plan
+}
+
+/// Lets write-sets travel in pieces over slow links, so that faults and purges come between them.
+fn in_pieces(plan: Plan) -> Plan {
+    let mut plan = purging(plan);
+    (plan.limits.writeset_piece_bytes, plan.limits.purge_interval_ms) = (Some(1), Some(25));
+    (plan.limits.commit_timeout_ms, plan.net.delay_us) = (3000, 3000);
+    let (kind, clients, keys, think_us) = ("transfers".to_owned(), 6, 20, 1000);
+    plan.loads[0] = LoadPlan { kind, clients, keys, think_us, pause_us: 60_000, ..plan.loads[0].clone() };
     plan
 }
 
@@ -258,8 +273,16 @@ fn with_handovers(mut plan: Plan) -> Plan {
 /// Changes tables while the nodes get a newer build, each at its first start after a time of its own.
 fn with_upgrades(mut plan: Plan) -> Plan {
     let audit = plan.loads.pop().expect("each plan has an audit");
-    plan.loads =
-        vec![LoadPlan { kind: "ddl".to_owned(), clients: 4, pause_us: 150_000, ..audit.clone() }, audit];
+    plan.loads = vec![
+        LoadPlan {
+            kind: "ddl".to_owned(),
+            clients: 4,
+            pause_us: 150_000,
+            read_per_mille: 300,
+            ..audit.clone()
+        },
+        audit,
+    ];
     let mut draws = Draws::new(plan.seed, "plan.upgrades", 0);
     plan.upgrades_ms = (0..3).map(|_| draws.below(15_000)).collect();
     plan

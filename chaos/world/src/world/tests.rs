@@ -40,6 +40,22 @@ fn writes_meet_new_rows_and_locked_gaps() {
 }
 
 #[test]
+fn a_write_set_in_pieces_commits_whole_or_not_at_all() {
+    are_valid("pieces", 2);
+}
+
+/// A load that is made from the audit inherits its share of reads, and would then test nothing.
+#[test]
+fn loads_that_mix_reads_and_writes_do_write() {
+    let mixed = ["ddl", "increments", "inserts", "names", "orders", "register", "seats", "transfers"];
+    for profile in plan::PROFILES {
+        for load in plan::draw(1, profile).expect("the profile exists").loads {
+            assert!(load.read_per_mille < 1000 || !mixed.contains(&&*load.kind), "{profile}: {}", load.kind);
+        }
+    }
+}
+
+#[test]
 fn tombstones_are_purged_behind_open_transactions() {
     are_valid("purges", 3);
 }

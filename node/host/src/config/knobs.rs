@@ -125,6 +125,7 @@ knobs! {
     "limits.row_queues" limits.row_queues: "FOR UPDATE waits for transactions of other nodes; off = the later commit is refused";
     "limits.proposals_max" limits.proposals_max: "proposals of this node that wait for a verdict";
     "limits.entry_bytes_max" limits.entry_bytes_max: "bytes of proposals in one entry of the log";
+    "limits.writeset_piece_bytes" limits.writeset_piece_bytes: "a write-set of 16 times this size travels in such pieces";
     "limits.checkpoint_log_bytes" limits.checkpoint_log_bytes: "size of the log at which a checkpoint is made";
     "limits.cache_batch_bytes" limits.cache_batch_bytes: "bytes of the cache's changes in one operation of the log";
     "limits.files_logged_bytes" limits.files_logged_bytes: "bytes of the largest write to a file that travels in the log";
@@ -142,7 +143,7 @@ knobs! {
     "limits.purge_interval" limits.purge_interval: "time between two such purges; a node that misses ten is not waited for";
     "limits.store.tombstone_seqnos_max" limits.store.tombstone_seqnos_max: "seqnos a tombstone is kept (alike on all nodes)";
     "limits.store.tombstone_bytes_max" limits.store.tombstone_bytes_max: "bytes of kept tombstones' keys (alike on all nodes)";
-    "limits.store.writeset_bytes_max" limits.store.writeset_bytes_max: "bytes of one write-set (alike on all nodes)";
+    "limits.store.writeset_bytes_max" limits.store.writeset_bytes_max: "bytes that any transaction may write; from 64MiB on, more if memory allows (alike on all nodes)";
     "limits.store.id_block" limits.store.id_block: "most ids that a slot reserves at a time (alike on all nodes)";
 
     "host.cores" host.cores: "processors on which the node and its programs of the site run; 0 = all";

@@ -166,6 +166,7 @@ fn every_limit_has_a_key() {
         sessions_max: _,
         held_bytes_max: _,
         tombstones_kept: _,
+        writeset_piece_bytes: _,
         purge_interval: _,
         capacity: _,
         store:

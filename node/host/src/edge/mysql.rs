@@ -183,6 +183,7 @@ struct Talk<S> {
     to: mpsc::UnboundedSender<Answer>,
     answers: mpsc::UnboundedReceiver<Answer>,
     logged_in: bool,
+    has_quit: bool,
     /// True while a prepared statement runs. Its rows are sent in the binary format.
     binary: bool,
     /// Columns of a result that is written in parts.
@@ -232,6 +233,7 @@ impl Silence {
 impl<S> Drop for Talk<S> {
     fn drop(&mut self) {
         self.shared.doors.traffic.aborted_connects.add(usize::from(!self.logged_in));
+        self.shared.doors.traffic.aborted_clients.add(usize::from(self.logged_in && !self.has_quit));
         self.shared.doors.close(self.place.session());
     }
 }
@@ -259,6 +261,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             to,
             answers,
             logged_in: false,
+            has_quit: false,
             binary: false,
             open: None,
             over: false,
@@ -429,7 +432,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 self.tell(answer, None);
                 Ok(())
             }
-            Event::Command(Command::Quit) => Ok(()),
+            Event::Command(Command::Quit) => {
+                self.has_quit = true;
+                Ok(())
+            }
         }
     }
 

@@ -64,6 +64,10 @@ impl Places {
         self.inside.lock().expect("nothing panics with the places locked")
     }
 
+    pub fn clients(&self) -> usize {
+        self.inside().clients()
+    }
+
     pub fn clients_max(&self) -> usize {
         self.clients_max
     }

@@ -10,7 +10,7 @@ use crate::function::operators::Comparison;
 use crate::function::{self, Arg, Call, Takes};
 use crate::parse::forms::MATCH;
 use crate::parse::name::TableRef;
-use plait_store::{Collation, ColumnType, Datum, Error, Form};
+use plait_store::{Collation, ColumnType, Datum, Error, Form, is_moment};
 use sqlparser::ast::{self, Expr as Ast, FunctionArg, FunctionArgExpr, FunctionArguments};
 
 /// The arguments of a call, which must all be expressions.
@@ -123,6 +123,9 @@ impl Binder<'_, '_> {
                 let nullable = args.iter().all(|arg| arg.ty.nullable);
                 let ty = self.unite(args.iter_mut().collect(), "coalesce")?;
                 return Ok(Expr::new(Op::Coalesce, args, Type { nullable, ..ty }));
+            }
+            ("ROUND" | "TRUNCATE", [value, ..]) if is_moment(value.ty.kind) && !self.first_rules => {
+                *value = self.cast(value.take(), function::Target::Double)?;
             }
             ("COERCIBILITY", [value]) => return Ok(Expr::int(value.ty.strength as i64)),
             ("NAME_CONST", [_, value]) => return Ok(value.take()),

@@ -142,6 +142,13 @@ impl Binder<'_, '_> {
                 let kind = expr.ty.kind;
                 self.converted(expr, Target::Digits(kind))
             }
+            // A text plus an interval is a text, but as a number it has all its digits.
+            (Op::Call(call), _)
+                if matches!(call.function.name, "DATE_ADD" | "DATE_SUB") && !self.first_rules =>
+            {
+                let digits = self.converted(expr, Target::Digits(ColumnType::DateTime { digits: 6 }));
+                self.converted(digits, Target::Double)
+            }
             _ if expr.ty.form == Form::Json => self.converted(expr, Target::JsonScalar),
             // A stored CHECK keeps its meaning, in which a FLOAT has its decimal digits.
             _ if (expr.ty.kind, expr.ty.form) == (ColumnType::Float, Form::Plain)

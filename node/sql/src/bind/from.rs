@@ -230,7 +230,9 @@ impl Binder<'_, '_> {
         if (name.database.is_some() || self.view.is_none()) && self.env.vars.is_information_schema(name) {
             return self.schema_table(name);
         }
-        if let Some(own) = information_schema::of_mysql(self.env.vars, name) {
+        if let Some(own) = information_schema::of_mysql(self.env.vars, name)
+            && (name.database.is_some() || self.view.is_none())
+        {
             return self.schema_table(&TableRef { name: own.to_owned(), ..name.clone() });
         }
         let table = self.table(name, Privilege::SELECT)?;

@@ -271,6 +271,10 @@ impl Binder<'_, '_> {
         let mut found = scope.aliases.iter().enumerate().filter(|(_, alias)| same_name(&alias.name, name));
         let Some((at, first)) = found.next() else { return Ok(None) };
         let plain = |alias: &Alias| alias.expr.as_column().is_some();
+        // As in MySQL, an expression with an alias goes before a column of that name.
+        if let Some((at, _)) = found.clone().find(|(_, other)| plain(first) && !plain(other)) {
+            return self.item(level, at).map(Some);
+        }
         if plain(first) && found.any(|(_, other)| plain(other) && !other.expr.same(&first.expr)) {
             return ambiguous(&[name], scope.clause);
         }

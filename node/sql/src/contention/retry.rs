@@ -129,6 +129,7 @@ impl Session {
         working: &mut Working,
         is_long: bool,
         request: &str,
+        store: &Store,
         local: &mut Local,
         ctx: &Context<'_>,
     ) -> Result<RowLock, Error> {
@@ -150,6 +151,10 @@ impl Session {
             if is_long || taken.is_err() {
                 listed.runs(request);
             }
+        }
+        if txn.has_touched() {
+            let memory = || local.queues.transactions().map(|(_, it)| it.memory_bytes).sum();
+            store.admit_transaction(txn.bytes(), memory)?;
         }
         match taken {
             Ok(()) => Ok(RowLock::Held),

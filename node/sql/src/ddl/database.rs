@@ -22,7 +22,7 @@ fn read(value: &[u8]) -> Option<Collation> {
 
 /// The default collation of a database in the newest state; `None` if there is no such database.
 pub fn collation(store: &Store, vars: &Vars, name: &str) -> Option<Collation> {
-    if name.eq_ignore_ascii_case(information_schema::NAME) {
+    if name.eq_ignore_ascii_case(information_schema::NAME) || information_schema::is_mysql(vars, name) {
         return Some(Charset::Utf8mb3.default_collation());
     }
     match store.object(&object(vars, name), store.applied()).filter(|_| !name.is_empty()) {

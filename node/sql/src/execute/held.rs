@@ -13,14 +13,15 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// Default memory limit for all running statements of a node: 256 MiB.
 const HELD_BYTES_MAX: u64 = 256 << 20;
-/// Memory limit for one operator: 128 MiB, so that it can sort 64 MiB of rows by all their columns.
+/// Memory limit for one operator: 128 MiB, so that it can sort 64 MiB of rows by all their columns. It is half of the
+/// node's limit if that is more.
 const KEPT_BYTES_MAX: u64 = 128 << 20;
 /// The node's account is updated in steps of this size, in bytes.
 const TELL_BYTES: u64 = 64 << 10;
 
-/// The bytes that all running statements of a node hold, and their limit.
+/// The bytes that all running statements of a node hold, and their limit. The rows that they will write are counted apart.
 #[derive(Debug, Clone)]
-pub(crate) struct Held(Arc<(AtomicU64, u64)>);
+pub(crate) struct Held(Arc<([AtomicU64; 2], u64)>);
 
 impl Default for Held {
     fn default() -> Held {
@@ -30,7 +31,7 @@ impl Default for Held {
 
 impl Held {
     pub fn new(max: u64) -> Held {
-        Held(Arc::new((AtomicU64::new(0), max)))
+        Held(Arc::new((Default::default(), max)))
     }
 
     /// Maximum number of tokens of a request, and of operators of a statement. Each takes about 256 bytes until the
@@ -52,6 +53,8 @@ pub struct Kept {
     /// The part of them that the node's account knows of.
     told: u64,
     held: Held,
+    /// For rows that will be written: the limit for those of all statements. It replaces the two others.
+    written_max: Option<u64>,
 }
 
 impl Drop for Kept {
@@ -62,7 +65,19 @@ impl Drop for Kept {
 
 impl Kept {
     pub(crate) fn of(held: &Held) -> Kept {
-        Kept { bytes: 0, told: 0, held: held.clone() }
+        Kept { bytes: 0, told: 0, held: held.clone(), written_max: None }
+    }
+
+    /// The account for the rows that a statement has found, and will write.
+    fn for_writes(cx: &Cx<'_, '_>) -> Kept {
+        let held = cx.env.vars.held.clone();
+        // Positions in a list of rows have 32 bits.
+        let max = (cx.env.store.transactions_bytes_max() / 4).max(held.0.1).min(2 << 30);
+        Kept { bytes: 0, told: 0, held, written_max: Some(max) }
+    }
+
+    fn all(&self) -> &AtomicU64 {
+        &self.held.0.0[usize::from(self.written_max.is_some())]
     }
 
     #[inline]
@@ -72,13 +87,25 @@ impl Kept {
     }
 
     fn tell(&mut self) -> Result<(), Error> {
-        if self.bytes > KEPT_BYTES_MAX {
-            let what = "a result that is sorted, grouped or changed, in bytes,";
-            return Err(Error::TooLarge { what, got: self.bytes, max: KEPT_BYTES_MAX });
-        }
-        let (more, (all, max)) = (self.bytes - self.told, &*self.held.0);
+        let (more, max) = (self.bytes - self.told, self.held.0.1);
         self.told = self.bytes;
-        if all.fetch_add(more, Relaxed) + more <= *max {
+        let all = self.all().fetch_add(more, Relaxed) + more;
+        let (what, got, own_max) = match self.written_max {
+            Some(max) => (
+                "the memory for rows that are about to be written (from sql.memory_bytes_max), in bytes,",
+                all,
+                max,
+            ),
+            None => (
+                "a result that is sorted or grouped (from limits.held_bytes_max), in bytes,",
+                self.bytes,
+                (max / 2).clamp(KEPT_BYTES_MAX, 2 << 30),
+            ),
+        };
+        if got > own_max {
+            return Err(Error::TooLarge { what, got, max: own_max });
+        }
+        if self.written_max.is_some() || all <= max {
             return Ok(());
         }
         let message = format!(
@@ -91,7 +118,7 @@ impl Kept {
     pub fn gone(&mut self, bytes: usize) {
         self.bytes = self.bytes.saturating_sub(bytes as u64);
         if self.told > self.bytes {
-            self.held.0.0.fetch_sub(self.told - self.bytes, Relaxed);
+            self.all().fetch_sub(self.told - self.bytes, Relaxed);
             self.told = self.bytes;
         }
     }
@@ -144,6 +171,11 @@ pub struct Packed {
 impl Packed {
     pub fn new(cx: &Cx<'_, '_>) -> Packed {
         Packed { bytes: Vec::new(), ends: Vec::new(), kept: cx.kept() }
+    }
+
+    /// A list of the rows that a statement will write.
+    pub fn for_writes(cx: &Cx<'_, '_>) -> Packed {
+        Packed { bytes: Vec::new(), ends: Vec::new(), kept: Kept::for_writes(cx) }
     }
 
     pub fn len(&self) -> usize {

@@ -143,6 +143,7 @@ impl Env<'_> {
         if table.temporary {
             return self.vars.temporary.new_id(table.info.id);
         }
+        self.local.ids.pass_chosen(self.store, self.txn, table.info.id, run);
         let id = self.local.ids.next_of_run(self.store, table.info.id, run, rows as u64);
         self.wants_ids = id.is_none().then_some(table.info.id);
         id.ok_or(Stop::Pause)

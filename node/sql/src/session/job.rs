@@ -1,11 +1,13 @@
 //! The request that a session is working on: where its actions come from, what it waits for, and its results so far.
 
 use crate::contention::replay::{Replay, StatementLog};
+use crate::contention::starving::Starving;
 use crate::ddl::alter::Alter;
 use crate::request::PART_RESULTS;
 use crate::script::Script;
 use crate::session::Context;
 use crate::session::action::{Action, Drops};
+use crate::session::sending::{PIECE_BYTES, Sending};
 use crate::session::vars::Vars;
 use crate::session::work::{WaitsFor, Working};
 use crate::statement::cache::Plans;
@@ -20,6 +22,10 @@ pub(crate) struct Job {
     pub(crate) depends_on: Seqno,
     pub(crate) phase: Phase,
     pub(crate) verdict: Option<Result<Verdict, Error>>,
+    /// A commit that travels in pieces, and the size of its pieces.
+    pub(super) sending: Option<Sending>,
+    pub(super) piece_bytes: usize,
+    pub(crate) starving: Starving,
     /// A replay in progress.
     pub(crate) replay: Option<Box<Replay>>,
     pub(crate) replays_left: Option<u32>,
@@ -68,6 +74,9 @@ impl Job {
             depends_on: Seqno::ZERO,
             phase: Phase::Next,
             verdict: None,
+            sending: None,
+            piece_bytes: PIECE_BYTES,
+            starving: Starving::No,
             replay: None,
             replays_left: None,
             told: false,

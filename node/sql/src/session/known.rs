@@ -48,7 +48,7 @@ pub static KNOWN: &[Known] = &[
     Known("auto_increment_offset", Fixed, Computed),
     Known("autocommit", Free, Flag(true)),
     Known("big_tables", Free, Flag(false)),
-    Known("binlog_format", Same, Is("ROW")),
+    Known("binlog_format", Free, Is("ROW")),
     Known("binlog_row_image", Same, Is("FULL")),
     Known("block_encryption_mode", Same, Is("aes-128-ecb")),
     Known("bulk_insert_buffer_size", ANY, Is("8388608")),
@@ -193,9 +193,12 @@ pub static KNOWN: &[Known] = &[
     ),
     Known("version_compile_os", Fixed, Is("Linux")),
     Known("wait_timeout", SECONDS, Computed),
+    Known("wsrep_node_address", Fixed, Is("")),
+    Known("wsrep_node_name", Fixed, Computed),
     Known("wsrep_on", Same, Flag(true)),
     Known("wsrep_osu_method", Same, Is("TOI")),
     Known("wsrep_provider", Fixed, Is("plait")),
+    Known("wsrep_sst_receive_address", Fixed, Is("AUTO")),
     Known("wsrep_sync_wait", Range(0, 15), Is("0")),
 ];
 

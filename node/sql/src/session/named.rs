@@ -101,6 +101,11 @@ impl Held {
         !self.has(READ_LOCK) && self.0.keys().any(|name| name.starts_with(OF_TABLE))
     }
 
+    /// Leaves the locks of tables to the node, which releases all that no session has.
+    pub fn forget_tables(&mut self) {
+        self.0.retain(|name, _| !name.starts_with(OF_TABLE));
+    }
+
     /// The names of the locks of tables, or of all other locks.
     fn names(&self, of_tables: bool) -> Vec<String> {
         self.0.keys().filter(|name| name.starts_with(OF_TABLE) == of_tables).cloned().collect()

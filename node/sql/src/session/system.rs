@@ -230,7 +230,7 @@ impl Vars {
                 if self.client.tls_offered { "YES" } else { "DISABLED" }.to_owned()
             }
             "max_connections" => self.client.connections_max.to_string(),
-            "hostname" => format!("n{}", self.slot.get()),
+            "hostname" | "wsrep_node_name" => format!("n{}", self.slot.get()),
             "autocommit" => digit(self.autocommit),
             "transaction_read_only" | "tx_read_only" => digit(system.read_only),
             "transaction_isolation" | "tx_isolation" => match self.isolation {
@@ -331,6 +331,10 @@ impl Vars {
                 "OFF" | "FALSE" | "0" => Ok(digit(false)),
                 _ => Err(wrong(name, text)),
             };
+        }
+        if *name == "binlog_format" {
+            let known = ["ROW", "STATEMENT", "MIXED"].into_iter().find(|it| it.eq_ignore_ascii_case(text));
+            return known.map(str::to_owned).ok_or_else(|| wrong(name, text));
         }
         let Rule::Range(least, most) = *rule else { return Ok(text.to_owned()) };
         let asked = text.parse::<i128>().map_err(|_| wrong_type(name))?;

@@ -106,6 +106,7 @@ impl Temporary {
 
     pub fn new_id(&mut self, table: TableId) -> Result<i64, Stop> {
         let private = self.private();
+        private.ids.pass_chosen(&private.store, &private.txn, table, &mut Default::default());
         loop {
             if let Some(id) = private.ids.next_id(&private.store, table) {
                 return Ok(id);

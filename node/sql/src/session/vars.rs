@@ -30,9 +30,9 @@ const DATABASE: &str = "shop";
 pub const VERSION: &str = "8.0.42-plait";
 
 /// `USER_VARS_MAX` limits the number of user variables (`@x`) in a session. `USER_VAR_BYTES_MAX` limits the
-/// size of their values.
+/// size of all their values together.
 const USER_VARS_MAX: usize = 256;
-const USER_VAR_BYTES_MAX: usize = 64 << 10;
+const USER_VAR_BYTES_MAX: usize = 16 << 20;
 
 /// The variables and other state of a session.
 #[derive(Debug)]
@@ -350,16 +350,18 @@ impl Vars {
             Datum::Dec(n) => Value::Dec(n.whole_shown()),
             other => other.into_value(),
         };
-        let bytes = match &value {
+        let size = |value: &Value| match value {
             Value::Text(text) => text.len(),
             Value::Bytes(bytes) => bytes.len(),
             _ => 8,
         };
         let name = name.to_ascii_lowercase();
+        let others = self.user.iter().filter(|(other, _)| **other != name).map(|(_, value)| size(value));
+        let bytes = size(&value) + others.sum::<usize>();
         let max =
             |what, got: usize, max: usize| Err(Error::TooLarge { what, got: got as u64, max: max as u64 });
         if bytes > USER_VAR_BYTES_MAX {
-            return max("the value of a user variable, in bytes,", bytes, USER_VAR_BYTES_MAX);
+            return max("the size of a session's user variables, in bytes,", bytes, USER_VAR_BYTES_MAX);
         }
         if self.user.len() == USER_VARS_MAX && !self.user.contains_key(&name) {
             return max("the number of user variables", USER_VARS_MAX + 1, USER_VARS_MAX);

@@ -1,6 +1,6 @@
 //! Runs a session's statement in time slices, until the statement is complete or must wait.
 
-use super::{Flow, Job, Phase, Progress, Session, bounded, interrupted};
+use super::{Flow, Job, Phase, Progress, Session, interrupted};
 use crate::contention::retry::OVERTAKEN_MAX;
 use crate::contention::row_locks::RowLock;
 use crate::local::Local;
@@ -26,6 +26,9 @@ pub(crate) struct Working {
     pub(crate) tries_left: u32,
     /// Number of further retries after conflicts with this node's own commits.
     overtaken_left: u32,
+    /// The conflicts that it has lost against other nodes, and the units of work of all its runs.
+    pub(crate) losses: u32,
+    pub(crate) spent: u64,
     /// True if the client has got a part of the result. The statement can't run again then.
     pub(crate) is_told: bool,
     /// Number of results that the request had before this statement.
@@ -61,6 +64,8 @@ impl Working {
             as_statement,
             tries_left,
             overtaken_left: OVERTAKEN_MAX,
+            losses: 0,
+            spent: 0,
             is_told: false,
             results_before,
             waits_for,
@@ -69,6 +74,12 @@ impl Working {
 }
 
 impl Session {
+    /// Returns whether the log may have given the session a lock of which it does not know yet.
+    pub fn is_taking_locks(&self) -> bool {
+        let Some(Job { phase: Phase::Work(working), .. }) = &self.job else { return false };
+        matches!((&working.work, &working.waits_for), (Work::Named(_), WaitsFor::Commit))
+    }
+
     /// Continues a statement: checks whether its wait is over, runs it for one time slice, and handles the
     /// result.
     pub(crate) fn work(
@@ -85,10 +96,12 @@ impl Session {
             ControlFlow::Break(flow) => return flow,
         };
         working.waits_for = WaitsFor::Nothing;
+        let before = *budget;
         let turn = self.slice(job, &mut working, store, local, ctx, budget);
+        working.spent += u64::from(before.saturating_sub(*budget));
         if !matches!(turn, Turn::Done(Err(Error::Internal { .. }))) {
             let is_long = matches!(turn, Turn::Yield | Turn::Part);
-            match self.take_locks(&mut working, is_long, job.text(), local, ctx) {
+            match self.take_locks(&mut working, is_long, job.text(), store, local, ctx) {
                 Ok(RowLock::Held) => {}
                 Ok(RowLock::Waits) => return self.wait_for_row_lock(job, working, ctx),
                 Ok(RowLock::Deadlock) => return self.failed(job, working, Error::Deadlock, store),
@@ -124,7 +137,7 @@ impl Session {
                 let _restarted = self.again(job, working, WaitsFor::Nothing);
                 Flow::Return(Progress::Wait(until))
             }
-            Turn::Done(Err(error)) => self.failed(job, working, error, store),
+            Turn::Done(Err(error)) => self.failed_or_starved(job, working, error, store, local, ctx),
             Turn::Done(Ok(())) => self.ran(job, working, store, local, ctx),
         }
     }
@@ -184,7 +197,12 @@ impl Session {
                 }
                 Err(error) => {
                     watch::refused(&error, Some(job.text()), &local.risks, &mut self.vars);
-                    self.refused(job, working, error, store)
+                    match error {
+                        Error::Conflict { .. } => {
+                            self.failed_or_starved(job, working, error, store, local, ctx)
+                        }
+                        _ => self.refused(job, working, error, store),
+                    }
                 }
             },
         })
@@ -302,12 +320,10 @@ impl Session {
             return self.failed(job, working, error, store);
         }
         own.allow_local_inserts(store, |seqno| local.risks.is_own(seqno));
-        match own.encode(store) {
-            None => self.finished(job, working, ctx, None),
-            Some(op) => match bounded(&op, store) {
-                Ok(()) => order(job, working, WaitsFor::Commit, op),
-                Err(error) => Flow::Fail(error),
-            },
+        match job.send(own, store, ctx.now.mono) {
+            Ok(None) => self.finished(job, working, ctx, None),
+            Ok(Some(op)) => order(job, working, WaitsFor::Commit, op),
+            Err(error) => Flow::Fail(error),
         }
     }
 
@@ -326,10 +342,10 @@ impl Session {
         }
         let Work::Named(mut named) = working.work else { return Flow::Continue };
         match named.finish(&mut self.vars, ctx, seqno) {
-            Ok(result) => {
+            Ok(result) => self.resume_starved(job).unwrap_or_else(|| {
                 job.results.extend(result);
                 Flow::Continue
-            }
+            }),
             Err(error) => Flow::Fail(error),
         }
     }

@@ -114,6 +114,8 @@ pub fn privileges() -> Vec<Vec<Value>> {
     let of_database = Level::Databases(String::new()).all();
     let one = |name: &str| {
         let context = match Privilege::named(name) {
+            _ if name == "FILE" => "File access on server",
+            _ if matches!(name, "EXECUTE" | "ALTER ROUTINE") => "Functions,Procedures",
             Some(one) if of_table.has(one) => "Databases,Tables",
             Some(one) if of_database.has(one) => "Databases",
             _ => "Server Admin",

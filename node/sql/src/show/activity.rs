@@ -17,6 +17,8 @@ pub fn status(global: bool, vars: &Vars, ctx: &Context<'_>) -> Vec<(String, Stri
     let running = processes.iter().filter(|process| process.state.is_some()).count() as u64 + 1;
     let of_node = [
         ("Aborted_connects", traffic.aborted_connects),
+        ("Aborted_clients", traffic.aborted_clients),
+        ("Max_used_connections", traffic.max_used_connections),
         ("Connections", traffic.connections),
         ("Threads_running", running),
     ];

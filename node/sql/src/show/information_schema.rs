@@ -197,9 +197,15 @@ static ACCOUNTS: &[Table] = &[
     Table("mysql.user", accounts::USER, accounts::user),
 ];
 
+/// Returns whether this is the database of the accounts. It can be selected, but is not listed, so dumps leave it out.
+pub fn is_mysql(vars: &Vars, database: &str) -> bool {
+    database == "mysql" && vars.home != database
+}
+
 /// The name under which this module knows a table of the database `mysql`; `None` for any other table.
 pub fn of_mysql(vars: &Vars, table: &TableRef) -> Option<&'static str> {
-    let database = table.database.as_deref().filter(|name| *name == "mysql" && vars.home != "mysql")?;
+    let database =
+        vars.database_or_selected(table.database.as_deref()).ok().filter(|name| is_mysql(vars, name))?;
     find(&format!("{database}.{}", table.name)).map(|found| found.0)
 }
 
@@ -209,6 +215,10 @@ fn find(name: &str) -> Option<&'static Table> {
 
 pub fn names() -> impl Iterator<Item = &'static str> {
     TABLES.iter().map(|table| table.0)
+}
+
+pub fn names_of_mysql() -> impl Iterator<Item = &'static str> {
+    ACCOUNTS.iter().filter_map(|table| table.0.strip_prefix("mysql."))
 }
 
 pub fn unknown(name: &str) -> Error {

@@ -35,6 +35,8 @@ pub fn names(
         it.tables_of(Some(database))?.iter().map(|table| row![&table.name, kind(table)]).collect();
     if database.eq_ignore_ascii_case(information_schema::NAME) {
         rows.extend(information_schema::names().map(|name| row![name, "SYSTEM VIEW"]));
+    } else if information_schema::is_mysql(it.vars, database) {
+        rows.extend(information_schema::names_of_mysql().map(|name| row![name, "SYSTEM VIEW"]));
     }
     let first = format!(
         "=Tables_in_{database}{}",
@@ -178,9 +180,10 @@ pub fn collation_of(column: &Column) -> Option<Collation> {
 }
 
 pub fn columns(it: &mut Catalogue<'_>, table: &TableRef, full: bool) -> Result<Answer, Error> {
-    let def = match it.vars.is_information_schema(table) {
-        true => information_schema::definition(&table.name)?,
-        false => find(it, table)?.info.def.clone(),
+    let def = match information_schema::of_mysql(it.vars, table) {
+        Some(name) => information_schema::definition(name)?,
+        None if it.vars.is_information_schema(table) => information_schema::definition(&table.name)?,
+        None => find(it, table)?.info.def.clone(),
     };
     let one = |(at, column): (usize, &Column)| {
         let mut row = row![&column.name, type_of(column)];

@@ -14,7 +14,7 @@ fn announce(cluster: &mut Cluster, versions: [Versions; 3], capacities: [Capacit
     }
 }
 
-fn limit(cluster: &mut Cluster, bytes: u64) {
+pub fn limit(cluster: &mut Cluster, bytes: u64) {
     announce(cluster, [Versions::BUILD; 3], [Capacity { bytes, is_chosen: true }; 3]);
 }
 

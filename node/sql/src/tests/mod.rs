@@ -11,6 +11,7 @@ mod layouts;
 mod locks;
 mod memory;
 mod named;
+mod pieces;
 mod queues;
 mod replay;
 mod risks;

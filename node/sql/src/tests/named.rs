@@ -249,3 +249,30 @@ fn a_position_can_be_waited_for() {
     let answer = three.go_on(2).expect("its time is up");
     assert_eq!(answer.reply.expect_err("it did not come").code().0, 1205);
 }
+
+#[test]
+fn a_long_statement_that_keeps_losing_locks_its_table() {
+    let mut three = Three::new();
+    let rows = (2..2000).map(|id| insert("t", id, 0)).collect();
+    three.cluster.run(&mut three.sessions[0], rows).expect("the keys are free");
+    let text = "UPDATE t SET v = v + 100".to_owned();
+    three.sessions[0].start(Request::Sql { text, multi: false }).expect("nothing is under way");
+    let (mut overtaken, mut waits) = (0, false);
+    let reply = loop {
+        match three.cluster.nodes[0].run(&mut three.sessions[0]) {
+            Progress::Order(op) => {
+                waits = waits || three.sql(2, "UPDATE t SET v = v + 1 WHERE id = 2").is_err();
+                overtaken += i64::from(!waits);
+                three.sessions[0].resume(Ok(three.cluster.order(op)));
+            }
+            Progress::Reply { reply, .. } => break reply.expect("it gets its turn"),
+            other => panic!("{other:?}"),
+        }
+    };
+    assert_eq!((reply.results.iter().map(affected).collect::<Vec<_>>(), waits), (vec![1999], true));
+    let lock = named::lock_of_table("t");
+    assert!(!three.sessions[0].has_lock(&lock) && !three.sessions[0].is_taking_locks());
+    let release = Step::Delete { table: LOCK_TABLE.into(), key: vec![Value::Text(lock)] };
+    three.cluster.run(&mut three.sessions[2], vec![release]).expect("the node releases it");
+    assert_eq!(three.value(3, "SELECT v FROM t WHERE id = 2"), Value::Int(100 + overtaken));
+}

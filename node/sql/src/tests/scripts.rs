@@ -317,6 +317,7 @@ scripts!(
     collations,
     columns,
     comments,
+    chosen,
     comparisons,
     conversions,
     corners,

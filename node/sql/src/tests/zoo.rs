@@ -22,7 +22,10 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         Bug::HashOrder | Bug::ClockRead => return None,
         Bug::IdsInterleaved | Bug::TriggerSkipped | Bug::CollationNotCertified => return None,
         Bug::TableLockNotCertified | Bug::RowGrantedEarly | Bug::DeadlockUnseen => return None,
-        Bug::PurgedUnderOthers | Bug::RemovalNotExported | Bug::DenseBlocksOverlap => return None,
+        Bug::PurgedUnderOthers
+        | Bug::PiecesCommitAlone
+        | Bug::RemovalNotExported
+        | Bug::DenseBlocksOverlap => return None,
         Bug::EditNotCertified | Bug::RenameHalfDone | Bug::AgreedByTwo => return None,
         Bug::GrowthNotCertified => "tests::memory::of_two_transactions_that_fit_alone_the_second_is_refused",
         Bug::ImportForgetsIndexes => "tests::memory::a_node_that_has_joined_counts_as_the_others_do",

@@ -28,7 +28,7 @@ pub struct Changing {
 
 impl Changing {
     pub fn new(query: Cursor, cx: &Cx<'_, '_>) -> Changing {
-        let (seen, found, (wanted, tables)) = (Keys::new(cx), Packed::new(cx), Default::default());
+        let (seen, found, (wanted, tables)) = (Keys::new(cx), Packed::for_writes(cx), Default::default());
         Changing {
             query: Some(query),
             wanted,

@@ -91,7 +91,7 @@ impl Inserting {
         row: &mut [Value],
     ) -> Result<Done, Stop> {
         while let Some((cursor, pending)) = &mut self.query {
-            let queried = self.queried.get_or_insert_with(|| Packed::new(cx));
+            let queried = self.queried.get_or_insert_with(|| Packed::for_writes(cx));
             *pending = *pending || cursor.next(cx, row)?;
             if !*pending {
                 self.query = None;

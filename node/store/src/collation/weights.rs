@@ -123,7 +123,10 @@ impl Weights {
     #[inline]
     pub fn push(&self, out: &mut Vec<u8>, text: &str) {
         let ascii = self.ascii();
-        for c in text.chars() {
+        // Most texts have one byte of weight for each byte, and need no decoding.
+        let single = text.bytes().take_while(|byte| ascii[usize::from(*byte)] as u8 == 1).count();
+        out.extend(text.as_bytes()[..single].iter().map(|byte| (ascii[usize::from(*byte)] >> 24) as u8));
+        for c in text[single..].chars() {
             match u8::try_from(c).map(|byte| ascii[usize::from(byte)]) {
                 Ok(weight @ 1..) => {
                     out.extend_from_slice(&weight.to_be_bytes());

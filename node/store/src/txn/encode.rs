@@ -13,6 +13,11 @@ impl Txn {
     /// Encodes the operation that commits this transaction; `None` if nothing was written. A read-only
     /// transaction needs no commit, because its snapshot was consistent.
     pub fn encode(&self, store: &Store) -> Option<Bytes> {
+        self.write_set(store).map(|set| Op::WriteSet(set).encode())
+    }
+
+    /// Like [`encode`](Txn::encode), but before the encoding.
+    pub fn write_set(&self, store: &Store) -> Option<WriteSet> {
         assert!(self.cascades.is_empty(), "what follows from a change is done before the next");
         if !self.has_writes() {
             return None;
@@ -79,7 +84,7 @@ impl Txn {
         let reads = set.reads.iter().map(|read| read.read_at);
         let ranges = set.ranges.iter().map(|range| range.read_at);
         set.read_at = rows.chain(reads).chain(ranges).min().expect("a write was read for");
-        Some(Op::WriteSet(set).encode())
+        Some(set)
     }
 
     /// Each table that the transaction has written, with the number of its written rows.

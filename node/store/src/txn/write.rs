@@ -75,10 +75,7 @@ impl Txn {
             return Err(Error::TooLarge { what: "a key, in bytes,", got, max });
         }
         self.bytes += key.len() as u64 + now.as_ref().map_or(0, |row| row.len() as u64) + 16;
-        let max = store.settings().writeset_bytes_max;
-        if self.bytes > max {
-            return Err(Error::TooLarge { what: "the size of a write-set, in bytes,", got: self.bytes, max });
-        }
+        store.admit_transaction(self.bytes, || self.memory_bytes())?;
         // The apply decides whether the rows fit. This check only ends a hopeless transaction before it takes more memory.
         if self.bytes > store.room() {
             let base = self.tables.get(&info.id).and_then(|part| part.writes.get(&key)?.base.as_ref());
@@ -134,7 +131,15 @@ impl Txn {
         }
         self.unique(store, info, &[&key], values)?;
         self.parents(store, info, None, values)?;
+        if let Some(Value::Int(id)) = info.def.auto_increment.map(|at| &values[at]) {
+            let part = self.part(info);
+            part.highest_id = part.highest_id.max(*id);
+        }
         self.set(store, info, key, found, Some(row::encode(values)))
+    }
+
+    pub(crate) fn highest_id(&self, table: crate::TableId) -> i64 {
+        self.tables.get(&table).map_or(0, |part| part.highest_id)
     }
 
     /// Builds a duplicate-key error and marks the existing row for certification. The error reveals that the row

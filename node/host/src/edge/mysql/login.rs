@@ -89,6 +89,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             Err(error) => Err(error),
         };
         self.logged_in = answer.is_ok();
+        self.shared.doors.traffic.max_used_connections.raise(self.shared.places.clients());
         // The client is disconnected if its login is refused, for example because the node is cut off.
         self.over |= answer.is_err();
         self.tell(answer, None);

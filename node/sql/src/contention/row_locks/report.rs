@@ -49,6 +49,7 @@ pub(crate) struct Transaction {
     pub is_read_only: bool,
     pub checks_foreign_keys: bool,
     pub rows_written: u64,
+    pub memory_bytes: u64,
     /// Number of the rows that it has locked by scans of primary keys. A row counts once for each scan.
     pub rows_scanned: u64,
     /// The beginning of its request, while that waits or runs for longer than one time slice.
@@ -59,7 +60,7 @@ impl Transaction {
     /// Takes over the state of the store's transaction.
     pub fn follow(&mut self, txn: &Txn) {
         (self.isolation, self.checks_foreign_keys) = (txn.isolation(), txn.foreign_checks);
-        self.rows_scanned = txn.rows_in_runs();
+        (self.rows_scanned, self.memory_bytes) = (txn.rows_in_runs(), txn.memory_bytes());
         self.rows_written = txn.written().map(|(_, rows)| rows).sum();
     }
 
@@ -93,6 +94,7 @@ impl RowLockTable {
                 is_read_only: false,
                 checks_foreign_keys: true,
                 rows_written: 0,
+                memory_bytes: 0,
                 rows_scanned: 0,
                 query: None,
             }

@@ -1,0 +1,68 @@
+//! Sends a transaction's write-set to the log: as one operation, or piece by piece.
+//!
+//! A piece waits for the verdict of the one before it, so other commits pass between them.
+//! Invariant: only the last operation commits. If an earlier one fails, the transaction has certainly written nothing.
+
+use crate::session::Job;
+use plait_base::{Bytes, Mono, Seqno};
+use plait_store::zoo::{self, Bug};
+use plait_store::{Error, Op, Store, Txn, Verdict};
+
+/// Default size of a piece, in bytes. A piece is decoded in one step.
+pub const PIECE_BYTES: usize = 256 << 10;
+/// A transaction is large if it has written the bytes of so many pieces.
+pub(super) const PIECES_MIN: u64 = 16;
+
+/// A write-set of which a piece waits for its verdict.
+pub(crate) struct Sending {
+    rest: std::vec::IntoIter<Bytes>,
+    stored: Vec<Seqno>,
+    since: Mono,
+}
+
+impl Job {
+    /// The first operation of a commit; `None` if the transaction has written nothing.
+    pub(super) fn send(&mut self, txn: &Txn, store: &Store, now: Mono) -> Result<Option<Bytes>, Error> {
+        let Some(set) = txn.write_set(store) else { return Ok(None) };
+        let is_large = txn.bytes() / PIECES_MIN >= self.piece_bytes as u64;
+        let mut pieces =
+            set.split(if is_large && store.takes_pieces() { self.piece_bytes } else { usize::MAX });
+        let largest = pieces.iter().map(Bytes::len).max().unwrap_or(0);
+        let (got, max) = (largest as u64, store.settings().writeset_bytes_max);
+        if got > max {
+            let what = "the size of one operation (limits.store.writeset_bytes_max), in bytes,";
+            return Err(Error::TooLarge { what, got, max });
+        }
+        if pieces.len() == 1 {
+            return Ok(pieces.pop());
+        }
+        Ok(Some(self.next_operation(Sending { rest: pieces.into_iter(), stored: Vec::new(), since: now })))
+    }
+
+    /// Takes the verdict of a piece, and returns the next operation. The failure of a piece stays as the commit's verdict.
+    pub(super) fn send_more(&mut self, now: Mono) -> Option<Bytes> {
+        let mut sending = self.sending.take()?;
+        self.verdict = match self.verdict.take() {
+            Some(Ok(Verdict::Done { seqno, .. })) => {
+                sending.stored.push(seqno);
+                return Some(self.next_operation(sending));
+            }
+            Some(Err(Error::Unknown { .. })) => {
+                let waited_ms = now.since(sending.since).as_millis() as u64;
+                Some(Err(Error::TimedOut { what: "the log to take a large transaction", waited_ms }))
+            }
+            failure => failure,
+        };
+        None
+    }
+
+    fn next_operation(&mut self, mut sending: Sending) -> Bytes {
+        let Some(piece) = sending.rest.next() else { return Op::Assemble(sending.stored).encode() };
+        if zoo::on(Bug::PiecesCommitAlone) {
+            self.sending = (sending.rest.len() > 0).then_some(sending);
+            return piece;
+        }
+        self.sending = Some(sending);
+        Op::Piece(piece).encode()
+    }
+}
