@@ -46,7 +46,7 @@ pub struct Estimates {
     /// The share of a sample that a condition has selected, by its number.
     sampled: BTreeMap<usize, f64>,
     /// The values of a key's first column if they are few, by the table's first column and the key.
-    firsts: BTreeMap<(ColumnId, Option<usize>), Option<Vec<Vec<u8>>>>,
+    firsts: BTreeMap<(ColumnId, Option<usize>), Option<FirstValues>>,
     /// The rows for one value of a key's first columns, by the table's first column, the key, and the number of columns.
     per_value: BTreeMap<(ColumnId, Option<usize>, usize), f64>,
     /// The restrictions in `counted`, so that no other one gets their addresses.
@@ -67,6 +67,9 @@ pub fn selectivity(condition: &Expr) -> f64 {
         _ => 0.5,
     }
 }
+
+/// The encoded values of a key's first column.
+type FirstValues = Vec<Vec<u8>>;
 
 impl Planner<'_, '_> {
     pub(super) fn rows_of(&self, table: &Table) -> f64 {

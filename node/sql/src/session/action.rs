@@ -99,7 +99,7 @@ pub(crate) enum Turn {
     /// [`Work::ordered`].
     Order(Bytes),
     /// This table must be created if it does not exist. Then the work restarts.
-    Create(TableDef),
+    Create(Box<TableDef>),
     /// The work restarts when the given event occurs, or at the given deadline.
     Wait(Mono, Awaited),
     /// The work has finished. On success, its results have been added. On failure, the session undoes its writes.

@@ -231,7 +231,7 @@ impl Named {
         let info = match (env.txn.table(env.store, TABLE), &self.ask) {
             (Ok(info), _) => info,
             (Err(Error::NoTable { .. }), Ask::Get { .. } | Ask::LockTables { .. } | Ask::ReadLock { .. }) => {
-                return Ok(Turn::Create(table()));
+                return Ok(Turn::Create(table().into()));
             }
             // The table of locks does not exist, so no lock has ever been taken.
             (Err(Error::NoTable { .. }), ask) => {

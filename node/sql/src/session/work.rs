@@ -131,7 +131,7 @@ impl Session {
                 order(job, working, WaitsFor::Ids(table, ctx.now.mono), op)
             }
             Turn::Order(op) => order(job, working, WaitsFor::Operation, op),
-            Turn::Create(def) => order(job, working, WaitsFor::Table, Op::Create(def).encode()),
+            Turn::Create(def) => order(job, working, WaitsFor::Table, Op::Create(*def).encode()),
             Turn::Wait(until, what) => {
                 local.queues.wait_for(ctx.connection, what);
                 let _restarted = self.again(job, working, WaitsFor::Nothing);
