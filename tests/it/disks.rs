@@ -59,6 +59,8 @@ fn a_full_disk_ends_its_node_alone_and_nothing_is_lost() {
     let filled = std::fs::write(&hog, vec![1; 24 << 20]);
     assert!(filled.is_err(), "a disk of 24 MiB took more");
     wait::until("n2 meets its full disk", Duration::from_secs(60), || {
+        // On a slow machine the load alone does not fill a segment.
+        cluster.plait(&["cache", "SET", "filler", &"x".repeat(8000)]);
         let node = cluster.status()["nodes"][1].clone();
         if node["process"] == "crashed" { Ok(()) } else { Err(node.to_string()) }
     });

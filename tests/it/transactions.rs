@@ -33,6 +33,6 @@ fn sessions_wait_fail_and_read_as_on_mariadb() {
         }
     }
     seeded::compare(&mut stages, need::rounds(60));
-    drop(stages);
+    drop((stages, maria));
     cluster.down();
 }

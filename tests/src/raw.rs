@@ -106,14 +106,7 @@ impl Raw {
         let Some((_, first)) = self.packet() else { return Told::Gone };
         match first.first() {
             Some(0x00) => return Told::Ok,
-            Some(0xff) => {
-                let code = u16::from_le_bytes([first[1], first[2]]);
-                let text = String::from_utf8_lossy(&first[3..]).into_owned();
-                return match text.strip_prefix('#') {
-                    Some(rest) => Told::Error(code, rest[..5].to_owned(), rest[5..].to_owned()),
-                    None => Told::Error(code, String::new(), text),
-                };
-            }
+            Some(0xff) => return error(&first),
             _ => {}
         }
         // The columns end with an EOF packet, and so do the rows.
@@ -130,6 +123,7 @@ impl Raw {
             match self.packet() {
                 None => return Told::Gone,
                 Some((_, packet)) if eof(&packet) => return Told::Rows(rows),
+                Some((_, packet)) if packet.first() == Some(&0xff) => return error(&packet),
                 Some((_, packet)) => rows.push(cells(&packet)),
             }
         }
@@ -152,6 +146,15 @@ impl Raw {
     pub fn ok(&mut self, text: &str) {
         let told = self.query(text);
         assert_eq!(told, Told::Ok, "{}", text.chars().take(80).collect::<String>());
+    }
+}
+
+fn error(packet: &[u8]) -> Told {
+    let code = u16::from_le_bytes([packet[1], packet[2]]);
+    let text = String::from_utf8_lossy(&packet[3..]).into_owned();
+    match text.strip_prefix('#') {
+        Some(rest) => Told::Error(code, rest[..5].to_owned(), rest[5..].to_owned()),
+        None => Told::Error(code, String::new(), text),
     }
 }
 

@@ -25,6 +25,10 @@ enum Outcome {
     OrderOfWaiters,
     /// InnoDB locks the entry of a deleted row, and ends a gap there.
     DeletedEntry,
+    /// Plait fails at a newer row before the first plain read, where MariaDB has no snapshot yet.
+    EarlySnapshot,
+    /// At READ COMMITTED, InnoDB keeps the lock of a row for which it has waited, although the row does not match.
+    AwaitedRowKept,
 }
 
 /// A key: one that exists at first, or one in a gap.
@@ -79,6 +83,9 @@ fn statement(draws: &mut Draws) -> String {
 struct Past {
     has_deleted: bool,
     waiters: usize,
+    has_waited_at_read_committed: bool,
+    /// The sessions whose transactions have read without a lock.
+    readers: Vec<char>,
     told: String,
 }
 
@@ -94,6 +101,12 @@ fn explained([theirs, ours]: &[Answers; 2], past: &Past) -> Option<Outcome> {
         (1.., 0) => Some(Outcome::LockRaised),
         _ if past.waiters == 2 => Some(Outcome::OrderOfWaiters),
         _ if past.has_deleted && only_waits_differ => Some(Outcome::DeletedEntry),
+        _ if past.has_waited_at_read_committed && only_waits_differ && theirs.len() < ours.len() => {
+            Some(Outcome::AwaitedRowKept)
+        }
+        _ if ours.iter().any(|(name, answer)| answer == "newer row" && !past.readers.contains(name)) => {
+            Some(Outcome::EarlySnapshot)
+        }
         _ => None,
     }
 }
@@ -133,6 +146,12 @@ fn round(stages: &mut [Stage; 2], seed: u64) -> Result<Outcome, String> {
             return explained(&answers, &past).ok_or_else(story);
         }
         past.has_deleted |= text.starts_with("DELETE") || text.starts_with("UPDATE t SET");
+        past.has_waited_at_read_committed |= level == LEVELS[0] && past.waiters > 0;
+        if text.starts_with("SELECT") && !text.ends_with("UPDATE") && !text.ends_with("MODE") {
+            past.readers.push(name);
+        } else if text == "COMMIT" || text == "ROLLBACK" {
+            past.readers.retain(|other| *other != name);
+        }
         if name == 's' {
             break;
         }

@@ -209,6 +209,10 @@ impl Altered<'_> {
             |check: &Check, own: bool| check.column.is_some() == own && check.name.eq_ignore_ascii_case(name);
         let [check, of_column] =
             [false, true].map(|own| def.checks.iter().position(|check| named(check, own)));
+        // Scripts for older releases know the CHECK `t_chk_1` as `CONSTRAINT_1`.
+        let table = plait_store::names::bare(&def.name);
+        let newer = name.to_ascii_uppercase().strip_prefix("CONSTRAINT_").map(|n| format!("{table}_chk_{n}"));
+        let by_old_name = def.checks.iter().position(|check| Some(&check.name) == newer.as_ref());
         Ok(match what {
             Dropped::Column => return column.map_or(Ok(false), |at| self.drop_column(at).map(|()| true)),
             Dropped::Foreign => remove(&mut def.foreign, key),
@@ -221,7 +225,7 @@ impl Altered<'_> {
                 remove(&mut def.foreign, key)
                     || remove(&mut def.checks, check)
                     || remove(&mut def.indexes, index)
-                    || remove(&mut def.checks, of_column)
+                    || remove(&mut def.checks, of_column.or(by_old_name))
             }
         })
     }
