@@ -3,6 +3,7 @@
 
 use plait_tests::cluster::{Cluster, run};
 use plait_tests::{need, wait};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -56,17 +57,19 @@ fn a_full_disk_ends_its_node_alone_and_nothing_is_lost() {
     let load = cluster.begin(&["load", "bank", "--for", "8s", "--clients", "6", "--json"]);
     // Another program's file fills the rest of the disk.
     let hog = disk.0.join("somebody-elses");
-    let filled = std::fs::write(&hog, vec![1; 24 << 20]);
-    assert!(filled.is_err(), "a disk of 24 MiB took more");
+    let mut growing = std::fs::File::create(&hog).expect("a new file");
     wait::until("n2 meets its full disk", Duration::from_secs(60), || {
+        // The node frees space when it removes a file, and that must not last.
+        assert!(growing.write_all(&vec![1; 24 << 20]).is_err(), "a disk of 24 MiB took more");
         // On a slow machine the load alone does not fill a segment.
-        cluster.plait(&["cache", "SET", "filler", &"x".repeat(8000)]);
+        cluster.plait(&["cache", "SET", "filler", &"x".repeat(100_000)]);
         let node = cluster.status()["nodes"][1].clone();
         if node["process"] == "crashed" { Ok(()) } else { Err(node.to_string()) }
     });
     let log = std::fs::read_to_string(cluster.dir().join("logs/n2.log")).expect("its log");
     assert!(log.contains("No space left"), "the reason is in its log: {log}");
 
+    drop(growing);
     std::fs::remove_file(&hog).expect("the neighbour's file");
     cluster.plait(&["start", "n2"]).ok();
     cluster.note();
