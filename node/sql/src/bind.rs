@@ -18,6 +18,7 @@ mod grouping;
 mod keyed;
 mod literal;
 mod query;
+mod rows;
 mod scope;
 mod select;
 mod session;

@@ -98,6 +98,11 @@ pub trait Operator: Send {
 
     /// Goes back to before the first row. The columns that it reads from outside may change.
     fn rewind(&mut self);
+
+    /// The number of rows that an OFFSET has passed over.
+    fn skipped(&self) -> u64 {
+        0
+    }
 }
 
 pub type Cursor = Box<dyn Operator>;

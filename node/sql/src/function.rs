@@ -17,6 +17,7 @@ pub mod like;
 mod numbers;
 pub mod operators;
 mod patterns;
+pub mod reals;
 mod texts;
 pub mod types;
 
@@ -316,7 +317,7 @@ impl Call {
 
 impl Arg<'_> {
     /// Number of digits of fractional seconds that the value has as a time; `None` if only the row can tell.
-    fn fraction(&self) -> Option<u8> {
+    pub fn fraction(&self) -> Option<u8> {
         Some(match (self.kind, self.constant) {
             (ColumnType::Text { .. } | ColumnType::Bytes { .. }, Some(datum)) => {
                 let text = datum.to_text().unwrap_or_default();

@@ -40,6 +40,7 @@ pub use contention::row_locks::RowLockTable;
 pub use contention::row_locks::report::LockCounters;
 pub use contention::row_queues;
 pub use function::Warning;
+pub use function::reals::float_text;
 pub use local::Local;
 pub use parse::delimited::{File, WantedFile};
 pub use plait_store::memory::{self, Capacity, Usage};

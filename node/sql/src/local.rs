@@ -5,8 +5,12 @@ use crate::execute::held::Held;
 use crate::program::Programs;
 use crate::risks::Risks;
 use crate::statement::cache::Plans;
-use plait_base::Slot;
+use plait_base::{Seqno, Slot};
 use plait_store::IdBlocks;
+use std::collections::VecDeque;
+
+/// Number of this node's newest operations that it can tell from those of other nodes.
+const OWN_MAX: usize = 65_536;
 
 /// State that the sessions of one node share.
 #[derive(Debug)]
@@ -15,6 +19,8 @@ pub struct Local {
     pub risks: Risks,
     /// A large write-set travels in pieces of this size.
     pub piece_bytes: usize,
+    /// The seqnos of this node's newest operations, in ascending order.
+    own: VecDeque<Seqno>,
     pub(crate) ids: IdBlocks,
     pub(crate) plans: Plans,
     pub(crate) programs: Programs,
@@ -31,6 +37,7 @@ impl Local {
             risks: Risks::default(),
             piece_bytes: crate::PIECE_BYTES,
             ids: IdBlocks::new(slot),
+            own: VecDeque::new(),
             plans,
             programs: Programs::default(),
             held,
@@ -50,5 +57,23 @@ impl Local {
 
     pub fn slot(&self) -> Slot {
         self.ids.slot()
+    }
+
+    pub(crate) fn committed(&mut self, seqno: Seqno) {
+        if self.own.len() == OWN_MAX {
+            self.own.pop_front();
+        }
+        self.own.insert(self.own.partition_point(|own| *own < seqno), seqno);
+    }
+
+    /// Returns whether the operation at `seqno` is known to come from this node.
+    pub(crate) fn is_own(&self, seqno: Seqno) -> bool {
+        self.own.binary_search(&seqno).is_ok()
+    }
+
+    /// Returns whether the operation at `seqno` is known to come from another node.
+    pub(crate) fn is_foreign(&self, seqno: Seqno) -> bool {
+        let is_forgotten = self.own.len() == OWN_MAX && seqno < self.own[0];
+        !is_forgotten && !self.is_own(seqno)
     }
 }

@@ -29,6 +29,7 @@ use crate::program::Program;
 use crate::session::env::Env;
 use joins::{Step, Wish};
 use plait_store::{Error, Value};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use tree::{Compute, Distinct, Filter, Limit, Plan, Recursion, Sift, Sort, Windowed};
@@ -98,24 +99,53 @@ pub fn statement(
     let mut planned = Vec::with_capacity(subqueries.len());
     let explained = if let Effect::Explain(effect, _) = effect { effect } else { effect };
     let reads_only = matches!(explained, Effect::Query { .. });
-    for bind::tree::Subquery { frame, block, answer } in subqueries {
-        let correlated = frame.inputs.iter().any(|input| input.fixed.is_none());
-        let wanted = match answer {
-            Answer::Exists => Some(1.0),
-            Answer::Value(_) => Some(2.0),
-            Answer::Contains(_) => None,
-        };
+    // The correlated subqueries of WHERE, each with the share of the rows that its condition lets pass.
+    let mut shares = BTreeMap::new();
+    for condition in block.joins.conditions.iter().filter(|it| reads_only && it.has_subquery()) {
+        let share = estimate::selectivity(condition);
+        condition.any(&mut |part| {
+            shares.extend(if let Op::Subquery(at) = part.op { Some((at, share)) } else { None });
+            false
+        });
+    }
+    let mut frequent = Vec::new();
+    for (at, bound) in subqueries.into_iter().enumerate() {
+        let correlated = bound.frame.inputs.iter().any(|input| input.fixed.is_none());
+        frequent.extend(shares.get(&at).filter(|_| correlated).map(|share| (at, share, bound.clone())));
         let runs = if correlated { CORRELATED_RUNS } else { 1.0 };
-        let planner = Planner::new(env, frame, &planned, reads_only);
-        let volatile = block.any(&mut |expr| planner.varies(expr));
-        let query = planner.query(block, runs, wanted)?;
-        planned.push(Subquery { query, answer, correlated: correlated || volatile, volatile });
+        planned.push(subquery(env, bound, &planned, reads_only, runs)?);
     }
     let wanted =
         matches!(effect, Effect::Query { receiver: crate::parse::syntax::Receiver::Variables(_), .. })
             .then_some(2.0);
-    let query = Planner::new(env, frame, &planned, reads_only).query(block, 1.0, wanted)?;
+    let (query, joined) = Planner::new(env, frame, &planned, reads_only).query(block, 1.0, wanted)?;
+    // Only now is it known how often they run. For many runs, a hash table can be cheaper than a key.
+    for (at, share, bound) in frequent {
+        let runs = joined / share.max(0.01);
+        if runs > 10.0 * CORRELATED_RUNS {
+            planned[at] = subquery(env, bound, &planned[..at], reads_only, runs)?;
+        }
+    }
     Ok((query, Annex { subqueries: planned, functions, searches, lists }))
+}
+
+/// Plans a subquery, which can contain those in `inner`. Only a correlated one has more than one run.
+fn subquery(
+    env: &Env<'_>,
+    bind::tree::Subquery { frame, block, answer }: bind::tree::Subquery,
+    inner: &[Subquery],
+    reads_only: bool,
+    runs: f64,
+) -> Result<Subquery, Error> {
+    let wanted = match answer {
+        Answer::Exists => Some(1.0),
+        Answer::Value(_) => Some(2.0),
+        Answer::Contains(_) => None,
+    };
+    let planner = Planner::new(env, frame, inner, reads_only);
+    let volatile = block.any(&mut |expr| planner.varies(expr));
+    let (query, _) = planner.query(block, runs, wanted)?;
+    Ok(Subquery { query, answer, correlated: runs > 1.0 || volatile, volatile })
 }
 
 impl<'a, 'e> Planner<'a, 'e> {
@@ -137,13 +167,14 @@ impl<'a, 'e> Planner<'a, 'e> {
         }
     }
 
-    fn query(mut self, block: Block, runs: f64, wanted: Option<f64>) -> Result<Query, Error> {
+    /// Also returns the number of rows that its joins are expected to give.
+    fn query(mut self, block: Block, runs: f64, wanted: Option<f64>) -> Result<(Query, f64), Error> {
         block.any(&mut |expr| {
             self.count(expr, 1);
             false
         });
         let (step, items) = self.block(block, Wish { runs, wanted, ..Wish::default() })?;
-        Ok(Query { frame: self.frame, plan: step.plan, items })
+        Ok((Query { frame: self.frame, plan: step.plan, items }, self.estimates.joined))
     }
 
     /// Counts the columns of an expression that was added to the query (1), or removed from it (-1).

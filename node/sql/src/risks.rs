@@ -7,23 +7,19 @@
 pub(crate) mod watch;
 
 use crate::session::vars::Vars;
+use plait_base::Wall;
 use plait_base::risk::{Collected, DeclaredEngine, ENGINES_MAX, Rule, Sighting, is_plaits_own};
-use plait_base::{Seqno, Wall};
 use plait_store::{Store, names};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use watch::{Engine, Noticed};
 
-/// Number of this node's newest operations that it can tell from those of other nodes.
-const OWN_MAX: usize = 65_536;
 const INNODB: &str = "InnoDB";
 
 /// The risks of one node. Their number is bounded: see [`plait_base::risk`].
 #[derive(Debug, Default)]
 pub struct Risks {
     collected: Collected,
-    /// The seqnos of this node's newest operations, in ascending order.
-    own: VecDeque<Seqno>,
     /// True if there is something new to save. The caller may clear both.
     pub has_changed: bool,
     /// True if that should not wait, because no later statement would show it again.
@@ -57,24 +53,6 @@ impl Risks {
         let engines = std::mem::take(&mut self.collected.engines);
         self.collected = Collected { since_us: now.0, engines, ..Collected::default() };
         (self.has_changed, self.is_urgent) = (true, true);
-    }
-
-    pub(crate) fn committed(&mut self, seqno: Seqno) {
-        if self.own.len() == OWN_MAX {
-            self.own.pop_front();
-        }
-        self.own.insert(self.own.partition_point(|own| *own < seqno), seqno);
-    }
-
-    /// Returns whether the operation at `seqno` is known to come from this node.
-    pub(crate) fn is_own(&self, seqno: Seqno) -> bool {
-        self.own.binary_search(&seqno).is_ok()
-    }
-
-    /// Returns whether the operation at `seqno` is known to come from another node.
-    fn is_foreign(&self, seqno: Seqno) -> bool {
-        let is_forgotten = self.own.len() == OWN_MAX && seqno < self.own[0];
-        !is_forgotten && !self.is_own(seqno)
     }
 
     /// Takes what a session has noticed.

@@ -292,7 +292,7 @@ impl Session {
         self.vars.global_slow_us = local.slow_us;
         if let Some(Ok(Verdict::Done { seqno, .. })) = self.job.as_ref().and_then(|job| job.verdict.as_ref())
         {
-            local.risks.committed(*seqno);
+            local.committed(*seqno);
         }
         let progress = self.go_on(store, local, ctx, budget);
         local.slow_us = self.vars.global_slow_us;
@@ -356,7 +356,7 @@ impl Session {
             Phase::Commit { txn, log, then } => {
                 if let Err(error) = job.ruled(store) {
                     let error = txn.named(error);
-                    watch::refused(&error, None, &local.risks, &mut self.vars);
+                    watch::refused(&error, None, local, &mut self.vars);
                     return self.replay(job, txn.isolation(), log, then, error, ctx);
                 }
                 watch::committed(&txn, None, &mut self.vars);
@@ -411,7 +411,7 @@ impl Session {
         if let (Some(Ok(action)), Some(txn)) = (&action, &mut self.txn)
             && !matches!(action, Action::Work(_) | Action::Answer(_) | Action::Savepoint(_))
         {
-            txn.allow_local_inserts(store, |seqno| local.risks.is_own(seqno));
+            txn.allow_local_inserts(store, |seqno| local.is_own(seqno));
         }
         match action {
             Some(Ok(_)) if std::mem::take(&mut job.interrupted) => Flow::Fail(interrupted()),

@@ -6,6 +6,7 @@
 //! certification agree on which rows are the same. Stored keys depend on the weights: they must never change.
 //! Not here: the weights themselves (`weights`, `languages`), and which collation an expression has (the SQL crate).
 
+mod alphabet;
 mod charset;
 mod languages;
 mod weights;

@@ -172,7 +172,8 @@ impl Binder<'_, '_> {
         }
         if let Fold::Concat { .. } = fold {
             // As in MySQL, distinct values come in their order.
-            for arg in args.iter().filter(|_| distinct) {
+            let sorts = distinct && order.is_empty();
+            for arg in args.iter().filter(|_| sorts) {
                 order.push(SortKey { expr: self.copy(arg)?, descending: false });
             }
             args = args.into_iter().map(|arg| self.as_shown(arg)).collect();

@@ -127,6 +127,17 @@ impl Binder<'_, '_> {
             ("ROUND" | "TRUNCATE", [value, ..]) if is_moment(value.ty.kind) && !self.first_rules => {
                 *value = self.cast(value.take(), function::Target::Double)?;
             }
+            // More places than a decimal can have leave it as it is.
+            ("ROUND" | "TRUNCATE", [value, places])
+                if matches!(value.ty.kind, ColumnType::Decimal { .. })
+                    && (value.args.is_empty() && !self.first_rules)
+                    && matches!(places.as_constant(), Some(Datum::Int(31..))) =>
+            {
+                return Ok(value.take());
+            }
+            ("SEC_TO_TIME", [value]) if value.ty.is_text() && !value.ty.is_null() && !self.first_rules => {
+                *value = self.cast(value.take(), function::Target::Double)?;
+            }
             ("COERCIBILITY", [value]) => return Ok(Expr::int(value.ty.strength as i64)),
             ("NAME_CONST", [_, value]) => return Ok(value.take()),
             ("IF" | "NULLIF" | "COALESCE" | "IFNULL" | "ANY_VALUE" | "COERCIBILITY", _) => {

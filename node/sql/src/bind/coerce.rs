@@ -6,10 +6,14 @@
 
 use crate::bind::{Binder, Reach};
 use crate::expr::{Expr, Op, Strength, Type};
+use crate::function::Arg;
 use crate::function::cast::Target;
-
+use crate::function::reals::{DOUBLE_DIGITS, FLOAT_DIGITS};
 use crate::function::types::{BIGINT, UBIGINT, of_cast, wider};
 use plait_store::{Collation, ColumnType, Datum, Error, Form, is_moment};
+
+/// The length of the longest text of a double.
+const DOUBLE_CHARS_MAX: u32 = 34;
 
 /// Returns whether values of this type have a date.
 pub fn has_date(kind: ColumnType) -> bool {
@@ -22,6 +26,20 @@ pub fn reads_clock(expr: &Expr) -> bool {
         Op::Call(call) => call.function.stable,
         op => matches!(op, Op::Cast(Target::Today(_))),
     }
+}
+
+/// The positions of the operands that a CASE or COALESCE can return.
+fn results(expr: &Expr) -> Vec<usize> {
+    let last = expr.args.len() - 1;
+    (0..=last)
+        .filter(|at| matches!(expr.op, Op::Coalesce) || *at == last || (*at > 0 && (last - at) % 2 == 1))
+        .collect()
+}
+
+/// Returns whether a CASE or COALESCE chooses among hexadecimal literals.
+fn chooses_hex(expr: &Expr) -> bool {
+    let is_hex = |at: usize| matches!(expr.args[at].op, Op::Hex(..)) || expr.args[at].ty.is_null();
+    expr.ty.is_bytes() && results(expr).into_iter().all(is_hex)
 }
 
 /// The narrowest type that holds the values of all these types.
@@ -63,7 +81,8 @@ impl Binder<'_, '_> {
     fn converted(&self, expr: Expr, target: Target) -> Expr {
         let made = of_cast(target, expr.ty.kind);
         let total =
-            !matches!(target, Target::Moment(_) | Target::Digits(_) | Target::Today(_) | Target::Year);
+            !matches!(target, Target::Moment(_) | Target::Digits(_) | Target::Today(_) | Target::Year)
+                && !(matches!(target, Target::Text { .. }) && expr.ty.is_bytes());
         let ty = Type { form: made.form, nullable: expr.ty.nullable || !total, ..Type::of(made.kind) };
         let ty = match target {
             Target::Text { charset: Some(charset), .. } => {
@@ -131,6 +150,13 @@ impl Binder<'_, '_> {
     pub(super) fn number(&self, expr: Expr) -> Expr {
         match (&expr.op, expr.ty.members.clone()) {
             (Op::Hex(_, number), _) => Expr::constant(Datum::unsigned(*number)),
+            (Op::Case(_) | Op::Coalesce, _) if !self.first_rules && chooses_hex(&expr) => {
+                let mut expr = expr;
+                for at in results(&expr) {
+                    expr.args[at] = self.number(expr.args[at].take());
+                }
+                Expr { ty: Type { nullable: expr.ty.nullable, ..Type::of(UBIGINT) }, ..expr }
+            }
             (_, Some(members)) => {
                 let ty = Type {
                     nullable: expr.ty.nullable,
@@ -163,8 +189,22 @@ impl Binder<'_, '_> {
     /// Converts a number that its column shows in a form of its own, for use as a text. A table's definition keeps its
     /// meaning, in which this is not done.
     pub(super) fn as_shown(&self, expr: Expr) -> Expr {
+        self.shown_within(expr, u32::MAX)
+    }
+
+    /// Like [`as_shown`](Binder::as_shown). A floating-point number also loses the digits for which there is no room.
+    fn shown_within(&self, mut expr: Expr, chars_max: u32) -> Expr {
         let scale = if let Form::Scaled { scale, .. } = expr.ty.form { Some(scale) } else { None };
         let width = if expr.ty.form == Form::Year { 4 } else { expr.ty.zeros };
+        let (is_float, is_query) = (expr.ty.kind == ColumnType::Float, self.reach > Reach::Clock);
+        let is_cramped = expr.ty.kind == ColumnType::Double && chars_max < DOUBLE_CHARS_MAX;
+        if is_query && is_float && (width == 0 || scale.is_some()) {
+            self.convert(&mut expr, Target::Widened);
+        }
+        if is_query && (is_float || is_cramped) && (width, scale) == (0, None) {
+            let digits = if is_float { FLOAT_DIGITS } else { DOUBLE_DIGITS };
+            return self.converted(expr, Target::Fitted { digits, chars_max });
+        }
         if self.reach == Reach::Row || (width, scale) == (0, None) {
             return expr;
         }
@@ -179,8 +219,8 @@ impl Binder<'_, '_> {
     /// Converts a value that is assigned to a column or variable of this kind.
     pub(super) fn assignable(&self, mut expr: Expr, kind: ColumnType) -> Expr {
         self.dated(&mut expr, kind);
-        if matches!(kind, ColumnType::Text { .. }) && expr.ty.members.is_none() {
-            expr = self.as_shown(expr);
+        if let (ColumnType::Text { chars_max }, None) = (kind, &expr.ty.members) {
+            expr = self.shown_within(expr, chars_max);
         }
         // Bytes of a connection with one byte for a character have arrived as a text.
         if matches!(kind, ColumnType::Bytes { .. })
@@ -202,10 +242,24 @@ impl Binder<'_, '_> {
     /// If one of the values is a date or time, converts them all to the widest such type among them.
     pub(super) fn as_moments(&self, parts: &mut [Expr]) {
         let moments = parts.iter().map(|part| part.ty.kind).filter(|kind| is_moment(*kind));
-        let Some(kind) = moments.reduce(wider) else { return };
+        let Some(mut kind) = moments.reduce(wider) else { return };
+        // The result keeps the fraction that another value has.
+        let has_seconds = !self.first_rules && kind != ColumnType::Date;
+        for part in parts.iter().filter(|_| has_seconds) {
+            let Type { kind: own, form, collation, .. } = part.ty;
+            let arg = Arg { kind: own, form, collation, constant: part.as_constant() };
+            let unknown = if kind.is_time() { 6 } else { 0 };
+            match arg.fraction().unwrap_or(unknown) {
+                digits if digits <= kind.fraction() => {}
+                digits if kind.is_time() => kind = ColumnType::time(digits),
+                digits => kind = ColumnType::DateTime { digits },
+            }
+        }
+        let target =
+            if self.first_rules || kind.is_time() { Target::Moment(kind) } else { Target::DateOrZero(kind) };
         for part in parts.iter_mut().filter(|part| part.ty.kind != kind) {
             self.dated(part, kind);
-            self.convert(part, Target::Moment(kind));
+            self.convert(part, target);
         }
     }
 

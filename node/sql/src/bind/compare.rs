@@ -7,7 +7,7 @@
 //! Source: the MySQL manual, "Type Conversion in Expression Evaluation".
 
 use crate::bind::coerce::has_date;
-use crate::bind::expr::row_parts;
+use crate::bind::rows::{same_shape, width_of};
 use crate::bind::{Binder, Reach};
 use crate::expr::equality::Equality;
 use crate::expr::{Expr, Op, Type};
@@ -95,10 +95,15 @@ impl Binder<'_, '_> {
             return Ok(Collation::of(kind, Collation::default()));
         }
         if parts.iter().any(|part| part.ty.is_number()) {
-            let year = parts[0].ty.form == Form::Year && parts[0].as_column().is_some();
+            let is_year = |part: &Expr| part.ty.form == Form::Year && part.as_column().is_some();
+            let is_new = !self.first_rules;
+            let year = is_year(&parts[0]) || is_new && matches!(parts, [_, other] if is_year(other));
             for part in parts.iter_mut() {
                 let short = |datum: Datum| {
-                    datum.to_text().is_some_and(|text| text.len() <= 2 && !text.starts_with('-'))
+                    // A fraction is rounded, as it is when it is stored.
+                    is_new
+                        && matches!(datum, Datum::Dec(n) if matches!(n.to_i64(), Some(1..100 | 1901..=2155)))
+                        || datum.to_text().is_some_and(|text| text.len() <= 2 && !text.starts_with('-'))
                 };
                 if year && self.literal_value(part).is_some_and(short) {
                     self.convert(part, Target::Year);
@@ -170,7 +175,8 @@ impl Binder<'_, '_> {
     }
 
     pub(super) fn in_list(&mut self, sought: &Ast, list: &[Ast], not: bool) -> Result<Expr, Error> {
-        let width = row_parts(sought).map_or(1, |parts| parts.len());
+        let width = width_of(sought);
+        list.iter().take_while(|_| width > 1).try_for_each(|item| same_shape(sought, item))?;
         let mut sought = self.row(sought, width)?;
         let mut tests = Vec::new();
         if width > 1 {

@@ -2,6 +2,7 @@
 
 use crate::bind::compare::{sequence, shared};
 use crate::bind::literal::{charset, target};
+use crate::bind::rows::{same_shape, width_of};
 use crate::bind::{Binder, clipped, parts, refuse, unsupported};
 
 use crate::expr::{Expr, Op, Strength, Type};
@@ -54,6 +55,18 @@ pub fn is_call(word: &ast::Ident) -> bool {
     word.quote_style.is_none() && CALLS.iter().any(|call| call.eq_ignore_ascii_case(&word.value))
 }
 
+/// In `a BETWEEN b AND c IN (…)`, MySQL applies IN or a second BETWEEN to `c`. The parser applies it to all before it.
+fn regrouped(tree: &Ast) -> Box<Ast> {
+    let mut last = Box::new(tree.clone());
+    let (Ast::In { expr, .. } | Ast::Between { expr, .. }) = &mut *last else { return last };
+    let mut first = expr.clone();
+    if let Ast::Between { high, .. } = &mut *first {
+        std::mem::swap(expr, high);
+        *high = last;
+    }
+    first
+}
+
 pub fn wrong_width<T>(width: usize) -> Result<T, Error> {
     refuse(1241, "21000", format!("Operand should contain {width} column(s)"))
 }
@@ -94,6 +107,11 @@ impl Binder<'_, '_> {
             Ast::IsNotTrue(inner) => self.is(inner, Some(true), true),
             Ast::IsFalse(inner) => self.is(inner, Some(false), false),
             Ast::IsNotFalse(inner) => self.is(inner, Some(false), true),
+            Ast::In { expr, .. } | Ast::Between { expr, .. }
+                if matches!(**expr, Ast::Between { .. }) && !self.first_rules =>
+            {
+                self.expr(&regrouped(tree))
+            }
             Ast::In { expr, target: ast::InTarget::List(list), negated, .. } => {
                 self.in_list(expr, list, *negated)
             }
@@ -190,8 +208,14 @@ impl Binder<'_, '_> {
     /// The first operator of a chain, whose left side need not be a single value.
     fn first_link(&mut self, left: &Ast, op: &B, right: &Ast) -> Result<Expr, Error> {
         if let Some(how) = comparison(op)
-            && let Some(width) = row_parts(left).or_else(|| row_parts(right)).map(|parts| parts.len())
+            && let Some(row) =
+                [left, right]
+                    .into_iter()
+                    .find(|it| row_parts(it).is_some())
+                    .or((width_of(left) > 1 && width_of(right) > 1).then_some(left))
         {
+            same_shape(left, right)?;
+            let width = width_of(row);
             let (left, right) = (self.row(left, width)?, self.row(right, width)?);
             return self.compare_rows(how, left, right);
         }
@@ -300,16 +324,6 @@ impl Binder<'_, '_> {
             Op::Cast(Target::Unsigned) => format!("cast({} as unsigned)", arg(0)),
             Op::Cast(Target::Signed) => format!("cast({} as signed)", arg(0)),
             _ => "…".into(),
-        }
-    }
-
-    /// Binds a row of values, or a subquery with several columns.
-    pub(super) fn row(&mut self, tree: &Ast, width: usize) -> Result<Vec<Expr>, Error> {
-        match (row_parts(tree), bare(tree)) {
-            (Some(parts), _) if parts.len() == width => self.exprs(parts),
-            (None, Ast::Subquery(query)) => (0..width).map(|at| self.scalar(query, at, width)).collect(),
-            (None, _) if width == 1 => Ok(vec![self.expr(tree)?]),
-            _ => wrong_width(width),
         }
     }
 
@@ -454,7 +468,11 @@ impl Binder<'_, '_> {
             }
             days => (days, "DAY".to_owned()),
         };
-        let args = vec![at, self.expr(count)?, self.text(unit)];
+        let mut count = self.expr(count)?;
+        if plait_store::is_moment(count.ty.kind) && !unit.contains('_') && !self.first_rules {
+            count = self.number(count);
+        }
+        let args = vec![at, count, self.text(unit)];
         self.call(name, args)
     }
 

@@ -29,6 +29,12 @@ impl Binder<'_, '_> {
         {
             item.ty.nullable |= item.as_constant().is_none();
         }
+        for item in block.items.iter_mut().filter(|item| rollup && item.as_constant().is_some()) {
+            if let Some((column, _)) = keys.iter().find(|(_, key)| key.same(item)) {
+                item.ty.nullable = true;
+                item.op = Op::Column(*column);
+            }
+        }
         for expr in block.late_mut() {
             expr.replace(&mut |part| {
                 let (column, _) =

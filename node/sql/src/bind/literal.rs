@@ -46,7 +46,14 @@ impl Binder<'_, '_> {
                 Datum::Dec(n) if self.first_rules && n.units().is_none() => Datum::Double(n.to_f64()),
                 other => other,
             }),
-            V::SingleQuotedString(s) | V::DoubleQuotedString(s) | V::NationalStringLiteral(s) => self.text(s),
+            V::SingleQuotedString(s) | V::DoubleQuotedString(s) => self.text(s),
+            V::NationalStringLiteral(s) => {
+                let text = self.text(s);
+                Expr {
+                    ty: text.ty.clone().collated(Charset::Utf8mb3.default_collation(), Strength::Literal),
+                    ..text
+                }
+            }
             V::HexStringLiteral(digits) => {
                 hex(from_hex(digits)
                     .ok_or_else(|| wrong(format!("x'{digits}' is no hexadecimal literal")))?)
@@ -127,7 +134,11 @@ impl Binder<'_, '_> {
             return Ok(bytes);
         }
         let text = self.cast(bytes, Target::Text { chars_max: None, charset: Some(charset) })?;
-        Ok(Expr { ty: Type { strength: Strength::Literal, ..text.ty.clone() }, ..text })
+        let has_default = self.reach > super::Reach::Clock
+            && self.view.is_none()
+            && !self.env.vars.client.collation.is_bytewise();
+        let collation = if has_default { charset.default_collation() } else { text.ty.collation };
+        Ok(Expr { ty: Type { collation, strength: Strength::Literal, ..text.ty.clone() }, ..text })
     }
 }
 

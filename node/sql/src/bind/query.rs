@@ -243,6 +243,12 @@ impl Binder<'_, '_> {
             ops.windows(2).filter(|pair| pair[0] != pair[1] || pair[0].0 != SetOperator::Union).count(),
             |_| Ok(()),
         )?;
+        // As in MySQL, the ORDER BY of a part counts only for its LIMIT.
+        for block in parts.iter_mut().map(|part| &mut part.block) {
+            if block.limit.is_none() && block.offset.is_none() {
+                block.order.clear();
+            }
+        }
         let (mut heads, mut types) = (Vec::new(), Vec::new());
         for at in 0..parts[0].heads.len() {
             let ty = widest(parts.iter().map(|part| &part.block.items[at].ty), "UNION")?;

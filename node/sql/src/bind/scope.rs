@@ -229,6 +229,23 @@ impl Binder<'_, '_> {
                 return Ok((self.import(expr, self.scopes[level].frame), head));
             }
         }
+        let bits = name[0]
+            .strip_prefix("0b")
+            .filter(|it| !it.is_empty() && it.bytes().all(|bit| b"01".contains(&bit)));
+        if let (Some(bits), [Ident { quote_style: None, .. }], false) = (bits, parts, self.first_rules) {
+            return Ok((
+                self.literal(&sqlparser::ast::Value::SingleQuotedByteStringLiteral(bits.into()))?,
+                None,
+            ));
+        }
+        // A subquery in a select list can name the items before it.
+        for level in (0..self.scopes.len().saturating_sub(1)).rev() {
+            if let ([name], "field list") = (&name[..], self.scopes[level].clause)
+                && let Some(item) = self.alias(level, name)?
+            {
+                return Ok((self.import(item, self.scopes[level].frame), None));
+            }
+        }
         Err(Error::NoColumn { column: name.join("."), place: self.scope().clause.into() })
     }
 

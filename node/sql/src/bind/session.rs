@@ -137,7 +137,11 @@ impl Binder<'_, '_> {
             return super::unsupported(":= in this place");
         }
         self.needs.session = true;
-        let value = self.expr(value)?;
+        let mut value = self.expr(value)?;
+        // A variable holds a date as a text.
+        if plait_store::is_moment(value.ty.kind) {
+            value = self.cast(value, crate::function::Target::Text { chars_max: None, charset: None })?;
+        }
         let ty = Type { nullable: true, members: None, ..value.ty.clone() };
         self.assigned.push((Arc::clone(&name), ty.clone()));
         Ok(Expr::new(Op::Assign(name), vec![value], ty))

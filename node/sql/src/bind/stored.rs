@@ -129,12 +129,31 @@ fn bound(
 /// Returns whether a stored expression follows version 1 of the rules, and can have other values under version 2.
 pub fn needs_first_rules(def: &TableDef, text: &str) -> bool {
     let bind = |text: &str| bound(def, text, (Reach::Clock, ""), |_, expr| expr);
-    let searches = |part: &Expr| matches!(&part.op, Op::Call(call) if call.function.name.starts_with("REGEXP_") || call.function.name == "FIELD");
     !text.starts_with(complete::SECOND_RULES)
         && match (bind(text), bind(&format!("{}{text}", complete::SECOND_RULES))) {
-            (Ok(first), Ok(second)) => !first.args[0].same(&second) || second.any(&mut |part| searches(part)),
+            (Ok(first), Ok(second)) => !first.args[0].same(&second) || second.any(&mut reads_rules),
             (first, _) => first.is_ok(),
         }
+}
+
+/// Returns whether an operator's value can depend on [`Checks::first_rules`].
+fn reads_rules(part: &Expr) -> bool {
+    const OF_DATES: &str = "YEAR QUARTER MONTH MONTHNAME DAY DAYOFMONTH TIME HOUR MINUTE SECOND MICROSECOND TIMEDIFF ADDTIME SUBTIME TIMESTAMP";
+    let parses = |arg: &Expr| !plait_store::is_moment(arg.ty.kind);
+    match &part.op {
+        Op::Call(call) => match call.function.name {
+            "FIELD" | "JSON_MERGE_PATCH" => true,
+            "DATE_FORMAT" | "TIME_FORMAT" => parses(&part.args[0]),
+            "EXTRACT" => parses(&part.args[1]),
+            name => {
+                name.starts_with("REGEXP_")
+                    || OF_DATES.split(' ').any(|it| it == name) && part.args.iter().any(parses)
+            }
+        },
+        Op::Cast(_) if part.ty.kind.is_time() => parses(&part.args[0]),
+        Op::Cast(_) => part.ty.is_text() && part.args[0].ty.is_bytes(),
+        _ => false,
+    }
 }
 
 /// Binds the expression of a key.

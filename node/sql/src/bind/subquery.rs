@@ -116,7 +116,7 @@ impl Binder<'_, '_> {
     }
 
     fn sought(&mut self, tree: &Ast) -> Result<Vec<Expr>, Error> {
-        self.row(tree, row_parts(tree).map_or(1, |parts| parts.len()))
+        self.row(tree, super::rows::width_of(tree))
     }
 
     /// Binds an expression that has a subquery.

@@ -229,7 +229,7 @@ pub enum Bound {
 }
 
 /// A query inside an expression. It has a frame of its own.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Subquery {
     pub frame: Frame,
     pub block: Block,

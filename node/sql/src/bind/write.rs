@@ -309,6 +309,15 @@ impl Binder<'_, '_> {
         if info.def.columns[column].form == Form::Year && is_moment(value.ty.kind) {
             value = self.call("YEAR", vec![value])?;
         }
+        if let (Some(members), true) = (&info.def.columns[column].members, value.ty.is_number()) {
+            // A number gives the positions of members, and a negative one has all its bits.
+            let has_bits = members.set && value.ty.is_integer();
+            return if has_bits {
+                self.cast(value, crate::function::Target::Unsigned).map(Some)
+            } else {
+                Ok(Some(value))
+            };
+        }
         Ok(Some(self.assignable(value, info.def.columns[column].kind)))
     }
 

@@ -58,6 +58,7 @@ impl Session {
                     Error::Conflict { winner, .. } if winner > store.applied() => {
                         WaitsFor::Position(winner, None)
                     }
+                    Error::Deadlock if self.txn.is_none() => WaitsFor::Winner,
                     _ => WaitsFor::Nothing,
                 };
                 return self.again(job, working, waits_for);
@@ -242,7 +243,8 @@ impl Session {
             return ControlFlow::Break(self.failed(job, working, Error::Deadlock, store));
         }
         let nowait = working.work.is_nowait();
-        let (what, wait) = if local.queues.waits(ctx.connection) {
+        let (what, wait) = if local.queues.waits(ctx.connection) || local.queues.awaits_winner(ctx.connection)
+        {
             ("another transaction of this node, for a row,", self.vars.lock_wait())
         } else if local.queues.cluster.waits(ctx.connection) {
             (

@@ -36,6 +36,8 @@ pub struct RowLockTable {
     counters: LockCounters,
     /// Sessions that wait for something other than a row.
     awaiting: BTreeMap<u64, Awaited>,
+    /// The victims of deadlocks, each with the session that has won, and whether it waits for that one's end.
+    losers: BTreeMap<u64, (u64, bool)>,
     /// Sessions that can continue.
     called: Vec<u64>,
     /// This node's part in the queues of the whole cluster.
@@ -180,7 +182,10 @@ impl RowLockTable {
         while let Some(cycle) = self.cycle(me) {
             let weight = |session: &u64| self.transactions.get(session).map_or(0, |it| it.rows_written);
             // The cycle begins with `me`, which loses if it is as light as any other.
-            let victim = cycle.into_iter().min_by_key(weight).expect("a cycle has sessions");
+            let at = (0..cycle.len()).min_by_key(|at| weight(&cycle[*at])).expect("a cycle has sessions");
+            let (victim, winner) = (cycle[at], cycle[(at + 1) % cycle.len()]);
+            self.losers.values_mut().filter(|it| it.0 == victim).for_each(|it| it.0 = winner);
+            self.losers.insert(victim, (winner, false));
             self.counters.deadlocks += 1;
             self.waiting.get_mut(&victim).expect("all in a cycle wait").state = State::Victim;
             if victim == me {
@@ -193,6 +198,16 @@ impl RowLockTable {
         self.counters.waits += u64::from(answer == RowLock::Waits);
         self.call_free();
         answer
+    }
+
+    /// Lets a victim that has released its locks wait for the end of the winner. If it ran again at once, it could take
+    /// back its first locks and make the winner the next victim, in turns for ever.
+    pub(crate) fn wait_for_winner(&mut self, me: u64) {
+        self.losers.get_mut(&me).into_iter().for_each(|it| it.1 = true);
+    }
+
+    pub(crate) fn awaits_winner(&self, me: u64) -> bool {
+        self.losers.get(&me).is_some_and(|it| it.1)
     }
 
     /// The sessions of a cycle of waits through `me`, which comes first.
@@ -336,6 +351,9 @@ impl RowLockTable {
 
     /// Ends a session's wait.
     pub(crate) fn leave(&mut self, session: u64) {
+        if self.awaits_winner(session) {
+            self.losers.remove(&session);
+        }
         self.awaiting.remove(&session);
         self.cluster.leave(session);
         self.stop_waiting(session);
@@ -346,6 +364,10 @@ impl RowLockTable {
         self.cluster.release(session);
         self.leave(session);
         self.transactions.remove(&session);
+        self.losers.retain(|loser, (winner, waits)| {
+            self.called.extend((*winner == session && *waits).then_some(*loser));
+            *winner != session
+        });
         if self.granted.release(session) && !self.waiting.is_empty() {
             self.call_free();
         }

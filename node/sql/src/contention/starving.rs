@@ -41,7 +41,7 @@ impl Session {
             (&error, &working.own, &working.work)
             && may_lock
             && !statement.is_select()
-            && !local.risks.is_own(*winner)
+            && !local.is_own(*winner)
         {
             working.losses += 1;
             if working.losses >= LOSSES && working.spent >= SPENT {

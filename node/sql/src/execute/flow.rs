@@ -222,4 +222,8 @@ impl Operator for Limit {
         self.input.rewind();
         self.seen = 0;
     }
+
+    fn skipped(&self) -> u64 {
+        self.range.map_or(0, |(from, _)| from.min(self.seen))
+    }
 }

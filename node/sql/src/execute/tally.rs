@@ -172,6 +172,10 @@ fn joined(
     checks: &Checks,
 ) -> Datum<'static> {
     checks.steps(8 * pieces.len());
+    // As in MySQL, the later of two rows that ORDER BY does not tell apart comes first.
+    if !aggregate.order.is_empty() {
+        pieces.reverse();
+    }
     pieces.sort_by(|a, b| a.0.cmp(&b.0));
     let (ends, separator, max) = match &aggregate.fold {
         Fold::Concat { separator, bytes_max } => {

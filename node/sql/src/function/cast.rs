@@ -1,7 +1,7 @@
 //! Conversion of a value to another type: `CAST`, and the conversions that the binder adds.
 
 use super::operators::word;
-use super::{Checks, Evaluated, TEXT_BYTES_MAX, Yielded, dates, json, or_null, too_long, truncated};
+use super::{Checks, Evaluated, TEXT_BYTES_MAX, Yielded, dates, json, or_null, reals, too_long, truncated};
 use plait_store::convert::shortest_float;
 use plait_store::value::datum::leading_decimal;
 use plait_store::{Charset, ColumnType, DIGITS_MAX, Datum, Decimal, Fit, Form, Moment, Number, Time};
@@ -43,7 +43,14 @@ pub enum Target {
         width: u8,
         scale: Option<u8>,
     },
+    /// A floating-point number as a text of at most so many digits and characters.
+    Fitted {
+        digits: u8,
+        chars_max: u32,
+    },
     Moment(ColumnType),
+    /// Like `Moment`, but a value that is no date becomes the zero date.
+    DateOrZero(ColumnType),
     /// A TIME as a date or date-time, counted from the start of the statement's day.
     Today(ColumnType),
     /// A date or time as a number, such as 20240229.
@@ -78,6 +85,12 @@ pub fn cast<'a>(target: Target, datum: &'a Datum<'a>, checks: &Checks) -> Evalua
             dates::clock::kept(or_null!(dates::clock::read(datum, checks)?), kind.fraction(), checks)?
         }
         Target::Moment(kind) => Datum::text(or_null!(or_null!(dates::read(datum, checks)?).kept(kind))),
+        Target::DateOrZero(kind) => {
+            Datum::text(or_null!(dates::read(datum, checks)?.unwrap_or(Moment::ZERO).kept(kind)))
+        }
+        Target::Fitted { digits, chars_max } => {
+            Datum::text(reals::fitted(or_null!(checks.number(datum)?).to_f64(), digits, chars_max as usize))
+        }
         Target::Today(kind) => {
             let time = or_null!(dates::clock::read(datum, checks)?);
             Datum::text(or_null!(dates::today_at(time, checks).kept(kind)))
@@ -125,10 +138,10 @@ fn text<'a>(
     checks: &Checks,
 ) -> Evaluated<'a> {
     let text = match datum {
-        Datum::Bytes(bytes) => charset.decode(bytes).unwrap_or_else(|| {
+        Datum::Bytes(bytes) => or_null!(charset.decode(bytes).or_else(|| {
             checks.warn("Warning", 1300, format!("Invalid {} character string", charset.name()));
-            charset.decode_lossy(bytes)
-        }),
+            (checks.first_rules.get() || charset == Charset::Ascii).then(|| charset.decode_lossy(bytes))
+        })),
         Datum::Text(text) => charset.narrowed(text),
         other => other.to_text().unwrap_or_default(),
     };

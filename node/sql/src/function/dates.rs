@@ -47,11 +47,11 @@ pub static FUNCTIONS: &[Function] = &[
     row("CONVERT_TZ", 3, 3, DATE_TIME, convert_tz),
     row("DATE", 1, 1, DATE, |a, c| kept(or_null!(loose(a, 0, c)?), c)),
     row("TIMESTAMP", 1, 2, Yields::By(|args| Ok(ColumnType::DateTime { digits: digits(args) })), timestamp),
-    row("YEAR", 1, 1, INT, |a, c| part(loose(a, 0, c)?, |(year, ..)| year)),
-    row("QUARTER", 1, 1, INT, |a, c| part(loose(a, 0, c)?, |(_, month, _)| (month + 2) / 3)),
-    row("MONTH", 1, 1, INT, |a, c| part(loose(a, 0, c)?, |(_, month, _)| month)),
-    row("DAY", 1, 1, INT, |a, c| part(loose(a, 0, c)?, |(.., day)| day)),
-    row("DAYOFMONTH", 1, 1, INT, |a, c| part(loose(a, 0, c)?, |(.., day)| day)),
+    row("YEAR", 1, 1, INT, |a, c| part(partial(a, 0, c)?, |(year, ..)| year)),
+    row("QUARTER", 1, 1, INT, |a, c| part(partial(a, 0, c)?, |(_, month, _)| (month + 2) / 3)),
+    row("MONTH", 1, 1, INT, |a, c| part(partial(a, 0, c)?, |(_, month, _)| month)),
+    row("DAY", 1, 1, INT, |a, c| part(partial(a, 0, c)?, |(.., day)| day)),
+    row("DAYOFMONTH", 1, 1, INT, |a, c| part(partial(a, 0, c)?, |(.., day)| day)),
     row("DAYOFYEAR", 1, 1, INT, |a, c| {
         part(real(a, 0, c)?, |date| day_number(date) - days(date.0, 1, 1) + 1)
     }),
@@ -70,7 +70,7 @@ pub static FUNCTIONS: &[Function] = &[
         Ok(Datum::text(format::WEEKDAYS[weekday(or_null!(real(a, 0, c)?.and_then(|at| at.date)))]))
     }),
     row("MONTHNAME", 1, 1, chars(9), |a, c| {
-        Ok(Datum::text(or_null!(loose(a, 0, c)?.and_then(|at| format::month_name(at.date?.1)))))
+        Ok(Datum::text(or_null!(partial(a, 0, c)?.and_then(|at| format::month_name(at.date?.1)))))
     }),
     row("LAST_DAY", 1, 1, DATE, |a, c| {
         let (year, month, _) = or_null!(loose(a, 0, c)?.and_then(|at| at.date).filter(|date| date.1 > 0));
@@ -174,7 +174,11 @@ fn period(arg: &Datum, cx: &Cx) -> Result<Option<i64>, Error> {
 /// Converts a value to a date that the `sql_mode` allows. Returns `None` for NULL. Any other value gives `None` and
 /// a warning.
 pub(super) fn read(datum: &Datum, checks: &Checks) -> Result<Option<Moment>, Error> {
-    let found = Moment::of_any(datum).filter(|(at, _)| checks.date_mode().allows(at));
+    read_as(datum, checks.date_mode(), checks)
+}
+
+fn read_as(datum: &Datum, mode: convert::Mode, checks: &Checks) -> Result<Option<Moment>, Error> {
+    let found = Moment::of_any(datum).filter(|(at, _)| mode.allows(at));
     if found.is_none_or(|(_, fit)| fit == Fit::Part) && !datum.is_null() {
         checks.doubt(1292, "22007", || truncated("datetime", datum))?;
     }
@@ -193,6 +197,14 @@ fn loose(args: &[Datum], at: usize, cx: &Cx) -> Result<Option<Moment>, Error> {
         kind if is_moment(kind) => Ok(Moment::of_any(&args[at]).map(|(at, _)| at)),
         _ => read(&args[at], cx),
     }
+}
+
+/// Argument `at` as a date of which only parts are used. Its month or day may be zero in any `sql_mode`.
+fn partial(args: &[Datum], at: usize, cx: &Cx) -> Result<Option<Moment>, Error> {
+    if is_moment(cx.call.args[at].kind) || cx.first_rules.get() {
+        return loose(args, at, cx);
+    }
+    read_as(&args[at], convert::Mode { zero_date: true, zero_in_date: true, ..cx.date_mode() }, cx)
 }
 
 /// Argument `at` as a day of the calendar.

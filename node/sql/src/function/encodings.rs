@@ -13,17 +13,18 @@ pub static FUNCTIONS: &[Function] = &[
     row("UNHEX", 1, 1, DECODED, |a, _| {
         Ok(Datum::Bytes(or_null!(from_hex(&or_null!(a[0].to_text()))).into()))
     }),
-    row("TO_BASE64", 1, 1, ENCODED, to_base64),
+    row("TO_BASE64", 1, 1, ENCODED, to_base64).takes(Takes::Texts),
     row("FROM_BASE64", 1, 1, DECODED, from_base64),
     row("CHAR", 1, ANY, Yields::By(|args| Ok(bytes(4 * args.len() as u32))), codes).takes(Takes::Numbers),
     row("CHAR_UCS2", 1, ANY, CHARACTERS, |a, c| wide_codes(a, c, 2)).takes(Takes::Numbers),
     row("CHAR_UTF16", 1, ANY, CHARACTERS, |a, c| wide_codes(a, c, 2)).takes(Takes::Numbers),
     row("CHAR_UTF32", 1, ANY, CHARACTERS, |a, c| wide_codes(a, c, 4)).takes(Takes::Numbers),
-    row("CRC32", 1, 1, UNSIGNED, |a, c| Ok(Datum::Int(crc32fast::hash(&or_null!(c.bytes(a, 0))).into()))),
+    row("CRC32", 1, 1, UNSIGNED, |a, c| Ok(Datum::Int(crc32fast::hash(&or_null!(c.bytes(a, 0))).into())))
+        .takes(Takes::Texts),
     row("MD5", 1, 1, chars(32), digest::<md5::Md5>).takes(Takes::Texts),
     row("SHA", 1, 1, chars(40), digest::<sha1::Sha1>).takes(Takes::Texts),
     row("SHA1", 1, 1, chars(40), digest::<sha1::Sha1>).takes(Takes::Texts),
-    row("SHA2", 2, 2, chars(128), sha2),
+    row("SHA2", 2, 2, chars(128), sha2).takes(Takes::Texts),
     row("UUID", 0, 0, chars(36), uuid).impure(),
     row("IS_UUID", 1, 1, Yields::Truth, |a, _| {
         Ok(Datum::truth(parse_uuid(&or_null!(a[0].to_text())).is_some()))

@@ -61,9 +61,9 @@ pub(super) static FUNCTIONS: &[Function] = &[
     row("JSON_ARRAY_APPEND", 3, ANY, Yields::Json, |a, c| edit::each(a, c, edit::append)),
     row("JSON_ARRAY_INSERT", 3, ANY, Yields::Json, |a, c| edit::each(a, c, edit::insert)),
     row("JSON_REMOVE", 2, ANY, Yields::Json, edit::remove),
-    row("JSON_MERGE", 2, ANY, Yields::Json, |a, c| edit::merge(a, c, edit::preserved)),
-    row("JSON_MERGE_PRESERVE", 2, ANY, Yields::Json, |a, c| edit::merge(a, c, edit::preserved)),
-    row("JSON_MERGE_PATCH", 2, ANY, Yields::Json, |a, c| edit::merge(a, c, edit::patched)),
+    row("JSON_MERGE", 2, ANY, Yields::Json, edit::merge),
+    row("JSON_MERGE_PRESERVE", 2, ANY, Yields::Json, edit::merge),
+    row("JSON_MERGE_PATCH", 2, ANY, Yields::Json, edit::patch),
 ];
 
 /// Approximate memory of one value of a parsed document, in bytes. It counts towards what one row may make.

@@ -63,7 +63,10 @@ pub fn of_cast(target: Target, inner: ColumnType) -> Yielded {
     Yielded::from(match target {
         Target::Signed | Target::SameBits => BIGINT,
         Target::Unsigned => UBIGINT,
-        Target::Moment(kind) | Target::Today(kind) | Target::Compared(kind) => kind,
+        Target::Fitted { .. } => ColumnType::Text { chars_max: width(inner) },
+        Target::Moment(kind) | Target::DateOrZero(kind) | Target::Today(kind) | Target::Compared(kind) => {
+            kind
+        }
         Target::Text { chars_max, .. } => ColumnType::Text { chars_max: chars_max.unwrap_or(width(inner)) },
         Target::Shown { width: zeros, .. } => ColumnType::Text { chars_max: width(inner).max(zeros.into()) },
         Target::Bytes { bytes_max } => {

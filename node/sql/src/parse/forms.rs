@@ -177,9 +177,28 @@ fn unit(p: &mut Parser<'_>) -> Result<DateTimeField, ParserError> {
     Ok(DateTimeField::Custom(Ident::new(p.parse_identifier()?.value.to_ascii_uppercase())))
 }
 
+/// Returns whether parentheses with several values follow.
+fn opens_list(p: &Parser<'_>) -> bool {
+    let mut depth = 0;
+    for token in (p.index()..).map(|at| &p.token_at(at).token) {
+        match (token, depth) {
+            (Token::Whitespace(_), _) => {}
+            (Token::LParen, _) => depth += 1,
+            (Token::Comma, 1) => return true,
+            (Token::EOF, _) | (Token::RParen, 1) | (_, 0) => break,
+            (word, 1) if is(word, "SELECT") || is(word, "WITH") => break,
+            (Token::RParen, _) => depth -= 1,
+            _ => {}
+        }
+    }
+    false
+}
+
 /// `INTERVAL 1 DAY`, or the function `INTERVAL(n, a, b)`.
 fn interval(p: &mut Parser<'_>) -> Parsed {
-    Ok(match p.parse_expr()? {
+    // The function ends at its parenthesis, and the count of an interval at its unit.
+    let precedence = if opens_list(p) { TIGHTEST } else { 0 };
+    Ok(match p.parse_subexpr(precedence)? {
         Expr::Tuple(args) => call("INTERVAL", args),
         value => Expr::Interval(ast::Interval {
             value: Box::new(value),

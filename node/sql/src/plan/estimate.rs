@@ -53,6 +53,8 @@ pub struct Estimates {
     kept: Vec<Arc<Restriction>>,
     /// Number of members that have been tried in some place of a join.
     pub tries: usize,
+    /// The rows that the last join gives before its query stops.
+    pub joined: f64,
 }
 
 /// The share of the rows that a condition is assumed to select, if no key can count them.

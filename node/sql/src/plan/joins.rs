@@ -150,7 +150,10 @@ pub(super) fn bridge(condition: &Condition, own: Mask) -> Option<(usize, Equalit
 
 impl Planner<'_, '_> {
     pub(super) fn join(&mut self, graph: &Graph, wish: Wish<'_>) -> Step {
-        self.order(graph, &graph.root.members, graph.root.conditions.iter().collect(), OUTSIDE, wish)
+        let step =
+            self.order(graph, &graph.root.members, graph.root.conditions.iter().collect(), OUTSIDE, wish);
+        self.estimates.joined = step.rows * step.share(wish);
+        step
     }
 
     /// Joins members that can use the rows of the leaves `known`.

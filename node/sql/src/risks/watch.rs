@@ -2,7 +2,8 @@
 //!
 //! A `request` is the SQL of the running request. It is `None` where the risk belongs to a whole transaction.
 
-use super::{INNODB, Risks};
+use super::INNODB;
+use crate::local::Local;
 use crate::parse::alter::Change;
 use crate::parse::command::{Command, Definition};
 use crate::parse::name::TableRef;
@@ -172,16 +173,16 @@ pub(crate) fn conflict(table: Option<&str>, request: Option<&str>, vars: &mut Va
 }
 
 /// The log has refused a write-set. It may still be retried or replayed.
-pub(crate) fn refused(error: &Error, request: Option<&str>, risks: &Risks, vars: &mut Vars) {
+pub(crate) fn refused(error: &Error, request: Option<&str>, local: &Local, vars: &mut Vars) {
     if let Error::Conflict { table, winner, .. } = error
-        && risks.is_foreign(*winner)
+        && local.is_foreign(*winner)
     {
         conflict(Some(table), request, vars);
     }
 }
 
 /// An addition was applied. As a write-set, it would have conflicted with a write that came after its snapshot.
-pub(crate) fn added(job: &Job, working: &Working, store: &Store, risks: &Risks, vars: &mut Vars) {
+pub(crate) fn added(job: &Job, working: &Working, store: &Store, local: &Local, vars: &mut Vars) {
     let snapshot = working.own.as_ref().and_then(Txn::snapshot);
     let (Some((table, key)), Some(snapshot), Some(seqno)) = (vars.watch.added.take(), snapshot, job.seqno)
     else {
@@ -191,7 +192,7 @@ pub(crate) fn added(job: &Job, working: &Working, store: &Store, risks: &Risks, 
     if before > snapshot
         && store
             .written_at(table, &key, before)
-            .is_some_and(|other| other > snapshot && risks.is_foreign(other))
+            .is_some_and(|other| other > snapshot && local.is_foreign(other))
     {
         conflict(store.name_of(table), Some(job.text()), vars);
     }

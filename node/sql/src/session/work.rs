@@ -52,6 +52,8 @@ pub(crate) enum WaitsFor {
     Position(Seqno, Option<Error>),
     /// Waits for a row lock. Holds the time at which the wait began.
     RowLock(Mono),
+    /// Has lost a deadlock, and is about to wait for the end of the transaction that has won.
+    Winner,
 }
 
 impl Working {
@@ -111,7 +113,7 @@ impl Session {
         if let Turn::Done(Err(Error::Conflict { winner, .. })) = &turn
             && working.tries_left > 0
             && working.overtaken_left > 0
-            && local.risks.is_own(*winner)
+            && local.is_own(*winner)
         {
             (working.tries_left, working.overtaken_left) =
                 (working.tries_left.saturating_add(1), working.overtaken_left - 1);
@@ -161,6 +163,10 @@ impl Session {
         ControlFlow::Break(match working.waits_for {
             WaitsFor::Nothing => return ControlFlow::Continue(working),
             WaitsFor::Position(..) => return self.waited_for_position(job, working, store),
+            WaitsFor::Winner => {
+                local.queues.wait_for_winner(ctx.connection);
+                self.again(job, working, WaitsFor::RowLock(ctx.now.mono))
+            }
             WaitsFor::RowLock(since) => {
                 return self.waited_for_row_lock(job, working, since, store, local, ctx);
             }
@@ -170,7 +176,7 @@ impl Session {
             },
             WaitsFor::Operation => match job.ruled(store) {
                 Ok((found, changed)) => {
-                    watch::added(job, &working, store, &local.risks, &mut self.vars);
+                    watch::added(job, &working, store, local, &mut self.vars);
                     let mut working = working;
                     let result = working.work.ordered(found as u64, changed as u64, &mut self.vars);
                     job.results.push(result);
@@ -196,7 +202,7 @@ impl Session {
                     self.finished(job, working, ctx, job.seqno)
                 }
                 Err(error) => {
-                    watch::refused(&error, Some(job.text()), &local.risks, &mut self.vars);
+                    watch::refused(&error, Some(job.text()), local, &mut self.vars);
                     match error {
                         Error::Conflict { .. } => {
                             self.failed_or_starved(job, working, error, store, local, ctx)
@@ -319,7 +325,7 @@ impl Session {
         if locks_rows && let Err(error) = self.vars.locks.stand_behind(own, store) {
             return self.failed(job, working, error, store);
         }
-        own.allow_local_inserts(store, |seqno| local.risks.is_own(seqno));
+        own.allow_local_inserts(store, |seqno| local.is_own(seqno));
         match job.send(own, store, ctx.now.mono) {
             Ok(None) => self.finished(job, working, ctx, None),
             Ok(Some(op)) => order(job, working, WaitsFor::Commit, op),

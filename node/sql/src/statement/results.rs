@@ -10,7 +10,7 @@ use crate::parse::syntax::Receiver;
 use crate::plan::Query;
 use crate::program::{Activation, assign};
 use crate::statement::run::Ended;
-use plait_store::{ColumnHead, Datum, Done, Error, Form, RowList, Rows, StepResult, Value};
+use plait_store::{ColumnHead, ColumnType, Datum, Done, Error, Form, RowList, Rows, StepResult, Value};
 
 /// A query in progress.
 pub struct Reading {
@@ -33,6 +33,9 @@ pub struct Reading {
 #[inline]
 pub fn push_cell(out: &mut Vec<u8>, value: &Value, head: &ColumnHead) {
     let text = match (value, head.form) {
+        (Value::Double(n), Form::Scaled { scale, .. }) if head.kind == ColumnType::Float => {
+            with_scale((n.get() as f32).into(), scale)
+        }
         (Value::Double(n), Form::Scaled { scale, .. }) => with_scale(n.get(), scale),
         (Value::Dec(_) | Value::Double(_), _) => value.to_string(),
         _ => return pack(out, [value]),
@@ -97,7 +100,7 @@ impl Reading {
             }
         }
         if receiver == Some(&Receiver::Client) {
-            cx.env.vars.found_rows = cx.memory.found.unwrap_or(self.count);
+            cx.env.vars.found_rows = cx.memory.found.unwrap_or(self.count + self.cursor.skipped());
             return Ok(Ended::Whole(StepResult::Rows(self.part(heads))));
         }
         self.deliver(effect, items.len(), cx)?;

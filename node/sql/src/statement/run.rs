@@ -154,7 +154,11 @@ impl Run {
         };
         env.vars.warnings = self.checks.warnings.take();
         env.vars.last_insert_id = self.checks.insert_id.take().unwrap_or(env.vars.last_insert_id);
-        env.vars.row_count = if let StepResult::Done(done) = &result { done.affected as i64 } else { -1 };
+        env.vars.row_count = match (&result, &self.parsed.syntax.what) {
+            (StepResult::Done(_), What::Values(..) | What::Call(..)) => 0,
+            (StepResult::Done(done), _) => done.affected as i64,
+            _ => -1,
+        };
         Ok(Ended::Whole(result))
     }
 }

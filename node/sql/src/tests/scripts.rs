@@ -325,6 +325,7 @@ scripts!(
     decimals,
     deletes,
     definitions,
+    edges,
     explains,
     expressions,
     foreign,

@@ -38,12 +38,12 @@ pub struct Inserting {
     explicit: i64,
 }
 
-/// The id in a row's AUTO_INCREMENT column; 0 if there is none, or if it is too large to be reported.
+/// The id in a row's AUTO_INCREMENT column; 0 if there is none. MySQL's protocol reads its bits as unsigned.
 fn id_in(insert: &Insert, row: &[Value]) -> i64 {
-    if let Some(Value::Int(id)) = insert.target.table.info.def.auto_increment.map(|at| &row[at]) {
-        *id
-    } else {
-        0
+    match insert.target.table.info.def.auto_increment.map(|at| &row[at]) {
+        Some(Value::Int(id)) => *id,
+        Some(Value::UInt(id)) => *id as i64,
+        _ => 0,
     }
 }
 

@@ -1,10 +1,11 @@
 //! The collations of languages, and those that tell accents or cases apart. Version 2 of the rules has added them.
 //!
 //! A language can weigh two letters as one, and an accent counts only if all letters are equal. So most of these collations
-//! weigh whole texts, by Unicode's rules for the language (CLDR, from ICU4X).
+//! weigh whole texts, by Unicode's rules for the language (CLDR, from ICU4X). The older ones of Latin letters have an `alphabet`.
 //! Invariant: as in `weights`, the keys never change.
 
 use super::Charset::{Latin1, Utf8mb3, Utf8mb4};
+use super::alphabet::Alphabet;
 use super::{Entry, Order, padded, unpadded, weights};
 use icu_collator::CollatorBorrowed;
 use icu_collator::options::{CollatorOptions, Strength};
@@ -14,20 +15,29 @@ use std::cmp::Ordering;
 use std::sync::OnceLock;
 
 pub struct Language {
+    /// The name of a locale, or the rules of an alphabet.
     locale: &'static str,
     strength: Strength,
-    collator: OnceLock<Box<CollatorBorrowed<'static>>>,
+    rules: OnceLock<Rules>,
+}
+
+enum Rules {
+    Unicode(Box<CollatorBorrowed<'static>>),
+    Older(Alphabet),
 }
 
 impl Language {
-    fn collator(&self) -> &CollatorBorrowed<'static> {
-        self.collator.get_or_init(|| {
+    fn rules(&self) -> &Rules {
+        self.rules.get_or_init(|| {
+            if self.locale.contains(['<', '=']) {
+                return Rules::Older(Alphabet::new(self.locale));
+            }
             let mut options = CollatorOptions::default();
             options.strength = Some(self.strength);
             let locale = Locale::try_from_str(self.locale).expect("the list has valid names");
-            Box::new(
+            Rules::Unicode(Box::new(
                 CollatorBorrowed::try_new(locale.into(), options).expect("all languages are compiled in"),
-            )
+            ))
         })
     }
 
@@ -43,12 +53,20 @@ impl Language {
 
     pub fn key(&self, text: &str) -> Vec<u8> {
         let mut key = Vec::with_capacity(text.len() + 8);
-        let Ok(()) = self.collator().write_sort_key_to(&self.spelled(text), &mut key);
+        match self.rules() {
+            Rules::Unicode(collator) => {
+                let Ok(()) = collator.write_sort_key_to(&self.spelled(text), &mut key);
+            }
+            Rules::Older(alphabet) => alphabet.push(&mut key, text),
+        }
         key
     }
 
     pub fn compare(&self, a: &str, b: &str) -> Ordering {
-        self.collator().compare(&self.spelled(a), &self.spelled(b))
+        match self.rules() {
+            Rules::Unicode(collator) => collator.compare(&self.spelled(a), &self.spelled(b)),
+            Rules::Older(_) => self.key(a).cmp(&self.key(b)),
+        }
     }
 
     pub fn same(&self, a: char, b: char) -> bool {
@@ -59,12 +77,12 @@ impl Language {
 macro_rules! language {
     ($locale:literal, $strength:ident) => {{
         static IT: Language =
-            Language { locale: $locale, strength: Strength::$strength, collator: OnceLock::new() };
+            Language { locale: $locale, strength: Strength::$strength, rules: OnceLock::new() };
         Order::Language(&IT)
     }};
 }
 
-/// Lists single collations, and then the languages. A language has its name in MySQL, two numbers, and its locale. The
+/// Lists single collations, and then the languages. A language has its name in MySQL, two numbers, and its locale or alphabet. The
 /// numbers of an older one are for utf8mb3 and utf8mb4, and those of a newer one for `ai_ci` and `as_cs`.
 macro_rules! entries {
     (
@@ -101,28 +119,28 @@ pub static ENTRIES: [Entry; COUNT] = entries! {
         unpadded("utf8mb4_zh_0900_as_cs", 308, Utf8mb4, language!("zh", Tertiary)),
     ]
     older {
-        "icelandic" 193 225 "is",
-        "latvian" 194 226 "lv",
-        "romanian" 195 227 "ro",
-        "slovenian" 196 228 "sl",
-        "polish" 197 229 "pl",
-        "estonian" 198 230 "et",
-        "spanish" 199 231 "es",
-        "swedish" 200 232 "sv",
-        "turkish" 201 233 "tr",
-        "czech" 202 234 "cs",
-        "danish" 203 235 "da",
-        "lithuanian" 204 236 "lt",
-        "slovak" 205 237 "sk",
-        "spanish2" 206 238 "es-u-co-trad",
-        "roman" 207 239 "la",
+        "icelandic" 193 225 "a<á d<ð e<é i<í o<ó u<ú y<ý z<þ<ä,æ<ö,ø<å",
+        "latvian" 194 226 "c<č g<ģ i<y k<ķ l<ļ n<ņ r<ŗ s<š z<ž",
+        "romanian" 195 227 "a<ă<â i<î s<ş,ș t<ţ,ț",
+        "slovenian" 196 228 "c<č s<š z<ž",
+        "polish" 197 229 "a<ą c<ć e<ę l<ł n<ń o<ó s<ś z<ź<ż",
+        "estonian" 198 230 "s<š<z<ž w<õ<ä<ö<ü",
+        "spanish" 199 231 "n<ñ",
+        "swedish" 200 232 "y=ü z<å<ä,æ<ö,ø",
+        "turkish" 201 233 "c<ç g<ğ h<ı o<ö s<ş u<ü",
+        "czech" 202 234 "c<č h<ch r<ř s<š z<ž",
+        "danish" 203 235 "y=ü,ű z<ä,æ<ö,ø,ő<å,aa",
+        "lithuanian" 204 236 "c=ch c<č i=y s<š z<ž",
+        "slovak" 205 237 "a<ä c<č h<ch o<ô s<š z<ž",
+        "spanish2" 206 238 "c<ch l<ll n<ñ",
+        "roman" 207 239 "i=j v=u",
         "persian" 208 240 "fa",
-        "esperanto" 209 241 "eo",
-        "hungarian" 210 242 "hu",
+        "esperanto" 209 241 "c<ĉ g<ĝ h<ĥ j<ĵ s<ŝ u<ŭ",
+        "hungarian" 210 242 "o<ö,ő u<ü,ű",
         "sinhala" 211 243 "si",
-        "german2" 212 244 "de-u-co-phonebk",
-        "croatian" 213 245 "hr",
-        "vietnamese" 215 247 "vi",
+        "german2" 212 244 "ae=ä,æ oe=ö ue=ü",
+        "croatian" 213 245 "c<č<ć d<ǆ,ǅ,dž,dŽ<đ l<ǉ,ǈ,lj,lJ n<ǌ,ǋ,nj,nJ s<š z<ž",
+        "vietnamese" 215 247 "a<ă,ắ,ằ,ẳ,ẵ,ặ<â,ấ,ầ,ẩ,ẫ,ậ d<đ e<ê,ế,ề,ể,ễ,ệ o<ô,ố,ồ,ổ,ỗ,ộ<ơ,ớ,ờ,ở,ỡ,ợ u<ư,ứ,ừ,ử,ữ,ự",
     }
     newer {
         "de_pb" 256 279 "de-u-co-phonebk",

@@ -72,6 +72,8 @@ enum Dress {
     Zeros(usize),
     /// A number is sent as this many bytes.
     Bits(usize),
+    /// A FLOAT has six digits, unless it is sent in the binary protocol.
+    Float,
     /// A text is converted to this character set.
     Encoded(Charset),
 }
@@ -81,6 +83,7 @@ impl Dress {
         match column.kind {
             ColumnKind::Bit { bits } => Dress::Bits(usize::from(bits.div_ceil(8).min(8))),
             ColumnKind::Year => Dress::Zeros(4),
+            ColumnKind::Float if column.flags & flag::ZEROFILL == 0 => Dress::Float,
             _ if column.flags & flag::ZEROFILL == 0 => Dress::Plain,
             // The length of a decimal includes a sign.
             kind @ ColumnKind::Decimal { .. } => Dress::Zeros(kind.length() as usize - 1),
@@ -95,7 +98,10 @@ impl Dress {
             (Dress::Encoded(charset), Cell::Bytes(text)) if !text.is_ascii() => {
                 charset.encode(std::str::from_utf8(text).ok()?).into_owned()
             }
-            (Dress::Plain | Dress::Encoded(_), _) | (_, Cell::Null) => return None,
+            (Dress::Float, Cell::Bytes(digits)) => {
+                store::float_text(std::str::from_utf8(digits).ok()?.parse().ok()?).into()
+            }
+            (Dress::Plain | Dress::Float | Dress::Encoded(_), _) | (_, Cell::Null) => return None,
             (Dress::Bits(bytes), Cell::Int(n)) => n.to_be_bytes()[8 - bytes..].to_vec(),
             (Dress::Bits(bytes), Cell::UInt(n)) => n.to_be_bytes()[8 - bytes..].to_vec(),
             (Dress::Bits(bytes), Cell::Bytes(digits)) => {
@@ -140,7 +146,10 @@ impl Shape {
                 self.row(row, binary, conn, out);
                 continue;
             }
-            let row: Vec<_> = row.zip(&self.dresses).map(|(cell, dress)| (cell, dress.apply(cell))).collect();
+            let dressed =
+                |cell, dress: Dress| if binary && dress == Dress::Float { None } else { dress.apply(cell) };
+            let row: Vec<_> =
+                row.zip(&self.dresses).map(|(cell, dress)| (cell, dressed(cell, *dress))).collect();
             self.row(
                 row.iter().map(|(cell, bytes)| bytes.as_deref().map_or(*cell, Cell::Bytes)),
                 binary,
@@ -190,5 +199,9 @@ mod tests {
         assert_eq!(sent(decimal, Form::Plain, true, Cell::Bytes(b"1.50")), Some("001.50".into()));
         assert_eq!(sent(int, Form::Width(5), false, Cell::Int(42)), None);
         assert_eq!(sent(int, Form::Year, false, Cell::Null), None);
+        assert_eq!(
+            sent(ColumnType::Float, Form::Plain, false, Cell::Bytes(b"0.33333334")),
+            Some("0.333333".into())
+        );
     }
 }

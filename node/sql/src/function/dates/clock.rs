@@ -48,17 +48,40 @@ pub fn dated(datum: &Datum) -> Option<Moment> {
 /// Converts a value to a duration. A date-time gives its time of day. Returns `None` for NULL. An invalid value
 /// gives `None` and a warning.
 pub fn read(datum: &Datum, checks: &Checks) -> Result<Option<Time>, Error> {
-    let found = match Time::of(datum) {
+    let is_old = checks.first_rules.get();
+    let found = match Time::of(datum).filter(|(time, _)| is_old || !overflows(datum, *time)) {
         whole @ Some((_, Fit::Whole)) => return Ok(whole.map(|(time, _)| time)),
         found => found,
     };
-    if let Some(day) = dated(datum).filter(|at| at.clock.is_none()) {
+    let has_colon = !is_old && datum.to_text().is_some_and(|text| text.contains(':'));
+    if let Some(day) = dated(datum).filter(|at| at.clock.is_none() && !has_colon) {
         return Ok(Some(Time::of_moment(&day)));
     }
     if !datum.is_null() {
         checks.doubt(1292, "22007", || truncated("time", datum))?;
     }
     Ok(found.map(|(time, _)| time))
+}
+
+/// Returns whether a duration is invalid, and not only too long: any such number, and a text whose hours exceed 32 bits.
+fn overflows(datum: &Datum, time: Time) -> bool {
+    let has_hours = |text: &str| {
+        text.split(|c: char| !c.is_ascii_digit())
+            .find(|it| !it.is_empty())
+            .is_some_and(|it| it.parse::<u32>().is_ok())
+    };
+    let is_text = matches!(datum, Datum::Text(_) | Datum::Bytes(_));
+    time != time.clamped() && !(is_text && datum.to_text().is_some_and(|text| has_hours(&text)))
+}
+
+/// The microseconds of an operand. One that is too long for a TIME counts as the longest, with a warning.
+fn operand(datum: &Datum, cx: &Cx) -> Result<Option<i64>, Error> {
+    match read(datum, cx)? {
+        Some(time) if time != time.clamped() && !cx.first_rules.get() => {
+            cx.doubt(1292, "22007", || truncated("time", datum)).map(|()| Some(time.clamped().0))
+        }
+        time => Ok(time.map(|time| time.0)),
+    }
 }
 
 /// A duration as a TIME with `digits` digits. One that is too long becomes the longest, with a warning.
@@ -85,7 +108,7 @@ fn make_time<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
 fn difference<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     let (a, b) = match (dated(&args[0]), dated(&args[1])) {
         (Some(_), Some(_)) => (or_null!(real(args, 0, cx)?).micros(), or_null!(real(args, 1, cx)?).micros()),
-        (None, None) => (or_null!(read(&args[0], cx)?).0, or_null!(read(&args[1], cx)?).0),
+        (None, None) => (or_null!(operand(&args[0], cx)?), or_null!(operand(&args[1], cx)?)),
         _ => return Ok(Datum::Null),
     };
     result(Time(a - b), cx)
@@ -98,7 +121,7 @@ fn add<'a>(args: &[Datum<'a>], cx: &Cx, sign: i64) -> Evaluated<'a> {
         kind => kind.fraction(),
     };
     if dated(&args[0]).is_none() {
-        let sum = or_null!(read(&args[0], cx)?).0 + by;
+        let sum = or_null!(operand(&args[0], cx)?) + by;
         return kept(Time(sum), digits(sum), cx);
     }
     let sum = Moment::of_micros(or_null!(real(args, 0, cx)?).micros() + by);

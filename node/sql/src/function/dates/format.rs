@@ -1,14 +1,14 @@
 //! Dates and times as text in a given format, and back.
 
 use super::weeks::{FIRST_WEEKDAY, MONDAY_FIRST, WEEK_YEAR, week, weekday};
-use super::{Date, clock, day_number, from_unix, full_year, loose, of_days};
+use super::{Date, clock, day_number, from_unix, full_year, of_days, partial};
 use crate::function::{Arg, Cx, Evaluated, Function, TEXT_BYTES_MAX, Yields, chars, or_null, row, truncated};
 use plait_store::value::days::days;
 use plait_store::{ColumnType, Datum, Error, Moment, Time};
 use std::fmt::Write as _;
 
 pub static FUNCTIONS: &[Function] = &[
-    row("DATE_FORMAT", 2, 2, FORMATTED, |a, c| of_moment(or_null!(loose(a, 0, c)?), &a[1], c)),
+    row("DATE_FORMAT", 2, 2, FORMATTED, |a, c| of_moment(or_null!(partial(a, 0, c)?), &a[1], c)),
     row("FROM_UNIXTIME", 2, 2, FORMATTED, |a, c| of_moment(or_null!(from_unix(&a[0], c)?), &a[1], c))
         .stable(),
     row("TIME_FORMAT", 2, 2, FORMATTED, |a, c| {

@@ -1,7 +1,7 @@
 //! Intervals: adding them to dates, measuring in their units, and `EXTRACT`. A unit is a text argument.
 
 use super::weeks::{week, week_mode};
-use super::{DAY, Date, SECOND, clock, loose, micros, real};
+use super::{DAY, Date, SECOND, clock, micros, partial, real};
 use crate::function::{Arg, Cx, Evaluated, Function, INT, Yields, or_null, row};
 use plait_store::value::moment::month_days;
 use plait_store::{ColumnType, Datum, Error, Moment, Time, is_moment};
@@ -174,7 +174,7 @@ fn extract<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
         unit.last > 2 && clock::dated(&args[1]).is_none() && !matches!(args[1], Datum::Int(10_000_000..));
     let ((year, month, day), time) = match duration || unit.first > 2 || cx.call.args[1].kind.is_time() {
         true => ((0, 0, 0), or_null!(clock::read(&args[1], cx)?).clamped()),
-        false => or_null!(loose(args, 1, cx)?.and_then(|at| Some((at.date?, Time::of_moment(&at))))),
+        false => or_null!(partial(args, 1, cx)?.and_then(|at| Some((at.date?, Time::of_moment(&at))))),
     };
     let (hour, minute, second, micros) = time.parts();
     let (day, hour) = if unit.first == 2 { (day + hour / 24, hour % 24) } else { (day, hour) };

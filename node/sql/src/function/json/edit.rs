@@ -97,17 +97,32 @@ pub fn remove<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     result(&root)
 }
 
+/// Applies patches to the first argument. One that is no object replaces all before it, even if that is NULL.
+pub fn patch<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
+    let mut root = document(args, 0, cx)?;
+    for at in 1..args.len() {
+        if root.is_none() && cx.first_rules.get() {
+            break;
+        }
+        match (&mut root, document(args, at, cx)?) {
+            (Some(root), Some(patch)) => patched(root, patch),
+            (_, patch) => root = patch.filter(|patch| !patch.is_object()),
+        }
+    }
+    result(&or_null!(root))
+}
+
 /// Merges all arguments into the first, from left to right.
-pub fn merge<'a>(args: &[Datum<'a>], cx: &Cx, merge: fn(&mut Json, Json)) -> Evaluated<'a> {
+pub fn merge<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     let mut root = or_null!(document(args, 0, cx)?);
     for at in 1..args.len() {
-        merge(&mut root, or_null!(document(args, at, cx)?));
+        preserved(&mut root, or_null!(document(args, at, cx)?));
     }
     result(&root)
 }
 
 /// Keeps all values: objects are merged key by key, and everything else is joined to an array.
-pub fn preserved(old: &mut Json, mut new: Json) {
+fn preserved(old: &mut Json, mut new: Json) {
     match (old, &mut new) {
         (Json::Object(old), Json::Object(new)) => {
             for (key, new) in std::mem::take(new) {
@@ -122,7 +137,7 @@ pub fn preserved(old: &mut Json, mut new: Json) {
 }
 
 /// Source: RFC 7396, "JSON Merge Patch".
-pub fn patched(old: &mut Json, patch: Json) {
+fn patched(old: &mut Json, patch: Json) {
     let Json::Object(patch) = patch else { return *old = patch };
     let mut members = if let Json::Object(members) = old.take() { members } else { Map::new() };
     members.retain(|key, _| !patch.get(key).is_some_and(Json::is_null));
