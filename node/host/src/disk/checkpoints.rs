@@ -1,9 +1,9 @@
-//! Stores checkpoints with sled 0.34: two generations in two directories, written by a dedicated thread.
+//! Stores two generations of checkpoints, on a thread of their own. Rows are in `segments`, whose index is in sled.
 //!
 //! Even generations are stored in `checkpoint-a`, odd generations in `checkpoint-b`. A generation is valid
 //! only while its number is in the small *head file* beside the directory (`checkpoint-a.head`). The head
-//! file is written last. First, all rows are synced, and the sled tree is reopened and read in full to verify
-//! its digest. The head file is removed before its directory is overwritten, so a half-written generation is
+//! file is written last. First, all rows are synced, and are then read again in full to verify
+//! their digest. The head file is removed before its directory is overwritten, so a half-written generation is
 //! never valid.
 //!
 //! On Linux, sled's `flush` uses `sync_file_range`, which syncs neither the disk's own cache nor the file's
@@ -12,13 +12,16 @@
 //! A tree is open only while it is written or read. When idle, the storage costs only one sleeping thread.
 
 mod head;
+mod merge;
 mod plain;
+mod segments;
 mod tree;
 
 use super::Report;
 use head::Head;
 use plain::PlainFile;
 use plait_base::{Bytes, Room, SetHash, disk, kv};
+use segments::Segments;
 use std::collections::VecDeque;
 use std::fs;
 use std::io;
@@ -121,6 +124,28 @@ impl Place {
         self.tree(generation).with_extension("plain")
     }
 
+    fn segments(&self, generation: u64) -> PathBuf {
+        self.tree(generation).with_extension("rows")
+    }
+
+    /// Calls `each` with the rows that are not in the plain file. Returns their number, and whether a merge is due.
+    fn scan(&self, generation: u64, each: &mut dyn FnMut(&[u8], &[u8])) -> Result<(u64, bool), String> {
+        let (tree, dir, mut rows) =
+            (Tree::open(&self.tree(generation), self.bounds.cache_bytes)?, self.segments(generation), 0);
+        let mut count = |key: &[u8], value: &[u8]| {
+            each(key, value);
+            rows += 1;
+        };
+        tree.scan(&mut count)?;
+        let is_wasteful = Segments::open(&dir, &tree).and_then(|segments| {
+            segments.scan(&mut |key, value| {
+                count(key, value);
+                Ok(())
+            })
+        });
+        Ok((rows, is_wasteful.map_err(failed_in(&dir))?))
+    }
+
     fn head(&self, generation: u64) -> PathBuf {
         self.tree(generation).with_extension("head")
     }
@@ -148,6 +173,10 @@ impl Place {
     fn sync_dir(&self) -> io::Result<()> {
         fs::File::open(&self.dir)?.sync_all()
     }
+}
+
+fn failed_in(path: &Path) -> impl Fn(io::Error) -> String {
+    move |error| format!("{}: {error}", path.display())
 }
 
 impl kv::Kv for Stored {
@@ -182,7 +211,10 @@ impl kv::Kv for Stored {
         let Some(head) = head.filter(|head| head.generation == generation) else {
             return Err(failed(format!("generation {generation} is gone")));
         };
-        Tree::open(&path, self.place.bounds.cache_bytes).map_err(failed)?.scan(each).map_err(failed)?;
+        let (found, _) = self.place.scan(generation, each).map_err(failed)?;
+        if found != head.rows {
+            return Err(failed(format!("it has {found} of its {} rows", head.rows)));
+        }
         let mut rows = |block: &[u8]| kv::rows_of(block, each).map_err(|why| why.to_string());
         let found = plain::read(&self.place.plain(generation), &mut rows).map_err(failed)?;
         if found == head.plain { Ok(()) } else { Err(failed("its plain file is damaged".to_owned())) }
@@ -198,9 +230,9 @@ struct Worker {
     writing: Option<(u64, Result<Open, ()>)>,
 }
 
-/// The sled tree and the plain file of the generation being written.
+/// The files of the generation being written.
 struct Open {
-    tree: Tree,
+    segments: Segments,
     plain: PlainFile,
 }
 
@@ -250,7 +282,15 @@ impl Worker {
                 self.begin(generation, over)?;
                 Ok(None)
             }
-            kv::Op::Write { generation, rows } => self.write(generation, |open| open.tree.write(rows)),
+            kv::Op::Write { generation, mut rows } => self.write(generation, |open| {
+                rows.sort_by(|a, b| a.0.cmp(&b.0));
+                rows.iter().try_fold(0, |bytes, (key, value)| {
+                    open.segments
+                        .push(key, value.as_deref())
+                        .map_err(|error| format!("a segment: {error}"))?;
+                    Ok(bytes + key.len() + value.as_ref().map_or(0, Bytes::len))
+                })
+            }),
             kv::Op::Append { generation, block } => self.write(generation, |open| {
                 open.plain.append(&block).map_err(|error| format!("the plain file: {error}"))?;
                 Ok(block.len())
@@ -286,13 +326,10 @@ impl Worker {
     }
 
     fn begin(&mut self, generation: u64, over: Option<u64>) -> Result<(), String> {
-        // Only one tree is open at a time: an abandoned generation is closed before the next one opens.
         self.writing = None;
         let path = self.place.tree(generation);
-        let mut is_plain = false;
         if let Some(over) = over {
             let head = self.place.read_head(over % 2)?;
-            is_plain = head.as_ref().is_some_and(|head| head.rows == 0);
             let stands = head.map(|head| head.generation);
             if stands != Some(over) || over % 2 != generation % 2 {
                 return Err(format!(
@@ -302,35 +339,39 @@ impl Worker {
             }
         }
         self.void(generation).map_err(|error| format!("{}: {error}", path.display()))?;
-        if over.is_none() {
-            self.clear(&path).map_err(|error| format!("{}: {error}", path.display()))?;
-        }
-        let mut tree = Tree::open(&path, self.place.bounds.cache_bytes)?;
-        let plain = self.place.plain(generation);
-        if is_plain {
-            self.fill_tree(&mut tree, &plain)?;
-        }
-        let plain = PlainFile::create(&plain).map_err(|error| format!("{}: {error}", plain.display()))?;
-        self.writing = Some((generation, Ok(Open { tree, plain })));
+        let (dir, plain) = (self.place.segments(generation), self.place.plain(generation));
+        let segments = match over {
+            Some(_) => self.earlier_rows(generation)?,
+            None => Segments::create(&dir).map_err(failed_in(&dir))?,
+        };
+        self.clear(&path).map_err(failed_in(&path))?;
+        let plain = PlainFile::create(&plain).map_err(failed_in(&plain))?;
+        self.writing = Some((generation, Ok(Open { segments, plain })));
         Ok(())
     }
 
-    /// The first checkpoint of a restored cluster has all rows in its plain file. Before that file is emptied, this copies
-    /// the rows that a later generation updates in the tree.
-    fn fill_tree(&self, tree: &mut Tree, plain: &Path) -> Result<(), String> {
-        let mut copy = |block: &[u8]| {
-            let (begin, mut rows) = (Instant::now(), Vec::new());
-            let mut keep = |key: &[u8], value: &[u8]| {
-                if !Room::of_key(key).is_some_and(Room::is_sequential) {
-                    rows.push((Bytes::copy_from_slice(key), Some(Bytes::copy_from_slice(value))));
-                }
-            };
-            kv::rows_of(block, &mut keep).map_err(|why| why.to_string())?;
-            self.pace(tree.write(rows)?, begin);
+    /// The segments of the generation that this one replaces. If it has none, its rows are copied into one: from sled for an
+    /// older format, and from the plain file for the first checkpoint of a restored cluster.
+    fn earlier_rows(&self, generation: u64) -> Result<Segments, String> {
+        let tree = Tree::open(&self.place.tree(generation), self.place.bounds.cache_bytes)?;
+        let dir = self.place.segments(generation);
+        let found = Segments::open(&dir, &tree).map_err(failed_in(&dir))?;
+        if !found.is_empty() {
+            return Ok(found);
+        }
+        let (mut segments, mut copied) = (Segments::create(&dir).map_err(failed_in(&dir))?, Ok(()));
+        let mut copy = |key: &[u8], value: &[u8]| {
+            if copied.is_ok() && !Room::of_key(key).is_some_and(Room::is_sequential) {
+                copied = segments.push(key, Some(value));
+            }
+        };
+        tree.scan(&mut copy)?;
+        plain::read(&self.place.plain(generation), &mut |block| {
+            kv::rows_of(block, &mut copy).map_err(|why| why.to_string())?;
             let is_closing = self.shared.queue.lock().is_ok_and(|queue| queue.closing);
             if is_closing { Err("the node is stopping".to_owned()) } else { Ok(()) }
-        };
-        plain::read(plain, &mut copy).map(drop)
+        })?;
+        copied.map(|()| segments).map_err(failed_in(&dir))
     }
 
     /// Removes the generation's head file, so that the directory's contents are invalid.
@@ -360,22 +401,25 @@ impl Worker {
     fn finish(
         &self,
         generation: u64,
-        Open { tree, plain }: Open,
+        Open { mut segments, plain }: Open,
         head: Bytes,
         digest: plait_base::Digest,
     ) -> Result<(), String> {
         let path = self.place.tree(generation);
         self.report.injected.delay_sync();
         self.report.injected.check_space().map_err(|error| error.to_string())?;
-        tree.flush()?;
-        drop(tree);
-        let synced = tree::sync_files(&path).and_then(|()| plain.sync());
-        synced.map_err(|error| format!("{}: {error}", path.display()))?;
-        let (mut found, mut rows) = (SetHash::default(), 0_u64);
-        Tree::open(&path, self.place.bounds.cache_bytes)?.scan(&mut |key, value| {
-            found.add(key, value);
-            rows += 1;
-        })?;
+        plain.sync().map_err(failed_in(&path))?;
+        let (found, rows) = loop {
+            let tree = Tree::open(&path, self.place.bounds.cache_bytes)?;
+            segments.save(&tree).map_err(failed_in(&path))?;
+            drop(tree);
+            tree::sync_files(&path).and_then(|()| self.place.sync_dir()).map_err(failed_in(&path))?;
+            let mut found = SetHash::default();
+            match self.place.scan(generation, &mut |key, value| found.add(key, value))? {
+                (rows, false) => break (found, rows),
+                (_, true) => segments.merge().map_err(failed_in(&path))?,
+            }
+        };
         let plain = plain::read(&self.place.plain(generation), &mut |_| Ok(()))?;
         let found = kv::digest(&found, &plain);
         if found != digest {

@@ -204,3 +204,90 @@ fn a_large_generation_in_many_batches_reads_back() {
     assert_eq!(bench.write(1, None, &changes, &rows(&all)), Answer::Done { generation: 1 });
     assert_eq!(bench.stored(1).len(), 20_000);
 }
+
+fn segment_files(bench: &Bench) -> Vec<PathBuf> {
+    fs::read_dir(bench.dir.path().join("checkpoint-b.rows"))
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .collect()
+}
+
+#[test]
+fn changes_in_any_order_read_back_and_their_segments_stay_few_and_small() {
+    let (mut bench, mut all, mut seed) = (Bench::new("kv-merges"), Rows::new(), 1_u32);
+    let mut draw = |below: u32| {
+        seed = seed.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+        (seed >> 8) % below
+    };
+    for generation in (1..30).step_by(2) {
+        bench.kv.submit(Op::Begin { generation, over: generation.checked_sub(2) });
+        // First there are too many segments, and later they waste too much.
+        let bytes_max = if generation < 15 { 3 } else { 4000 };
+        for _ in 0..4 {
+            let mut batch = BTreeMap::new();
+            for _ in 0..draw(60) {
+                let key = draw(200).to_string().into_bytes();
+                let value = (draw(4) > 0).then(|| vec![draw(256) as u8; draw(bytes_max) as usize]);
+                all.remove(&key);
+                all.extend(value.clone().map(|value| (key.clone(), value)));
+                batch.insert(Bytes::from(key), value.map(Bytes::from));
+            }
+            bench.ask(Op::Write { generation, rows: batch.into_iter().rev().collect() });
+        }
+        let finish = Op::Finish { generation, head: Bytes::new(), digest: digest(&all) };
+        assert_eq!(bench.ask(finish), Answer::Done { generation });
+        let mut found = Vec::new();
+        bench
+            .kv
+            .stored()
+            .scan(generation, &mut |key, value| found.push((key.to_vec(), value.to_vec())))
+            .unwrap();
+        assert!(found == Vec::from_iter(all.clone()), "{generation}");
+        let files = segment_files(&bench);
+        let stored: u64 = files.iter().map(|path| path.metadata().unwrap().len()).sum();
+        let used: u64 = all.values().map(|value| value.len() as u64 + 12).sum();
+        assert!(
+            files.len() <= 16 && stored <= used * 5 / 4 + (129 << 10),
+            "{stored} for {used} in {files:?}"
+        );
+    }
+}
+
+#[test]
+fn damage_anywhere_in_a_segment_is_found_and_not_passed_on() {
+    let (mut bench, one) = (Bench::new("kv-segment"), rows(&[(1, 10)]));
+    bench.write(1, None, &[(1, Some(10))], &one);
+    let path = segment_files(&bench).remove(0);
+    let sound = fs::read(&path).unwrap();
+    let flipped = (0..sound.len()).map(|at| [&sound[..at], &[sound[at] ^ 64], &sound[at + 1..]].concat());
+    for bytes in [Vec::new(), sound[..sound.len() - 1].to_vec()].into_iter().chain(flipped) {
+        fs::write(&path, &bytes).unwrap();
+        assert!(bench.kv.stored().scan(1, &mut |_, _| panic!("a row of {bytes:?}")).is_err(), "{bytes:?}");
+    }
+    let answer = bench.write(3, Some(1), &[], &one);
+    assert!(matches!(&answer, Answer::Failed { why, .. } if why.contains("checksum")), "{answer:?}");
+    assert_eq!(bench.write(3, None, &[(1, Some(10))], &one), Answer::Done { generation: 3 });
+}
+
+#[test]
+fn a_generation_with_its_rows_in_sled_is_read_and_written_over() {
+    let (mut bench, old) = (Bench::new("kv-older"), rows(&[(1, 10), (2, 20)]));
+    let path = bench.dir.path().join("checkpoint-b");
+    let tree = sled::Config::new().path(&path).flush_every_ms(None).open().unwrap();
+    old.iter().for_each(|(key, value)| drop(tree.insert(key, &value[..]).unwrap()));
+    tree.flush().unwrap();
+    drop(tree);
+    let head = Head {
+        generation: 1,
+        rows: 2,
+        plain: kv::Plain::default(),
+        digest: digest(&old),
+        head: Bytes::new(),
+    };
+    fs::write(path.with_extension("head"), head.encode()).unwrap();
+    fs::write(path.with_extension("plain"), "").unwrap();
+    assert_eq!(bench.stored(1), old);
+    let third = rows(&[(2, 20), (3, 30)]);
+    assert_eq!(bench.write(3, Some(1), &[(1, None), (3, Some(30))], &third), Answer::Done { generation: 3 });
+    assert_eq!(bench.again().stored(3), third);
+}

@@ -1,6 +1,5 @@
 //! One sled directory. sled's panics become errors, so that a damaged directory is reported and the node continues.
 
-use plait_base::Bytes;
 use std::fs;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -10,6 +9,10 @@ use std::time::{Duration, Instant};
 /// Longest wait for sled's file lock. sled's threads release the lock shortly after the handle is dropped.
 const LOCK_WAIT_MAX: Duration = Duration::from_secs(5);
 const LOCK_LOOK: Duration = Duration::from_millis(2);
+
+const INDEX: &str = "segments";
+
+type Index = Vec<(Vec<u8>, Vec<u8>)>;
 
 pub struct Tree(sled::Db);
 
@@ -35,29 +38,31 @@ impl Tree {
         }
     }
 
-    /// Inserts rows, and removes those whose value is `None`. Returns the number of bytes written.
-    ///
-    /// A `sled::Batch` would apply them in the order of their hashes, and so visit each page many times. The head file
-    /// makes a checkpoint atomic.
-    pub fn write(&mut self, rows: Vec<(Bytes, Option<Bytes>)>) -> Result<usize, String> {
-        guarded(Path::new("checkpoint"), "a row could not be written", || {
-            let mut bytes = 0;
-            for (key, value) in &rows {
-                match value {
-                    Some(value) => self.0.insert(key, &value[..])?,
-                    None => self.0.remove(key)?,
-                };
-                bytes += key.len() + value.as_ref().map_or(0, |value| value.len());
+    /// The index of the segments.
+    pub fn index(&self) -> Result<Index, String> {
+        guarded(Path::new("checkpoint"), "the index can't be read", || {
+            // Opening a tree that is not there would write to a valid generation.
+            if !self.0.tree_names().iter().any(|name| name == INDEX.as_bytes()) {
+                return Ok(Vec::new());
             }
-            Ok(bytes)
+            self.0
+                .open_tree(INDEX)?
+                .iter()
+                .map(|entry| entry.map(|(key, value)| (key.to_vec(), value.to_vec())))
+                .collect()
         })
     }
 
-    pub fn flush(&self) -> Result<(), String> {
-        guarded(Path::new("checkpoint"), "could not be flushed", || self.0.flush()).map(|_| ())
+    pub fn set_index(&self, entries: Index) -> Result<(), String> {
+        guarded(Path::new("checkpoint"), "the index could not be written", || {
+            let index = self.0.open_tree(INDEX)?;
+            index.clear()?;
+            entries.into_iter().try_for_each(|(key, value)| index.insert(key, value).map(drop))?;
+            self.0.flush().map(drop)
+        })
     }
 
-    /// Calls `each` with every row, in key order.
+    /// Calls `each` with the rows that formats 7 and 8 have stored in sled itself, in key order.
     pub fn scan(&self, each: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), String> {
         guarded(Path::new("checkpoint"), "a row can't be read", || {
             for row in self.0.iter() {
