@@ -138,6 +138,9 @@ impl Binder<'_, '_> {
             ("SEC_TO_TIME", [value]) if value.ty.is_text() && !value.ty.is_null() && !self.first_rules => {
                 *value = self.cast(value.take(), function::Target::Double)?;
             }
+            ("UNIX_TIMESTAMP", [value]) if self.is_instant(value) => {
+                return self.library_call(&function::STORED_SECONDS, value.take().args);
+            }
             ("COERCIBILITY", [value]) => return Ok(Expr::int(value.ty.strength as i64)),
             ("NAME_CONST", [_, value]) => return Ok(value.take()),
             ("IF" | "NULLIF" | "COALESCE" | "IFNULL" | "ANY_VALUE" | "COERCIBILITY", _) => {
@@ -186,7 +189,7 @@ impl Binder<'_, '_> {
             Takes::Numbers => args = args.into_iter().map(|arg| self.number(arg)).collect(),
             Takes::OneType => drop(self.unite(args.iter_mut().collect(), &name)?),
             Takes::Comparable => {
-                self.as_moments(&mut args);
+                self.as_moments(&mut args, name == "greatest" && !self.first_rules);
                 // If the arguments mix texts and numbers, the function compares them as numbers.
                 let ty = widest(args.iter().map(|arg| &arg.ty), &name)?;
                 if !ty.is_text() && !ty.is_bytes() {

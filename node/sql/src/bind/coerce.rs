@@ -212,7 +212,10 @@ impl Binder<'_, '_> {
     }
 
     /// Converts a value to sort by. An ENUM or SET is sorted by its number.
-    pub(super) fn sortable(&self, expr: Expr) -> Expr {
+    pub(super) fn sortable(&self, mut expr: Expr) -> Expr {
+        if self.is_instant(&expr) {
+            return expr.args.remove(0);
+        }
         if expr.ty.members.is_some() { self.number(expr) } else { expr }
     }
 
@@ -239,8 +242,9 @@ impl Binder<'_, '_> {
         }
     }
 
-    /// If one of the values is a date or time, converts them all to the widest such type among them.
-    pub(super) fn as_moments(&self, parts: &mut [Expr]) {
+    /// If one of the values is a date or time, converts them all to the widest such type among them. With `zero`, an
+    /// invalid date becomes the zero date, and not NULL.
+    pub(super) fn as_moments(&self, parts: &mut [Expr], zero: bool) {
         let moments = parts.iter().map(|part| part.ty.kind).filter(|kind| is_moment(*kind));
         let Some(mut kind) = moments.reduce(wider) else { return };
         // The result keeps the fraction that another value has.
@@ -255,8 +259,7 @@ impl Binder<'_, '_> {
                 digits => kind = ColumnType::DateTime { digits },
             }
         }
-        let target =
-            if self.first_rules || kind.is_time() { Target::Moment(kind) } else { Target::DateOrZero(kind) };
+        let target = if !zero || kind.is_time() { Target::Moment(kind) } else { Target::DateOrZero(kind) };
         for part in parts.iter_mut().filter(|part| part.ty.kind != kind) {
             self.dated(part, kind);
             self.convert(part, target);

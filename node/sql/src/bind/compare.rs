@@ -69,6 +69,9 @@ impl Binder<'_, '_> {
         if self.as_json(parts) {
             return Ok(Collation::JSON);
         }
+        if parts.iter().all(|part| self.is_instant(part)) {
+            parts.iter_mut().for_each(|part| *part = Expr { ty: part.ty.clone(), ..part.args.remove(0) });
+        }
         // Version 1 of the rules compares the SQL values that stand for JSON.
         let text =
             parts.iter().any(|part| part.ty.is_text() && part.ty.form != Form::Json && !part.ty.is_null());

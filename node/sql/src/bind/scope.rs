@@ -77,6 +77,7 @@ pub struct Scope {
     pub keys: Vec<Expr>,
     pub aggregates: Vec<(ColumnId, Aggregate)>,
     pub may_aggregate: bool,
+    pub has_rollup: bool,
     pub windows: Vec<Window>,
     pub may_window: bool,
     pub named_windows: Vec<ast::NamedWindowDefinition>,
@@ -194,6 +195,12 @@ impl Binder<'_, '_> {
         }
         let ty = expr.ty.clone();
         Expr::new(Op::Zoned(self.env.vars.zone().clone()), vec![expr], ty)
+    }
+
+    /// Returns whether a value is a stored TIMESTAMP that can be used without its zone. When summer time ends, two such
+    /// instants have the same local time. ROLLUP makes only the local time NULL.
+    pub(super) fn is_instant(&self, expr: &Expr) -> bool {
+        matches!(expr.op, Op::Zoned(_)) && !self.scopes.iter().any(|scope| scope.has_rollup)
     }
 
     /// The value of an offer's column.

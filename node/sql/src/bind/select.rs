@@ -97,6 +97,7 @@ impl Binder<'_, '_> {
                 binder.filter(filter, &mut block.joins)?;
             }
             let scope = binder.scope();
+            scope.has_rollup = rollup;
             scope.named_windows.clone_from(&select.named_window);
             (scope.clause, scope.may_aggregate, scope.may_window) = ("field list", true, true);
             let mut heads = binder.items(select, kept.as_deref())?;

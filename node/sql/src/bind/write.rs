@@ -10,7 +10,7 @@ use crate::parse::name::TableRef;
 use crate::parse::syntax::{self, Choice, Layout, Receiver, Variable, What, is_default};
 use crate::program::{Direction, Program};
 use crate::users::rights::Privilege;
-use plait_store::{ColumnHead, Error, Form, TableInfo, is_moment};
+use plait_store::{Column, ColumnHead, Error, Form, TableInfo, is_moment};
 use sqlparser::ast::{Expr as Ast, Value as AstValue, ValueWithSpan};
 use std::sync::Arc;
 
@@ -209,6 +209,9 @@ impl Binder<'_, '_> {
                 format!("The target table {} of the INSERT is not insertable-into", insert.table.name);
             return refuse(1471, "HY000", message);
         }
+        // A trigger may set a variable that a later row reads.
+        self.assigns |= !info.def.triggers.is_empty()
+            && matches!(&insert.rows, syntax::Rows::Values(rows) if rows.len() > 1);
         let mut columns = columns_of(insert, &info)?;
         let (mut block, mut source) = (Block::default(), Names::default());
         if let syntax::Rows::Query(query) = &insert.rows {
@@ -221,7 +224,7 @@ impl Binder<'_, '_> {
                 return count_differs(1);
             }
             for (item, at) in block.items.iter_mut().zip(&columns) {
-                *item = self.assignable(item.take(), info.def.columns[*at].kind);
+                *item = self.for_column(item.take(), &info.def.columns[*at])?;
             }
         }
         let (new, names) = self.one_table(&table, &insert.table.name)?;
@@ -305,20 +308,22 @@ impl Binder<'_, '_> {
         if is_default(tree) {
             return Ok(None);
         }
-        let mut value = self.expr(tree)?;
-        if info.def.columns[column].form == Form::Year && is_moment(value.ty.kind) {
+        let value = self.expr(tree)?;
+        self.for_column(value, &info.def.columns[column]).map(Some)
+    }
+
+    fn for_column(&mut self, mut value: Expr, column: &Column) -> Result<Expr, Error> {
+        if column.form == Form::Year && is_moment(value.ty.kind) {
             value = self.call("YEAR", vec![value])?;
         }
-        if let (Some(members), true) = (&info.def.columns[column].members, value.ty.is_number()) {
+        match &column.members {
             // A number gives the positions of members, and a negative one has all its bits.
-            let has_bits = members.set && value.ty.is_integer();
-            return if has_bits {
-                self.cast(value, crate::function::Target::Unsigned).map(Some)
-            } else {
-                Ok(Some(value))
-            };
+            Some(members) if members.set && value.ty.is_integer() => {
+                self.cast(value, crate::function::Target::Unsigned)
+            }
+            Some(_) if value.ty.is_number() => Ok(value),
+            _ => Ok(self.assignable(value, column.kind)),
         }
-        Ok(Some(self.assignable(value, info.def.columns[column].kind)))
     }
 
     /// Binds ON DUPLICATE KEY UPDATE. Besides the existing row, it can name the `new` row and the tables of the query.

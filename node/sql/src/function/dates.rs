@@ -101,6 +101,12 @@ pub static FUNCTIONS: &[Function] = &[
     }),
 ];
 
+/// UNIX_TIMESTAMP of a TIMESTAMP as it is stored, in UTC.
+pub static STORED_SECONDS: Function = row("UNIX_TIMESTAMP", 1, 1, SECONDS, |a, c| {
+    let at = or_null!(loose(a, 0, c)?);
+    Ok(seconds(if at.is_real() { at.micros().max(0) } else { 0 }, c))
+});
+
 /// Seconds, with as many digits after the point as the argument has.
 const SECONDS: Yields =
     Yields::By(|args| Ok(if digits(args) == 0 { BIGINT } else { types::decimal(12, digits(args)) }));

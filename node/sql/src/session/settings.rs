@@ -98,13 +98,23 @@ pub(crate) fn transaction(what: Transaction, vars: &mut Vars) -> Vec<Action> {
     }
 }
 
-/// Runs a SET statement.
+/// Runs a SET statement. If one item is refused, none has an effect.
 pub(crate) fn set(list: &[Setting], vars: &mut Vars, ctx: &Context<'_>) -> Result<Vec<Action>, Error> {
     let had_autocommit = vars.autocommit;
-    for setting in list {
+    let before = (list.len() > 1).then(|| {
+        let plain = (vars.autocommit, vars.isolation, vars.uncommitted, vars.patience, vars.global_slow_us);
+        (vars.save(true), vars.system.clone(), plain)
+    });
+    let applied = list.iter().try_for_each(|setting| {
         let value = setting.expression().map(|value| evaluate(value, vars, ctx)).transpose()?;
-        apply(setting, value, vars)?;
+        apply(setting, value, vars)
+    });
+    if let (Err(_), Some((user, system, plain))) = (&applied, before) {
+        vars.restore(&user);
+        vars.system = system;
+        (vars.autocommit, vars.isolation, vars.uncommitted, vars.patience, vars.global_slow_us) = plain;
     }
+    applied?;
     vars.row_count = 0;
     // Switching autocommit from off to on commits the open transaction.
     Ok(vec![if vars.autocommit && !had_autocommit { Action::Commit } else { done() }])

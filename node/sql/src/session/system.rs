@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The system variables of a session.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct System {
     /// Variables without a field, if they were set.
     set: BTreeMap<&'static str, String>,

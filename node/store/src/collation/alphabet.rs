@@ -13,8 +13,8 @@ pub struct Alphabet(BTreeMap<(char, Option<char>), Vec<u8>>);
 impl Alphabet {
     pub fn new(rules: &str) -> Alphabet {
         let mut weights = BTreeMap::new();
-        // The stored keys of `unicode_ci` have ð a few letters too early.
-        for rule in ["ȡ<ð"].into_iter().chain(rules.split(' ')) {
+        // The stored keys of `unicode_ci` have ð and ħ a few letters too early.
+        for rule in ["ȡ<ð", "ƕ<ħ"].into_iter().chain(rules.split(' ')) {
             let (base, groups) = rule.split_once(['<', '=']).expect("a rule has a sign");
             for (rank, group) in (1..).zip(groups.split('<')) {
                 let mut weight = Vec::new();

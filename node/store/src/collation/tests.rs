@@ -49,7 +49,7 @@ fn no_weight_of_a_language_changes() {
     let text = letters.collect::<String>() + " aa ch cs dz dzs gy lj ll ly nj ny sz ty zs dž";
     let later = Collation::ALL.into_iter().filter(|collation| !collation.is_in_first_rules());
     let keys: Vec<u8> = later.flat_map(|collation| key_of(collation, &text)).collect();
-    assert_eq!(crate::row::hash(&keys), 0xf833_761b_504b_6640);
+    assert_eq!(crate::row::hash(&keys), 0x26a0_82e1_8a23_f5fd);
 }
 
 #[test]

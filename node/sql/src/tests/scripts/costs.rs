@@ -201,3 +201,21 @@ fn a_long_insert_is_read_in_pieces() {
     let refused = node.sql("s", &format!("SELECT 1 IN ({})", vec!["2 + 2"; 300_000].join(",")));
     assert!(matches!(refused, Err(Error::TooLarge { .. })), "{refused:?}");
 }
+
+fn first_cell(node: &mut Node, text: &str) -> String {
+    let [StepResult::Rows(found)] = &rows(node, text)[..] else { panic!("{text}: rows were asked for") };
+    found.rows.values()[0][0].to_string()
+}
+
+#[test]
+fn a_subquery_that_runs_for_many_rows_reads_its_table_once() {
+    let mut node = node(6000, 0);
+    rows(&mut node, "CREATE TABLE u (id INT PRIMARY KEY, t INT, v INT, KEY (t))");
+    rows(&mut node, "INSERT INTO u SELECT id, id DIV 2, id % 5 FROM t");
+    let query = "SELECT COUNT(*) FROM t WHERE (x = 1 OR EXISTS (SELECT 1 FROM u WHERE u.t = t.id AND v = 0))";
+    for (more, count, hashes) in [("", 1201_i64, true), ("AND id < 5", 3, false)] {
+        assert_eq!(first_cell(&mut node, &format!("{query} {more}")), count.to_string());
+        let plan = first_cell(&mut node, &format!("EXPLAIN FORMAT=TREE {query} {more}"));
+        assert_eq!(plan.to_lowercase().contains("hash"), hashes, "{plan}");
+    }
+}
