@@ -80,9 +80,11 @@ impl Binder<'_, '_> {
     /// Applies a conversion as it is.
     fn converted(&self, expr: Expr, target: Target) -> Expr {
         let made = of_cast(target, expr.ty.kind);
-        let total =
-            !matches!(target, Target::Moment(_) | Target::Digits(_) | Target::Today(_) | Target::Year)
-                && !(matches!(target, Target::Text { .. }) && expr.ty.is_bytes());
+        let total = match target {
+            Target::Moment(_) | Target::Digits(_) | Target::Today(_) | Target::Year => false,
+            Target::Text { .. } => !expr.ty.is_bytes(),
+            _ => true,
+        };
         let ty = Type { form: made.form, nullable: expr.ty.nullable || !total, ..Type::of(made.kind) };
         let ty = match target {
             Target::Text { charset: Some(charset), .. } => {

@@ -138,10 +138,17 @@ fn text<'a>(
     checks: &Checks,
 ) -> Evaluated<'a> {
     let text = match datum {
-        Datum::Bytes(bytes) => or_null!(charset.decode(bytes).or_else(|| {
-            checks.warn("Warning", 1300, format!("Invalid {} character string", charset.name()));
-            (checks.first_rules.get() || charset == Charset::Ascii).then(|| charset.decode_lossy(bytes))
-        })),
+        Datum::Bytes(bytes) => {
+            let invalid = || format!("Invalid {} character string", charset.name());
+            match charset.decode(bytes) {
+                Some(text) => text,
+                None if checks.first_rules.get() || charset == Charset::Ascii => {
+                    checks.warn("Warning", 1300, invalid());
+                    charset.decode_lossy(bytes)
+                }
+                None => return checks.doubt(1300, "HY000", invalid).map(|()| Datum::Null),
+            }
+        }
         Datum::Text(text) => charset.narrowed(text),
         other => other.to_text().unwrap_or_default(),
     };
