@@ -54,6 +54,14 @@ fn a_full_disk_ends_its_node_alone_and_nothing_is_lost() {
     let Some(disk) = onto_small_disk(&cluster, "n2", 24) else { return };
     cluster.plait(&["start", "n2"]).ok();
     cluster.note();
+    // The cluster's name must come first, or it is taken for a part of the cache's command.
+    let fill = || {
+        run(
+            cluster.command(&[]).args(["cache", "SET", "filler", &"x".repeat(30_000)]),
+            Duration::from_secs(60),
+        )
+    };
+    fill().ok();
     let load = cluster.begin(&["load", "bank", "--for", "8s", "--clients", "6", "--json"]);
     // Another program's file fills the rest of the disk.
     let hog = disk.0.join("somebody-elses");
@@ -62,7 +70,7 @@ fn a_full_disk_ends_its_node_alone_and_nothing_is_lost() {
         // The node frees space when it removes a file, and that must not last.
         assert!(growing.write_all(&vec![1; 24 << 20]).is_err(), "a disk of 24 MiB took more");
         // On a slow machine the load alone does not fill a segment.
-        cluster.plait(&["cache", "SET", "filler", &"x".repeat(100_000)]);
+        fill();
         let node = cluster.status()["nodes"][1].clone();
         if node["process"] == "crashed" { Ok(()) } else { Err(node.to_string()) }
     });
