@@ -8,8 +8,10 @@ pub mod cores;
 pub mod doors;
 pub mod local;
 pub mod login;
+pub mod meter;
 pub mod relay;
 pub mod status;
+pub mod tunnel;
 
 // Our lints do not apply to generated code.
 #[allow(clippy::all)]

@@ -98,6 +98,8 @@ pub struct NodeStatus {
     pub reach: Option<Option<Reach>>,
     /// The part that has arrived, while the node receives a snapshot.
     pub snapshot_bytes: Option<u64>,
+    /// The approximate size of a snapshot of this node.
+    pub state_bytes: u64,
     pub snapshot_reads_back: bool,
     pub draining: bool,
     pub uptime_ms: u64,

@@ -199,6 +199,37 @@ fn an_entry_that_no_node_can_apply_is_named_and_nothing_is_lost() {
 /// When a node dies, its named locks are released. Its transactions that held such a lock can no longer
 /// commit.
 #[test]
+fn locks_end_at_the_proof_of_a_death() {
+    if !need::program("mariadb") {
+        return;
+    }
+    let mut cluster = Cluster::new("dead-locks");
+    cluster.set("limits.lock_timeout", "3600s");
+    let has_files = need::met("fuse", cluster.start()["files"].is_string(), "can't be used here");
+    let lock_file = |node: u8| {
+        let path = cluster.dir().join(format!("files/n{node}/var/lock"));
+        let file =
+            std::fs::File::options().create(true).append(true).open(path).map_err(|e| e.to_string())?;
+        file.try_lock().map(|()| file).map_err(|e| e.to_string())
+    };
+    // The leader dies, so the proof reaches the next one before its election.
+    let (dying, limit) = (cluster.leader(), Duration::from_secs(60));
+    let other = dying % 3 + 1;
+    let mut holder = Session::open(&cluster, dying);
+    assert_eq!(holder.rows("SELECT GET_LOCK('job', 0)"), ["1"]);
+    let _held = has_files.then(|| lock_file(dying).expect("it is free"));
+    assert!(!has_files || lock_file(other).is_err());
+    cluster.plait(&["kill", &format!("n{dying}")]).ok();
+    wait::until("the named lock is free", limit, || {
+        let ran = cluster.plait(&["sql", &format!("n{other}"), "-e", "SELECT GET_LOCK('job', 0) + 40 AS n"]);
+        if ran.out.contains("41") { Ok(()) } else { Err(ran.to_string()) }
+    });
+    if has_files {
+        wait::until("the file's lock is free", limit, || lock_file(other));
+    }
+}
+
+#[test]
 fn the_named_lock_of_a_killed_node_is_given_away() {
     if !need::program("mariadb") {
         return;

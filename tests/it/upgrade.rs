@@ -145,6 +145,31 @@ fn a_conversion_is_killed_after_each_step_and_then_ends() {
 }
 
 #[test]
+fn the_rows_of_5a30c59_move_into_segments_although_the_power_fails() {
+    if !need::program("mariadb") {
+        return;
+    }
+    let mut cluster = WITH_BACKUPS.cluster("clean");
+    cluster.set("limits.checkpoint_log_bytes", "1");
+    // At first no checkpoint gets beyond its first block.
+    for (rate, files) in [("1", 1), ("0", 2)] {
+        cluster.set("host.checkpoint_bytes_per_s", rate);
+        cluster.start();
+        plait_tests::wait::until("n1 has segments", LIMIT, || {
+            cluster.plait(&["sql", "-e", "UPDATE plait_ready SET token = UUID()"]);
+            let found = ["a", "b"]
+                .iter()
+                .flat_map(|side| cluster.dir().join(format!("n1/checkpoint-{side}.segments")).metadata());
+            if found.filter(|it| it.len() > 0).count() == files { Ok(()) } else { Err("not yet".to_owned()) }
+        });
+        cluster.plait(&["power-off", "site"]).ok();
+        cluster.down();
+    }
+    cluster.start();
+    WITH_BACKUPS.is_whole_on(&cluster, "n1");
+}
+
+#[test]
 fn a_conversion_waits_for_old_processes_and_for_a_majority() {
     let cluster = SQL_ONLY.cluster("clean");
     let dir = cluster.dir();

@@ -5,6 +5,7 @@
 //! unique to that decision. So removing a fault does not change any other random decision.
 
 mod bad;
+mod checkpoints;
 mod draw;
 mod names;
 mod recoveries;

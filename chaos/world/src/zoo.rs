@@ -125,6 +125,7 @@ impl Bug {
                 O::MiddleCutAsTail | O::MarkedEndCut => &["commit", "ack", "ledger", "panic", "reseed"],
                 O::NameUsedTwice => &["names"],
                 O::CutAtNewest => &["open"],
+                O::SegmentNotSynced | O::SegmentNotReadBack | O::OlderSegmentWins => &["checkpoint"],
                 O::LearnerCounted | O::OnlyVoterAwaitsWitness => &["live"],
                 O::LearnerServes
                 | O::BootstrapFromCheckpoint
@@ -155,7 +156,7 @@ impl Bug {
                 | files::Bug::PackRemovedBeforeSync,
             ) => &["packs"],
             Bug::Files(files::Bug::SentAgainBlindly) => &["window"],
-            Bug::Files(files::Bug::SleepCountsAsSilence) => &["silence"],
+            Bug::Files(files::Bug::SleepCountsAsSilence | files::Bug::ProofEndsNewerLocks) => &["silence"],
             Bug::Files(files::Bug::BackupUnpinsContents) => &["backup"],
             Bug::Files(_) => &["files"],
             Bug::Store(bug) => match bug {
@@ -201,6 +202,9 @@ impl Bug {
     /// Returns a profile whose plans can expose this bug. For most bugs, this is the requested profile, `asked`.
     pub fn profile(self, asked: &str) -> &str {
         match self {
+            Bug::Order(order::Bug::SegmentNotReadBack) | Bug::Cache(cache::Bug::ChangedKeysMissed) => {
+                "checkpoints"
+            }
             Bug::Order(order::Bug::LeaseByCommit) => "rebuild",
             Bug::Order(order::Bug::OnlyNewestRequest) => "distant",
             Bug::Order(

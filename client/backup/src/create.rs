@@ -77,6 +77,7 @@ pub(crate) async fn from_a_node(
     ctx: &Context,
     verb: &str,
     dir: Option<&Path>,
+    step: Option<&Step<'_>>,
 ) -> Res<(Slot, Value)> {
     talk::view(&ctx.place).await?;
     let (what, mut first_failure, mut failures) = ("the state of the cluster was not read", None, [0; 3]);
@@ -99,7 +100,11 @@ pub(crate) async fn from_a_node(
             let result = match real_words(&ctx.place, slot, &reports, dir.is_some()).await? {
                 Ok(more) => {
                     repository
-                        .node(what, &[words, more.iter().map(OsString::as_os_str).collect()].concat())
+                        .node(
+                            what,
+                            &[words, more.iter().map(OsString::as_os_str).collect()].concat(),
+                            step.zip(account::statuses(&accounts).map(|it| it.state_bytes).max()),
+                        )
                         .await
                 }
                 Err(fail) => Err(Fail { code: Code::TimedOut, ..fail }),
@@ -181,7 +186,7 @@ async fn make(run: &Run<'_>, repository: &Repository, contents: &Path) -> Res<Cr
         if real::services(&ctx.place).is_empty() { " at one instant" } else { ", one after the other" };
     let dumped =
         run.step("pin", format!("reading the database, the cache and the files{when}"), async |step| {
-            let (slot, dumped) = from_a_node(repository, ctx, "dump", Some(contents)).await?;
+            let (slot, dumped) = from_a_node(repository, ctx, "dump", Some(contents), Some(step)).await?;
             save_settings(&ctx.place, contents)?;
             code::save(&ctx.place, contents)?;
             let position = text::count(dumped["position"].as_u64().unwrap_or_default());
@@ -204,12 +209,13 @@ async fn store(repository: &Repository, contents: &Path, dumped: &Value, step: &
     let tags = [plait, name, format!("taken={taken_us}"), format!("position={position}")].into_iter();
     let tags: Vec<String> =
         tags.chain(real.iter().map(|it| format!("real={it}"))).map(|tag| format!("--tag={tag}")).collect();
+    let meter = plait_control::meter::Meter::from(0);
     let mut each = |line: String| match serde_json::from_str::<Value>(&line) {
         Ok(message) if message["message_type"] == "summary" => summary = message,
         Ok(message) => message["percent_done"]
             .as_f64()
             .into_iter()
-            .for_each(|done| step.now(&format!("{:.0} %", done * 100.0))),
+            .for_each(|done| step.now(&meter.words((done * 1000.0) as u64, 1000))),
         Err(_) => {}
     };
     // Without --force, restic would take a file with the old size and time for unchanged.

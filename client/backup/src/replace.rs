@@ -114,7 +114,7 @@ impl Replace {
         let quiet = ctx.silent();
         down::down(&quiet, false).await?;
         let read = match up::up(&quiet, &self.options(Some(free_base(&ctx.place, self.base)?)), None).await {
-            Ok(_) => from_a_node(repository, &quiet, "ids", None).await.map(|(_, ids)| ids),
+            Ok(_) => from_a_node(repository, &quiet, "ids", None, None).await.map(|(_, ids)| ids),
             Err(fail) => Err(fail),
         };
         self.stop(&quiet).await?;

@@ -192,8 +192,14 @@ impl Repository {
         self.stored.whereabouts(&self.dir)
     }
 
-    pub(crate) async fn node(&self, what: &str, words: &[&OsStr]) -> Res<Value> {
-        program::node(operation::input(&self.ctx.place)?, self.ctx.patience(RUN_MAX), what, words).await
+    pub(crate) async fn node(
+        &self,
+        what: &str,
+        words: &[&OsStr],
+        progress: Option<program::Progress<'_>>,
+    ) -> Res<Value> {
+        program::node(operation::input(&self.ctx.place)?, self.ctx.patience(RUN_MAX), what, words, progress)
+            .await
     }
 
     /// The cluster that is being made from a backup.

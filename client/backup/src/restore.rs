@@ -26,6 +26,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 const DATABASE: &str = "sql.database";
+const DROP_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Default, Clone)]
 pub struct Options {
@@ -175,8 +176,8 @@ async fn build(
     let real = format!("--real={}", choice::words(&cluster.real()));
     let load = [&["load".as_ref(), real.as_ref()], &words[..]].concat();
     let loaded = run
-        .step("load", "making the nodes from it", async |_| {
-            repository.node("the backup was not restored", &load).await
+        .step("load", "making the nodes from it", async |step| {
+            repository.node("the backup was not restored", &load, Some((step, 0))).await
         })
         .await?;
     services::copy_files(own_files, &scratch.dir(), &cluster.real())?;
@@ -208,6 +209,10 @@ pub async fn within(
 ) -> Res<Restored> {
     let (source, place, began) = (&repository.ctx.place, &target.ctx.place, Instant::now());
     let check = async {
+        plait_control::attached::refuse(place, "`plait backup restore`").map_err(|fail| {
+            let beside = repository.ctx.command(&format!("backup restore {which} --into NAME"));
+            Fail { next: vec![format!("restore it on this machine: {beside}")], ..fail }
+        })?;
         let backup = repository.find(which).await?;
         let old = place.exists().then(|| Cluster::load(place)).transpose()?;
         if old.is_some() && !options.replace {
@@ -337,13 +342,22 @@ async fn compare(run: &Run<'_>, repository: &Repository, backup: Backup, content
     let cluster = described(&ctx, contents, &backup.services()?)?;
     let (counts, left_out) = build(run, repository, contents, cluster, &[], None, contents).await?;
     choose_ports(place, &ctx.place, false)?;
-    start(run, &ctx, &up::Options { set: vec!["files.mount=false".to_owned()], ..up::Options::default() })
-        .await?;
+    let up = start(
+        run,
+        &ctx,
+        &up::Options { set: vec!["files.mount=false".to_owned()], ..up::Options::default() },
+    )
+    .await?;
     let (took, again) = (began.elapsed(), contents.with_file_name("again"));
-    let found = run.step("compare", "comparing that cluster with the backup", async |_| {
-        from_a_node(repository, &ctx, "dump", Some(&again)).await?;
+    let found = run.step("compare", "comparing that cluster with the backup", async |step| {
+        // The start has made this table. A cluster on three machines does not have it.
+        let tables = std::fs::read_to_string(contents.join("sql/1-tables.sql"));
+        if tables.is_ok_and(|script| !script.contains(&format!("`{}`", ready::TABLE))) {
+            ready::drop_table(&up.cluster, &up.login, Instant::now() + DROP_MAX).await?;
+        }
+        from_a_node(repository, &ctx, "dump", Some(&again), Some(step)).await?;
         repository
-            .node("they were not compared", &["compare".as_ref(), contents.as_ref(), again.as_ref()])
+            .node("they were not compared", &["compare".as_ref(), contents.as_ref(), again.as_ref()], None)
             .await
     });
     let found = found.await?;

@@ -50,7 +50,7 @@ pub(crate) async fn fill(
         let programs = real::programs(&started);
         let quiet = repository.ctx.at(scratch.clone()).silent();
         let step =
-            run.step("fill", format!("starting {programs} on other ports, to load the data"), async |_| {
+            run.step("fill", format!("starting {programs} on other ports, to load the data"), async |step| {
                 choose_ports(&repository.ctx.place, &scratch, true)?;
                 let set = [flags, &["files.mount=false".to_owned()]].concat();
                 let up = up::up(&quiet, &up::Options { set, ..up::Options::default() }, None).await;
@@ -65,8 +65,9 @@ pub(crate) async fn fill(
                 });
                 let words: Vec<&OsStr> =
                     ["fill".as_ref()].into_iter().chain(targets).chain(words.iter().copied()).collect();
-                let filled =
-                    repository.node(&format!("the backup was not restored into {programs}"), &words).await?;
+                let filled = repository
+                    .node(&format!("the backup was not restored into {programs}"), &words, Some((step, 0)))
+                    .await?;
                 down::down(&quiet, false).await.map(|_| left_out(&filled))
             });
         lost = step.await?;

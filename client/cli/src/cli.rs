@@ -299,6 +299,8 @@ pub enum Verb {
     Rotate(verb::rotate::RotateArgs),
     /// Write the configuration, keys and systemd units for a new cluster on three machines
     Hosts(verb::hosts::HostsArgs),
+    /// Watch, use and back up a cluster on three machines from this one
+    Attach(verb::attach::AttachArgs),
     /// List what would hurt on MariaDB Galera, from what ran on this cluster or from a dump
     Risks(verb::risks::RisksArgs),
     /// Check the machine and the cluster
@@ -530,6 +532,11 @@ pub fn main() -> ExitCode {
 
 fn run(lines::Line { cli, words, script }: lines::Line, say: Say) -> Res<ExitCode> {
     let ctx = Ctx { say, ..cli.global.ctx()? };
+    if ctx.place.is_attached()
+        && let Some((_, command)) = typed::verb(&words, &Cli::command())
+    {
+        verb::attach::permit(&ctx, command.get_name())?;
+    }
     if !matches!(cli.verb, Verb::Chaos { .. } | Verb::Project(_)) {
         // Only the owner may read the files, which contain passwords and data. Child processes inherit the umask.
         rustix::process::umask(Mode::RWXG | Mode::RWXO);
@@ -643,6 +650,7 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Env => verb::env::run(ctx)?,
         Verb::Rotate(args) => verb::rotate::run(ctx, args).await?,
         Verb::Hosts(args) => verb::hosts::run(ctx, args)?,
+        Verb::Attach(args) => verb::attach::run(ctx, &args).await?,
         Verb::Config(verb) => verb::config::run(ctx, &verb).await?,
         Verb::Debug(verb) => verb::debug::run(ctx, &verb)?,
         Verb::Drill { what } => return verb::drill::run(ctx, &what).await,

@@ -1,5 +1,6 @@
 //! The subcommands (*verbs*) of `plait`, one file for each subcommand or group of subcommands.
 
+pub mod attach;
 pub mod backup;
 pub mod bootstrap;
 pub mod cache;

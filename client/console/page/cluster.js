@@ -50,6 +50,7 @@ function makeLink(name) {
     el("div", { class: "chip" }, text, el("div", { class: "buttons" }, ...buttons)));
   byId("cluster").append(link);
   return (links) => {
+    offer(link, () => true);
     const ways = links.filter((way) => name.includes(way.from) && name.includes(way.to));
     const faulty = ways.filter((way) => way.fault);
     const isEven = faulty.length === 2 && faulty[0].fault === faulty[1].fault;

@@ -59,7 +59,9 @@ export function offer(group, shows) {
   const all = [...group.querySelectorAll("button")];
   const focused = all.find((one) => one === document.activeElement);
   const wereHidden = all.filter((one) => one.hidden);
-  for (const one of all) one.hidden = Boolean(recording) || !shows(one.dataset.button ?? "");
+  // A cluster on other machines has no commands for faults.
+  const isOffered = (/** @type {string} */ name) => shows(name) && (!known.hello || commandOf(name) !== "");
+  for (const one of all) one.hidden = Boolean(recording) || !isOffered(one.dataset.button ?? "");
   // The button that has appeared undoes the deed, so a second press of the same key does no new harm.
   if (focused?.hidden) (wereHidden.find((one) => !one.hidden) ?? all.find((one) => !one.hidden))?.focus();
 }

@@ -135,7 +135,16 @@ pub fn commands(ctx: &Context) -> Value {
     let heal = ("heal".to_owned(), Action::Heal(Some("ID".to_owned())));
     let units =
         UNIT_VERBS.into_iter().filter_map(|verb| Some((format!("{verb} UNIT"), on_unit(verb, "UNIT")?)));
-    all().into_iter().chain([heal]).chain(units).map(|(name, action)| (name, action.command(ctx))).collect()
+    let is_attached = ctx.place.is_attached();
+    let works =
+        |(_, action): &(String, Action)| !is_attached || matches!(action, Action::Load | Action::EndLoad);
+    all()
+        .into_iter()
+        .chain([heal])
+        .chain(units)
+        .filter(works)
+        .map(|(name, action)| (name, action.command(ctx)))
+        .collect()
 }
 
 /// The command of the button `mend`, with a part for each unit of the site that has failed.

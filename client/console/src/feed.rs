@@ -105,7 +105,7 @@ impl Feed {
         self.events.extend(new.drain(new.len().saturating_sub(EVENTS_MAX)..));
         self.events.drain(..self.events.len().saturating_sub(EVENTS_MAX));
         self.events.make_contiguous().sort_by_key(|event| event.wall_us);
-        let stories = plait_story::stories(self.events.make_contiguous());
+        let stories = events::stories(place, self.events.make_contiguous());
         self.stories = Some(json!(stories[stories.len().saturating_sub(STORIES_MAX)..]).to_string().into());
     }
 

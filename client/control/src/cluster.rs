@@ -27,7 +27,7 @@ const DERIVED: [&str; 10] = [
     "tls.",
 ];
 
-fn is_derived(key: &str) -> bool {
+pub(crate) fn is_derived(key: &str) -> bool {
     DERIVED
         .iter()
         .any(|derived| if derived.ends_with('.') { key.starts_with(derived) } else { key == *derived })
@@ -172,7 +172,9 @@ pub fn node_toml(place: &Place, cluster: &Cluster, settings: &[Setting], slot: S
         put(key, "false".into());
     }
     for setting in settings.iter().filter(|setting| setting.key != MOUNTS && Some(&*setting.key) != taken) {
-        put(&setting.key, setting.value.to_string());
+        let user =
+            setting.key.strip_prefix(USERS).map(|user| format!("{USERS}{}", toml_edit::Key::new(user)));
+        put(user.as_ref().unwrap_or(&setting.key), setting.value.to_string());
     }
     text
 }

@@ -66,6 +66,16 @@ pub fn generate_for_sql(cluster: &str, hosts: &[String]) -> Result<Vec<(String, 
     Ok(files.map(|(name, text)| (name.to_owned(), text)).into())
 }
 
+/// Generates an authority for administration, a certificate from it, and the certificate's private key, as PEM texts.
+/// It is not the nodes' authority, so this key can be replaced alone, and can't pass for a node.
+pub fn generate_for_admin(cluster: &str) -> Result<[String; 3], Error> {
+    let (authority, key) = (authority(format!("plait {cluster} admin"))?, KeyPair::generate()?);
+    let mut admin = CertificateParams::new(["admin".to_owned()])?;
+    admin.distinguished_name.push(DnType::CommonName, "admin");
+    admin.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    Ok([authority.pem(), admin.signed_by(&key, &authority)?.pem(), key.serialize_pem()])
+}
+
 /// Generates the certificates and keys between nodes. Returns pairs of file name and PEM text.
 pub fn generate(cluster: &str) -> Result<Vec<(String, String)>, Error> {
     let authority = authority(format!("plait {cluster}"))?;

@@ -15,8 +15,9 @@ pub mod release;
 pub mod size;
 pub mod version;
 
+pub use plait_proto::meter;
 pub use plait_real as real;
 pub use plait_supervisor::{
-    backups, context, events, fail, faults, home, http, operation, ports, process, programs, slot, supervise,
-    tail, text,
+    attached, backups, context, events, fail, faults, home, http, operation, ports, process, programs, slot,
+    supervise, tail, text,
 };

@@ -1,5 +1,6 @@
 //! The operations on a cluster, one file for each operation or group of operations.
 
+pub mod attach;
 pub mod bootstrap;
 pub mod config;
 pub mod console;

@@ -58,7 +58,7 @@ if [ ! -d "$dir/mnt" ] && install -d -o "$user" -g "$group" -m 755 "$mounts" && 
     ln -sfn "$mounts" "$dir/mnt"
 fi
 install -d -o "$user" -g "$group" -m 755 "$dir/mnt/"
-put -o "$user" -g "$group" -m 600 node.toml ca.pem node.pem node.key sql.pem sql.key "$dir/etc"
+put -o "$user" -g "$group" -m 600 node.toml admin-ca.pem ca.pem node.pem node.key sql.pem sql.key "$dir/etc"
 if [ "$*" = --new ] && [ ! -e "$dir/node/data/identity" ]; then
     as_node "$program" --config "$dir/etc/node.toml" init
 fi

@@ -65,6 +65,15 @@ pub fn read(place: &Place, since_us: u64) -> Vec<Event> {
     events
 }
 
+/// The stories of the faults among a cluster's events, oldest first.
+pub fn stories(place: &Place, events: &[Event]) -> Vec<plait_story::Story> {
+    if !place.is_attached() {
+        return plait_story::stories(events);
+    }
+    let outages = crate::attached::outages::find(events);
+    (0..outages.len()).map(|at| plait_story::tell(&outages, at, events, None)).collect()
+}
+
 /// Describes the last event between `from_us` and `to_us` that can stop writes. Times are in microseconds
 /// since 1970.
 pub fn harm_between(events: &[Event], from_us: u64, to_us: u64) -> Option<String> {

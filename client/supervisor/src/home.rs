@@ -175,6 +175,15 @@ impl Place {
         self.dir().join("lab-state")
     }
 
+    /// File with the addresses of nodes that run on other machines.
+    pub fn attachment(&self) -> PathBuf {
+        self.dir().join("attached.json")
+    }
+
+    pub fn is_attached(&self) -> bool {
+        self.attachment().exists()
+    }
+
     pub fn exists(&self) -> bool {
         self.config().exists()
     }

@@ -4,6 +4,7 @@
 //! list of named steps, with a journal and undos. The other modules are what both stand on: a cluster's directory, file
 //! and ports, processes, events and errors. The operations themselves are in `plait-control`.
 
+pub mod attached;
 pub mod backups;
 pub mod cluster;
 pub mod context;

@@ -21,6 +21,7 @@ mod programs;
 mod role;
 mod schedule;
 mod server;
+mod stand_in;
 pub mod start;
 pub mod talk;
 mod unit;
@@ -342,7 +343,11 @@ async fn serve(place: Place, program: PathBuf, plait: Option<PathBuf>, birth: Bi
         tokio::task::spawn_local(door::run(supervisor.clone(), passage, listener));
     }
     for slot in Slot::ALL {
-        tokio::task::spawn_local(links::run(supervisor.clone(), slot));
+        if place.is_attached() {
+            stand_in::start(&supervisor, slot).await?;
+        } else {
+            tokio::task::spawn_local(links::run(supervisor.clone(), slot));
+        }
     }
     tokio::task::spawn_local(supervisor.clone().watch_directory(end.clone()));
     if birth == Birth::Up {

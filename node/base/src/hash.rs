@@ -10,6 +10,17 @@ impl Digest {
     /// The hash of several parts. Their lengths are hashed too, so splitting the same bytes differently gives a
     /// different hash.
     pub fn of(parts: &[&[u8]]) -> Digest {
+        // Most rows are short, and a `Hasher` takes long to set up.
+        const SHORT_BYTES_MAX: usize = 512;
+        if parts.iter().map(|part| 8 + part.len()).sum::<usize>() <= SHORT_BYTES_MAX {
+            let (mut whole, mut end) = ([0; SHORT_BYTES_MAX], 0);
+            for part in parts {
+                whole[end..end + 8].copy_from_slice(&(part.len() as u64).to_le_bytes());
+                whole[end + 8..][..part.len()].copy_from_slice(part);
+                end += 8 + part.len();
+            }
+            return Digest(*blake3::hash(&whole[..end]).as_bytes());
+        }
         let mut hasher = blake3::Hasher::new();
         for part in parts {
             hasher.update(&(part.len() as u64).to_le_bytes());

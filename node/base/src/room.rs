@@ -46,8 +46,8 @@ impl Room {
         self == Room::Cache
     }
 
-    /// True if each checkpoint writes all rows of this room to a plain file. Other rooms store their rows in a
-    /// tree, and write only the changed rows.
+    /// True if this room's rows have no order, and go to the plain file of a checkpoint. They tell a removal by
+    /// themselves. A row without a value says that the room does not know all changes since the export's base.
     pub fn is_sequential(self) -> bool {
         self == Room::Cache
     }

@@ -560,12 +560,12 @@ impl Checkpointed for Cache {
     fn export(
         &mut self,
         at: Seqno,
-        _since: Seqno,
+        since: Seqno,
         cursor: &[u8],
         bytes_max: usize,
         budget: &mut u32,
     ) -> Chunk {
-        self.keyspace.export(at, cursor, bytes_max, budget)
+        self.keyspace.export(at, since, cursor, bytes_max, budget)
     }
 
     fn exports_since(&self) -> Seqno {

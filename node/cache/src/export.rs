@@ -5,9 +5,13 @@
 //! all unchanged keys.
 //! Invariant: an export contains only committed changes, and contains the same changes on every node.
 
+mod changes;
+
 use crate::cost;
 use crate::keyspace::{DATABASES, Db, Entry, Keyspace, Undo, Was};
 use crate::value::{Blob, Value};
+use crate::zoo::{self, Bug};
+use changes::{Changes, Period};
 use plait_base::room::Chunk;
 use plait_base::{Bytes, Reader, Room, Seqno, Writer, codec};
 use std::collections::BTreeMap;
@@ -16,6 +20,8 @@ use std::sync::Arc;
 
 const KEY: u8 = Room::Cache.tag(1);
 const SETTING: u8 = Room::Cache.tag(2);
+/// A key that was removed after the rows before this one were exported.
+const REMOVED: u8 = Room::Cache.tag(3);
 
 /// Piece size in bytes. A larger value is exported in several pieces.
 const PIECE_BYTES: usize = 128 << 10;
@@ -34,14 +40,16 @@ struct Export {
     flushed: [Option<Arc<Db>>; DATABASES],
     /// The exported key and the encoding of a large value that is being exported in pieces.
     encoded: Option<(Bytes, Bytes)>,
+    periods: Vec<Arc<Period>>,
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Exports(Vec<Export>);
+pub(crate) struct Exports(Vec<Export>, Changes);
 
 impl Exports {
     /// Must be called before a key changes.
     pub fn before_change(&mut self, place: u8, key: &[u8], db: &Db) {
+        self.1.note(place, key);
         for export in &mut self.0 {
             let place = usize::from(place);
             if export.flushed[place].is_none() && !export.saved[place].contains_key(key) {
@@ -52,9 +60,15 @@ impl Exports {
 
     /// Called when the database `old` has just been replaced. Keeps it for the pinned exports.
     pub fn before_flush(&mut self, place: u8, old: &Arc<Db>) {
+        self.1.forget();
         for export in &mut self.0 {
             export.flushed[usize::from(place)].get_or_insert_with(|| Arc::clone(old));
         }
+    }
+
+    /// Must be called when a setting or the number of a database changes.
+    pub fn before_other_change(&mut self) {
+        self.1.forget();
     }
 
     /// Drops the exports at positions earlier than `before`, and returns the databases that those exports held.
@@ -201,6 +215,45 @@ impl Export {
         None
     }
 
+    /// Exports the keys that have changed after the pin at `since`. The cursor's `place` counts the periods from there.
+    fn changed(
+        &mut self,
+        dbs: &[Db; DATABASES],
+        since: Seqno,
+        from: Cursor,
+        rows: &mut Rows,
+    ) -> Option<Vec<u8>> {
+        let Some(first) = self.periods.iter().position(|period| period.from == since) else {
+            rows.chunk.rows.push((Bytes::from_static(&[KEY]), None));
+            return None;
+        };
+        let periods = self.periods[first + usize::from(zoo::on(Bug::ChangedKeysMissed))..].to_vec();
+        let Cursor { mut left, mut piece, .. } = from;
+        for (at, period) in periods.iter().enumerate().skip(from.place) {
+            left = if at == from.place { left.min(period.keys.len()) } else { period.keys.len() };
+            while left > 0 {
+                if rows.is_full() {
+                    return Some(Cursor { phase: 0, place: at, left, name: None, piece }.encode());
+                }
+                let changed = &period.keys[left - 1];
+                let (place, name) = (usize::from(changed.0), &changed.1[..]);
+                let key = self.row_key(place, name);
+                if periods[at + 1..].iter().any(|later| later.keys.contains(changed)) {
+                    *rows.budget -= 1;
+                } else if let Some(whole) = self.rest(place, name, &dbs[place]) {
+                    if let Some((whole, next)) = rows.value(&key, whole, piece) {
+                        (self.encoded, piece) = (Some((key, whole)), next);
+                        continue;
+                    }
+                } else {
+                    rows.push([&[REMOVED], &key[1..]].concat().into(), Bytes::new());
+                }
+                (left, piece) = (left - 1, 0);
+            }
+        }
+        None
+    }
+
     /// The whole encoding of a partly exported value. If the value has changed in the meantime, its saved copy is
     /// used.
     fn rest(&mut self, place: usize, name: &[u8], live: &Db) -> Option<Bytes> {
@@ -235,8 +288,18 @@ impl Keyspace {
             saved: Default::default(),
             flushed: Default::default(),
             encoded: None,
+            periods: self.exports.1.pin(at, self.dbs.iter().map(Db::len).sum()),
         };
         for undo in open.rev() {
+            // This change is not a part of the pinned state, so it belongs to the next period.
+            let changes = &mut self.exports.1;
+            match undo {
+                Undo::Key { place, key, .. } => changes.note(*place, key),
+                Undo::Rename { from, to, .. } => {
+                    [from, to].iter().for_each(|(place, key)| changes.note(*place, key))
+                }
+                Undo::Flush { .. } | Undo::Swap { .. } | Undo::Setting { .. } => changes.forget(),
+            }
             match undo {
                 Undo::Key { place, key, was } => {
                     let place = usize::from(*place);
@@ -276,11 +339,21 @@ impl Keyspace {
     }
 
     /// See [`Checkpointed::export`](plait_base::room::Checkpointed::export).
-    pub(crate) fn export(&mut self, at: Seqno, cursor: &[u8], bytes_max: usize, budget: &mut u32) -> Chunk {
+    pub(crate) fn export(
+        &mut self,
+        at: Seqno,
+        since: Seqno,
+        cursor: &[u8],
+        bytes_max: usize,
+        budget: &mut u32,
+    ) -> Chunk {
         let mut rows = Rows { chunk: Chunk::default(), bytes: 0, bytes_max, budget };
         let found = self.exports.0.iter_mut().find(|export| export.at == at);
         let (Some(export), Some(cursor)) = (found, Cursor::decode(cursor)) else { return rows.chunk };
-        rows.chunk.next = advance(export, &self.dbs, cursor, &mut rows);
+        rows.chunk.next = match since {
+            Seqno::ZERO => advance(export, &self.dbs, cursor, &mut rows),
+            _ => export.changed(&self.dbs, since, cursor, &mut rows),
+        };
         rows.chunk
     }
 
@@ -295,6 +368,10 @@ impl Keyspace {
         match key {
             [SETTING, name @ ..] => {
                 self.set(name.into(), Some(value.into()));
+                Ok(())
+            }
+            [REMOVED, number, name @ ..] if usize::from(*number) < DATABASES => {
+                self.db_mut(usize::from(*number)).take(name);
                 Ok(())
             }
             [KEY, number, name @ ..] if usize::from(*number) < DATABASES => {

@@ -216,7 +216,7 @@ impl Db {
         old
     }
 
-    fn take(&mut self, key: &[u8]) -> Option<Entry> {
+    pub(crate) fn take(&mut self, key: &[u8]) -> Option<Entry> {
         let entry = self.keys.swap_remove(self.keys.find(key)?);
         self.forget(key, Some(&entry), 0);
         Some(entry)
@@ -491,6 +491,7 @@ impl Keyspace {
 
     /// Exchanges the numbers of two databases.
     pub(crate) fn swap(&mut self, a: usize, b: usize, wave: u64) -> Undo {
+        self.exports.before_other_change();
         self.places.swap(a, b);
         for (number, other) in [(a, b), (b, a)] {
             self.touch_all(number, other);
@@ -501,6 +502,7 @@ impl Keyspace {
     }
 
     pub(crate) fn set(&mut self, name: Blob, value: Option<Blob>) -> Undo {
+        self.exports.before_other_change();
         self.settings_version += 1;
         let size = |value: &Blob| cost::KEY_BYTES + name.len() + value.len();
         self.settings_bytes += value.as_ref().map_or(0, size);

@@ -5,6 +5,7 @@
 
 mod evict;
 mod fuzz;
+mod increments;
 mod long_scripts;
 mod moving;
 mod pair;

@@ -31,4 +31,6 @@ plait_base::planted_bugs! {
     DeposedUnnoticed,
     /// A client that moves to the next primary takes along a command that has already run.
     MovedCommandRepeated,
+    /// A checkpoint adds the keys that have changed since the newer checkpoint to the older one.
+    ChangedKeysMissed,
 }

@@ -293,6 +293,9 @@ const OTHERS_BYTES_MAX: usize = 64 << 10;
 /// from one very large write, and all clients of the cache wait for its commit.
 const BACKLOG_BATCHES: usize = 64;
 const BACKLOG_BYTES_MAX: usize = 256 << 10;
+/// After so many entries in a row with only the cache in them, it delays nobody, and an entry takes `ALONE_BYTES_MAX`.
+const ALONE_GROUPS: usize = 32;
+const ALONE_BYTES_MAX: usize = 768 << 10;
 
 /// The proposals that a leader has received but not yet appended to the log. Order is preserved per room.
 #[derive(Debug, Default)]
@@ -301,6 +304,8 @@ pub(crate) struct Queue {
     bytes: usize,
     /// For each node, the proposal numbers that its next receipt will confirm.
     taken: Receipts,
+    /// Number of groups since the last one with another room than the cache.
+    alone: usize,
 }
 
 impl Queue {
@@ -336,7 +341,15 @@ impl Queue {
     pub fn group(&mut self, bytes_max: usize) -> Vec<Proposal> {
         let mut group = Vec::new();
         let is_backlog = self.rooms[Room::Cache.at()].len() >= BACKLOG_BATCHES;
-        let mut others = bytes_max.min(if is_backlog { BACKLOG_BYTES_MAX } else { OTHERS_BYTES_MAX });
+        let is_alone = Room::ALL.iter().all(|room| *room == Room::Cache || self.rooms[room.at()].is_empty());
+        self.alone = if is_alone { self.alone + 1 } else { 0 };
+        let mut others = bytes_max.min(if self.alone > ALONE_GROUPS {
+            ALONE_BYTES_MAX
+        } else if is_backlog {
+            BACKLOG_BYTES_MAX
+        } else {
+            OTHERS_BYTES_MAX
+        });
         for room in Room::ALL {
             let mut left = if room == Room::Store { bytes_max } else { others };
             let queue = &mut self.rooms[room.at()];
@@ -367,5 +380,24 @@ impl Queue {
     /// the next leader.
     pub fn clear(&mut self) {
         *self = Queue::default();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_cache_gets_large_entries_only_while_it_is_alone() {
+        let mut queue = Queue::default();
+        let mut taken = |rooms: &[Room]| {
+            for room in rooms {
+                let id = ProposalId { slot: Slot::ALL[0], epoch: BootEpoch(1), room: *room, counter: 1 };
+                queue.push(Proposal { id, op: vec![0; 60 << 10].into() });
+            }
+            queue.group(1 << 20).iter().filter(|it| it.id.room == Room::Cache).count()
+        };
+        (0..ALONE_GROUPS).for_each(|_| assert_eq!(taken(&[Room::Cache; 2]), 1));
+        assert_eq!([taken(&[]), taken(&[Room::Store]), taken(&[])], [12, 1, 1]);
     }
 }

@@ -63,6 +63,12 @@ plait_base::planted_bugs! {
     VoteForgotten,
     /// The log is truncated up to the newer of the two checkpoints, instead of the older one.
     CutAtNewest,
+    /// A checkpoint becomes valid although its rows are not synced.
+    SegmentNotSynced,
+    /// The rows that a checkpoint has added are not read back.
+    SegmentNotReadBack,
+    /// Of two rows of a checkpoint with one key, the older one counts.
+    OlderSegmentWins,
     /// A checkpoint stores the current state of each room, although some rooms have not applied the checkpoint's
     /// entry.
     PinnedApart,

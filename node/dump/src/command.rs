@@ -2,13 +2,14 @@
 
 use crate::manifest::{FORMAT, Ids, Manifest};
 use crate::source::{NodeLost, Source};
-use crate::{cache, compare, files, sql};
+use crate::{cache, compare, files, progress, sql};
 use anyhow::{Context, Result};
 use clap::Parser;
 use plait_base::{Index, Slot};
 use plait_host::config::Config;
 use plait_host::exit::Exit;
 use plait_replica::Services;
+use plait_replica::tree::{Answer, Query};
 use plait_sql::Client;
 use plait_store::Store;
 use plait_upgrade::Fresh;
@@ -177,6 +178,9 @@ fn dump(
         taken_us,
         ..Manifest::default()
     };
+    if let (Ok(Answer::Space(space)), _) = files.ask(&Query::Space) {
+        progress::begin("copying the files", space.bytes);
+    }
     match gluster {
         Some(mount) => (manifest.counts.files, manifest.left_out) = files::mounted::dump(mount, dir)?,
         None => manifest.counts.files = files::dump(&files, &mut source, dir)?,
@@ -243,11 +247,18 @@ fn load(config: &Config, dir: &Path, floors: &[Ids], real: &[String]) -> Result<
         left_out.extend(cache::not_for_redis(&manifest));
     }
     let seqno = seqno.max(store.applied());
+    let bytes = store.state_bytes() + cache.keyspace().bytes() as u64;
+    progress::begin("writing the checkpoints", bytes * nodes.len() as u64);
     let mut fresh = Fresh::of(Services { index: Index(1), store, cache, files }, seqno);
     if config.nodes == 1 {
         fresh.for_one_node();
     }
-    fresh.write_checkpoint(&nodes[0], &mut |_| {}).map_err(std::io::Error::other)?;
+    let mut written = 0;
+    let mut tell = || {
+        let before = std::mem::replace(&mut written, progress::bytes_in(&nodes[0].data_dir));
+        progress::add(written.saturating_sub(before));
+    };
+    fresh.write_checkpoint(&nodes[0], &mut |_| tell()).map_err(std::io::Error::other)?;
     copy_first()?;
     nodes.iter().try_for_each(|node| fresh.write_own(node, &mut |_| {})).map_err(std::io::Error::other)?;
     // Freeing each row would only delay the end of the process.
@@ -265,7 +276,9 @@ fn copy(from: &Path, to: &Path) -> std::io::Result<()> {
         } else if entry.file_type()?.is_dir() {
             std::fs::create_dir(&target).and_then(|()| copy(&entry.path(), &target))?;
         } else {
-            std::fs::copy(entry.path(), &target).and_then(|_| std::fs::File::open(&target)?.sync_all())?;
+            let bytes = std::fs::copy(entry.path(), &target)?;
+            std::fs::File::open(&target)?.sync_all()?;
+            progress::add(bytes);
         }
     }
     std::fs::File::open(to)?.sync_all()

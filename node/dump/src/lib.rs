@@ -12,6 +12,7 @@ mod command;
 mod compare;
 mod files;
 mod manifest;
+mod progress;
 mod source;
 pub mod sql;
 

@@ -72,8 +72,10 @@ impl Source {
 
     pub fn services(&mut self) -> Result<Services> {
         let mut importer = ServicesImporter::default();
+        crate::progress::begin("fetching the state", crate::progress::state_bytes().unwrap_or(0));
         loop {
             let BackupPart { rows, head, .. } = self.part(Some(BackupStep::default()))?;
+            crate::progress::add(rows.iter().map(|it| it.len() as u64).sum());
             rows.chunks_exact(2)
                 .try_for_each(|row| importer.row(&row[0], &row[1]))
                 .map_err(anyhow::Error::msg)?;
@@ -88,6 +90,7 @@ impl Source {
         let contents = names.iter().map(|name| Bytes::copy_from_slice(&name.0)).collect();
         let contents = self.part(Some(BackupStep { contents }))?.contents;
         ensure!(contents.len() == names.len(), NodeLost("the node has not sent all contents".into()));
+        crate::progress::add(contents.iter().map(|it| it.len() as u64).sum());
         Ok(contents)
     }
 }

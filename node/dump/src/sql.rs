@@ -3,6 +3,7 @@
 //! Each file begins with `DELIMITER`, and each statement ends with a line that has only that delimiter. No statement has
 //! such a line of its own, so a reader needs no parser.
 
+mod direct;
 mod dump;
 mod engine;
 pub mod from_mariadb;

@@ -43,4 +43,6 @@ plait_base::planted_bugs! {
     BackupUnpinsContents,
     /// A single node puts a large write into the log before its content is on disk.
     SingleSkipsDisk,
+    /// The proof of a process's death also ends the locks of its node's next process.
+    ProofEndsNewerLocks,
 }

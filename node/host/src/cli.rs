@@ -318,7 +318,9 @@ fn run(mut config: Config, lifeline: bool) -> Exit {
         Err(exit) => return exit,
     };
     let files = sys::raise_open_files();
-    let smaller = files.as_ref().is_ok_and(|files| config.host.fit(*files));
+    // The tunnel may take as many file descriptors as all other doors together.
+    let shares = if config.listen.tunnel.is_empty() { 1 } else { 2 };
+    let smaller = files.as_ref().is_ok_and(|files| config.host.fit(*files / shares));
     let host = &config.host;
     let rotation = Rotation { bytes_max: host.events_file_bytes_max, files_max: host.events_files_max };
     let events = config.data_dir.join("events.ndjson");

@@ -66,8 +66,17 @@ pub struct Listen {
     pub peers: String,
     /// Address for administration: `unix:PATH`.
     pub admin: String,
+    /// Address of the [tunnel](plait_proto::tunnel): `HOST:PORT`.
+    pub tunnel: String,
     /// Addresses of the doors for clients.
     pub doors: PerDoor<String>,
+}
+
+impl Listen {
+    /// The port of the tunnel; `None` if it is closed.
+    pub fn tunnel_port(&self) -> Option<u16> {
+        self.tunnel.rsplit_once(':')?.1.parse().ok().filter(|port| *port != 0)
+    }
 }
 
 /// One value for each door that a node serves, by the door's name ([`plait_proto::doors`]).
@@ -109,6 +118,8 @@ pub struct Tls {
     pub cert: String,
     /// This node's private key.
     pub key: String,
+    /// The certificate of the authority that signs keys for administration.
+    pub admin_ca: String,
 }
 
 #[derive(Debug, Clone)]
@@ -120,6 +131,8 @@ pub struct Cache {
     /// change the password later.
     pub auth: bool,
     pub password: String,
+    /// True if clients may begin with a TLS handshake. The certificate is that of SQL.
+    pub tls: bool,
     /// True if the cache behaves like Redis with Sentinel. Meant for teaching.
     pub classic: bool,
     /// Memory for the keys, in bytes; 0: no bound. `plait up` sets it for a new cluster.
@@ -218,7 +231,7 @@ impl Default for Host {
             sql_write_timeout: Duration::from_secs(60),
             shutdown_timeout: Duration::from_secs(5),
             answer_timeout: Duration::from_secs(2),
-            checkpoint_bytes_per_s: 32 << 20,
+            checkpoint_bytes_per_s: 256 << 20,
             checkpoint_cache_bytes: 8 << 20,
             events_file_bytes_max: 64 << 20,
             events_files_max: 4,
@@ -285,6 +298,7 @@ impl Default for Config {
                 primaries: [const { String::new() }; 3],
                 replicas: [const { String::new() }; 3],
                 auth: true,
+                tls: false,
                 classic: false,
                 password: "plait".to_owned(),
                 memory_bytes_max: 0,
@@ -422,6 +436,14 @@ impl Config {
                     "with `cache.auth = off` only clients on this machine may connect",
                 );
             }
+        }
+        let (tunnel, Tls { ca, cert, key, admin_ca }) = (&self.listen.tunnel, &self.tls);
+        if !tunnel.is_empty() && (self.listen.tunnel_port().is_none() || tunnel.contains('/')) {
+            return wrong("listen.tunnel", tunnel, "write HOST:PORT");
+        }
+        if !tunnel.is_empty() && [ca, cert, key, admin_ca].iter().any(|file| file.is_empty()) {
+            let why = "it needs the files `tls.ca`, `tls.cert`, `tls.key` and `tls.admin_ca`";
+            return wrong("listen.tunnel", tunnel, why);
         }
         if !self.listen.admin.is_empty() && !self.listen.admin.starts_with(UNIX) {
             return wrong(

@@ -18,6 +18,7 @@ pub mod places;
 pub mod sentinel;
 mod status;
 mod translate;
+pub mod tunnel;
 
 use crate::config::Config;
 use crate::inbox::Doors;
@@ -35,6 +36,8 @@ pub struct Shared<'a> {
     pub replica_places: std::sync::Arc<places::Places>,
     /// Present if the SQL door offers TLS.
     pub sql_tls: Option<tokio_rustls::TlsAcceptor>,
+    /// Present if the other nodes are on other machines.
+    pub tunnels: Option<std::sync::Arc<crate::peers::Tunnels>>,
     /// The writer of the slow log.
     pub lines: Option<crate::lines::Lines>,
 }

@@ -124,6 +124,7 @@ pub struct Account {
     /// `None` until the node has joined.
     pub reach: Option<plait_base::reach::Reach>,
     pub receiving: Option<plait_replica::Receiving>,
+    pub state_bytes: u64,
     pub peers: [PeerAccount; 3],
     pub disk: crate::disk::Figures,
     pub requests: u64,

@@ -69,6 +69,7 @@ pub fn doors(config: &Config) -> (Doors, Queued) {
 struct Sockets<N: Net> {
     peers: Door<N>,
     admin: Option<Door<N>>,
+    tunnel: Option<(Door<N>, plait_proto::tunnel::Acceptor)>,
     /// The doors for clients, by their names in [`plait_proto::doors`].
     clients: Vec<(&'static str, Door<N>)>,
 }
@@ -90,13 +91,17 @@ impl<N: Net> Sockets<N> {
             "" => None,
             at => Some(open(at, "admin", host.connections_max["http"]).await?),
         };
+        let tunnel = match config.listen.tunnel.as_str() {
+            "" => None,
+            at => Some((open(at, "tunnel", STRANGERS_MAX).await?, edge::tunnel::acceptor(&config.tls)?)),
+        };
         let mut clients = Vec::new();
         for door in doors::served().filter(|door| !config.listen.doors[door.name].is_empty()) {
             let socket =
                 open(&config.listen.doors[door.name], door.name, host.connections_max[door.name]).await?;
             clients.push((door.name, socket));
         }
-        Ok(Sockets { peers: peers.for_known(host.greeting_timeout), admin, clients })
+        Ok(Sockets { peers: peers.for_known(host.greeting_timeout), admin, tunnel, clients })
     }
 }
 
@@ -136,11 +141,8 @@ pub async fn run_with<N: Net>(
     let (presence, presence_news) = Presence::new(shim.cuts());
     let lanes = Lane::ALL.map(|_| mpsc::channel(config.host.inbox_max));
     let arrivals = lanes.each_ref().map(|(sender, _)| sender.clone());
-    let queues = Slot::ALL.map(|to| {
-        let queue =
-            || Arc::new(Queue::new(config.host.peer_queue_frames_max, config.host.peer_queue_bytes_max));
-        (to != config.slot).then(|| Lane::ALL.map(|_| queue()))
-    });
+    let queue = |_| Arc::new(Queue::new(config.host.peer_queue_frames_max, config.host.peer_queue_bytes_max));
+    let queues = Slot::ALL.map(|to| (to != config.slot).then(|| Lane::ALL.map(queue)));
     let lines = world.lines.clone();
     let mut events =
         Events::new(config.slot, config.host.events_ring_max, config.host.flow_bytes_max, world.lines);
@@ -168,6 +170,7 @@ pub async fn run_with<N: Net>(
     let peer = PeerDoor {
         me: me.clone(),
         presence: presence.clone(),
+        tunnels: keys.as_ref().map(|keys| keys.tunnels.clone()),
         arrivals,
         greeting_timeout: config.host.greeting_timeout,
         doors: doors.clone(),
@@ -180,6 +183,7 @@ pub async fn run_with<N: Net>(
         files: &shared_files,
         replica_places: edge::places::Places::shared(config.host.connections_max["replica"]),
         sql_tls,
+        tunnels: peer.tunnels.clone(),
         lines: lines.clone(),
     };
     serve(&shared, sockets, peer, keys.as_deref(), events.ring(), &mut tasks);
@@ -323,6 +327,9 @@ fn serve<N: Net>(
         .http2_keepalive_interval(Some(host.peer_keepalive_interval))
         .http2_keepalive_timeout(Some(host.peer_keepalive_timeout));
     serve_grpc(watchful.add_service(peer), sockets.peers, tasks);
+    if let Some((door, acceptor)) = sockets.tunnel {
+        edge::tunnel::serve(shared, door, acceptor, ring.clone(), tasks);
+    }
     if let Some(door) = sockets.admin {
         let admin = AdminDoor {
             slot: shared.config.slot,

@@ -15,12 +15,14 @@ mod keys;
 mod presence;
 mod queue;
 mod serve;
+mod tunnels;
 
 pub use dial::{HTTP_FRAME_BYTES, WINDOW_BYTES, dial, keep, whole};
 pub use keys::Keys;
 pub use presence::{Presence, Way};
 pub use queue::{Figures, Outgoing, Queue};
 pub use serve::{Arrival, PeerDoor};
+pub use tunnels::{CacheRoute, Tunnels};
 
 use plait_base::{BootEpoch, Bytes, ClusterId, Slot};
 use plait_proto::peer::v1::Hello;

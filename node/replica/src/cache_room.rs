@@ -35,6 +35,7 @@ enum Order {
 #[derive(PartialEq)]
 struct Export {
     at: Seqno,
+    since: Seqno,
     cursor: Vec<u8>,
     bytes_max: usize,
 }
@@ -217,8 +218,8 @@ impl Lent {
     /// Exports the chunks that were asked for, each within `budget`.
     pub fn export(&mut self, budget: u32) {
         for export in self.exports.drain(..) {
-            let Export { at, cursor, bytes_max } = &export;
-            let chunk = self.cache.export(*at, Seqno::ZERO, cursor, *bytes_max, &mut { budget });
+            let Export { at, since, cursor, bytes_max } = &export;
+            let chunk = self.cache.export(*at, *since, cursor, *bytes_max, &mut { budget });
             self.chunks.push((export, chunk));
         }
     }
@@ -295,8 +296,8 @@ impl Checkpointed for CacheRoom {
 
     /// The first call for a chunk orders it, and returns no rows and the same cursor. A call after the next step
     /// returns the chunk.
-    fn export(&mut self, at: Seqno, _: Seqno, cursor: &[u8], bytes_max: usize, _: &mut u32) -> Chunk {
-        let export = Export { at, cursor: cursor.to_vec(), bytes_max };
+    fn export(&mut self, at: Seqno, since: Seqno, cursor: &[u8], bytes_max: usize, _: &mut u32) -> Chunk {
+        let export = Export { at, since, cursor: cursor.to_vec(), bytes_max };
         let ready = self.chunks.iter().position(|(done, _)| *done == export);
         if let Some((_, chunk)) = ready.and_then(|at| self.chunks.remove(at)) {
             return chunk;

@@ -2,16 +2,17 @@
 //!
 //! The store keeps old row versions until the checkpoint is written, so all rows in a checkpoint are from the
 //! same position. Two checkpoints (*generations*) are kept, each in its own storage location (*place*). A new
-//! checkpoint overwrites the older one, and is valid only after it was read back. The log is truncated below
+//! checkpoint adds its changes to the older one, and is valid only after it was read back. The log is truncated below
 //! the *older* checkpoint, so nothing is lost if the newer one is damaged.
 
-use crate::api::Output;
+mod run;
+
 use crate::event::Event;
-use crate::head::Head;
 use crate::node::Replica;
 use crate::rooms::{Mark, Pinned};
-use plait_base::{Bytes, Index, Now, Room, Seqno, SetHash, kv};
+use plait_base::{Bytes, Index, Now, Room, Seqno, kv};
 use plait_consensus::zoo::{self, Bug};
+use run::Run;
 
 /// A valid checkpoint in one of the two storage locations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,21 +20,8 @@ pub(crate) struct Generation {
     pub number: u64,
     pub index: Index,
     pub seqno: Seqno,
-}
-
-/// A checkpoint that is being written.
-struct Run {
-    made: Generation,
-    /// The storage location already holds the row versions up to this position; 0 if it is written from scratch.
-    since: Seqno,
-    head: Head,
-    rows: SetHash,
-    plain: kv::Plain,
-    /// Where the export continues; `None` if all rows are exported.
-    cursor: Option<Vec<u8>>,
-    /// True while waiting for the result of the last write.
-    waiting: bool,
-    finishing: bool,
+    /// The size of the rows that each [`kv::Part`] stores, with those that no longer count. `None` if nothing can be added.
+    pub weights: [Option<u64>; 2],
 }
 
 #[derive(Default)]
@@ -56,15 +44,17 @@ pub(crate) struct Checkpoints {
     pub mark: Option<Mark>,
     /// The last entry of the log, and the number of ticks for which it has been the last.
     idle: (Index, u32),
+    ticks: u32,
     /// True if the next checkpoint is to replace the older one, even if the newer one is at the same position.
     settling: bool,
 }
 
 impl Checkpoints {
     /// Records a readable checkpoint found at startup.
-    pub fn found(&mut self, number: u64, index: Index, seqno: Seqno) {
+    pub fn found(&mut self, number: u64, index: Index, seqno: Seqno, weight: Option<u64>) {
         self.newest_number = self.newest_number.max(number);
-        self.places[(number % 2) as usize] = Some(Generation { number, index, seqno });
+        self.places[(number % 2) as usize] =
+            Some(Generation { number, index, seqno, weights: [weight, None] });
     }
 
     /// Records an unreadable checkpoint found at startup, so that its number is not reused.
@@ -139,18 +129,18 @@ const ALONE_SOONER: u64 = 16;
 
 /// A checkpoint is due when the log has grown by `STATES` times the size of the state, but at the latest
 /// after [`LATER_MAX`] times [`Limits::checkpoint_log_bytes`](crate::Limits). A restart replays that part of
-/// the log. The interval depends on the size of the state because each checkpoint is read back in full.
+/// the log.
 const STATES: u64 = 2;
 const LATER_MAX: u64 = 8;
 
 /// An idle node writes a checkpoint after this many ticks, and the second one after as many more. Then its log can be
 /// cut, and the rooms can forget what was removed. It does so if the log has at least 1/`IDLE_SHARE` of the size of
-/// the state and of [`Limits::checkpoint_log_bytes`](crate::Limits).
+/// the state, counted within the bounds of the usual interval.
 const IDLE_TICKS: u32 = 100;
 const IDLE_SHARE: u64 = 8;
 
-/// Approximate size of one batch of exported rows, in bytes.
-const BATCH_BYTES: usize = 128 << 10;
+/// Each place is written anew once in so many checkpoints, which bounds the number of its segments.
+const WHOLE_EVERY: u64 = 512;
 
 /// Returns the operation that stores one room's exported rows in the correct part of a checkpoint.
 pub(crate) fn store_rows(
@@ -186,16 +176,23 @@ impl Replica {
             bytes if alone => bytes / ALONE_SOONER,
             bytes => (STATES * self.rooms.hash().bytes()).clamp(bytes, bytes.saturating_mul(LATER_MAX)),
         };
-        // Each checkpoint rewrites the whole plain file, so wait until the log has grown by the size of that file.
+        // A checkpoint may have to rewrite the whole plain file, so wait until the log has grown by the size of that file.
         let peak = &mut self.checkpoints.plain_bytes_peak;
         *peak = self.rooms.plain_bytes().max(*peak);
         let whole = (*peak).min(self.config.limits.log_bytes_max / 2);
         grown >= bytes_max.max(whole) && !self.rooms.cache.state.is_inside_large_wave()
     }
 
-    /// At a tick: asks for the checkpoints of an idle node.
+    /// At a tick: asks for the checkpoints of an idle node, and for those that free the memory of a dropped table.
     pub(crate) fn tick_checkpoints(&mut self) {
-        let last = self.rooms.last.index;
+        let (last, bytes) = (self.rooms.last.index, self.config.limits.checkpoint_log_bytes);
+        self.checkpoints.ticks = (self.checkpoints.ticks + 1) % IDLE_TICKS;
+        if self.checkpoints.ticks == 0
+            && !self.checkpoints.is_busy()
+            && self.rooms.store.state.dropped_bytes() >= bytes
+        {
+            (self.checkpoints.wanted, self.checkpoints.settling) = (true, true);
+        }
         let (index, ticks) = &mut self.checkpoints.idle;
         *ticks = if std::mem::replace(index, last) == last { ticks.saturating_add(1) } else { 0 };
         if ![IDLE_TICKS, 2 * IDLE_TICKS].contains(ticks)
@@ -204,7 +201,8 @@ impl Replica {
             return;
         }
         let state_bytes = self.rooms.hash().bytes() + self.rooms.plain_bytes();
-        if self.consensus.log_bytes() >= state_bytes.max(self.config.limits.checkpoint_log_bytes) / IDLE_SHARE
+        if self.consensus.log_bytes()
+            >= state_bytes.clamp(bytes, bytes.saturating_mul(LATER_MAX)) / IDLE_SHARE
         {
             (self.checkpoints.wanted, self.checkpoints.settling) = (true, true);
         }
@@ -232,33 +230,15 @@ impl Replica {
             self.checkpoints.mark = None;
             self.begin_checkpoint(pinned);
         }
-        let Some(run) = &mut self.checkpoints.run else { return };
-        if run.waiting || run.finishing {
-            return;
+        if let Some(op) =
+            self.checkpoints.run.as_mut().and_then(|run| run.step(&mut self.rooms, &self.config.limits))
+        {
+            self.checkpoint(op);
         }
-        let generation = run.made.number;
-        let mut budget = self.config.limits.step_work_max;
-        let op = match run.cursor.take() {
-            Some(cursor) => {
-                let chunk = self.rooms.export(run.made.seqno, run.since, &cursor, BATCH_BYTES, &mut budget);
-                run.cursor = chunk.next;
-                if chunk.rows.is_empty() {
-                    return;
-                }
-                run.waiting = true;
-                store_rows(generation, chunk.rows, &mut run.plain)
-            }
-            None => {
-                run.finishing = true;
-                let digest = kv::digest(&run.rows, &run.plain);
-                kv::Op::Finish { generation, head: run.head.encode(), digest }
-            }
-        };
-        self.out.push(Output::Checkpoint(op));
     }
 
-    fn begin_checkpoint(&mut self, Pinned { head, hash }: Pinned) {
-        let Head { index, seqno, .. } = head;
+    fn begin_checkpoint(&mut self, pinned: Pinned) {
+        let seqno = pinned.head.seqno;
         let number = self.checkpoints.next_number();
         // A store that was loaded from a checkpoint does not know which rows were removed before that checkpoint. So
         // the older checkpoint cannot be updated incrementally, and is rewritten from scratch.
@@ -267,19 +247,11 @@ impl Replica {
         // checkpoint cannot be updated either, so it is rewritten from scratch.
         let over = self.checkpoints.begin(number);
         let over = over.filter(|g| g.seqno >= known_from && g.number + 2 == number);
-        let since = over.map_or(Seqno::ZERO, |g| g.seqno);
+        let over =
+            over.filter(|g| g.seqno > Seqno::ZERO && g.weights[0].is_some() && number % WHOLE_EVERY > 1);
         self.checkpoints.log_bytes_at_last = self.consensus.log_appended_bytes();
         self.checkpoints.plain_bytes_peak = 0;
-        self.checkpoints.run = Some(Run {
-            made: Generation { number, index, seqno },
-            since,
-            head,
-            rows: hash,
-            plain: kv::Plain::default(),
-            cursor: Some(Vec::new()),
-            waiting: false,
-            finishing: false,
-        });
+        self.checkpoints.run = Some(Run::new(number, pinned, over));
         self.checkpoint(kv::Op::Begin { generation: number, over: over.map(|g| g.number) });
         self.event(Event::CheckpointBegun { generation: number, seqno });
     }

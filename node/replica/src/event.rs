@@ -1,6 +1,6 @@
 //! Events of a node. An event has the same name in log lines, simulator stories, timelines and metrics.
 
-use plait_base::{Index, ProposalId, Seqno, Slot, Term};
+use plait_base::{BootEpoch, Index, ProposalId, Seqno, Slot, Term};
 pub use plait_store::op::Summary;
 use std::borrow::Cow;
 use std::fmt;
@@ -126,10 +126,17 @@ pub enum Event {
         /// True if the lock was taken before the last restart.
         earlier: bool,
     },
-    /// This leader released a named lock because the holder's node has been silent for a long time.
+    /// This leader released a named lock because the holder's node has been silent for a long time, or is proved dead.
     LockGivenAway {
         name: String,
         slot: Slot,
+        /// The process that took the lock.
+        epoch: BootEpoch,
+    },
+    /// This leader ends the file locks and open files of a process that is proved dead.
+    FilesReleased {
+        slot: Slot,
+        epoch: BootEpoch,
     },
     /// This node uses other versions of the protocol or of the rules from now on, because all nodes know them.
     VersionsAgreed {
@@ -219,6 +226,7 @@ impl Event {
             Event::EntryRefused { .. } => "entry_refused",
             Event::LockFreed { .. } => "lock_freed",
             Event::LockGivenAway { .. } => "lock_given_away",
+            Event::FilesReleased { .. } => "files_released",
             Event::VersionsAgreed { .. } => "versions_agreed",
             Event::Replayed { .. } => "replayed",
             Event::StatementPanicked { .. } => "statement_panicked",
@@ -289,7 +297,10 @@ impl Event {
             Event::LockFreed { name, earlier } => {
                 vec![("name", name.clone()), ("earlier", earlier.to_string())]
             }
-            Event::LockGivenAway { name, slot } => vec![("name", name.clone()), ("slot", slot.to_string())],
+            Event::FilesReleased { slot, .. } => vec![("slot", slot.to_string())],
+            Event::LockGivenAway { name, slot, .. } => {
+                vec![("name", name.clone()), ("slot", slot.to_string())]
+            }
             Event::VersionsAgreed { protocol, rules } => {
                 vec![("protocol", protocol.to_string()), ("rules", rules.to_string())]
             }

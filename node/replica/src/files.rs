@@ -17,7 +17,7 @@ use crate::node::Replica;
 use crate::replies::Held;
 use contents::Contents;
 use locks::{LockWaits, Locking};
-use plait_base::{Bytes, Digest, Index, Mono, Now, ProposalId, Room, Seqno, Slot};
+use plait_base::{BootEpoch, Bytes, Digest, Index, Mono, Now, ProposalId, Room, Seqno, Slot};
 use plait_consensus::Reads;
 use plait_files::{
     Answer, Change, Data, Errno, Ino, KernelCache, LastByte, Lock, News, Op, Query, Request, Stale, Terms,
@@ -48,6 +48,8 @@ pub(crate) struct FilesClients {
     /// This node's session (`life`), which owns the node's locks and open files. The session begins with the
     /// first request to lock or open a file.
     life: Option<u32>,
+    /// The newest session of each node whose beginning this process has applied, and the process that began it.
+    begun: [Option<(u32, BootEpoch)>; 3],
     /// Requests that wait for this node's session (`life`) to begin.
     starting: Vec<(Ticket, Request)>,
     /// True while a proposal from `tidy_files` is under way.
@@ -91,6 +93,7 @@ impl FilesClients {
             open: BTreeMap::new(),
             removed: BTreeMap::new(),
             life: None,
+            begun: [None; 3],
             starting: Vec::new(),
             tidying: false,
             beginning: false,
@@ -341,12 +344,15 @@ impl Replica {
         let mut budget = self.config.limits.step_work_max;
         let mut own_changes = BTreeMap::new();
         while budget > 0 {
-            let (out, changing) = (&mut self.out, &self.files.changing);
+            let (out, changing, begun) = (&mut self.out, &self.files.changing, &mut self.files.begun);
             let mut newest = Seqno::ZERO;
             let each = |_: &Tree, outcome: Outcome<'_, Result<Answer, Errno>>| {
                 let Outcome { place, proposal, verdict, duplicate } = outcome;
                 newest = place.seqno;
                 let (index, id) = (place.index, proposal.id);
+                if let (Ok(Answer::Life(life)), false) = (verdict, duplicate) {
+                    begun[id.slot.at()] = Some((*life, id.epoch));
+                }
                 if id.slot == me {
                     own_changes.insert(place.seqno, matches!(changing.get(&id), Some(Changing::Kernel(_))));
                 }
@@ -421,7 +427,7 @@ impl Replica {
     /// At a tick, releases resources that are no longer in use:
     /// - locks and open files from before this node's last restart,
     /// - removed files that this node has now closed,
-    /// - on the leader: all locks and open files of a node that has been silent for a long time.
+    /// - on the leader: all locks and open files of a node that is proved dead, or has been silent for a long time.
     pub(crate) fn tidy_files(&mut self, now: Now) {
         self.tend_contents(now);
         self.tend_lock_waits(now);
@@ -444,7 +450,8 @@ impl Replica {
         if self.files.tidying {
             return;
         }
-        let change = own_life.or_else(|| self.closed_files(now.mono)).or_else(|| {
+        let change = own_life.or_else(|| self.closed_files(now.mono)).or_else(|| self.dead_life());
+        let change = change.or_else(|| {
             let gone = |slot: &Slot| self.is_silent(*slot, now) && self.life_of(*slot) != 0;
             let slot = self.config.slot.others().find(gone)?;
             Some(Change::Ended { slot, life: self.life_of(slot) })
@@ -453,6 +460,16 @@ impl Replica {
             self.files.tidying = true;
             self.change_files(now, Changing::Own, change, None);
         }
+    }
+
+    /// Returns a change that ends the session (`life`) of a process that is proved dead.
+    fn dead_life(&mut self) -> Option<Change> {
+        let (slot, life, epoch) = self.config.slot.others().find_map(|slot| {
+            let (life, epoch) = self.files.begun[slot.at()]?;
+            (self.is_dead(slot, epoch) && self.life_of(slot) == life).then_some((slot, life, epoch))
+        })?;
+        self.event(Event::FilesReleased { slot, epoch });
+        Some(Change::Ended { slot, life })
     }
 
     /// Returns a change that begins or ends this node's session (`life`). A session is begun if a request or an

@@ -1,6 +1,6 @@
 //! The first checkpoint of a cluster that starts from existing data: a converted SQL store, or a backup.
 //!
-//! All its rows are in the plain file, which is much faster to write and to read than the tree.
+//! All its rows are in the plain file, which is read back without hashing each row.
 
 use crate::backup::Services;
 use crate::checkpoint::append_rows;

@@ -22,6 +22,7 @@ mod checkpoint;
 pub mod event;
 mod files;
 mod first_checkpoint;
+pub mod generations;
 mod head;
 mod locks;
 mod mail;

@@ -2,6 +2,7 @@
 //!
 //! Each node releases the locks of its own slot. The leader also releases the locks of nodes that have been
 //! silent for a long time. Such a node learns of the loss when it next tries to write under the lock.
+//! If a process is proved dead, the leader releases its locks at once.
 //! Invariant: safety does not depend on this file. A lock is a row. The row is deleted by an ordinary
 //! transaction, and only if it has not changed since it was read. The holder's writes are certified against
 //! that row (`plait_store`, `named`).
@@ -9,7 +10,7 @@
 use crate::api::{SessionId, Ticket};
 use crate::event::Event;
 use crate::node::Replica;
-use plait_base::{Mono, Now, Slot};
+use plait_base::{BootEpoch, Mono, Now, Slot};
 use plait_files::zoo::{self, Bug};
 use plait_sql::{Isolation, Request, Step, Value};
 use plait_store::{LOCK_COLUMNS, LOCK_TABLE, Lock};
@@ -33,6 +34,8 @@ pub(crate) struct Heard {
     gap_max: Duration,
     /// The value of that clock at the last message of each node.
     last: [Duration; 3],
+    /// The process of each node that was last proved dead. A follower keeps this too, because it may lead next.
+    dead: [Option<BootEpoch>; 3],
 }
 
 impl Heard {
@@ -77,7 +80,7 @@ impl Replica {
             self.event(if own {
                 Event::LockFreed { name, earlier }
             } else {
-                Event::LockGivenAway { name, slot }
+                Event::LockGivenAway { name, slot, epoch: *epoch }
             });
         }
         let steps = gone.into_iter().flat_map(freed).collect();
@@ -91,9 +94,21 @@ impl Replica {
         self.consensus.leads() && silent >= self.config.limits.lock_timeout
     }
 
+    /// Takes the proof that a process has ended. Its lease ends now, and its locks at the leader's next tick.
+    pub(crate) fn proved_dead(&mut self, now: Now, slot: Slot, epoch: BootEpoch) {
+        self.heard.dead[slot.at()] = Some(epoch);
+        self.consensus.dead(now, slot, epoch);
+    }
+
+    /// True if this node is the leader and has the proof that this process has ended.
+    pub(crate) fn is_dead(&self, slot: Slot, epoch: BootEpoch) -> bool {
+        let is_it = |dead| dead == epoch || zoo::on(Bug::ProofEndsNewerLocks);
+        self.consensus.leads() && self.heard.dead[slot.at()].is_some_and(is_it)
+    }
+
     fn is_gone(&self, lock: &Lock, now: Now) -> bool {
         if lock.slot != self.config.slot {
-            return self.is_silent(lock.slot, now);
+            return self.is_silent(lock.slot, now) || self.is_dead(lock.slot, lock.epoch);
         }
         lock.epoch != self.consensus.epoch() || self.sessions.has_let_go(SessionId(lock.session), &lock.name)
     }

@@ -84,12 +84,26 @@ impl Replica {
             .map(|(generation, why)| Event::CheckpointUnreadable { generation, why })
             .collect();
         let mut checkpoints = Checkpoints::default();
-        let mut opened: Option<(Head, Rooms)> = None;
+        let open_log = |head: Option<&Head>| {
+            let checkpoint = head.map(|head| Image {
+                chains: Default::default(),
+                index: head.index,
+                term: head.term,
+                members: head.members.clone(),
+            });
+            Consensus::open(
+                config.consensus(),
+                plait_consensus::Boot { now: boot.now, disk: boot.disk, checkpoint },
+            )
+        };
+        let (mut opened, mut consensus) = (None::<(Head, Rooms)>, None);
         for (generation, bytes) in &generations {
             let mut load = || -> Result<(Index, Seqno), String> {
                 let head = Head::decode(bytes).map_err(|why| why.to_string())?;
                 let position = (head.index, head.seqno);
                 if opened.is_none() {
+                    // Reading the log takes twice its size for a moment, so that comes before the rows.
+                    let log = open_log(Some(&head));
                     let mut importer = Importer::new(settings.clone(), map_key, &rooms);
                     let mut bad = None;
                     boot.kv
@@ -103,30 +117,29 @@ impl Replica {
                         return Err(why.to_string());
                     }
                     let rooms = importer.finish(&head)?;
-                    opened = Some((head, rooms));
+                    (opened, consensus) = (Some((head, rooms)), Some(log));
                 }
                 Ok(position)
             };
             match load() {
-                Ok((index, seqno)) => checkpoints.found(*generation, index, seqno),
+                Ok((index, seqno)) => {
+                    // The rooms do not know what was removed before the position that they were loaded at.
+                    let is_current = opened.as_ref().is_some_and(|(head, _)| head.seqno == seqno);
+                    let weight = is_current.then(|| boot.kv.weight(*generation)).flatten();
+                    checkpoints.found(*generation, index, seqno, weight);
+                }
                 Err(why) => {
                     checkpoints.spoilt(*generation);
                     events.push(Event::CheckpointUnreadable { generation: *generation, why });
                 }
             }
         }
-        let image = opened.as_ref().map(|(head, rooms)| Image {
-            chains: rooms.chains(),
-            index: head.index,
-            term: head.term,
-            members: head.members.clone(),
-        });
-        let consensus = Consensus::open(
-            config.consensus(),
-            plait_consensus::Boot { now: boot.now, disk: boot.disk, checkpoint: image },
-        )?;
+        let mut consensus = consensus.unwrap_or_else(|| open_log(None))?;
         let rooms = match opened {
-            Some((_, rooms)) => rooms,
+            Some((head, rooms)) => {
+                consensus.state_installed(head.members, &rooms.chains());
+                rooms
+            }
             None => Importer::empty(settings, map_key, &rooms),
         };
         let mut here = BTreeSet::new();
@@ -194,7 +207,7 @@ impl Replica {
             }
             Input::Up { .. } => {}
             Input::Down { peer } => self.consensus.peer_down(peer),
-            Input::Dead { peer, epoch } => self.consensus.dead(now, peer, epoch),
+            Input::Dead { peer, epoch } => self.proved_dead(now, peer, epoch),
             Input::Persisted { token } => self.consensus.persisted(now, token),
             Input::ReadDone { token, found } => self.consensus.read_done(token, found),
             Input::DiskFailed { token, .. } if zoo::on(Bug::FailedWriteTaken) => {

@@ -148,7 +148,7 @@ impl Rooms {
         self.list().map(|queue| queue.state().exports_since()).max().unwrap_or_default()
     }
 
-    /// Total size, in bytes, of the rows that every checkpoint rewrites in full.
+    /// Total size, in bytes, of the rows in a checkpoint's plain file.
     pub fn plain_bytes(&self) -> u64 {
         self.cache.state.summary.bytes
     }

@@ -163,7 +163,7 @@ impl Replica {
                 }
             }
             Input::Down { peer } => self.consensus.peer_down(peer),
-            Input::Dead { peer, epoch } => self.consensus.dead(now, peer, epoch),
+            Input::Dead { peer, epoch } => self.proved_dead(now, peer, epoch),
             Input::Persisted { token } => self.consensus.persisted(now, token),
             Input::ReadDone { token, found } => self.consensus.read_done(token, found),
             other => self.deferred().inputs.push(other),

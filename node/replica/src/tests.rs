@@ -47,6 +47,7 @@ impl Disk for Shelf {
 struct Album {
     places: [BTreeMap<Bytes, Bytes>; 2],
     plain: [Vec<Bytes>; 2],
+    appended: kv::Plain,
     heads: BTreeMap<u64, Bytes>,
 }
 
@@ -55,10 +56,19 @@ impl Album {
         match op {
             kv::Op::Begin { generation, over } => {
                 self.heads.retain(|number, _| number % 2 != generation % 2);
-                self.plain[(generation % 2) as usize].clear();
+                self.appended = kv::Plain::default();
                 if over.is_none() {
+                    self.plain[(generation % 2) as usize].clear();
                     self.places[(generation % 2) as usize].clear();
                 }
+                None
+            }
+            kv::Op::Clear { generation, part: kv::Part::Sorted } => {
+                self.places[(generation % 2) as usize].clear();
+                None
+            }
+            kv::Op::Clear { generation, part: kv::Part::Plain } => {
+                (self.plain[(generation % 2) as usize], self.appended) = Default::default();
                 None
             }
             kv::Op::Write { generation, rows } => {
@@ -72,12 +82,12 @@ impl Album {
                 Some(kv::Answer::Written { generation })
             }
             kv::Op::Append { generation, block } => {
+                self.appended.add(&block);
                 self.plain[(generation % 2) as usize].push(block);
                 Some(kv::Answer::Written { generation })
             }
             kv::Op::Finish { generation, head, digest } => {
-                let (mut hash, mut plain) = (SetHash::default(), kv::Plain::default());
-                self.plain[(generation % 2) as usize].iter().for_each(|block| plain.add(block));
+                let (mut hash, plain) = (SetHash::default(), self.appended);
                 self.places[(generation % 2) as usize].iter().for_each(|(k, v)| hash.add(k, v));
                 assert_eq!(
                     kv::digest(&hash, &plain),

@@ -222,6 +222,11 @@ impl Replica {
         self.transfer(from, Message::Chunk { index, cursor: cursor.clone(), chunk: bytes });
     }
 
+    /// The approximate size of a snapshot of this node.
+    pub fn state_bytes(&self) -> u64 {
+        self.rooms.hash().bytes() + self.rooms.plain_bytes()
+    }
+
     /// The snapshot that this node is receiving, if any.
     pub fn receiving(&self) -> Option<Receiving> {
         let Incoming { from, bytes, stage, .. } = *self.incoming.as_ref()?;
@@ -372,7 +377,8 @@ impl Replica {
                 let (from, index) = (incoming.from, incoming.index);
                 let seqno = incoming.ready.as_ref().map_or(Seqno::ZERO, |(head, _)| head.seqno);
                 incoming.stage = Stage::Stored;
-                self.checkpoints.done(Generation { number: generation, index, seqno });
+                let weights = [incoming.ready.as_ref().map(|(_, rooms)| rooms.hash().bytes()), None];
+                self.checkpoints.done(Generation { number: generation, index, seqno, weights });
                 self.counters.snapshots_received += 1;
                 self.event(Event::SnapshotReceived { from, index, seqno });
                 self.install_stored(now);

@@ -56,7 +56,7 @@ impl Store {
             let why = format!("an addition to table {} names columns that it may not touch", info.name());
             return Err(Error::Internal { why });
         }
-        let Some(before) = table.rows.get(add.key.as_ref()).and_then(|entry| info.row(&entry.newest)) else {
+        let Some(before) = table.rows.get(add.key.as_ref()).and_then(|entry| info.row(entry.newest)) else {
             return Ok(Verdict::Done { seqno, first: 0, last: 0 });
         };
         let mut cells = Vec::new();
@@ -79,7 +79,7 @@ impl Store {
                 cells.push((*at, Bytes::from(row::encode(&[sum]))));
             }
         }
-        let newest = table.rows[add.key.as_ref()].newest.seqno;
+        let newest = table.rows.known(add.key.as_ref()).newest.seqno;
         self.added_over = Some(newest);
         if cells.is_empty() || (zoo::on(Bug::AdditionLost) && newest.next() == seqno) {
             return Ok(Verdict::Done { seqno, first: 1, last: 0 });

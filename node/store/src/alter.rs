@@ -20,16 +20,21 @@ use crate::index::Index;
 use crate::key::Key;
 use crate::layout::LAYOUTS_MAX;
 use crate::op::{Alter, Source};
+use crate::packed::Packed;
 use crate::store::{Store, row_key, row_value, table_key};
-use crate::table::{Body, Entry, Marks, Table, TableHead, TableId, TableInfo, Version};
+use crate::stored::{Body, Entry, Version};
+use crate::table::{Marks, Table, TableHead, TableId, TableInfo};
 use crate::value::convert::Mode;
 use crate::value::{Datum, Value, convert};
 use crate::verdict::Verdict;
 use crate::{catalogue, check, index, key, row};
 use plait_base::Seqno;
-use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
+
+/// A write of the cache or the files waits for one step at each hop. So a step with the usual budget takes only so many rows.
+const STEP_ROWS: u32 = 128;
+const ROW_WORK_MAX: u32 = 8;
 
 /// How an ALTER treats stored rows. A node always uses the default. The log of an old disk format is applied
 /// with the rules under which it was written.
@@ -84,7 +89,7 @@ enum Built {
     New {
         index: Index,
         /// Index entries of the newest row versions, to detect duplicates; used for unique keys only.
-        taken: BTreeSet<Vec<u8>>,
+        taken: Packed,
     },
 }
 
@@ -136,22 +141,22 @@ impl Store {
             Way::Copy(..) => alter.cells.is_none(),
         };
         let lo = from.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
-        let mut last: Option<&Key> = None;
-        for (key, entry) in table.rows.range::<[u8], _>((lo, Bound::Unbounded)) {
+        let (mut last, work): (Option<&[u8]>, _) = (None, (*budget / STEP_ROWS).clamp(1, ROW_WORK_MAX));
+        for (key, entry) in table.rows.between((lo, Bound::Unbounded)) {
             if none {
                 break;
             }
             if *budget == 0 {
-                *from = last.cloned().or_else(|| from.take());
+                *from = last.map(Key::from).or_else(|| from.take());
                 *under_way = Some(altering);
                 return None;
             }
-            *budget -= 1;
+            *budget = budget.saturating_sub(work);
             last = Some(key);
             let done = match &mut *way {
                 Way::InPlace(info, built) => {
                     let looks = !foreign.is_empty() || !checks.0.is_empty();
-                    let row = looks.then(|| info.row(&entry.newest)).flatten();
+                    let row = looks.then(|| info.row(entry.newest)).flatten();
                     let fits = row.map_or(Ok(()), |row| {
                         let row = row::kept(&row);
                         meets(def, checks, &row)?;
@@ -159,7 +164,7 @@ impl Store {
                     });
                     fits.and_then(|()| enter(info, built, key, entry))
                 }
-                Way::Copy(copy, formulas) => table.info().row(&entry.newest).map_or(Ok(()), |row| {
+                Way::Copy(copy, formulas) => table.info().row(entry.newest).map_or(Ok(()), |row| {
                     let mut new = cells::converted(
                         self.alter_rules,
                         formulas.rules,
@@ -223,7 +228,7 @@ impl Store {
             let built = |index: &IndexDef| match old.indexes.iter().position(|kept| same(kept, index, cells))
             {
                 Some(at) => Built::Kept(at),
-                None => Built::New { index: Index::default(), taken: BTreeSet::new() },
+                None => Built::New { index: Index::default(), taken: Packed::default() },
             };
             let built = def.indexes.iter().map(built).collect();
             Way::InPlace(info.into(), built)
@@ -405,17 +410,17 @@ fn meets(def: &TableDef, checks: &(Vec<Check>, Conditions), row: &[Value]) -> Re
 }
 
 /// Adds all versions of a row to the indexes being built.
-fn enter(info: &TableInfo, built: &mut [Built], key: &[u8], row: &Entry) -> Result<(), Error> {
+fn enter(info: &TableInfo, built: &mut [Built], key: &[u8], row: Entry<'_>) -> Result<(), Error> {
     for (built, index_def) in built.iter_mut().zip(&info.def.indexes) {
         let Built::New { index, taken } = built else { continue };
-        if let Some(now) = info.row(&row.newest).filter(|_| !index_def.fulltext) {
+        if let Some(now) = info.row(row.newest).filter(|_| !index_def.fulltext) {
             let (place, null) = index::place_of(info, index_def, &now);
             fits(&place, key)?;
-            if index_def.unique && !null && !taken.insert(place.clone()) {
+            if index_def.unique && !null && !taken.insert(&place) {
                 return Err(info.duplicate(Some(index_def), &row::kept(&now)));
             }
         }
-        if let Some(now) = info.row(&row.newest) {
+        if let Some(now) = info.row(row.newest) {
             match index_def.fulltext {
                 true => index.bytes += crate::fulltext::large::cost(info, index_def, &now, key),
                 false => {
@@ -423,11 +428,9 @@ fn enter(info: &TableInfo, built: &mut [Built], key: &[u8], row: &Entry) -> Resu
                 }
             }
         }
-        for version in index::versions(row).filter_map(|version| info.row(version)) {
+        for version in row.versions().filter_map(|version| info.row(version)) {
             let entries = &mut index.entries;
-            index::places(info, index_def, &version, |place| {
-                _ = entries.insert(Key::from(index::entry(place, key).as_slice()))
-            });
+            index::places(info, index_def, &version, |place| _ = entries.insert(&index::entry(place, key)));
         }
     }
     Ok(())
@@ -455,7 +458,7 @@ fn copied(
         (true, true) => key.to_vec(),
         (true, false) => key::encode(&[Value::Int(copy.known_max() + 1)]),
     };
-    if copy.rows.contains_key(key.as_slice()) {
+    if copy.rows.get(&key).is_some() {
         return Err(info.duplicate(None, &new));
     }
     for (at, def) in info.def.indexes.iter().enumerate().filter(|(_, def)| !def.fulltext) {
@@ -466,15 +469,15 @@ fn copied(
         }
     }
     fits(&[], &key)?;
-    let version = Version { seqno, body: Body::Row(row::encode(&new).into()) };
+    let version = Version { seqno, body: Body::Row(&row::encode(&new)) };
     if let Some(id) = version.raw().and_then(|row| used_id(&info, &key, row)) {
         copy.known.lift(class_of(id), id);
         copy.heads[0].marks.lift(class_of(id), id);
     }
-    let value = row_value(&version).expect("a row is remembered");
+    let value = row_value(version).expect("a row is remembered");
     copy.hash.add(&row_key(info.id, &key), &value);
     copy.live += 1;
-    index::enter(&mut copy.indexes, &info, &key, &version);
-    copy.rows.insert(Key::from(key.as_slice()), Entry::new(version));
+    index::enter(&mut copy.indexes, &info, &key, version);
+    copy.rows.insert(&key, version);
     Ok(new)
 }

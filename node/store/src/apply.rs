@@ -19,7 +19,8 @@ use crate::error::Error;
 use crate::key::Key;
 use crate::op::{Op, RowChange, RowOp, WriteSet};
 use crate::store::{Report, Store, TOMBSTONE_BYTES, row_key, row_value, table_key};
-use crate::table::{Body, Entry, Marks, Table, TableHead, TableId, TableInfo, Version};
+use crate::stored::{Body, Version};
+use crate::table::{Marks, Table, TableHead, TableId, TableInfo};
 use crate::verdict::Verdict;
 use crate::zoo::Bug;
 use crate::{catalogue, index, key, op, row, zoo};
@@ -253,6 +254,9 @@ impl Store {
                 },
                 Stage::Write => {
                     *budget -= 1;
+                    if work.at == 0 {
+                        self.note_last_ids(&set, work.seqno);
+                    }
                     self.write(&set, &set.rows[work.at], work.seqno);
                     Ok(())
                 }
@@ -272,7 +276,7 @@ impl Store {
         while let Some((id, key, rest)) = self.entering.last_mut() {
             let table = self.tables.get_mut(id).expect("the row was written a moment ago");
             let info = Arc::clone(table.info());
-            if !rest.go_on(&mut table.indexes, &info, key, &table.rows[&*key].newest, budget) {
+            if !rest.go_on(&mut table.indexes, &info, key, table.rows.known(key).newest, budget) {
                 return false;
             }
             self.entering.pop();
@@ -314,26 +318,27 @@ impl Store {
         let tombstone_bytes = key.len() as u64 + TOMBSTONE_BYTES;
         table.changed = seqno;
         let (info, overhead) = (Arc::clone(table.info()), table.overhead());
-        let entry = table.rows.get_mut(key);
-        let body = match (&op.change, &entry) {
-            (RowChange::Insert(row), _) => Body::Row(row.as_ref().into()),
-            (RowChange::Delete { .. }, _) => Body::Tombstone { purged: Seqno::ZERO },
-            (RowChange::Update { cells, .. }, entry) => {
-                let now = entry.as_ref().and_then(|entry| info.row(&entry.newest));
+        let entry = table.rows.get(key);
+        let patched;
+        let body = match &op.change {
+            RowChange::Insert(row) => Body::Row(row),
+            RowChange::Delete { .. } => Body::Tombstone { purged: Seqno::ZERO },
+            RowChange::Update { cells, .. } => {
+                let now = entry.and_then(|entry| info.row(entry.newest));
                 let cells = cells.iter().map(|(at, cell)| (*at, cell.as_ref()));
-                let row = now.and_then(|now| row::patch(&now, cells));
-                Body::Row(row.expect("the update was certified against this row").into())
+                patched = now.and_then(|now| row::patch(&now, cells));
+                Body::Row(patched.as_deref().expect("the update was certified against this row"))
             }
         };
         let version = Version { seqno, body };
         let gone = !version.is_row();
-        let value = row_value(&version).expect("a new version is remembered");
-        let before = entry.as_ref().map(|entry| &entry.newest);
-        let rest = index::begin_entering(&mut table.indexes, &info, key, before, &version);
+        let value = row_value(version).expect("a new version is remembered");
+        let before = entry.map(|entry| entry.newest);
+        let rest = index::begin_entering(&mut table.indexes, &info, key, before, version);
         self.entering.extend(rest.into_iter().map(|rest| (id, Key::from(key), rest)));
         match entry {
             Some(entry) => {
-                if let Some(value) = row_value(&entry.newest) {
+                if let Some(value) = row_value(entry.newest) {
                     Store::hash_out(&mut self.state, &mut table.hash, &export_key, &value);
                 }
                 match entry.newest.body {
@@ -349,13 +354,12 @@ impl Store {
                     table.rows.remove(key);
                     return;
                 }
-                let replaced = std::mem::replace(&mut entry.newest, version);
-                entry.older.push(replaced);
+                table.rows.supersede(key, version);
                 self.superseded.push_back((seqno, id, Key::from(key)));
             }
             None => {
                 assert!(!gone, "a delete was certified against a row");
-                table.rows.insert(Key::from(key), Entry::new(version));
+                table.rows.insert(key, version);
             }
         }
         Store::hash_in(&mut self.state, &mut table.hash, &export_key, &value);
@@ -367,6 +371,15 @@ impl Store {
             table.live += 1;
         }
         self.memory.overhead = self.memory.overhead + table.overhead() - overhead;
+    }
+
+    /// The ids of a dump ascend. With the last ones first, the table's head is hashed three times, and not for each row.
+    fn note_last_ids(&mut self, set: &WriteSet, seqno: Seqno) {
+        for op in set.rows.iter().skip(Slot::ALL.len()).rev().take(Slot::ALL.len()) {
+            if let RowChange::Insert(row) = &op.change {
+                self.note_id(set.tables[op.table].0, &op.key, row, seqno);
+            }
+        }
     }
 
     /// Raises the high-water mark of the id's class (id modulo 3). So a used id is never assigned again, even if
@@ -503,11 +516,11 @@ impl Store {
             self.horizon = self.horizon.max(at);
             table.changed = seqno;
             let entry =
-                table.rows.get_mut(&key).expect("a remembered tombstone is the newest version of its key");
+                table.rows.get(&key).expect("a remembered tombstone is the newest version of its key");
             assert_eq!(entry.newest.seqno, at, "a remembered tombstone is the newest version of its key");
-            let value = row_value(&entry.newest).expect("it was remembered until now");
+            let value = row_value(entry.newest).expect("it was remembered until now");
             Store::hash_out(&mut self.state, &mut table.hash, &row_key(id, &key), &value);
-            entry.newest.body = Body::Tombstone { purged: seqno };
+            table.rows.purge(&key, seqno);
             self.purged.push_back((seqno, id, key));
         }
     }

@@ -9,7 +9,8 @@ use crate::error::Error;
 use crate::key::Key;
 use crate::op::{ReadKey, RowChange, RowOp, WriteSet};
 use crate::store::Store;
-use crate::table::{Entry, Table, TableInfo};
+use crate::stored::Entry;
+use crate::table::{Table, TableInfo};
 use crate::zoo::Bug;
 use crate::{index, key, row, zoo};
 use plait_base::{Seqno, Slot};
@@ -26,7 +27,7 @@ impl Store {
         let table = &self.tables[&set.tables[row.table].0];
         let entry = table.rows.get(row.key.as_ref());
         self.certify_entry(table, entry, &row.key, row.read_at, origin)?;
-        let now = entry.and_then(|entry| table.info().row(&entry.newest));
+        let now = entry.and_then(|entry| table.info().row(entry.newest));
         let columns = table.info().def.columns.len();
         let astray = |what: &str| {
             let (name, key) = (table.info().name(), key::show(&row.key));
@@ -80,7 +81,7 @@ impl Store {
     pub(crate) fn certify_entry(
         &self,
         table: &Table,
-        entry: Option<&Entry>,
+        entry: Option<Entry<'_>>,
         key: &[u8],
         read_at: Seqno,
         origin: Slot,
@@ -125,16 +126,16 @@ impl Store {
             // Check only the rows that are in the range now. If a row was read and then left the range, the row is
             // certified separately by its key.
             let def = &table.info().def.indexes[at];
-            for place in table.indexes[at].entries.range::<[u8], _>((lo, hi)) {
+            for place in table.indexes[at].entries.keys((lo, hi)) {
                 if *budget == 0 {
                     return None;
                 }
                 *budget -= 1;
-                *from = Some(place.clone());
+                *from = Some(Key::from(place));
                 let (values, key) = index::split(def, place);
                 let Some(entry) = table.rows.get(key) else { continue };
                 if self.lost(entry, range.read_at, origin)
-                    && index::stands(table.info(), def, Some(&entry.newest), values)
+                    && index::stands(table.info(), def, Some(entry.newest), values)
                 {
                     *from = None;
                     return Some(Err(conflict(table.info(), key, range.read_at, entry.newest.seqno)));
@@ -143,12 +144,12 @@ impl Store {
             *from = None;
             return Some(Ok(()));
         }
-        for (key, entry) in table.rows.range::<[u8], _>((lo, hi)) {
+        for (key, entry) in table.rows.between((lo, hi)) {
             if *budget == 0 {
                 return None;
             }
             *budget -= 1;
-            *from = Some(key.clone());
+            *from = Some(Key::from(key));
             if self.lost(entry, range.read_at, origin) {
                 *from = None;
                 return Some(Err(conflict(table.info(), key, range.read_at, entry.newest.seqno)));
@@ -172,7 +173,7 @@ impl Store {
         if zoo::on(Bug::UniqueNotCertified) || !info.def.indexes.iter().any(|index| index.unique) {
             return Ok(());
         }
-        let before = table.rows.get(op.key.as_ref()).and_then(|entry| info.row(&entry.newest));
+        let before = table.rows.get(op.key.as_ref()).and_then(|entry| info.row(entry.newest));
         let before = before.as_deref();
         let Some(after) = row_after(&op.change, before) else { return Ok(()) };
         for (n, def) in info.def.indexes.iter().enumerate().filter(|(_, def)| def.unique) {
@@ -186,7 +187,7 @@ impl Store {
                 let found =
                     set.rows.binary_search_by(|row| (row.table, row.key.as_ref()).cmp(&(op.table, key)));
                 let Ok(found) = found else { return false };
-                let before = table.rows.get(key).and_then(|entry| info.row(&entry.newest));
+                let before = table.rows.get(key).and_then(|entry| info.row(entry.newest));
                 match (&set.rows[found].change, row_after(&set.rows[found].change, before.as_deref())) {
                     (RowChange::Insert(_), _) => false,
                     // Skip a malformed row here; it is refused when it is written.
@@ -198,14 +199,14 @@ impl Store {
             };
             let (holder, looks) = table.holder(n, &place, |key| key == op.key.as_ref() || moves(key));
             *budget = budget.saturating_sub(looks);
-            let same_bytes = |holder: &&key::Key| {
-                let held = info.row(&table.rows[*holder].newest).unwrap_or_default();
+            let same_bytes = |holder: &&[u8]| {
+                let held = info.row(table.rows.known(holder).newest).unwrap_or_default();
                 def.parts.iter().all(|part| row::cell(&held, part.column) == row::cell(&after, part.column))
             };
             if let Some(holder) =
                 holder.filter(|holder| !zoo::on(Bug::CollationNotCertified) || same_bytes(holder))
             {
-                let winner = table.rows[holder].newest.seqno;
+                let winner = table.rows.known(holder).newest.seqno;
                 return Err(if winner > op.read_at {
                     conflict(info, holder, op.read_at, winner)
                 } else {
@@ -219,7 +220,7 @@ impl Store {
         Ok(())
     }
 
-    pub(crate) fn lost(&self, entry: &Entry, read_at: Seqno, origin: Slot) -> bool {
+    pub(crate) fn lost(&self, entry: Entry<'_>, read_at: Seqno, origin: Slot) -> bool {
         let winner = entry.newest.seqno;
         if zoo::on(Bug::CertWindowOffByOne) {
             return winner > read_at.next();

@@ -5,12 +5,14 @@
 //! horizon (the oldest snapshot that can be certified). These versions are always kept.
 
 use crate::store::Store;
-use crate::table::Body;
+use crate::stored::{Body, Version};
 use crate::zoo::{self, Bug};
 use plait_base::Seqno;
 
 /// Number of places that an empty queue of garbage keeps.
 const QUEUE_KEPT: usize = 4096;
+/// Units of work for freeing one page of a dropped table.
+const PAGE_WORK: u32 = 8;
 
 impl Store {
     /// Drops versions that no snapshot at or above `oldest` can see. Returns true if the budget (about one unit
@@ -74,14 +76,20 @@ impl Store {
         while self.dropped.front().is_some_and(|(seqno, _)| *seqno <= removable) {
             let (_, id) = *self.dropped.front().expect("it was there a moment ago");
             let table = self.tables.get_mut(&id).expect("a dropped table stays until here");
-            while let Some((key, entry)) = table.rows.pop_first() {
-                if !entry.newest.is_row() {
-                    self.tombstones.remove(&(entry.newest.seqno, id, key));
-                }
+            loop {
                 if *budget == 0 {
                     return true;
                 }
-                *budget -= 1;
+                *budget = budget.saturating_sub(PAGE_WORK);
+                let forget = |key: &[u8], version: Version<'_>| {
+                    if !version.is_row() {
+                        self.tombstones.remove(&(version.seqno, id, key.into()));
+                    }
+                };
+                if !table.rows.shed(forget) && !table.indexes.iter_mut().any(|it| it.entries.shed(|_, _| ()))
+                {
+                    break;
+                }
             }
             let table = self.tables.remove(&id).expect("it was there a moment ago");
             self.forget_names(&table);

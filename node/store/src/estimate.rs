@@ -1,6 +1,7 @@
 //! Estimates how selective a key is, for the planner. It looks at a few of the key's entries, so there are no statistics
 //! to keep or to replicate.
 
+use crate::packed::Packed;
 use crate::store::Store;
 use crate::table::{Table, TableId, TableInfo};
 use crate::value::Value;
@@ -15,23 +16,28 @@ const JUMPS: usize = 64;
 const SAMPLED_ROWS: usize = 64;
 
 impl Table {
-    /// The entries of a key from `key` on. `index` is the position of a secondary key; `None` means the primary key.
-    fn keys_from(&self, index: Option<usize>, key: &[u8]) -> Box<dyn Iterator<Item = &[u8]> + '_> {
-        let span = (Bound::Included(key), Bound::Unbounded);
-        match index {
-            Some(at) => Box::new(self.indexes[at].entries.range::<[u8], _>(span).map(|entry| &**entry)),
-            None => Box::new(self.rows.range::<[u8], _>(span).map(|(key, _)| &**key)),
-        }
+    /// The entries of a key. `index` is the position of a secondary key; `None` means the primary key.
+    pub(crate) fn keys(&self, index: Option<usize>) -> &Packed {
+        index.map_or(self.rows.keys(), |at| &self.indexes[at].entries)
+    }
+
+    fn keys_from<'t>(
+        &'t self,
+        index: Option<usize>,
+        key: &[u8],
+    ) -> impl DoubleEndedIterator<Item = &'t [u8]> + use<'t> {
+        self.keys(index).keys((Bound::Included(key), Bound::Unbounded))
     }
 
     /// Some primary keys from all over the table. A tree cannot be asked for its n-th key, so these are the keys near
     /// evenly spaced numbers between the first and the last.
     fn spread_keys(&self) -> Vec<&[u8]> {
         let mut keys: Vec<&[u8]> = Vec::with_capacity(SAMPLED_ROWS);
-        if let Some((first, last)) = self.rows.keys().next().zip(self.rows.keys().next_back())
-            && self.rows.len() > SAMPLED_ROWS
+        if let Some((first, last)) =
+            self.keys_from(None, &[]).next().zip(self.keys_from(None, &[]).next_back())
+            && self.rows.keys().len() > SAMPLED_ROWS
         {
-            let common = first.iter().zip(&**last).take_while(|(a, b)| a == b).count();
+            let common = first.iter().zip(last).take_while(|(a, b)| a == b).count();
             let number =
                 |key: &[u8]| (0..8).fold(0, |n, at| n << 8 | u64::from(*key.get(common + at).unwrap_or(&0)));
             let step = (number(last) - number(first)) / SAMPLED_ROWS as u64;
@@ -60,7 +66,7 @@ impl Store {
     pub fn sample(&self, info: &TableInfo) -> Vec<(&[u8], Cow<'_, [u8]>)> {
         let Some(table) = self.table_as(info) else { return Vec::new() };
         let each = table.spread_keys().into_iter();
-        each.filter_map(|key| Some((key, info.row(&table.rows[key].newest)?))).collect()
+        each.filter_map(|key| Some((key, info.row(table.rows.known(key).newest)?))).collect()
     }
 
     /// The entries that the rows of a [`sample`](Store::sample) have in a key.

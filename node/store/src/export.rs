@@ -9,8 +9,9 @@ use crate::apply::{class_of, used_id};
 use crate::check::Compile;
 use crate::key::Key;
 use crate::op::RULES;
-use crate::store::{ROWS, Store, TABLES, TOMBSTONE_BYTES, row_key, row_value, table_key};
-use crate::table::{Body, Entry, Table, TableId, Version};
+use crate::store::{ROWS, Store, TABLES, TOMBSTONE_BYTES, push_version, row_key, table_key};
+use crate::stored::{Body, Version};
+use crate::table::{Table, TableId};
 use crate::{Settings, catalogue};
 use plait_base::codec::{self, Reader, Writer};
 use plait_base::room::Chunk;
@@ -18,8 +19,9 @@ use plait_base::{Bytes, Digest, FORMATS, HEAD_FORMAT, Seqno, SetHash};
 use std::ops::Bound;
 
 struct Filling<'a> {
-    chunk: Chunk,
-    bytes: usize,
+    /// The keys and values of all rows, and where each key and each value ends.
+    bytes: Writer,
+    ends: Vec<(usize, Option<usize>)>,
     bytes_max: usize,
     budget: &'a mut u32,
 }
@@ -27,16 +29,29 @@ struct Filling<'a> {
 impl Filling<'_> {
     /// Returns whether the limits allow exporting another row. If so, subtracts the row's cost from the budget.
     fn room(&mut self) -> bool {
-        if *self.budget == 0 || self.bytes >= self.bytes_max {
+        if *self.budget == 0 || self.bytes.0.len() >= self.bytes_max {
             return false;
         }
         *self.budget -= 1;
         true
     }
 
-    fn push(&mut self, key: Vec<u8>, value: Option<Vec<u8>>) {
-        self.bytes += key.len() + value.as_ref().map_or(0, Vec::len);
-        self.chunk.rows.push((key.into(), value.map(Bytes::from)));
+    fn table(&mut self, id: TableId, value: Option<Vec<u8>>) {
+        let key = self.bytes.raw(&table_key(id)).0.len();
+        self.ends.push((key, value.map(|value| self.bytes.raw(&value).0.len())));
+    }
+
+    fn row(&mut self, id: TableId, key: &[u8], version: Option<Version<'_>>) {
+        let key = self.bytes.u8(ROWS).raw(&id.0.to_be_bytes()).raw(key).0.len();
+        version.inspect(|version| push_version(&mut self.bytes, *version));
+        self.ends.push((key, version.map(|_| self.bytes.0.len())));
+    }
+
+    fn finish(self, next: Option<Vec<u8>>) -> Chunk {
+        let (bytes, mut start) = (self.bytes.finish(), 0);
+        let mut until = |end| bytes.slice(std::mem::replace(&mut start, end)..end);
+        let rows = self.ends.into_iter().map(|(key, value)| (until(key), value.map(&mut until)));
+        Chunk { rows: rows.collect(), next }
     }
 }
 
@@ -58,7 +73,7 @@ impl Store {
             since == Seqno::ZERO || since >= self.incremental_from(),
             "an incremental export knows all removals since its base"
         );
-        let mut out = Filling { chunk: Chunk::default(), bytes: 0, bytes_max: bytes_max.max(1), budget };
+        let mut out = Filling { bytes: Writer::new(), ends: Vec::new(), bytes_max: bytes_max.max(1), budget };
         let stopped = match cursor.first() {
             None => self
                 .export_tables(at, since, None, &mut out)
@@ -68,7 +83,7 @@ impl Store {
                 .or_else(|| self.export_rows(at, since, None, &mut out)),
             Some(_) => self.export_rows(at, since, Some((id_in(cursor), &cursor[5..])), &mut out),
         };
-        Chunk { next: stopped, ..out.chunk }
+        out.finish(stopped)
     }
 
     /// Exports table definitions. If the export is incomplete, returns the cursor for resuming.
@@ -90,10 +105,10 @@ impl Store {
             if table.exists_at(at) {
                 let head = table.head_at(at).expect("a head is as old as its table");
                 if head.seqno > since {
-                    out.push(table_key(*id).to_vec(), Some(catalogue::value(head)));
+                    out.table(*id, Some(catalogue::value(head)));
                 }
             } else if removed_since(table, at, since) {
-                out.push(table_key(*id).to_vec(), None);
+                out.table(*id, None);
             }
         }
         None
@@ -115,10 +130,10 @@ impl Store {
             }
             let mut last = after.filter(|(there, _)| there == id).map(|(_, key)| key);
             let lo = last.map_or(Bound::Unbounded, Bound::Excluded);
-            let mut rows = table.rows.range::<[u8], _>((lo, Bound::Unbounded)).peekable();
+            let mut rows = table.rows.changed_after(if exists { since } else { Seqno::ZERO }, lo).peekable();
             let removed =
                 (since > Seqno::ZERO).then(|| table.removed.range::<[u8], _>((lo, Bound::Unbounded)));
-            let mut removed = removed.into_iter().flatten().peekable();
+            let mut removed = removed.into_iter().flatten().map(|(key, purged)| (&**key, purged)).peekable();
             loop {
                 let firsts = [rows.peek().map(|(key, _)| *key), removed.peek().map(|(key, _)| *key)];
                 let Some(key) = firsts.into_iter().flatten().min() else { break };
@@ -129,12 +144,12 @@ impl Store {
                 }
                 last = Some(key);
                 if !exists {
-                    out.push(row_key(*id, key), None);
+                    out.row(*id, key, None);
                     continue;
                 }
                 let Some(version) = entry.and_then(|entry| entry.at(at)) else {
                     if gone.is_some_and(|purged| purged > since) {
-                        out.push(row_key(*id, key), None);
+                        out.row(*id, key, None);
                     }
                     continue;
                 };
@@ -144,18 +159,11 @@ impl Store {
                 };
                 if let Some(purged) = forgotten {
                     if since > Seqno::ZERO && purged > since {
-                        out.push(row_key(*id, key), None);
+                        out.row(*id, key, None);
                     }
                 } else if version.seqno > since {
                     // A tombstone that was purged after `at` still belongs to the state at `at`.
-                    let then = match &version.body {
-                        Body::Tombstone { .. } => {
-                            &Version { seqno: version.seqno, body: Body::Tombstone { purged: Seqno::ZERO } }
-                        }
-                        Body::Row(_) => version,
-                    };
-                    let value = row_value(then).expect("it was part of the state at that time");
-                    out.push(row_key(*id, key), Some(value));
+                    out.row(*id, key, Some(version));
                 }
             }
         }
@@ -289,7 +297,7 @@ impl Importer {
                             return Err(codec::Error::Tag { what: "a row's cells", tag: row.len() as u64 });
                         }
                         table.live += 1;
-                        Body::Row(row.into())
+                        Body::Row(row)
                     }
                     tag => return Err(codec::Error::Tag { what: "a version", tag: tag.into() }),
                 };
@@ -298,10 +306,10 @@ impl Importer {
                 table.changed = table.changed.max(seqno);
                 let version = Version { seqno, body };
                 let info = std::sync::Arc::clone(table.info());
-                let used = info.row(&version).and_then(|row| used_id(&info, place, &row));
+                let used = info.row(version).and_then(|row| used_id(&info, place, &row));
                 used.into_iter().for_each(|id| table.known.lift(class_of(id), id));
-                crate::index::enter(&mut table.indexes, &info, place, &version);
-                table.rows.insert(Key::from(place), Entry::new(version));
+                crate::index::enter(&mut table.indexes, &info, place, version);
+                table.rows.insert(place, version);
             }
             tag => return Err(codec::Error::Tag { what: "a row of the state", tag: tag.into() }),
         }

@@ -463,12 +463,12 @@ impl Store {
         match path(&parent.def, &columns) {
             None => false,
             Some(Path::Row) => table.rows.get(place.as_slice()).is_some_and(|entry| entry.newest.is_row()),
-            Some(Path::Primary) => table.rows.range::<[u8], _>(range).any(|(_, entry)| entry.newest.is_row()),
+            Some(Path::Primary) => table.rows.between(range).any(|(_, entry)| entry.newest.is_row()),
             Some(Path::Index(at)) => {
                 let (info, def) = (table.info(), &parent.def.indexes[at]);
-                table.indexes[at].entries.range::<[u8], _>(range).any(|entry| {
+                table.indexes[at].entries.keys(range).any(|entry| {
                     let (values, key) = crate::index::split(def, entry);
-                    let newest = table.rows.get(key).map(|row| &row.newest);
+                    let newest = table.rows.get(key).map(|row| row.newest);
                     crate::index::stands(info, def, newest, values)
                 })
             }

@@ -9,8 +9,9 @@
 
 use crate::definition::{IndexDef, TableDef};
 use crate::fulltext::large::{self, Entering};
-use crate::key::Key;
-use crate::table::{Entry, Table, TableInfo, Version};
+use crate::packed::Packed;
+use crate::stored::{Older, Version};
+use crate::table::{Table, TableInfo};
 use crate::value::Value;
 use crate::{fulltext, key, row};
 use plait_base::Seqno;
@@ -20,7 +21,7 @@ use std::collections::BTreeSet;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Index {
     /// Each entry is a row's encoded index values, followed by the row's primary key.
-    pub entries: BTreeSet<Key>,
+    pub entries: Packed,
     /// Seqno at which a row was last removed from this index, by a delete or an update. A read that finds nothing
     /// depends on this seqno.
     pub left: Seqno,
@@ -92,7 +93,7 @@ pub(crate) fn split<'e>(def: &IndexDef, entry: &'e [u8]) -> (&'e [u8], &'e [u8])
 }
 
 /// Returns whether `version` is a row whose encoded index values equal `place`.
-pub(crate) fn stands(info: &TableInfo, def: &IndexDef, version: Option<&Version>, place: &[u8]) -> bool {
+pub(crate) fn stands(info: &TableInfo, def: &IndexDef, version: Option<Version<'_>>, place: &[u8]) -> bool {
     version.and_then(|version| info.row(version)).is_some_and(|row| match def.fulltext {
         true => fulltext::has_term(info, def, &row, place),
         false => place_of(info, def, &row).0 == place,
@@ -100,12 +101,17 @@ pub(crate) fn stands(info: &TableInfo, def: &IndexDef, version: Option<&Version>
 }
 
 /// Like [`stands`], but always true for a large text. That is enough for a search, which reads the text anyway.
-pub(crate) fn may_stand(info: &TableInfo, def: &IndexDef, version: Option<&Version>, place: &[u8]) -> bool {
+pub(crate) fn may_stand(
+    info: &TableInfo,
+    def: &IndexDef,
+    version: Option<Version<'_>>,
+    place: &[u8],
+) -> bool {
     large::any_large(info, def, version) || stands(info, def, version, place)
 }
 
 /// Adds all index entries of a row's first version.
-pub(crate) fn enter(indexes: &mut [Index], info: &TableInfo, key: &[u8], now: &Version) {
+pub(crate) fn enter(indexes: &mut [Index], info: &TableInfo, key: &[u8], now: Version<'_>) {
     for mut rest in begin_entering(indexes, info, key, None, now) {
         rest.go_on(indexes, info, key, now, &mut { u32::MAX });
     }
@@ -118,8 +124,8 @@ pub(crate) fn begin_entering(
     indexes: &mut [Index],
     info: &TableInfo,
     key: &[u8],
-    before: Option<&Version>,
-    now: &Version,
+    before: Option<Version<'_>>,
+    now: Version<'_>,
 ) -> Vec<Entering> {
     let mut rest = Vec::new();
     for (at, (index, def)) in indexes.iter_mut().zip(&info.def.indexes).enumerate() {
@@ -143,12 +149,12 @@ pub(crate) fn begin_entering(
             if !old.is_subset(&new) {
                 index.left = now.seqno;
             }
-            index
-                .entries
-                .extend(new.difference(&old).map(|term| Key::from(entry(term.clone(), key).as_slice())));
+            for term in new.difference(&old) {
+                index.entries.insert(&entry(term.clone(), key));
+            }
             continue;
         }
-        let place = |version: &Version| info.row(version).map(|row| place_of(info, def, &row).0);
+        let place = |version: Version<'_>| info.row(version).map(|row| place_of(info, def, &row).0);
         let (old, new) = (before.and_then(place), place(now));
         if old == new {
             continue;
@@ -159,7 +165,7 @@ pub(crate) fn begin_entering(
         }
         if let Some(new) = new {
             index.entered = index.entered.max(now.seqno);
-            index.entries.insert(Key::from(entry(new, key).as_slice()));
+            index.entries.insert(&entry(new, key));
         }
     }
     rest
@@ -174,7 +180,7 @@ pub(crate) fn cost<'p>(places: impl IntoIterator<Item = &'p Vec<u8>>, key: &[u8]
 fn terms<'v>(
     info: &TableInfo,
     def: &IndexDef,
-    versions: impl IntoIterator<Item = &'v Version>,
+    versions: impl IntoIterator<Item = Version<'v>>,
 ) -> BTreeSet<Vec<u8>> {
     versions
         .into_iter()
@@ -187,29 +193,28 @@ impl Table {
     /// Drops a row's obsolete versions and their index entries. A version is obsolete if no snapshot at or above
     /// `oldest` can see it. The entries of large texts must have been [swept](Table::sweep).
     pub fn prune(&mut self, key: &[u8], oldest: Seqno) {
-        let Some(row) = self.rows.get_mut(key) else { return };
-        if self.indexes.is_empty() {
-            row.prune(oldest);
+        let gone = self.rows.prune(key, oldest);
+        if self.indexes.is_empty() || gone.is_empty() {
             return;
         }
-        let gone = row.prune(oldest);
+        let gone = gone.iter().map(Older::version);
         let info = std::sync::Arc::clone(self.info());
-        let row = &self.rows[key];
-        for version in gone.iter().filter_map(|version| info.row(version)) {
+        let row = self.rows.known(key);
+        for version in gone.clone().filter_map(|version| info.row(version)) {
             for (index, def) in self.indexes.iter_mut().zip(&info.def.indexes) {
-                if large::any_large(&info, def, gone.iter().chain(versions(row))) {
+                if large::any_large(&info, def, gone.clone().chain(row.versions())) {
                     continue;
                 }
                 if def.fulltext {
                     for term in
-                        fulltext::terms(&info, def, &version).difference(&terms(&info, def, versions(row)))
+                        fulltext::terms(&info, def, &version).difference(&terms(&info, def, row.versions()))
                     {
                         index.entries.remove(entry(term.clone(), key).as_slice());
                     }
                     continue;
                 }
                 let (place, _) = place_of(&info, def, &version);
-                if !versions(row).any(|version| stands(&info, def, Some(version), &place)) {
+                if !row.versions().any(|version| stands(&info, def, Some(version), &place)) {
                     index.entries.remove(entry(place, key).as_slice());
                 }
             }
@@ -218,31 +223,26 @@ impl Table {
 
     /// Finds a row whose newest version has the index values `place`, skipping rows for which `except` is true.
     /// Also returns the number of entries examined.
-    pub fn holder(&self, at: usize, place: &[u8], except: impl Fn(&[u8]) -> bool) -> (Option<&Key>, u32) {
+    pub fn holder(&self, at: usize, place: &[u8], except: impl Fn(&[u8]) -> bool) -> (Option<&[u8]>, u32) {
         let def = &self.info().def.indexes[at];
         let end = key::past(place);
         let mut looks = 0;
         for entry in self.indexes[at]
             .entries
-            .range::<[u8], _>((std::ops::Bound::Included(place), std::ops::Bound::Excluded(end.as_slice())))
+            .keys((std::ops::Bound::Included(place), std::ops::Bound::Excluded(end.as_slice())))
         {
             looks += 1;
             let (_, key) = split(def, entry);
             if except(key) {
                 continue;
             }
-            let Some((key, row)) = self.rows.get_key_value(key) else { continue };
-            if stands(self.info(), def, Some(&row.newest), place) {
+            let Some(row) = self.rows.get(key) else { continue };
+            if stands(self.info(), def, Some(row.newest), place) {
                 return (Some(key), looks);
             }
         }
         (None, looks)
     }
-}
-
-/// All kept versions of a row, newest first.
-pub(crate) fn versions(row: &Entry) -> impl Iterator<Item = &Version> {
-    std::iter::once(&row.newest).chain(row.older.iter().rev())
 }
 
 /// Returns whether `column` is the first column of the primary key or of a secondary key.

@@ -7,10 +7,6 @@
 //! weights of a collation instead, so such a key does not give the text back. Zero bytes are escaped as in Orderly
 //! and in MyRocks' "memcomparable" format.
 
-mod tree;
-
-pub(crate) use tree::{KeyMap, between};
-
 use crate::collation::Collation;
 use crate::definition::{Column, ColumnType, Form};
 use crate::value::{Decimal, Real, Value};
@@ -47,11 +43,6 @@ pub struct Key(Repr);
 enum Repr {
     Here { len: u8, bytes: [u8; INLINE] },
     There(Box<[u8]>),
-}
-
-impl Key {
-    /// A longer key takes a block of memory of its own.
-    pub(crate) const INLINE_MAX: usize = INLINE;
 }
 
 impl From<&[u8]> for Key {

@@ -10,7 +10,8 @@
 //! Source: instant ALTER TABLE of InnoDB (MySQL 8.0.29, "row versions").
 
 use crate::op::Source;
-use crate::table::{TableInfo, Version};
+use crate::stored::Version;
+use crate::table::TableInfo;
 use crate::value::Value;
 use crate::zoo::Bug;
 use crate::{row, zoo};
@@ -138,7 +139,8 @@ impl TableInfo {
     }
 
     /// Returns the row stored in `version`, converted to the current layout; `None` if the row was deleted.
-    pub(crate) fn row<'v>(&self, version: &'v Version) -> Option<Cow<'v, [u8]>> {
+    #[inline]
+    pub(crate) fn row<'v>(&self, version: Version<'v>) -> Option<Cow<'v, [u8]>> {
         let row = version.raw()?;
         Some(match self.layout_at(version.seqno) {
             None => Cow::Borrowed(row),

@@ -6,7 +6,6 @@
 //! Not counted: older versions that an open snapshot still reads, and rows that wait to be collected.
 
 use crate::error::Error;
-use crate::key::Key;
 use crate::op::{RowChange, RowOp, WriteSet};
 use crate::store::Store;
 use crate::table::{Table, TableInfo};
@@ -14,10 +13,12 @@ use crate::zoo::{self, Bug};
 use crate::{names, row};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Cost of a row beside its bytes: its slot in a B-tree that is half full.
-pub(crate) const ROW_BYTES: u64 = 136;
-/// Cost of an index entry that is short enough to be stored in its slot.
-const ENTRY_BYTES: u64 = 56;
+/// Cost of a row beside its exported bytes: its share of a page.
+pub(crate) const ROW_BYTES: u64 = 8;
+/// What an export adds to a row's key and cells, at the most: its table and its seqno.
+const EXPORT_BYTES: u64 = 12;
+/// Cost of an index entry with three numbers.
+const ENTRY_BYTES: u64 = entry_bytes(27);
 /// Maximum size of a write-set, as in Galera.
 const WRITESET_BYTES_MAX: u64 = 2 << 30;
 /// Until its commit is applied, a transaction needs so many copies of its bytes, and so much more for each row.
@@ -58,13 +59,13 @@ pub(crate) struct Memory {
 }
 
 /// Cost of an index entry of this length.
-pub(crate) fn entry_bytes(length: usize) -> u64 {
-    ENTRY_BYTES + if length > Key::INLINE_MAX { length as u64 } else { 0 }
+pub(crate) const fn entry_bytes(length: usize) -> u64 {
+    (length + length / 4) as u64
 }
 
 /// Cost of a row, if its index entries are short. Longer ones are counted once the row is stored.
 fn row_bytes(info: &TableInfo, key: &[u8], row: &[u8]) -> u64 {
-    (key.len() + row.len()) as u64 + ROW_BYTES + info.def.indexes.len() as u64 * ENTRY_BYTES
+    (key.len() + row.len()) as u64 + EXPORT_BYTES + ROW_BYTES + info.def.indexes.len() as u64 * ENTRY_BYTES
 }
 
 impl Table {
@@ -164,7 +165,7 @@ impl Store {
     pub(crate) fn growth(&self, set: &WriteSet, op: &RowOp) -> i64 {
         let table = &self.tables[&set.tables[op.table].0];
         let info = table.info();
-        let old = table.rows.get(op.key.as_ref()).and_then(|entry| info.row(&entry.newest));
+        let old = table.rows.get(op.key.as_ref()).and_then(|entry| info.row(entry.newest));
         let cost = |row: Option<&[u8]>| row.map_or(0, |row| row_bytes(info, &op.key, row) as i64);
         let new = match &op.change {
             _ if names::is_hidden(info.name()) => return 0,

@@ -142,7 +142,7 @@ impl Store {
         let from = key::encode(&[Value::Int(kind as i64)]);
         let to = key::past(&from);
         let span = (Bound::Included(&from[..]), Bound::Excluded(&to[..]));
-        let rows = self.tables[&info.id].rows.range::<[u8], _>(span);
+        let rows = self.tables[&info.id].rows.between(span);
         rows.filter_map(|(_, entry)| read(kind, entry.at(at)?.raw()?)).collect()
     }
 

@@ -14,7 +14,8 @@ use crate::apply::Work;
 use crate::check::Compile;
 use crate::fulltext::large;
 use crate::key::Key;
-use crate::table::{Body, Entry, Table, TableId, TableInfo, Version};
+use crate::stored::{Body, Version};
+use crate::table::{Table, TableId, TableInfo};
 use crate::value::Value;
 use plait_base::codec::Writer;
 use plait_base::map::Map;
@@ -175,6 +176,12 @@ impl Store {
         self.superseded.len() + self.purged.len() + self.removed.len() + self.dropped.len()
     }
 
+    /// The memory of the dropped tables that are kept until both checkpoints are newer than their drop.
+    pub fn dropped_bytes(&self) -> u64 {
+        let kept = self.dropped.iter().filter(|(seqno, _)| *seqno > self.forgotten);
+        kept.map(|(_, id)| self.tables[id].memory_bytes()).sum()
+    }
+
     /// Number of the tombstones that certification still uses.
     pub fn tombstones(&self) -> usize {
         self.tombstones.len()
@@ -231,10 +238,7 @@ impl Store {
     ) -> usize {
         let Some(table) = self.tables.get(&id) else { return 0 };
         let span = (Bound::Included(from), to.map_or(Bound::Unbounded, Bound::Excluded));
-        match index {
-            Some(at) => table.indexes[at].entries.range::<[u8], _>(span).take(max).count(),
-            None => table.rows.range::<[u8], _>(span).take(max).count(),
-        }
+        table.keys(index).count(span, max)
     }
 
     /// The seqno of the row's version at `at`; `None` if the row has none, or that version is collected.
@@ -313,12 +317,6 @@ impl Store {
     }
 }
 
-impl Entry {
-    pub(crate) fn new(version: Version) -> Entry {
-        Entry { newest: version, older: Vec::new() }
-    }
-}
-
 /// Key of a row in an export.
 pub(crate) fn row_key(table: TableId, key: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(5 + key.len());
@@ -328,17 +326,18 @@ pub(crate) fn row_key(table: TableId, key: &[u8]) -> Vec<u8> {
     out
 }
 
+/// Appends a row version as an export has it. That does not tell whether a tombstone was purged later.
+pub(crate) fn push_version(w: &mut Writer, version: Version<'_>) {
+    w.u8(version.is_row().into()).varint(version.seqno.0).raw(version.raw().unwrap_or_default());
+}
+
 /// Encodes a row version for an export; `None` for a purged tombstone.
-pub(crate) fn row_value(version: &Version) -> Option<Vec<u8>> {
-    let mut w = Writer::with_capacity(match &version.body {
-        Body::Row(row) => row.len() + 10,
-        Body::Tombstone { .. } => 10,
-    });
-    match &version.body {
-        Body::Row(row) => drop(w.u8(1).varint(version.seqno.0).raw(row)),
-        Body::Tombstone { purged: Seqno::ZERO } => drop(w.u8(0).varint(version.seqno.0)),
-        Body::Tombstone { .. } => return None,
+pub(crate) fn row_value(version: Version<'_>) -> Option<Vec<u8>> {
+    if matches!(version.body, Body::Tombstone { purged } if purged > Seqno::ZERO) {
+        return None;
     }
+    let mut w = Writer::with_capacity(10 + version.raw().map_or(0, <[u8]>::len));
+    push_version(&mut w, version);
     Some(w.0)
 }
 

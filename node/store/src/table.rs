@@ -10,9 +10,10 @@ use crate::check::{Compile, Conditions};
 use crate::definition::{ColumnHead, ColumnType, IndexDef, IndexPart, Origin, TableDef};
 use crate::error::Error;
 use crate::index::Index;
-use crate::key::{Key, KeyMap};
+use crate::key::Key;
 use crate::layout::Layout;
 use crate::op::Source;
+use crate::stored::StoredRows;
 use crate::value::Value;
 use crate::{key, layout, row};
 use plait_base::{Seqno, SetHash, Slot};
@@ -180,69 +181,6 @@ impl TableInfo {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Body {
-    Row(Box<[u8]>),
-    /// The row was deleted. `purged` is the seqno at which the tombstone was purged, or 0 if it is not purged
-    /// yet.
-    Tombstone {
-        purged: Seqno,
-    },
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Version {
-    pub seqno: Seqno,
-    pub body: Body,
-}
-
-impl Version {
-    /// Returns whether this version is a row and not a tombstone.
-    pub fn is_row(&self) -> bool {
-        matches!(self.body, Body::Row(_))
-    }
-
-    /// The row's bytes in their original layout. [`TableInfo::row`] converts them to the current layout.
-    pub fn raw(&self) -> Option<&[u8]> {
-        match &self.body {
-            Body::Row(row) => Some(row),
-            Body::Tombstone { .. } => None,
-        }
-    }
-}
-
-/// The versions of one key.
-#[derive(Debug, Clone)]
-pub(crate) struct Entry {
-    pub newest: Version,
-    /// Older versions, oldest first. They are kept while a snapshot may need them.
-    pub older: Vec<Version>,
-}
-
-impl Entry {
-    /// The version visible at seqno `at`; `None` if the key was first written later.
-    pub fn at(&self, at: Seqno) -> Option<&Version> {
-        if self.newest.seqno <= at {
-            return Some(&self.newest);
-        }
-        self.older.iter().rev().find(|version| version.seqno <= at)
-    }
-
-    /// Removes and returns obsolete versions. A version is obsolete if no snapshot at or above `oldest` can see
-    /// it.
-    pub fn prune(&mut self, oldest: Seqno) -> Vec<Version> {
-        let keep_from = if self.newest.seqno <= oldest {
-            self.older.len()
-        } else {
-            self.older.iter().rposition(|version| version.seqno <= oldest).unwrap_or(0)
-        };
-        if keep_from == self.older.len() {
-            return std::mem::take(&mut self.older);
-        }
-        self.older.drain(..keep_from).collect()
-    }
-}
-
 /// High-water marks: the highest id ever used or reserved in each class (id modulo 3). This is the replicated
 /// state of the id allocator.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -283,7 +221,7 @@ pub(crate) struct Table {
     pub known: Marks,
     /// Seqno of the last change of the table.
     pub changed: Seqno,
-    pub rows: KeyMap<Entry>,
+    pub rows: StoredRows,
     /// Keys that have left `rows`, each with the seqno of its purge. Only the next incremental checkpoint needs them.
     pub removed: BTreeMap<Key, Seqno>,
     /// The indexes, in the order of the definition's secondary keys.
@@ -307,7 +245,7 @@ impl Table {
             heads: vec![TableHead { seqno: marks.0, info: Arc::new(info), marks: marks.1 }],
             dropped: None,
             known: Marks::default(),
-            rows: KeyMap::default(),
+            rows: StoredRows::default(),
             removed: BTreeMap::new(),
             live: 0,
             tombstone_bytes: 0,

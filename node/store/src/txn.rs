@@ -8,7 +8,8 @@
 
 use crate::error::Error;
 use crate::store::Store;
-use crate::table::{Entry, Table, TableId, TableInfo};
+use crate::stored::Entry;
+use crate::table::{Table, TableId, TableInfo};
 use crate::zoo::{self, Bug};
 use crate::{key, names};
 use plait_base::Seqno;
@@ -528,6 +529,6 @@ impl Write {
     }
 }
 
-fn entry<'s>(store: &'s Store, info: &TableInfo, key: &[u8]) -> Option<&'s Entry> {
+fn entry<'s>(store: &'s Store, info: &TableInfo, key: &[u8]) -> Option<Entry<'s>> {
     store.tables.get(&info.id)?.rows.get(key)
 }

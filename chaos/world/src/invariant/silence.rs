@@ -1,10 +1,11 @@
-//! A leader takes a node's locks only after it has listened for that node in vain for the whole `lock_timeout`.
+//! A leader takes a node's locks only after it has listened for that node in vain for the whole `lock_timeout`, or
+//! was given the proof that the very process which took them has ended.
 //!
 //! Why it must hold: the locks belong to living processes until their node is gone. A leader that was paused, or whose
 //! machine slept, has not listened during that time. It can't tell a short pause from a late tick, so each pause may
 //! count as two ticks.
 
-use plait_base::Slot;
+use plait_base::{BootEpoch, Slot};
 use plait_replica::Limits;
 
 #[derive(Debug, Default)]
@@ -17,6 +18,8 @@ pub struct Silences {
     /// For each node and peer: the longest silence that a frame has ended since the node's last flush. A node decides at
     /// a tick and tells at the next flush, so a frame may arrive in between.
     ended_ns: [[u64; 3]; 3],
+    /// For each node: the processes whose death it was told.
+    proofs: [Vec<(Slot, BootEpoch)>; 3],
 }
 
 impl Silences {
@@ -35,6 +38,14 @@ impl Silences {
     pub fn heard(&mut self, slot: Slot, from: Slot, now_ns: u64) {
         self.ended_ns[slot.at()][from.at()] = self.listened_ns(slot, from, now_ns);
         self.heard_ns[slot.at()][from.at()] = now_ns - self.asleep_ns[slot.at()];
+    }
+
+    pub fn proved(&mut self, to: Slot, dead: Slot, epoch: BootEpoch) {
+        self.proofs[to.at()].push((dead, epoch));
+    }
+
+    pub fn has_proof(&self, slot: Slot, dead: Slot, epoch: BootEpoch) -> bool {
+        self.proofs[slot.at()].contains(&(dead, epoch))
     }
 
     pub fn flushed(&mut self, slot: Slot) {

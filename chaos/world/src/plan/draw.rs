@@ -25,7 +25,8 @@ use plait_base::Draws;
 /// nodes die, freeze and are cut off. In `handovers`, the cache's clients follow a primary that hands over.
 /// In `recoveries`, disks are wiped in a row, majorities are lost, and transfers are slow.
 /// In `upgrades`, nodes die and come back with a newer build. In `single`, the cluster has one node.
-pub const PROFILES: [&str; 19] = [
+/// In `checkpoints`, those are frequent, and fail or rot.
+pub const PROFILES: [&str; 20] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -45,6 +46,7 @@ pub const PROFILES: [&str; 19] = [
     "upgrades",
     RECOVERIES,
     "single",
+    "checkpoints",
 ];
 
 /// Start and end of each storm (a period with faults), in ms.
@@ -78,6 +80,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "backups" if seed % 3 != 1 => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, PAUSE, SLOW, WIPE]),
         "handovers" if seed.is_multiple_of(3) => faults(seed, &[CRASH_LOOP, PARTITION, PAUSE, SLOW]),
         "upgrades" => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, WIPE]),
+        "checkpoints" => faults(seed, &[KV_ERROR, KV_ERROR, KV_ROT, KILL_ALL, POWER_OFF, PARTITION]),
         "single" => faults_among(seed, &kinds_for_one_node(seed), Some(1)),
         "gaps" if seed.is_multiple_of(2) => faults(seed, &kinds),
         "gaps" | "backups" | "handovers" | RECOVERIES => Vec::new(),
@@ -161,6 +164,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "distant" => far_apart(plan),
         "queues" => competing(plan),
         "purges" => purging(plan),
+        "checkpoints" => super::checkpoints::with_many(plan),
         "pieces" => in_pieces(plan),
         "memory" => filling(plan),
         "objects" => with_objects(plan),

@@ -1,28 +1,100 @@
-//! A node's simulated checkpoints: two generations of rows, stored separately.
+//! A node's checkpoints on simulated files. The code that writes and reads them is that of a real node.
 //!
-//! While one generation is written, the other is not touched.
-//! Invariant: a generation is valid only after `Finish` has compared the digest of its rows with the expected
-//! digest. A crash loses every unfinished generation, and also the older generation that it was overwriting.
+//! A crash loses what was not synced. A fault makes one access fail, makes a write store other bytes, or damages a
+//! valid checkpoint.
+//! Invariant: whenever a checkpoint is reported as done, it is durable, and all its rows have the digest of the state.
 
-use plait_base::disk;
-use plait_base::kv::{self, Answer, Kv, Op, Plain};
-use plait_base::{Bytes, Digest, SetHash};
-use std::collections::BTreeMap;
+use plait_base::kv::{self, Answer, Kv, Op, Part};
+use plait_base::{Bytes, Digest, Draws, SetHash, disk};
+use plait_replica::generations::{Each, Entries, Generations, Medium, side_of};
 
 #[derive(Debug, Default, Clone)]
-struct Generation {
-    rows: BTreeMap<Bytes, Bytes>,
-    plain: Vec<Bytes>,
-    /// The checkpoint's metadata, written by `Finish`. A generation without it is not valid.
-    head: Option<Bytes>,
-    /// The reason why this generation cannot be opened, if a fault has damaged it.
-    rotten: Option<String>,
+struct Side {
+    files: [Vec<u8>; 2],
+    synced: [usize; 2],
+    index: Entries,
+    head: Option<Vec<u8>>,
+    /// True if a fault has touched this side since its checkpoint began.
+    is_spoilt: bool,
+    /// Number of changes so far. It decides where a fault strikes.
+    changes: usize,
+    /// The change that goes wrong.
+    fails_at: Option<usize>,
+    /// True if a write then reports success.
+    is_silent: bool,
+}
+
+impl Side {
+    fn change(&mut self) -> Result<(), String> {
+        self.changes += 1;
+        let fails = self.fails_at == Some(self.changes);
+        self.is_spoilt |= fails;
+        if fails { Err(INJECTED.to_owned()) } else { Ok(()) }
+    }
+
+    fn rot(&mut self) {
+        let (kind, at) = (self.changes % 7, self.changes * 7919);
+        self.is_spoilt = true;
+        let (file, entry) = (&mut self.files[kind % 2], at % self.index.len());
+        let bytes = match kind {
+            0 | 1 if !file.is_empty() => file,
+            2 | 3 if !file.is_empty() => return file.truncate(at % file.len()),
+            4 => return drop(self.index.remove(entry)),
+            5 => &mut self.index[0].1,
+            _ => self.head.as_mut().expect("it was valid"),
+        };
+        let at = at % bytes.len();
+        bytes[at] ^= 4;
+    }
+}
+
+impl Medium for Side {
+    fn read(&self, part: Part, at: u64, into: &mut [u8]) -> Result<(), String> {
+        let found = self.files[part as usize].get(at as usize..at as usize + into.len());
+        found.map(|found| into.copy_from_slice(found)).ok_or_else(|| "the file is too short".to_owned())
+    }
+
+    fn write(&mut self, part: Part, at: u64, bytes: &[u8]) -> Result<(), String> {
+        let (outcome, file) = (self.change(), &mut self.files[part as usize]);
+        file.resize(at as usize, 0);
+        file.extend(bytes);
+        match file.last_mut() {
+            Some(last) if outcome.is_err() && self.is_silent => *last ^= 1,
+            _ => outcome?,
+        }
+        Ok(())
+    }
+
+    fn clear(&mut self, part: Part) -> Result<(), String> {
+        (self.files[part as usize], self.synced[part as usize]) = (Vec::new(), 0);
+        Ok(())
+    }
+
+    fn sync(&mut self, part: Part) -> Result<(), String> {
+        self.change().map(|()| self.synced[part as usize] = self.files[part as usize].len())
+    }
+
+    fn index(&self) -> Result<Entries, String> {
+        Ok(self.index.clone())
+    }
+
+    fn set_index(&mut self, entries: Entries) -> Result<(), String> {
+        self.index.clear();
+        self.change().map(|()| self.index = entries)
+    }
+
+    fn head(&self) -> Result<Option<Vec<u8>>, String> {
+        Ok(self.head.clone())
+    }
+
+    fn set_head(&mut self, head: Option<&[u8]>) -> Result<(), String> {
+        self.is_spoilt &= head.is_some();
+        self.change().map(|()| self.head = head.map(<[u8]>::to_vec))
+    }
 }
 
 #[derive(Debug, Default, Clone)]
-pub struct SimKv {
-    generations: BTreeMap<u64, Generation>,
-}
+pub struct SimKv(Generations<Side>);
 
 /// The result of an operation, which the world must report to the node.
 #[derive(Debug, PartialEq, Eq)]
@@ -32,124 +104,76 @@ pub enum Done {
 }
 
 impl SimKv {
-    /// Performs one operation. If `fail` is true, the operation fails with an injected error, and the generation
-    /// is abandoned.
+    /// Performs one operation. If `fail` is true, one of its changes probably goes wrong.
     pub fn apply(&mut self, op: Op, fail: bool) -> Done {
-        match op {
-            Op::Begin { generation, over } => self.begin(generation, over),
-            Op::Write { generation, .. } | Op::Append { generation, .. } | Op::Finish { generation, .. }
-                if fail =>
-            {
-                self.generations.remove(&generation);
-                failed(generation, INJECTED)
-            }
-            Op::Write { generation, rows } => match self.generations.get_mut(&generation) {
-                None => failed(generation, "a write to a generation that was given up"),
-                Some(open) => {
-                    for (key, value) in rows {
-                        match value {
-                            Some(value) => open.rows.insert(key, value),
-                            None => open.rows.remove(&key),
-                        };
-                    }
-                    Done::Answer(Answer::Written { generation })
-                }
-            },
-            Op::Append { generation, block } => match self.generations.get_mut(&generation) {
-                None => failed(generation, "a write to a generation that was given up"),
-                Some(open) => {
-                    open.plain.push(block);
-                    Done::Answer(Answer::Written { generation })
-                }
-            },
-            Op::Finish { generation, head, digest } => self.finish(generation, head, digest),
+        let (generation, at) = (op.generation(), side_of(op.generation()));
+        let side = &mut self.0.sides[at];
+        let mut draws = Draws::new(generation, "kv.fault", side.changes as u64);
+        side.fails_at = fail.then(|| {
+            side.changes + draws.between(1, if matches!(op, Op::Finish { .. }) { 6 } else { 3 }) as usize
+        });
+        side.is_silent = draws.chance(500);
+        match self.0.apply(op) {
+            None => Done::Nothing,
+            Some(Answer::Failed { .. }) if self.0.sides[at].is_spoilt => failed(generation, INJECTED),
+            Some(Answer::Failed { .. }) => failed(generation, MISMATCH),
+            Some(Answer::Done { .. }) if !self.is_whole(generation) => failed(generation, MISMATCH),
+            Some(answer) => Done::Answer(answer),
         }
     }
 
-    fn begin(&mut self, generation: u64, over: Option<u64>) -> Done {
-        assert!(
-            self.finished(generation).is_none(),
-            "generation {generation} is finished and is begun again"
-        );
-        let base = match over {
-            None => Generation::default(),
-            Some(g) => {
-                assert!(
-                    g < generation && g % 2 == generation % 2,
-                    "{generation} is written over {g}, in another place"
-                );
-                match self.generations.remove(&g) {
-                    Some(base) if base.head.is_some() && base.rotten.is_none() => base,
-                    _ => return failed(generation, "the generation to write over is not whole"),
-                }
+    /// Reads a finished checkpoint as after a loss of power.
+    fn is_whole(&mut self, generation: u64) -> bool {
+        self.crash();
+        self.0.sides[side_of(generation)].is_spoilt = false;
+        let mut rows = SetHash::default();
+        let read = self.0.read(generation, &mut |part, key, value| {
+            if part == Part::Sorted {
+                rows.add(key, value);
             }
-        };
-        // Only two generations are stored. A new generation replaces the one whose number has the same parity.
-        self.generations.retain(|g, _| g % 2 != generation % 2);
-        self.generations.insert(generation, Generation { rows: base.rows, ..Generation::default() });
-        Done::Nothing
+        });
+        let head = read.and_then(|()| self.0.head(side_of(generation)));
+        head.is_ok_and(|head| head.is_some_and(|head| head.digest == kv::digest(&rows, &head.plain)))
     }
 
-    fn finish(&mut self, generation: u64, head: Bytes, digest: Digest) -> Done {
-        let Some(open) = self.generations.get_mut(&generation) else {
-            return failed(generation, "the end of a generation that was given up");
-        };
-        let (mut sum, mut plain) = (SetHash::default(), Plain::default());
-        open.rows.iter().for_each(|(key, value)| sum.add(key, value));
-        open.plain.iter().for_each(|block| plain.add(block));
-        if kv::digest(&sum, &plain) != digest {
-            self.generations.remove(&generation);
-            return failed(generation, MISMATCH);
-        }
-        open.head = Some(head);
-        Done::Answer(Answer::Done { generation })
-    }
-
-    fn finished(&self, generation: u64) -> Option<&Generation> {
-        self.generations.get(&generation).filter(|g| g.head.is_some() && g.rotten.is_none())
-    }
-
-    /// Simulates a process crash or a power loss: discards all unfinished generations.
+    /// Simulates a process crash or a power loss.
     pub fn crash(&mut self) {
-        self.generations.retain(|_, g| g.head.is_some());
+        let mut sides = std::mem::take(&mut self.0.sides);
+        for side in &mut sides {
+            side.files.iter_mut().zip(side.synced).for_each(|(file, synced)| file.truncate(synced));
+        }
+        self.0 = Generations::new(sides, 0);
+    }
+
+    /// The generations that could be opened now.
+    fn sound(&self) -> impl Iterator<Item = u64> {
+        let sides = [0, 1].into_iter().filter(|side| !self.0.sides[*side].is_spoilt);
+        sides.filter_map(|side| Some(self.0.head(side).ok()??.generation))
     }
 
     /// Damages the newest valid generation. Returns false if there is none.
     pub fn rot_newest(&mut self) -> bool {
-        match self.generations.iter_mut().rev().find(|(_, g)| g.head.is_some() && g.rotten.is_none()) {
-            Some((n, generation)) => {
-                generation.rotten = Some(format!("checkpoint {n}: checksum differs (injected rot)"));
-                true
-            }
-            None => false,
-        }
+        let newest = self.sound().max();
+        newest.inspect(|generation| self.0.sides[side_of(*generation)].rot()).is_some()
     }
 
     /// Number of generations that could be opened now.
     pub fn usable(&self) -> usize {
-        self.generations.values().filter(|g| g.head.is_some() && g.rotten.is_none()).count()
+        self.sound().count()
     }
 
     pub fn wipe(&mut self) {
-        self.generations.clear();
+        *self = SimKv::default();
     }
 
-    /// Hash of all finished generations, to compare two runs of the same plan.
+    /// Hash of all files, to compare two runs of the same plan.
     pub fn digest(&self) -> Digest {
-        let mut sum = SetHash::default();
-        for (n, generation) in self.generations.iter().filter(|(_, g)| g.head.is_some()) {
-            sum.add(&n.to_le_bytes(), generation.head.as_deref().unwrap_or_default());
-            generation.rows.iter().for_each(|(key, value)| sum.add(key, value));
-            let mut plain = Plain::default();
-            generation.plain.iter().for_each(|block| plain.add(block));
-            sum.add(&plain.bytes.to_le_bytes(), &plain.crc.to_le_bytes());
-        }
-        sum.digest()
+        let files = self.0.sides.iter().flat_map(|side| side.files.iter().chain(&side.head));
+        Digest::of(&files.map(Vec::as_slice).collect::<Vec<_>>())
     }
 }
 
-/// Error text for a `Finish` whose digest does not match the written rows. This error is caused by the node,
-/// not by an injected fault.
+/// Error text for a checkpoint that has failed, or is not whole, through the node's own fault.
 pub const MISMATCH: &str = "the rows that were read back do not have the digest that was announced";
 
 /// Error text for an operation that a fault has made fail.
@@ -161,28 +185,15 @@ fn failed(generation: u64, why: &str) -> Done {
 
 impl Kv for SimKv {
     fn generations(&self) -> (Vec<(u64, Bytes)>, Vec<(u64, String)>) {
-        let mut whole = Vec::new();
-        let mut broken = Vec::new();
-        for (n, generation) in self.generations.iter().rev() {
-            match (&generation.head, &generation.rotten) {
-                (_, Some(why)) => broken.push((*n, why.clone())),
-                (Some(head), None) => whole.push((*n, head.clone())),
-                (None, None) => {}
-            }
-        }
-        (whole, broken)
+        self.0.generations()
     }
 
-    fn scan(&self, generation: u64, each: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), disk::Error> {
-        let Some(found) = self.finished(generation) else {
-            let why = "no such finished generation".to_owned();
-            return Err(disk::Error { file: format!("checkpoint {generation}"), why });
-        };
-        found.rows.iter().for_each(|(key, value)| each(key, value));
-        for block in &found.plain {
-            kv::rows_of(block, each).expect("a simulated disk returns what was written");
-        }
-        Ok(())
+    fn scan(&self, generation: u64, each: &mut Each<'_>) -> Result<(), disk::Error> {
+        self.0.scan(generation, each)
+    }
+
+    fn weight(&self, generation: u64) -> Option<u64> {
+        self.0.weight(generation)
     }
 }
 
@@ -197,7 +208,7 @@ mod tests {
     fn digest(rows: &[(&str, &str)]) -> Digest {
         let mut sum = SetHash::default();
         rows.iter().for_each(|(k, v)| sum.add(k.as_bytes(), v.as_bytes()));
-        kv::digest(&sum, &Plain::default())
+        kv::digest(&sum, &kv::Plain::default())
     }
 
     fn write(kv: &mut SimKv, generation: u64, over: Option<u64>, rows: Vec<(Bytes, Option<Bytes>)>) {
@@ -257,8 +268,47 @@ mod tests {
             finish(&mut kv, 3, digest(&[("a", "1"), ("b", "2")])),
             Done::Answer(Answer::Done { generation: 3 })
         );
-        assert!(kv.rot_newest());
-        assert_eq!(kv.generations().0.iter().map(|(g, _)| *g).collect::<Vec<_>>(), [2]);
-        assert_eq!(kv.generations().1.len(), 1);
+        for changes in 0..200 {
+            let mut kv = kv.clone();
+            kv.0.sides[1].changes = changes;
+            assert!(kv.rot_newest());
+            assert!(kv.scan(3, &mut |_, _| ()).is_err() && kv.scan(2, &mut |_, _| ()).is_ok(), "{changes}");
+        }
+    }
+
+    #[test]
+    fn the_files_of_format_9_are_read() {
+        let lines = include_str!("../../../../tests/fixtures/checkpoint-9.txt")
+            .lines()
+            .filter(|it| !it.starts_with('#'));
+        let byte = |digits: &[u8]| u8::from_str_radix(str::from_utf8(digits).unwrap(), 16).unwrap();
+        let parts: Vec<Vec<u8>> = lines.map(|line| line.as_bytes().chunks(2).map(byte).collect()).collect();
+        let index = parts[3..].chunks(2).map(|pair| (pair[0].clone(), pair[1].clone())).collect();
+        let (mut kv, mut found) = (SimKv::default(), Vec::new());
+        kv.0.sides[1] = Side {
+            files: [1, 2].map(|at| parts[at].clone()),
+            head: Some(parts[0].clone()),
+            index,
+            ..Side::default()
+        };
+        kv.scan(3, &mut |key, value| found.push(format!("{}={}", key.escape_ascii(), value.escape_ascii())))
+            .unwrap();
+        assert_eq!(found, ["aa=1", "ac=4", "z=5"]);
+    }
+
+    #[test]
+    fn a_wrong_write_is_found_although_the_older_rows_are_not_read() {
+        let (mut kv, long) = (SimKv::default(), &*"x".repeat(1000).leak());
+        write(&mut kv, 1, None, vec![row("a", long)]);
+        finish(&mut kv, 1, digest(&[("a", long)]));
+        for changes in 0..24 {
+            let mut kv = kv.clone();
+            kv.0.sides[1].changes = changes;
+            kv.apply(Op::Begin { generation: 3, over: Some(1) }, false);
+            let written = kv.apply(Op::Write { generation: 3, rows: vec![row("b", "2")] }, true);
+            let is_spoilt = kv.0.sides[1].is_spoilt;
+            let finished = finish(&mut kv, 3, digest(&[("a", long), ("b", "2")]));
+            assert_eq!([written, finished].contains(&failed(3, INJECTED)), is_spoilt, "{changes}");
+        }
     }
 }

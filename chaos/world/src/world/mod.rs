@@ -278,6 +278,7 @@ impl World {
                 if self.hosts[peer.at()].runs() && self.hosts[at.at()].runs() {
                     self.marks.set(Mark::ProofCameLate);
                 }
+                self.judge.silences.proved(at, peer, epoch);
                 self.input(at, Input::Dead { peer, epoch });
             }
             Happening::Flush { slot, life } => self.flush(slot, life),

@@ -243,7 +243,15 @@ impl World {
             Event::Diverged { index } => {
                 self.judge.broken("chain", format!("{slot} finds itself the odd one at index {index}"));
             }
-            Event::LockGivenAway { slot: of, .. } => {
+            Event::FilesReleased { slot: of, epoch } if !self.judge.silences.has_proof(slot, of, epoch) => {
+                self.judge.broken(
+                    "silence",
+                    format!("{slot} takes the files of a process of {of} that is not proved dead"),
+                );
+            }
+            Event::LockGivenAway { slot: of, epoch, .. }
+                if !self.judge.silences.has_proof(slot, of, epoch) =>
+            {
                 if let Err(why) = self.judge.silences.took_locks(slot, of, self.now_ns, &self.limits) {
                     self.judge.broken("silence", why);
                 }

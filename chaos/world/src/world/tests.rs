@@ -56,6 +56,11 @@ fn loads_that_mix_reads_and_writes_do_write() {
 }
 
 #[test]
+fn nodes_start_from_checkpoints_of_many_increments() {
+    are_valid("checkpoints", 3);
+}
+
+#[test]
 fn tombstones_are_purged_behind_open_transactions() {
     are_valid("purges", 3);
 }

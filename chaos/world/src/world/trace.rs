@@ -113,6 +113,10 @@ fn kv_op(b: &mut Vec<u8>, op: &kv::Op) {
             b.extend_from_slice(&generation.to_le_bytes());
             b.extend_from_slice(&over.unwrap_or(u64::MAX).to_le_bytes());
         }
+        kv::Op::Clear { generation, part } => {
+            b.extend([5, *part as u8]);
+            b.extend_from_slice(&generation.to_le_bytes());
+        }
         kv::Op::Write { generation, rows } => {
             b.push(2);
             b.extend_from_slice(&generation.to_le_bytes());

@@ -8,13 +8,17 @@ pub use down::{BUSY_MAX, end, only_me};
 
 pub async fn run(ctx: &Ctx, wipe: bool) -> Res<()> {
     let backups = plait_backup::repository::whereabouts(&ctx.place);
+    let was_attached = ctx.place.is_attached();
     let Down { ended, was_deleted } = down::down(&ctx.control(), wipe).await?;
     let name = &ctx.place.name;
     ctx.say.result(
         "down",
         serde_json::json!({ "name": name, "ended": ended, "wiped": wipe || was_deleted, "repository": backups.as_ref().map(|it| &it.0), "key_file": backups.as_ref().map(|it| &it.1) }),
         || {
-            if was_deleted {
+            if was_attached {
+                let copy = if wipe { ", and this machine's copy of its events is gone" } else { "" };
+                format!("Cluster '{name}' is detached{copy}. Its nodes, their data and its backups are untouched.")
+            } else if was_deleted {
                 format!(
                     "The directory of '{name}' was gone, but these processes still ran, and were ended: {}.",
                     ended.join(", ")

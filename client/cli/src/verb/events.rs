@@ -32,6 +32,7 @@ impl Wanted {
 
 pub async fn run(ctx: &Ctx, wanted: &Wanted) -> Res<()> {
     Cluster::load(&ctx.place)?;
+    super::attach::note_if_detached(ctx);
     // The files' lengths are read first, so that no event is missed between the old events and the new ones.
     let mut files: Vec<(PathBuf, u64)> = events::files(&ctx.place)
         .into_iter()

@@ -14,12 +14,16 @@ const WIDTH: usize = 88;
 /// Shows the newest `faults` faults that began at most `since` ago.
 pub fn run(ctx: &Ctx, since: Option<Duration>, faults: usize) -> Res<()> {
     Cluster::load(&ctx.place)?;
+    super::attach::note_if_detached(ctx);
     let since_us = since.map_or(0, |since| events::now_us().saturating_sub(since.as_micros() as u64));
-    let mut stories = plait_story::stories(&events::read(&ctx.place, 0));
+    let mut stories = events::stories(&ctx.place, &events::read(&ctx.place, 0));
     stories.retain(|story| story.from_us >= since_us);
     let older = stories.len().saturating_sub(faults);
     stories.drain(..older);
     ctx.say.result("explain", serde_json::json!({ "stories": stories, "older": older }), || {
+        if stories.is_empty() && ctx.place.is_attached() {
+            return "The nodes' events show no outage.".to_owned();
+        }
         if stories.is_empty() {
             return format!("No fault is recorded. Make one, for example: {}", ctx.command("kill n1"));
         }

@@ -10,11 +10,14 @@ use std::path::PathBuf;
 #[derive(Debug, clap::Args)]
 pub struct HostsArgs {
     /// Name or IP address of the machine of n1, under which the other machines and the clients reach it
-    host1: String,
+    #[arg(required_unless_present = "update")]
+    host1: Option<String>,
     /// The same for n2
-    host2: String,
+    #[arg(required_unless_present = "update")]
+    host2: Option<String>,
     /// The same for n3
-    host3: String,
+    #[arg(required_unless_present = "update")]
+    host3: Option<String>,
     /// The directory for the files; it must not exist
     #[arg(long, value_name = "DIR", default_value = "plait-hosts")]
     out: PathBuf,
@@ -33,29 +36,52 @@ pub struct HostsArgs {
     /// Set a key of the nodes' configuration, as in limits.lease=500ms
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
+    /// Give a directory that exists what `plait attach` needs; makes a new admin.key if there is none
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["host1", "out", "dir", "program", "user", "port_base", "set"])]
+    update: Option<PathBuf>,
+}
+
+fn show_update(ctx: &Ctx, written: &[PathBuf]) {
+    ctx.say.result("hosts-update", serde_json::json!({ "written": written }), || {
+        if written.is_empty() {
+            return "The directory lacks nothing, and is unchanged.".to_owned();
+        }
+        let files: String = written.iter().map(|path| format!("  {}\n", path.display())).collect();
+        format!(
+            "{} These files were written:\n{files}\n  \
+             next: let the machines reach each other at the ports of `listen.tunnel` in node.toml\n        \
+             then on one after the other: copy plait-node and its files, and run sudo sh install.sh",
+            ctx.say.tick()
+        )
+    });
 }
 
 pub fn run(ctx: &Ctx, args: HostsArgs) -> Res<()> {
-    let HostsArgs { host1, host2, host3, out, dir, program, user, port_base, set } = args;
-    let options =
-        Options { hosts: [host1, host2, host3], out, directory: dir, program, user, port_base, set };
+    let HostsArgs { host1, host2, host3, out, dir, program, user, port_base, set, update } = args;
+    if let Some(dir) = update {
+        return hosts::update(&dir).map(|written| show_update(ctx, &written));
+    }
+    let hosts = [host1, host2, host3].map(Option::unwrap_or_default);
+    let options = Options { hosts, out, directory: dir, program, user, port_base, set };
     let written = hosts::write(&options)?;
     ctx.say.result("hosts", serde_json::json!(written), || {
-        let mut rows = vec![["  node", "files", "SQL", "cache", "other nodes"].map(str::to_owned).to_vec()];
+        let mut rows = vec![["  node", "files", "SQL", "cache", "other nodes", "tunnel"].map(str::to_owned).to_vec()];
         for machine in &written.machines {
             let own = [format!("  {}", machine.node), machine.files.display().to_string()];
-            let addresses = ["sql", "cache", "peers"].map(|door| machine.addresses[door].clone());
+            let addresses = ["sql", "cache", "peers", "tunnel"].map(|door| machine.addresses[door].clone());
             rows.push(own.into_iter().chain(addresses).collect());
         }
         format!(
             "{} The files for three machines are in {}. They hold keys and passwords.\n\n{}\n  \
              Clients find their logins in {LOGINS}, and can check the certificate of SQL with {SQL_AUTHORITY}.\n  \
              next: copy plait-node to {} on each machine, and its files to any directory there\n        \
-             then run in that directory: sudo sh install.sh --new",
+             then run in that directory: sudo sh install.sh --new\n        \
+             then here: plait attach {}",
             ctx.say.tick(),
             written.out.display(),
             say::table(&rows),
             options.program,
+            plait_control::text::quoted(&written.out.to_string_lossy()),
         )
     });
     Ok(())

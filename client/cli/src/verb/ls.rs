@@ -19,7 +19,12 @@ pub async fn run(ctx: &Ctx) -> Res<()> {
         let view = talk::view(&place).await.ok();
         let running =
             view.as_ref().map_or(0, |view| view.nodes.iter().filter(|node| node.state.up()).count());
-        let state = if view.is_some() { "up" } else { "down" };
+        let state = match (place.is_attached(), view.is_some()) {
+            (false, true) => "up",
+            (false, false) => "down",
+            (true, true) => "attached",
+            (true, false) => "detached",
+        };
         rows.push(vec![
             name.clone(),
             state.into(),

@@ -5,6 +5,7 @@
 
 mod file;
 pub(super) mod input;
+mod progress;
 mod prompt;
 mod session;
 
@@ -20,10 +21,12 @@ use plait_library::{Answer, Warning};
 use plait_library::{Error, Outcome};
 use plait_library::{Rows, Value};
 use plait_wire::mysql::split::{self, Splitter, Statement};
+use progress::Progress;
 use serde_json::json;
 use session::Session;
 use std::fs::File;
-use std::io::{BufRead, BufReader, IsTerminal};
+use std::io::{BufReader, IsTerminal, Read};
+use std::os::fd::AsFd;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::time::Duration;
@@ -85,9 +88,9 @@ async fn run_on(ctx: &Ctx, args: &SqlArgs, file: Option<File>) -> Res<()> {
             show(ctx, slot, &results);
             Ok(())
         }
-        (None, Some(file)) => script(ctx, session, slot, BufReader::new(file)).await,
+        (None, Some(file)) => script(ctx, session, slot, file).await,
         (None, None) if is_typed => prompt::run(ctx, session, slot, &prompt_name(args.node)).await,
-        (None, None) => script(ctx, session, slot, std::io::stdin().lock()).await,
+        (None, None) => script(ctx, session, slot, std::io::stdin()).await,
     }
 }
 
@@ -164,6 +167,9 @@ async fn execute(
         (Error::Refused { code: 1047, .. } | Error::Unreachable { .. }, _) => {
             explained(ctx, slot, fail.next(again)).await
         }
+        (Error::Refused { code: 1114, .. }, _) if fail.why.contains("sql.memory_bytes_max") => {
+            fail.next(progress::LARGER)
+        }
         (_, true) => fail.next(again),
         _ if line > 1 => fail.next(format!("correct the statement in line {line}")),
         _ => fail.next("correct the statement"),
@@ -180,13 +186,17 @@ fn first_line(statement: &[u8]) -> String {
     }
 }
 
-async fn script(ctx: &Ctx, mut session: Session, slot: Slot, input: impl BufRead) -> Res<()> {
-    let (mut input, mut splitter) = (input::Lines::new(input), Splitter::default());
+async fn script(ctx: &Ctx, mut session: Session, slot: Slot, input: impl Read + AsFd) -> Res<()> {
+    let mut progress = input.as_fd().try_clone_to_owned().ok().and_then(|fd| Progress::of(fd.into()));
+    let (mut input, mut splitter) = (input::Lines::new(BufReader::new(input)), Splitter::default());
     while let Some(line) = input.next()? {
         let mut statements = Vec::new();
         let split = splitter.line(line, &mut statements);
         for statement in statements {
             show(ctx, slot, &[execute(ctx, &mut session, slot, statement, input.is_decoded()).await?]);
+            if let Some(progress) = &mut progress {
+                progress.advance(ctx, slot).await;
+            }
         }
         split.map_err(unclear)?;
     }

@@ -175,6 +175,10 @@ impl Page<'_> {
             let node = view.node(account.slot);
             if node.state == NodeState::Crashed {
                 text.push_str(&crashed(ctx, node, &view.faults));
+            } else if node.state == NodeState::Unreachable {
+                let (slot, why) = (node.slot, node.reason());
+                text += &format!("\n! {slot} is unreachable: {why}\n");
+                text += &format!("  next: on its machine, systemctl status plait-{slot}\n");
             } else if let (true, Some(why)) = (node.state == NodeState::Running, account.silence()) {
                 text.push_str(&format!("\n! {} does not answer: {why}\n", account.slot));
             }

@@ -59,9 +59,11 @@ pub async fn down(ctx: &Context, wipe: bool) -> Res<Down> {
     }
     crate::home::make_dir(&place.run())?;
     let lock = only_me(place)?;
-    let step = ctx.step("stop", "stopping the nodes in order");
+    let step =
+        ctx.step("stop", if place.is_attached() { "detaching" } else { "stopping the nodes in order" });
     let ended = end(place).await?;
     step.done(&match ended.len() {
+        0 if place.is_attached() => String::new(),
         0 => "nothing ran".into(),
         _ => ended.join(", "),
     });

@@ -4,6 +4,10 @@
 //! Invariant: the output directory appears complete or not at all, and replaces no file. Each machine gets only its own
 //! private key.
 
+pub(super) mod directory;
+
+pub use directory::update;
+
 use crate::cluster::{self, Cluster, Login, Origin, Setting, USERS};
 use crate::fail::{Code, Fail, Res};
 use crate::ports::Block;
@@ -263,7 +267,7 @@ impl Plan<'_> {
         let open = doors::served().filter(|door| door.name != doors::GRPC.name);
         let ports = open
             .map(|door| (door.name, self.block.port(door, slot)))
-            .chain([("peers", self.peer_port(slot))]);
+            .chain([("peers", self.peer_port(slot)), ("tunnel", self.peer_port(slot) + directory::TUNNEL)]);
         Machine {
             node: slot,
             host: self.hosts[slot.at()].clone(),
@@ -295,6 +299,7 @@ impl Plan<'_> {
             files.iter().try_for_each(|(name, text)| home::write(&dir.join(name), text))?;
             check_configuration(&dir)?;
         }
+        update(out)?;
         home::write(&out.join(SQL_AUTHORITY), &sql["ca.pem"])?;
         home::write(&out.join(LOGINS), &self.logins())
     }

@@ -7,7 +7,9 @@ use super::copies::Copies;
 use crate::account::{self, Account};
 use crate::context::Context;
 use crate::fail::Res;
+use crate::slot::Slot;
 use crate::supervise::talk::View;
+use plait_proto::meter::{LOADING_FILE, Meter};
 use std::time::{Duration, Instant};
 
 /// Time between two looks at the nodes. It is also the deadline for their answers.
@@ -36,9 +38,25 @@ struct Progress {
     lag: Option<u64>,
     /// Number of times that the node has begun to read a snapshot back, and whether it is doing that now.
     read_backs: (u32, bool),
+    /// Measures the transfer that is under way.
+    meter: Option<Meter>,
+    /// How far the node has come with its checkpoint or its snapshot.
+    words: Option<String>,
 }
 
 impl Progress {
+    /// `total` is the size of the largest state of any node.
+    fn describe(&mut self, ctx: &Context, account: &Account, total: u64) -> Option<String> {
+        let meter = self.meter.take();
+        let Some(status) = account.status() else {
+            let words = std::fs::read_to_string(ctx.place.node(account.slot).join(LOADING_FILE)).ok()?;
+            return Some(format!("it reads its checkpoint: {words}"));
+        };
+        let bytes = status.snapshot_bytes.filter(|_| !status.snapshot_reads_back && total > 0)?;
+        let meter = self.meter.insert(meter.unwrap_or_else(|| Meter::from(bytes)));
+        Some(format!("it gets all data from another node: {}", meter.words(bytes, total)))
+    }
+
     /// Returns true if the node has come nearer to serving. `commit` is the highest commit index of any node.
     fn follow(&mut self, account: &Account, commit: u64) -> bool {
         let Some(status) = account.status() else { return false };
@@ -64,13 +82,20 @@ impl Patience {
         Patience { deadline, next_look, tell_at, progress: Default::default(), was_hopeless: false }
     }
 
+    /// How far a node had come with its data at the last look.
+    pub fn words(&self, slot: Slot) -> Option<&str> {
+        self.progress[slot.at()].words.as_deref()
+    }
+
     /// Looks at the nodes if that is due, and returns true if the time is up. Fails if waiting can't help.
     pub async fn is_over(&mut self, ctx: &Context, view: &View) -> Res<bool> {
         if Instant::now() >= self.next_look {
             let accounts = account::all(&ctx.place, LOOK_EVERY).await;
             self.next_look = Instant::now() + LOOK_EVERY;
             let commit = account::statuses(&accounts).map(|it| it.commit_index).max().unwrap_or_default();
+            let total = account::statuses(&accounts).map(|it| it.state_bytes).max().unwrap_or_default();
             for (progress, account) in self.progress.iter_mut().zip(&accounts) {
+                progress.words = progress.describe(ctx, account, total);
                 if progress.follow(account, commit) && ctx.timeout.is_none() {
                     self.deadline = self.deadline.max(Instant::now() + STANDSTILL_MAX);
                     if self.tell_at.take_if(|at| Instant::now() >= *at).is_some() {

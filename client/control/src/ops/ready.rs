@@ -90,6 +90,7 @@ pub async fn majority(
 /// Waits until every node is either serving or permanently down. Stops early if two nodes are permanently
 /// down. Returns the nodes that are down.
 async fn ended_for_good(ctx: &Context, block: Block, patience: &mut Patience) -> Res<Vec<Slot>> {
+    let mut step = None;
     loop {
         let view = talk::view(&ctx.place).await?;
         let ended: Vec<Slot> =
@@ -99,7 +100,14 @@ async fn ended_for_good(ctx: &Context, block: Block, patience: &mut Patience) ->
             open += usize::from(serves(block, slot).await.is_err());
         }
         if open == 0 || ended.len() >= 2 || patience.is_over(ctx, &view).await? {
+            step.into_iter().for_each(|step: crate::context::Step<'_>| step.done(""));
             return Ok(ended);
+        }
+        if let Some((slot, words)) =
+            Slot::ALL.into_iter().find_map(|slot| Some((slot, patience.words(slot)?)))
+        {
+            step.get_or_insert_with(|| ctx.step("data", "the nodes load their data"))
+                .now(&format!("{slot}: {words}"));
         }
         tokio::time::sleep(ASK_EVERY).await;
     }
@@ -142,7 +150,7 @@ async fn wait_for(
             Ok(()) => return Ok(()),
             Err(why) => why,
         };
-        waiting(&why);
+        waiting(patience.words(slot).unwrap_or(&why));
         let view = talk::view(&ctx.place).await?;
         let seen = view.node(slot);
         let log = ctx.place.log(&slot.to_string());
@@ -288,9 +296,23 @@ pub async fn proof(
 async fn make_table(client: &Client, deadline: Instant) -> Result<(), plait_library::Error> {
     let text =
         format!("CREATE TABLE IF NOT EXISTS {TABLE} (slot INT PRIMARY KEY, token VARCHAR(64) NOT NULL)");
+    insist(client, &text, deadline).await
+}
+
+/// Removes the table of the check from a cluster that serves.
+pub async fn drop_table(cluster: &Cluster, login: &Login, deadline: Instant) -> Res<()> {
+    let [client, ..] = login.clients(cluster.block());
+    let dropped = insist(&client, &format!("DROP TABLE IF EXISTS {TABLE}"), deadline).await;
+    dropped.map_err(|e| {
+        Fail::state(format!("the table {TABLE} was not dropped"), e.to_string()).next("try again")
+    })
+}
+
+/// Repeats a statement that may safely run twice, until it is done.
+async fn insist(client: &Client, text: &str, deadline: Instant) -> Result<(), plait_library::Error> {
     loop {
         let made = match client.session().await {
-            Ok(mut session) => session.sql(&text).await,
+            Ok(mut session) => session.sql(text).await,
             Err(error) => Err(error),
         };
         match made {

@@ -33,6 +33,7 @@ pub(super) fn name_obstacle(ctx: &Context, view: &View, slot: Slot, fail: Fail) 
 fn cause(view: &View, slot: Slot) -> Option<(String, String)> {
     match view.node(slot).state {
         NodeState::Running => {}
+        NodeState::Unreachable => return Some((format!("{slot} is unreachable"), "status".to_owned())),
         NodeState::Paused => return Some((format!("{slot} is paused"), format!("resume {slot}"))),
         NodeState::Crashed if faults::disk(&view.faults, slot).full => {
             return Some((format!("the disk of {slot} is full"), "heal".to_owned()));

@@ -21,6 +21,13 @@ const ASK_MAX: Duration = Duration::from_millis(700);
 const NOT_REDUNDANT: &str =
     "Nothing is redundant: if n1 fails, all stops, and if its disk is lost, so is the data.";
 
+const OUT_OF_SIGHT: &str = "Nodes that this machine can't reach may still serve others.";
+
+/// True if a node on another machine does not answer, so that its state is not known.
+fn is_out_of_sight(view: &View) -> bool {
+    view.nodes.iter().any(|node| node.state == NodeState::Unreachable)
+}
+
 /// All data for one status report.
 pub struct Status {
     pub view: View,
@@ -70,6 +77,12 @@ pub fn judge(view: &View, accounts: &[Account; 3]) -> Verdict {
     let leader = accounts.iter().find(|a| a.leads() && serves(a)).map(|a| a.slot);
     let led = leader.map_or_else(String::new, |leader| format!(" ({leader} leads)"));
     let sentence = match serving.len() {
+        1 if is_out_of_sight(view) => {
+            format!("Available on {}{led}: {others}. {OUT_OF_SIGHT}", names(&serving))
+        }
+        0 if is_out_of_sight(view) => {
+            format!("Not available from this machine: {others}. {OUT_OF_SIGHT}")
+        }
         1 if view.nodes.len() == 1 => format!("Available on n1, the only node. {NOT_REDUNDANT}"),
         3 => format!("Available: all three nodes serve{led}. {}", findings::outlook(accounts)),
         2 => format!("Available on {}{led}: {others}. One more failure stops it.", names(&serving)),
@@ -83,7 +96,9 @@ pub fn judge(view: &View, accounts: &[Account; 3]) -> Verdict {
         }
         _ => format!("Not available: {others}. What they have stored is on their disks."),
     };
-    Verdict { available: 2 * serving.len() > view.nodes.len(), sentence }
+    // A node that serves has a majority behind it, even if this machine can't see the rest of it.
+    let is_vouched = !serving.is_empty() && is_out_of_sight(view);
+    Verdict { available: 2 * serving.len() > view.nodes.len() || is_vouched, sentence }
 }
 
 /// How well the cluster serves an application.
@@ -147,6 +162,10 @@ pub fn notice(view: &View, accounts: &[Account; 3]) -> (Level, String) {
                 why(one)
             ),
         ),
+        _ if is_out_of_sight(view) => {
+            let level = if serving.is_empty() { Level::Down } else { Level::Impaired };
+            (level, format!("{}. {OUT_OF_SIGHT}", out.iter().map(why).collect::<Vec<_>>().join(", ")))
+        }
         _ if Slot::ALL.iter().filter(reach).count() >= 2 => {
             (Level::Down, "Your application must wait: no two nodes have agreed on a leader yet.".into())
         }

@@ -82,6 +82,7 @@ fn variable(place: &Place) -> impl Fn(&str) -> Option<String> {
 
 /// Starts the cluster. With `from`, it starts from the data of that node, and the others join with no data.
 pub async fn up(ctx: &Context, args: &Options, from: Option<Slot>) -> Res<Up> {
+    crate::attached::refuse(&ctx.place, "`plait up`")?;
     let (began, ctx) = (Instant::now(), &ctx.after_cancellation());
     let (mut mine, existed) = (Mine::default(), ctx.place.dir().exists());
     let work = async {

@@ -102,6 +102,18 @@ impl Supervisor {
     }
 
     async fn answer(&self, ask: Ask) -> Res<Answer> {
+        let is_attached = self.read().place.is_attached();
+        match &ask {
+            Ask::View
+            | Ask::Overview
+            | Ask::Watch
+            | Ask::Keep
+            | Ask::Down
+            | Ask::Run { .. }
+            | Ask::Cancel { .. } => {}
+            Ask::StartUnit { name } if name == super::CONSOLE => {}
+            _ => crate::attached::refuse(&self.read().place, "starting, stopping or breaking a node")?,
+        }
         let queue = self.queue_of(&ask);
         let _turn = match &queue {
             Some((queue, true)) => Some(queue.lock().await),
@@ -132,7 +144,7 @@ impl Supervisor {
             Ask::Keep => {
                 self.write().kept = true;
                 self.record();
-                self.event("cluster_up", None, Vec::new());
+                self.event(if is_attached { "attached" } else { "cluster_up" }, None, Vec::new());
                 for slot in Slot::ALL {
                     self.clone().keep(slot).await;
                 }
@@ -189,7 +201,7 @@ impl Supervisor {
             }
             Ask::Heal { id } => return self.heal(id).await,
             Ask::Down => {
-                self.event("cluster_down", None, Vec::new());
+                self.event(if is_attached { "detached" } else { "cluster_down" }, None, Vec::new());
                 self.end_all().await;
                 "all nodes have ended".into()
             }

@@ -144,6 +144,8 @@ pub enum NodeState {
     PoweredOff,
     /// The node exited without being asked to.
     Crashed,
+    /// The node is on another machine, and does not answer. Its process may run or not.
+    Unreachable,
 }
 
 impl NodeState {
@@ -160,6 +162,7 @@ impl NodeState {
             NodeState::Killed => "killed",
             NodeState::PoweredOff => "powered off",
             NodeState::Crashed => "crashed",
+            NodeState::Unreachable => "unreachable",
         }
     }
 }
@@ -384,6 +387,12 @@ pub async fn deed(place: &Place, what: &Ask, patience: Duration) -> Res<Done> {
 pub fn down(place: &Place) -> Fail {
     if !place.exists() {
         return place.missing();
+    }
+    if let Ok(attachment) = crate::attached::Attachment::load(place) {
+        let directory = crate::text::quoted(&attachment.directory.to_string_lossy());
+        let why = "no supervisor on this machine connects to its nodes; they may well run";
+        return Fail::state(format!("the cluster '{}' is detached", place.name), why)
+            .next(format!("plait attach {directory} --name {}", place.name));
     }
     Fail::state(format!("the cluster '{}' is down", place.name), "no supervisor answers at its socket").next(
         if place.name == "default" { "plait up".into() } else { format!("plait up --name {}", place.name) },

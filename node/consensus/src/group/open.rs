@@ -299,6 +299,8 @@ impl Member {
         let mut log = Log::new(hard, conf_state(&members.voters, &members.learners), base);
         log.append(&entries.iter().map(to_raft).collect::<Vec<_>>(), locations);
         log.count_after(applied);
+        // The rows are loaded next, and need the memory.
+        log.release(config.log_memory_bytes / 8, applied);
         let raw = raw_node(&config, member, applied, log);
         effects.push(Effect::Event(Event::Started { member, epoch, term: hard.term, last }));
         let group = Group {

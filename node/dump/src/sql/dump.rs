@@ -49,6 +49,10 @@ pub fn dump(engine: &mut Engine, dir: &Path, manifest: &mut Manifest) -> Result<
     definitions(engine)?.into_iter().try_for_each(write)?;
     (manifest.database, manifest.has_complete_definitions) = (home.clone(), true);
     manifest.ids = ids(&engine.store);
+    crate::progress::begin(
+        "writing the rows",
+        tables(&engine.store).iter().map(|it| engine.store.rows_about(it.id)).sum(),
+    );
     let mut dump = Dump { engine, home };
     for info in tables(&dump.engine.store).iter().filter(|info| !info.is_view()) {
         manifest.counts.tables += 1;
@@ -238,6 +242,7 @@ impl<'a> Dump<'a> {
         let table = format!("{}.{}", name(database), name(table));
         let select = format!("SELECT {} FROM {table}", if width == 0 { "0" } else { &list });
         self.engine.run(select, &mut |rows| {
+            crate::progress::add(rows.len() as u64);
             let mut cells = rows.cells();
             for _ in 0..rows.len() {
                 inserts.row(|out| {

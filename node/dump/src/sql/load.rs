@@ -33,6 +33,7 @@ fn each_statement(path: &Path, each: &mut dyn FnMut(String) -> Result<()>) -> Re
             return Ok(());
         }
         if statement[before..] == delimiter {
+            crate::progress::add(statement.len() as u64);
             statement.truncate(before.saturating_sub(1));
             each(std::mem::take(&mut statement))?;
         }
@@ -60,6 +61,9 @@ pub(super) trait Target {
 
 impl Target for Engine {
     fn execute(&mut self, statement: String) -> Result<()> {
+        if self.insert_directly(&statement).is_some() {
+            return Ok(());
+        }
         self.run(statement, &mut |_| Ok(()))
     }
 }
@@ -181,6 +185,7 @@ impl<T: Target> Load<T> {
     }
 
     fn definitions(mut self) -> Result<Self> {
+        crate::progress::begin("loading the rows", crate::progress::bytes_in(&self.dir));
         self.tables()?;
         self.each_alone(PROGRAMS)?;
         self.views().map(|()| self)

@@ -34,6 +34,7 @@ fn every_planted_bug_is_seen() {
             | Bug::SentAgainBlindly
             | Bug::ContentNotAwaited
             | Bug::BackupUnpinsContents
+            | Bug::ProofEndsNewerLocks
             | Bug::SleepCountsAsSilence => continue,
             // This one needs a whole node, so the simulator must find it too.
             Bug::SingleSkipsDisk => continue,

@@ -80,6 +80,7 @@ knobs! {
     "log" log: "lines in the node's own log, like info or plait_host=debug";
     "listen.peers" listen.peers: "address for the other nodes: unix:PATH, or https://HOST:PORT across machines";
     "listen.admin" listen.admin: "Unix socket for administration, like unix:PATH; empty = closed";
+    "listen.tunnel" listen.tunnel: "HOST:PORT at which administrators and the other nodes' caches come in over TLS; empty = closed";
     "peers.n1" peers[0]: "where n1 listens for the other nodes";
     "peers.n2" peers[1]: "where n2 listens for the other nodes";
     "peers.n3" peers[2]: "where n3 listens for the other nodes";
@@ -91,6 +92,7 @@ knobs! {
     "replica.n3" cache.replicas[2]: "where clients read the cache's copy of n3";
     "cache.auth" cache.auth: "clients of the cache need a password; off = nobody does, on this machine only";
     "cache.password" cache.password: "password of the cache's user `default`";
+    "cache.tls" cache.tls: "the cache's ports also take clients with TLS, if SQL does; the certificate is the same";
     "cache.memory_bytes_max" cache.memory_bytes_max: "memory for the cache's keys; beyond it `async` databases lose unused keys, then writes get OOM; 0 = no bound";
     "cache.classic" cache.classic: "the cache loses writes and shows old values, as Redis with Sentinel does";
     "files.mount" files.mount: "mount the shared files, where the system has FUSE";
@@ -99,6 +101,7 @@ knobs! {
     "tls.ca" tls.ca: "file with the certificate of the cluster's authority; for https://";
     "tls.cert" tls.cert: "file with this node's certificate";
     "tls.key" tls.key: "file with this node's private key";
+    "tls.admin_ca" tls.admin_ca: "file with the certificate of the authority that signs keys for administration";
     "read" reads: "how reads are served: lease (no round trip, never stale), index (one round trip, never stale), local (may be old)";
     "galera_compat" galera_compat: "transactions of this node follow Galera's rules, with lost updates, write skew and stale reads";
     "sql.database" sql.database: "name of the database that exists from the start";

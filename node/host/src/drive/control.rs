@@ -110,6 +110,7 @@ impl Drive {
             recovering: self.parts.replica.recovering(),
             reach: self.parts.replica.reach(),
             receiving: self.parts.replica.receiving(),
+            state_bytes: self.parts.replica.state_bytes(),
             peers,
             disk: self.parts.files.figures(),
             requests: self.requests,

@@ -15,18 +15,21 @@ use super::brake::Brake;
 use super::places::{Place, Places};
 use crate::inbox::Doors;
 use crate::net::Net;
+use crate::peers::{CacheRoute, Tunnels};
 use plait_base::Slot;
 use plait_proto::relay::{Carried, Relay};
+use plait_proto::tunnel::splice;
 use plait_replica::cache;
 use std::io;
 use std::mem::take;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio_rustls::TlsAcceptor;
 
 /// Maximum total size of the commands that one port buffers for clients that do not read their answers.
 const UNREAD_INPUT_BYTES_MAX: usize = 256 << 20;
@@ -38,6 +41,11 @@ const CONNECT_MAX: Duration = Duration::from_millis(500);
 const RETRY_AFTER: Duration = Duration::from_millis(20);
 /// Time-out for writing a refusal to a client.
 const LAST_WORDS_MAX: Duration = Duration::from_millis(100);
+/// The first byte of a TLS handshake. No command begins with it.
+const HANDSHAKE: u8 = 0x16;
+/// Size of the pipe in front of a TLS stream. TLS holds bytes back until a flush, and a task that waited for the flush
+/// would not read meanwhile. So [`splice`] does that behind a pipe.
+const PIPE_BYTES: usize = 64 << 10;
 const TOO_MANY: &[u8] = b"-ERR max number of clients reached\r\n";
 const NO_PRIMARY: &[u8] = b"-MASTERDOWN no node is the primary now; ask `plait status`\r\n";
 
@@ -46,6 +54,8 @@ pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, t
         doors: shared.doors.clone(),
         me: shared.config.slot,
         primaries: shared.config.cache.primaries.clone(),
+        tunnels: shared.tunnels.clone(),
+        tls: shared.sql_tls.clone().filter(|_| shared.config.cache.tls),
         auth: shared.config.cache.auth,
         scale: shared.config.timing_scale,
         local: shared.config.listen.doors[name(kind)].clone(),
@@ -69,7 +79,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, t
             tokio::spawn(async move {
                 tokio::select! {
                     biased;
-                    ended = port.carry(net, stream, from, &place) => if let Err(error) = ended {
+                    ended = port.admit(net, stream, from, &place) => if let Err(error) = ended {
                         tracing::debug!(%from, %error, "a connection to the cache ended");
                     },
                     () = end.notified() => tracing::debug!(%from, "a client of the cache was sent away"),
@@ -98,6 +108,9 @@ struct Port {
     me: Slot,
     /// For each node, the address of the port that leads to the primary.
     primaries: [String; 3],
+    tunnels: Option<Arc<Tunnels>>,
+    /// Present if clients may use TLS.
+    tls: Option<TlsAcceptor>,
     local: String,
     kind: cache::Door,
     /// True if clients need a password.
@@ -119,10 +132,32 @@ impl Port {
         places.enter(session.0 as u32, session)
     }
 
-    async fn carry<N: Net>(
+    /// Serves a client with or without TLS, as its first byte asks.
+    async fn admit<N: Net>(
         &self,
         net: N,
         mut stream: N::Stream,
+        from: SocketAddr,
+        place: &Place,
+    ) -> io::Result<()> {
+        let Some(tls) = &self.tls else { return self.carry(net, stream, from, place).await };
+        let (first, (reader, writer)) = ([stream.read_u8().await?], tokio::io::split(stream));
+        let stream = tokio::io::join(first.chain(reader), writer);
+        if first != [HANDSHAKE] {
+            return self.carry(net, stream, from, place).await;
+        }
+        // The box keeps the state of TLS out of the other connections' tasks.
+        Box::pin(async {
+            let (stream, (near, far)) = (tls.accept(stream).await?, tokio::io::duplex(PIPE_BYTES));
+            tokio::join!(self.carry(net, near, from, place), splice(stream, far)).0
+        })
+        .await
+    }
+
+    async fn carry<N: Net>(
+        &self,
+        net: N,
+        mut stream: impl AsyncRead + AsyncWrite + Unpin,
         from: SocketAddr,
         place: &Place,
     ) -> io::Result<()> {
@@ -182,14 +217,36 @@ impl Port {
     async fn pass_on<N: Net>(
         &self,
         net: &N,
-        client: &mut N::Stream,
+        client: &mut (impl AsyncRead + AsyncWrite + Unpin),
         relay: &mut Relay,
         primary: Slot,
         deadline: Instant,
     ) -> io::Result<Carried> {
-        let connected = timeout(CONNECT_MAX * self.scale, net.connect(&self.primaries[primary.at()])).await;
+        let (address, dialer) = match self.tunnels.as_ref().map(|it| (it.route(primary), &it.dialer)) {
+            None | Some((CacheRoute::Plain, _)) => (self.primaries[primary.at()].clone(), None),
+            Some((CacheRoute::Tunnel(address), dialer)) => (address, Some(dialer)),
+            Some((CacheRoute::Unknown, _)) => return Ok(Carried::Refused),
+        };
+        let connected = timeout(CONNECT_MAX * self.scale, net.connect(&address)).await;
         let Ok(Ok(node)) = connected else { return Ok(Carried::Refused) };
         let replaced = async { drop(self.doors.leader().wait_for(|leader| *leader != Some(primary)).await) };
-        relay.carry(client, node, replaced, deadline).await
+        let Some(dialer) = dialer else { return relay.carry(client, node, replaced, deadline).await };
+        let (near, far) = tokio::io::duplex(PIPE_BYTES);
+        // If the tunnel does not open, the relay sees a node that has closed the connection.
+        let tunnel = Box::pin(async {
+            match dialer.open(node, &primary.to_string(), name(self.kind)).await {
+                Ok(node) => splice(far, node).await,
+                Err(error) => {
+                    tracing::debug!(%primary, %error, "the tunnel to the primary did not open");
+                    drop(far);
+                }
+            }
+            std::future::pending().await
+        });
+        tokio::select! {
+            biased;
+            carried = relay.carry(client, near, replaced, deadline) => carried,
+            never = tunnel => never,
+        }
     }
 }

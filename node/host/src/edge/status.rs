@@ -94,6 +94,7 @@ pub fn of(account: &Account) -> NodeStatus {
         unready_because: unready,
         reach: Some(account.reach.clone()),
         snapshot_bytes: account.receiving.map(|it| it.bytes),
+        state_bytes: account.state_bytes,
         snapshot_reads_back: account.receiving.is_some_and(|it| it.reads_back),
         draining: account.draining,
         uptime_ms: account.uptime_ms,

@@ -56,6 +56,10 @@ async fn attempt<N: Net>(link: &Link<N>) -> (bool, String) {
         }
     };
     let outgoing = Outgoing::open(link.queue.clone(), link.me.hello(link.to, link.lane));
+    let mut outgoing = tonic::Request::new(outgoing);
+    if let Some(keys) = &link.keys {
+        keys.tunnels.announce(outgoing.metadata_mut());
+    }
     let open = link.presence.opened(link.to, Way::Out, link.lane);
     let answer = PeerClient::new(channel).carry(outgoing).await;
     drop(open);

@@ -4,10 +4,12 @@
 //! checks that it has reached the right slot. The other end checks that the caller's certificate names the slot in the
 //! greeting ([`names`]).
 
+use super::Tunnels;
 use crate::config::{Config, HTTPS};
 use plait_base::Slot;
 use rustls_pki_types::ServerName;
 use std::os::unix::fs::MetadataExt;
+use std::sync::Arc;
 use std::time::Duration;
 use tonic::transport::{
     Certificate, CertificateDer, ClientTlsConfig, Endpoint, Error, Identity, Server, ServerTlsConfig,
@@ -18,6 +20,7 @@ use webpki::EndEntityCert;
 pub struct Keys {
     authority: Certificate,
     identity: Identity,
+    pub tunnels: Arc<Tunnels>,
 }
 
 impl Keys {
@@ -39,16 +42,20 @@ impl Keys {
                 tls.key
             ));
         }
+        let unusable = |error: &dyn std::error::Error| {
+            format!(
+                "the keys in `tls.ca`, `tls.cert` and `tls.key` can't be used: {}",
+                super::dial::whole(error)
+            )
+        };
         let keys = Keys {
             authority: Certificate::from_pem(read("tls.ca", &tls.ca)?),
             identity: Identity::from_pem(read("tls.cert", &tls.cert)?, read("tls.key", &tls.key)?),
+            tunnels: Arc::new(Tunnels::new(config).map_err(|error| unusable(&error))?),
         };
         match Server::builder().tls_config(keys.server(Duration::ZERO)) {
             Ok(_) => Ok(Some(keys)),
-            Err(error) => Err(format!(
-                "the keys in `tls.ca`, `tls.cert` and `tls.key` can't be used: {}",
-                super::dial::whole(&error)
-            )),
+            Err(error) => Err(unusable(&error)),
         }
     }
 

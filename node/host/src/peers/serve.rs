@@ -1,7 +1,7 @@
 //! Serves incoming connections from other nodes. A peer must send its greeting within a time limit, and may
 //! then send frames of limited size.
 
-use super::{NodeIdentity, Presence, Way, keys};
+use super::{NodeIdentity, Presence, Tunnels, Way, keys};
 use crate::edge::accept::Place;
 use crate::edge::http::ask;
 use crate::inbox::{Control, Doors};
@@ -27,6 +27,7 @@ pub struct Arrival {
 pub struct PeerDoor {
     pub me: Arc<NodeIdentity>,
     pub presence: Arc<Presence>,
+    pub tunnels: Option<Arc<Tunnels>>,
     /// The queues of frames that have arrived, by lane.
     pub arrivals: [mpsc::Sender<Arrival>; Lane::ALL.len()],
     pub greeting_timeout: Duration,
@@ -38,7 +39,7 @@ pub struct PeerDoor {
 impl Peer for PeerDoor {
     async fn carry(&self, request: Request<Streaming<Frame>>) -> Result<Response<Closed>, Status> {
         let caller = Caller::of(request.extensions());
-        let mut frames = request.into_inner();
+        let (headers, _, mut frames) = request.into_parts();
         let greeted = self.greet(&mut frames).await.and_then(|(from, lane)| match caller.may_be(from) {
             true => Ok((from, lane)),
             false => Err(format!("the caller says it is {from}, and its certificate names another node")),
@@ -47,6 +48,9 @@ impl Peer for PeerDoor {
             Ok((from, lane)) => {
                 if let Some(place) = caller.place {
                     place.is_a_peers();
+                }
+                if let Some(tunnels) = &self.tunnels {
+                    tunnels.learn(from, &headers);
                 }
                 // The guard is dropped even if the connection dies and this call is cancelled.
                 let _open = self.presence.opened(from, Way::In, lane);

@@ -112,7 +112,7 @@ fn before_rows(sql: &str, tokens: &mut Lexer<'_>) -> Option<usize> {
     }
 }
 
-/// Reads rows of numbers, NULL and texts without backslashes, much faster than the parser. `None` for any others.
+/// Reads rows of numbers, NULL and texts in single quotes, much faster than the parser. `None` for any others.
 fn plain_rows(sql: &str) -> Option<Vec<Vec<Ast>>> {
     let mut tokens = Lexer::new(sql).map(|token| (token.kind, &sql[token.start..token.end]));
     let number = |(kind, digits): (Kind, &str)| {
@@ -125,10 +125,10 @@ fn plain_rows(sql: &str) -> Option<Vec<Vec<Ast>>> {
         let mut row = Vec::with_capacity(rows.last().map_or(0, Vec::len));
         loop {
             row.push(match tokens.next()? {
-                (Kind::Text { escaped: false, doubled }, text) => {
+                (Kind::Text { escaped, doubled }, text) => {
                     let inner = &text[1..text.len() - 1];
-                    Ast::value(Value::SingleQuotedString(if doubled {
-                        inner.replace("''", "'")
+                    Ast::value(Value::SingleQuotedString(if escaped || doubled {
+                        super::lists::unescaped(inner)
                     } else {
                         inner.into()
                     }))
@@ -249,12 +249,10 @@ mod tests {
 
     #[test]
     fn plain_rows_are_read_as_the_parser_reads_them() {
-        let sql = "(1, -2.50, 'it''s é', NULL) ,(007,'',- 3,null)";
+        let sql = r#"(1, -2.50, 'it''s é', NULL) ,(007,'',- 3,null),('\0\b\n\r\t\Z\\\'\"\%\_\a\f\é')"#;
         let parsed = text::whole(sql, text::Modes::default()).unwrap().parser().unwrap().list(rows::row);
         assert_eq!(plain_rows(sql), Some(parsed.unwrap()));
-        for other in
-            ["(1e3)", "(0x10)", "(1.)", "('a' 'b')", "('a\\n')", "(x'00')", "(1+1)", "()", "(1),", "(1)(2)"]
-        {
+        for other in ["(1e3)", "(0x10)", "(1.)", "('a' 'b')", "(x'00')", "(1+1)", "()", "(1),", "(1)(2)"] {
             assert_eq!(plain_rows(other), None, "{other}");
         }
     }

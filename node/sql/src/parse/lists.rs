@@ -79,7 +79,7 @@ impl<'s> Reader<'s> {
 }
 
 /// The text between two single quotes.
-fn unescaped(inner: &str) -> String {
+pub(super) fn unescaped(inner: &str) -> String {
     let (mut out, mut rest) = (String::with_capacity(inner.len()), inner.chars());
     while let Some(c) = rest.next() {
         match (c, matches!(c, '\\' | '\'').then(|| rest.next()).flatten()) {

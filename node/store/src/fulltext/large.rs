@@ -9,7 +9,8 @@ use crate::definition::IndexDef;
 use crate::index::{self, Index};
 use crate::key::{self, Key};
 use crate::row::{self, Cell};
-use crate::table::{Table, TableInfo, Version};
+use crate::stored::Version;
+use crate::table::{Table, TableInfo};
 use crate::value::Value;
 use plait_base::Seqno;
 use std::collections::{BTreeSet, VecDeque};
@@ -40,7 +41,7 @@ pub fn is_large(def: &IndexDef, row: &[u8]) -> bool {
 pub fn any_large<'v>(
     info: &TableInfo,
     def: &IndexDef,
-    versions: impl IntoIterator<Item = &'v Version>,
+    versions: impl IntoIterator<Item = Version<'v>>,
 ) -> bool {
     def.fulltext
         && versions.into_iter().filter_map(|version| info.row(version)).any(|row| is_large(def, &row))
@@ -114,13 +115,13 @@ impl Entering {
         indexes: &mut [Index],
         info: &TableInfo,
         key: &[u8],
-        now: &Version,
+        now: Version<'_>,
         budget: &mut u32,
     ) -> bool {
         let (Some(row), def) = (info.row(now), &info.def.indexes[self.index]) else { return true };
         self.reading.go_on(info, def, &texts(def, &row), budget, |term| {
             term.extend_from_slice(key);
-            indexes[self.index].entries.insert(Key::from(term.as_slice()));
+            indexes[self.index].entries.insert(term);
         })
     }
 }
@@ -148,11 +149,10 @@ impl Table {
         let row = info.def.indexes.iter().any(|def| def.fulltext).then(|| self.rows.get(key))??;
         let (first, mut steps) = (row.at(oldest)?.seqno, VecDeque::new());
         for (at, def) in
-            info.def.indexes.iter().enumerate().filter(|(_, def)| any_large(info, def, index::versions(row)))
+            info.def.indexes.iter().enumerate().filter(|(_, def)| any_large(info, def, row.versions()))
         {
             // Equal texts are read only once. The newest version comes first.
-            let rows: Vec<_> =
-                index::versions(row).filter_map(|it| Some((it.seqno, info.row(it)?))).collect();
+            let rows: Vec<_> = row.versions().filter_map(|it| Some((it.seqno, info.row(it)?))).collect();
             let mut distinct: Vec<_> = rows.iter().map(|(seqno, row)| (*seqno, texts(def, row))).collect();
             distinct.dedup_by(|older, newer| older.1 == newer.1);
             if distinct.iter().any(|(seqno, _)| *seqno < first) {
@@ -172,7 +172,9 @@ impl Table {
         let Sweep { info, steps, reading, kept, .. } = sweep;
         while let Some(&(at, seqno, stays)) = steps.front() {
             let (def, entries) = (&info.def.indexes[at], &mut self.indexes[at].entries);
-            let row = self.rows[key]
+            let row = self
+                .rows
+                .known(key)
                 .at(seqno)
                 .and_then(|version| info.row(version))
                 .expect("it stays until the end");
@@ -198,15 +200,15 @@ impl Table {
 
     /// Returns whether the table has its definition, and the row its texts, as at the start of a sweep.
     fn is_unchanged(&self, key: &[u8], sweep: &mut Sweep) -> bool {
-        let (info, row) = (self.info(), &self.rows[key]);
+        let (info, row) = (self.info(), self.rows.known(key));
         let known = row.at(sweep.newest).and_then(|version| info.row(version));
-        let same = |version: &Version| {
+        let same = |version: Version<'_>| {
             let mut keys = info.def.indexes.iter().filter(|def| def.fulltext);
             info.row(version).is_none_or(|new| {
                 known.as_ref().is_some_and(|old| keys.all(|def| texts(def, old) == texts(def, &new)))
             })
         };
-        let newer = index::versions(row).take_while(|version| version.seqno > sweep.newest);
+        let newer = row.versions().take_while(|version| version.seqno > sweep.newest);
         let is_unchanged = Arc::ptr_eq(info, &sweep.info) && { newer }.all(same);
         sweep.newest = row.newest.seqno;
         is_unchanged

@@ -6,7 +6,8 @@
 
 use crate::op::{ReadKey, ReadRange, WriteSet};
 use crate::store::Store;
-use crate::table::{TableId, Version};
+use crate::stored::Version;
+use crate::table::TableId;
 use crate::txn::Txn;
 use crate::zoo;
 use crate::zoo::Bug;

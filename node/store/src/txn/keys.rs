@@ -55,8 +55,7 @@ impl Txn {
         {
             return None;
         }
-        let mut entries =
-            Ahead::new(scan.rest().map(|rest| key::between(&index.entries, rest)), scan.backwards);
+        let mut entries = Ahead::new(scan.rest().map(|rest| index.entries.keys(rest)), scan.backwards);
         let (mut last, mut ended) = (None, Walk::End);
         let at = self.at();
         while let Some(entry) = entries.take() {

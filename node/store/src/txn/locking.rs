@@ -13,7 +13,8 @@
 use crate::error::Error;
 use crate::op::{ReadRange, WriteSet};
 use crate::store::Store;
-use crate::table::{Entry, Table, TableInfo, Version};
+use crate::stored::{Entry, Version};
+use crate::table::{Table, TableInfo};
 use crate::txn::locks::{KeyRange, LockMode, Locking, Wanted, is_unique_value, lock_key};
 use crate::txn::scan::{Ahead, earlier};
 use crate::txn::{Isolation, Noted, Part, Scan, Txn, Visitor, Walk};
@@ -59,15 +60,15 @@ struct Trail {
     ended: Walk,
 }
 
-type Entries<'a> = Box<dyn DoubleEndedIterator<Item = (&'a [u8], Option<&'a Entry>)> + 'a>;
+type Entries<'a> = Box<dyn DoubleEndedIterator<Item = (&'a [u8], Option<Entry<'a>>)> + 'a>;
 
 /// The entries that a scan has left: those of the store, and the transaction's own.
 fn entries<'a>(table: &'a Table, part: Option<&'a Part>, scan: &Scan) -> [Ahead<Entries<'a>>; 2] {
     let rest = scan.rest();
     let theirs = rest.map(|rest| -> Entries<'a> {
         match scan.index {
-            None => Box::new(table.rows.between(rest).map(|(key, row)| (&**key, Some(row)))),
-            Some(at) => Box::new(table.indexes[at].entries.range::<[u8], _>(rest).map(|it| (&**it, None))),
+            None => Box::new(table.rows.between(rest).map(|(key, row)| (key, Some(row)))),
+            Some(at) => Box::new(table.indexes[at].entries.keys(rest).map(|it| (it, None))),
         }
     });
     let own = rest.zip(part).map(|(rest, part)| -> Entries<'a> {
@@ -168,7 +169,7 @@ impl Txn {
             return Err(self.lost(info, key, entry.newest.seqno));
         }
         self.rest_on(entry.newest.seqno);
-        Ok(info.row(&entry.newest))
+        Ok(info.row(entry.newest))
     }
 
     /// Requests the gap in which a primary key would be.
@@ -301,7 +302,7 @@ impl Txn {
             last = Some(entry);
             let (place, key) = def.map_or((&[][..], entry), |def| index::split(def, entry));
             let here =
-                |version: Option<&'_ Version>| def.is_none_or(|def| index::stands(info, def, version, place));
+                |version: Option<Version<'_>>| def.is_none_or(|def| index::stands(info, def, version, place));
             let write = part.and_then(|part| part.writes.get(key));
             let (mut is_row, mut row) = (false, None);
             if let Some(write) = write {
@@ -314,7 +315,7 @@ impl Txn {
                 row = seen.filter(|_| here(seen)).and_then(|version| info.row(version));
                 is_row = row.is_some();
                 if versions.newest.seqno > at && (is_row || !zoo::on(Bug::NewRowPassedOver)) {
-                    let new = info.row(&versions.newest).filter(|_| here(Some(&versions.newest)));
+                    let new = info.row(versions.newest).filter(|_| here(Some(versions.newest)));
                     let mut both = row.iter().chain(&new);
                     if rules.certified && def.is_none() || both.any(|row| rules.certified || matches(row)) {
                         trail.lost = Some((key.to_vec(), versions.newest.seqno));

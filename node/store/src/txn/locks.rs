@@ -277,10 +277,7 @@ impl Txn {
         let (table, part) = (store.tables.get(&info.id)?, self.tables.get(&info.id));
         let (theirs, own) = match index {
             None => (
-                nearest(
-                    table.rows.range::<[u8], _>(side).map(|(key, row)| (&**key, row.newest.is_row())),
-                    below,
-                ),
+                nearest(table.rows.between(side).map(|(key, row)| (key, row.newest.is_row())), below),
                 part.and_then(|part| {
                     nearest(part.writes.range::<[u8], _>(side).map(|it| (&**it.0, true)), below)
                 }),
@@ -289,11 +286,11 @@ impl Txn {
                 let def = &info.def.indexes[at];
                 let exists = |entry: &[u8]| {
                     let (place, key) = index::split(def, entry);
-                    index::stands(info, def, table.rows.get(key).map(|row| &row.newest), place)
+                    index::stands(info, def, table.rows.get(key).map(|row| row.newest), place)
                 };
-                let entries = table.indexes[at].entries.range::<[u8], _>(side);
+                let entries = table.indexes[at].entries.keys(side);
                 (
-                    nearest(entries.map(|entry| (&**entry, exists(entry))), below),
+                    nearest(entries.map(|entry| (entry, exists(entry))), below),
                     part.and_then(|part| {
                         nearest(part.places[at].range::<[u8], _>(side).map(|it| (&**it, true)), below)
                     }),

@@ -56,8 +56,7 @@ impl Txn {
         let table = self.unaltered(store, &info)?;
         let certified = self.isolation == Isolation::Serializable;
         let (part, rest) = (self.tables.get(&info.id), scan.rest());
-        let mut theirs =
-            Ahead::new(rest.map(|rest| key::between(&table.indexes[n].entries, rest)), scan.backwards);
+        let mut theirs = Ahead::new(rest.map(|rest| table.indexes[n].entries.keys(rest)), scan.backwards);
         let mut own = Ahead::new(
             part.zip(rest).map(|(part, rest)| part.places[n].range::<[u8], _>(rest)),
             scan.backwards,
@@ -67,7 +66,7 @@ impl Txn {
         let mut newest = table.indexes[n].left.min(at);
         let mut read: Vec<&[u8]> = Vec::new();
         loop {
-            let (first, second) = (theirs.first.map(|entry| &**entry), own.first.map(Vec::as_slice));
+            let (first, second) = (theirs.first, own.first.map(Vec::as_slice));
             let order = earlier(first, second, scan.backwards);
             let mine = order.is_ge();
             let Some(entry) = (if mine { second } else { first }) else { break };
@@ -146,10 +145,10 @@ impl Txn {
             }
             let mut newest = table.indexes[n].left.min(at);
             let mut lost = None;
-            for entry in table.indexes[n].entries.range::<[u8], _>((
-                Bound::Included(place.as_slice()),
-                Bound::Excluded(key::past(&place).as_slice()),
-            )) {
+            for entry in table.indexes[n]
+                .entries
+                .keys((Bound::Included(place.as_slice()), Bound::Excluded(key::past(&place).as_slice())))
+            {
                 let key = index::split(def, entry).1;
                 if except.contains(&key) || part.is_some_and(|part| part.writes.contains_key(key)) {
                     continue;
@@ -157,7 +156,7 @@ impl Txn {
                 let Some(row) = table.rows.get(key) else { continue };
                 let here = stands(info, def, row.at(at), &place);
                 // The conflict is reported at once, because the commit would fail.
-                if row.newest.seqno > at && here != stands(info, def, Some(&row.newest), &place) {
+                if row.newest.seqno > at && here != stands(info, def, Some(row.newest), &place) {
                     lost = Some((key.to_vec(), row.newest.seqno));
                     break;
                 }

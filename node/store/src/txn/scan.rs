@@ -7,9 +7,9 @@
 
 use crate::error::Error;
 use crate::key;
-use crate::key::Key;
+use crate::packed::{self, Bounds};
 use crate::store::Store;
-use crate::table::{Entry, TableInfo};
+use crate::table::TableInfo;
 use crate::txn::locks::Locking;
 use crate::txn::{Isolation, Noted, Range, Txn, Write};
 use plait_base::Seqno;
@@ -43,8 +43,6 @@ pub struct Scan {
     /// The last key that was looked at.
     pub(super) last: Option<Vec<u8>>,
 }
-
-type Bounds<'a> = (Bound<&'a [u8]>, Bound<&'a [u8]>);
 
 /// Receives the key and the bytes of each row, and decides whether to continue.
 pub type Visitor<'a> = dyn FnMut(&[u8], &[u8]) -> ControlFlow<()> + 'a;
@@ -142,7 +140,8 @@ impl Txn {
         let mut ended = Walk::End;
         let mut newest = Seqno::ZERO;
         if let Some(rest) = scan.rest() {
-            let rows = store.tables.get(&scan.info.id).map(|t| t.rows.between(rest));
+            let stored = store.tables.get(&scan.info.id).map(|table| &table.rows);
+            let rows = stored.map(|stored| stored.keys().between(rest));
             let own = self.tables.get(&scan.info.id).map(|p| p.writes.range::<[u8], _>(rest));
             let mut merged =
                 Merged { rows: Ahead::new(rows, scan.backwards), own: Ahead::new(own, scan.backwards) };
@@ -156,11 +155,11 @@ impl Txn {
                     break;
                 }
                 *budget -= 1;
-                let Some((key, entry, write)) = merged.next() else { break };
+                let Some((key, packed, write)) = merged.next() else { break };
                 last = Some(key);
-                let row = match (write, entry) {
+                let row = match (write, stored.zip(packed)) {
                     (Some(write), _) => write.now.as_deref().map(Cow::Borrowed),
-                    (None, Some(entry)) => match entry.at(at) {
+                    (None, Some((stored, packed))) => match stored.entry(key, packed).at(at) {
                         Some(version) => {
                             newest = newest.max(version.seqno);
                             scan.info.row(version)
@@ -266,22 +265,22 @@ pub(super) fn earlier(a: Option<&[u8]>, b: Option<&[u8]>, backwards: bool) -> Or
 
 /// Merges two sorted lists: the keys in the store and the keys written by the transaction.
 struct Merged<'a> {
-    rows: Ahead<btree_map::Range<'a, Key, Entry>>,
+    rows: Ahead<packed::Range<'a>>,
     own: Ahead<btree_map::Range<'a, Vec<u8>, Write>>,
 }
 
 impl<'a> Merged<'a> {
     #[allow(clippy::type_complexity)]
     #[inline]
-    fn next(&mut self) -> Option<(&'a [u8], Option<&'a Entry>, Option<&'a Write>)> {
+    fn next(&mut self) -> Option<(&'a [u8], Option<&'a [u8]>, Option<&'a Write>)> {
         // Usually the transaction has no writes in the rest of this range.
         let Some((written, _)) = self.own.first else {
-            return self.rows.take().map(|(key, entry)| (&**key, Some(entry), None));
+            return self.rows.take().map(|(key, entry)| (key, Some(entry), None));
         };
-        let order = earlier(self.rows.first.map(|(key, _)| &**key), Some(written), self.rows.backwards);
+        let order = earlier(self.rows.first.map(|(key, _)| key), Some(written), self.rows.backwards);
         let row = if order.is_le() { self.rows.take() } else { None };
         let write = if order.is_ge() { self.own.take() } else { None };
-        let key = row.map_or(&written[..], |(key, _)| &**key);
+        let key = row.map_or(&written[..], |(key, _)| key);
         Some((key, row.map(|(_, entry)| entry), write.map(|(_, write)| write)))
     }
 }

@@ -1,5 +1,6 @@
 //! One sled directory. sled's panics become errors, so that a damaged directory is reported and the node continues.
 
+use plait_replica::generations::Entries as Index;
 use std::fs;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -11,8 +12,6 @@ const LOCK_WAIT_MAX: Duration = Duration::from_secs(5);
 const LOCK_LOOK: Duration = Duration::from_millis(2);
 
 const INDEX: &str = "segments";
-
-type Index = Vec<(Vec<u8>, Vec<u8>)>;
 
 pub struct Tree(sled::Db);
 
@@ -56,7 +55,6 @@ impl Tree {
     pub fn set_index(&self, entries: Index) -> Result<(), String> {
         guarded(Path::new("checkpoint"), "the index could not be written", || {
             let index = self.0.open_tree(INDEX)?;
-            index.clear()?;
             entries.into_iter().try_for_each(|(key, value)| index.insert(key, value).map(drop))?;
             self.0.flush().map(drop)
         })

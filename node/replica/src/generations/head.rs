@@ -10,8 +10,9 @@ const MAGIC: &[u8; 8] = b"plaithd\n";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Head {
     pub generation: u64,
+    /// The number of stored rows, with those that were replaced or removed later.
     pub rows: u64,
-    /// Length and checksum of the generation's plain file, which is stored outside sled.
+    /// Length and checksum of what this generation has appended to its plain file.
     pub plain: Plain,
     pub digest: Digest,
     pub head: Bytes,

@@ -1,0 +1,82 @@
+//! One checkpoint, from the pinned state to the steps for its storage.
+//!
+//! It exports what has changed since the generation that it is written over. If a part would then hold too much that no longer
+//! counts, the part is emptied and exported whole. So no files are merged, and the disk never has a third copy of the rows.
+
+use super::{Generation, store_rows};
+use crate::api::Limits;
+use crate::rooms::{Pinned, Rooms};
+use plait_base::kv::{self, Part};
+use plait_base::{Room, Seqno};
+
+/// Approximate size of one batch of exported rows, in bytes.
+const BATCH_BYTES: usize = 128 << 10;
+/// A part may exceed its rows by this share of them, or by [`Limits::checkpoint_log_bytes`].
+const WASTE_SHARE: u64 = 8;
+
+pub(super) struct Run {
+    pub made: Generation,
+    pinned: Pinned,
+    /// Each part already holds the rows up to this position; 0 if it is written from scratch.
+    since: [Seqno; 2],
+    plain: kv::Plain,
+    /// True once the cache is exported. It is passed over if the other rooms begin again.
+    has_cache: bool,
+    /// Where the export continues; `None` if all rows are exported.
+    pub cursor: Option<Vec<u8>>,
+    /// True while waiting for the result of the last write.
+    pub waiting: bool,
+    pub finishing: bool,
+}
+
+impl Run {
+    pub fn new(number: u64, pinned: Pinned, over: Option<Generation>) -> Run {
+        let (since, weights) = over.map_or((Seqno::ZERO, [Some(0); 2]), |over| (over.seqno, over.weights));
+        Run {
+            made: Generation { number, index: pinned.head.index, seqno: pinned.head.seqno, weights },
+            pinned,
+            since: [since; 2],
+            plain: kv::Plain::default(),
+            has_cache: false,
+            cursor: Some(vec![Room::Store as u8]),
+            waiting: false,
+            finishing: false,
+        }
+    }
+
+    /// Exports one batch.
+    pub fn step(&mut self, rooms: &mut Rooms, limits: &Limits) -> Option<kv::Op> {
+        let generation = self.made.number;
+        if self.waiting || self.finishing {
+            return None;
+        }
+        let Some(mut cursor) = self.cursor.take() else {
+            self.finishing = true;
+            let digest = kv::digest(&self.pinned.hash, &self.plain);
+            return Some(kv::Op::Finish { generation, head: self.pinned.head.encode(), digest });
+        };
+        if self.has_cache && cursor[0] == Room::Cache as u8 {
+            cursor = vec![Room::Files as u8];
+        }
+        self.has_cache |= cursor[0] > Room::Cache as u8;
+        let (part, first, bytes) = match cursor[0] == Room::Cache as u8 {
+            true => (Part::Plain, Room::Cache, rooms.plain_bytes()),
+            false => (Part::Sorted, Room::Store, self.pinned.hash.bytes()),
+        };
+        let (since, weight) = (&mut self.since[part as usize], &mut self.made.weights[part as usize]);
+        let chunk =
+            rooms.export(self.made.seqno, *since, &cursor, BATCH_BYTES, &mut { limits.step_work_max });
+        let is_unknown = part == Part::Plain && chunk.rows.iter().any(|(_, value)| value.is_none());
+        *weight = weight.filter(|_| !is_unknown).map(|weight| weight + kv::weight(&chunk.rows));
+        let weight_max = bytes.saturating_add(limits.checkpoint_log_bytes.max(bytes / WASTE_SHARE));
+        if *since > Seqno::ZERO && weight.is_none_or(|weight| weight > weight_max) {
+            (*since, *weight, self.cursor) = (Seqno::ZERO, Some(0), Some(vec![first as u8]));
+            if part == Part::Plain {
+                self.plain = kv::Plain::default();
+            }
+            return Some(kv::Op::Clear { generation, part });
+        }
+        (self.cursor, self.waiting) = (chunk.next, !chunk.rows.is_empty());
+        self.waiting.then(|| store_rows(generation, chunk.rows, &mut self.plain))
+    }
+}
