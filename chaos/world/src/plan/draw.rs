@@ -72,7 +72,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "contents" => {
             faults(seed, &[PACK_ROT, PACK_SYNC_ERROR, POWER_OFF, PARTITION, SLOW, FULL, WIPE, SLEEP])
         }
-        "rebuild" if seed.is_multiple_of(2) => faults(seed, &kinds),
+        "rebuild" | "gaps" if seed.is_multiple_of(2) => faults(seed, &kinds),
         "failover" => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW_CPU]),
         "distant" if seed.is_multiple_of(2) => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW]),
         "pieces" if seed.is_multiple_of(2) => faults(seed, &[PAUSE, SLOW, CRASH_LOOP, WIPE]),
@@ -82,7 +82,6 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "upgrades" => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, WIPE]),
         "checkpoints" => faults(seed, &[KV_ERROR, KV_ERROR, KV_ROT, KILL_ALL, POWER_OFF, PARTITION]),
         "single" => faults_among(seed, &kinds_for_one_node(seed), Some(1)),
-        "gaps" if seed.is_multiple_of(2) => faults(seed, &kinds),
         "gaps" | "backups" | "handovers" | RECOVERIES => Vec::new(),
         "queues" | "names" | "purges" | "memory" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
         "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "memory" | "objects" => Vec::new(),

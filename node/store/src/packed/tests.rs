@@ -1,3 +1,5 @@
+//! Compares the packed map with a `BTreeMap`.
+
 use super::*;
 use crate::{Value, key};
 use proptest::prelude::*;
