@@ -76,6 +76,7 @@ awk -v rows=$((ROWS * 2)) 'BEGIN { srand(2)
         "UNIQUE (entity_id, attribute_id, store_id), KEY (attribute_id), KEY (store_id), KEY (attribute_id, store_id, value));"
     for (i = 0; i < rows; i++) printf "%s(%d,%d,%d,%d,%d)%s", i % 10000 ? "," : "INSERT INTO attributes VALUES ",
         i + 1, 90 + i % 10, i / 10 % 2, i / 20, rand() * 200, i % 10000 == 9999 || i == rows - 1 ? ";\n" : "" }' >attributes.sql
+sync ./*.sql
 readonly INDEX="ALTER TABLE shop.sbtest1 ADD KEY extra (pad); ALTER TABLE shop.sbtest1 DROP KEY extra"
 readonly COPY="ALTER TABLE shop.sbtest1 MODIFY k DECIMAL(12); ALTER TABLE shop.sbtest1 MODIFY k INT NOT NULL"
 
@@ -107,6 +108,7 @@ cp sql.waits backed-up
 phase backup plait backup create -q
 touch stop
 wait
+plait events -n 100000 >events
 has_all() { awk 'NR == FNR { has[$1]; next } $4 && !($3 in has) { print "row " $3 " is lost"; exit 1 }' <(sql -e "SELECT 0; SELECT n FROM ledger") "$1"; }
 for node in 11 12 13; do port=$node has_all sql.waits; done
 plait down -q --wipe >/dev/null
@@ -116,9 +118,10 @@ has_all backed-up
 plait down -q --wipe --name copy >/dev/null
 plait up -q --port-base "$BASE" >/dev/null
 find_nodes
+empty=$(memory RssAnon)
 sql <attributes.sql
 settle
-echo "$((ROWS * 2)) attributes: memory of a node $(memory RssAnon) MB"
+echo "$((ROWS * 2)) attributes: memory of a node $(memory RssAnon) MB, and $empty MB without them"
 plait down -q --wipe >/dev/null
 [ "${PEER:-}" != none ] || exit 0
 

@@ -88,8 +88,8 @@ impl<'s> Lexer<'s> {
         let (mut escaped, mut doubled) = (false, false);
         loop {
             let rest = &self.bytes[self.at..];
-            let special = |byte: &u8| *byte == quote || (*byte == b'\\' && quote != b'`');
-            let Some(found) = rest.iter().position(special) else {
+            let escape = if quote == b'`' { quote } else { b'\\' };
+            let Some(found) = memchr::memchr2(quote, escape, rest) else {
                 self.at = self.bytes.len();
                 return Kind::Unclosed;
             };

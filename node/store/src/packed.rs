@@ -102,11 +102,23 @@ impl Packed {
     /// Where the key is or belongs, and whether it is there. The place may be the end of a page.
     #[inline]
     fn find(&self, key: &[u8]) -> (Place, bool) {
+        if let Some(place) = self.behind_all(key) {
+            return (place, false);
+        }
         let group = self.groups.fences.through(key);
         let Some(pages) = self.groups.children.get(group) else { return (Place::default(), false) };
         let page = pages.fences.through(key);
         let found = pages.children[page].keys.search(key);
         (Place { group, page, at: found.unwrap_or_else(|at| at) }, found.is_ok())
+    }
+
+    /// The end of the last page, if the key is above all others. Most new rows have such a key.
+    #[inline]
+    fn behind_all(&self, key: &[u8]) -> Option<Place> {
+        let pages = &self.groups.children.last()?.children;
+        let keys = &pages.last()?.keys;
+        let place = Place { group: self.groups.children.len() - 1, page: pages.len() - 1, at: keys.len() };
+        strings::compare(keys.get(keys.len().checked_sub(1)?), key).is_lt().then_some(place)
     }
 
     fn next_page(&self, place: Place) -> Place {

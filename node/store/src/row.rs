@@ -23,7 +23,12 @@ const WIDE: u8 = 7;
 const WHOLE: &str = "a kept row was whole when it was applied";
 
 pub fn encode(values: &[Value]) -> Vec<u8> {
-    let mut w = Writer::with_capacity(values.len() * 12);
+    let length = |value: &Value| match value {
+        Value::Text(text) => text.len() + 4,
+        Value::Bytes(bytes) => bytes.len() + 4,
+        _ => 12,
+    };
+    let mut w = Writer::with_capacity(values.iter().map(length).sum());
     values.iter().for_each(|value| push(&mut w, value));
     w.0
 }
@@ -207,9 +212,10 @@ pub fn cell(row: &[u8], at: usize) -> Value {
 }
 
 /// Returns whether `row` consists of exactly `columns` valid cells.
-pub fn whole(row: &[u8], columns: usize) -> bool {
-    let readable = |cell: &&[u8]| cell[0] != TEXT || Reader::new(&cell[1..]).str("a text cell").is_ok();
-    cells(row).is_ok_and(|cells| cells.len() == columns && cells.iter().all(readable))
+pub fn whole(mut row: &[u8], columns: usize) -> bool {
+    let is_text = |text: &[u8]| text.is_ascii() || str::from_utf8(text).is_ok();
+    let readable = |cell: &[u8]| cell[0] != TEXT || Reader::new(&cell[1..]).bytes().is_ok_and(is_text);
+    (0..columns).all(|_| skip(&mut row).is_ok_and(readable)) && row.is_empty()
 }
 
 /// Positions and bytes of the cells in which `new` differs from `old`.

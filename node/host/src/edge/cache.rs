@@ -47,7 +47,8 @@ const HANDSHAKE: u8 = 0x16;
 /// would not read meanwhile. So [`splice`] does that behind a pipe.
 const PIPE_BYTES: usize = 64 << 10;
 const TOO_MANY: &[u8] = b"-ERR max number of clients reached\r\n";
-const NO_PRIMARY: &[u8] = b"-MASTERDOWN no node is the primary now; ask `plait status`\r\n";
+const NO_PRIMARY: &[u8] =
+    b"-MASTERDOWN no node is the primary now, or this one can't reach it; ask `plait status`\r\n";
 
 pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, tasks: &mut JoinSet<()>) {
     let port = Arc::new(Port {

@@ -30,7 +30,7 @@ fn word(bytes: &[u8], at: usize) -> u64 {
 
 /// Like `a.cmp(b)`, whose call of `memcmp` costs more than the comparison of short keys.
 #[inline]
-fn compare(a: &[u8], b: &[u8]) -> Ordering {
+pub fn compare(a: &[u8], b: &[u8]) -> Ordering {
     let Some(last) = a.len().min(b.len()).checked_sub(8) else { return a.cmp(b) };
     let mut at = 0;
     while at < last && word(a, at) == word(b, at) {
@@ -157,7 +157,9 @@ impl Strings {
         }
         if at == self.len() {
             self.bytes.shrink_to_fit();
-            return Strings::default();
+            // The strings ascend, so the next list will be as long. Growing it in steps would copy it many times.
+            let bytes = Vec::with_capacity(if self.len > 1 { self.bytes.len() } else { 0 });
+            return Strings { bytes, ..Strings::default() };
         }
         let rest = self.part(at, self.len());
         *self = self.part(0, at);

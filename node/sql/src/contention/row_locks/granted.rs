@@ -51,7 +51,13 @@ impl Ranges {
 
 impl Granted {
     fn at(&self, space: KeySpace, key: &Key) -> impl Iterator<Item = &KeyLock> {
-        let from = self.keys.range((space, key.clone(), 0, LockMode::Shared)..);
+        // Each row of a load is above all locks.
+        let from = match self.keys.last() {
+            Some(last) if (last.0, &last.1) >= (space, key) => {
+                self.keys.range((space, key.clone(), 0, LockMode::Shared)..)
+            }
+            _ => Default::default(),
+        };
         from.take_while(move |lock| (lock.0, &lock.1) == (space, key))
     }
 
