@@ -21,8 +21,9 @@ pub struct Allocator;
 /// smaller alignment.
 const ALIGNED: usize = 16;
 
-/// Blocks of at least this size come from the C library.
-const LARGE: usize = 4 << 10;
+/// Blocks of at least this size come from the C library. The store's pages must be smaller: [`release`] would visit the gaps
+/// between all of them, while the node waits.
+const LARGE: usize = (8 << 10) + 1;
 
 /// Blocks of at least this size get huge pages. Page faults take most of the time of copying into such a block.
 const HUGE: usize = 32 << 20;
@@ -53,7 +54,7 @@ fn plain(size: usize, align: usize) -> bool {
 /// True if a new block comes from mimalloc.
 #[inline]
 fn is_for_mimalloc(size: usize, align: usize) -> bool {
-    size < LARGE && align < LARGE && IS_WORKING_THREAD.get()
+    size < LARGE && align < PAGE && IS_WORKING_THREAD.get()
 }
 
 /// True if a block came from mimalloc.

@@ -10,8 +10,8 @@ use plait_base::Seqno;
 use std::ops::Bound;
 use strings::Strings;
 
-/// A page with several pairs has at most so many bytes, and so many bytes of keys. An insert moves half of them.
-const PAGE_BYTES_MAX: usize = 8 << 10;
+/// A page with several pairs has at most so many bytes of values, and of keys. An insert moves half of them.
+const VALUES_BYTES_MAX: usize = 8 << 10;
 const KEYS_BYTES_MAX: usize = 3584;
 const PAGES_MAX: usize = if cfg!(test) { 4 } else { 256 };
 
@@ -39,7 +39,7 @@ impl Page {
 }
 
 fn fits(keys_bytes: usize, values_bytes: usize) -> bool {
-    keys_bytes <= KEYS_BYTES_MAX && keys_bytes + values_bytes <= PAGE_BYTES_MAX
+    keys_bytes <= KEYS_BYTES_MAX && values_bytes <= VALUES_BYTES_MAX
 }
 
 #[derive(Debug, Default, Clone)]

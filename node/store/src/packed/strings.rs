@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 /// Allocators round a block below this size up to one of four sizes between two powers of two.
-const ROUNDED_BYTES_MAX: usize = 4 << 10;
+const ROUNDED_BYTES_MAX: usize = 8 << 10;
 
 #[derive(Debug, Default, Clone)]
 pub struct Strings {
@@ -18,7 +18,7 @@ pub struct Strings {
 pub fn grow<T>(items: &mut Vec<T>, needed: usize) {
     if needed > items.capacity() {
         let bytes = needed * size_of::<T>();
-        let step = (bytes.next_power_of_two().min(ROUNDED_BYTES_MAX) / 8).max(32);
+        let step = if bytes > ROUNDED_BYTES_MAX { 1 } else { (bytes.next_power_of_two() / 8).max(32) };
         items.reserve_exact(bytes.next_multiple_of(step) / size_of::<T>() - items.len());
     }
 }
@@ -156,10 +156,13 @@ impl Strings {
             return std::mem::take(self);
         }
         if at == self.len() {
-            self.bytes.shrink_to_fit();
+            if self.bytes.capacity() > self.bytes() + self.bytes() / 4 {
+                *self = self.clone();
+            }
             // The strings ascend, so the next list will be as long. Growing it in steps would copy it many times.
-            let bytes = Vec::with_capacity(if self.len > 1 { self.bytes.len() } else { 0 });
-            return Strings { bytes, ..Strings::default() };
+            let mut next = Strings::default();
+            grow(&mut next.bytes, if self.len > 1 { self.bytes() } else { 0 });
+            return next;
         }
         let rest = self.part(at, self.len());
         *self = self.part(0, at);
