@@ -149,8 +149,9 @@ async fn measure(args: &Args, case: &Case<'_>, sides: &[Side; 3]) -> Res<[Cost; 
         side.ask(&["FLUSHDB"])?;
         let value = "x".repeat(case.bytes);
         side.load(&["MSET"], case.keys, |n| vec![format!("key:{n:012}"), value.clone()])?;
-        let (time, _) = side.run(case, WARM_UP_COMMANDS).await?;
-        *commands = (args.span.div_duration_f64(time) as u32).max(WARM_UP_COMMANDS);
+        let least = WARM_UP_COMMANDS.min((2 * VALUES_BYTES_MAX / case.bytes.max(1)).max(100) as u32);
+        let (time, _) = side.run(case, least).await?;
+        *commands = (args.span.div_duration_f64(time) as u32).max(least);
     }
     let mut runs: [(Vec<Duration>, Vec<Duration>); 3] = Default::default();
     for round in 0..args.rounds {

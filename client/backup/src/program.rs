@@ -12,6 +12,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 
 const NICENESS: i32 = 15;
+const LOOK_EVERY: Duration = Duration::from_secs(2);
 /// Longest time for one program, unless the user gives another.
 pub const RUN_MAX: Duration = Duration::from_secs(12 * 3600);
 /// Number of the last lines of a program's complaints that are kept.
@@ -75,6 +76,21 @@ pub async fn run(
     let status = child.wait().await?;
     let said = if said.is_empty() { format!("it ended with {status}") } else { said.join("\n") };
     Ok(Ended { code: status.code(), said })
+}
+
+/// Does some work that can't tell its own progress. Meanwhile the step shows what `look` finds.
+pub async fn watched<T>(
+    step: &Step<'_>,
+    work: impl Future<Output = T>,
+    look: impl Fn() -> Option<String>,
+) -> T {
+    let mut work = Box::pin(work);
+    loop {
+        if let Ok(done) = tokio::time::timeout(LOOK_EVERY, &mut work).await {
+            return done;
+        }
+        look().inspect(|words| step.now(words));
+    }
 }
 
 /// The step that shows the progress of `plait-node backup`, and the size of the state that it fetches.

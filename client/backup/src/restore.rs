@@ -4,6 +4,7 @@
 //! one can ever join it.
 
 use crate::create::from_a_node;
+use crate::program::watched;
 use crate::replace::{Replace, rename};
 use crate::repository::{Backup, Repository};
 use crate::{code, services};
@@ -12,6 +13,7 @@ use plait_control::cluster::{self, Cluster, Origin, Setting};
 use plait_control::context::Context;
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::home::{self, Place};
+use plait_control::meter::LOADING_FILE;
 use plait_control::operation::{self, Run, Title};
 use plait_control::ops::ready;
 use plait_control::ops::up::{self, FREE_BYTES_MIN, Up};
@@ -90,8 +92,9 @@ async fn fetch(run: &Run<'_>, repository: &Repository, backup: &Backup, contents
         format!("the backup {} can't be read", backup.id),
         ["restore", "--no-lock", "--target", ".", &backup.id],
     );
-    run.step("fetch", format!("fetching the backup {}", backup.id), async |_| {
-        repository.restic(&what, &words, contents, &mut drop).await
+    run.step("fetch", format!("fetching the backup {}", backup.id), async |step| {
+        let fetched = || Some(format!("{} so far", plait_control::text::bytes(home::disk_bytes(contents))));
+        watched(step, repository.restic(&what, &words, contents, &mut drop), fetched).await
     })
     .await
 }
@@ -186,7 +189,11 @@ async fn build(
 }
 
 async fn start(run: &Run<'_>, ctx: &Context, options: &up::Options) -> Res<Up> {
-    run.step("start", "starting the cluster", async |_| up::up(&ctx.silent(), options, None).await).await
+    let loading = ctx.place.node(Slot::ALL[0]).join(LOADING_FILE);
+    run.step("start", "starting the cluster", async |step| {
+        watched(step, up::up(&ctx.silent(), options, None), || std::fs::read_to_string(&loading).ok()).await
+    })
+    .await
 }
 
 pub async fn restore(repository: &Repository, which: &str, options: &Options) -> Res<Restored> {

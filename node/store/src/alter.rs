@@ -477,7 +477,7 @@ fn copied(
     let value = row_value(version).expect("a row is remembered");
     copy.hash.add(&row_key(info.id, &key), &value);
     copy.live += 1;
-    index::enter(&mut copy.indexes, &info, &key, version);
+    index::enter(&mut copy.indexes, &mut [], &info, &key, version);
     copy.rows.insert(&key, version);
     Ok(new)
 }

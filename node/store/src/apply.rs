@@ -334,7 +334,7 @@ impl Store {
         let gone = !version.is_row();
         let value = row_value(version).expect("a new version is remembered");
         let before = entry.map(|entry| entry.newest);
-        let rest = index::begin_entering(&mut table.indexes, &info, key, before, version);
+        let rest = index::begin_entering(&mut table.indexes, &mut [], &info, key, before, version);
         self.entering.extend(rest.into_iter().map(|rest| (id, Key::from(key), rest)));
         match entry {
             Some(entry) => {

@@ -9,6 +9,7 @@ use crate::apply::{class_of, used_id};
 use crate::check::Compile;
 use crate::key::Key;
 use crate::op::RULES;
+use crate::packed::Batch;
 use crate::store::{ROWS, Store, TABLES, TOMBSTONE_BYTES, push_version, row_key, table_key};
 use crate::stored::{Body, Version};
 use crate::table::{Table, TableId};
@@ -17,6 +18,9 @@ use plait_base::codec::{self, Reader, Writer};
 use plait_base::room::Chunk;
 use plait_base::{Bytes, Digest, FORMATS, HEAD_FORMAT, Seqno, SetHash};
 use std::ops::Bound;
+
+/// An import gathers index entries up to this size.
+const BATCHES_BYTES_MAX: usize = if cfg!(test) { 256 } else { 6 << 20 };
 
 struct Filling<'a> {
     /// The keys and values of all rows, and where each key and each value ends.
@@ -257,12 +261,25 @@ impl Head {
 pub struct Importer {
     store: Store,
     hash: SetHash,
+    /// The table of the last row, and the entries that each of its indexes still lacks.
+    last: TableId,
+    batches: Vec<Batch>,
 }
 
 impl Importer {
     /// `settings` are used only for an empty state. Otherwise the settings in the imported header replace them.
     pub fn new(settings: Settings, map_key: u64, compile: Compile) -> Importer {
-        Importer { store: Store::new(settings, map_key, compile), hash: SetHash::default() }
+        Importer {
+            store: Store::new(settings, map_key, compile),
+            hash: SetHash::default(),
+            last: TableId(0),
+            batches: Vec::new(),
+        }
+    }
+
+    fn complete_indexes(&mut self) {
+        let indexes = self.store.tables.get_mut(&self.last).into_iter().flat_map(|table| &mut table.indexes);
+        indexes.zip(&mut self.batches).for_each(|(index, batch)| batch.move_into(&mut index.entries));
     }
 
     pub fn row(&mut self, key: &[u8], value: &[u8]) -> Result<(), codec::Error> {
@@ -277,6 +294,11 @@ impl Importer {
                 self.store.add_table(table);
             }
             ROWS => {
+                if id != self.last || self.batches.iter().map(Batch::bytes).sum::<usize>() > BATCHES_BYTES_MAX
+                {
+                    self.complete_indexes();
+                    self.last = id;
+                }
                 let place = r.raw(r.left())?;
                 let unknown = codec::Error::Tag { what: "a row's table", tag: id.0.into() };
                 let table = self.store.tables.get_mut(&id).ok_or(unknown)?;
@@ -308,7 +330,8 @@ impl Importer {
                 let info = std::sync::Arc::clone(table.info());
                 let used = info.row(version).and_then(|row| used_id(&info, place, &row));
                 used.into_iter().for_each(|id| table.known.lift(class_of(id), id));
-                crate::index::enter(&mut table.indexes, &info, place, version);
+                self.batches.resize_with(table.indexes.len(), Batch::default);
+                crate::index::enter(&mut table.indexes, &mut self.batches, &info, place, version);
                 table.rows.insert(place, version);
             }
             tag => return Err(codec::Error::Tag { what: "a row of the state", tag: tag.into() }),
@@ -317,9 +340,10 @@ impl Importer {
     }
 
     /// Returns the imported store, or an error message if the rows do not match the header `head`.
-    pub fn finish(self, head: &[u8]) -> Result<Store, String> {
+    pub fn finish(mut self, head: &[u8]) -> Result<Store, String> {
         let head = Head::decode(head)?;
-        let Importer { mut store, hash } = self;
+        self.complete_indexes();
+        let Importer { mut store, hash, .. } = self;
         if hash.digest() != head.state {
             return Err(format!(
                 "the rows of the state hash to {}, and its head at seqno {} says {}",

@@ -9,7 +9,7 @@
 
 use crate::definition::{IndexDef, TableDef};
 use crate::fulltext::large::{self, Entering};
-use crate::packed::Packed;
+use crate::packed::{Batch, Packed};
 use crate::stored::{Older, Version};
 use crate::table::{Table, TableInfo};
 use crate::value::Value;
@@ -110,9 +110,15 @@ pub(crate) fn may_stand(
     large::any_large(info, def, version) || stands(info, def, version, place)
 }
 
-/// Adds all index entries of a row's first version.
-pub(crate) fn enter(indexes: &mut [Index], info: &TableInfo, key: &[u8], now: Version<'_>) {
-    for mut rest in begin_entering(indexes, info, key, None, now) {
+/// Adds all index entries of a row's first version. If an index has one of the `batches`, its entry may go there.
+pub(crate) fn enter(
+    indexes: &mut [Index],
+    batches: &mut [Batch],
+    info: &TableInfo,
+    key: &[u8],
+    now: Version<'_>,
+) {
+    for mut rest in begin_entering(indexes, batches, info, key, None, now) {
         rest.go_on(indexes, info, key, now, &mut { u32::MAX });
     }
 }
@@ -122,6 +128,7 @@ pub(crate) fn enter(indexes: &mut [Index], info: &TableInfo, key: &[u8], now: Ve
 #[must_use]
 pub(crate) fn begin_entering(
     indexes: &mut [Index],
+    batches: &mut [Batch],
     info: &TableInfo,
     key: &[u8],
     before: Option<Version<'_>>,
@@ -165,7 +172,10 @@ pub(crate) fn begin_entering(
         }
         if let Some(new) = new {
             index.entered = index.entered.max(now.seqno);
-            index.entries.insert(&entry(new, key));
+            match batches.get_mut(at) {
+                Some(batch) => batch.add(&entry(new, key)),
+                None => _ = index.entries.insert(&entry(new, key)),
+            }
         }
     }
     rest

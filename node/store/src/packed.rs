@@ -4,7 +4,10 @@
 //! another. Buffers grow in small steps, so a page that is half full wastes nothing.
 //! Invariant: no page and no group is empty. The places of the splits are invisible to a reader.
 
+mod batch;
 mod strings;
+
+pub use batch::Batch;
 
 use plait_base::Seqno;
 use std::ops::Bound;

@@ -213,8 +213,7 @@ pub fn cell(row: &[u8], at: usize) -> Value {
 
 /// Returns whether `row` consists of exactly `columns` valid cells.
 pub fn whole(mut row: &[u8], columns: usize) -> bool {
-    let is_text = |text: &[u8]| text.is_ascii() || str::from_utf8(text).is_ok();
-    let readable = |cell: &[u8]| cell[0] != TEXT || Reader::new(&cell[1..]).bytes().is_ok_and(is_text);
+    let readable = |cell: &[u8]| cell[0] != TEXT || Reader::new(&cell[1..]).str("a text cell").is_ok();
     (0..columns).all(|_| skip(&mut row).is_ok_and(readable)) && row.is_empty()
 }
 

@@ -23,7 +23,7 @@ const PAUSE_TICKS: u32 = 2400;
 /// How long the latest syncs of this node took.
 #[derive(Debug, Default)]
 pub(super) struct Syncs {
-    /// Ticks since the oldest unfinished write began.
+    /// Ticks for which the oldest unfinished write has held up entries that another node has on disk.
     ticks: u32,
     /// True if the last completed write was slow.
     was_slow: bool,
@@ -59,7 +59,8 @@ impl Member {
     /// disk.
     pub(super) fn tick_leadership(&mut self) {
         let group = &mut self.group;
-        group.syncs.tick(!group.in_flight.is_empty());
+        let is_behind = group.raw.raft.prs().iter().any(|(_, other)| other.matched > group.durable_last.0);
+        group.syncs.tick(is_behind && !group.in_flight.is_empty());
         if group.raw.raft.state == StateRole::Leader && group.syncs.slow() && group.syncs.pause == 0 {
             let durable = group.durable_last;
             if self.hand_over(durable, "its disk is slow") {

@@ -29,7 +29,7 @@ fn word(bytes: &[u8], at: usize) -> u64 {
 }
 
 /// Like `a.cmp(b)`, whose call of `memcmp` costs more than the comparison of short keys.
-#[inline]
+#[inline(always)]
 pub fn compare(a: &[u8], b: &[u8]) -> Ordering {
     let Some(last) = a.len().min(b.len()).checked_sub(8) else { return a.cmp(b) };
     let mut at = 0;
