@@ -1,6 +1,6 @@
 //! The rows of a table, with the versions that snapshots may still read.
 //!
-//! The newest version of each row is [packed](crate::packed): a number with its seqno and two flags, and then its
+//! The newest version of each row is [packed]: a number with its seqno and two flags, and then its
 //! cells. The few older versions are in a map beside them. Readers get views of both.
 //! Invariant: a row has the flag [`HAS_OLDER`] exactly if that map has its key.
 
