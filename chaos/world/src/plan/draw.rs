@@ -67,26 +67,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
     // With crash loops, a restarted process has more log to replay, and its peers less often receive proof that
     // it died.
     let loops = kinds.contains(&CRASH_LOOP);
-    let faults = match profile {
-        "swarm-std" => faults(seed, &kinds),
-        "contents" => {
-            faults(seed, &[PACK_ROT, PACK_SYNC_ERROR, POWER_OFF, PARTITION, SLOW, FULL, WIPE, SLEEP])
-        }
-        "rebuild" | "gaps" if seed.is_multiple_of(2) => faults(seed, &kinds),
-        "failover" => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW_CPU]),
-        "distant" if seed.is_multiple_of(2) => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW]),
-        "pieces" if seed.is_multiple_of(2) => faults(seed, &[PAUSE, SLOW, CRASH_LOOP, WIPE]),
-        "triggers" | "pieces" => faults(seed, &kinds),
-        "backups" if seed % 3 != 1 => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, PAUSE, SLOW, WIPE]),
-        "handovers" if seed.is_multiple_of(3) => faults(seed, &[CRASH_LOOP, PARTITION, PAUSE, SLOW]),
-        "upgrades" => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, WIPE]),
-        "checkpoints" => faults(seed, &[KV_ERROR, KV_ERROR, KV_ROT, KILL_ALL, POWER_OFF, PARTITION]),
-        "single" => faults_among(seed, &kinds_for_one_node(seed), Some(1)),
-        "gaps" | "backups" | "handovers" | RECOVERIES => Vec::new(),
-        "queues" | "names" | "purges" | "memory" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
-        "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "memory" | "objects" => Vec::new(),
-        _ => return None,
-    };
+    let faults = faults_of(seed, profile)?;
     let mut d = Draws::new(seed, "plan", 0);
     let mut waits = Draws::new(seed, "plan.waits", 0);
     let clock = |slot: u64| {
@@ -176,6 +157,31 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "gaps" => with_gaps(plan),
         "names" => namesakes(plan),
         _ => plan,
+    })
+}
+
+/// `None` for an unknown profile.
+fn faults_of(seed: u64, profile: &str) -> Option<Vec<Fault>> {
+    let kinds = kinds(seed);
+    Some(match profile {
+        "swarm-std" => faults(seed, &kinds),
+        "contents" => {
+            faults(seed, &[PACK_ROT, PACK_SYNC_ERROR, POWER_OFF, PARTITION, SLOW, FULL, WIPE, SLEEP])
+        }
+        "rebuild" | "gaps" if seed.is_multiple_of(2) => faults(seed, &kinds),
+        "failover" => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW_CPU]),
+        "distant" if seed.is_multiple_of(2) => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW]),
+        "pieces" if seed.is_multiple_of(2) => faults(seed, &[PAUSE, SLOW, CRASH_LOOP, WIPE]),
+        "triggers" | "pieces" => faults(seed, &kinds),
+        "backups" if seed % 3 != 1 => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, PAUSE, SLOW, WIPE]),
+        "handovers" if seed.is_multiple_of(3) => faults(seed, &[CRASH_LOOP, PARTITION, PAUSE, SLOW]),
+        "upgrades" => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, WIPE]),
+        "checkpoints" => faults(seed, &[KV_ERROR, KV_ERROR, KV_ROT, KILL_ALL, POWER_OFF, PARTITION]),
+        "single" => faults_among(seed, &kinds_for_one_node(seed), Some(1)),
+        "gaps" | "backups" | "handovers" | RECOVERIES => Vec::new(),
+        "queues" | "names" | "purges" | "memory" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
+        "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "memory" | "objects" => Vec::new(),
+        _ => return None,
     })
 }
 
