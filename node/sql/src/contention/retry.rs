@@ -28,6 +28,9 @@ const GRANT_WAIT: Duration = Duration::from_secs(1);
 /// keeps the lock of that row, so each time it gets further.
 pub(crate) const OVERTAKEN_MAX: u32 = 64;
 
+/// How long a SERIALIZABLE reader chases the newest rows. A long scan would lose that race each time.
+const CHASE_MAX: Duration = Duration::from_millis(250);
+
 type Waited = ControlFlow<Flow, Box<Working>>;
 
 impl Session {
@@ -97,6 +100,7 @@ impl Session {
         job: &mut Job,
         mut working: Box<Working>,
         store: &Store,
+        now: Mono,
     ) -> Waited {
         let WaitsFor::Position(winner, error) = &mut working.waits_for else {
             unreachable!("the caller looked");
@@ -105,9 +109,11 @@ impl Session {
             job.phase = Phase::Work(working);
             return ControlFlow::Break(Flow::Return(Progress::Yield));
         }
+        let gives_up =
+            working.tries_left == 0 || now.since(*working.retries_since.get_or_insert(now)) > CHASE_MAX;
         if let (Some(error), Some(txn)) = (error.take(), &mut self.txn)
             && !txn.sees_newest()
-            && !(working.tries_left == 0 && txn.fall_behind() || txn.extend(store) || txn.fall_behind())
+            && !(gives_up && txn.fall_behind() || txn.extend(store) || txn.fall_behind())
         {
             watch::stale(txn, &error, &working.work, job.text(), store, &mut self.vars);
             let has_choice =
@@ -214,7 +220,7 @@ impl Session {
     ) -> Flow {
         // The holder usually changes the row, and that conflict must not use up the statement's tries.
         if working.tries_left > 0 {
-            working.tries_left = RETRIES_MAX;
+            (working.tries_left, working.retries_since) = (RETRIES_MAX, None);
         }
         job.results.truncate(working.results_before);
         if let (None, Some(txn)) = (&working.own, &mut self.txn) {

@@ -26,6 +26,8 @@ pub(crate) struct Working {
     pub(crate) tries_left: u32,
     /// Number of further retries after conflicts with this node's own commits.
     overtaken_left: u32,
+    /// The time of its first conflict since it last waited for a lock.
+    pub(crate) retries_since: Option<Mono>,
     /// The conflicts that it has lost against other nodes, and the units of work of all its runs.
     pub(crate) losses: u32,
     pub(crate) spent: u64,
@@ -66,6 +68,7 @@ impl Working {
             as_statement,
             tries_left,
             overtaken_left: OVERTAKEN_MAX,
+            retries_since: None,
             losses: 0,
             spent: 0,
             is_told: false,
@@ -162,7 +165,7 @@ impl Session {
         }
         ControlFlow::Break(match working.waits_for {
             WaitsFor::Nothing => return ControlFlow::Continue(working),
-            WaitsFor::Position(..) => return self.waited_for_position(job, working, store),
+            WaitsFor::Position(..) => return self.waited_for_position(job, working, store, ctx.now.mono),
             WaitsFor::Winner => {
                 local.queues.wait_for_winner(ctx.connection);
                 self.again(job, working, WaitsFor::RowLock(ctx.now.mono))
