@@ -22,8 +22,12 @@ build-cluster:
 cluster *words: build-cluster
     {{ quote(target / "release/plait") }} "$@"
 
-# Pack the programs, manual pages, completions and licences into an archive and a .deb in target/dist
-dist: build
+# Build the playground as a static site in target/playground; installs Rust's target for WebAssembly
+playground:
+    ./chaos/play/site
+
+# Pack the programs, the playground, manual pages, completions and licences into an archive and a .deb in target/dist
+dist: build playground
     ./client/programs/dist {{ quote(target / "release") }} {{ quote(target / "dist") }}
 
 # Check each feature once; `just test quick` is for daily work, and `just test fmt real` runs only these steps
@@ -75,6 +79,11 @@ bench *words: build-cluster
 bench-console: build
     npm ci --prefix tests/console --ignore-scripts --no-audit --no-fund
     PLAIT={{ quote(target / "release/plait") }} node tests/console/bench.js
+
+# Measure the playground's site: size, start, speed, going back, and memory over a simulated hour
+bench-playground: playground
+    npm ci --prefix tests/console --ignore-scripts --no-audit --no-fund
+    PLAIT={{ quote(target / "release/plait") }} node tests/console/play-bench.js
 
 # Check licences, banned crates and sources with cargo-deny (tests/it/tidy.rs checks the licences without it)
 deny:

@@ -8,7 +8,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
 
-const program = resolve(fileURLToPath(new URL("../..", import.meta.url)), process.env.PLAIT ?? "target/release/plait");
+export const program = resolve(fileURLToPath(new URL("../..", import.meta.url)), process.env.PLAIT ?? "target/release/plait");
 export const PATIENCE_MS = 60000;
 
 const isFree = (port) => new Promise((done) => {

@@ -19,7 +19,7 @@ function findFlaws() {
     for (let around = parent; around && around !== document.body; around = around.parentElement) {
       const [style, room] = [getComputedStyle(around), around.getBoundingClientRect()];
       if (style.textOverflow === "ellipsis" || (style.overflowX === "auto" && around.tagName !== "ASIDE")) break;
-      if (style.display !== "inline" && (box.right > room.right + 2 || box.left < room.left - 2)) {
+      if (!["inline", "contents"].includes(style.display) && (box.right > room.right + 2 || box.left < room.left - 2)) {
         flaw("overflows");
         break;
       }

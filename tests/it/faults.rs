@@ -47,6 +47,21 @@ fn a_node_alone_neither_writes_nor_reads() {
 }
 
 #[test]
+fn status_does_not_call_an_election_an_outage() {
+    let cluster = Cluster::up("electing");
+    let leader = wait::until("a leader", SOON, || {
+        cluster.status()["leader"].as_str().map(str::to_owned).ok_or("none".to_owned())
+    });
+    cluster.plait(&["kill", &leader]).ok();
+    wait::until("another leader", SOON, || {
+        let status = cluster.status();
+        assert_eq!(status["available"], true, "{status}");
+        status["leader"].as_str().map(drop).ok_or(status.to_string())
+    });
+    cluster.down();
+}
+
+#[test]
 fn two_of_three_go_on_and_the_third_catches_up() {
     if !need::program("mariadb") {
         return;

@@ -135,6 +135,9 @@ fn the_archive_has_programs_that_run_anywhere_and_all_licences() {
         assert!(read(name).contains("power-off"), "{name}");
     }
     assert!(read("licenses/plait/LICENSE-MIT").contains("Permission is hereby granted"));
+    if binary("plait").with_file_name("../playground/plait.wasm").exists() {
+        assert!(read("plait/playground/index.html").contains("Plait playground"));
+    }
     let listed = read("licenses/plait/DEPENDENCIES");
     assert!(
         ["raft-", "sled-", "tokio-"].iter().all(|name| listed.lines().any(|line| line.starts_with(name)))

@@ -2,7 +2,8 @@
 
 use crate::cli::{Usage, read_plan};
 use crate::replay::plans_in;
-use plait_world::run::{Verdict, run};
+use plait_play::replay::run;
+use plait_world::run::Verdict;
 use plait_world::zoo;
 use serde_json::json;
 use std::path::Path;

@@ -9,8 +9,9 @@ use crate::hunt::{self, Hunt};
 use crate::{bank, explain, live, replay, shrink, twin, zoo_table};
 use clap::{Args, Parser, Subcommand};
 use plait_load::span;
+use plait_play::replay::run;
 use plait_world::plan::{self, Plan};
-use plait_world::run::{Report, Verdict, run};
+use plait_world::run::{Report, Verdict};
 use plait_world::world::story::Level;
 use plait_world::zoo::{self, Bug};
 use std::ops::Range;
@@ -92,6 +93,9 @@ enum Verb {
         #[arg(long)]
         print_plan: bool,
     },
+    /// Serve the playground. `plait play` runs this.
+    #[command(hide = true)]
+    Play(plait_cli::verb::play::Args),
     /// Run a plan again, or all plans of a directory that `hunt --save` wrote.
     Replay {
         path: PathBuf,
@@ -243,6 +247,7 @@ pub fn main() -> ExitCode {
             show::list(json);
             Ok(ExitCode::SUCCESS)
         }
+        Verb::Play(args) => Ok(plait_cli::verb::play::serve(&args, json, crate::play::tabs)),
         Verb::Live(args) => Ok(live::live(*args, json)),
     };
     answer.unwrap_or_else(|Usage(why)| {
@@ -407,7 +412,10 @@ pub fn read_plan(file: &std::path::Path) -> Result<Plan, Usage> {
             file.display()
         ))
     })?;
-    Plan::parse(&text).map_err(|why| Usage(format!("{}: {why}", file.display())))
+    let plan = Plan::parse(&text).map_err(|why| Usage(format!("{}: {why}", file.display())))?;
+    plait_play::replay::check(&plan)
+        .map_err(|fail| Usage(format!("{}: {}: {}", file.display(), fail.what, fail.why)))?;
+    Ok(plan)
 }
 
 fn run_one(plan: &Plan, again: &str, level: Option<Level>, print_plan: bool, json: bool) -> Answer {
@@ -463,7 +471,7 @@ fn report_verb(
         }
     }
     let plan = the_plan(seed, path, what)?;
-    let report = match plait_world::run::run_watched(&plan) {
+    let report = match plait_play::replay::run_watched(&plan) {
         Ok(report) => report,
         Err(why) => return Ok(code(Err(why))),
     };
@@ -487,6 +495,9 @@ fn shrink_verb(args: Shrink, json: bool) -> Answer {
         return Ok(code(table));
     }
     let plan = the_plan(seed, plan.or(file), &what)?;
+    if plan.play.is_some() {
+        return Err(Usage("a plan from the playground is not shrunk, because its actions depend on each other; open it there, and go back".to_owned()));
+    }
     Ok(code(shrink::verb(plan, budget, out.as_deref(), json)))
 }
 

@@ -16,6 +16,7 @@ mod cli;
 mod explain;
 mod hunt;
 mod live;
+mod play;
 mod progress;
 mod replay;
 mod shrink;

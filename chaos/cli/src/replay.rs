@@ -1,8 +1,9 @@
 //! `plait chaos replay` repeats a plan, or all plans that a hunt has saved in a directory.
 
 use crate::cli::{Usage, find_bug, line, read_plan};
+use plait_play::replay::run;
 use plait_world::plan::Plan;
-use plait_world::run::{OurBug, Verdict, run};
+use plait_world::run::{OurBug, Verdict};
 use plait_world::zoo;
 use serde_json::json;
 use std::path::{Path, PathBuf};

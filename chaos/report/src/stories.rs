@@ -22,15 +22,7 @@ fn event(line: &Value) -> Event {
 /// A fault of the simulator.
 fn incident(fault: &Value) -> Incident {
     let mut nodes: Vec<String> = list(fault, "nodes").filter_map(Value::as_str).map(str::to_owned).collect();
-    let kind = match fault["kind"].as_str().unwrap_or_default() {
-        "kill" | "kill_all" | "wipe" => Kind::Down,
-        "crash" => Kind::PowerOff,
-        "pause" => Kind::Frozen,
-        "partition" => Kind::CutOff,
-        "cut" | "one_way" | "clog" | "slow" | "loss" | "duplicate" | "reorder" | "throttle" => Kind::Links,
-        "wall_jump" => Kind::Clock,
-        _ => Kind::Other,
-    };
+    let kind = Kind::of_simulator(fault["kind"].as_str().unwrap_or_default());
     if fault["kind"] == "kill_all" {
         nodes = ["n1", "n2", "n3"].map(str::to_owned).into();
     }

@@ -26,6 +26,23 @@ pub enum Kind {
     Other,
 }
 
+impl Kind {
+    /// The kind of the simulator's fault with this name.
+    pub fn of_simulator(name: &str) -> Kind {
+        match name {
+            "kill" | "kill_all" | "wipe" => Kind::Down,
+            "crash" => Kind::PowerOff,
+            "pause" => Kind::Frozen,
+            "partition" => Kind::CutOff,
+            "cut" | "one_way" | "clog" | "slow" | "loss" | "duplicate" | "reorder" | "throttle" => {
+                Kind::Links
+            }
+            "wall_jump" => Kind::Clock,
+            _ => Kind::Other,
+        }
+    }
+}
+
 /// One fault. Times are microseconds, on the clock of the events.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Incident {

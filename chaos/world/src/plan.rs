@@ -64,6 +64,9 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ops: Option<Vec<OpPlan>>,
     pub faults: Vec<Fault>,
+    /// What a person has done to this run in the playground. Only `plait-play` can read it, and run such a plan.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub play: Option<serde_json::Value>,
 }
 
 /// One transaction listed in a plan. Removing it does not change the time or the random draws of any other
@@ -653,6 +656,11 @@ impl Plan {
             Some(_) => return Ok(()),
         };
         Err(BadPlan::Op { op: op.op, why })
+    }
+
+    /// True for the playground's own cluster, which runs for as long as somebody drives it.
+    pub fn is_endless(&self) -> bool {
+        self.play.is_some() && self.loads.is_empty()
     }
 
     /// The nodes of the cluster.

@@ -128,7 +128,17 @@ fn keep_panics() {
     });
 }
 
-pub(crate) fn last_panic() -> String {
+/// Runs a part of a simulation. The error is the text of its panic.
+pub fn caught<T>(work: impl FnOnce() -> T) -> Result<T, String> {
+    keep_panics();
+    RUNS.set(true);
+    let result = catch_unwind(AssertUnwindSafe(work));
+    RUNS.set(false);
+    result.map_err(|_| last_panic())
+}
+
+/// Takes the text of the last panic in [`caught`].
+pub fn last_panic() -> String {
     LAST_PANIC.with(|last| std::mem::take(&mut *last.borrow_mut()))
 }
 
@@ -168,17 +178,25 @@ pub fn run_listing(plan: &Plan) -> Result<Report, OurBug> {
 }
 
 fn run_with(plan: &Plan, options: Options) -> Result<Report, OurBug> {
-    keep_panics();
-    let bug = plan.bug.as_deref().and_then(Bug::parse);
-    let options = Options { bug: zoo::world_bug(bug), ..options };
-    RUNS.set(true);
-    let world = catch_unwind(AssertUnwindSafe(|| {
-        let mut world = World::new(plan.clone(), options);
+    if plan.play.is_some() {
+        return Err(OurBug("a plan from the playground was run without its actions".to_owned()));
+    }
+    run_driven(plan, options, |mut world| {
         world.run();
         world
-    }));
-    RUNS.set(false);
-    let mut world = world.map_err(|_| OurBug(format!("seed {}: {}", plan.seed, last_panic())))?;
+    })
+}
+
+/// Lets `drive` run the world of a plan from its beginning to its conclusion.
+pub fn run_driven(
+    plan: &Plan,
+    options: Options,
+    drive: impl FnOnce(World) -> World,
+) -> Result<Report, OurBug> {
+    let bug = plan.bug.as_deref().and_then(Bug::parse);
+    let options = Options { bug: zoo::world_bug(bug), ..options };
+    let world = caught(|| drive(World::new(plan.clone(), options)));
+    let mut world = world.map_err(|why| OurBug(format!("seed {}: {why}", plan.seed)))?;
     let mut faults_in_effect = vec![0; FaultKind::NAMES.len()];
     for (fault, effect) in plan.faults.iter().zip(world.effects()) {
         faults_in_effect[fault.kind.at()] += u32::from(*effect);
@@ -187,6 +205,8 @@ fn run_with(plan: &Plan, options: Options) -> Result<Report, OurBug> {
     let attempts = counts.yes + counts.no + counts.unknown;
     let (verdict, why) = if !world.judge.violations.is_empty() {
         (Verdict::Invalid, None)
+    } else if plan.is_endless() {
+        (Verdict::Valid, None)
     } else if attempts + counts.reads < OPERATIONS_MIN {
         let why =
             format!("{} operations, and at least {OPERATIONS_MIN} are asked for", attempts + counts.reads);

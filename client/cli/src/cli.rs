@@ -338,6 +338,8 @@ pub enum Verb {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         args: Vec<String>,
     },
+    /// Step through a simulated cluster in your browser
+    Play(verb::play::Args),
     /// Run the simulator (plait-chaos)
     #[command(disable_help_flag = true)]
     Chaos {
@@ -550,6 +552,7 @@ fn run(lines::Line { cli, words, script }: lines::Line, say: Say) -> Res<ExitCod
             return plait_control::real::keeper::run(ctx.place, &unit).map(|()| ExitCode::SUCCESS);
         }
         Verb::Chaos { args } => return Err(verb::chaos::exec(&args, &ctx.place, ctx.say.json)),
+        Verb::Play(args) => return Err(verb::chaos::exec(&args.words(), &ctx.place, ctx.say.json)),
         Verb::Bench { args } => return Err(verb::chaos::exec_bench(&args)),
         Verb::Completion { shell } => {
             let mut script = Vec::new();
@@ -659,6 +662,7 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Load(verb) => return verb::load::run(ctx, &verb).await,
         Verb::Bench { .. }
         | Verb::Chaos { .. }
+        | Verb::Play(_)
         | Verb::Completion { .. }
         | Verb::ManualPages { .. }
         | Verb::Version

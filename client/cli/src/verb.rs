@@ -28,6 +28,7 @@ pub mod ls;
 pub(crate) mod manual_pages;
 pub mod node;
 pub mod node_events;
+pub mod play;
 pub mod power;
 pub mod probe;
 pub mod project;

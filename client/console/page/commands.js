@@ -56,7 +56,7 @@ export function commandButton(text, name, label = text) {
 
 /** Shows only some of a group's buttons, and keeps the focus in the group. @param {Element} group @param {(name: string) => boolean} shows @returns {void} */
 export function offer(group, shows) {
-  const all = [...group.querySelectorAll("button")];
+  const all = [...group.querySelectorAll("button")].filter((one) => one.dataset.button);
   const focused = all.find((one) => one === document.activeElement);
   const wereHidden = all.filter((one) => one.hidden);
   // A cluster on other machines has no commands for faults.

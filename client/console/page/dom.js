@@ -66,12 +66,19 @@ export const count = (n) => String(Math.round(n)).replace(/\B(?=(\d{3})+$)/g, ",
 /** @param {number} ms @returns {string} */
 export const took = (ms) => (ms >= 1000 ? `${(ms / 1000).toFixed(2)} s` : `${ms.toFixed(ms >= 100 ? 0 : ms >= 10 ? 1 : 2)} ms`);
 
-/** The local time of day, with this many digits of a second. @param {number} at @param {number} digits @returns {string} */
+/** The local time of day, or the time since a simulated run began, with this many digits of a second. @param {number} at @param {number} digits @returns {string} */
 export function clock(at, digits = 0) {
   const date = new Date(at);
   const fraction = String(date.getMilliseconds()).padStart(3, "0").slice(0, digits);
-  return date.toTimeString().slice(0, 8) + (digits ? `.${fraction}` : "");
+  const time = at < 86400000 ? `${Math.floor(at / 60000)}:${date.toISOString().slice(17, 19)}` : date.toTimeString().slice(0, 8);
+  return time + (digits ? `.${fraction}` : "");
 }
 
 /** @param {unknown} error @returns {string} */
 export const reason = (error) => (error instanceof Error ? error.message : String(error));
+
+/** @returns {void} */
+export function switchTheme() {
+  const root = document.documentElement.dataset;
+  root.theme = (root.theme ?? (matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light")) === "dark" ? "light" : "dark";
+}

@@ -1,7 +1,7 @@
 // The list of labs, and the lab that runs on this cluster: question, steps, checks and result.
 import { button, byId, el, fill, reason } from "./dom.js";
 import { acting } from "./commands.js";
-import { address, ask, known } from "./source.js";
+import { address, ask, known, standIn } from "./source.js";
 import { answerElement } from "./sql.js";
 
 const labNote = el("p", { role: "status" });
@@ -57,7 +57,8 @@ function labList({ labs, elsewhere, trouble }) {
     lab.under_way && elsewhere ? el("a", { class: "button main", href: elsewhere }, "Go on") : acting(button("Start", () => startLab(lab.id), { "aria-label": `Start ${lab.title}` })));
   return [
     el("p", { class: trouble ? "bad" : "soft" }, trouble ? `${trouble.what}: ${trouble.why}` : "A lab runs on a cluster of its own. It never touches your data."),
-    el("ul", { class: "lab-list" }, ...labs.map(item)), el("p", {}, el("a", { class: "button", href: address("lab-export") }, "Export your results")),
+    el("ul", { class: "lab-list" }, ...labs.map(item)),
+    el("p", {}, standIn.answer ? "To hand in a lab, copy its link when you are done." : el("a", { class: "button", href: address("lab-export") }, "Export your results")),
   ];
 }
 
@@ -102,9 +103,9 @@ function labStep(step, check) {
 /** @param {LabHere} lab @returns {HTMLElement[]} */
 function labWork(lab) {
   const [checks, hints] = [el("div", { id: "checks", class: "step", role: "status" }), el("div", {}, ...lab.hints.flatMap(prose))];
-  const check = async () => {
+  const check = async (isPressed = false) => {
     /** @type {LabRecord | null} */
-    const record = await ask("lab", { do: "check" }).catch(() => null);
+    const record = await ask("lab", { do: "check", is_pressed: isPressed }).catch(() => null);
     if (!record) return;
     const first = record.checks.find((one) => !one.passed);
     fill(checks, ...record.checks.map((one) => el("div", { class: one.passed ? "good" : null }, `${one.passed ? "✓" : "○"} ${one.say} `, one === first && el("small", {}, `Seen: ${one.seen}`))),
@@ -123,11 +124,11 @@ function labWork(lab) {
   check();
   return [el("p", { class: "soft" }, `${lab.question.text} You predict: ${lab.question.answers[lab.prediction ?? 0]}`),
     el("ol", {}, ...steps.map((step) => step.element)), checks,
-    el("div", { class: "buttons" }, acting(button("Check", check, { class: "main" })), acting(button("Hint", hint)), acting(button("Show me", solve))), hints];
+    el("div", { class: "buttons" }, acting(button("Check", () => check(true), { class: "main" })), acting(button("Hint", hint)), acting(button("Show me", solve))), hints];
 }
 
 /** @param {LabState} state @returns {void} */
-function paintLabs(state) {
+export function paintLabs(state) {
   const lab = state.here;
   if (!lab) return void fill(labBody, ...labList(state));
   const end = async () => {

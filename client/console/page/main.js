@@ -1,5 +1,5 @@
 // Decides which moment the page shows, the present or one of the past, and passes it to all parts.
-import { button, byId, clock, keepOneNode, setText } from "./dom.js";
+import { button, byId, clock, keepOneNode, setText, switchTheme } from "./dom.js";
 import { address, follow, frameAt, known, recording } from "./source.js";
 import { allowActions } from "./commands.js";
 import { showCluster } from "./cluster.js";
@@ -100,10 +100,7 @@ byId("live").addEventListener("click", () => {
   isPlaying = !isPlaying;
   travel(past && past.at < past.end ? past.at : 0);
 });
-byId("theme").addEventListener("click", () => {
-  const root = document.documentElement.dataset;
-  root.theme = (root.theme ?? (matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light")) === "dark" ? "light" : "dark";
-});
+byId("theme").addEventListener("click", switchTheme);
 follow((part) => {
   if (part === "hello" && known.hello) greet(known.hello);
   if (part === "site") followSite();

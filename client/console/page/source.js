@@ -28,8 +28,12 @@ export const known = {
 /** @param {string} route @returns {string} */
 export const address = (route) => `/api/${route}${route.includes("?") ? "&" : "?"}token=${encodeURIComponent(token)}`;
 
+/** The playground answers the console's routes itself. @type {{ answer: ((route: string, body: any) => Promise<any>) | null }} */
+export const standIn = { answer: null };
+
 /** Asks the console. A refusal is thrown with its reason. @template T @param {string} route @param {object} [body] @returns {Promise<T>} */
 export async function ask(route, body) {
+  if (standIn.answer) return standIn.answer(route, body);
   const answer = await fetch(address(route), body && { method: "POST", body: JSON.stringify(body) });
   if (answer.status === 413) throw new Error("This text is too long for the console. Use plait sql.");
   const result = await answer.json();

@@ -6,7 +6,7 @@ import { ask, recording } from "./source.js";
 const ANSWERS_KEPT = 60;
 
 /** @param {string} who @returns {string} */
-const example = (who) => `CREATE TABLE IF NOT EXISTS plait_seats
+export const example = (who) => `CREATE TABLE IF NOT EXISTS plait_seats
   (id INT PRIMARY KEY, owner TEXT);
 INSERT IGNORE INTO plait_seats VALUES (1, '');
 BEGIN;

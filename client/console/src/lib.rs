@@ -4,7 +4,7 @@
 //! times a second while somebody looks: `sample` asks the nodes, `writes` joins their logs, `feed` follows the event
 //! files, and `history` keeps the frames. `routes`, `stream` and `labs` serve all that behind `guard`. `site` samples
 //! the site on request. The scripts are in `page/`; `page` joins them into one document, for a browser or for a
-//! recording.
+//! recording. `playground` serves the same scripts for a simulated cluster.
 
 mod buttons;
 mod feed;
@@ -12,12 +12,12 @@ mod guard;
 mod history;
 mod labs;
 mod page;
+pub mod playground;
 mod routes;
 mod sample;
 mod site;
 mod stream;
 mod watch;
-mod writes;
 
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
@@ -25,6 +25,7 @@ use plait_control::home::{self, Place};
 use plait_control::ops::console::make_token;
 use plait_control::ports::{Block, local};
 use plait_control::supervise::talk::Pids;
+use plait_words::writes;
 use std::io::Read;
 use std::sync::Arc;
 use watch::Watch;

@@ -4,7 +4,7 @@
 
 use plait_control::events::now_us;
 use plait_control::home::Place;
-use serde::{Deserialize, Serialize};
+pub use plait_lesson::record::Entry;
 use serde_json::Value;
 use std::io::Write;
 use std::path::PathBuf;
@@ -14,16 +14,6 @@ pub(crate) const CHECKING: &str = "PLAIT_LAB_CHECKING";
 /// A larger result is left out of its entry, in bytes. Only the end of a longer journal is read.
 const ENTRY_BYTES_MAX: usize = 64 << 10;
 const JOURNAL_BYTES_MAX: u64 = 8 << 20;
-
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Entry {
-    /// The command, without `plait` and its global options.
-    pub words: Vec<String>,
-    pub from_us: u64,
-    pub to_us: u64,
-    pub exit: u8,
-    pub result: Value,
-}
 
 pub(crate) fn path(place: &Place) -> PathBuf {
     place.lab().join("journal.ndjson")

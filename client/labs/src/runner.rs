@@ -1,19 +1,20 @@
 //! Shows a lab's steps as commands, and carries them out on the lab's cluster.
 
-use crate::facts::{self, Figures};
+use crate::facts;
 use crate::journal::CHECKING;
 use crate::lab::{Check, Step};
 use crate::rules::{self, fill};
 use crate::sitting::Sitting;
 use plait_control::fail::{Code, Fail, Res};
-use plait_control::ops::sessions::{Answer, Sessions};
+use plait_control::ops::sessions::Sessions;
 use plait_control::ops::{env, status};
 use plait_control::process::Process;
 use plait_control::programs::sibling;
 use plait_control::slot::Slot;
 use plait_control::text::quoted;
+use plait_lesson::facts::Figures;
+use plait_lesson::record::{Ran, Shown};
 use rustix::process::Signal;
-use serde::Serialize;
 use serde_json::Value;
 use std::process::{Output, Stdio};
 use std::sync::Mutex;
@@ -27,32 +28,6 @@ const UNTIL_AFTER_MISTAKE_MAX: Duration = Duration::from_secs(2);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// The end of a command's output that is kept, in characters.
 const OUTPUT_CHARS_MAX: usize = 4000;
-
-/// A step as the learner sees it.
-#[derive(Debug, Clone, Serialize)]
-pub struct Shown {
-    pub number: usize,
-    pub say: String,
-    /// The command to type; for a session, the command that opens it. `None` if the step is Ctrl-C.
-    pub command: Option<String>,
-    pub background: bool,
-    pub session: Option<String>,
-    pub node: Option<Slot>,
-    /// The statements to type into the session.
-    pub sql: Option<String>,
-    /// True if the learner must find an answer.
-    pub asks: bool,
-}
-
-/// The result of a step.
-#[derive(Debug, Default, Clone, Serialize)]
-pub struct Ran {
-    /// False if the step was refused and should not have been, or the other way round.
-    pub as_expected: bool,
-    pub output: String,
-    /// The answers in a session.
-    pub answers: Vec<Answer>,
-}
 
 /// The words of a command, with the values of its names in braces.
 async fn resolve(sitting: &Sitting, command: &str) -> Res<Vec<String>> {

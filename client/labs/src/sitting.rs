@@ -3,11 +3,10 @@
 //! Invariant: only a cluster that has the directory [`Place::lab`] is ever stopped or removed here, and only this module
 //! makes that directory, in a cluster that did not exist before.
 
-use crate::facts::{self, Figures};
+use crate::facts;
 use crate::lab::{Lab, letter};
-use crate::record::{Checked, Record};
-use crate::runner::{self, Ran, Runner, Shown};
-use crate::{folder, journal, rules};
+use crate::runner::{self, Runner};
+use crate::{Checked, Ran, Record, Shown, folder, journal};
 use plait_control::cluster::Cluster;
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
@@ -16,6 +15,7 @@ use plait_control::ops::{console, down, failover, status, up};
 use plait_control::ports::{self, BLOCK, Block};
 use plait_control::slot::Slot;
 use plait_control::{account, events, real, text};
+use plait_lesson::facts::Figures;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -112,6 +112,13 @@ impl Sitting {
 
     /// Starts a lab on a new cluster, in place of the lab that is under way.
     pub async fn start(ctx: &Context, lab: Lab) -> Res<Sitting> {
+        if lab.needs_playground() {
+            return Err(Fail::usage(
+                format!("{} runs only in the playground", lab.id),
+                "it stops the time between two messages",
+            )
+            .next("open it there: plait play"));
+        }
         let _only = only_me(ctx)?;
         let (place, step) = (place(ctx), ctx.step("lab", format!("making a cluster for '{}'", lab.title())));
         let quiet = ctx.at(place.clone()).silent();
@@ -314,9 +321,6 @@ impl Sitting {
     /// Judges all checks, and keeps the result for `plait lab export`.
     pub async fn check(&self) -> Res<Record> {
         let (checks, figures) = self.judge().await?;
-        let (question, passed) = (self.lab.question(), checks.iter().all(|check| check.passed));
-        let named = |at: usize| format!("({}) {}", letter(at), question.answers[at]);
-        let right = usize::from(question.right as u8 - b'a');
         let typed = |entry: journal::Entry| {
             let words: Vec<String> = entry.words.iter().map(|word| text::quoted(word)).collect();
             format!(
@@ -328,16 +332,6 @@ impl Sitting {
         };
         let stories = plait_story::stories(&events::read(&self.ctx.place, 0));
         let record = Record {
-            id: self.lab.id.clone(),
-            title: self.lab.title().to_owned(),
-            passed,
-            question: question.text.clone(),
-            prediction: self.state.prediction.map(named),
-            predicted_right: passed.then_some(self.state.prediction == Some(right)),
-            explanation: passed.then(|| format!("{} {}", named(right), question.because)),
-            ending: passed.then(|| rules::fill(self.lab.ending(), |name| figures.get(name).cloned())),
-            checks,
-            figures,
             commands: journal::read(&self.ctx.place).into_iter().map(typed).collect(),
             faults: stories
                 .into_iter()
@@ -345,8 +339,9 @@ impl Sitting {
                 .collect(),
             hints: self.state.hints,
             solved_by_plait: self.state.solved,
+            ..Record::new(&self.lab, self.state.prediction, checks, figures)
         };
-        record.save(&shelf(&self.ctx))?;
+        crate::record::save(&record, &shelf(&self.ctx))?;
         Ok(record)
     }
 

@@ -9,7 +9,6 @@ pub mod backups;
 pub mod cluster;
 pub mod context;
 pub mod events;
-pub mod fail;
 pub mod faults;
 pub mod home;
 pub mod http;
@@ -19,7 +18,7 @@ pub mod process;
 pub mod programs;
 pub mod release;
 mod setting;
-pub mod slot;
 pub mod supervise;
 pub mod tail;
-pub mod text;
+
+pub use plait_words::{fail, slot, text};

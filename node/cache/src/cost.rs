@@ -4,11 +4,14 @@
 //! full, so each element is charged its average share. All costs are in bytes.
 //! Invariant: a cost depends only on contents, so that it is the same on every node and after an undo.
 
-use crate::keyspace::Entry;
 use crate::value::{ByteString, Key};
 
 /// A key without its name and value: its slot, with a hash, and its share of the hash table.
-pub const KEY_BYTES: usize = 8 + size_of::<Key>() + size_of::<Entry>() + 8;
+pub const KEY_BYTES: usize = 8 + SLOT_BYTES + 8;
+/// The size of a key and its entry with pointers of 64 bits. WebAssembly has shorter ones, and must count the same.
+const SLOT_BYTES: usize = 96;
+#[cfg(target_pointer_width = "64")]
+const _: [(); SLOT_BYTES] = [(); size_of::<Key>() + size_of::<crate::keyspace::Entry>()];
 /// A key's share of the tree of expiry times, without the copy of its name.
 pub const EXPIRY_BYTES: usize = 48;
 

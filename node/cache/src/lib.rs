@@ -24,7 +24,13 @@ mod family;
 pub mod glob;
 mod keyspace;
 mod long_double;
+#[cfg_attr(target_family = "wasm", path = "lua/absent.rs")]
 mod lua;
+// This lets the linter see that file without the target for WebAssembly.
+#[cfg(clippy)]
+#[allow(dead_code, clippy::duplicate_mod)]
+#[path = "lua/absent.rs"]
+mod lua_absent;
 mod measure;
 mod random;
 mod rdb;

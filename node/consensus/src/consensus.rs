@@ -205,6 +205,8 @@ impl Consensus {
         /// True if this node is probably cut off from the majority, because it has been without a leader for longer
         /// than an election takes.
         fn is_cut_off(&self, now: Now) -> bool;
+        /// Its role, vote, election timer and newest entries; `None` until the node has joined.
+        fn inside(&self, now: Mono, entries_max: u64) -> Option<crate::Inside>;
         /// True while this leader waits for another node to take over.
         fn hands_over(&self) -> bool;
         /// True while a change of membership is applied, but a restart would not know yet that it is committed.

@@ -32,10 +32,10 @@ use crate::metrics::Steps;
 use crate::peers::{NodeIdentity, Presence, Queue};
 use crate::routes::Routes;
 use crate::shim::{Fate, Shim};
-use crate::trail::Trail;
 use crate::turned_away::{self, TurnedAway};
 use plait_base::{Bytes, Mono, Slot};
 use plait_replica::cache::{End, Then};
+use plait_replica::trail::Trail;
 use plait_replica::{
     Input, Lane, Output, Refusal, Replica, Reply, Request, SessionId, SqlStep, Stop, Ticket,
 };

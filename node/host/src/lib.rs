@@ -34,5 +34,4 @@ pub mod shim;
 pub mod slow;
 mod spans;
 pub mod sys;
-mod trail;
 mod turned_away;

@@ -2,9 +2,9 @@
 
 use crate::inbox::Account;
 use crate::peers;
-use crate::trail::{COMMIT_BOUNDS_US, Commits};
 use plait_base::Slot;
 use plait_replica::Lane;
+use plait_replica::trail::{COMMIT_BOUNDS_US, Commits};
 use std::fmt::Write;
 use std::time::Duration;
 

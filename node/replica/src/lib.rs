@@ -38,6 +38,7 @@ pub mod tally;
 mod tally_requests;
 #[cfg(test)]
 mod tests;
+pub mod trail;
 mod transfer;
 mod versions;
 

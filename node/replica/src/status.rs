@@ -69,6 +69,11 @@ impl Replica {
         }
     }
 
+    /// Its role, vote, election timer and newest entries; `None` until the node has joined.
+    pub fn inside(&self, now: Now, entries_max: u64) -> Option<plait_consensus::Inside> {
+        self.consensus.inside(now.mono, entries_max)
+    }
+
     /// The name of a table. A dropped table loses its name after a while.
     pub fn table_name(&self, table: plait_store::TableId) -> Option<&str> {
         self.rooms.store.state.name_of(table)

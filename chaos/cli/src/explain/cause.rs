@@ -3,8 +3,9 @@
 //! The only evidence is an experiment: the same plan without a fault does not fail. In a large plan, any change also shifts
 //! all later steps, so such a run would prove little. There the report names no cause, and points to `shrink`.
 
+use plait_play::replay::run;
 use plait_world::plan::{Fault, Plan};
-use plait_world::run::{Verdict, run};
+use plait_world::run::Verdict;
 
 /// Largest number of faults in a plan whose faults are tried one by one.
 const FAULTS_MAX: usize = 3;

@@ -101,6 +101,19 @@ impl Acks {
         }
     }
 
+    /// The index and the term of the entries that a restart would find on a node's disk, newest first.
+    pub fn on_disk(&self, slot: Slot) -> impl Iterator<Item = (u64, u64)> {
+        self.disks[slot.at()].entries.values().rev().map(|record| (record.index, record.term))
+    }
+
+    /// Keeps only this many of the newest entries. The others count as covered by a snapshot.
+    pub fn keep(&mut self, newest: usize) {
+        super::keep(&mut self.index_of, newest);
+        for disk in &mut self.disks {
+            disk.base = disk.base.max(super::keep(&mut disk.entries, newest).unwrap_or_default());
+        }
+    }
+
     /// Records that a node had applied `seqno` when its applied index was `index`.
     pub fn applied(&mut self, seqno: u64, index: u64) {
         let known = self.index_of.entry(seqno).or_insert(index);
@@ -131,8 +144,11 @@ impl Acks {
         let has = snapshots + terms.iter().map(alike).max().unwrap_or(0);
         self.checked += 1;
         if has < if self.is_single { 1 } else { 2 } {
+            let terms: Vec<String> =
+                terms.iter().map(|term| term.map_or("none".to_owned(), |term| term.to_string())).collect();
             return Err(format!(
-                "{slot} says yes to seqno {seqno} at index {index}, which {has} of the disks have for sure: terms {terms:?}"
+                "{slot} says yes to seqno {seqno} at index {index}, which {has} of the disks have for sure (its term on each: {})",
+                terms.join(", ")
             ));
         }
         Ok(())

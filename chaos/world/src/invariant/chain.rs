@@ -57,6 +57,16 @@ impl Chains {
         }
     }
 
+    /// Keeps only this many of the newest operations.
+    pub fn keep(&mut self, newest: usize) {
+        super::keep(&mut self.seen, newest);
+        while self.orders.len() > newest
+            && let Some((_, order)) = self.orders.pop_first()
+        {
+            self.place.remove(&order.id);
+        }
+    }
+
     pub fn look(&mut self, look: &Look) -> Result<(), String> {
         let seqno = look.status.seqno.0;
         let chain = u64::from_str_radix(&look.status.chain, 16)

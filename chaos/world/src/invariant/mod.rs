@@ -57,6 +57,11 @@ pub fn same(a: &Violation, b: &Violation) -> bool {
     a.invariant == b.invariant
 }
 
+/// Keeps only this many of the highest keys. Returns the highest one that it has removed.
+fn keep<V>(map: &mut std::collections::BTreeMap<u64, V>, newest: usize) -> Option<u64> {
+    (newest..map.len()).filter_map(|_| map.pop_first()).map(|(key, _)| key).max()
+}
+
 /// Maximum number of violations that are kept. A run ends soon after the first one.
 const VIOLATIONS_MAX: usize = 8;
 

@@ -135,6 +135,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         proof_per_mille: if loops { *d.pick(&[500, 0, 0]) } else { *d.pick(&[1000, 500, 0]) },
         loads: loads(seed),
         ops: None,
+        play: None,
         faults,
     };
     Some(match profile {

@@ -115,7 +115,7 @@ fn level(isolation: Isolation) -> Level {
 }
 
 /// Converts the result of a statement to the form of a server's text protocol.
-fn got(result: Option<&StepResult>) -> Got {
+pub fn got(result: Option<&StepResult>) -> Got {
     match result {
         Some(StepResult::Rows(rows)) => {
             let cell = |value: &Value| match value {

@@ -117,12 +117,12 @@ fn client_of(ticket: Ticket) -> usize {
 }
 
 impl World {
-    fn ticket(&mut self, client: usize) -> Ticket {
+    pub(super) fn ticket(&mut self, client: usize) -> Ticket {
         self.tickets += 1;
         Ticket(self.tickets << 12 | client as u64)
     }
 
-    fn new_session(&mut self) -> SessionId {
+    pub(super) fn new_session(&mut self) -> SessionId {
         self.sessions += 1;
         SessionId(self.sessions)
     }

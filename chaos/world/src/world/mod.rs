@@ -13,6 +13,7 @@ pub mod contents;
 pub mod diagram;
 pub mod disk;
 mod faults;
+pub mod hand;
 mod host;
 pub mod kv;
 pub mod net;
@@ -155,6 +156,8 @@ pub struct World {
     /// The transactions started so far; `None` if listing is off.
     pub(crate) made: Option<Vec<OpPlan>>,
     out: Vec<Output>,
+    /// Set while a person drives the world.
+    hand: Option<hand::Hand>,
 }
 
 /// Interval between two checks of all nodes.
@@ -217,33 +220,56 @@ impl World {
             diagram: options.diagram.then(diagram::Diagram::default),
             made: options.list_ops.then(Vec::new),
             out: Vec::new(),
+            hand: None,
             plan,
         }
     }
 
     /// Runs the plan until it is finished, an invariant is violated, or recovery takes too long.
     pub fn run(&mut self) {
+        self.set_going();
+        while !self.is_over() {
+            self.step();
+        }
+        self.conclude();
+    }
+
+    /// Makes the nodes, and schedules the plan.
+    pub fn set_going(&mut self) {
         self.genesis();
         for (i, fault) in self.plan.faults.iter().enumerate() {
             self.queue.push(fault.at_ms * MS, Happening::FaultOn(i));
             self.queue.push(fault.until_ms * MS, Happening::FaultOff(i));
         }
-        self.queue.push(self.plan.span_ms * MS, Happening::SpanEnds);
+        if !self.plan.is_endless() {
+            self.queue.push(self.plan.span_ms * MS, Happening::SpanEnds);
+        }
         self.queue.push(300 * MS, Happening::Clerk);
         self.queue.push(LOOK_NS, Happening::Look);
-        while !self.finished && self.judge.violations.is_empty() {
-            let (at_ns, happening) = self.queue.pop().expect("a look is always queued");
-            self.now_ns = at_ns;
-            self.judge.now_ns = at_ns;
-            self.counts.events += 1;
-            if self.counts.events > EVENTS_MAX {
-                self.judge.broken(
-                    "live",
-                    format!("{EVENTS_MAX} events in {:.3} s: the run turns in a circle", at_ns as f64 / 1e9),
-                );
-            }
-            self.happen(happening);
+    }
+
+    /// True if the plan is finished, or an invariant is violated.
+    pub fn is_over(&self) -> bool {
+        self.finished || !self.judge.violations.is_empty()
+    }
+
+    /// Handles the next event.
+    pub fn step(&mut self) {
+        let (at_ns, happening) = self.queue.pop().expect("a look is always queued");
+        self.now_ns = at_ns;
+        self.judge.now_ns = at_ns;
+        self.counts.events += 1;
+        if self.counts.events > EVENTS_MAX && !self.plan.is_endless() {
+            self.judge.broken(
+                "live",
+                format!("{EVENTS_MAX} events in {:.3} s: the run turns in a circle", at_ns as f64 / 1e9),
+            );
         }
+        self.happen(happening);
+    }
+
+    /// Makes the last checks, and completes the counts.
+    pub fn conclude(&mut self) {
         if self.finished {
             self.check_packs();
         }
@@ -313,7 +339,7 @@ impl World {
         self.queue.push(self.now_ns.saturating_add(ns), happening);
     }
 
-    fn node_now(&self, slot: Slot) -> Now {
+    pub fn node_now(&self, slot: Slot) -> Now {
         self.hosts[slot.at()].clock.now(self.now_ns)
     }
 
@@ -329,7 +355,7 @@ impl World {
     }
 
     /// Returns the status of a node now; `None` if it is down.
-    fn look_at(&self, slot: Slot) -> Option<Look> {
+    pub fn look_at(&self, slot: Slot) -> Option<Look> {
         let host = &self.hosts[slot.at()];
         let machine = host.machine.as_ref()?;
         let now = host.clock.now(self.now_ns);
@@ -371,6 +397,7 @@ impl World {
                 self.judge.broken("panic", format!("{slot} writes to {file}, which is not on its disk"));
             }
         }
+        self.forget_old_entries();
         self.tend_bootstrap();
         self.scrub_packs();
         self.sweep_clients();

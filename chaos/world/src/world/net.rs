@@ -15,6 +15,9 @@ use plait_replica::Lane;
 /// A frame in transit.
 #[derive(Debug, Clone)]
 pub struct Frame {
+    /// Frames are numbered in the order in which they are sent.
+    pub number: u64,
+    pub sent_ns: u64,
     pub from: Slot,
     pub to: Slot,
     pub lane: Lane,
@@ -134,6 +137,10 @@ impl Net {
             }
         }
         freed
+    }
+
+    pub fn rules(&self, from: Slot, to: Slot) -> impl Iterator<Item = Rule> {
+        self.streets[from.at() * 3 + to.at()].rules.iter().map(|standing| standing.rule)
     }
 
     /// True if a frame that is sent now would certainly be lost.

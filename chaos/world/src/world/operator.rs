@@ -59,6 +59,11 @@ impl World {
             (!reach.votes(), Mark::BootstrapFromLearner),
         ];
         met.into_iter().filter(|(met, _)| *met).for_each(|(_, mark)| self.marks.set(mark));
+        self.go_on_alone(fault, source);
+    }
+
+    /// Ends the fault with a forced recovery from the copy of `source`.
+    pub(super) fn go_on_alone(&mut self, fault: usize, source: Slot) {
         let others: Vec<Slot> = source.others().collect();
         others.iter().for_each(|other| self.host(*other).held_down += 1);
         self.strike(fault, &Slot::ALL, &others);

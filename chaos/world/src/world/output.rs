@@ -1,5 +1,6 @@
 //! Executes a node's outputs in order.
 
+use super::hand::Note;
 use super::process::brief;
 use super::story::Level;
 use super::{Happening, MS, World};
@@ -29,6 +30,10 @@ impl World {
                 return;
             }
         }
+        if matches!(output, Output::Reply { .. } | Output::Hangup { .. } | Output::Event(_) | Output::Stop(_))
+        {
+            self.note(|| Note::Output(slot, Box::new(output.clone())));
+        }
         match output {
             Output::Send { to, lane, bytes } => {
                 if let Err(why) = self.judge.windows.sent(slot, to, lane, &bytes) {
@@ -56,6 +61,8 @@ impl World {
                 self.replied(slot, ticket, reply);
             }
             Output::Hangup { session } => self.hung_up(slot, session),
+            // A person may ask the cache for messages that answer no request.
+            Output::Cache(_) if self.hand.is_some() => {}
             Output::Cache(sent) => {
                 unreachable!("all requests of the world have a ticket, and this is {sent:?}")
             }

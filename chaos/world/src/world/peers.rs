@@ -6,6 +6,7 @@
 //! Invariant: each connection belongs to one process instance (`life`), and its frames reach only that
 //! instance. No frame arrives after the process was told that the connection is down.
 
+use super::hand::Note;
 use super::net::Frame;
 use super::{Happening, MS, World, pair};
 use crate::marks::Mark;
@@ -109,7 +110,8 @@ impl World {
             return;
         };
         let lives = if from < to { (low, high) } else { (high, low) };
-        let mut frame = Frame { from, to, lane, bytes, spoiled: false, drawn: None, lives };
+        let (number, sent_ns) = (self.counts.frames, self.now_ns);
+        let mut frame = Frame { number, sent_ns, from, to, lane, bytes, spoiled: false, drawn: None, lives };
         let fate = self.net.send(self.now_ns, &frame);
         if let Some(bit) = fate.flip {
             let mut spoiled = frame.bytes.to_vec();
@@ -124,6 +126,7 @@ impl World {
         if let Some(diagram) = &mut self.diagram {
             frame.drawn = Some(diagram.sent(from, to, &frame.bytes, self.now_ns, first));
         }
+        self.note(|| Note::Sent(frame.clone()));
         match (first, again) {
             (None, _) => self.counts.frames_lost += 1,
             (Some(due_ns), None) => self.queue.push(due_ns, Happening::Frame(Box::new(frame))),
@@ -135,7 +138,7 @@ impl World {
     }
 
     pub(super) fn arrive(&mut self, frame: Frame) {
-        let Frame { from, to, lane, bytes, spoiled, drawn, lives } = frame;
+        let Frame { number, from, to, lane, bytes, spoiled, drawn, lives, .. } = frame;
         let host = &self.hosts[to.at()];
         let gone = !host.runs() || host.life != lives.1 || host.heard_down[from.at()] >= lives.0;
         if host.life != lives.1 {
@@ -154,6 +157,7 @@ impl World {
             self.counts.frames_lost += 1;
             return self.drop_connection(from, to);
         }
+        self.note(|| Note::Arrived(number));
         self.input(to, Input::Recv { from, lane, bytes });
     }
 

@@ -1,5 +1,6 @@
 //! A node's process: it starts, takes inputs, works, ends, and starts again.
 
+use super::hand::Note;
 use super::kv::Done;
 use super::story::Level;
 use super::{Happening, MS, World};
@@ -55,7 +56,7 @@ impl World {
         let host = &mut self.hosts[slot.at()];
         let avoid = host.bad_entry.map(|(_, index)| index);
         host.bootstraps_since = host.bootstraps_since.and(Some(self.now_ns));
-        let config = Config {
+        let mut config = Config {
             slot,
             cluster: self.cluster,
             nonce: draw::draw(self.plan.seed, draw::stream("nonce"), slot.get().into(), life.into()) | 1,
@@ -73,6 +74,7 @@ impl World {
             tally: self.plan.loads.iter().any(|load| load.kind == "tally"),
             limits: self.limits.clone(),
         };
+        self.hand.iter().for_each(|hand| hand.settings.change(&mut config));
         self.open_contents(slot);
         self.judge.silences.runs(slot, self.now_ns, &self.limits);
         let host = &self.hosts[slot.at()];
@@ -81,7 +83,11 @@ impl World {
         match opened {
             Err(_) => self.panicked(slot, "while it started"),
             Ok(Err(why)) => self.cannot_open(slot, why),
-            Ok(Ok(machine)) => {
+            Ok(Ok(mut machine)) => {
+                if let Some(bytes) = self.hand.as_ref().and_then(|hand| hand.settings.cache_bytes_max) {
+                    machine.cache_server().config.give_memory_bound(bytes);
+                }
+                self.note(|| Note::Started(slot));
                 let host = self.host(slot);
                 let status = machine.status(now);
                 host.machine = Some(Box::new(machine));
@@ -150,6 +156,11 @@ impl World {
         if !self.hosts[slot.at()].runs() {
             return false;
         }
+        if let Some(hand) = &mut self.hand {
+            hand.reaches[slot.at()] =
+                self.hosts[slot.at()].machine.as_ref().and_then(|machine| machine.reach());
+        }
+        self.note(|| Note::Ended(slot));
         self.counts.deaths += 1;
         self.judge.stalls.changed(slot, false, self.now_ns);
         // The supervisor reports a dead process with the boot epoch from the node's last status. This simulates the
@@ -311,6 +322,7 @@ impl World {
         }
         out.clear();
         self.out = out;
+        self.note(|| Note::Worked(slot));
         self.judge.silences.flushed(slot);
         if !self.hosts[slot.at()].runs() || self.hosts[slot.at()].life != life {
             return;

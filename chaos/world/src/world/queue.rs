@@ -46,6 +46,28 @@ impl<E> Queue<E> {
         Some((at_ns, self.slab[place as usize].take().expect("a queued event is in its place")))
     }
 
+    /// The time of the next event.
+    pub fn next_ns(&self) -> Option<u64> {
+        self.heap.peek().map(|Reverse((at_ns, ..))| *at_ns)
+    }
+
+    /// All events with their times, in no order.
+    pub fn iter(&self) -> impl Iterator<Item = (u64, &E)> {
+        self.heap
+            .iter()
+            .filter_map(|Reverse((at_ns, _, place))| Some((*at_ns, self.slab[*place as usize].as_ref()?)))
+    }
+
+    /// Takes out the earliest event that is wanted.
+    pub fn remove(&mut self, is_wanted: impl Fn(&E) -> bool) -> Option<(u64, E)> {
+        let wanted =
+            self.heap.iter().filter(|key| self.slab[key.0.2 as usize].as_ref().is_some_and(&is_wanted));
+        let Reverse((at_ns, _, place)) = *wanted.max()?;
+        self.heap.retain(|key| key.0.2 != place);
+        self.free.push(place);
+        Some((at_ns, self.slab[place as usize].take()?))
+    }
+
     pub fn len(&self) -> usize {
         self.heap.len()
     }

@@ -5,7 +5,10 @@ use clap::{Command, CommandFactory};
 
 /// Each command that is not hidden stands in exactly one group.
 pub(super) const GROUPS: [(&str, &[&str]); 7] = [
-    ("The first ten minutes", &["up", "status", "console", "sql", "kill", "start", "explain", "lab", "down"]),
+    (
+        "The first ten minutes",
+        &["up", "status", "console", "sql", "kill", "start", "explain", "lab", "play", "down"],
+    ),
     (
         "Break and mend",
         &[

@@ -48,7 +48,7 @@ pub async fn run(ctx: &Ctx, args: &ConsoleArgs) -> Res<()> {
     Ok(())
 }
 
-async fn open(address: &str) -> Res<()> {
+pub(super) async fn open(address: &str) -> Res<()> {
     let chosen = std::env::var("BROWSER").unwrap_or_default();
     let mut tried = Vec::new();
     for opener in chosen.split(':').filter(|opener| !opener.trim().is_empty()).chain(OPENERS) {

@@ -23,7 +23,7 @@ const WIDTH: usize = 80;
 
 pub async fn run(ctx: &Ctx, watch: bool, every: Duration) -> Res<()> {
     if !watch {
-        return once(ctx).await;
+        return once(ctx, Status::settled(&ctx.control())).await;
     }
     let mut interrupt = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::interrupt())
         .map_err(|e| plait_control::fail::Fail::unfit("can't listen for signals", e.to_string()))?;
@@ -33,7 +33,7 @@ pub async fn run(ctx: &Ctx, watch: bool, every: Duration) -> Res<()> {
             // Moves the cursor to the top left corner and clears the screen.
             print!("\x1b[H\x1b[2J");
         }
-        once(ctx).await?;
+        once(ctx, Status::of(&ctx.place)).await?;
         tokio::select! {
             biased;
             _ = interrupt.recv() => return Ok(()),
@@ -42,8 +42,8 @@ pub async fn run(ctx: &Ctx, watch: bool, every: Duration) -> Res<()> {
     }
 }
 
-async fn once(ctx: &Ctx) -> Res<()> {
-    let (status, reports) = tokio::join!(Status::of(&ctx.place), real::reports(&ctx.place));
+async fn once(ctx: &Ctx, status: impl Future<Output = Res<Status>>) -> Res<()> {
+    let (status, reports) = tokio::join!(status, real::reports(&ctx.place));
     let status = status?;
     let (page, mut document) = (Page(&status, &reports), status.json(&ctx.control()));
     let Verdict { available, sentence } = page.verdict();

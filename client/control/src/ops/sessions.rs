@@ -7,34 +7,13 @@ use crate::real::{self, Service};
 use crate::slot::Slot;
 use plait_library::{Done, Error, Outcome, Policy, Session, Value};
 use plait_wire::mysql::split;
-use serde::Serialize;
+pub use plait_words::answer::Answer;
+use plait_words::answer::{CELL_CHARS_MAX, ROWS_MAX, SESSIONS_MAX};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 const STATEMENT_MAX: Duration = Duration::from_secs(60);
-/// Bounds on the number of sessions, on the rows of a result, and on the characters of a cell. The rest of a result is
-/// left out.
-const SESSIONS_MAX: usize = 8;
-const ROWS_MAX: usize = 200;
-const CELL_CHARS_MAX: usize = 500;
-
-/// The answer to one statement.
-#[derive(Debug, Default, Clone, Serialize)]
-pub struct Answer {
-    pub statement: String,
-    /// `yes`, `no` or `unknown`.
-    pub outcome: &'static str,
-    pub code: Option<u32>,
-    pub error: Option<String>,
-    pub columns: Vec<String>,
-    pub rows: Vec<Vec<Option<String>>>,
-    pub rows_left_out: usize,
-    pub affected: u64,
-    /// Position of the commit in the log; 0 if nothing was committed.
-    pub seqno: u64,
-    pub took_ms: f64,
-}
 
 /// A session on a node's SQL server, whichever program that is.
 pub enum SqlSession {

@@ -12,16 +12,15 @@ use crate::home::Place;
 use crate::process::Process;
 use crate::slot::Slot;
 use crate::supervise::talk::{self, NodeState, View};
+pub use plait_words::notice::Level;
+use plait_words::notice::{NOT_REDUNDANT, OUT_OF_SIGHT, Seen};
 use serde_json::{Value, json};
 use std::time::Duration;
 
 /// Timeout for the nodes' answers.
 const ASK_MAX: Duration = Duration::from_millis(700);
-
-const NOT_REDUNDANT: &str =
-    "Nothing is redundant: if n1 fails, all stops, and if its disk is lost, so is the data.";
-
-const OUT_OF_SIGHT: &str = "Nodes that this machine can't reach may still serve others.";
+/// Longest wait for a new leader and its first leases.
+const ELECTION_MAX: Duration = Duration::from_secs(2);
 
 /// True if a node on another machine does not answer, so that its state is not known.
 fn is_out_of_sight(view: &View) -> bool {
@@ -49,6 +48,20 @@ impl Status {
         let accounts = account::all(place, ASK_MAX).await;
         let pss = |slot: Slot| Process::now(view.node(slot).pid?)?.pss_bytes();
         Ok(Status { pss_bytes: Slot::ALL.map(pss), view, accounts })
+    }
+
+    /// Like [`Status::of`], but it lets an election end first. Clients wait through one, so it is no outage.
+    pub async fn settled(ctx: &Context) -> Res<Status> {
+        let look = async || {
+            let status = Status::of(&ctx.place).await?;
+            let takes_part =
+                |it: &&Account| it.answered() && !faults::is_cut_off(&status.view.faults, it.slot);
+            let elects = status.accounts.iter().filter(takes_part).count() >= 2
+                && !judge(&status.view, &status.accounts).available;
+            Ok(if elects { Err(status) } else { Ok(status) })
+        };
+        let (Ok(status) | Err(status)) = ctx.until(ELECTION_MAX, look).await?;
+        Ok(status)
     }
 }
 
@@ -101,85 +114,25 @@ pub fn judge(view: &View, accounts: &[Account; 3]) -> Verdict {
     Verdict { available: 2 * serving.len() > view.nodes.len() || is_vouched, sentence }
 }
 
-/// How well the cluster serves an application.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Level {
-    Good,
-    /// It serves, but a fault stands or a node is missing.
-    Impaired,
-    Down,
-}
-
 /// Says in one or two sentences what an application would notice now.
 pub fn notice(view: &View, accounts: &[Account; 3]) -> (Level, String) {
-    let serves = |slot: &Slot| accounts[slot.at()].serves() && !faults::is_cut_off(&view.faults, *slot);
-    let (serving, out): (Vec<Slot>, Vec<Slot>) = Slot::ALL.into_iter().partition(serves);
-    let why = |slot: &Slot| match view.node(*slot).state {
-        NodeState::Running if faults::is_cut_off(&view.faults, *slot) => format!("{slot} is cut off"),
-        NodeState::Running if accounts[slot.at()].answered() => format!("{slot} refuses"),
-        NodeState::Running => format!("{slot} does not answer"),
-        NodeState::Crashed if faults::disk(&view.faults, *slot).full => format!("the disk of {slot} is full"),
-        NodeState::Crashed => format!("{slot} has crashed"),
-        state => format!("{slot} is {}", state.word()),
+    let seen = |account: &Account| {
+        let (slot, disk) = (account.slot, faults::disk(&view.faults, account.slot));
+        Seen {
+            slot,
+            process: view.node(slot).state.word(),
+            answers: account.answered(),
+            serves: account.serves(),
+            is_cut_off: faults::is_cut_off(&view.faults, slot),
+            has_full_disk: disk.full,
+            has_slow_disk: disk.sync_ms > 0,
+            has_wrong_clock: faults::shift(&view.faults, slot) != 0,
+        }
     };
-    let reach = |slot: &&Slot| {
-        view.node(**slot).state == NodeState::Running && !faults::is_cut_off(&view.faults, **slot)
-    };
-    let disks = Slot::ALL.map(|slot| faults::disk(&view.faults, slot));
-    let full = Slot::ALL.into_iter().find(|slot| disks[slot.at()].full);
-    let is_shifted = Slot::ALL.iter().any(|slot| faults::shift(&view.faults, *slot) != 0);
-    if let Some(slot) = full.filter(|_| serving.len() == view.nodes.len()) {
-        return (Level::Impaired, format!("The disk of {slot} is full. The node ends at the next write."));
-    }
-    match (&serving[..], &out[..]) {
-        ([_], _) if view.nodes.len() == 1 => {
-            (Level::Good, format!("Your application can read and write on n1. {NOT_REDUNDANT}"))
-        }
-        (_, [only, ..]) if view.nodes.len() == 1 => (
-            Level::Down,
-            format!("Your application can't read or write: {}, and there is no other node.", why(only)),
-        ),
-        (_, []) if view.faults.is_empty() => {
-            (Level::Good, "Your application can read and write on all three nodes.".into())
-        }
-        (_, []) if disks.iter().any(|disk| disk.sync_ms > 0) => (
-            Level::Impaired,
-            "Your application can read and write on all three nodes, but a slow disk may delay it.".into(),
-        ),
-        (_, []) if is_shifted => (
-            Level::Impaired,
-            "Your application can read and write on all three nodes, but a clock is wrong.".into(),
-        ),
-        (_, []) => (
-            Level::Impaired,
-            "Your application can read and write on all three nodes, but a bad link may slow it.".into(),
-        ),
-        ([a, b], [one]) => (
-            Level::Impaired,
-            format!(
-                "Your application can read and write on {a} and {b}. {}, and one more failure stops it.",
-                why(one)
-            ),
-        ),
-        _ if is_out_of_sight(view) => {
-            let level = if serving.is_empty() { Level::Down } else { Level::Impaired };
-            (level, format!("{}. {OUT_OF_SIGHT}", out.iter().map(why).collect::<Vec<_>>().join(", ")))
-        }
-        _ if Slot::ALL.iter().filter(reach).count() >= 2 => {
-            (Level::Down, "Your application must wait: no two nodes have agreed on a leader yet.".into())
-        }
-        _ => {
-            let missing: Vec<String> = Slot::ALL.iter().filter(|slot| !reach(slot)).map(why).collect();
-            (
-                Level::Down,
-                format!(
-                    "Your application can't read or write: {}, so there is no majority.",
-                    missing.join(", ")
-                ),
-            )
-        }
-    }
+    plait_words::notice::notice(
+        &view.own(accounts).iter().map(seen).collect::<Vec<_>>(),
+        !view.faults.is_empty(),
+    )
 }
 
 impl Status {

@@ -124,7 +124,7 @@ pub async fn drill(ctx: &Context, deeds: &[Deed], own: Option<&Own>) -> Res<(End
         let kept = format!("each of the {} confirmed orders is there, and no refused one", count(tally.yes));
         let unread = format!("{} orders were confirmed; without --orders, nobody has looked for them", count(tally.yes));
         let mut verdict = Verdict { kept, doubts: Vec::from_iter((!is_checked).then_some(unread)), violations: Vec::new() };
-        let found = if is_checked { book.judge(load.label, read, &mut verdict) } else { Compared::default() };
+        let found = if is_checked { verdict.compare(&book, load.label, read) } else { Compared::default() };
         let own = json!({
             "drills": noticed, "confirmed": tally.yes, "without_answer": tally.unknown, "unknown_done": is_checked.then_some(found.unknown_done),
             "orders_checked": is_checked, "lost_orders": found.lost, "doubled_orders": found.doubled,

@@ -2,7 +2,6 @@
 
 use super::SCHEMA;
 use crate::conn::Connection;
-use crate::orders::{numbers, request, txn};
 use crate::{ALL, Address, Ended, Load, Server, Setup, Trial, Verdict};
 use plait_control::context::Context;
 use plait_control::fail::{Code, Fail, Res};
@@ -10,50 +9,15 @@ use plait_control::ops::findings;
 use plait_control::slot::Slot;
 use plait_control::supervise::talk;
 use plait_control::{account, cluster};
-use plait_load::{Begin, Cause, Do, Draws, Outcome, Service, Txn, Workload};
+use plait_load::probes::{Counter, sale, write};
+use plait_load::{Cause, Outcome, Service, Txn};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::time::Duration;
 
-const TABLE: &str = "plait_probe";
-const KEY: &str = "plait:probe";
 const ASK_MAX: Duration = Duration::from_secs(2);
 /// Longest wait until a write has reached a node that reads locally, or until the cache has a primary.
 const ARRIVE_MAX: Duration = Duration::from_secs(30);
-
-/// One counter, in a table or in the cache.
-struct Counter(Service);
-
-impl Counter {
-    fn text(&self, sql: String, cache: &str) -> String {
-        if self.0 == Service::Sql { sql } else { format!("{cache} {KEY}") }
-    }
-}
-
-impl Workload for Counter {
-    fn name(&self) -> &'static str {
-        "counter"
-    }
-
-    fn schema(&self) -> Vec<String> {
-        let table = [
-            format!("DROP TABLE IF EXISTS {TABLE}"),
-            format!("CREATE TABLE {TABLE} (id INT PRIMARY KEY, n INT NOT NULL)"),
-            format!("INSERT INTO {TABLE} VALUES (1, 0)"),
-        ];
-        if self.0 == Service::Sql { table.into() } else { vec![format!("SET {KEY} 0")] }
-    }
-
-    fn next(&mut self, _: &mut Draws) -> Txn {
-        let text = self.text(format!("UPDATE {TABLE} SET n = n + 1 WHERE id = 1"), "INCR");
-        request(self.0, "add", text, 1.into(), |_| Value::Null)
-    }
-
-    fn last_reads(&self) -> Vec<Txn> {
-        let text = self.text(format!("SELECT n FROM {TABLE} WHERE id = 1"), "GET");
-        vec![request(self.0, "read", text, Value::Null, |got| numbers(got).next().into())]
-    }
-}
 
 fn stopped(code: Code, why: String) -> Fail {
     Fail::new(code, "the probe has stopped", why).next("it needs nodes that serve: plait status")
@@ -113,10 +77,8 @@ pub async fn reads(ctx: &Context, writer: Slot, reader: Slot, rounds: u32) -> Re
         (0, ctx.step("load", format!("{rounds} writes on {writer}, each read on {reader}")));
     let work = async {
         for round in 1..=u64::from(rounds) {
-            let write = format!("UPDATE {TABLE} SET n = {round} WHERE id = 1");
-            let write = request(Service::Sql, "write", write, round.into(), |_| Value::Null);
             let read = load.work.borrow().last_reads().remove(0);
-            let written = run((&trial, 0), &mut writing, write, async |_| {}).await?;
+            let written = run((&trial, 0), &mut writing, write(round), async |_| {}).await?;
             stale += u32::from(run((&trial, 1), &mut reading, read, async |_| {}).await? < written);
         }
         Ok::<(), Fail>(())
@@ -133,18 +95,12 @@ pub async fn reads(ctx: &Context, writer: Slot, reader: Slot, rounds: u32) -> Re
 
 /// Reads the counter, awaits `think`, and writes the counter plus one.
 async fn sell(client: (&Trial, usize), connection: &mut Connection, mut think: impl AsyncFnMut()) -> Res<()> {
-    let sale =
-        txn(Begin::Transaction, "add", 1.into(), |last, _| match last.map(|got| numbers(got).next()) {
-            None => Do::Send(format!("SELECT n FROM {TABLE} WHERE id = 1")),
-            Some(Some(n)) => Do::Send(format!("UPDATE {TABLE} SET n = {} WHERE id = 1", n + 1)),
-            Some(None) => Do::Commit,
-        });
     let before = async |text: &str| {
         if text.starts_with("UPDATE") {
             think().await
         }
     };
-    run(client, connection, sale, before).await.map(drop)
+    run(client, connection, sale(), before).await.map(drop)
 }
 
 /// Two clients on two nodes read a counter, add one, and write it back, each `tries` times.

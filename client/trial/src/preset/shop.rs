@@ -100,7 +100,7 @@ pub async fn shop(ctx: &Context, time: Duration, rate: u32) -> Res<(Ended, Vec<R
         for Part { load, front, rate, book } in &parts {
             let (service, tally) = (load.label, trial.ledger.tally(load.label));
             let read = load.read(ctx, front, Some((&trial.ledger, load.clients.start)), ALL_MAX).await?;
-            let found = book.judge(service, read, &mut verdict);
+            let found = verdict.compare(book, service, read);
             if tally.yes < CONFIRMED_MIN {
                 verdict.doubts.push(format!("the {service} confirmed too few writes for a verdict"));
             }

@@ -2,11 +2,10 @@
 
 use super::answer::{COUNTED, Reader};
 use super::call::{Call, Raised, add, refuse};
-use super::{Ask, Host, Tell};
+use super::{Ask, Host, Tell, sha1_hex};
 use crate::args::Pipeline;
 use mlua::{Error, Lua, LuaString, MultiValue, Result, Scope, Table, Value};
 use plait_wire::resp::double;
-use sha1::{Digest, Sha1};
 use std::cell::Cell;
 use std::rc::Rc;
 
@@ -80,12 +79,6 @@ pub(super) fn library<'a>(
         }
     })?;
     Ok(redis)
-}
-
-pub(crate) fn sha1_hex(bytes: &[u8]) -> String {
-    let digits =
-        |byte: u8| [byte >> 4, byte & 15].map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)]));
-    Sha1::digest(bytes).into_iter().flat_map(digits).collect()
 }
 
 /// Converts Lua arguments to a command. Numbers are formatted with full precision.

@@ -7,6 +7,7 @@ mod fast_quorum;
 mod forced;
 mod guard;
 mod handover;
+mod inside;
 mod leases;
 mod membership;
 mod old_entries;
@@ -39,6 +40,7 @@ use raft::{RawNode, StateRole};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+pub use inside::Inside;
 pub use open::{Boot, Image, OpenError, identity};
 pub use reads::Reads;
 

@@ -15,6 +15,8 @@ fn net() -> Net {
 
 fn frame(from: u8, to: u8, lane: Lane) -> Frame {
     Frame {
+        number: 0,
+        sent_ns: 0,
         from: slot(from),
         to: slot(to),
         lane,

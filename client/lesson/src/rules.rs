@@ -52,13 +52,13 @@ const FAULTS: [&str; 8] =
     ["down", "power-off", "paused", "cut-off", "links", "clock", "full-disk", "slow-disk"];
 
 /// The names in braces in a text, as `dir` in `{dir}/a.txt`.
-pub(crate) fn names(text: &str) -> impl Iterator<Item = &str> {
+pub fn names(text: &str) -> impl Iterator<Item = &str> {
     let inside = text.split('{').skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
     inside.filter(|name| !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase() || c == '_'))
 }
 
 /// Replaces the names in braces. Inserted text is not searched again, and an unknown name stays.
-pub(crate) fn fill(text: &str, value: impl Fn(&str) -> Option<String>) -> String {
+pub fn fill(text: &str, value: impl Fn(&str) -> Option<String>) -> String {
     let mut parts = text.split('{');
     let first = parts.next().unwrap_or_default().to_owned();
     parts.fold(first, |text, part| {
@@ -80,7 +80,7 @@ fn is_real_setting(word: &str) -> bool {
 }
 
 /// Splits a command into its words, if a lab may run it.
-pub(crate) fn words(command: &str) -> Result<Vec<String>, String> {
+pub fn words(command: &str) -> Result<Vec<String>, String> {
     let words = shlex::split(command).ok_or("a quote in the command is not closed")?;
     let allowed = match &words[..] {
         [chaos, verb, ..] if chaos == "chaos" => CHAOS_VERBS.contains(&verb.as_str()),
@@ -130,7 +130,7 @@ pub(crate) fn words(command: &str) -> Result<Vec<String>, String> {
 }
 
 /// Checks a lab. The error has the position in the file, in bytes, and the reason.
-pub(crate) fn check(plan: &Plan) -> Result<(), (usize, String)> {
+pub fn check(plan: &Plan) -> Result<(), (usize, String)> {
     fn at<T>(item: &Spanned<T>, rule: impl FnOnce(&T) -> Result<(), String>) -> Result<(), (usize, String)> {
         rule(item.get_ref()).map_err(|why| (item.span().start, why))
     }
@@ -171,7 +171,7 @@ pub(crate) fn check(plan: &Plan) -> Result<(), (usize, String)> {
         at(one, |one| {
             must(
                 actions(one) == 1 && one.instead_of.is_none(),
-                "a step has exactly one of plait, sql, finish and answer",
+                "a step has exactly one of plait, play, sql, finish and answer",
             )?;
             step(one).and_then(|()| kept(one.answer.as_deref().unwrap_or_default()))
         })?;
@@ -179,7 +179,7 @@ pub(crate) fn check(plan: &Plan) -> Result<(), (usize, String)> {
     for one in &plan.mistakes {
         at(one, |one| {
             must(one.instead_of.is_some_and(is_step), "a mistake needs `instead_of`, the number of a step")?;
-            must(actions(one) <= 1, "a mistake has at most one of plait, sql, finish and answer")
+            must(actions(one) <= 1, "a mistake has at most one of plait, play, sql, finish and answer")
                 .and_then(|()| step(one))
         })?;
     }
@@ -205,7 +205,7 @@ pub(crate) fn check(plan: &Plan) -> Result<(), (usize, String)> {
 }
 
 fn actions(step: &Step) -> usize {
-    [step.plait.is_some(), step.sql.is_some(), step.finish, step.answer.is_some()]
+    [step.plait.is_some(), step.play.is_some(), step.sql.is_some(), step.finish, step.answer.is_some()]
         .into_iter()
         .filter(|is| *is)
         .count()

@@ -1,6 +1,6 @@
 //! Joins the nodes' trails into one list of writes, each with the times of its stages on every node.
 
-use plait_control::text::counted;
+use crate::text::counted;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 

@@ -2,7 +2,7 @@
 
 use crate::lab::{Lab, Plan};
 use crate::rules;
-use plait_control::fail::{Fail, Res, nearest};
+use plait_words::fail::{Fail, Res, nearest};
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -15,8 +15,13 @@ const FILES_MAX: usize = 64;
 const TEXT_BYTES_MAX: usize = 64 << 10;
 const FILE_BYTES_MAX: usize = 4 << 20;
 
-/// All labs: the built-in ones, then those in the directory `more`. That is one lab's folder, or holds such folders.
+/// The labs of [`every`] that run on a real cluster.
 pub fn all(more: Option<&Path>) -> Res<Vec<Lab>> {
+    Ok(every(more)?.into_iter().filter(|lab| !lab.needs_playground()).collect())
+}
+
+/// All labs: the built-in ones, then those in the directory `more`. That is one lab's folder, or holds such folders.
+pub fn every(more: Option<&Path>) -> Res<Vec<Lab>> {
     let built_in = |(id, files): &(&str, Files)| {
         parse(
             id,
@@ -49,7 +54,7 @@ pub fn find(name: &str, more: Option<&Path>) -> Res<Lab> {
     if name.contains('/') || name == "." {
         return read(if path.ends_with("lab.toml") { path.parent().unwrap_or(path) } else { path }, None);
     }
-    let labs = all(more)?;
+    let labs = every(more)?;
     let short = |lab: &'_ Lab| lab.id.split_once('-').map_or(lab.id.clone(), |(_, rest)| rest.to_owned());
     let is_it = |lab: &&Lab| {
         lab.id == name || short(lab) == name || name.parse().is_ok_and(|n| lab.number() == Some(n))
@@ -85,7 +90,7 @@ fn unreadable(path: &Path, why: String) -> Fail {
 }
 
 /// Reads a folder. The lab's id is `id`, or else the folder's name. Folders inside it are ignored.
-pub(crate) fn read(dir: &Path, id: Option<&str>) -> Res<Lab> {
+pub fn read(dir: &Path, id: Option<&str>) -> Res<Lab> {
     let paths: Vec<PathBuf> = entries(dir)?.into_iter().filter(|path| path.is_file()).collect();
     if paths.len() > FILES_MAX {
         return Err(unreadable(
@@ -112,7 +117,7 @@ pub(crate) fn read(dir: &Path, id: Option<&str>) -> Res<Lab> {
     Ok(Lab { named, ..parse(id.unwrap_or(&own), dir, files)? })
 }
 
-pub(crate) fn parse(id: &str, dir: &Path, files: BTreeMap<String, Vec<u8>>) -> Res<Lab> {
+pub fn parse(id: &str, dir: &Path, files: BTreeMap<String, Vec<u8>>) -> Res<Lab> {
     let wrong = |file: &str, line: usize, why: &str| {
         Fail::usage(
             format!("the lab '{id}' can't be used"),
@@ -125,7 +130,7 @@ pub(crate) fn parse(id: &str, dir: &Path, files: BTreeMap<String, Vec<u8>>) -> R
         Some(bytes) if bytes.len() > TEXT_BYTES_MAX => {
             Err(unreadable(&dir.join(file), format!("it has more than {} KiB", TEXT_BYTES_MAX >> 10)))
         }
-        Some(bytes) => plait_control::text::decode(bytes)
+        Some(bytes) => plait_words::text::decode(bytes)
             .map_err(|line| wrong(file, line, "this is not UTF-8; save the file as UTF-8")),
     };
     let (source, text) = (text("lab.toml")?, text("text.md")?);

@@ -34,10 +34,10 @@ fn parse(toml: &[u8]) -> Result<crate::Lab, String> {
 
 #[test]
 fn the_built_in_labs_are_numbered_and_short_and_have_a_wrong_solution() {
-    let labs = folder::all(None).expect("they can be read");
+    let labs = folder::every(None).expect("they can be read");
     assert_eq!(
         labs.iter().map(|lab| lab.number()).collect::<Vec<_>>(),
-        (1..=26).map(Some).collect::<Vec<_>>()
+        (1..=29).map(Some).collect::<Vec<_>>()
     );
     for lab in labs {
         assert!(
@@ -133,7 +133,7 @@ fn the_example_of_the_manual_is_a_lab() {
 
 #[test]
 fn no_letter_is_right_in_more_than_a_third_of_the_labs() {
-    let labs = folder::all(None).expect("they can be read");
+    let labs = folder::every(None).expect("they can be read");
     for letter in 'a'..='d' {
         let right = labs.iter().filter(|lab| lab.question().right == letter).count();
         assert!((3..=labs.len() / 3).contains(&right), "({letter}) is right in {right} labs");

@@ -1,7 +1,7 @@
 //! The content of a lab, as its file `lab.toml` has it.
 
-use plait_control::fail::{Fail, Res};
-use plait_control::slot::Slot;
+use plait_words::fail::{Fail, Res};
+use plait_words::slot::Slot;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -14,12 +14,12 @@ pub struct Lab {
     /// The content of `text.md`.
     pub text: String,
     /// All files of the folder, by name.
-    pub(crate) files: BTreeMap<String, Vec<u8>>,
-    pub(crate) plan: Plan,
+    pub files: BTreeMap<String, Vec<u8>>,
+    pub plan: Plan,
     /// The argument with which `plait lab start` finds this lab: its id or its folder.
-    pub(crate) named: String,
+    pub named: String,
     /// True if it runs on the real services that its file names.
-    pub(crate) is_real: bool,
+    pub is_real: bool,
 }
 
 impl Lab {
@@ -44,6 +44,16 @@ impl Lab {
         &self.plan.hints
     }
 
+    /// Its setup, its steps and its mistakes.
+    pub fn all_steps(&self) -> impl Iterator<Item = &Step> {
+        self.plan.setup.iter().chain(&self.plan.steps).chain(&self.plan.mistakes).map(Spanned::get_ref)
+    }
+
+    /// True if it stops the time, which only the playground can.
+    pub fn needs_playground(&self) -> bool {
+        self.all_steps().any(|step| step.play.is_some())
+    }
+
     /// The same lab on the real services, or on Plait's own.
     pub fn on(self, is_real: bool) -> Res<Lab> {
         if is_real && self.plan.real.is_none() {
@@ -56,11 +66,11 @@ impl Lab {
         Ok(Lab { is_real, ..self })
     }
 
-    pub(crate) fn real(&self) -> Option<&Real> {
+    pub fn real(&self) -> Option<&Real> {
         self.plan.real.as_ref().map(Spanned::get_ref).filter(|_| self.is_real)
     }
 
-    pub(crate) fn checks(&self) -> impl Iterator<Item = &Check> {
+    pub fn checks(&self) -> impl Iterator<Item = &Check> {
         self.plan
             .checks
             .iter()
@@ -68,7 +78,7 @@ impl Lab {
             .filter(|check| check.real.is_none_or(|real| real == self.is_real))
     }
 
-    pub(crate) fn ending(&self) -> &str {
+    pub fn ending(&self) -> &str {
         self.real().map_or(self.plan.ending.get_ref(), |real| &real.ending)
     }
 }
@@ -80,7 +90,7 @@ pub fn letter(index: usize) -> char {
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Plan {
+pub struct Plan {
     pub title: Spanned<String>,
     pub minutes: u32,
     /// Settings of the lab's cluster, as `KEY=VALUE`.
@@ -109,7 +119,7 @@ pub(crate) struct Plan {
 /// The services that `plait lab start --real` makes real, and the last sentence of that run.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Real {
+pub struct Real {
     pub services: String,
     pub ending: String,
 }
@@ -126,13 +136,15 @@ pub struct Question {
     pub because: String,
 }
 
-/// One action. It has exactly one of `plait`, `sql`, `finish` and `answer`. A mistake may have none.
+/// One action. It has exactly one of `plait`, `play`, `sql`, `finish` and `answer`. A mistake may have none.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(crate) struct Step {
+pub struct Step {
     pub say: String,
     /// A command of `plait`, without that word.
     pub plait: Option<String>,
+    /// A command that only the playground has, as in `step vote`.
+    pub play: Option<String>,
     /// True if the command goes on while the next steps run.
     pub background: bool,
     pub sql: Option<String>,
@@ -156,7 +168,7 @@ pub(crate) struct Step {
 /// must meet all conditions.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(crate) struct Check {
+pub struct Check {
     pub say: String,
     /// The number of the step that makes this fact true.
     pub step: Option<usize>,

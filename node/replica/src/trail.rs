@@ -3,9 +3,9 @@
 //! The console draws its ribbons, its latencies and the path of one write from this. Recording copies a few numbers;
 //! names and JSON are made only on request. All lists are rings of a fixed length.
 
+use crate::event::Summary;
+use crate::{Event, Positions, Replica};
 use plait_base::{Mono, Now, Room, Slot};
-use plait_replica::event::Summary;
-use plait_replica::{Event, Positions, Replica};
 use serde_json::{Value, json};
 use std::collections::VecDeque;
 

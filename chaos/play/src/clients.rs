@@ -1,0 +1,222 @@
+//! A connection to a simulated node, and a client that runs the transactions of a workload through one.
+
+use crate::stage::{Hand, Stage};
+use crate::{MS, SECOND, files};
+use plait_base::{Outcome, Slot};
+use plait_load::{Answer, End, Next, Run, Service, Session, Txn};
+use plait_replica::cache::{Door, Pipeline};
+use plait_replica::{Refusal, Reply, Request, SessionId};
+use plait_wire::resp;
+use plait_words::fail::{Code, Fail, Res};
+use plait_world::workload::recorded::got;
+
+pub const DATABASE: &str = "shop";
+/// The time that a request takes to its node.
+const WAY_NS: u64 = MS / 10;
+
+#[derive(Debug, Clone, Copy)]
+pub struct Connection {
+    pub slot: Slot,
+    life: u32,
+    session: SessionId,
+    /// It gives up after waiting this long for an answer.
+    pub patience_ns: u64,
+}
+
+/// The error of a request that the node itself has refused.
+pub fn refused(slot: Slot, reply: &Reply) -> Fail {
+    match reply {
+        Reply::Refused(why @ Refusal::Unknown { .. }) => {
+            Fail::new(Code::Unknown, format!("{slot} can't tell"), why.to_string())
+        }
+        Reply::Refused(why) => Fail::state(format!("{slot} refuses"), why.to_string()),
+        other => Fail::bug("a reply does not fit its request", format!("{other:?}")),
+    }
+}
+
+impl Connection {
+    /// Without a node, it takes the leader. A node passes clients of the cache on to the primary that it knows.
+    pub async fn open(hand: &Hand, service: Service, slot: Option<Slot>) -> Res<Connection> {
+        let find = |stage: &mut Stage| {
+            let via = slot.or_else(|| stage.leader())?;
+            let Some(node) =
+                stage.world.node(via).filter(|_| service == Service::Cache && !stage.world.is_paused(via))
+            else {
+                return Some(via);
+            };
+            let to = node
+                .cache_primary()
+                .filter(|to| !stage.world.is_cut(via, *to) && !stage.world.is_cut(*to, via))?;
+            stage.world.node(to)?.is_cache_primary(stage.world.node_now(to)).then_some(to)
+        };
+        let refuse =
+            |why: String| Fail::state("there is no connection", why).next("choose a node that serves");
+        let slot =
+            hand.until(SECOND, find).await.ok_or_else(|| refuse("no leader can be reached".to_owned()))?;
+        let life = hand.look().world.life(slot).ok_or_else(|| refuse(format!("{slot} does not run")))?;
+        let session = hand.stage().world.open_session();
+        hand.stage().sessions.insert(session);
+        let connection = Connection { slot, life, session, patience_ns: 5 * SECOND };
+        if service == Service::Sql {
+            // If that is refused, the first statement says why.
+            let _ =
+                connection.sql(hand, &format!("USE {DATABASE}")).await.map_err(|fail| refuse(fail.why))?;
+        }
+        Ok(connection)
+    }
+
+    pub fn is_open(&self, stage: &Stage) -> bool {
+        stage.world.life(self.slot) == Some(self.life) && stage.sessions.contains(&self.session)
+    }
+
+    pub fn close(&self, hand: &Hand) {
+        let mut stage = hand.stage();
+        if self.is_open(&stage) {
+            stage.world.close_session(self.slot, self.session);
+        }
+        stage.sessions.remove(&self.session);
+    }
+
+    /// Fails if no reply comes.
+    pub async fn ask(&self, hand: &Hand, request: Request) -> Res<Reply> {
+        hand.sleep(WAY_NS).await;
+        if !self.is_open(&hand.look()) {
+            return Err(Fail::state(
+                "nothing was sent",
+                format!("the connection to {} has ended", self.slot),
+            ));
+        }
+        let (asked_ns, ticket) = (hand.now(), hand.stage().world.submit(self.slot, self.session, request));
+        hand.stage().replies.insert(ticket, None);
+        hand.until_true(self.patience_ns, |stage| stage.replies[&ticket].is_some() || !self.is_open(stage))
+            .await;
+        let (now_ns, reply) = (hand.now(), hand.stage().replies.remove(&ticket).flatten());
+        if let Some(Reply::Store(Ok(plait_sql::Reply { seqno: Some(seqno), .. }))) = &reply {
+            hand.stage().watch.answered(self.slot, seqno.0, asked_ns, now_ns);
+        }
+        reply.ok_or_else(|| {
+            self.close(hand);
+            Fail::new(Code::Unknown, "the outcome is unknown", format!("{} has not answered", self.slot))
+        })
+    }
+
+    pub async fn sql(&self, hand: &Hand, text: &str) -> Res<Result<plait_sql::Reply, plait_sql::Error>> {
+        let request = plait_sql::Request::Sql { text: text.to_owned(), multi: true };
+        self.ask(hand, Request::Store(request)).await.map(Reply::into_sql)
+    }
+
+    /// The answer to the last command.
+    pub async fn cache(&self, hand: &Hand, commands: Pipeline) -> Res<resp::Answer> {
+        match self.ask(hand, Request::Cache { door: Door::Primary, commands }).await? {
+            Reply::Cache(bytes) => {
+                let last = resp::Answer::all(&bytes).ok().and_then(|mut all| all.pop());
+                Ok(last.unwrap_or_else(|| resp::Answer::Bytes(bytes.into())))
+            }
+            other => Err(refused(self.slot, &other)),
+        }
+    }
+}
+
+/// A client of a load. It connects again whenever it must.
+#[derive(Clone)]
+pub struct Client {
+    service: Service,
+    pub slot: Option<Slot>,
+    /// Its database of the cache.
+    pub database: u64,
+    /// True if it insists for as long as its load runs.
+    pub outwaits_faults: bool,
+    open: Option<(Connection, Session)>,
+}
+
+impl Client {
+    pub fn new(service: Service, slot: Option<Slot>) -> Client {
+        Client { service, slot, database: 0, outwaits_faults: false, open: None }
+    }
+
+    pub fn close(&mut self, hand: &Hand) {
+        self.open.take().iter().for_each(|(connection, _)| connection.close(hand));
+    }
+
+    async fn send(&self, hand: &Hand, connection: Connection, text: &str) -> Answer {
+        let answer = match self.service {
+            Service::Sql => connection.sql(hand, text).await.map(|reply| match reply {
+                Ok(reply) => Answer::Done(got(reply.results.last())),
+                Err(error) if error.outcome() == Outcome::Unknown => Answer::Lost(error.to_string()),
+                Err(error) => Answer::Refused { code: error.code().0, text: error.to_string() },
+            }),
+            Service::Cache => {
+                let commands = Pipeline::of_lines(format!("SELECT {}\n{text}", self.database).as_bytes());
+                connection
+                    .cache(hand, commands.expect("a workload closes its quotes"))
+                    .await
+                    .map(Answer::from)
+            }
+            Service::Files => files::order(hand, connection, text).await.map(Answer::Done),
+        };
+        answer.unwrap_or_else(|fail| {
+            if fail.code == Code::Unknown || self.service == Service::Sql {
+                Answer::Lost(fail.why)
+            } else {
+                Answer::Declined(fail.why)
+            }
+        })
+    }
+
+    /// Runs a transaction, and thinks for `think_ns` before each UPDATE. Fails if nothing could be sent.
+    pub async fn run(&mut self, hand: &Hand, txn: Txn, think_ns: u64) -> Res<End> {
+        if self.open.as_ref().is_some_and(|(connection, _)| !connection.is_open(&hand.look())) {
+            self.close(hand);
+        }
+        let (connection, mut session) = match self.open.take() {
+            Some(open) => open,
+            None => (Connection::open(hand, self.service, self.slot).await?, Session::default()),
+        };
+        let (mut run, mut answer) = (Run::new(txn), None);
+        loop {
+            match run.next(&mut session, answer) {
+                Next::Send(text) => {
+                    hand.sleep(if text.starts_with("UPDATE") { think_ns } else { 0 }).await;
+                    answer = Some(self.send(hand, connection, &text).await);
+                }
+                Next::End(end) => {
+                    self.open = Some((connection, session));
+                    if end.outcome != plait_load::Outcome::Yes {
+                        self.close(hand);
+                    }
+                    return Ok(end);
+                }
+            }
+        }
+    }
+
+    /// Runs a transaction that must succeed, a few times if need be, and returns its value.
+    pub async fn insist(&mut self, hand: &Hand, txn: impl Fn() -> Txn) -> Res<serde_json::Value> {
+        let mut since_ns = hand.now();
+        loop {
+            let why = match self.run(hand, txn(), 0).await {
+                Ok(End { error: None, value, .. }) => return Ok(value),
+                Ok(End { error: Some(why), .. }) | Err(Fail { why, .. }) => why,
+            };
+            if self.outwaits_faults && !crate::loads::is_ending(&hand.look()) {
+                since_ns = hand.now();
+            } else if hand.now() >= since_ns + 5 * SECOND {
+                return Err(Fail::state("the load can't go on", why).next("it needs nodes that serve"));
+            }
+            hand.sleep(100 * MS).await;
+        }
+    }
+
+    /// Empties the tables, keys or directories of a workload.
+    pub async fn prepare(&mut self, hand: &Hand, schema: Vec<String>) -> Res<()> {
+        for text in schema {
+            let service = self.service;
+            self.insist(hand, || {
+                plait_load::orders::request(service, "set up", text.clone(), 0.into(), |_| 0.into())
+            })
+            .await?;
+        }
+        self.close(hand);
+        Ok(())
+    }
+}

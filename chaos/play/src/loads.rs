@@ -1,0 +1,291 @@
+//! Runs the workloads of `plait load` on the simulated clock, and lets their own judges give the verdict.
+
+use crate::clients::Client;
+use crate::command::{Words, wrong};
+use crate::run::END_NS;
+use crate::stage::{Hand, Later, Stage};
+use crate::{MS, SECOND, probes};
+use plait_base::Slot;
+use plait_load::orders::{Book, Orders};
+use plait_load::{Draws, End, Lock, Outcome, Service, Settings, Workload};
+use plait_words::fail::{Code, Fail, Res};
+use plait_words::text::count;
+use serde_json::{Value, json};
+use std::cell::RefCell;
+use std::rc::Rc;
+
+/// An order is a row and a key, and each tenth is a file too. So these make 100 writes a second.
+const ORDERS_PER_SECOND: u64 = 48;
+const RATE_MAX: u64 = 500;
+/// After this time the shop's orders are checked and removed, so that memory does not grow.
+pub const ROUND_NS: u64 = 60 * SECOND;
+
+pub enum Work {
+    Shop { span_ns: u64, rate: u64 },
+    Bank { span_ns: u64, rate: u64, clients: u64, accounts: u64 },
+    Reads { writer: Slot, reader: Slot, rounds: u64 },
+    Cashiers { tries: u64, nodes: [Slot; 2] },
+    Cache { span_ns: u64 },
+}
+
+pub fn parse(verb: &str, words: &mut Words) -> Res<Work> {
+    let span_ns = words.span("--for", END_NS)?;
+    Ok(match (verb, words.word("a workload").unwrap_or("shop")) {
+        ("load", "shop") => {
+            Work::Shop { span_ns, rate: words.number("--rate", ORDERS_PER_SECOND, 1..=RATE_MAX)? }
+        }
+        ("load", "bank") => Work::Bank {
+            span_ns,
+            rate: words.number("--rate", 100, 1..=RATE_MAX)?,
+            clients: words.number("--clients", 6, 1..=64)?,
+            accounts: words.number("--accounts", 100, 2..=10_000)?,
+        },
+        ("probe", "reads") => Work::Reads {
+            writer: words.node_of("--write")?.unwrap_or(Slot::ALL[0]),
+            reader: words.node_of("--read")?.unwrap_or(Slot::ALL[2]),
+            rounds: words.number("--rounds", 20, 1..=1000)?,
+        },
+        ("probe", "cashiers") => Work::Cashiers {
+            tries: words.number("--tries", 30, 1..=1000)?,
+            nodes: [words.node()?, words.node()?],
+        },
+        ("probe", "cache") => Work::Cache { span_ns },
+        _ => return Err(wrong("it has load shop, load bank, probe reads, probe cashiers and probe cache")),
+    })
+}
+
+#[derive(Default, Clone, Copy)]
+pub struct Tally {
+    pub yes: u64,
+    pub no: u64,
+    pub unknown: u64,
+}
+
+impl Tally {
+    pub fn add(&mut self, outcome: Outcome) {
+        *match outcome {
+            Outcome::Yes => &mut self.yes,
+            Outcome::No => &mut self.no,
+            Outcome::Unknown => &mut self.unknown,
+        } += 1;
+    }
+}
+
+/// The load that runs, or the last one.
+#[derive(Default)]
+pub struct Job {
+    is_shop: bool,
+    is_ending: bool,
+    tally: Tally,
+    result: Option<Value>,
+}
+
+impl Job {
+    /// The shop as the console shows it.
+    pub fn json(&self) -> Option<Value> {
+        let [yes, no, unknown] = [self.tally.yes, self.tally.no, self.tally.unknown].map(count);
+        let steps =
+            json!([{ "text": format!("{yes} writes confirmed, {no} refused, {unknown} without an answer") }]);
+        let state = if self.result.is_some() { "ended" } else { "running" };
+        self.is_shop.then(|| json!({ "state": state, "steps": steps, "result": self.result }))
+    }
+}
+
+pub fn is_ending(stage: &Stage) -> bool {
+    stage.job.as_ref().is_some_and(|job| job.is_ending)
+}
+
+pub fn end(stage: &mut Stage) -> String {
+    let job = stage.job.as_mut().filter(|job| job.result.is_none());
+    job.map(|job| job.is_ending = true)
+        .map_or("no load runs", |()| "the load ends, and is checked")
+        .to_owned()
+}
+
+pub async fn run(hand: &Hand, work: Work) -> Res<Value> {
+    if hand.look().job.as_ref().is_some_and(|job| job.result.is_none()) {
+        return Err(Fail::state("this load is not started", "another one runs").next("end-load"));
+    }
+    hand.stage().job = Some(Job { is_shop: matches!(work, Work::Shop { .. }), ..Job::default() });
+    let mut result = match work {
+        Work::Shop { span_ns, rate } => shop(hand, span_ns, rate).await,
+        Work::Bank { span_ns, rate, clients, accounts } => bank(hand, span_ns, rate, clients, accounts).await,
+        Work::Reads { writer, reader, rounds } => probes::reads(hand, writer, reader, rounds).await,
+        Work::Cashiers { nodes, tries } => probes::cashiers(hand, nodes, tries).await,
+        Work::Cache { span_ns } => probes::cache(hand, span_ns).await,
+    };
+    let mut stage = hand.stage();
+    result.iter_mut().for_each(|result| result["mode"] = crate::nodes::mode(stage.world.settings()).into());
+    stage.job.get_or_insert_default().result = Some(result.clone().unwrap_or_else(|fail| fail.json()));
+    result
+}
+
+/// A workload, and what its clients have seen.
+pub struct Shared {
+    work: Box<dyn Workload>,
+    note: Box<dyn FnMut(&End)>,
+    made: u64,
+    tally: Tally,
+    pause: Pause,
+}
+
+/// The time of the last *yes*, and the longest time without one.
+#[derive(Default, Clone, Copy)]
+pub struct Pause {
+    yes_ns: u64,
+    longest_ns: u64,
+}
+
+pub struct Load {
+    shared: Rc<RefCell<Shared>>,
+    client: Client,
+    clients: Vec<Later<()>>,
+}
+
+impl Load {
+    pub async fn prepare(
+        hand: &Hand,
+        work: Box<dyn Workload>,
+        mut client: Client,
+        note: impl FnMut(&End) + 'static,
+    ) -> Res<Load> {
+        client.prepare(hand, work.schema()).await?;
+        let shared =
+            Shared { work, note: Box::new(note), made: 0, tally: Tally::default(), pause: Pause::default() };
+        Ok(Load { shared: Rc::new(RefCell::new(shared)), client, clients: Vec::new() })
+    }
+
+    /// Starts clients that together begin a transaction `every_ns`. They go to the leader unless they are `spread`.
+    pub fn start(&mut self, hand: &Hand, clients: u64, spread: bool, every_ns: u64, span_ns: u64) {
+        let (now_ns, seed) = (hand.now(), hand.look().world.plan().seed);
+        for n in 0..clients {
+            let (shared, mut client, mut due_ns) =
+                (self.shared.clone(), self.client.clone(), now_ns + n * every_ns);
+            client.slot = spread.then_some(Slot::ALL[n as usize % 3]);
+            let ends = move |stage: &Stage| stage.now() >= now_ns + span_ns || is_ending(stage);
+            self.clients.push(hand.spawn(async move |hand| {
+                while !hand.until_true(due_ns.saturating_sub(hand.now()), ends).await {
+                    due_ns = hand.now() + clients * every_ns;
+                    let txn = shared.borrow_mut().next(seed);
+                    if let Ok(end) = client.run(&hand, txn, 0).await {
+                        shared.borrow_mut().ended(&mut hand.stage(), &end);
+                    }
+                }
+                client.close(&hand);
+            }));
+        }
+    }
+
+    /// Waits for the clients. Returns their answers, their longest pause, and the last read.
+    pub async fn finish(mut self, hand: &Hand) -> Res<(Tally, Pause, Value)> {
+        for client in self.clients {
+            hand.join(client).await;
+        }
+        let read = self.client.insist(hand, || self.shared.borrow().work.last_reads().remove(0)).await?;
+        self.client.close(hand);
+        let shared = self.shared.borrow();
+        Ok((shared.tally, shared.pause, read))
+    }
+}
+
+impl Shared {
+    fn next(&mut self, seed: u64) -> plait_load::Txn {
+        self.made += 1;
+        self.work.next(&mut Draws::new(seed, "load", self.made))
+    }
+
+    fn ended(&mut self, stage: &mut Stage, end: &End) {
+        (self.note)(end);
+        self.tally.add(end.outcome);
+        stage.job.get_or_insert_default().tally.add(end.outcome);
+        self.pause.longest_ns = self.pause.longest_ns.max(stage.now() - self.pause.yes_ns);
+        if end.outcome == Outcome::Yes {
+            self.pause.yes_ns = stage.now();
+        }
+    }
+}
+
+fn verdict(mut result: Value, yes: u64, violation: Option<String>) -> Value {
+    let (word, exit, sentence) = match violation {
+        Some(why) => ("invalid", Code::Invalid as u8, why),
+        None if yes == 0 => ("unknown", Code::Unknown as u8, "no write was confirmed".to_owned()),
+        None => ("valid", 0, format!("all {} confirmed writes are there, and no refused one", count(yes))),
+    };
+    (result["verdict"], result["exit"], result["done"]) =
+        (word.into(), exit.into(), format!("{word}: {sentence}").into());
+    result["sentence"] = sentence.into();
+    result
+}
+
+/// Sells through one service, and returns its report and its first wrong order.
+async fn sell(
+    hand: Hand,
+    service: Service,
+    place: &'static str,
+    every_ns: u64,
+    end_ns: u64,
+) -> Res<(Value, Option<String>)> {
+    let (mut all, mut lost, mut violation, mut pause) = (Tally::default(), 0, None, None);
+    let mut client = Client::new(service, None);
+    client.outwaits_faults = true;
+    loop {
+        let (work, book) = (Orders { service, place, next: 0 }, Rc::new(Book::default()));
+        let (name, noted) = (work.name(), book.clone());
+        let mut load =
+            Load::prepare(&hand, Box::new(work), client.clone(), move |end| noted.note(end)).await?;
+        load.shared.borrow_mut().pause = pause.unwrap_or(Pause { yes_ns: hand.now(), longest_ns: 0 });
+        let span_ns = ROUND_NS.min(end_ns.saturating_sub(hand.now()));
+        load.start(&hand, 3 * (20 * MS).div_ceil(every_ns), service != Service::Cache, every_ns, span_ns);
+        let (Tally { yes, no, unknown }, paused, read) = load.finish(&hand).await?;
+        lost += book.compare(name, &[read], |why| violation = violation.take().or(Some(why))).lost;
+        (all, pause) =
+            (Tally { yes: all.yes + yes, no: all.no + no, unknown: all.unknown + unknown }, Some(paused));
+        if hand.now() >= end_ns || is_ending(&hand.look()) {
+            let report = json!({
+                "service": name, "yes": all.yes, "no": all.no, "unknown": all.unknown, "lost": lost,
+                "longest_pause_s": paused.longest_ns.saturating_sub(every_ns) as f64 / 1e9, "longest_pause_because": null,
+            });
+            return Ok((report, violation));
+        }
+    }
+}
+
+async fn shop(hand: &Hand, span_ns: u64, rate: u64) -> Res<Value> {
+    let parts = [
+        (Service::Sql, "plait_shop", 1),
+        (Service::Cache, "plait:shop", 1),
+        (Service::Files, "plait-shop", 10),
+    ];
+    let (end_ns, mut sold) = (hand.now() + span_ns, Vec::new());
+    for later in parts.map(|(service, place, orders)| {
+        hand.spawn(async move |hand| sell(hand, service, place, orders * SECOND / rate, end_ns).await)
+    }) {
+        sold.push(hand.join(later).await);
+    }
+    let (services, violations): (Vec<Value>, Vec<Option<String>>) = sold.into_iter().collect::<Res<_>>()?;
+    let confirmed = services.iter().filter_map(|service| service["yes"].as_u64()).sum();
+    Ok(verdict(
+        json!({ "services": services, "covers": "simulated nodes" }),
+        confirmed,
+        violations.into_iter().flatten().next(),
+    ))
+}
+
+async fn bank(hand: &Hand, span_ns: u64, rate: u64, clients: u64, keys: u64) -> Res<Value> {
+    let settings = Settings { keys, read_per_mille: 0, lock: Lock::ForUpdate, ..Settings::default() };
+    let work = plait_load::make("bank", &settings).expect("it is in the list");
+    let audit = Rc::new(RefCell::new(work.audit().expect("the bank has one")));
+    let noted = audit.clone();
+    let mut load =
+        Load::prepare(hand, work, Client::new(Service::Sql, None), move |end| noted.borrow_mut().note(end))
+            .await?;
+    load.start(hand, clients, true, SECOND / rate, span_ns);
+    let (Tally { yes, no, unknown }, _, read) = load.finish(hand).await?;
+    let (done, violation) =
+        (audit.borrow().done(&read).unwrap_or_default(), audit.borrow().last(&read).pop());
+    Ok(verdict(
+        json!({ "yes": yes, "no": no, "unknown": unknown, "unknown_present": done, "unknown_absent": unknown - done }),
+        yes,
+        violation,
+    ))
+}

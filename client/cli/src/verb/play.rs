@@ -1,0 +1,75 @@
+//! `plait play` serves the playground until Ctrl-C. The simulator is in `plait-chaos`, so that program does the serving.
+
+use crate::say::print_line;
+use plait_control::fail::{Fail, Res};
+use plait_control::ports::local;
+use std::process::ExitCode;
+use tokio::net::TcpListener;
+
+/// With the same port on every machine, a link that a student hands in opens for the instructor too.
+const USUAL_PORT: u16 = 13299;
+
+#[derive(Debug, clap::Args)]
+#[group(id = "playground")]
+pub struct Args {
+    /// Port on 127.0.0.1 [default: 13299, or any free one if that is taken]
+    #[arg(long)]
+    pub port: Option<u16>,
+    /// Only print the address, and open no browser
+    #[arg(long)]
+    pub no_open: bool,
+}
+
+impl Args {
+    /// The arguments for `plait-chaos`.
+    pub fn words(&self) -> Vec<String> {
+        let options =
+            [self.port.map(|port| format!("--port={port}")), self.no_open.then(|| "--no-open".to_owned())];
+        ["play".to_owned()].into_iter().chain(options.into_iter().flatten()).collect()
+    }
+}
+
+async fn listen(port: Option<u16>) -> std::io::Result<(u16, TcpListener)> {
+    let listener = match TcpListener::bind(local(port.unwrap_or(USUAL_PORT))).await {
+        Err(_) if port.is_none() => TcpListener::bind(local(0)).await?,
+        first => first?,
+    };
+    Ok((listener.local_addr()?.port(), listener))
+}
+
+/// See [`plait_console::playground::serve`] for `host`.
+pub fn serve<H: FnMut(String, &str) -> String + 'static>(
+    args: &Args,
+    json: bool,
+    host: fn() -> H,
+) -> ExitCode {
+    let unfit = |e: std::io::Error| {
+        Fail::unfit("the playground can't be served", e.to_string()).next("choose another --port")
+    };
+    let served = async {
+        let (port, listener) = listen(args.port).await.map_err(unfit)?;
+        let address = format!("http://127.0.0.1:{port}/");
+        print_line(&match json {
+            true => serde_json::json!({ "schema": "plait.play/1", "address": address }).to_string(),
+            false => {
+                format!("The playground is at {address}\nIt touches no cluster of yours. Ctrl-C ends it.")
+            }
+        });
+        let open = async {
+            if !args.no_open && !json && super::console::open(&address).await.is_err() {
+                print_line("No browser could be opened, so open that address yourself.");
+            }
+        };
+        tokio::join!(plait_console::playground::serve(listener, host), open).0.map_err(unfit)
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(unfit);
+    let Err(fail): Res<()> = runtime.and_then(|runtime| runtime.block_on(served)) else {
+        return ExitCode::SUCCESS;
+    };
+    if json {
+        print_line(&fail.json().to_string())
+    } else {
+        eprintln!("{fail}")
+    }
+    ExitCode::from(fail.code as u8)
+}

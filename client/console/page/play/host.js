@@ -1,0 +1,40 @@
+// Sends requests to the nodes' host: the WebAssembly module, or `plait play`.
+
+const hosts = (document.documentElement.dataset.hosts ?? "").split(" ");
+const tab = Math.random().toString(36).slice(2);
+/** @returns {Worker} */
+const startWorker = () => new Worker(new URL("worker.js", import.meta.url), { type: "module" });
+let worker = hosts.includes("native") ? null : startWorker();
+
+export const hasModule = hosts.includes("module");
+
+/** A defect of Plait, which the same run brings about again. */
+export class Panic extends Error {}
+
+/** @param {Failure} failure @returns {Error} */
+export const errorOf = ({ what, why, next }) => new Error(`${what}: ${why}${next.length ? `. Next: ${next.join("; ")}` : ""}`);
+
+/** @param {PlayRequest} request @returns {Promise<PlayAnswer>} */
+function send(request) {
+  return new Promise((done, fail) => {
+    const gone = () => fail(new Error(worker ? "the page's worker can't be run. Reload the page." : "plait play does not answer. Start it again, and reload the page."));
+    if (!worker) return void fetch(`api/play?tab=${tab}`, { method: "POST", body: JSON.stringify(request) }).then((answer) => answer.json()).then(done, gone);
+    const { port1, port2 } = new MessageChannel();
+    port1.onmessage = ({ data }) => [port1.close(), done(data)];
+    worker.onerror = gone;
+    worker.postMessage(request, [port2]);
+  });
+}
+
+/** A refusal or a panic is thrown. @template T @param {PlayRequest} request @returns {Promise<T>} */
+export async function call(request) {
+  const answer = await send(request);
+  if (answer.panic !== undefined) throw new Panic(answer.panic);
+  // Only the module is sure to have all planted bugs.
+  if (!worker && hasModule && answer.failure?.what.startsWith("this build lacks the bug")) {
+    worker = startWorker();
+    return call(request);
+  }
+  if (answer.failure) throw errorOf(answer.failure);
+  return /** @type {T} */ (answer);
+}

@@ -1,0 +1,91 @@
+// Opens the run that the address names, and passes each moment to the console's parts and to the playground's own.
+import { button, byId, el, fill, reason, setText } from "../dom.js";
+import { known } from "../source.js";
+import { allowActions } from "../commands.js";
+import { showCluster } from "../cluster.js";
+import { showLog } from "../ribbons.js";
+import { showTimeline } from "../timeline.js";
+import { showStories } from "../stories.js";
+import { showLoad } from "../load.js";
+import { paintLabs } from "../labs.js";
+import { Panic, call } from "./host.js";
+import { decode, encode } from "./link.js";
+import { hears, leaveFor, now, open, play } from "./run.js";
+import { labState, standInForConsole } from "./routes.js";
+import { showControls } from "./controls.js";
+import { showInsides } from "./insides.js";
+import { showMessages } from "./messages.js";
+import { showPrompts } from "./prompts.js";
+import { listChallenges, showConflict, showFinding } from "./challenges.js";
+import { showTour } from "./tour.js";
+import "./sharing.js";
+
+const WINDOW_MIN_MS = 15000;
+const TABS = [["messages", "Messages"], ["stories", "Stories"], ["events", "Events"], ["actions", "Actions"], ["labs", "Labs"], ["challenges", "Find the bug"]];
+
+/** @param {Lessons} lessons @param {Moment} moment @param {boolean} hasJumped @returns {void} */
+function paint(lessons, moment, hasJumped) {
+  const { whole, at } = moment;
+  byId("parts").hidden = false;
+  if (whole) {
+    Object.assign(known, { points: whole.points, events: whole.events, stories: whole.stories, job: whole.job });
+    showCluster(whole.cluster);
+    showLog(whole.log);
+    showStories(Infinity);
+    showLoad(whole.job);
+    showTimeline(0, Math.max(now.end / 1e6, WINDOW_MIN_MS), whole.points[whole.points.length - 1], at / 1e6);
+    showPrompts(whole);
+    showConflict(whole.log, lessons.certification);
+    showFinding(whole, moment.is_over);
+    showTour();
+    if (hasJumped) paintLabs(labState());
+  }
+  showControls();
+  showInsides(moment.insides, now.whole?.cluster);
+  showMessages(moment);
+}
+
+const repaint = () => now.moment && hears.moment({ ...now.moment, whole: now.whole ?? undefined }, false);
+
+/** @param {string} chosen @returns {void} */
+function chooseTab(chosen) {
+  TABS.forEach(([id], at) => ([byId(id).hidden, byId("tabs").children[at].ariaPressed] = [id !== chosen, String(id === chosen)]));
+  repaint();
+}
+
+hears.note = (text) => setText(byId("link"), text);
+hears.trouble = async (error, place) => {
+  const [box, link] = [byId("trouble"), place && new URL(await encode(place), location.href).href];
+  [box.hidden, byId("banner").hidden] = [false, !now.moment];
+  fill(box, el("h2", {}, place ? "Plait has met a defect of its own" : "That did not work"), el("p", { class: "reason" }, reason(error).slice(0, 2000)),
+    link ? el("p", {}, "Please report it with ", el("a", { href: link }, "this link, which repeats it"), ".") : null,
+    el("div", { class: "buttons" }, button("Begin a new run", () => leaveFor("#")), now.moment && button("Close", () => (box.hidden = true)))).focus();
+  repaint();
+};
+
+/** @returns {Promise<void>} */
+async function begin() {
+  const place = await decode(location.hash);
+  const { setup } = place.run;
+  /** @type {Lessons} */
+  const lessons = await call({ do: "hello" });
+  standInForConsole(lessons);
+  allowActions(true);
+  hears.moment = (moment, hasJumped) => paint(lessons, moment, hasJumped);
+  byId("tour").hidden = location.hash !== "";
+  document.body.classList.toggle("lesson", Boolean(setup.lab ?? setup.challenge));
+  await open(place);
+  // From now on, notes stay in sight with the controls.
+  byId("news").append(byId("link"));
+  listChallenges(lessons);
+  chooseTab(setup.lab ? "labs" : setup.challenge ? "challenges" : place.run.actions.length ? "actions" : "messages");
+  if (now.whole?.lab?.trouble) throw new Error(now.whole.lab.trouble);
+  if (place.at === undefined && !now.whole?.lab?.stops_time) play();
+  else hears.note("The time stands still. Press Play, or step.");
+}
+
+byId("tabs").append(...TABS.map(([id, text]) => button(text, () => chooseTab(id))));
+addEventListener("resize", repaint);
+addEventListener("hashchange", () => location.reload());
+await begin().catch((error) => error instanceof Panic || hears.trouble(error));
+document.documentElement.dataset.ready = String(Math.round(performance.now()));

@@ -1,0 +1,52 @@
+// Passes a run on as a link or as a plan, and opens a plan or an instructor's lab.
+import { button, byId, el, switchTheme } from "../dom.js";
+import { call } from "./host.js";
+import { BYTES_MAX, encode } from "./link.js";
+import { hears, inTurn, leaveFor, now, pause, writeAddress } from "./run.js";
+
+/** @returns {Promise<void>} */
+async function copyLink() {
+  await pause();
+  await writeAddress();
+  // A page that came over plain HTTP from another machine has no clipboard.
+  const isCopied = await navigator.clipboard?.writeText(location.href).then(() => true, () => false);
+  hears.note(isCopied ? "The link to this moment is copied." : "The address bar has the link to this moment.");
+}
+
+/** @returns {Promise<void>} */
+async function savePlan() {
+  /** @type {{ plan: string }} */
+  const { plan } = await inTurn(() => call({ do: "save", run: JSON.stringify(now.run), to: now.at }));
+  el("a", { href: URL.createObjectURL(new Blob([plan], { type: "application/json" })), download: "plait-run.json" }).click();
+  hears.note("To run it again: plait chaos replay plait-run.json");
+}
+
+/** Windows may save a text as UTF-16. @param {File} file @returns {Promise<string>} */
+async function textOf(file) {
+  const bytes = new Uint8Array(await file.arrayBuffer());
+  try {
+    return new TextDecoder({ 255: "utf-16le", 254: "utf-16be" }[bytes[0]], { fatal: true }).decode(bytes);
+  } catch {
+    throw new Error(`${file.name} is not opened: it is no text in UTF-8. Save it as UTF-8.`);
+  }
+}
+
+/** @param {File[]} files @returns {Promise<void>} */
+async function openFiles(files) {
+  if (files.reduce((sum, file) => sum + file.size, 0) > BYTES_MAX) throw new Error("nothing is opened: a plan or a lab may have 1 MiB here. plait chaos shrink makes a plan smaller.");
+  const texts = Object.fromEntries(await Promise.all(files.map(async (file) => [file.name, await textOf(file)])));
+  if ("lab.toml" in texts) return leaveFor(await encode({ run: { setup: { lab: "own", files: texts }, actions: [] } }));
+  /** @type {{ run: Run, until_ns: number }} */
+  const { run, until_ns: at } = await inTurn(() => call({ do: "open", plan: texts[files[0].name] }));
+  return leaveFor(await encode({ run, at }));
+}
+
+const picker = el("input", { type: "file", multiple: true, hidden: true });
+picker.addEventListener("change", () => picker.files?.length && openFiles([...picker.files]).catch(hears.trouble).finally(() => (picker.value = "")));
+
+/** @type {[string, () => unknown, string][]} */
+const BUTTONS = [
+  ["Copy link", copyLink, "The link replays this run up to now"], ["Save plan", savePlan, "A file for plait chaos replay"],
+  ["Open", () => picker.click(), "A plan, or all files of a lab"], ["New run", () => leaveFor("#"), "Begins again, with the tour"], ["Theme", switchTheme, "Light or dark"],
+];
+byId("sharing").append(picker, ...BUTTONS.map(([text, press, title]) => button(text, () => Promise.resolve(press()).catch(hears.trouble), { class: "quiet", title })));

@@ -1,0 +1,43 @@
+// The documents of `chaos/play`. Times are nanoseconds since the beginning of the run.
+
+interface Setup { seed?: number; lab?: string; files?: Record<string, string>; challenge?: string; plan?: string }
+
+interface Action {
+  do: string; text?: string; session?: string; node?: string; sql?: string; line?: string; choice?: string; number?: number;
+}
+
+interface Run { setup: Setup; actions: [number, Action][] }
+// What a link holds. Without a moment, the run opens when its setup has ended.
+interface Place { run: Run; at?: number }
+type Stop = "never" | "event" | "done" | { message: string[] };
+interface Go { do: "go"; run: string; from: number; to: number; stop: Stop; brief: boolean }
+type PlayRequest = Go | { do: "hello" } | { do: "save"; run: string; to: number } | { do: "open"; plan: string };
+interface PlayAnswer { at?: number; reached?: number; failure?: Failure; panic?: string }
+
+interface Outcome { failure?: Failure; done?: string; output?: string; answers?: SqlAnswer[]; results?: SqlAnswer[]; write?: Write }
+interface Deed { at: number; action: Action; result: Outcome | null }
+
+// `timer` and `lease` are the milliseconds that are left, and those of the whole. An entry is its index and its term.
+interface Inside {
+  role: string | null; term?: number; vote?: string | null; timer?: number[] | null; lease?: number[] | null;
+  entries: number[][]; synced: number; committed?: number; applied?: number;
+}
+
+// `says` has a kind and a sentence for each of its parts.
+interface Message { number: number; from: string; to: string; sent: number; due: number | null; fate: string; bytes: number; says: string[][] }
+interface Quote { path: string; first: number; marked: number; lines: string[] }
+
+interface Whole {
+  cluster: Cluster; log: Log; points: Point[]; events: Happening[]; stories: Story[]; job: Job | null; deeds: Deed[];
+  lab: (LabHere & { record: LabRecord | null; stops_time: boolean; trouble: string | null }) | null;
+  switches: Record<string, boolean>; violations: { invariant: string; what: string }[];
+  found: { rule: string; quote: Quote } | null; fingerprint: string;
+}
+
+interface Moment { at: number; is_over: boolean; insides: Inside[]; messages: Message[]; whole?: Whole }
+interface Challenge { bug: string; title: string; task: string; hint: string; solution: string[]; is_built: boolean }
+interface Lessons { labs: LabState["labs"]; challenges: Challenge[]; certification: Quote }
+
+interface Exports { memory: WebAssembly.Memory; buffer(length: number): number; answer(): number; last_panic(): number }
+// A copy of the module's memory at one moment. `past` is the run up to then.
+interface Snapshot { at: number; past: string; blocks: Int32Array[] }

@@ -1,0 +1,9 @@
+//! What people type and read, in the same words on a real cluster and in the playground. Nothing here does I/O.
+
+pub mod answer;
+pub mod fail;
+pub mod faults;
+pub mod notice;
+pub mod slot;
+pub mod text;
+pub mod writes;

@@ -1,0 +1,246 @@
+// Drives the playground in Chromium, from the static site and from `plait play`.
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, afterEach, before, test } from "node:test";
+import { gzipSync } from "node:zlib";
+import { eventually, launch, open, program } from "./cluster.js";
+import { assertReadable } from "./layout.js";
+import { SITE, frameAt, linkTo, runOf, serveNatively, serveSite } from "./playground.js";
+
+const MARKUP = "<img src=x onerror=alert(1)>";
+const scratch = mkdtempSync(join(tmpdir(), "plait-play-"));
+const hosts = {};
+const pages = [];
+let browser, page;
+
+before(async () => ([browser, hosts.site, hosts.native] = await Promise.all([launch(), serveSite(), serveNatively()])));
+after(async () => [Object.values(hosts).forEach((host) => host.close()), rmSync(scratch, { recursive: true }), await browser.close()]);
+afterEach(async () => {
+  const used = pages.splice(0);
+  await Promise.all(used.map((one) => one.close()));
+  assert.deepEqual(used.flatMap((one) => one.troubles), []);
+});
+
+async function visit(hash, host = "site", options = {}) {
+  pages.push((page = await open(browser, hosts[host].address + hash, options)));
+  return page;
+}
+
+const press = (name) => page.getByRole("button", { name, exact: true }).click();
+const textOf = (selector) => page.locator(selector).first().textContent();
+const shows = (selector, wanted) => eventually(async () => {
+  const text = await textOf(selector);
+  assert.ok(wanted instanceof RegExp ? wanted.test(text) : text.includes(wanted), `${selector} lacks ${wanted}: ${text}`);
+});
+const chaos = (...words) => spawnSync(program, ["chaos", ...words], { encoding: "utf8", maxBuffer: 1 << 26 }).stdout;
+
+// Does something, and waits until the page has carried out all that it was asked to.
+async function done(deed) {
+  await deed;
+  await page.evaluate(async () => (await import("./play/run.js")).inTurn(async () => {}));
+}
+
+// Does something that opens another run.
+async function leaving(deed) {
+  await Promise.all([page.waitForEvent("load"), deed()]);
+  await page.waitForSelector("html[data-ready]", { state: "attached" });
+}
+
+async function copiedLink() {
+  await press("Copy link");
+  await shows("#link", "link to this moment");
+  return page.evaluate(() => location.hash);
+}
+
+for (const [host, colorScheme] of [["site", "light"], ["native", "dark"]]) {
+  test(`one key leads through an election and a conflict (${host})`, async () => {
+    await visit("", host, { colorScheme });
+    await shows("#sentence", "all three nodes");
+    await assertReadable(page, `play-${colorScheme}`);
+    while ((await page.evaluate(() => document.activeElement.id)) !== "tour-next") await page.keyboard.press("Tab");
+    const next = async () => [await page.keyboard.press("Enter"), await page.waitForSelector("#tour-next[aria-disabled=false]")];
+    await next();
+    await shows("#node-n1 .role", "killed");
+    for (const [title, role] of [["n2 → n3: pre-vote", "pre-candidate"], ["n3 → n2: pre-vote-answer", "pre-candidate"],
+      ["n2 → n3: vote-request", "candidate"], ["n3 → n2: vote", "candidate"], ["n2 → n3: entries", "leader"]]) {
+      await next();
+      assert.deepEqual([await textOf("#message h2"), await textOf("#node-n2 .role")], [title, role]);
+      assert.ok(await page.locator(".link.n2-n3").getByLabel(title, { exact: true }).isVisible(), title);
+      if (title.endsWith("request")) await assertReadable(page, `play-election-${colorScheme}`);
+    }
+    await next();
+    await shows("#conflict mark", /\d +winner > read_at\n/);
+    await shows("#session-B .transcript", "Error 1213");
+    await assertReadable(page, `play-conflict-${colorScheme}`);
+    await page.keyboard.press("Enter");
+    await shows("#sentence", "all three nodes");
+    await press("Follow a new write on");
+    await shows("#path", "n2 says yes to the client");
+  });
+}
+
+test("a link replays to the same state on both hosts, and a branch leaves the old run in the history", async () => {
+  await visit(linkTo({ run: runOf({ seed: 5 }, [2, "load"]), at: 25e9 }));
+  const state = async () => Promise.all(["#fingerprint", "#moment", "#node-n2", "#session-A .transcript"].map(textOf));
+  await press("Run A");
+  await done(press("Kill n3"));
+  const before = await state();
+  await done(page.keyboard.press("n"));
+  assert.notDeepEqual(await state(), before);
+  await done(page.keyboard.press("b"));
+  assert.deepEqual(await state(), before);
+  await done(page.keyboard.press("n"));
+  await done(page.click(".dot.picked"));
+  await done(press("Delay this message"));
+  await shows("#message small", /arrives in 10\d ms/);
+  await done(press("Drop this message"));
+  await shows("#message small", "lost");
+  await press("Play");
+  await shows("#session-A .transcript", "UPDATE plait_seats SET owner = CONCAT('Ada ', NOW()) ✓");
+  const [link, last] = [await copiedLink(), await state()];
+  for (const tab of ["Stories", "Events", "Actions"]) await press(tab).then(() => assertReadable(page, `play-${tab.toLowerCase()}`));
+  for (const host of ["native", "site"]) {
+    await visit(link, host);
+    assert.deepEqual(await state(), last, host);
+  }
+  await done(page.locator("#slider").fill("12000000000"));
+  await shows("#node-n3 .role", "follower");
+  await done(press("Pause n2"));
+  assert.doesNotMatch(await textOf("#actions"), /kill n3/);
+  await copiedLink();
+  await leaving(() => page.evaluate(() => history.back()));
+  await shows("#actions", "kill n3");
+});
+
+test("the same 20 runs give the same frames natively and in WebAssembly", async () => {
+  const still = linkTo({ run: runOf({}), at: 0 });
+  const both = [await visit(still, "native"), await visit(still)];
+  const faults = ["kill n1", "cut n1", "pause n2", "power-off site", "drop n1-n2", "slow-disk n1", "full-disk n3", "clock n2", "up --set galera_compat=on", "up --set cache.classic=on"];
+  const played = faults.map((fault, seed) => runOf({ seed }, [1.1, seed % 3 ? "load" : "load bank"], [2, fault], [3.5, "mend"], [5, "end-load"]));
+  const drawn = [];
+  for (let seed = 1; drawn.length < 10; seed++) {
+    const run = runOf({ plan: chaos("run", "--seed", String(seed), "--print-plan") });
+    if (/"kind": "cache(-register|-lock)?"/.test(run.setup.plan)) await assert.rejects(frameAt(both[1], run, 0), /sends EVAL/);
+    else drawn.push(run);
+  }
+  const prints = new Set();
+  for (const run of [...played, ...drawn]) {
+    const [native, module] = await Promise.all(both.map((one) => frameAt(one, run, run.setup.plan ? 60e9 : 7e9)));
+    assert.deepEqual(module.whole.events, native.whole.events, `the events of run ${prints.size}`);
+    assert.deepEqual(module, native, `run ${prints.size}`);
+    prints.add(native.whole.fingerprint);
+  }
+  assert.equal(prints.size, 20);
+});
+
+test("a lab runs step by step, and its link shows the result", async () => {
+  await visit("#seed=0");
+  await press("Labs");
+  await assertReadable(page, "play-labs");
+  await leaving(() => press("Start A split vote"));
+  await page.getByLabel("Nobody wins").check();
+  await press("Predict");
+  for (let number = 1; number <= 7; number++) {
+    await press(`Run step ${number}`);
+    await shows(`#labs ol > li:nth-child(${number})`, "✓ done");
+    if (number !== 6) continue;
+    assert.deepEqual(await page.locator(".role").allTextContents(), ["killed", "candidate", "candidate"]);
+    await assertReadable(page, "play-lab");
+  }
+  await shows("#ending", "Your prediction was right");
+  await visit(await copiedLink());
+  await shows("#ending", "won term 3");
+});
+
+test("an instructor's lab opens from its files, as Windows saves them", async () => {
+  await visit("#seed=0");
+  const file = (name, encoding) => ({ name, mimeType: "text/plain", buffer: Buffer.from(`\ufeff${readFileSync(new URL(`../../labs/02-conflict/${name}`, import.meta.url))}`.replaceAll("\n", "\r\n"), encoding) });
+  await leaving(() => page.setInputFiles("input[type=file]", [file("lab.toml", "utf16le"), file("text.md", "utf8")]));
+  await page.getByLabel("Ben, at his COMMIT").check();
+  await press("Predict");
+  await press("Show me");
+  await shows("#ending", "The seat belongs to Ada");
+});
+
+test("a challenge is won with faults, and its plan breaks the same promise in the simulator", async () => {
+  await visit("#challenge=AckBeforeSync");
+  await press("Write on n1");
+  await shows("#ribbons", /at write/);
+  await assertReadable(page, "play-challenge");
+  assert.ok(await page.isHidden("#finding"));
+  for (const name of ["Slow disk n2", "Slow disk n3", "Write on n1"]) await press(name);
+  await shows("#finding", "only after its disk has synced it");
+  await shows("#finding mark", "Bug::AckBeforeSync");
+  await assertReadable(page, "play-found");
+  const [download] = await Promise.all([page.waitForEvent("download"), press("Save plan")]);
+  await shows("#finding", JSON.parse(chaos("replay", "--json", await download.path())).violations[0].what);
+  await done(press("Go back, and see how it came about"));
+  assert.ok(await page.isHidden("#finding"));
+});
+
+test("a shrunk plan opens, and ends with its violation", async () => {
+  const small = join(scratch, "small.json");
+  chaos("shrink", "--seed", "1", "--bug", "NoSync", "--runs", "20", "--out", small);
+  await visit("#seed=0", "native");
+  await leaving(() => page.setInputFiles("input[type=file]", small));
+  await press("Play");
+  await shows("#finding", JSON.parse(chaos("replay", "--json", small)).violations[0].what);
+});
+
+test("text in SQL, keys, files and links stays text, and scripts are refused by name", async () => {
+  await visit(linkTo({ run: runOf({}, [1.2, MARKUP]), at: 2e9 }));
+  await shows("#actions", MARKUP);
+  await press("Play");
+  await page.getByLabel("Statements of session A").fill(`SELECT '${MARKUP}' AS \`<b>\``);
+  await press("Run A");
+  await shows("#session-A td", MARKUP);
+  for (const [line, answer] of [[`SET "${MARKUP}" 1`, "OK"], ["KEYS *", `["${MARKUP}"]`], ["EVAL 'return 1' 0", "EVAL, SCRIPT LOAD and FUNCTION LOAD need Lua"]]) {
+    await page.getByLabel("Command for the cache").fill(line);
+    await press("Send");
+    await shows("#cache .answer:last-child .said", answer);
+  }
+  await page.getByLabel("Text of the file").fill(`it's ${MARKUP}`);
+  for (const [name, answer] of [["Save", "is saved"], ["Read", `it's ${MARKUP}`], ["List", "note.txt"]]) {
+    await press(name);
+    await shows("#files .answer:last-child .said", answer);
+  }
+  await page.getByLabel("galera_compat").click();
+  await shows("#mode", "galera_compat");
+  await assertReadable(page, "play-prompts");
+  assert.equal(await page.locator("img").count(), 0);
+});
+
+test("a damaged or oversized link gets a clear message", async () => {
+  const good = linkTo({ run: runOf({}, [2, "kill n1"]), at: 3e9 });
+  await visit(good);
+  for (const [hash, message] of [[good.slice(0, -6), "is damaged"], [`${good.slice(0, 30)}AAA${good.slice(33)}`, "is damaged"], ["#run=%", "is damaged"], [linkTo("null"), "is damaged"],
+    [linkTo(" ".repeat(1e8)), "too long"], [`#run=${"A".repeat(3e5)}`, "too long"], [linkTo({ run: { setup: {}, actions: [7] } }), "can't be played"],
+    [`#lab=${encodeURIComponent(MARKUP)}`, `there is no lab '${MARKUP}'`]]) {
+    await leaving(() => page.evaluate((hash) => (location.hash = hash), hash));
+    await shows("#trouble", message);
+  }
+  await assertReadable(page, "play-damaged");
+  await leaving(() => press("Begin a new run"));
+  await shows("#sentence", "all three nodes");
+});
+
+test("a panic shows its message, and a link that repeats it", async () => {
+  await visit("#challenge=ApplyPanics");
+  await press("Start a load");
+  await shows("#trouble", "a planted bug: 16 can't be applied");
+  await assertReadable(page, "play-panic");
+  await visit(new URL(await page.getAttribute("#trouble a", "href")).hash);
+  await shows("#trouble", "a planted bug: 16 can't be applied");
+});
+
+test("plait play answers no page of another origin", async () => {
+  const ask = async (headers) => (await fetch(`${hosts.native.address}api/play`, { method: "POST", headers, body: '{"do":"hello"}' })).status;
+  assert.deepEqual([await ask({}), await ask({ origin: "http://127.0.0.1:1" })], [200, 403]);
+});
+
+test("the module has less than 6 MB when it is compressed", () => {
+  assert.ok(gzipSync(readFileSync(join(SITE, "plait.wasm"))).length < 5.9e6);
+});
