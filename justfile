@@ -81,7 +81,7 @@ bench-console: build
     PLAIT={{ quote(target / "release/plait") }} node tests/console/bench.js
 
 # Measure the playground's site: size, start, speed, going back, and memory over a simulated hour
-bench-playground: playground
+bench-playground: build playground
     npm ci --prefix tests/console --ignore-scripts --no-audit --no-fund
     PLAIT={{ quote(target / "release/plait") }} node tests/console/play-bench.js
 

@@ -1,9 +1,9 @@
-// Measures the playground's static site in Chromium: `node play-bench.js [MINUTES]`.
+// Measures the playground in Chromium: `node play-bench.js [MINUTES]`.
 import { readFileSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { launch, open } from "./cluster.js";
-import { SITE, runOf, serveSite } from "./playground.js";
+import { SITE, frameAt, runOf, serveNatively, serveSite } from "./playground.js";
 
 const minutes = Number(process.argv[2] ?? 60);
 const files = readdirSync(SITE, { recursive: true }).map((name) => join(SITE, name)).filter((path) => statSync(path).isFile()).map((path) => readFileSync(path));
@@ -40,10 +40,29 @@ await page.evaluate(async ([run, minutes]) => {
     ms += await go(s);
     if (s % 600 && s !== 120) continue;
     const [memory, copied] = [module.exports.memory.buffer.byteLength, module.copied].map((bytes) => Math.round(bytes / 2 ** 20));
+    // The time depends on how near a copy is.
+    const back = [];
+    for (const seconds of [54, 56, 58, 60, 62]) back.push(Math.round(await go(s - seconds)));
     console.log(`minute ${s / 60}: ${Math.round((s * 1e3) / ms)} times real time; memory ${memory} MiB and ${copied} MiB in ${module.copies.length} copies; ` +
-      `back one second ${Math.round(await go(s - 1))} ms, one minute ${Math.round(await go(s - 61))} ms`);
+      `back about a minute: ${Math.min(...back)} to ${Math.max(...back)} ms`);
     await go(s);
   }
 }, [JSON.stringify(runOf({}, [1.1, "load"])), minutes]);
 site.close();
+
+// The spare clusters of `plait play` need idle time, so this run goes at the page's own pace.
+const native = await serveNatively();
+await page.goto(native.address);
+await page.getByRole("button", { name: "Start a load" }).click();
+const { run, at } = await page.evaluate(async () => {
+  const { now, pause } = await import("./play/run.js");
+  while (now.at < 120e9) await new Promise(requestAnimationFrame);
+  return pause().then(() => now);
+});
+for (const seconds of [60, 66]) {
+  const began = performance.now();
+  await frameAt(page, run, at - seconds * 1e9);
+  console.log(`plait play, minute 2: back ${seconds} s: ${Math.round(performance.now() - began)} ms`);
+}
+native.close();
 await browser.close();

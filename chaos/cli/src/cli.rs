@@ -247,7 +247,7 @@ pub fn main() -> ExitCode {
             show::list(json);
             Ok(ExitCode::SUCCESS)
         }
-        Verb::Play(args) => Ok(plait_cli::verb::play::serve(&args, json, crate::play::tabs)),
+        Verb::Play(args) => Ok(plait_cli::verb::play::serve::<crate::play::Tabs>(&args, json)),
         Verb::Live(args) => Ok(live::live(*args, json)),
     };
     answer.unwrap_or_else(|Usage(why)| {

@@ -1,21 +1,33 @@
 //! The native host of the playground: one simulated cluster for each of the browser's tabs.
 
+use plait_cli::verb::play::Host;
 use plait_play::Playground;
 use std::time::{Duration, Instant};
 
 /// A tab whose cluster was dropped only waits longer for its next frame.
-const TABS_MAX: usize = 6;
-const SLICE: Duration = Duration::from_millis(100);
+const TABS_MAX: usize = 4;
+const ANSWER_SLICE: Duration = Duration::from_millis(100);
+const IDLE_SLICE: Duration = Duration::from_millis(5);
 
-/// Returns the function that answers a tab's request.
-pub fn tabs() -> impl FnMut(String, &str) -> String {
-    let mut tabs: Vec<(String, Playground)> = Vec::new();
-    move |tab, request| {
-        let (_, mut playground) = tabs.extract_if(.., |(name, _)| *name == tab).last().unwrap_or_default();
-        let began = Instant::now();
-        let answer = playground.answer(request, &|| began.elapsed() > SLICE);
-        tabs.insert(0, (tab, playground));
-        tabs.truncate(TABS_MAX);
+/// The tab that has asked last comes first.
+#[derive(Default)]
+pub struct Tabs(Vec<(String, Playground)>);
+
+fn late_after(slice: Duration) -> impl Fn() -> bool {
+    let began = Instant::now();
+    move || began.elapsed() > slice
+}
+
+impl Host for Tabs {
+    fn answer(&mut self, tab: String, request: &str) -> String {
+        let (_, mut playground) = self.0.extract_if(.., |(name, _)| *name == tab).last().unwrap_or_default();
+        let answer = playground.answer(request, &late_after(ANSWER_SLICE));
+        self.0.insert(0, (tab, playground));
+        self.0.truncate(TABS_MAX);
         answer
+    }
+
+    fn idle(&mut self) -> bool {
+        self.0.first_mut().is_some_and(|(_, playground)| playground.prepare(&late_after(IDLE_SLICE)))
     }
 }

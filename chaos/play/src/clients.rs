@@ -19,6 +19,8 @@ pub struct Connection {
     pub slot: Slot,
     life: u32,
     session: SessionId,
+    /// True if it goes through the front door, which ends it when its node is paused and another one leads.
+    is_led: bool,
     /// It gives up after waiting this long for an answer.
     pub patience_ns: u64,
 }
@@ -37,6 +39,7 @@ pub fn refused(slot: Slot, reply: &Reply) -> Fail {
 impl Connection {
     /// Without a node, it takes the leader. A node passes clients of the cache on to the primary that it knows.
     pub async fn open(hand: &Hand, service: Service, slot: Option<Slot>) -> Res<Connection> {
+        let is_led = slot.is_none();
         let find = |stage: &mut Stage| {
             let via = slot.or_else(|| stage.leader())?;
             let Some(node) =
@@ -56,7 +59,7 @@ impl Connection {
         let life = hand.look().world.life(slot).ok_or_else(|| refuse(format!("{slot} does not run")))?;
         let session = hand.stage().world.open_session();
         hand.stage().sessions.insert(session);
-        let connection = Connection { slot, life, session, patience_ns: 5 * SECOND };
+        let connection = Connection { slot, life, session, is_led, patience_ns: 5 * SECOND };
         if service == Service::Sql {
             // If that is refused, the first statement says why.
             let _ =
@@ -88,8 +91,12 @@ impl Connection {
         }
         let (asked_ns, ticket) = (hand.now(), hand.stage().world.submit(self.slot, self.session, request));
         hand.stage().replies.insert(ticket, None);
-        hand.until_true(self.patience_ns, |stage| stage.replies[&ticket].is_some() || !self.is_open(stage))
-            .await;
+        let is_left =
+            |stage: &Stage| self.is_led && stage.world.is_paused(self.slot) && stage.leader().is_some();
+        hand.until_true(self.patience_ns, |stage| {
+            stage.replies[&ticket].is_some() || !self.is_open(stage) || is_left(stage)
+        })
+        .await;
         let (now_ns, reply) = (hand.now(), hand.stage().replies.remove(&ticket).flatten());
         if let Some(Reply::Store(Ok(plait_sql::Reply { seqno: Some(seqno), .. }))) = &reply {
             hand.stage().watch.answered(self.slot, seqno.0, asked_ns, now_ns);
@@ -102,7 +109,14 @@ impl Connection {
 
     pub async fn sql(&self, hand: &Hand, text: &str) -> Res<Result<plait_sql::Reply, plait_sql::Error>> {
         let request = plait_sql::Request::Sql { text: text.to_owned(), multi: true };
-        self.ask(hand, Request::Store(request)).await.map(Reply::into_sql)
+        let reply = self.ask(hand, Request::Store(request)).await.map(Reply::into_sql);
+        let (outcome, has_written) = match &reply {
+            Ok(Ok(reply)) => (Outcome::Yes, reply.seqno.is_some()),
+            Ok(Err(error)) => (error.outcome(), false),
+            Err(fail) => (if fail.code == Code::Unknown { Outcome::Unknown } else { Outcome::No }, false),
+        };
+        hand.stage().world.count(outcome, has_written);
+        reply
     }
 
     /// The answer to the last command.

@@ -124,6 +124,7 @@ impl Game {
         {
             stage.deeds.remove(old);
         }
+        stage.world.mention(json!(action).to_string());
         stage.deeds.push(Deed { at: at_ns, action: action.clone(), result: None });
         drop(stage);
         self.hand.spawn(async move |hand| {

@@ -235,7 +235,7 @@ async fn sell(
             Load::prepare(&hand, Box::new(work), client.clone(), move |end| noted.note(end)).await?;
         load.shared.borrow_mut().pause = pause.unwrap_or(Pause { yes_ns: hand.now(), longest_ns: 0 });
         let span_ns = ROUND_NS.min(end_ns.saturating_sub(hand.now()));
-        load.start(&hand, 3 * (20 * MS).div_ceil(every_ns), service != Service::Cache, every_ns, span_ns);
+        load.start(&hand, 2 * (20 * MS).div_ceil(every_ns), false, every_ns, span_ns);
         let (Tally { yes, no, unknown }, paused, read) = load.finish(&hand).await?;
         lost += book.compare(name, &[read], |why| violation = violation.take().or(Some(why))).lost;
         (all, pause) =

@@ -210,6 +210,9 @@ pub async fn up(hand: &Hand, changes: &[String]) -> Res<String> {
 pub fn wipe(stage: &mut Stage, slots: &[Slot], accepts_loss: bool) -> Res<String> {
     let names = command::names(slots.iter().copied());
     slots.iter().try_for_each(|slot| need(stage, *slot, |state| !is_up(state)))?;
+    if stage.world.is_bootstrapping() {
+        return Err(Fail::state("no disk is wiped", "a forced recovery is under way").next("let it end: up"));
+    }
     if stage.world.way_on(slots) != Way::Election && !accepts_loss {
         return Err(unsafe_way(
             "no disk is wiped",

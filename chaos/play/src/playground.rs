@@ -43,6 +43,17 @@ pub struct Playground {
     game: Option<Game>,
     /// The game's run as it was sent.
     text: String,
+    /// Games of the same run that stay behind, so that going back need not begin again. See [`Playground::prepare`].
+    spares: Vec<Game>,
+}
+
+/// How far each spare game stays behind, in seconds. Each step back uses one up.
+const SPARES_BEHIND_S: [u64; 6] = [1, 2, 4, 8, 35, 65];
+
+fn begin(run: Run) -> Res<Game> {
+    let plan = run.setup.plan()?;
+    let options = Options { hash: true, bug: zoo::world_bug(bug_of(&plan)?), ..Options::default() };
+    Game::new(World::new(plan, options), run)
 }
 
 impl Playground {
@@ -60,6 +71,22 @@ impl Playground {
                 json!({ "panic": panic }).to_string()
             }
         }
+    }
+
+    /// Uses idle time to move the spare games on, for a host that can't copy its memory. Returns false if nothing is left to do.
+    pub fn prepare(&mut self, is_late: &dyn Fn() -> bool) -> bool {
+        let Some(game) = &self.game else { return false };
+        zoo::release(bug_of(game.stage().world.plan()).unwrap_or_default());
+        let goals = SPARES_BEHIND_S.iter().map_while(|s| game.stage().now().checked_sub(s * crate::SECOND));
+        for (at, goal_ns) in goals.enumerate() {
+            if at == self.spares.len() {
+                self.spares.push(begin(game.run.clone()).expect("this run has begun before"));
+            }
+            if !self.spares[at].advance(goal_ns, &Stop::Never, is_late) {
+                return true;
+            }
+        }
+        false
     }
 
     fn carry_out(&mut self, request: Request, is_late: &dyn Fn() -> bool) -> Res<Value> {
@@ -84,15 +111,10 @@ impl Playground {
     fn game_before(&mut self, text: String, at_ns: u64) -> Res<&mut Game> {
         if text != self.text || self.game.as_ref().is_none_or(|game| game.stage().now() > at_ns) {
             let run = Run::parse(&text)?;
-            match self.game.as_mut().filter(|game| game.stage().now() <= at_ns && game.is_part_of(&run)) {
-                Some(game) => game.run = run,
-                None => {
-                    let plan = run.setup.plan()?;
-                    let options =
-                        Options { hash: true, bug: zoo::world_bug(bug_of(&plan)?), ..Options::default() };
-                    self.game = Some(Game::new(World::new(plan, options), run)?);
-                }
-            }
+            self.spares.splice(..0, self.game.take());
+            self.spares.retain(|game| game.stage().now() <= at_ns && game.is_part_of(&run));
+            self.spares.iter_mut().for_each(|game| game.run = run.clone());
+            self.game = Some(if self.spares.is_empty() { begin(run)? } else { self.spares.remove(0) });
             self.text = text;
         }
         Ok(self.game.as_mut().expect("it was kept or made"))

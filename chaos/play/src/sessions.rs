@@ -88,6 +88,12 @@ async fn ask(hand: &Hand, connection: Connection, statement: &str) -> Answer {
     let mut answer = Answer { statement: statement.to_owned(), outcome: "yes", took_ms, ..Answer::default() };
     let word = |is_unknown: bool| if is_unknown { "unknown" } else { "no" };
     match reply {
+        Ok(Ok(reply)) if reply.wants_file.is_some() => {
+            (answer.outcome, answer.error) = (
+                "no",
+                Some("LOAD DATA needs a file of yours, which the playground can't read; use INSERT".into()),
+            );
+        }
         Ok(Ok(reply)) => {
             if let Some(StepResult::Rows(rows)) = reply.results.last() {
                 answer.columns = rows.columns.iter().map(|head| head.name.to_string()).collect();

@@ -193,13 +193,37 @@ fn the_shop_clears_its_orders_even_across_an_outage_and_remembers_a_missing_one(
 }
 
 #[test]
+fn the_shop_waits_for_a_paused_node_only_as_long_as_the_protocol_does() {
+    for (node, seconds) in [("n3", 0.15..0.35), ("n1", 0.5..0.8)] {
+        let mut learner = Learner::new(json!({}));
+        learner.begin(json!({ "do": "command", "text": "load shop --for 3s" }));
+        learner.pass(SECOND);
+        learner.command(&format!("pause {node}"));
+        let report = &learner.pass(10 * SECOND)["job"]["result"]["services"][0];
+        assert!(report["longest_pause_s"].as_f64().is_some_and(|pause| seconds.contains(&pause)), "{report}");
+    }
+}
+
+#[test]
 fn a_frame_depends_only_on_the_run_and_the_moment() {
     let mut learner = pressed(100);
     let (first, at) = (learner.frame.clone(), learner.at);
+    let back = json!({ "do": "go", "run": learner.run.to_string(), "to": at - 2 * SECOND });
+    let from_spare = ZOO.lock().map(|_alone| {
+        while learner.playground.prepare(&|| true) {}
+        learner.playground.answer(&back.to_string(), &|| true)
+    });
+    assert_eq!(
+        from_spare.ok(),
+        Some(Learner::default().ask(back).to_string()),
+        "a spare game is there in one slice"
+    );
     assert_ne!(learner.go(at / 2, json!("never"))["fingerprint"], first["whole"]["fingerprint"]);
     learner.go(at, json!("never"));
     assert_eq!(learner.frame, first, "after going back");
 
+    let report = learner.replayed();
+    assert!(report.counts.yes > 0 && report.effects() > 0, "{report:?}");
     let saved = learner.ask(json!({ "do": "save", "run": learner.run.to_string(), "to": at }));
     let opened = learner.ask(json!({ "do": "open", "plan": saved["plan"] }));
     let request =
@@ -253,6 +277,12 @@ fn bad_input_is_refused_with_a_reason() {
     for text in commands.split('|') {
         assert!(learner.command(text)["failure"]["why"].is_string(), "{text}");
     }
+    assert_eq!(
+        learner.sql("A", "n1", "LOAD DATA LOCAL INFILE 'a' INTO TABLE plait_path")["answers"][0]["outcome"],
+        "no"
+    );
+    learner.begin(json!({ "do": "command", "text": "bootstrap --node n1 --i-accept-data-loss" }));
+    assert_eq!(learner.command("wipe n1")["failure"]["why"], "a forced recovery is under way");
     let run = |setup: Value, actions: Value| json!({ "setup": setup, "actions": actions }).to_string();
     let hints =
         |times: Vec<u64>| run(json!({}), times.iter().map(|at| json!([at, { "do": "hint" }])).collect());

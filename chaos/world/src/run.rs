@@ -198,7 +198,7 @@ pub fn run_driven(
     let world = caught(|| drive(World::new(plan.clone(), options)));
     let mut world = world.map_err(|why| OurBug(format!("seed {}: {why}", plan.seed)))?;
     let mut faults_in_effect = vec![0; FaultKind::NAMES.len()];
-    for (fault, effect) in plan.faults.iter().zip(world.effects()) {
+    for (fault, effect) in world.plan().faults.iter().zip(world.effects()) {
         faults_in_effect[fault.kind.at()] += u32::from(*effect);
     }
     let counts = world.counts.clone();

@@ -51,17 +51,21 @@ fn file(path: &str) -> Option<(&'static str, Vec<u8>)> {
     })
 }
 
-/// `host` runs on a thread of its own. It makes the function that takes a tab's name and its request, and answers.
-pub async fn serve<H: FnMut(String, &str) -> String + 'static>(
-    listener: TcpListener,
-    host: fn() -> H,
-) -> std::io::Result<()> {
+/// Runs the simulated clusters, on a thread of its own.
+pub trait Host: Default {
+    fn answer(&mut self, tab: String, request: &str) -> String;
+    /// Does a little work that can wait. Returns false if none is left.
+    fn idle(&mut self) -> bool;
+}
+
+pub async fn serve<H: Host>(listener: TcpListener) -> std::io::Result<()> {
     let guard = Arc::new(Guard::new(listener.local_addr()?.port(), String::new()));
     let (requests, mut waiting) = mpsc::channel::<(String, String, oneshot::Sender<String>)>(16);
     std::thread::Builder::new().stack_size(STACK_BYTES).spawn(move || {
-        let mut answer = host();
+        let mut host = H::default();
         while let Some((tab, request, back)) = waiting.blocking_recv() {
-            let _ = back.send(answer(tab, &request));
+            let _ = back.send(host.answer(tab, &request));
+            while waiting.is_empty() && host.idle() {}
         }
     })?;
     let answer = move |uri: Uri, headers: HeaderMap, body: String| async move {

@@ -22,7 +22,12 @@ pub fn report(plan: &Plan, report: &Report, again: &str, short: bool, as_json: b
         return;
     }
     let bug = plan.bug.as_ref().map_or(String::new(), |b| format!(", bug {b}"));
-    println!("seed {} · {}{bug} · {} s simulated", plan.seed, plan.profile, plan.span_ms / 1000);
+    println!(
+        "seed {} · {}{bug} · {} s simulated",
+        plan.seed,
+        plan.profile,
+        if plan.is_endless() { report.simulated_ms } else { plan.span_ms } / 1000
+    );
     for load in &plan.loads {
         println!("  {} clients: {} over {} keys", load.clients, load.kind, load.keys);
     }

@@ -7,7 +7,7 @@ use super::{Happening, MS, World};
 use crate::invariant::{Judge, Violation};
 use crate::plan::{Fault, FaultKind, Plan};
 use plait_base::reach::{self, Reach, Way};
-use plait_base::{Bytes, Digest, Slot};
+use plait_base::{Bytes, Digest, Outcome, Slot};
 use plait_replica::{CacheMode, Config, Input, Output, Reads, Replica, Request, SessionId, Ticket};
 
 /// The number of the client in a person's tickets. No workload has that many clients.
@@ -215,6 +215,21 @@ impl World {
         ticket
     }
 
+    /// Counts the answer to a person's request for the report.
+    pub fn count(&mut self, outcome: Outcome, has_written: bool) {
+        *match outcome {
+            Outcome::Yes if has_written => &mut self.counts.yes,
+            Outcome::Yes => &mut self.counts.reads,
+            Outcome::No => &mut self.counts.no,
+            Outcome::Unknown => &mut self.counts.unknown,
+        } += 1;
+    }
+
+    /// Adds a person's action to the story, if one is written.
+    pub fn mention(&mut self, action: String) {
+        self.tell("person", action, None);
+    }
+
     /// Reads a chunk of a file from a node's disk.
     pub fn chunk(&self, slot: Slot, name: &Digest) -> Option<Bytes> {
         self.node(slot).and_then(|_| self.hosts[slot.at()].contents.reader().whole(name).ok())
@@ -247,10 +262,14 @@ impl World {
         self.hand().reaches[slot.at()] = None;
     }
 
+    pub fn is_bootstrapping(&self) -> bool {
+        self.hosts.iter().any(|host| host.bootstraps_since.is_some())
+    }
+
     /// Recovers by force from one copy, if that has data. Confirmed writes may be lost, so the checks of the log begin
     /// again.
     pub fn bootstrap(&mut self, source: Slot) -> bool {
-        if self.reach_of(source).is_none() || self.hosts.iter().any(|host| host.bootstraps_since.is_some()) {
+        if self.reach_of(source).is_none() || self.is_bootstrapping() {
             return false;
         }
         let fault = self.begin_loss(&[], 0);

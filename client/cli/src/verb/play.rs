@@ -1,6 +1,7 @@
 //! `plait play` serves the playground until Ctrl-C. The simulator is in `plait-chaos`, so that program does the serving.
 
 use crate::say::print_line;
+pub use plait_console::playground::Host;
 use plait_control::fail::{Fail, Res};
 use plait_control::ports::local;
 use std::process::ExitCode;
@@ -37,12 +38,7 @@ async fn listen(port: Option<u16>) -> std::io::Result<(u16, TcpListener)> {
     Ok((listener.local_addr()?.port(), listener))
 }
 
-/// See [`plait_console::playground::serve`] for `host`.
-pub fn serve<H: FnMut(String, &str) -> String + 'static>(
-    args: &Args,
-    json: bool,
-    host: fn() -> H,
-) -> ExitCode {
+pub fn serve<H: Host>(args: &Args, json: bool) -> ExitCode {
     let unfit = |e: std::io::Error| {
         Fail::unfit("the playground can't be served", e.to_string()).next("choose another --port")
     };
@@ -60,7 +56,7 @@ pub fn serve<H: FnMut(String, &str) -> String + 'static>(
                 print_line("No browser could be opened, so open that address yourself.");
             }
         };
-        tokio::join!(plait_console::playground::serve(listener, host), open).0.map_err(unfit)
+        tokio::join!(plait_console::playground::serve::<H>(listener), open).0.map_err(unfit)
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(unfit);
     let Err(fail): Res<()> = runtime.and_then(|runtime| runtime.block_on(served)) else {

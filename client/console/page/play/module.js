@@ -8,7 +8,7 @@ const APART_NS = 7e9;
 const RECENT_NS = 70e9;
 const COPIES_BYTES_MAX = 256 << 20;
 /** A copy shares each block that has not changed with the copy before it. */
-const BLOCK_BYTES = 1 << 14;
+const BLOCK_BYTES = 1 << 12;
 const PAGE_BYTES = 1 << 16;
 
 /** @param {Run} run @param {number} at @returns {string} */
@@ -51,7 +51,7 @@ export class Module {
 
   /** Copies the memory if that is due. @param {ArrayBuffer} memory @param {number} goal @returns {void} */
   copy(memory, goal) {
-    const apart = (/** @type {number} */ at) => Math.max(APART_NS, Math.abs(goal - at) - RECENT_NS);
+    const apart = (/** @type {number} */ at) => Math.max(APART_NS, 4 * (Math.abs(goal - at) - RECENT_NS));
     const last = this.copies.findLastIndex((copy) => copy.at <= this.at);
     const before = this.copies[last];
     if (this.at - (before?.at ?? 0) < apart(this.at)) return;
