@@ -90,6 +90,8 @@ pub(crate) struct Sessions {
     /// True if long slices run outside the machine, and the sessions that wait for that.
     pub lends: bool,
     long: VecDeque<SessionId>,
+    /// The time since which the node has had no lease, and whether those sessions still wait for one.
+    long_without_lease: Option<(Mono, bool)>,
     /// Closed sessions whose transactions are too large to be freed inside the machine.
     pub closed: Vec<(SessionId, Box<Client>)>,
     ordering: BTreeMap<u64, SessionId>,
@@ -122,6 +124,7 @@ impl Sessions {
             run: VecDeque::new(),
             lends: false,
             long: VecDeque::new(),
+            long_without_lease: None,
             closed: Vec::new(),
             ordering: BTreeMap::new(),
             waiting: BTreeSet::new(),
@@ -168,8 +171,18 @@ impl Sessions {
         }
     }
 
-    /// Takes out the next session whose slice must run outside the machine.
-    pub fn take_long(&mut self) -> Option<(SessionId, Box<Client>)> {
+    /// Takes out the next session whose slice must run outside the machine. `patience` is set while the node lacks a
+    /// lease: a request that had one when it arrived then waits this long for the next, as a new request would.
+    pub fn take_long(
+        &mut self,
+        now: Mono,
+        patience: Option<std::time::Duration>,
+    ) -> Option<(SessionId, Box<Client>)> {
+        let since = self.long_without_lease.map_or(now, |(since, _)| since);
+        self.long_without_lease = patience.map(|patience| (since, now < since + patience));
+        if self.long_without_lease.is_some_and(|(_, waits)| waits) {
+            return None;
+        }
         loop {
             let id = self.long.pop_front()?;
             if let Some(client) = self.take_running(id) {
@@ -217,7 +230,8 @@ impl Sessions {
     }
 
     pub fn has_runnable(&self) -> bool {
-        !self.run.is_empty() || !self.long.is_empty() || !self.closed.is_empty()
+        let has_long = !self.long.is_empty() && self.long_without_lease.is_none_or(|(_, waits)| !waits);
+        !self.run.is_empty() || has_long || !self.closed.is_empty()
     }
 }
 

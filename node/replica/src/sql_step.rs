@@ -102,7 +102,11 @@ impl Replica {
             return None;
         }
         let is_closed = !self.sessions.closed.is_empty();
-        let (id, client) = self.sessions.closed.pop().or_else(|| self.sessions.take_long())?;
+        let awaits_lease =
+            self.consensus.may_read(now, plait_base::Room::Store).is_err() && !self.is_cut_off(now);
+        let patience = awaits_lease.then_some(self.config.limits.lease_timeout);
+        let (id, client) =
+            self.sessions.closed.pop().or_else(|| self.sessions.take_long(now.mono, patience))?;
         // A tick may transfer the lead, so all acknowledged writes of the cache must be in the log.
         self.end_cache_wave(now);
         let facts = self.with_context(now, id, client.caught_up, |_, _, ctx| {

@@ -63,3 +63,28 @@ fn a_long_step_causes_no_election_and_loses_nothing() {
         assert!(table.nodes.values().all(|node| node.positions().term == term), "{at}");
     }
 }
+
+/// The machine stalls between the arrival of a statement and its long step.
+#[test]
+fn a_long_step_waits_for_the_next_lease_unless_its_node_is_cut_off() {
+    for is_cut in [false, true] {
+        let (mut table, at) = (Table::laid(), Slot::ALL[2]);
+        table.ask(1, 1, sql("CREATE TABLE t (id INT PRIMARY KEY, s TEXT)")).unwrap();
+        table.node(at).lend_sql_steps();
+        let long = table.give(at, 2, "SELECT COUNT(*) FROM t WHERE s REGEXP 'a'");
+        (table.now.mono, table.cut) = (table.now.mono + Duration::from_millis(400), is_cut.then_some(at));
+        for _ in 0..300 {
+            let now = table.now;
+            if let Some(mut step) = table.node(at).take_sql_step(now) {
+                step.run();
+                table.node(at).end_sql_step(now, step);
+            }
+            table.pass(Duration::from_millis(5));
+        }
+        let reply = table.replies.remove(&long).expect("it is answered").into_sql();
+        assert!(
+            matches!((&reply, is_cut), (Ok(_), false) | (Err(Error::NotPrimary { .. }), true)),
+            "{reply:?}"
+        );
+    }
+}
