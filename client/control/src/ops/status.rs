@@ -54,10 +54,12 @@ impl Status {
     pub async fn settled(ctx: &Context) -> Res<Status> {
         let look = async || {
             let status = Status::of(&ctx.place).await?;
-            let takes_part =
-                |it: &&Account| it.answered() && !faults::is_cut_off(&status.view.faults, it.slot);
-            let elects = status.accounts.iter().filter(takes_part).count() >= 2
-                && !judge(&status.view, &status.accounts).available;
+            let rules = faults::rules(&status.view.faults);
+            let reaches = |from: Slot, to: Slot| {
+                status.accounts[from.at()].answered() && !rules[&faults::Way { from, to }].cut
+            };
+            let has_pair = rules.keys().any(|way| reaches(way.from, way.to) && reaches(way.to, way.from));
+            let elects = has_pair && !judge(&status.view, &status.accounts).available;
             Ok(if elects { Err(status) } else { Ok(status) })
         };
         let (Ok(status) | Err(status)) = ctx.until(ELECTION_MAX, look).await?;
