@@ -242,8 +242,26 @@ fn an_isolated_primary_confirms_nothing() {
     });
     cluster.plait(&["heal"]).ok();
     cluster.whole();
+    a_follower_forwards_nothing_over_a_cut(&cluster);
     cluster.note();
     cluster.down();
+}
+
+fn a_follower_forwards_nothing_over_a_cut(cluster: &Cluster) {
+    writable(cluster);
+    let follower = cluster.leader() % 3 + 1;
+    let port = cluster.base + 20 + u16::from(follower);
+    let mut open = connect(port).expect("the port is open");
+    assert_eq!(open.ask(&["SET", "b", "before"]).ok(), Some(Answer::Text("OK".into())));
+    isolate(cluster, follower);
+    let answers = std::thread::scope(|scope| {
+        let new = scope.spawn(|| ask(port, &["SET", "b", "new"]));
+        [open.ask(&["SET", "b", "open"]), new.join().expect("a client does not panic")]
+    });
+    assert!(!answers.iter().any(|answer| matches!(answer, Ok(Answer::Text(_)))), "{answers:?}");
+    cluster.plait(&["heal"]).ok();
+    cluster.whole();
+    assert_eq!(ask(port, &["GET", "b"]).ok(), Some(Answer::Bytes(b"before".to_vec())));
 }
 
 #[test]

@@ -38,6 +38,7 @@ pub struct Shared<'a> {
     pub sql_tls: Option<tokio_rustls::TlsAcceptor>,
     /// Present if the other nodes are on other machines.
     pub tunnels: Option<std::sync::Arc<crate::peers::Tunnels>>,
+    pub cuts: std::sync::Arc<crate::shim::Cuts>,
     /// The writer of the slow log.
     pub lines: Option<crate::lines::Lines>,
 }

@@ -184,6 +184,7 @@ pub async fn run_with<N: Net>(
         replica_places: edge::places::Places::shared(config.host.connections_max["replica"]),
         sql_tls,
         tunnels: peer.tunnels.clone(),
+        cuts: shim.cuts(),
         lines: lines.clone(),
     };
     serve(&shared, sockets, peer, keys.as_deref(), events.ring(), &mut tasks);

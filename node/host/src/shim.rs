@@ -2,14 +2,14 @@
 //!
 //! A rule applies to the frames that this node sends to one peer. To cut both directions, set a rule on each
 //! side. While a link is cut, existing connections stay open but carry no data, as if a cable were unplugged.
-//! New connections are refused.
+//! New connections are refused. A cache client that is forwarded over the link loses its connection.
 //! Each link has its own random number sequence, so a rule for one link does not affect other links.
 
 use plait_base::{Draws, Slot};
 use plait_replica::Lane;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// The faults of one outgoing link.
@@ -49,11 +49,15 @@ impl std::fmt::Display for Rule {
 
 /// The links that are cut. Shared with the tasks that open connections or notice that one has closed.
 #[derive(Debug, Default)]
-pub struct Cuts([AtomicBool; 3]);
+pub struct Cuts([watch::Sender<bool>; 3]);
 
 impl Cuts {
     pub fn cut(&self, to: Slot) -> bool {
-        self.0[to.at()].load(Relaxed)
+        *self.0[to.at()].borrow()
+    }
+
+    pub async fn until_cut(&self, to: Slot) {
+        drop(self.0[to.at()].subscribe().wait_for(|is_cut| *is_cut).await);
     }
 }
 
@@ -103,7 +107,7 @@ impl Shim {
     pub fn set(&mut self, to: Slot, rule: Rule) {
         self.links[to.at()].rule = rule;
         self.links[to.at()].busy_until = None;
-        self.cuts.0[to.at()].store(rule.cut, Relaxed);
+        self.cuts.0[to.at()].send_replace(rule.cut);
     }
 
     pub fn heal(&mut self) {

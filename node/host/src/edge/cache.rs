@@ -16,6 +16,7 @@ use super::places::{Place, Places};
 use crate::inbox::Doors;
 use crate::net::Net;
 use crate::peers::{CacheRoute, Tunnels};
+use crate::shim::Cuts;
 use plait_base::Slot;
 use plait_proto::relay::{Carried, Relay};
 use plait_proto::tunnel::splice;
@@ -56,6 +57,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, t
         me: shared.config.slot,
         primaries: shared.config.cache.primaries.clone(),
         tunnels: shared.tunnels.clone(),
+        cuts: Arc::clone(&shared.cuts),
         tls: shared.sql_tls.clone().filter(|_| shared.config.cache.tls),
         auth: shared.config.cache.auth,
         scale: shared.config.timing_scale,
@@ -110,6 +112,7 @@ struct Port {
     /// For each node, the address of the port that leads to the primary.
     primaries: [String; 3],
     tunnels: Option<Arc<Tunnels>>,
+    cuts: Arc<Cuts>,
     /// Present if clients may use TLS.
     tls: Option<TlsAcceptor>,
     local: String,
@@ -186,7 +189,13 @@ impl Port {
                 return Ok(());
             }
             let mut relay = Relay::new(first, plait_wire::resp::only_sets_up, self.scale);
-            match self.pass_on(&net, &mut stream, &mut relay, primary, deadline).await? {
+            let carried = tokio::select! {
+                biased;
+                () = async {}, if self.cuts.cut(primary) => Carried::Refused,
+                () = self.cuts.until_cut(primary) => Carried::Closed,
+                carried = self.pass_on(&net, &mut stream, &mut relay, primary, deadline) => carried?,
+            };
+            match carried {
                 Carried::Left | Carried::Closed => return Ok(()),
                 Carried::Moved => deadline = Instant::now() + patience,
                 Carried::Refused if Instant::now() >= deadline => break,
