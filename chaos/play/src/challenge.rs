@@ -67,8 +67,9 @@ pub fn found(world: &World) -> Option<Value> {
 }
 
 pub async fn solve(hand: &Hand) -> Res<Value> {
-    let challenge = of(&hand.look().world)
-        .ok_or_else(|| Fail::state("there is nothing to solve", "this run is no challenge"))?;
+    let challenge = of(&hand.look().world).ok_or_else(|| {
+        Fail::state("there is nothing to solve", "this run is no challenge").next("choose a challenge first")
+    })?;
     for text in &challenge.solution {
         command::run(hand, command::split(text)?).await?;
     }

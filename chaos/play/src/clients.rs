@@ -13,6 +13,10 @@ use plait_world::workload::recorded::got;
 pub const DATABASE: &str = "shop";
 /// The time that a request takes to its node.
 const WAY_NS: u64 = MS / 10;
+/// How long a client waits for a reply, or for a node that serves.
+pub const PATIENCE_NS: u64 = 5 * SECOND;
+const RETRY_AFTER_NS: u64 = 100 * MS;
+const READ_FIRST: &str = "read the data before you repeat a write";
 
 #[derive(Debug, Clone, Copy)]
 pub struct Connection {
@@ -29,9 +33,11 @@ pub struct Connection {
 pub fn refused(slot: Slot, reply: &Reply) -> Fail {
     match reply {
         Reply::Refused(why @ Refusal::Unknown { .. }) => {
-            Fail::new(Code::Unknown, format!("{slot} can't tell"), why.to_string())
+            Fail::new(Code::Unknown, format!("{slot} can't tell"), why.to_string()).next(READ_FIRST)
         }
-        Reply::Refused(why) => Fail::state(format!("{slot} refuses"), why.to_string()),
+        Reply::Refused(why) => {
+            Fail::state(format!("{slot} refuses"), why.to_string()).next("ask a node that serves")
+        }
         other => Fail::bug("a reply does not fit its request", format!("{other:?}")),
     }
 }
@@ -59,7 +65,7 @@ impl Connection {
         let life = hand.look().world.life(slot).ok_or_else(|| refuse(format!("{slot} does not run")))?;
         let session = hand.stage().world.open_session();
         hand.stage().sessions.insert(session);
-        let connection = Connection { slot, life, session, is_led, patience_ns: 5 * SECOND };
+        let connection = Connection { slot, life, session, is_led, patience_ns: PATIENCE_NS };
         if service == Service::Sql {
             // If that is refused, the first statement says why.
             let _ =
@@ -87,7 +93,8 @@ impl Connection {
             return Err(Fail::state(
                 "nothing was sent",
                 format!("the connection to {} has ended", self.slot),
-            ));
+            )
+            .next("run it again"));
         }
         let (asked_ns, ticket) = (hand.now(), hand.stage().world.submit(self.slot, self.session, request));
         hand.stage().replies.insert(ticket, None);
@@ -104,6 +111,7 @@ impl Connection {
         reply.ok_or_else(|| {
             self.close(hand);
             Fail::new(Code::Unknown, "the outcome is unknown", format!("{} has not answered", self.slot))
+                .next(READ_FIRST)
         })
     }
 
@@ -214,10 +222,10 @@ impl Client {
             };
             if self.outwaits_faults && !crate::loads::is_ending(&hand.look()) {
                 since_ns = hand.now();
-            } else if hand.now() >= since_ns + 5 * SECOND {
+            } else if hand.now() >= since_ns + PATIENCE_NS {
                 return Err(Fail::state("the load can't go on", why).next("it needs nodes that serve"));
             }
-            hand.sleep(100 * MS).await;
+            hand.sleep(RETRY_AFTER_NS).await;
         }
     }
 

@@ -14,6 +14,8 @@ use std::task::{Context, Waker};
 pub const READY_NS: u64 = SECOND;
 /// Number of finished actions whose results are kept.
 const DEEDS_MAX: usize = 40;
+/// Number of instants between two calls of `is_late`.
+const INSTANTS_PER_CHECK: u32 = 32;
 
 /// A reason to stop the time.
 #[derive(Debug, Default, PartialEq, Deserialize)]
@@ -102,7 +104,7 @@ impl Game {
                     return true;
                 }
                 instants += 1;
-                if instants.is_multiple_of(32) && is_late() {
+                if instants.is_multiple_of(INSTANTS_PER_CHECK) && is_late() {
                     return false;
                 }
             }

@@ -18,6 +18,9 @@ use std::rc::Rc;
 
 /// Longest wait for the fact that a step waits for.
 const UNTIL_NS_MAX: u64 = 10 * SECOND;
+const ASK_EVERY_NS: u64 = 20 * MS;
+/// Simulated time between a lab's setup and its first step.
+const AFTER_SETUP_NS: u64 = 20 * MS;
 
 pub struct Sitting {
     pub lab: Rc<Lab>,
@@ -139,7 +142,7 @@ pub async fn set_up(hand: &Hand) {
             break;
         }
     }
-    hand.sleep(20 * MS).await;
+    hand.sleep(AFTER_SETUP_NS).await;
     hand.stage().journal.clear();
     let now_us = hand.now() / 1000;
     sitting(hand).ready_us = now_us;
@@ -194,10 +197,10 @@ async fn carry_out(hand: &Hand, step: &Step) -> Res<Value> {
             json!({ "exit": answers.iter().filter(|answer| answer.error.is_some()).count(), "results": answers }),
         );
     } else if step.finish {
-        let later = sitting(hand)
-            .background
-            .take()
-            .ok_or_else(|| Fail::state("nothing is finished", "nothing runs in the background"))?;
+        let later = sitting(hand).background.take().ok_or_else(|| {
+            Fail::state("nothing is finished", "nothing runs in the background")
+                .next("run the step that starts the load")
+        })?;
         loads::end(&mut hand.stage());
         return hand.join(later).await;
     } else if let Some(answer) = &step.answer {
@@ -219,7 +222,7 @@ pub async fn run(hand: &Hand, step: &Step) -> Value {
         if hand.now() >= end_ns {
             (as_expected, result["done"]) = (false, format!("waited in vain: {why}").into());
         }
-        hand.sleep(20 * MS).await;
+        hand.sleep(ASK_EVERY_NS).await;
     }
     json!({ "as_expected": as_expected, "output": result["done"], "answers": result["results"] })
 }

@@ -11,6 +11,8 @@ use plait_world::plan::{FaultKind, Plan};
 use plait_world::world::hand::Settings;
 
 const SERVES_NS_MAX: u64 = 3 * SECOND;
+/// How long each node is down in a rolling restart.
+const RESTART_NS: u64 = 10 * MS;
 const CACHE_MIB_MAX: u64 = 64;
 const SETTINGS: &str = "galera_compat, cache.classic and limits.row_queues (on or off), read (lease, index or local), and cache.memory_bytes_max (1MiB to 64MiB)";
 
@@ -200,7 +202,7 @@ pub async fn up(hand: &Hand, changes: &[String]) -> Res<String> {
         all_serve(hand).await;
         // One that has ended meanwhile gets the settings at its next start.
         if end(hand, slot, "stopped").await.is_ok() {
-            hand.sleep(10 * MS).await;
+            hand.sleep(RESTART_NS).await;
             release(&mut hand.stage(), slot);
         }
     }

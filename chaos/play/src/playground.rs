@@ -61,8 +61,9 @@ impl Playground {
     /// `{"reached": …}`, and goes on from that moment when it is asked again. It sets the planted bug of the whole process.
     pub fn answer(&mut self, request: &str, is_late: &dyn Fn() -> bool) -> String {
         let read = || {
-            serde_json::from_str(request)
-                .map_err(|why| Fail::usage("the request has no meaning", why.to_string()))
+            serde_json::from_str(request).map_err(|why| {
+                Fail::usage("the request can't be read", why.to_string()).next("reload the page")
+            })
         };
         match plait_world::run::caught(|| self.carry_out(read()?, is_late)) {
             Ok(answer) => answer.unwrap_or_else(|fail| json!({ "failure": fail })).to_string(),

@@ -1,7 +1,7 @@
 //! The experiments of `plait probe` on the simulated clock.
 
 use crate::MS;
-use crate::clients::Client;
+use crate::clients::{Client, PATIENCE_NS};
 use crate::loads::{Load, Tally};
 use crate::stage::Hand;
 use plait_base::Slot;
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 /// Waits until both nodes have applied all writes so far. A node that reads locally may be behind.
 async fn settle(hand: &Hand, nodes: [Slot; 2]) {
     let newest = hand.look().watch.seqnos[plait_base::Room::Store.at()];
-    hand.until_true(5000 * MS, |stage| {
+    hand.until_true(PATIENCE_NS, |stage| {
         nodes.iter().all(|slot| stage.status(*slot).is_some_and(|it| it.seqno.0 >= newest))
     })
     .await;

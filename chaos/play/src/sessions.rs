@@ -12,13 +12,14 @@ use plait_wire::mysql::split;
 use plait_wire::resp;
 use plait_words::answer::{Answer, CELL_CHARS_MAX, ROWS_MAX, SESSIONS_MAX};
 use plait_words::fail::{Code, Fail, Res};
+use plait_words::writes::{ONE_WRITE, PATH_TABLE};
 use plait_world::workload::recorded::got;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 const STATEMENTS_MAX: usize = 200;
-const PATH_TABLE: &str = "CREATE TABLE IF NOT EXISTS plait_path (id INT PRIMARY KEY, n BIGINT)";
-const ONE_WRITE: &str = "INSERT INTO plait_path VALUES (1, 1) ON DUPLICATE KEY UPDATE n = n + 1";
+/// How long a session waits for a reply. A statement may be waiting for a lock.
+const REPLY_NS_MAX: u64 = 60 * SECOND;
 /// The seat of the cache's prompt.
 const PROMPT: &str = "of the cache";
 
@@ -40,7 +41,8 @@ async fn seated<T>(
             return Err(Fail::usage(
                 format!("session {name} is not opened"),
                 format!("at most {SESSIONS_MAX} are open"),
-            ));
+            )
+            .next("use a session that is open"));
         }
         let busy = || {
             Fail::state(format!("session {name} is busy"), "its last request still waits")
@@ -69,7 +71,7 @@ async fn seated<T>(
         }
     };
     let mut connection = opened.inspect_err(|_| hand.stage().seats.retain(|own, _| Some(&**own) != name))?;
-    connection.patience_ns = 60 * SECOND;
+    connection.patience_ns = REPLY_NS_MAX;
     let result = work(connection).await;
     match name {
         Some(name) => drop(hand.stage().seats.insert(name.to_owned(), Some((slot, connection)))),
@@ -160,7 +162,9 @@ pub async fn one_write(hand: &Hand, slot: Slot) -> Res<Value> {
         last = sql(hand, None, slot, &format!("{PATH_TABLE}; {ONE_WRITE}")).await?.pop().unwrap_or_default();
     }
     if let Some(why) = last.error {
-        return Err(Fail::state(format!("{slot} has not confirmed the write"), why));
+        return Err(
+            Fail::state(format!("{slot} has not confirmed the write"), why).next("choose a node that serves")
+        );
     }
     let stage = hand.look();
     let write = plait_words::writes::one(&stage.watch.trails(&stage.world, usize::MAX), last.seqno);

@@ -14,6 +14,7 @@ use axum::routing::{get, post};
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::slot::Slot;
 use plait_project::environment::Project;
+use plait_words::writes::{ONE_WRITE, PATH_TABLE};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -21,9 +22,6 @@ use std::sync::Arc;
 
 const BODY_BYTES_MAX: usize = 256 << 10;
 const VIEWERS_MAX: usize = 64;
-/// The statements for a write whose path is shown.
-const ONE_WRITE: &str = "CREATE TABLE IF NOT EXISTS plait_path (id INT PRIMARY KEY, n BIGINT); \
-    INSERT INTO plait_path VALUES (1, 1) ON DUPLICATE KEY UPDATE n = n + 1";
 
 pub type Shared = State<Arc<Console>>;
 
@@ -189,7 +187,7 @@ async fn write(State(console): Shared, body: Bytes) -> Response {
     let run = async {
         let (place, Write { node }) = (&console.watch.ctx.place, read(&body)?);
         let last = plait_control::ops::sessions::Sessions::default()
-            .run(place, "path", node, ONE_WRITE)
+            .run(place, "path", node, &format!("{PATH_TABLE}; {ONE_WRITE}"))
             .await?
             .pop()
             .unwrap_or_default();

@@ -4,6 +4,9 @@ use crate::text::counted;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
+/// The table and the statement for a write whose path is shown.
+pub const PATH_TABLE: &str = "CREATE TABLE IF NOT EXISTS plait_path (id INT PRIMARY KEY, n BIGINT)";
+pub const ONE_WRITE: &str = "INSERT INTO plait_path VALUES (1, 1) ON DUPLICATE KEY UPDATE n = n + 1";
 /// Number of writes on a ribbon.
 pub const RIBBON: usize = 32;
 /// Number of writes that are shown for a node that is further behind than a ribbon is long.
