@@ -7,6 +7,7 @@
 mod code;
 mod complaint;
 pub mod create;
+mod fetch;
 mod program;
 pub mod prune;
 pub mod replace;

@@ -12,7 +12,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 
 const NICENESS: i32 = 15;
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+pub const LOOK_EVERY: Duration = Duration::from_secs(2);
 /// Longest time for one program, unless the user gives another.
 pub const RUN_MAX: Duration = Duration::from_secs(12 * 3600);
 /// Number of the last lines of a program's complaints that are kept.

@@ -4,6 +4,7 @@
 //! one can ever join it.
 
 use crate::create::from_a_node;
+use crate::fetch::fetch;
 use crate::program::watched;
 use crate::replace::{Replace, rename};
 use crate::repository::{Backup, Repository};
@@ -83,20 +84,6 @@ fn check_space(repository: &Repository, bytes: u64) -> Res<()> {
         why,
     )
     .next("free some space, and try again"))
-}
-
-/// Fetches the contents of a backup into a new directory.
-async fn fetch(run: &Run<'_>, repository: &Repository, backup: &Backup, contents: &Path) -> Res<()> {
-    home::make_dir(contents)?;
-    let (what, words) = (
-        format!("the backup {} can't be read", backup.id),
-        ["restore", "--no-lock", "--target", ".", &backup.id],
-    );
-    run.step("fetch", format!("fetching the backup {}", backup.id), async |step| {
-        let fetched = || Some(format!("{} so far", plait_control::text::bytes(home::disk_bytes(contents))));
-        watched(step, repository.restic(&what, &words, contents, &mut drop), fetched).await
-    })
-    .await
 }
 
 /// The first block from `first` on that is free, and belongs to no cluster.
