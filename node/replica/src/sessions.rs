@@ -16,6 +16,7 @@ use plait_store::Verdict;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Duration;
 
 /// The outcome of a slice, or its panic.
 pub(crate) type Ran = Result<Progress, Box<dyn std::any::Any + Send>>;
@@ -26,11 +27,8 @@ enum Doing {
     Running,
     /// The session waits for the verdict of its proposal.
     Ordering,
-    /// The session waits for a row lock, at most until this time.
+    /// The session waits for a row lock or a lease, at most until this time.
     Waiting(Mono),
-    /// The request was refused because this node has no lease. It is retried once there is a lease, or at the
-    /// deadline.
-    AwaitingLease(Request, Mono),
     /// The request waits for the read index of `round`. The request starts once the log is applied up to that
     /// index, or at the deadline.
     AwaitingIndex {
@@ -46,8 +44,6 @@ pub(crate) struct Client {
     pub session: Session,
     ticket: Ticket,
     doing: Doing,
-    /// The current request, kept in case it must be retried because this node has no lease.
-    again: Option<Again>,
     /// True once this node has applied the log up to the read index of the current request.
     pub caught_up: bool,
     /// The most recent proposal made by the current request.
@@ -67,20 +63,11 @@ impl Client {
             Doing::Running => Some("executing"),
             Doing::Ordering => Some("Waiting for the log"),
             Doing::Waiting(_) => Some(self.session.waiting_state()),
-            Doing::AwaitingLease(..) => Some("Waiting for a lease"),
             Doing::AwaitingIndex { .. } => Some("Waiting for the read index"),
             Doing::Held => Some("Waiting for the other nodes"),
         };
         self.session.process(now.mono.since(self.since), state)
     }
-}
-
-/// A request that may have to be retried once this node has a lease.
-struct Again {
-    request: Request,
-    deadline: Mono,
-    /// True if a transaction was open when the request arrived.
-    in_transaction: bool,
 }
 
 /// All sessions of this node.
@@ -90,14 +77,12 @@ pub(crate) struct Sessions {
     /// True if long slices run outside the machine, and the sessions that wait for that.
     pub lends: bool,
     long: VecDeque<SessionId>,
-    /// The time since which the node has had no lease, and whether those sessions still wait for one.
-    long_without_lease: Option<(Mono, bool)>,
     /// Closed sessions whose transactions are too large to be freed inside the machine.
     pub closed: Vec<(SessionId, Box<Client>)>,
     ordering: BTreeMap<u64, SessionId>,
     /// Sessions that wait for a row lock, sorted by the time at which they stop waiting.
     waiting: BTreeSet<(Mono, SessionId)>,
-    awaiting_lease: Vec<SessionId>,
+    awaiting_lease: BTreeSet<SessionId>,
     awaiting_index: Vec<SessionId>,
     /// Number of sessions with an open transaction.
     open: usize,
@@ -124,11 +109,10 @@ impl Sessions {
             run: VecDeque::new(),
             lends: false,
             long: VecDeque::new(),
-            long_without_lease: None,
             closed: Vec::new(),
             ordering: BTreeMap::new(),
             waiting: BTreeSet::new(),
-            awaiting_lease: Vec::new(),
+            awaiting_lease: BTreeSet::new(),
             awaiting_index: Vec::new(),
             open: 0,
             max,
@@ -159,7 +143,7 @@ impl Sessions {
                 self.closed.push((id, client));
             }
         }
-        self.awaiting_lease.retain(|other| *other != id);
+        self.awaiting_lease.remove(&id);
         self.awaiting_index.retain(|other| *other != id);
     }
 
@@ -171,18 +155,8 @@ impl Sessions {
         }
     }
 
-    /// Takes out the next session whose slice must run outside the machine. `patience` is set while the node lacks a
-    /// lease: a request that had one when it arrived then waits this long for the next, as a new request would.
-    pub fn take_long(
-        &mut self,
-        now: Mono,
-        patience: Option<std::time::Duration>,
-    ) -> Option<(SessionId, Box<Client>)> {
-        let since = self.long_without_lease.map_or(now, |(since, _)| since);
-        self.long_without_lease = patience.map(|patience| (since, now < since + patience));
-        if self.long_without_lease.is_some_and(|(_, waits)| waits) {
-            return None;
-        }
+    /// Takes out the next session whose slice must run outside the machine.
+    pub fn take_long(&mut self) -> Option<(SessionId, Box<Client>)> {
         loop {
             let id = self.long.pop_front()?;
             if let Some(client) = self.take_running(id) {
@@ -230,8 +204,7 @@ impl Sessions {
     }
 
     pub fn has_runnable(&self) -> bool {
-        let has_long = !self.long.is_empty() && self.long_without_lease.is_none_or(|(_, waits)| !waits);
-        !self.run.is_empty() || has_long || !self.closed.is_empty()
+        !self.run.is_empty() || !self.long.is_empty() || !self.closed.is_empty()
     }
 }
 
@@ -263,7 +236,6 @@ impl Replica {
                 session: Session::on(&self.local),
                 ticket,
                 doing: Doing::Nothing,
-                again: None,
                 caught_up: false,
                 ordered: None,
                 ordered_at: Seqno::ZERO,
@@ -297,10 +269,6 @@ impl Replica {
             self.sessions.awaiting_index.push(id);
             return;
         }
-        let lacking = self.consensus.may_read(now, Room::Store).is_err();
-        let again = lacking && self.refused_entry.is_none() && !cut_off;
-        let in_transaction = client.session.in_transaction();
-        client.again = again.then(|| Again { request: request.clone(), deadline, in_transaction });
         self.begin(id, request);
     }
 
@@ -354,9 +322,11 @@ impl Replica {
         let cut_off = self.is_cut_off(now) || self.refused_entry.is_some();
         let mut may_read = self.may_read(now);
         let may_go_on = if cut_off { may_read.clone() } else { Ok(()) };
+        let mut lease_wait = if cut_off { Duration::ZERO } else { self.config.limits.lease_timeout };
         let open = (self.sessions.len() + 1, self.sessions.open);
         if self.config.reads() == Reads::Index && self.refused_entry.is_none() {
             may_read = if caught_up { Ok(()) } else { Err(NO_INDEX.to_owned()) };
+            lease_wait = Duration::ZERO;
         }
         let locks = self.local.queues.counters();
         let status = || {
@@ -380,6 +350,7 @@ impl Replica {
             now,
             may_read,
             may_go_on,
+            lease_wait,
             may_block: !self.sessions.lends,
             status: &status,
             others: &|| self.sessions.others(now),
@@ -401,6 +372,7 @@ impl Replica {
         let replays = std::mem::take(&mut client.session.replays);
         if let Ok(Progress::Wait(until)) = ran {
             client.doing = Doing::Waiting(until);
+            self.sessions.awaiting_lease.extend(client.session.awaits_lease().then_some(id));
         }
         self.sessions.clients.insert(id, client);
         if replays > 0 {
@@ -440,6 +412,7 @@ impl Replica {
         {
             client.doing = Doing::Running;
             self.sessions.waiting.remove(&(until, id));
+            self.sessions.awaiting_lease.remove(&id);
             self.sessions.run.push_back(id);
         }
     }
@@ -543,20 +516,7 @@ impl Replica {
         depends_on: Seqno,
         hangup: bool,
     ) {
-        let cut_off = self.is_cut_off(now);
         let client = self.sessions.clients.get_mut(&id).expect("it ran a moment ago");
-        // A request cannot be retried if it has ended the open transaction, as a COMMIT does.
-        if let Some(Again { request, deadline, in_transaction }) = client.again.take()
-            && matches!(reply, Err(Error::NotPrimary { .. }))
-            && !hangup
-            && !cut_off
-            && now.mono < deadline
-            && (client.session.in_transaction() || !in_transaction)
-        {
-            client.doing = Doing::AwaitingLease(request, deadline);
-            self.sessions.awaiting_lease.push(id);
-            return;
-        }
         client.doing = Doing::Held;
         if !client.session.busy() {
             client.since = now.mono;
@@ -578,22 +538,8 @@ impl Replica {
     }
 
     fn try_leases_again(&mut self, now: Now) {
-        if self.sessions.awaiting_lease.is_empty() {
-            return;
-        }
-        let may_read = self.may_read(now).is_ok();
-        let cut_off = self.is_cut_off(now);
-        for id in std::mem::take(&mut self.sessions.awaiting_lease) {
-            let Some(client) = self.sessions.clients.get_mut(&id) else { continue };
-            match std::mem::replace(&mut client.doing, Doing::Nothing) {
-                Doing::AwaitingLease(request, deadline) if may_read || cut_off || now.mono >= deadline => {
-                    self.begin(id, request);
-                }
-                waiting => {
-                    client.doing = waiting;
-                    self.sessions.awaiting_lease.push(id);
-                }
-            }
+        if !self.sessions.awaiting_lease.is_empty() && (self.may_read(now).is_ok() || self.is_cut_off(now)) {
+            std::mem::take(&mut self.sessions.awaiting_lease).into_iter().for_each(|id| self.wake(id));
         }
     }
 

@@ -37,6 +37,7 @@ struct Facts {
     now: Now,
     may_read: Result<(), String>,
     may_go_on: Result<(), String>,
+    lease_wait: std::time::Duration,
     status: Vec<(String, String)>,
     galera: bool,
     snapshot_isolation: bool,
@@ -70,6 +71,7 @@ impl SqlStep {
             now: facts.now,
             may_read: facts.may_read.clone(),
             may_go_on: facts.may_go_on.clone(),
+            lease_wait: facts.lease_wait,
             may_block: true,
             status: &|| facts.status.clone(),
             others: &|| sessions.others(facts.now),
@@ -102,17 +104,24 @@ impl Replica {
             return None;
         }
         let is_closed = !self.sessions.closed.is_empty();
-        let awaits_lease =
-            self.consensus.may_read(now, plait_base::Room::Store).is_err() && !self.is_cut_off(now);
-        let patience = awaits_lease.then_some(self.config.limits.lease_timeout);
-        let (id, client) =
-            self.sessions.closed.pop().or_else(|| self.sessions.take_long(now.mono, patience))?;
+        let (id, client) = self.sessions.closed.pop().or_else(|| self.sessions.take_long())?;
         // A tick may transfer the lead, so all acknowledged writes of the cache must be in the log.
         self.end_cache_wave(now);
         let facts = self.with_context(now, id, client.caught_up, |_, _, ctx| {
-            let Context { now, galera, snapshot_isolation, epoch, cluster, applied, .. } = *ctx;
+            let Context { now, lease_wait, galera, snapshot_isolation, epoch, cluster, applied, .. } = *ctx;
             let (may_read, may_go_on, status) = (ctx.may_read.clone(), ctx.may_go_on.clone(), (ctx.status)());
-            Facts { now, may_read, may_go_on, status, galera, snapshot_isolation, epoch, cluster, applied }
+            Facts {
+                now,
+                may_read,
+                may_go_on,
+                lease_wait,
+                status,
+                galera,
+                snapshot_isolation,
+                epoch,
+                cluster,
+                applied,
+            }
         });
         let sessions = std::mem::replace(&mut self.sessions, Sessions::new(0));
         let (queue, empty) =

@@ -232,6 +232,11 @@ impl Table {
                 let mut out = Vec::new();
                 if let Some(node) = self.nodes.get_mut(&slot) {
                     node.flush(self.now, &mut out);
+                    if let Some(mut step) = node.take_sql_step(self.now) {
+                        step.run();
+                        node.end_sql_step(self.now, step);
+                        quiet = false;
+                    }
                     quiet &= out.is_empty() && node.deadline() > Mono(0);
                 }
                 out.into_iter().for_each(|output| self.perform(slot, output));

@@ -151,6 +151,7 @@ impl Session {
         use crate::session::Phase;
         use crate::session::action::Work;
         match self.job.as_ref().map(|job| &job.phase) {
+            _ if self.awaits_lease() => "Waiting for a lease",
             Some(Phase::Work(working)) => match &working.work {
                 Work::Named(named) => named.waiting_state(),
                 _ => "Waiting for a lock",

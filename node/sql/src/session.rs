@@ -12,6 +12,7 @@ pub(crate) mod collations;
 pub(crate) mod env;
 mod job;
 mod known;
+mod lease;
 pub(crate) mod mode;
 pub(crate) mod named;
 pub(crate) mod sending;
@@ -36,6 +37,7 @@ use job::Plan;
 pub(crate) use job::{Job, Phase};
 use plait_base::{BootEpoch, Bytes, ClusterId, Mono, Now, ProposalId, Seqno, Slot};
 use plait_store::{Done, Error, Isolation, Op, StepResult, Store, Txn, Verdict, catalogue, op};
+use std::time::Duration;
 use work::Working;
 
 /// Maximum number of retries after a conflict, for a statement that runs in its own transaction.
@@ -49,6 +51,8 @@ pub struct Context<'a> {
     /// `Ok` if a transaction may continue to read from its snapshot. This is allowed during an election, but not
     /// on a node that is cut off.
     pub may_go_on: Result<(), String>,
+    /// How long a statement waits for `may_read` to become `Ok`; see [`Session::awaits_lease`].
+    pub lease_wait: Duration,
     /// The rows of `SHOW STATUS`.
     pub status: &'a dyn Fn() -> Vec<(String, String)>,
     /// The other sessions of the node.
@@ -78,6 +82,7 @@ impl Context<'static> {
             now,
             may_read: Ok(()),
             may_go_on: Ok(()),
+            lease_wait: Duration::ZERO,
             status: &Vec::new,
             others: &Others::default,
             connection: 1,
@@ -306,6 +311,7 @@ impl Session {
         let mut job = self.job.take().expect("a session is run for a request");
         assert!(!job.waits() || job.verdict.is_some(), "a session that waits for a verdict is not run");
         job.piece_bytes = local.piece_bytes;
+        job.lease_missed.take_if(|_| ctx.may_read.is_ok());
         if let Some(op) = job.send_more(ctx.now.mono) {
             self.job = Some(job);
             return Progress::Order(op);
@@ -320,6 +326,7 @@ impl Session {
                     return progress;
                 }
                 Flow::Fail(error) => {
+                    job.lease_missed = None;
                     self.end_starving(&mut job);
                     let Err(error) = self.replay_failed(&mut job, error) else { continue };
                     let Err(error) = job.recover(error, &mut self.vars) else { continue };
@@ -352,6 +359,8 @@ impl Session {
         match std::mem::replace(&mut job.phase, Phase::Next) {
             Phase::Next if job.replay.is_some() => self.go_on_replaying(job, store, ctx),
             Phase::Next => self.next(job, store, local, ctx),
+            Phase::Again(_) if std::mem::take(&mut job.interrupted) => Flow::Fail(interrupted()),
+            Phase::Again(action) => self.act(job, action, store, ctx),
             Phase::Work(working) => self.work(job, working, store, local, ctx, budget),
             Phase::Commit { txn, log, then } => {
                 if let Err(error) = job.ruled(store) {
@@ -527,21 +536,21 @@ impl Session {
                 self.drop_next(job, drops)
             }
             Action::Attach(mut client) => {
-                if client.keeps_database {
+                if std::mem::take(&mut client.keeps_database) {
                     client.database = self.vars.database.take();
                 }
                 self.txn = None;
                 self.vars = self.vars.blank();
-                match self.vars.attach(*client, store, ctx) {
+                match self.vars.attach((*client).clone(), store, ctx) {
                     Ok(()) => Flow::Continue,
-                    Err(error) => Flow::Fail(error),
+                    Err(error) => job.fail_or_await_lease(error, Action::Attach(client), ctx),
                 }
             }
             Action::Script(_) => unreachable!("a script keeps these for itself"),
             Action::AfterCommit(then) => self.commit(job, store, ctx, Some(*then)),
             Action::Use(name) => match self.vars.use_database(&name, store, ctx) {
                 Ok(()) => self.act(job, crate::script::done(), store, ctx),
-                Err(error) => Flow::Fail(error),
+                Err(error) => job.fail_or_await_lease(error, Action::Use(name), ctx),
             },
             Action::Answer(result) => {
                 // Disable replay: this statement may have changed a variable that an earlier statement read.
@@ -591,7 +600,7 @@ impl Session {
             .and_then(|()| alter.planned(&mut txn, store, &mut self.vars, ctx));
         job.rest_on(txn.depends_on());
         match planned {
-            Err(error) => Flow::Fail(error),
+            Err(error) => job.fail_or_await_lease(error, Action::Alter(alter), ctx),
             Ok(None) => {
                 if !self.vars.excused {
                     watch::defined(&alter.0, &mut self.vars);

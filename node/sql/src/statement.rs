@@ -138,6 +138,11 @@ impl Statement {
             return Err(Stop::Pause);
         }
         let compiled = compiled?;
+        let writes = matches!(compiled.effect, Effect::Insert(_) | Effect::Change(_));
+        // A write must see every row that was confirmed before it was sent, also if its snapshot is older.
+        if let (Err(why), true) = (&env.ctx.may_read, writes && is_first) {
+            return Err(Error::NotPrimary { why: why.clone() }.into());
+        }
         self.nowait = compiled.needs.nowait;
         if self.before.is_none() && env.vars.locals.program.is_none() || compiled.needs.skips {
             env.local.queues.cluster.begin(env.ctx.connection, compiled.needs.skips, self.before.is_some());
@@ -149,11 +154,7 @@ impl Statement {
         if let (What::Select(..), None) = (&parsed.syntax.what, self.deadline) {
             self.deadline = env.vars.max_execution().map(|most| env.ctx.now.mono + most);
         }
-        if matches!(compiled.effect, Effect::Insert(_) | Effect::Change(_)) {
-            // It must see every row that was confirmed before it was sent, also if its snapshot is older.
-            if let (Err(why), true) = (&env.ctx.may_read, is_first) {
-                return Err(Error::NotPrimary { why: why.clone() }.into());
-            }
+        if writes {
             env.writes();
         }
         // A locking read may have to run again, so it is not sent in parts.

@@ -3,7 +3,7 @@
 use super::*;
 
 fn sql(text: &str) -> plait_sql::Request {
-    plait_sql::Request::Sql { text: text.into(), multi: false }
+    plait_sql::Request::Sql { text: text.into(), multi: true }
 }
 
 impl Table {
@@ -71,20 +71,50 @@ fn a_long_step_waits_for_the_next_lease_unless_its_node_is_cut_off() {
         let (mut table, at) = (Table::laid(), Slot::ALL[2]);
         table.ask(1, 1, sql("CREATE TABLE t (id INT PRIMARY KEY, s TEXT)")).unwrap();
         table.node(at).lend_sql_steps();
-        let long = table.give(at, 2, "SELECT COUNT(*) FROM t WHERE s REGEXP 'a'");
+        // Even parsing this is a long step, so it has no snapshot yet.
+        let long = table.give(at, 2, &format!("SELECT COUNT(*) FROM t WHERE s = '{}'", "a".repeat(40_000)));
         (table.now.mono, table.cut) = (table.now.mono + Duration::from_millis(400), is_cut.then_some(at));
-        for _ in 0..300 {
-            let now = table.now;
-            if let Some(mut step) = table.node(at).take_sql_step(now) {
-                step.run();
-                table.node(at).end_sql_step(now, step);
-            }
-            table.pass(Duration::from_millis(5));
-        }
+        table.pass(Duration::from_millis(1500));
         let reply = table.replies.remove(&long).expect("it is answered").into_sql();
         assert!(
             matches!((&reply, is_cut), (Ok(_), false) | (Err(Error::NotPrimary { .. }), true)),
             "{reply:?}"
         );
+    }
+}
+
+/// The machine stalls for longer than a lease, in the middle of a request or before it.
+#[test]
+fn any_statement_of_a_request_waits_for_the_next_lease_and_runs_once() {
+    let cases = [
+        ("DO 0", "SELECT n FROM t", 1),
+        ("DO 0", "UPDATE t SET n = n + 1", 2),
+        ("BEGIN; UPDATE t SET n = n + 1", "UPDATE t SET n = n * 5; COMMIT", 10),
+        ("BEGIN; UPDATE t SET n = n + 1", "ALTER TABLE t ADD m INT", 2),
+        ("DO 0", "CREATE TEMPORARY TABLE u (n INT); UPDATE t SET n = (SELECT COUNT(*) FROM u)", 0),
+        ("DO 0", "UPDATE t SET n = 3; SHOW TABLES", 3),
+        ("DO 0", "SHOW TABLES", 1),
+        ("DO 0", "DO GET_LOCK('a', 0)", 1),
+        ("DO 0", "CALL p()", 7),
+    ];
+    for ((before, text, n), midway) in cases.into_iter().flat_map(|case| [(case, false), (case, true)]) {
+        let (mut table, at) = (Table::laid(), Slot::ALL[2]);
+        let set_up =
+            "CREATE TABLE t (id INT PRIMARY KEY, n INT); INSERT INTO t VALUES (1, 1); SET @runs = 0, @p = 6;
+            CREATE PROCEDURE p() BEGIN SET @p = @p + 1; UPDATE t SET n = @p; END";
+        table.ask(3, 2, sql(&format!("{set_up}; {before}"))).unwrap();
+        let stall = |is_now: bool| Duration::from_millis(if is_now { 400 } else { 0 });
+        let sleep = if midway { "DO SLEEP(0.1);" } else { "" };
+        table.now.mono = table.now.mono + stall(!midway);
+        let ticket = table.give(at, 2, &format!("SET @runs = @runs + 1; {sleep} {text}"));
+        table.now.mono = table.now.mono + stall(midway);
+        let now = table.now;
+        assert!(table.node(at).may_read(now).is_err());
+        table.give(at, 3, "DO 0");
+        table.pass(Duration::from_millis(1000));
+        let reply = table.replies.remove(&ticket).expect("it is answered").into_sql();
+        assert!(reply.is_ok(), "{text}: {reply:?}");
+        let after = table.give(at, 2, "SELECT 100 * @runs + n FROM t");
+        assert_eq!(table.value(after), Value::Int(100 + n), "{text}");
     }
 }

@@ -11,7 +11,7 @@ use crate::session::sending::{PIECE_BYTES, Sending};
 use crate::session::vars::Vars;
 use crate::session::work::{WaitsFor, Working};
 use crate::statement::cache::Plans;
-use plait_base::Seqno;
+use plait_base::{Mono, Seqno};
 use plait_store::{Error, StepResult, Store, Txn, Verdict};
 
 /// The current request.
@@ -33,6 +33,8 @@ pub(crate) struct Job {
     pub(crate) told: bool,
     /// True if the request must fail as soon as possible.
     pub(crate) interrupted: bool,
+    /// The time since which a statement has waited for a lease.
+    pub(super) lease_missed: Option<Mono>,
 }
 
 /// The source of the next action.
@@ -46,6 +48,8 @@ pub(crate) enum Plan {
 pub(crate) enum Phase {
     /// The next action must be fetched.
     Next,
+    /// The action has found no lease, and is tried again.
+    Again(Action),
     Work(Box<Working>),
     /// Waits for the verdict of a commit, and then continues with the action that caused the commit.
     Commit {
@@ -81,6 +85,7 @@ impl Job {
             replays_left: None,
             told: false,
             interrupted: false,
+            lease_missed: None,
         }
     }
 
@@ -138,7 +143,7 @@ impl Job {
     /// Returns whether the request waits for the verdict of an operation.
     pub(super) fn waits(&self) -> bool {
         match &self.phase {
-            Phase::Next => false,
+            Phase::Next | Phase::Again(_) => false,
             Phase::Work(working) => {
                 matches!(
                     working.waits_for,

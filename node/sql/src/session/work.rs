@@ -142,7 +142,10 @@ impl Session {
                 let _restarted = self.again(job, working, WaitsFor::Nothing);
                 Flow::Return(Progress::Wait(until))
             }
-            Turn::Done(Err(error)) => self.failed_or_starved(job, working, error, store, local, ctx),
+            Turn::Done(Err(error)) => match job.lease_due(&error, ctx) {
+                Some(due) if !working.is_told => self.await_lease(job, working, due),
+                _ => self.failed_or_starved(job, working, error, store, local, ctx),
+            },
             Turn::Done(Ok(())) => self.ran(job, working, store, local, ctx),
         }
     }
