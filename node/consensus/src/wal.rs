@@ -39,7 +39,8 @@ use plait_base::{BootEpoch, Bytes, ClusterId, Index, MemberId, Term};
 use record::{Body, Content, HEAD_BYTES, Head, Header, Seed};
 use state::{Kept, State};
 
-/// Number of unused segments that are kept to be reused; further ones are removed.
+/// Number of unused segments that a short log keeps to be reused. A long one keeps as many as it has in use, because a disk
+/// overwrites a file much faster than it frees one and fills another.
 pub const SPARE_SEGMENTS_MAX: usize = 3;
 /// Maximum number of records that are written but not yet reported as synced. Normal operation stays far
 /// below this limit, so reaching it means that the caller does not call [`Wal::synced`].
@@ -408,11 +409,13 @@ impl Wal {
     fn release(&mut self, ops: &mut Vec<Op>) {
         let durable = self.durable;
         for gone in self.retired.extract_if(.., |segment| segment.after <= durable) {
-            if gone.bytes == self.segment_bytes && self.spares.len() < SPARE_SEGMENTS_MAX {
+            if gone.bytes == self.segment_bytes {
                 self.spares.push(gone.file);
             } else {
                 ops.push(Op::Remove { file: File::Segment(gone.file) });
             }
         }
+        let kept = self.spares.len().min(SPARE_SEGMENTS_MAX.max(self.segments.len()));
+        ops.extend(self.spares.drain(kept..).map(|file| Op::Remove { file: File::Segment(file) }));
     }
 }

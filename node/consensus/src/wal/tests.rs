@@ -154,6 +154,27 @@ fn a_log_that_is_cut_uses_its_files_again() {
 }
 
 #[test]
+fn a_long_log_makes_no_more_files_and_gives_them_back_when_it_is_short() {
+    let (mut log, mut last_created) = (Synced::new(), 0);
+    for index in 1..=1200_u64 {
+        log.with(|wal, ops| {
+            wal.append(&[entry(index, 1, 100)], Some(hard(1, index)), ops);
+            if ops.iter().any(|op| matches!(op, Op::Create { .. })) {
+                last_created = index;
+            }
+        });
+        if index.is_multiple_of(120) && index > 150 {
+            log.with(|wal, ops| wal.cut(Index(index - 150), hard(1, index), ops));
+        }
+    }
+    assert!(last_created <= 600, "{last_created}");
+    assert_eq!(read_back(&log.disk).entries, Vec::from_iter((1050..=1200).map(|index| entry(index, 1, 100))));
+    log.with(|wal, ops| wal.cut(Index(1201), hard(1, 1200), ops));
+    log.with(|wal, ops| wal.mark(&Witnesses::default(), ops));
+    assert!(log.disk.files() <= 2 + SPARE_SEGMENTS_MAX, "{} files", log.disk.files());
+}
+
+#[test]
 fn after_a_reset_the_log_begins_there() {
     let mut log = Synced::new();
     log.with(|wal, ops| wal.boot(BootEpoch(5), ops));
