@@ -4,10 +4,8 @@
 //! is first copied to memory, which costs a third of a sync's time. So whole blocks go directly to the
 //! device.
 //! The last block of the log is kept in memory, so the next write can extend it without reading it.
-//! Invariant: the bytes around a write keep their values. This process knows those values only if it wrote
-//! them itself: the initial zeros, or the block kept in memory. In all other cases (a log found at start, an
-//! overwritten tail), and if the file system refuses direct I/O, the file switches permanently to the page
-//! cache.
+//! Invariant: the bytes around a write keep their values. They are the initial zeros, or in the block kept in memory, or are
+//! read from the file, as in a segment that is used again. If the file system refuses direct I/O, the page cache is used.
 
 use plait_base::Bytes;
 use std::cell::RefCell;
@@ -22,6 +20,9 @@ const BLOCK: u64 = 4096;
 /// A larger write goes to the device in slices of this size.
 const SLICE_BYTES: usize = 1 << 20;
 
+/// Old bytes are read in pieces of this size, so that most small writes need no read.
+const AHEAD_BYTES: u64 = 64 << 10;
+
 /// A log file that is written with direct I/O where possible. See the module's documentation.
 pub struct LogFile {
     file: fs::File,
@@ -30,7 +31,7 @@ pub struct LogFile {
 
 struct Direct {
     file: fs::File,
-    /// Copy of the block that was written last.
+    /// Copy of the block that was written last, and perhaps of some that follow it.
     kept: Vec<u8>,
     kept_at: u64,
     /// The file contains only zeros at and after this offset.
@@ -45,20 +46,27 @@ thread_local! {
 }
 
 impl LogFile {
-    /// Uses a file that existed before. Its contents are unknown, so it goes through the page cache.
-    pub fn found(file: fs::File) -> LogFile {
-        LogFile { file, direct: None }
+    /// Uses a file that existed before.
+    pub fn found(path: &Path) -> io::Result<LogFile> {
+        let file = fs::OpenOptions::new().write(true).open(path)?;
+        let bytes = file.metadata()?.len();
+        Ok(LogFile::new(file, path, bytes, bytes))
     }
 
     /// Uses a file at `path` that was just created and holds `bytes` zeros.
     pub fn made(file: fs::File, path: &Path, bytes: u64) -> LogFile {
-        let past_cache = || fs::OpenOptions::new().write(true).custom_flags(libc::O_DIRECT).open(path).ok();
+        LogFile::new(file, path, bytes, 0)
+    }
+
+    fn new(file: fs::File, path: &Path, bytes: u64, zeros_from: u64) -> LogFile {
+        let past_cache =
+            || fs::OpenOptions::new().read(true).write(true).custom_flags(libc::O_DIRECT).open(path).ok();
         let direct = if bytes.is_multiple_of(BLOCK) { past_cache() } else { None };
         let direct = direct.map(|file| Direct {
             file,
             kept: Vec::new(),
             kept_at: u64::MAX,
-            zeros_from: 0,
+            zeros_from,
             reserved: 0..0,
         });
         LogFile { file, direct }
@@ -103,8 +111,7 @@ impl LogFile {
     pub fn write(&mut self, at: u64, parts: &[Bytes]) -> io::Result<()> {
         if let Some(direct) = &mut self.direct {
             match direct.write(at, parts) {
-                Ok(true) => return Ok(()),
-                Ok(false) => self.direct = None,
+                Ok(()) => return Ok(()),
                 Err(error) if error.raw_os_error() == Some(libc::EINVAL) => self.direct = None,
                 Err(error) => return Err(error),
             }
@@ -132,50 +139,53 @@ fn with_slice<T>(work: impl FnOnce(&mut [u8]) -> T) -> T {
 }
 
 impl Direct {
-    /// Returns false if direct I/O is not possible for this write. Then nothing was written.
-    fn write(&mut self, at: u64, parts: &[Bytes]) -> io::Result<bool> {
+    /// The present bytes of the block at this offset. If it must be read, up to `bytes_max` are read and kept.
+    fn block(&mut self, at: u64, bytes_max: u64) -> io::Result<&[u8]> {
+        if at.checked_sub(self.kept_at).is_none_or(|offset| offset >= self.kept.len() as u64) {
+            self.kept = match self.zeros_from.saturating_sub(at).min(bytes_max) as usize {
+                0 => vec![0; BLOCK as usize],
+                len => with_slice(|slice| {
+                    self.file.read_exact_at(&mut slice[..len], at).map(|()| slice[..len].to_vec())
+                })?,
+            };
+            self.kept_at = at;
+        }
+        Ok(&self.kept[(at - self.kept_at) as usize..][..BLOCK as usize])
+    }
+
+    fn write(&mut self, at: u64, parts: &[Bytes]) -> io::Result<()> {
         let bytes = parts.iter().map(|part| part.len() as u64).sum::<u64>();
-        let (end, start) = (at + bytes, at - at % BLOCK);
-        let stop = end.next_multiple_of(BLOCK);
-        let last = stop.saturating_sub(BLOCK);
-        let known = |block: u64| block == self.kept_at || block >= self.zeros_from;
         if bytes == 0 {
-            return Ok(true);
+            return Ok(());
         }
-        if (at > start && !known(start)) || (end < stop && !known(last)) {
-            return Ok(false);
-        }
-        // Only the first and the last block have bytes that the parts don't replace.
-        let old = |block: u64, out: &mut [u8]| match block == self.kept_at {
-            true => out.copy_from_slice(&self.kept),
-            false => out.fill(0),
-        };
-        let (mut parts, mut part) = (parts.iter(), &[][..]);
-        self.kept = with_slice(|slice| {
-            let mut len = 0;
+        let (end, start) = (at + bytes, at - at % BLOCK);
+        let (stop, ahead) =
+            (end.next_multiple_of(BLOCK), if bytes < AHEAD_BYTES { AHEAD_BYTES } else { BLOCK });
+        let before = self.block(start, ahead)?[..(at - start) as usize].to_vec();
+        let after = self.block(stop - BLOCK, ahead)?[(end + BLOCK - stop) as usize..].to_vec();
+        let mut parts =
+            [&before[..]].into_iter().chain(parts.iter().map(|part| &part[..])).chain([&after[..]]);
+        let mut part = &[][..];
+        self.zeros_from = self.zeros_from.max(stop);
+        with_slice(|slice| {
             for from in (start..stop).step_by(SLICE_BYTES) {
-                len = SLICE_BYTES.min((stop - from) as usize);
-                if from == start {
-                    old(start, &mut slice[..BLOCK as usize]);
-                }
-                if from + len as u64 == stop {
-                    old(last, &mut slice[len - BLOCK as usize..len]);
-                }
-                let mut room = &mut slice[at.saturating_sub(from) as usize..len.min((end - from) as usize)];
+                let len = SLICE_BYTES.min((stop - from) as usize);
+                let mut room = &mut slice[..len];
                 while !room.is_empty() {
                     if part.is_empty() {
-                        part = parts.next().expect("the parts have as many bytes as the write");
+                        part = parts.next().expect("the parts fill the blocks");
                     }
                     let taken = io::Write::write(&mut room, part)?;
                     part = &part[taken..];
                 }
                 self.file.write_all_at(&slice[..len], from)?;
+                let shared = from.max(self.kept_at);
+                if let Some(written) = slice[..len].get((shared - from) as usize..) {
+                    self.kept[(shared - self.kept_at) as usize..][..written.len()].copy_from_slice(written);
+                }
             }
-            io::Result::Ok(slice[len - BLOCK as usize..len].to_vec())
-        })?;
-        self.kept_at = last;
-        self.zeros_from = self.zeros_from.max(stop);
-        Ok(true)
+            Ok(())
+        })
     }
 }
 
@@ -189,29 +199,30 @@ mod tests {
     fn bytes_around_a_write_stay_what_they_were() {
         let dir = Scratch::new("direct");
         let path = dir.path().join("wal");
-        let size = 16 * BLOCK;
+        let size = 64 * BLOCK;
         let mut draws = plait_base::Draws::new(7, "direct", 0);
         for round in 0..200u64 {
+            let is_found = round % 2 == 1;
+            let mut model = Vec::from_iter((0..size).map(|n| if is_found { (n % 251) as u8 } else { 0 }));
             let file = fs::OpenOptions::new().write(true).create(true).truncate(true).open(&path).unwrap();
-            file.write_all_at(&vec![0; size as usize], 0).unwrap();
-            let mut log = LogFile::made(file, &path, size);
-            let mut model = vec![0; size as usize];
-            let (mut end, mut turned_back) = (0, false);
+            file.write_all_at(&model, 0).unwrap();
+            let mut log =
+                if is_found { LogFile::found(&path).unwrap() } else { LogFile::made(file, &path, size) };
+            let mut end = 0;
             for n in 0..20u8 {
-                // Most writes continue at the end; some overwrite earlier bytes.
-                let over = draws.below(12) == 0;
-                let at = if over { draws.below(end + 1) } else { end };
-                let len = draws.below(3 * BLOCK).min(size - at);
+                // Most writes continue the last one; some overwrite earlier bytes.
+                let at = if end == size || draws.below(12) == 0 { draws.below(end + 1) } else { end };
+                let len_max = [100, 3 * BLOCK, 3 * BLOCK, 2 * AHEAD_BYTES][draws.below(4) as usize];
+                let len = draws.below(len_max).min(size - at);
                 let bytes = vec![n + 1; len as usize];
                 let (first, second) = bytes.split_at(bytes.len() / 3);
                 log.write(at, &[first, second].map(Bytes::copy_from_slice)).unwrap();
                 log.sync().unwrap();
                 model[at as usize..][..len as usize].copy_from_slice(&bytes);
-                turned_back |= over;
-                end = (at + len).max(end);
+                assert!(fs::read(&path).unwrap() == model, "round {round}, write {n}");
+                end = at + len;
             }
-            assert_eq!(fs::read(&path).unwrap(), model, "round {round}");
-            assert!(turned_back || log.direct.is_some() || end == size, "it is still past the cache");
+            assert!(log.direct.is_some(), "it is still past the cache");
         }
     }
 

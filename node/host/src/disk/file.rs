@@ -467,10 +467,7 @@ impl Worker {
         use std::collections::btree_map::Entry;
         match self.open.entry(file) {
             Entry::Occupied(open) => Ok(open.into_mut()),
-            Entry::Vacant(place) => {
-                let handle = fs::OpenOptions::new().write(true).open(self.dir.join(file.to_string()))?;
-                Ok(place.insert(LogFile::found(handle)))
-            }
+            Entry::Vacant(place) => Ok(place.insert(LogFile::found(&self.dir.join(file.to_string()))?)),
         }
     }
 
