@@ -125,7 +125,9 @@ impl Bug {
                 O::MiddleCutAsTail | O::MarkedEndCut => &["commit", "ack", "ledger", "panic", "reseed"],
                 O::NameUsedTwice => &["names"],
                 O::CutAtNewest => &["open"],
-                O::SegmentNotSynced | O::SegmentNotReadBack | O::OlderSegmentWins => &["checkpoint"],
+                O::SegmentNotSynced | O::SegmentNotReadBack | O::OlderSegmentWins | O::OldTailKept => {
+                    &["checkpoint"]
+                }
                 O::LearnerCounted | O::OnlyVoterAwaitsWitness => &["live"],
                 O::LearnerServes
                 | O::BootstrapFromCheckpoint

@@ -94,4 +94,6 @@ plait_base::planted_bugs! {
     SnapshotBoundToTerm,
     /// The entries after a snapshot are not kept beyond the usual size of the log while the snapshot is transferred.
     LogCutUnderTransfer,
+    /// A checkpoint that overwrites a longer one keeps the rest of its bytes.
+    OldTailKept,
 }

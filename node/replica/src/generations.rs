@@ -31,8 +31,8 @@ pub type Entries = Vec<(Vec<u8>, Vec<u8>)>;
 pub trait Medium {
     fn read(&self, part: Part, at: u64, into: &mut [u8]) -> Result<(), String>;
     fn write(&mut self, part: Part, at: u64, bytes: &[u8]) -> Result<(), String>;
-    /// Creates the file, or empties it.
-    fn clear(&mut self, part: Part) -> Result<(), String>;
+    /// Creates the file if it is missing, and frees what it has behind `end`.
+    fn cut(&mut self, part: Part, end: u64) -> Result<(), String>;
     fn sync(&mut self, part: Part) -> Result<(), String>;
     fn index(&self) -> Result<Entries, String>;
     /// Replaces the index and the rows of older formats. It is durable on return.
@@ -42,6 +42,10 @@ pub trait Medium {
     fn set_head(&mut self, head: Option<&[u8]>) -> Result<(), String>;
     /// Calls `each` with the sorted rows that formats 7 and 8 have in the place of an index.
     fn old_rows(&self, _each: &mut Each<'_>) -> Result<(), String> {
+        Ok(())
+    }
+    /// Frees those rows.
+    fn remove_old_rows(&mut self) -> Result<(), String> {
         Ok(())
     }
 }
@@ -70,14 +74,16 @@ pub fn side_of(generation: u64) -> usize {
 }
 
 impl Open {
+    /// The file keeps its bytes for now, because a disk overwrites them faster than it frees them and takes new ones.
     fn clear(&mut self, medium: &mut dyn Medium, part: Part) -> Result<(), String> {
         if part == Part::Sorted {
             (self.index.segments, self.index.rows, self.index.weight, self.last_key) =
                 (Vec::new(), 0, 0, None);
+            medium.remove_old_rows()?;
         }
         self.index.blocks[part as usize].clear();
         self.kept[part as usize] = 0;
-        medium.clear(part)
+        Ok(())
     }
 
     /// Adds a block of rows. A key that is not above the last one begins another segment.
@@ -140,6 +146,11 @@ impl<M: Medium> Generations<M> {
         let generation = op.generation();
         self.attempt(op).unwrap_or_else(|why| {
             self.writing = Some((generation, None));
+            // The disk may be full, and a side without a head is of no use. The first error is the one to report.
+            let medium = &mut self.sides[side_of(generation)];
+            if medium.head() == Ok(None) {
+                let _ = [Part::Sorted, Part::Plain].map(|part| medium.cut(part, 0));
+            }
             Some(Answer::Failed { generation, why })
         })
     }
@@ -160,6 +171,9 @@ impl<M: Medium> Generations<M> {
             Op::Write { rows, .. } => open.write(medium, rows).map(written),
             Op::Append { block, .. } => open.append(medium, Part::Plain, &block).map(written),
             Op::Finish { head, digest, .. } => {
+                for part in [Part::Sorted, Part::Plain].into_iter().filter(|_| !zoo::on(Bug::OldTailKept)) {
+                    medium.cut(part, blocks::end(&open.index.blocks[part as usize]))?;
+                }
                 if !zoo::on(Bug::SegmentNotSynced) {
                     medium.sync(Part::Sorted)?;
                 }

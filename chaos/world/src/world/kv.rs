@@ -2,7 +2,7 @@
 //!
 //! A crash loses what was not synced. A fault makes one access fail, makes a write store other bytes, or damages a
 //! valid checkpoint.
-//! Invariant: whenever a checkpoint is reported as done, it is durable, and all its rows have the digest of the state.
+//! Invariant: whenever a checkpoint is reported as done, it is durable, its files hold nothing else, and all its rows have the digest of the state.
 
 use plait_base::kv::{self, Answer, Kv, Op, Part};
 use plait_base::{Bytes, Digest, Draws, SetHash, disk};
@@ -12,6 +12,8 @@ use plait_replica::generations::{Each, Entries, Generations, Medium, side_of};
 struct Side {
     files: [Vec<u8>; 2],
     synced: [usize; 2],
+    /// Where the last write to each file has ended.
+    written_to: [usize; 2],
     index: Entries,
     head: Option<Vec<u8>>,
     /// True if a fault has touched this side since its checkpoint began.
@@ -56,17 +58,20 @@ impl Medium for Side {
 
     fn write(&mut self, part: Part, at: u64, bytes: &[u8]) -> Result<(), String> {
         let (outcome, file) = (self.change(), &mut self.files[part as usize]);
-        file.resize(at as usize, 0);
-        file.extend(bytes);
-        match file.last_mut() {
+        let (at, end) = (at as usize, at as usize + bytes.len());
+        file.resize(end.max(file.len()), 0);
+        file[at..end].copy_from_slice(bytes);
+        self.synced[part as usize] = self.synced[part as usize].min(at);
+        self.written_to[part as usize] = end;
+        match file[..end].last_mut() {
             Some(last) if outcome.is_err() && self.is_silent => *last ^= 1,
             _ => outcome?,
         }
         Ok(())
     }
 
-    fn clear(&mut self, part: Part) -> Result<(), String> {
-        (self.files[part as usize], self.synced[part as usize]) = (Vec::new(), 0);
+    fn cut(&mut self, part: Part, end: u64) -> Result<(), String> {
+        self.files[part as usize].truncate(end as usize);
         Ok(())
     }
 
@@ -133,7 +138,9 @@ impl SimKv {
             }
         });
         let head = read.and_then(|()| self.0.head(side_of(generation)));
-        head.is_ok_and(|head| head.is_some_and(|head| head.digest == kv::digest(&rows, &head.plain)))
+        let Side { files, written_to, .. } = &self.0.sides[side_of(generation)];
+        files.iter().zip(written_to).all(|(file, end)| file.len() <= *end)
+            && head.is_ok_and(|head| head.is_some_and(|head| head.digest == kv::digest(&rows, &head.plain)))
     }
 
     /// Simulates a process crash or a power loss.

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 /// A file is synced whenever this much was appended. The log's syncs wait behind each of these, and one sync of a whole
 /// checkpoint would take so long that the leader hands over.
 const UNSYNCED_BYTES_MAX: usize = 2 << 20;
-/// A file is emptied in steps of this size, for the same reason.
+/// A file is shortened in steps of this size, for the same reason.
 const FREED_BYTES_MAX: u64 = 32 << 20;
 
 pub struct Side {
@@ -107,6 +107,8 @@ impl Medium for Side {
 
     fn write(&mut self, part: Part, mut at: u64, bytes: &[u8]) -> Result<(), String> {
         self.injected.check_space().map_err(|error| error.to_string())?;
+        // A handle from a checkpoint that was given up may belong to a file that is gone.
+        self.written[part as usize].take_if(|_| at == 0);
         self.change(part, |file, unsynced| {
             // One large value is one block.
             for piece in bytes.chunks(UNSYNCED_BYTES_MAX) {
@@ -121,17 +123,15 @@ impl Medium for Side {
         })
     }
 
-    fn clear(&mut self, part: Part) -> Result<(), String> {
-        if part == Part::Sorted {
-            // Older formats have these rows in sled.
-            self.remove_tree().map_err(failed_in(&self.tree))?;
+    fn cut(&mut self, part: Part, end: u64) -> Result<(), String> {
+        if self.path(part).metadata().is_ok_and(|file| file.len() <= end) {
+            return Ok(());
         }
-        self.written[part as usize] = None;
         self.change(part, |file, _| {
-            for step in (1..=file.metadata()?.len() / FREED_BYTES_MAX).rev() {
-                file.set_len(step * FREED_BYTES_MAX).and_then(|()| file.sync_data())?;
+            for step in (1..=file.metadata()?.len().saturating_sub(end) / FREED_BYTES_MAX).rev() {
+                file.set_len(end + step * FREED_BYTES_MAX).and_then(|()| file.sync_data())?;
             }
-            file.set_len(0)
+            file.set_len(end.min(file.metadata()?.len()))
         })
     }
 
@@ -170,6 +170,10 @@ impl Medium for Side {
 
     fn old_rows(&self, each: &mut Each<'_>) -> Result<(), String> {
         Tree::open(&self.tree, self.cache_bytes)?.scan(each)
+    }
+
+    fn remove_old_rows(&mut self) -> Result<(), String> {
+        self.remove_tree().map_err(failed_in(&self.tree))
     }
 }
 

@@ -279,3 +279,23 @@ fn a_generation_with_its_rows_in_sled_is_read_and_replaced() {
     assert_eq!(bench.write(3, None, &[(2, Some(20)), (3, Some(30))], &third), Answer::Done { generation: 3 });
     assert_eq!(bench.again().stored(3), third);
 }
+
+#[test]
+fn a_shorter_generation_and_one_that_fails_give_the_disk_back() {
+    let mut bench = Bench::new("kv-shorter");
+    let mut write = |generation: u64, count: u32, claimed: u32| {
+        let changes = Vec::from_iter((0..count).map(|n| (n, Some(count))));
+        let all = rows(&Vec::from_iter((0..claimed).map(|n| (n, count))));
+        let is_done = bench.write(generation, None, &changes, &all) == Answer::Done { generation };
+        (is_done, bench.dir.path().join("checkpoint-b.segments").metadata().unwrap().len())
+    };
+    let short = write(1, 10, 10);
+    assert!(short.0 && write(3, 5000, 5000) > short);
+    assert_eq!(write(5, 10, 10), short);
+    assert_eq!(write(6, 1, 1), short);
+    assert_eq!(write(7, 5000, 1), (false, 0));
+    assert_eq!(write(7, 10, 10), short);
+    // This one fails before it has touched its side.
+    assert!(matches!(bench.write(8, Some(4), &[], &Rows::new()), Answer::Failed { .. }));
+    assert_eq!(bench.again().stored(6), rows(&[(0, 1)]));
+}
