@@ -95,6 +95,7 @@ impl FileDisk {
             mode,
             unsynced: Vec::new(),
             spare: Spare::default(),
+            removed: Vec::new(),
             watch,
         };
         let thread = std::thread::Builder::new()
@@ -223,6 +224,8 @@ struct Worker {
     /// With `no_sync`: changes that were reported as durable and are not written yet.
     unsynced: Vec<Op>,
     spare: Spare,
+    /// Removed files, whose space is freed when they are closed. Freeing hundreds at once would stall the log.
+    removed: Vec<LogFile>,
     watch: PathWatch,
 }
 
@@ -307,6 +310,7 @@ impl Worker {
                 // The machine stops, and its next start reads what is on disk.
                 return;
             }
+            self.removed.pop();
         }
     }
 
@@ -328,8 +332,9 @@ impl Worker {
                     self.settle();
                     return None;
                 }
-                if !self.spare.is_flooded()
-                    && (self.spare.filled_bytes < self.spare.wanted_bytes || self.reserved().is_some())
+                if !self.removed.is_empty()
+                    || !self.spare.is_flooded()
+                        && (self.spare.filled_bytes < self.spare.wanted_bytes || self.reserved().is_some())
                 {
                     break;
                 }
@@ -346,7 +351,13 @@ impl Worker {
                 }
             }
             drop(queue);
-            if let Some(newest) = self.reserved() {
+            if self.removed.pop().is_some() {
+                // The file system does the work at the next sync, so it must not pile up. Nothing depends on this one.
+                let _ = self
+                    .handle
+                    .set_modified(std::time::SystemTime::now())
+                    .and_then(|()| self.handle.sync_all());
+            } else if let Some(newest) = self.reserved() {
                 newest.fill_reserved(SPARE_SLICE_BYTES);
             } else if self.fill_spare().is_err() {
                 // Nothing depends on the spare file. Removing it gives space back to a full disk.
@@ -430,6 +441,7 @@ impl Worker {
                 self.write(*file, *at, std::slice::from_ref(bytes), touched)?;
             }
             Op::Remove { file } => {
+                self.removed.extend(self.open.remove(file));
                 self.forget(*file, touched);
                 match fs::remove_file(self.path(*file)) {
                     Err(error) if error.kind() != io::ErrorKind::NotFound => {

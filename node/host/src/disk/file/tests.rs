@@ -226,3 +226,26 @@ fn a_slow_disk_holds_a_write_back_until_it_is_healed() {
     disk.inject(Rule::default());
     wait_for(&mut done, 1);
 }
+
+#[test]
+fn removed_files_lose_their_names_at_once_and_their_space_without_another_write() {
+    let dir = Scratch::new("disk-removed");
+    let (mut disk, mut done) = open(&dir, Mode::default());
+    let files = || (1..=20).map(File::Segment);
+    disk.submit(Persist { token: 1, ops: files().map(|file| Op::Create { file, bytes: 4096 }).collect() });
+    disk.submit(Persist { token: 2, ops: files().skip(1).map(|file| Op::Remove { file }).collect() });
+    wait_for(&mut done, 2);
+    assert_eq!(disk.stored().list().unwrap(), [SEGMENT]);
+    let is_held =
+        |path: PathBuf| path.starts_with(dir.path()) && path.to_string_lossy().ends_with("(deleted)");
+    let began = Instant::now();
+    while fs::read_dir("/proc/self/fd")
+        .unwrap()
+        .flatten()
+        .flat_map(|fd| fs::read_link(fd.path()))
+        .any(is_held)
+    {
+        assert!(began.elapsed().as_secs() < 60, "a removed file stays open");
+        std::thread::yield_now();
+    }
+}
