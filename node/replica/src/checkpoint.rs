@@ -193,6 +193,10 @@ impl Replica {
         {
             (self.checkpoints.wanted, self.checkpoints.settling) = (true, true);
         }
+        // Both requests could come during one long checkpoint, and would count as one.
+        if self.checkpoints.run.is_some() {
+            return;
+        }
         let (index, ticks) = &mut self.checkpoints.idle;
         *ticks = if std::mem::replace(index, last) == last { ticks.saturating_add(1) } else { 0 };
         if ![IDLE_TICKS, 2 * IDLE_TICKS].contains(ticks)
@@ -230,8 +234,12 @@ impl Replica {
             self.checkpoints.mark = None;
             self.begin_checkpoint(pinned);
         }
-        if let Some(op) =
-            self.checkpoints.run.as_mut().and_then(|run| run.step(&mut self.rooms, &self.config.limits))
+        let grown = self.consensus.log_appended_bytes().saturating_sub(self.checkpoints.log_bytes_at_last);
+        if let Some(op) = self
+            .checkpoints
+            .run
+            .as_mut()
+            .and_then(|run| run.step(&mut self.rooms, &self.config.limits, grown))
         {
             self.checkpoint(op);
         }

@@ -1,5 +1,6 @@
 //! Tests with three whole nodes in one process. Messages arrive at once and in order, and disks lose nothing.
 
+mod checkpoints;
 mod file_locks;
 mod files;
 mod sql_steps;
@@ -166,6 +167,8 @@ struct Table {
     cut: Option<Slot>,
     /// If set, operations on file contents are collected here and not performed.
     delayed: Option<Vec<(Slot, contents::Op)>>,
+    /// The same for the steps of checkpoints.
+    held_checkpoints: Option<Vec<(Slot, kv::Op)>>,
     now: Now,
 }
 
@@ -189,6 +192,7 @@ impl Table {
             reads,
             cut: None,
             delayed: None,
+            held_checkpoints: None,
             now: Now { mono: Mono(1_000_000_000), wall: Wall(1_700_000_000_000_000) },
         };
         for slot in Slot::ALL {
@@ -261,6 +265,7 @@ impl Table {
                 node.take(self.now, Input::Persisted { token: persist.token });
             }
             Output::Read(read) => panic!("the whole log is in memory, and {read:?} was asked for"),
+            Output::Checkpoint(op) if let Some(held) = &mut self.held_checkpoints => held.push((slot, op)),
             Output::Checkpoint(op) => {
                 if let Some(answer) = self.albums.get_mut(&slot).expect("each has one").perform(op) {
                     node.take(self.now, Input::Checkpoint(answer));

@@ -11,6 +11,8 @@ use plait_base::{Room, Seqno};
 
 /// Approximate size of one batch of exported rows, in bytes.
 const BATCH_BYTES: usize = 128 << 10;
+/// A checkpoint that lags behind the log exports up to so many batches at once.
+const BATCHES_MAX: u64 = 32;
 /// A part may exceed its rows by this share of them, or by [`Limits::checkpoint_log_bytes`].
 const WASTE_SHARE: u64 = 8;
 
@@ -20,6 +22,7 @@ pub(super) struct Run {
     /// Each part already holds the rows up to this position; 0 if it is written from scratch.
     since: [Seqno; 2],
     plain: kv::Plain,
+    exported_bytes: u64,
     /// True once the cache is exported. It is passed over if the other rooms begin again.
     has_cache: bool,
     /// Where the export continues; `None` if all rows are exported.
@@ -37,6 +40,7 @@ impl Run {
             pinned,
             since: [since; 2],
             plain: kv::Plain::default(),
+            exported_bytes: 0,
             has_cache: false,
             cursor: Some(vec![Room::Store as u8]),
             waiting: false,
@@ -45,7 +49,8 @@ impl Run {
     }
 
     /// Exports one batch.
-    pub fn step(&mut self, rooms: &mut Rooms, limits: &Limits) -> Option<kv::Op> {
+    /// The log has grown by `grown_bytes` since the checkpoint began.
+    pub fn step(&mut self, rooms: &mut Rooms, limits: &Limits, grown_bytes: u64) -> Option<kv::Op> {
         let generation = self.made.number;
         if self.waiting || self.finishing {
             return None;
@@ -64,8 +69,13 @@ impl Run {
             false => (Part::Sorted, Room::Store, self.pinned.hash.bytes()),
         };
         let (since, weight) = (&mut self.since[part as usize], &mut self.made.weights[part as usize]);
+        // The log can't be cut before the end, and a flood adds many batches to it while one is written.
+        let lag = grown_bytes.saturating_sub(self.exported_bytes + limits.log_bytes_max / 2);
+        let batches = (lag / BATCH_BYTES as u64).clamp(1, BATCHES_MAX) as u32;
+        let mut budget = limits.step_work_max.saturating_mul(batches);
         let chunk =
-            rooms.export(self.made.seqno, *since, &cursor, BATCH_BYTES, &mut { limits.step_work_max });
+            rooms.export(self.made.seqno, *since, &cursor, batches as usize * BATCH_BYTES, &mut budget);
+        self.exported_bytes += kv::weight(&chunk.rows);
         let is_unknown = part == Part::Plain && chunk.rows.iter().any(|(_, value)| value.is_none());
         *weight = weight.filter(|_| !is_unknown).map(|weight| weight + kv::weight(&chunk.rows));
         let weight_max = bytes.saturating_add(limits.checkpoint_log_bytes.max(bytes / WASTE_SHARE));
