@@ -8,7 +8,7 @@ import { after, afterEach, before, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { eventually, launch, open, program } from "./cluster.js";
 import { assertReadable } from "./layout.js";
-import { SITE, frameAt, linkTo, runOf, serveNatively, serveSite } from "./playground.js";
+import { SITE, frameAt, linkTo, outcomeOf, runOf, serveNatively, serveSite } from "./playground.js";
 
 const MARKUP = "<img src=x onerror=alert(1)>";
 const scratch = mkdtempSync(join(tmpdir(), "plait-play-"));
@@ -113,6 +113,17 @@ test("a link replays to the same state on both hosts, and a branch leaves the ol
   await copiedLink();
   await leaving(() => page.evaluate(() => history.back()));
   await shows("#actions", "kill n3");
+});
+
+test("the links of 33cc512 open on both hosts, and end as they did", async () => {
+  const links = JSON.parse(readFileSync(new URL("../fixtures/releases/33cc512-links.json", import.meta.url), "utf8"));
+  assert.equal(links.length, 6);
+  for (const host of ["native", "site"]) {
+    await visit(linkTo({ run: runOf({}), at: 0 }), host);
+    for (const { name, link, outcome } of links) assert.deepEqual((await outcomeOf(page, link)).outcome, outcome, `${name} (${host})`);
+  }
+  await visit(links.find(({ name }) => name.startsWith("sessions")).link);
+  await shows("#session-B .transcript", "café");
 });
 
 test("the same 20 runs give the same frames natively and in WebAssembly", async () => {

@@ -40,3 +40,16 @@ export const frameAt = (page, run, to) => page.evaluate(async ([run, to]) => {
     if (answer.reached === undefined) return answer;
   }
 }, [JSON.stringify(run), to]);
+
+// Plays a link on the host of a page. `outcome` is what a later release must show too; times and the fingerprint may change.
+export async function outcomeOf(page, link) {
+  const { run, at = 0 } = await page.evaluate(async (hash) => (await import("./play/link.js")).decode(hash), link);
+  const { whole } = await frameAt(page, run, at);
+  const actions = whole.deeds.map(({ result }) => ({
+    hasFailed: !result || "failure" in result,
+    statements: result?.answers?.map(({ outcome, rows }) => ({ outcome, rows })) ?? [],
+    answer: result?.answer ?? null,
+  }));
+  const outcome = { actions, hasPassedLab: whole.lab?.record?.passed ?? null, violations: whole.violations };
+  return { fingerprint: whole.fingerprint, outcome };
+}
