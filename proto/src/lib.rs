@@ -4,6 +4,7 @@
 //! build needs no generator; `proto/gen` writes and checks it. Byte fields are `Bytes` and share the buffer in which
 //! they arrived.
 
+pub mod channel;
 pub mod cores;
 pub mod doors;
 pub mod local;

@@ -5,7 +5,6 @@
 //! the directory's file descriptor. So nobody can swap the directory after the check. This also allows paths
 //! longer than a socket address (108 bytes).
 
-use hyper_util::rt::TokioIo;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{Error, ErrorKind, Result};
@@ -125,11 +124,11 @@ pub async fn channel(
     path: &Path,
 ) -> std::result::Result<Channel, tonic::transport::Error> {
     let path = path.to_owned();
-    let connect = tower::service_fn(move |_| {
+    let open = move || {
         let path = path.clone();
-        async move { connect(&path).await.map(TokioIo::new) }
-    });
-    endpoint.connect_with_connector(connect).await
+        async move { connect(&path).await }
+    };
+    crate::channel::connect(endpoint, open).await
 }
 
 #[cfg(test)]

@@ -150,6 +150,11 @@ impl Say {
 
     /// Prints the result: one JSON document with `--json`, otherwise the text.
     pub fn result(&self, verb: &str, document: serde_json::Value, text: impl FnOnce() -> String) {
+        let text = if self.json { String::new() } else { text() };
+        self.print_result(verb, document, &text);
+    }
+
+    fn print_result(&self, verb: &str, document: serde_json::Value, text: &str) {
         LAST_RESULT.set(if document.is_object() { document.clone() } else { serde_json::Value::Null });
         if self.json && self.is_part {
             return;
@@ -164,15 +169,12 @@ impl Say {
                 }
             }
             print_line(&serde_json::Value::Object(whole).to_string());
-        } else {
-            let text = text();
-            if !text.is_empty() {
-                // When this program runs in the background, the current line holds the shell's prompt. So start a new line.
-                if std::io::stdout().is_terminal() && in_background() {
-                    print_line("");
-                }
-                print_line(text.trim_end_matches('\n'));
+        } else if !text.is_empty() {
+            // When this program runs in the background, the current line holds the shell's prompt. So start a new line.
+            if std::io::stdout().is_terminal() && in_background() {
+                print_line("");
             }
+            print_line(text.trim_end_matches('\n'));
         }
     }
 

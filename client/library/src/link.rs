@@ -11,6 +11,7 @@ use crate::error::{Error, Outcome};
 use crate::resp::Answer;
 use crate::script::Rows;
 use plait_proto::cache::v1::{self as cache, cache_client::CacheClient};
+use plait_proto::channel::connect_tcp;
 use plait_proto::client::v1::{self as wire, client_client::ClientClient, request::Kind};
 use plait_proto::{local, login};
 use std::collections::HashMap;
@@ -188,7 +189,7 @@ impl Link {
     }
 
     async fn connect(&self) -> Result<Arc<Live>, Error> {
-        let channel = endpoint(&format!("http://{}", self.address)).connect().await;
+        let channel = connect_tcp(endpoint(&format!("http://{}", self.address)), self.address).await;
         let unreachable = |error| Error::Unreachable { why: format!("{}: {}", self.address, root(&error)) };
         self.open(channel.map_err(unreachable)?).await
     }
@@ -317,7 +318,6 @@ fn endpoint(uri: &str) -> Endpoint {
     Endpoint::from_shared(uri.to_owned())
         .expect("it is a URI")
         .connect_timeout(CONNECT_MAX)
-        .tcp_nodelay(true)
         .http2_keep_alive_interval(KEEPALIVE)
         .keep_alive_timeout(KEEPALIVE)
         .keep_alive_while_idle(true)

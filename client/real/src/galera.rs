@@ -10,6 +10,7 @@ use crate::{choice, network, tools};
 use plait_supervisor::fail::{Fail, Res};
 use plait_supervisor::home::{self, Lock};
 use plait_supervisor::slot::Slot;
+use plait_supervisor::task::spawn_local;
 use position::{Copy, RECOVERED};
 use rustix::process::Signal;
 use std::rc::Rc;
@@ -47,7 +48,7 @@ pub(crate) async fn keep(keeper: Rc<Keeper>, mut ports: Vec<TcpListener>) -> Res
     let (_running, mut command) = await_turn(&keeper, &watch).await?;
     // Until it answers, the server ignores SIGTERM while it waits for the others.
     let child = keeper.spawn(&mut command, Signal::KILL)?;
-    tokio::task::spawn_local(watch.follow());
+    spawn_local(watch.follow());
     keeper.outlive(child).await
 }
 

@@ -15,6 +15,7 @@ use plait_supervisor::ports::Block;
 use plait_supervisor::process::Process;
 use plait_supervisor::slot::Slot;
 use plait_supervisor::supervise::Role;
+use plait_supervisor::task::spawn_local;
 use rustix::process::Signal;
 use std::cell::Cell;
 use std::net::SocketAddr;
@@ -26,7 +27,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::process::{Child, Command};
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::task::{LocalSet, spawn_local};
+use tokio::task::LocalSet;
 use tokio::time::{sleep, timeout};
 
 /// A server sees itself as this user, and has no capabilities. Its files belong to the cluster's owner. As root, the rsync

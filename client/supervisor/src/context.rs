@@ -5,7 +5,9 @@ use crate::home::{self, Lock, Place};
 use crate::operation::Undoer;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
+use std::pin::Pin;
 use std::sync::{Arc, LazyLock, OnceLock};
+use std::task::Poll;
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
@@ -66,6 +68,20 @@ pub struct Context {
     /// The number of cancellations, which all copies of a context share, and of those that this copy ignores.
     cancellations: watch::Sender<u32>,
     ignored: u32,
+}
+
+/// A future that ends when some work must be given up. It is boxed, so that its code is not compiled for each work.
+type Interruption<'a> = Pin<Box<dyn Future<Output = Fail> + Send + 'a>>;
+
+/// Does `work`, unless the interruption comes first.
+fn unless<T>(
+    mut interruption: Interruption<'_>,
+    mut work: impl Future<Output = Res<T>> + Unpin,
+) -> impl Future<Output = Res<T>> {
+    std::future::poll_fn(move |cx| match interruption.as_mut().poll(cx) {
+        Poll::Ready(fail) => Poll::Ready(Err(fail)),
+        Poll::Pending => Pin::new(&mut work).poll(cx),
+    })
 }
 
 impl Context {
@@ -143,34 +159,46 @@ impl Context {
     /// Does `work`, or drops it at a cancellation.
     pub fn unless_cancelled<T>(&self, work: impl Future<Output = Res<T>>) -> impl Future<Output = Res<T>> {
         // An `async fn` would hold `work` twice, and nested calls would overflow the stack.
-        let (work, mut cancellations) = (Box::pin(work), self.cancellations.subscribe());
+        let (work, cancellation) = (Box::pin(work), self.cancellation());
         async move {
             // A signal that came while this thread was busy is noticed here.
             tokio::task::yield_now().await;
-            tokio::select! {
-                biased;
-                _ = cancellations.wait_for(|count| *count > self.ignored) => Err(Context::interruption()),
-                done = work => done,
-            }
+            unless(cancellation, work).await
         }
+    }
+
+    /// Ends at the next cancellation that this context does not ignore.
+    fn cancellation(&self) -> Interruption<'_> {
+        let mut cancellations = self.cancellations.subscribe();
+        Box::pin(async move {
+            let _ = cancellations.wait_for(|count| *count > self.ignored).await;
+            Context::interruption()
+        })
     }
 
     /// Does `work`. Meanwhile Ctrl-C, SIGTERM and SIGHUP cancel this context.
     pub async fn cancelled_by_signals<T>(&self, work: impl Future<Output = Res<T>>) -> Res<T> {
+        unless(self.listen_for_signals()?, std::pin::pin!(work)).await
+    }
+
+    /// Returns a future that turns each signal into a cancellation, and never ends.
+    fn listen_for_signals(&self) -> Res<Interruption<'_>> {
         let listen = |kind| signal(kind).map_err(|e| Fail::unfit("can't listen for signals", e.to_string()));
         let outlives_terminal = *IGNORES_HANGUP;
-        let [int, term, hup] =
-            [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()].map(listen);
-        let (mut int, mut term, mut hup, mut work) = (int?, term?, hup?, std::pin::pin!(work));
-        loop {
-            tokio::select! {
-                biased;
-                _ = int.recv() => self.cancel(),
-                _ = term.recv() => self.cancel(),
-                _ = hup.recv(), if !outlives_terminal => self.cancel(),
-                done = &mut work => return done,
+        let mut int = listen(SignalKind::interrupt())?;
+        let mut term = listen(SignalKind::terminate())?;
+        let mut hup = listen(SignalKind::hangup())?;
+
+        Ok(Box::pin(async move {
+            loop {
+                tokio::select! {
+                    biased;
+                    _ = int.recv() => self.cancel(),
+                    _ = term.recv() => self.cancel(),
+                    _ = hup.recv(), if !outlives_terminal => self.cancel(),
+                }
             }
-        }
+        }))
     }
 
     /// Repeats `look` until it gives `Ok(Ok(_))`. It gives `Ok(Err(reason))` to wait on; after `patience` the last

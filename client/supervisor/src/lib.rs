@@ -20,5 +20,6 @@ pub mod release;
 mod setting;
 pub mod supervise;
 pub mod tail;
+pub mod task;
 
 pub use plait_words::{fail, slot, text};

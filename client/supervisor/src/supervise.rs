@@ -36,6 +36,7 @@ use crate::home::{Lock, Place};
 use crate::ports::Block;
 use crate::process::Process;
 use crate::slot::Slot;
+use crate::task::spawn_local;
 use node::Contact;
 use std::cell::{Ref, RefCell, RefMut};
 use std::collections::BTreeMap;
@@ -214,7 +215,7 @@ impl Supervisor {
                 match server::bind(&place).await {
                     Ok(socket) => {
                         log("the socket was deleted, and is made again");
-                        tokio::task::spawn_local(server::run(self.clone(), socket, end.clone()));
+                        spawn_local(server::run(self.clone(), socket, end.clone()));
                     }
                     Err(fail) => log(&format!("the socket was deleted: {fail}")),
                 }
@@ -338,20 +339,20 @@ async fn serve(place: Place, program: PathBuf, plait: Option<PathBuf>, birth: Bi
         log(&format!("the console was not started: {fail}"));
     }
     let (end, mut ended) = tokio::sync::mpsc::channel::<&'static str>(4);
-    tokio::task::spawn_local(server::run(supervisor.clone(), socket, end.clone()));
+    spawn_local(server::run(supervisor.clone(), socket, end.clone()));
     for (passage, listener) in doors {
-        tokio::task::spawn_local(door::run(supervisor.clone(), passage, listener));
+        spawn_local(door::run(supervisor.clone(), passage, listener));
     }
     for slot in Slot::ALL {
         if place.is_attached() {
             stand_in::start(&supervisor, slot).await?;
         } else {
-            tokio::task::spawn_local(links::run(supervisor.clone(), slot));
+            spawn_local(links::run(supervisor.clone(), slot));
         }
     }
-    tokio::task::spawn_local(supervisor.clone().watch_directory(end.clone()));
+    spawn_local(supervisor.clone().watch_directory(end.clone()));
     if birth == Birth::Up {
-        tokio::task::spawn_local(follow_up(supervisor.clone(), end.clone()));
+        spawn_local(follow_up(supervisor.clone(), end.clone()));
     }
     let mut term = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::terminate())
         .map_err(|e| Fail::unfit("can't listen for signals", e.to_string()))?;

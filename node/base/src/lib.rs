@@ -17,6 +17,7 @@ pub mod lane;
 pub mod lexer;
 pub mod map;
 pub mod outcome;
+pub mod outlined;
 pub mod reach;
 pub mod risk;
 pub mod room;
@@ -31,6 +32,7 @@ pub use hash::{Digest, SetHash};
 pub use id::{BootEpoch, ClusterId, Incarnation, Index, MemberId, ProposalId, Seqno, Slot, Term};
 pub use lane::Lane;
 pub use outcome::Outcome;
+pub use outlined::Outlined;
 pub use room::Room;
 pub use time::{Mono, Now, Wall};
 

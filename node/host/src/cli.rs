@@ -14,14 +14,16 @@ use crate::lines::{Lines, Rotation};
 use crate::net::Real;
 use crate::node::{self, World};
 use crate::spans::{self, SpanFile};
+use crate::task;
 use crate::{aside, dir, ended, sys};
 use clap::{Parser, Subcommand};
+use plait_base::Outlined;
 use plait_base::{Incarnation, Mono};
 use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tracing::Level;
-use tracing_subscriber::filter::{EnvFilter, Targets};
+use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
 
 /// Stack of the thread that reads standard input, in bytes.
@@ -247,7 +249,7 @@ pub fn examine(config: &Config) -> Result<plait_replica::Status, Exit> {
     open_unstarted(config).map(|replica| replica.status(Kernel.now()))
 }
 
-fn open_unstarted(config: &Config) -> Result<plait_replica::Replica, Exit> {
+fn open_unstarted(config: &Config) -> Result<Outlined<plait_replica::Replica>, Exit> {
     let _lock = dir::open(&config.data_dir)?;
     let (report, _done) = Report::new();
     let (mut files, mut checkpoints, mut contents) = open_disks(config, false, report)?;
@@ -383,9 +385,9 @@ fn run_on(config: Config, lines: Lines, lifeline: bool) -> Exit {
         watch_lifeline(doors.clone());
     }
     let exit = run_node(|runner| async move {
-        tokio::spawn(watch_signals(doors.clone()));
+        task::spawn(watch_signals(doors.clone()));
         if config.bootstrap {
-            tokio::spawn(end_when_alone(doors.clone(), config.host.answer_timeout));
+            task::spawn(end_when_alone(doors.clone(), config.host.answer_timeout));
         }
         node::run_with(config, world, doors, queued, Some(runner)).await
     });
@@ -459,8 +461,18 @@ fn log_to(lines: &Lines, directives: &str) {
         .with_ansi(std::io::stderr().is_terminal())
         .with_target(false)
         .with_writer(move || Out(lines.clone()))
-        .with_filter(EnvFilter::new(directives));
+        .with_filter(log_filter(directives));
     tracing_subscriber::registry().with(log).with(spans).init();
+}
+
+/// Reads the setting `log`: levels, each for all targets or for one. A part that can't be read is left out.
+fn log_filter(directives: &str) -> Targets {
+    let is_usable = |part: &&str| !part.is_empty() && part.parse::<Targets>().is_ok();
+    let usable: Vec<&str> = directives.split(',').map(str::trim).filter(is_usable).collect();
+    if usable.is_empty() {
+        return Targets::new().with_default(Level::ERROR);
+    }
+    usable.join(",").parse().expect("each part can be read")
 }
 
 /// Installs a panic hook that also writes the panic's details and backtrace to the event log.

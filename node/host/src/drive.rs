@@ -33,6 +33,7 @@ use crate::peers::{NodeIdentity, Presence, Queue};
 use crate::routes::Routes;
 use crate::shim::{Fate, Shim};
 use crate::turned_away::{self, TurnedAway};
+use plait_base::Outlined;
 use plait_base::{Bytes, Mono, Slot};
 use plait_replica::cache::{End, Then};
 use plait_replica::trail::Trail;
@@ -57,7 +58,7 @@ pub type Queues = [Option<[Arc<Queue>; Lane::ALL.len()]>; 3];
 /// The parts of a node.
 pub struct Parts {
     pub slot: Slot,
-    pub replica: Replica,
+    pub replica: Outlined<Replica>,
     pub clock: Shifted,
     pub files: Box<dyn Files>,
     pub checkpoints: Box<dyn Checkpoints>,
@@ -96,7 +97,7 @@ pub struct Drive {
     /// Runs the cache's steps; `None` if they run inside the machine. `stepped` is the step that has just run.
     runner: Option<StepRunner>,
     stepped: Option<threads::Stepped>,
-    sql_stepped: Option<Box<SqlStep>>,
+    sql_stepped: Option<Outlined<Box<SqlStep>>>,
     steps: Steps,
     trail: Trail,
     turned_away: TurnedAway,

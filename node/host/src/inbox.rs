@@ -5,6 +5,7 @@ use crate::edge::cache::Outbox;
 use crate::edge::files::Call;
 use crate::peers::Arrival;
 use crate::shim::Rule;
+use crate::task;
 use plait_base::{BootEpoch, Slot};
 use plait_replica::{CacheInput, Input, Lane, SessionId};
 use std::path::PathBuf;
@@ -261,7 +262,7 @@ impl Doors {
         let gone = Asked::Closed { session };
         if let Err(mpsc::error::TrySendError::Full(gone)) = self.asked.try_send(gone) {
             let asked = self.asked.clone();
-            tokio::spawn(async move {
+            task::spawn(async move {
                 let _ = asked.send(gone).await;
             });
         }

@@ -34,4 +34,5 @@ pub mod shim;
 pub mod slow;
 mod spans;
 pub mod sys;
+mod task;
 mod turned_away;

@@ -17,6 +17,8 @@ use crate::lines::Lines;
 use crate::net::Net;
 use crate::peers::{Keys, Link, NodeIdentity, PeerDoor, Presence, Queue, keep};
 use crate::shim::Shim;
+use crate::task;
+use plait_base::Outlined;
 use plait_base::{Now, Slot};
 use plait_proto::admin::v1::admin_server::AdminServer;
 use plait_proto::doors;
@@ -164,7 +166,7 @@ pub async fn run_with<N: Net>(
                 bounds: config.host.clone(),
                 seed: config.seed(),
             };
-            tasks.spawn(keep(link));
+            task::spawn_in(&mut tasks, keep(link));
         }
     }
     let peer = PeerDoor {
@@ -189,7 +191,7 @@ pub async fn run_with<N: Net>(
     };
     serve(&shared, sockets, peer, keys.as_deref(), events.ring(), &mut tasks);
     if !config.files.directory.as_os_str().is_empty() {
-        tasks.spawn(shared_files.clone().own_directories());
+        task::spawn_in(&mut tasks, shared_files.clone().own_directories());
     }
 
     let seat = Seat::default();
@@ -271,7 +273,7 @@ async fn shut_down(doors: &Doors, mut tasks: JoinSet<()>) {
 pub type Disks<'a> = (&'a dyn Files, &'a dyn Checkpoints, &'a dyn Contents);
 
 /// Reads a data directory as at startup, and returns the node without starting it. Changes nothing.
-pub fn examine(config: &Config, disks: Disks, now: Now) -> Result<Replica, Exit> {
+pub fn examine(config: &Config, disks: Disks, now: Now) -> Result<Outlined<Replica>, Exit> {
     open(config, disks, (now, 0))
 }
 
@@ -283,7 +285,7 @@ pub fn versions() -> plait_replica::Versions {
 
 /// Loads the node's state from disk. Unusable files are left unchanged. `at` is a pair: the current time, and
 /// a random number that differs at each start.
-fn open(config: &Config, disks: Disks, at: (Now, u64)) -> Result<Replica, Exit> {
+fn open(config: &Config, disks: Disks, at: (Now, u64)) -> Result<Outlined<Replica>, Exit> {
     let (now, nonce) = at;
     let machine = plait_replica::Config {
         slot: config.slot,
@@ -327,7 +329,7 @@ fn serve<N: Net>(
     let mut watchful = server(host, keys)
         .http2_keepalive_interval(Some(host.peer_keepalive_interval))
         .http2_keepalive_timeout(Some(host.peer_keepalive_timeout));
-    serve_grpc(watchful.add_service(peer), sockets.peers, tasks);
+    serve_routes(watchful.add_service(peer), sockets.peers, tasks);
     if let Some((door, acceptor)) = sockets.tunnel {
         edge::tunnel::serve(shared, door, acceptor, ring.clone(), tasks);
     }
@@ -339,7 +341,7 @@ fn serve<N: Net>(
             answer_timeout: host.answer_timeout,
         };
         let api = FilesApi { files: shared.files.clone(), users: None }.service(host.grpc_message_bytes_max);
-        serve_grpc(server(host, None).add_service(AdminServer::new(admin)).add_service(api), door, tasks);
+        serve_routes(server(host, None).add_service(AdminServer::new(admin)).add_service(api), door, tasks);
     }
     for (name, door) in sockets.clients {
         edge::serve(name, shared, door, tasks);
@@ -359,11 +361,11 @@ pub(crate) fn server(host: &crate::config::Host, keys: Option<&Keys>) -> Server 
     }
 }
 
-pub(crate) fn serve_grpc<N: Net>(server: Router, door: Door<N>, tasks: &mut JoinSet<()>) {
+pub(crate) fn serve_routes<N: Net>(server: Router, door: Door<N>, tasks: &mut JoinSet<()>) {
     let connections = door.connections();
-    tasks.spawn(async move {
+    task::spawn_in(tasks, async move {
         if let Err(error) = server.serve_with_incoming(connections).await {
-            tracing::error!(%error, "a gRPC door closed");
+            tracing::error!(%error, "a door for gRPC or HTTP closed");
         }
     });
 }

@@ -13,6 +13,7 @@ use crate::cache_step::{Arrival, CacheStep, Results, Terms, may_apply};
 use crate::event::Event;
 use crate::node::Replica;
 use crate::transfer::Message;
+use plait_base::Outlined;
 use plait_base::{Index, Mono, Now, ProposalId, Room, Slot, Term};
 use plait_cache::{Cache, Door, End, OPEN_TIME_MAX, Pipeline, Role, Sent, Server, Then};
 use std::collections::BTreeMap;
@@ -31,7 +32,7 @@ pub(crate) struct CacheClients {
     /// `None` while a step has the server.
     server: Option<Box<Server>>,
     /// A step that the host has not taken yet, or that runs inside the node.
-    step: Option<Box<CacheStep>>,
+    step: Option<Outlined<Box<CacheStep>>>,
     /// True if the host runs the steps.
     lends: bool,
     /// True if a snapshot has replaced the keys that the running step has.
@@ -140,7 +141,7 @@ impl Replica {
     }
 
     /// The step that is due, if any. Run it, and pass it to [`end_cache_step`](Self::end_cache_step).
-    pub fn take_cache_step(&mut self) -> Option<Box<CacheStep>> {
+    pub fn take_cache_step(&mut self) -> Option<Outlined<Box<CacheStep>>> {
         self.cache_clients.step.take_if(|_| self.cache_clients.lends)
     }
 
@@ -354,7 +355,7 @@ impl Replica {
         }
         let step = self.begin_step(now, may_serve);
         let clients = &mut self.cache_clients;
-        let step = clients.step.insert(Box::new(step));
+        let step = clients.step.insert(Outlined::new(Box::new(step)));
         if !clients.lends {
             step.run(|| false);
             self.end_own_step(now);
@@ -365,7 +366,8 @@ impl Replica {
     /// Ends the step that has run inside the node, unless it simulates a long command that is still running.
     fn end_own_step(&mut self, now: Now) {
         let clients = &mut self.cache_clients;
-        let is_over = |step: &mut Box<CacheStep>| step.results.ends.is_none_or(|end| end <= now.mono);
+        let is_over =
+            |step: &mut Outlined<Box<CacheStep>>| step.results.ends.is_none_or(|end| end <= now.mono);
         if let Some(step) = clients.step.take_if(|step| !clients.lends && is_over(step)) {
             self.end_cache_step(now, step);
         }
@@ -436,8 +438,8 @@ impl Replica {
     }
 
     /// Takes the cache back from a step that has run. The next [`flush`](Self::flush) returns the outputs.
-    pub fn end_cache_step(&mut self, now: Now, step: Box<CacheStep>) {
-        let CacheStep { lent, mut server, arrivals, terms, results } = *step;
+    pub fn end_cache_step(&mut self, now: Now, step: Outlined<Box<CacheStep>>) {
+        let CacheStep { lent, mut server, arrivals, terms, results } = *step.into_inner();
         let clients = &mut self.cache_clients;
         if results.was_primary || terms.leads && lent.has_applied {
             clients.progressed = now.mono;

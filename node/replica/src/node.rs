@@ -16,6 +16,7 @@ use crate::rooms::{Importer, Rooms};
 use crate::sessions::Sessions;
 use crate::tally_requests::{Adding, Reading};
 use crate::transfer::{Incoming, Prepared};
+use plait_base::Outlined;
 use plait_base::room::Checkpointed;
 use plait_base::{Index, Mono, Now, Room, Seqno, Slot, Term, kv};
 use plait_consensus::zoo::{self, Bug};
@@ -74,7 +75,7 @@ pub struct Replica {
 impl Replica {
     /// Opens a node from the disk contents in `boot`, and reads nothing else. The first flush returns any
     /// required writes.
-    pub fn open(config: Config, boot: Boot) -> Result<Replica, OpenError> {
+    pub fn open(config: Config, boot: Boot) -> Result<Outlined<Replica>, OpenError> {
         let map_key = map_key(&config);
         let settings = config.limits.store.clone();
         let rooms = config.rooms();
@@ -185,7 +186,7 @@ impl Replica {
         };
         replica.read_versions().map_err(OpenError::Refused)?;
         replica.compare_contents(boot.now.mono);
-        Ok(replica)
+        Ok(Outlined::new(replica))
     }
 
     /// Takes one input. The next [`flush`](Self::flush) returns the resulting outputs. `now` must be read after

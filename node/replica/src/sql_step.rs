@@ -9,6 +9,7 @@ use crate::api::{Input, SessionId};
 use crate::mail::Frame;
 use crate::node::Replica;
 use crate::sessions::{Client, Ran, Sessions};
+use plait_base::Outlined;
 use plait_base::{BootEpoch, ClusterId, Now, Seqno};
 use plait_consensus::{Effect, Seen, Verdicts};
 use plait_sql::{Context, Local};
@@ -99,7 +100,7 @@ impl Replica {
     }
 
     /// Lends the next long slice, if a session has one. Call it after a flush.
-    pub fn take_sql_step(&mut self, now: Now) -> Option<Box<SqlStep>> {
+    pub fn take_sql_step(&mut self, now: Now) -> Option<Outlined<Box<SqlStep>>> {
         if self.is_sql_lent() || self.stopped {
             return None;
         }
@@ -131,7 +132,7 @@ impl Replica {
         let local = std::mem::replace(&mut self.local, Local::new(self.config.slot));
         self.deferred = Some(Deferred::default());
         let (budget, had) = (self.config.limits.step_work_max, client.session.in_transaction());
-        Some(Box::new(SqlStep {
+        Some(Outlined::new(Box::new(SqlStep {
             id,
             client,
             sessions,
@@ -143,12 +144,12 @@ impl Replica {
             had,
             is_closed,
             ran: None,
-        }))
+        })))
     }
 
     /// Takes back a step that has run, and catches up.
-    pub fn end_sql_step(&mut self, now: Now, step: Box<SqlStep>) {
-        let SqlStep { id, client, sessions, store, local, verdicts, had, ran, .. } = *step;
+    pub fn end_sql_step(&mut self, now: Now, step: Outlined<Box<SqlStep>>) {
+        let SqlStep { id, client, sessions, store, local, verdicts, had, ran, .. } = *step.into_inner();
         (self.rooms.store.state, self.rooms.store.verdicts, self.local) = (store, verdicts, local);
         self.sessions = sessions;
         let Deferred { inputs, effects } = self.deferred.take().expect("a step was lent");

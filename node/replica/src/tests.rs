@@ -152,7 +152,7 @@ fn slot(n: u8) -> Slot {
 }
 
 struct Table {
-    nodes: BTreeMap<Slot, Replica>,
+    nodes: BTreeMap<Slot, plait_base::Outlined<Replica>>,
     shelves: BTreeMap<Slot, Shelf>,
     albums: BTreeMap<Slot, Album>,
     cellars: BTreeMap<Slot, Cellar>,

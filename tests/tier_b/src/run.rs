@@ -208,7 +208,7 @@ pub fn run(seed: u64, log: bool, lying_disks: bool) -> Verdict {
     libc_instead::begin(seed);
     if log {
         let stderr = tracing_subscriber::fmt().with_writer(std::io::stderr).without_time();
-        stderr.with_env_filter("info,turmoil=info").init();
+        stderr.with_max_level(tracing_subscriber::filter::LevelFilter::INFO).init();
     }
     let trace = Trace::default();
     let shared = Shared::default();

@@ -9,6 +9,7 @@ use crate::plan::{Fault, FaultKind, Plan};
 use plait_base::reach::{self, Reach, Way};
 use plait_base::{Bytes, Digest, Outcome, Slot};
 use plait_replica::{CacheMode, Config, Input, Output, Reads, Replica, Request, SessionId, Ticket};
+use std::ops::Deref;
 
 /// The number of the client in a person's tickets. No workload has that many clients.
 const PERSON: usize = 0xffe;
@@ -103,7 +104,7 @@ impl World {
 
     /// The node of a process that runs or is paused.
     pub fn node(&self, slot: Slot) -> Option<&Replica> {
-        self.hosts[slot.at()].machine.as_deref()
+        self.hosts[slot.at()].machine.as_deref().map(Deref::deref)
     }
 
     /// The number of the node's present process; `None` if it has none.

@@ -9,6 +9,7 @@ use super::disk::SimDisk;
 use super::kv::SimKv;
 use super::points::CrashOn;
 use crate::invariant::recovery::Transfer;
+use plait_base::Outlined;
 use plait_base::{Index, Mono, Slot};
 use plait_replica::{Input, Replica};
 use std::collections::VecDeque;
@@ -20,7 +21,7 @@ pub struct Host {
     /// Number of process starts, which identifies the current process instance. An event for one instance is
     /// never delivered to another instance.
     pub life: u32,
-    pub machine: Option<Box<Replica>>,
+    pub machine: Option<Box<Outlined<Replica>>>,
     pub clock: Clock,
     pub disk: SimDisk,
     pub kv: SimKv,

@@ -19,7 +19,7 @@ use std::time::Duration;
 
 /// Timeout for the nodes' answers.
 const ASK_MAX: Duration = Duration::from_millis(700);
-/// Longest wait for a new leader and its first leases.
+/// Longest wait for a new leader and its first leases, at a timing scale of 1.
 const ELECTION_MAX: Duration = Duration::from_secs(2);
 
 /// True if a node on another machine does not answer, so that its state is not known.
@@ -62,7 +62,8 @@ impl Status {
             let elects = has_pair && !judge(&status.view, &status.accounts).available;
             Ok(if elects { Err(status) } else { Ok(status) })
         };
-        let (Ok(status) | Err(status)) = ctx.until(ELECTION_MAX, look).await?;
+        let election_max = ELECTION_MAX * crate::cluster::timing_scale(&ctx.place, Slot::ALL[0]);
+        let (Ok(status) | Err(status)) = ctx.until(election_max, look).await?;
         Ok(status)
     }
 }

@@ -6,6 +6,7 @@ use super::unit::{Probe, Restart, UnitId};
 use super::{State, Supervisor, log, now};
 use crate::fail::{Fail, Res};
 use crate::process::Process;
+use crate::task::spawn_local;
 use crate::{http, ports, release, tail};
 use plait_proto::cores;
 use rustix::process::Signal;
@@ -82,20 +83,20 @@ impl Supervisor {
         match spec.probe {
             Probe::Node(slot) => {
                 if self.read().kept {
-                    tokio::task::spawn_local(self.clone().keep(slot));
+                    spawn_local(self.clone().keep(slot));
                 }
-                tokio::task::spawn_local(self.clone().reap(id, pid, child));
-                tokio::task::spawn_local(me.learn(slot, starts))
+                spawn_local(self.clone().reap(id, pid, child));
+                spawn_local(me.learn(slot, starts))
             }
             Probe::Http { port, path } => {
-                tokio::task::spawn_local(self.clone().reap(id, pid, child));
-                tokio::task::spawn_local(me.probe(id, starts, port, path))
+                spawn_local(self.clone().reap(id, pid, child));
+                spawn_local(me.probe(id, starts, port, path))
             }
             Probe::Planned => {
-                tokio::task::spawn_local(self.clone().reap(id, pid, child));
-                tokio::task::spawn_local(me.await_ready(id, starts))
+                spawn_local(self.clone().reap(id, pid, child));
+                spawn_local(me.await_ready(id, starts))
             }
-            Probe::Steps => tokio::task::spawn_local(me.follow_job(id, child)),
+            Probe::Steps => spawn_local(me.follow_job(id, child)),
         };
         Ok(())
     }
@@ -187,7 +188,7 @@ impl Supervisor {
                     (unit.restarts, unit.again) = (restarts + 1, true);
                 }
                 log(&format!("{name} is started again in {} ms", pause.as_millis()));
-                tokio::task::spawn_local(self.clone().restart(id, starts, pause));
+                spawn_local(self.clone().restart(id, starts, pause));
             }
             None if restarts > 0 => self.leave_down(id, format!("it ended {} times in a row", restarts + 1)),
             None => {}

@@ -15,6 +15,7 @@ use crate::fail::Res;
 use crate::http;
 use crate::ports::{Block, local};
 use crate::slot::Slot;
+use crate::task::spawn_local;
 use plait_load::Service;
 use plait_proto::doors::{self, DOORS, Door, Kind};
 use plait_proto::relay::{Carried, Relay, buffer_bytes};
@@ -90,7 +91,7 @@ pub(super) async fn run(supervisor: Supervisor, passage: Passage, listener: TcpL
     let door =
         Rc::new(Open { supervisor, passage, routes, ended: watch::Sender::new([0; 3]), scale: Cell::new(1) });
     for slot in Slot::ALL {
-        tokio::task::spawn_local(Rc::clone(&door).follow(slot));
+        spawn_local(Rc::clone(&door).follow(slot));
     }
     let places = Arc::new(Semaphore::new(passage.door.connections_max));
     loop {
@@ -99,7 +100,7 @@ pub(super) async fn run(supervisor: Supervisor, passage: Passage, listener: TcpL
         match listener.accept().await {
             Ok((client, _)) => {
                 let door = Rc::clone(&door);
-                tokio::task::spawn_local(async move {
+                spawn_local(async move {
                     door.note(|view| view.connections += 1);
                     door.carry(client).await;
                     door.note(|view| view.connections -= 1);

@@ -10,6 +10,7 @@ use crate::fail::{Code, Fail, Res};
 use crate::faults::Way;
 use crate::process::Process;
 use crate::slot::Slot;
+use crate::task::spawn_local;
 use plait_library::{Admin, DiskRule, LinkRule};
 use plait_proto::status::NodeStatus;
 use std::collections::BTreeMap;
@@ -130,10 +131,10 @@ impl Supervisor {
             }
             if let Some(process) = process {
                 log(&format!("{slot} is taken over: pid {}", process.pid));
-                tokio::task::spawn_local(self.clone().watch(slot, process));
-                tokio::task::spawn_local(self.clone().learn(slot, seen.starts));
+                spawn_local(self.clone().watch(slot, process));
+                spawn_local(self.clone().learn(slot, seen.starts));
             } else if seen.restarts {
-                tokio::task::spawn_local(self.clone().restart(slot.into(), seen.starts, Duration::ZERO));
+                spawn_local(self.clone().restart(slot.into(), seen.starts, Duration::ZERO));
             }
         }
     }
@@ -161,7 +162,7 @@ impl Supervisor {
         self.event("process_ended", Some(slot), facts);
         if let Some(epoch) = epoch {
             for survivor in slot.others() {
-                tokio::task::spawn_local(self.clone().report(survivor, slot, epoch));
+                spawn_local(self.clone().report(survivor, slot, epoch));
             }
         }
     }

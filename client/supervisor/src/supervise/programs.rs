@@ -13,6 +13,7 @@ use crate::fail::{Fail, Res, nearest};
 use crate::process::{Process, tree};
 use crate::slot::Slot;
 use crate::tail;
+use crate::task::spawn_local;
 use rustix::process::Signal;
 use std::rc::Rc;
 use std::time::Duration;
@@ -90,8 +91,8 @@ impl Supervisor {
             }
             if let Some(process) = process {
                 let me = self.clone();
-                tokio::task::spawn_local(self.clone().await_ready(id, 1));
-                tokio::task::spawn_local(async move {
+                spawn_local(self.clone().await_ready(id, 1));
+                spawn_local(async move {
                     process.ended().await;
                     me.end_tree(id).await;
                     me.ended(id, End::default());

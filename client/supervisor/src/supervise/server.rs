@@ -7,6 +7,7 @@ use crate::fail::{Fail, Res, nearest};
 use crate::faults::{self, Fault, Way};
 use crate::home::Place;
 use crate::slot::Slot;
+use crate::task::spawn_local;
 use plait_library::LinkRule;
 use plait_proto::local::{self, Listener};
 use std::rc::Rc;
@@ -31,7 +32,7 @@ pub(super) async fn run(supervisor: Supervisor, listener: Listener, end: mpsc::S
     loop {
         match listener.accept().await {
             Ok(stream) => {
-                tokio::task::spawn_local(serve(supervisor.clone(), stream, end.clone()));
+                spawn_local(serve(supervisor.clone(), stream, end.clone()));
             }
             Err(e) => {
                 log(&format!("a connection was not accepted: {e}"));

@@ -7,6 +7,7 @@ use super::{Supervisor, log, now};
 use crate::attached::{Attachment, Machines};
 use crate::fail::{Fail, Res};
 use crate::slot::Slot;
+use crate::task::spawn_local;
 use crate::{home, ports, tail};
 use plait_proto::tunnel::{self, PAST_BYTES_MAX};
 use plait_proto::{doors, local};
@@ -20,7 +21,6 @@ use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, BufReader};
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
-use tokio::task::spawn_local;
 use tokio::time::{sleep, timeout};
 
 /// Pause before the next attempt to reach a node, or to accept a connection.

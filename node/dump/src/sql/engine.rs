@@ -1,6 +1,7 @@
 //! One SQL session on a store that has no log: each operation is applied at once.
 
 use anyhow::{Result, anyhow, bail};
+use plait_base::Outlined;
 use plait_base::{BootEpoch, Bytes, Now, ProposalId, Room, Seqno, Slot, Wall};
 use plait_sql::{
     Client, Context, Local, PART_BYTES, Progress, Reply, Request, Rest, RowList, Session, StepResult,
@@ -11,8 +12,8 @@ use plait_store::{Op, Store, Verdict};
 pub struct Engine {
     pub store: Store,
     pub(super) client: Client,
-    local: Local,
-    session: Session,
+    local: Outlined<Local>,
+    session: Outlined<Session>,
     now: Now,
 }
 
@@ -26,7 +27,9 @@ impl Engine {
             part_bytes: PART_BYTES,
             ..client
         };
-        let mut engine = Engine { store, client, local: Local::new(slot), session: Session::new(slot), now };
+        let local = Outlined::new(Local::new(slot));
+        let session = Outlined::new(Session::new(slot));
+        let mut engine = Engine { store, client, local, session, now };
         engine.new_session().map(|()| engine)
     }
 

@@ -9,6 +9,7 @@
 
 use super::panic_text;
 use crate::exit::Exit;
+use plait_base::Outlined;
 use plait_replica::{CacheStep, SqlStep};
 use std::future::Future;
 use std::io;
@@ -29,7 +30,7 @@ const RELEASE_EVERY: Duration = Duration::from_secs(3);
 const STACK_BYTES: usize = 8 << 20;
 
 /// A step that has run, or the reason why the node must end because the step has panicked.
-pub(super) type Stepped = Result<Box<CacheStep>, Exit>;
+pub(super) type Stepped = Result<Outlined<Box<CacheStep>>, Exit>;
 
 /// The main loop's connection to the thread that runs the steps. It carries one of each kind at a time.
 pub struct StepRunner {
@@ -40,15 +41,15 @@ pub struct StepRunner {
 /// A step that is handed back.
 pub(super) enum Back {
     Cache(Stepped),
-    Sql(Box<SqlStep>),
+    Sql(Outlined<Box<SqlStep>>),
 }
 
 impl StepRunner {
-    pub(super) fn begin(&self, step: Box<CacheStep>) {
+    pub(super) fn begin(&self, step: Outlined<Box<CacheStep>>) {
         assert!(self.jobs.send(Job::Step(step)).is_ok(), "the working thread outlives the main loop");
     }
 
-    pub(super) fn begin_sql(&self, step: Box<SqlStep>) {
+    pub(super) fn begin_sql(&self, step: Outlined<Box<SqlStep>>) {
         assert!(self.jobs.send(Job::Sql(step)).is_ok(), "the working thread outlives the main loop");
     }
 
@@ -61,8 +62,8 @@ impl StepRunner {
 }
 
 enum Job {
-    Step(Box<CacheStep>),
-    Sql(Box<SqlStep>),
+    Step(Outlined<Box<CacheStep>>),
+    Sql(Outlined<Box<SqlStep>>),
     End,
 }
 
@@ -172,7 +173,7 @@ impl Threads {
     }
 
     /// Runs a step of the cache. `released` is the last time at which free memory was returned to the system.
-    fn run(&self, mut step: Box<CacheStep>, released: &mut Instant) -> Stepped {
+    fn run(&self, mut step: Outlined<Box<CacheStep>>, released: &mut Instant) -> Stepped {
         let ran = self.watched(step.is_long(), || {
             let mut since = None;
             let goes_on = || since.get_or_insert_with(Instant::now).elapsed() < SLICE;

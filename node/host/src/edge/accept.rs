@@ -2,6 +2,7 @@
 //! it has authenticated.
 
 use crate::net::Net;
+use crate::task;
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
@@ -74,7 +75,7 @@ impl<N: Net> Door<N> {
     /// The connections as a stream, for tonic.
     pub fn connections(self) -> impl tokio_stream::Stream<Item = io::Result<Conn<N::Stream>>> {
         let (sender, receiver) = tokio::sync::mpsc::channel(1);
-        tokio::spawn(async move {
+        task::spawn(async move {
             loop {
                 let (conn, _) = self.next().await;
                 if sender.send(Ok(conn)).await.is_err() {
@@ -189,18 +190,5 @@ impl<S> tonic::transport::server::Connected for Conn<S> {
     type ConnectInfo = Arc<Place>;
     fn connect_info(&self) -> Arc<Place> {
         self.place.clone()
-    }
-}
-
-impl<N: Net> axum::serve::Listener for Door<N> {
-    type Io = Conn<N::Stream>;
-    type Addr = SocketAddr;
-
-    async fn accept(&mut self) -> (Self::Io, Self::Addr) {
-        self.next().await
-    }
-
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        Err(io::Error::new(io::ErrorKind::Unsupported, "the address is the one that was configured"))
     }
 }

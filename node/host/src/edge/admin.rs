@@ -4,6 +4,7 @@ use super::http::ask;
 use crate::events::Ring;
 use crate::inbox::{Control, Doors};
 use crate::shim::Rule;
+use crate::task;
 use plait_base::{BootEpoch, Slot};
 use plait_proto::admin::v1 as wire;
 use plait_proto::admin::v1::admin_server::Admin;
@@ -100,7 +101,7 @@ impl Admin for AdminDoor {
         }
         let (ring, doors) = (self.ring.clone(), self.doors.clone());
         let (lines, receiver) = mpsc::channel(EVENT_LINES_MAX);
-        tokio::spawn(async move {
+        task::spawn(async move {
             let mut newest = ring.watch();
             let mut since = since;
             loop {

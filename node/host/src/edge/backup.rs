@@ -1,6 +1,7 @@
 //! Carries the steps of a backup from a gRPC stream to the machine. The stream is one session, so its end releases the pin.
 
 use crate::inbox::{Answer, Asked, Doors, ReplyTo};
+use crate::task;
 use plait_base::Digest;
 use plait_proto::admin::v1 as wire;
 use plait_replica::{BackupPart, BackupRequest, Reply, Request, SessionId};
@@ -12,7 +13,7 @@ pub type Parts = ReceiverStream<Result<wire::BackupPart, Status>>;
 
 pub fn serve(doors: Doors, mut steps: Streaming<wire::BackupStep>) -> Parts {
     let (parts, receiver) = mpsc::channel(1);
-    tokio::spawn(async move {
+    task::spawn(async move {
         let (session, mut request) = (doors.session(), Ok(BackupRequest::Begin));
         loop {
             let part = match request {

@@ -17,7 +17,9 @@ use crate::inbox::Doors;
 use crate::net::Net;
 use crate::peers::{CacheRoute, Tunnels};
 use crate::shim::Cuts;
+use crate::task;
 use plait_base::Slot;
+use plait_proto::channel::Socket;
 use plait_proto::relay::{Carried, Relay};
 use plait_proto::tunnel::splice;
 use plait_replica::cache;
@@ -26,7 +28,7 @@ use std::mem::take;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -71,7 +73,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, t
         brake: Brake::default(),
         input_room: Semaphore::new(UNREAD_INPUT_BYTES_MAX),
     });
-    tasks.spawn(async move {
+    task::spawn_in(tasks, async move {
         loop {
             let (stream, from) = door.accept().await;
             let Some(place) = port.enter(&port.places) else {
@@ -79,7 +81,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, t
                 continue;
             };
             let (port, net, end) = (Arc::clone(&port), door.net().clone(), place.end());
-            tokio::spawn(async move {
+            task::spawn(async move {
                 tokio::select! {
                     biased;
                     ended = port.admit(net, stream, from, &place) => if let Err(error) = ended {
@@ -144,16 +146,18 @@ impl Port {
         from: SocketAddr,
         place: &Place,
     ) -> io::Result<()> {
-        let Some(tls) = &self.tls else { return self.carry(net, stream, from, place).await };
+        let Some(tls) = &self.tls else { return self.carry(net, &mut stream, from, place).await };
         let (first, (reader, writer)) = ([stream.read_u8().await?], tokio::io::split(stream));
-        let stream = tokio::io::join(first.chain(reader), writer);
+        let mut stream = tokio::io::join(first.chain(reader), writer);
         if first != [HANDSHAKE] {
-            return self.carry(net, stream, from, place).await;
+            return self.carry(net, &mut stream, from, place).await;
         }
         // The box keeps the state of TLS out of the other connections' tasks.
         Box::pin(async {
-            let (stream, (near, far)) = (tls.accept(stream).await?, tokio::io::duplex(PIPE_BYTES));
-            tokio::join!(self.carry(net, near, from, place), splice(stream, far)).0
+            let (stream, (mut near, far)) = (tls.accept(stream).await?, tokio::io::duplex(PIPE_BYTES));
+            // The pipe must close when the client is served, or the splice would go on.
+            let served = async move { self.carry(net, &mut near, from, place).await };
+            tokio::join!(served, splice(stream, far)).0
         })
         .await
     }
@@ -161,7 +165,7 @@ impl Port {
     async fn carry<N: Net>(
         &self,
         net: N,
-        mut stream: impl AsyncRead + AsyncWrite + Unpin,
+        stream: &mut dyn Socket,
         from: SocketAddr,
         place: &Place,
     ) -> io::Result<()> {
@@ -173,7 +177,7 @@ impl Port {
         while let Ok(primary) = timeout_at(deadline, self.primary()).await {
             if primary == self.me {
                 second = None;
-                let Some(moved) = talk::serve(self, &mut stream, from, place, &take(&mut first)).await?
+                let Some(moved) = talk::serve(self, &mut *stream, from, place, &take(&mut first)).await?
                 else {
                     return Ok(());
                 };
@@ -193,7 +197,7 @@ impl Port {
                 biased;
                 () = async {}, if self.cuts.cut(primary) => Carried::Refused,
                 () = self.cuts.until_cut(primary) => Carried::Closed,
-                carried = self.pass_on(&net, &mut stream, &mut relay, primary, deadline) => carried?,
+                carried = self.pass_on(&net, stream, &mut relay, primary, deadline) => carried?,
             };
             match carried {
                 Carried::Left | Carried::Closed => return Ok(()),
@@ -227,7 +231,7 @@ impl Port {
     async fn pass_on<N: Net>(
         &self,
         net: &N,
-        client: &mut (impl AsyncRead + AsyncWrite + Unpin),
+        mut client: &mut dyn Socket,
         relay: &mut Relay,
         primary: Slot,
         deadline: Instant,
@@ -240,7 +244,7 @@ impl Port {
         let connected = timeout(CONNECT_MAX * self.scale, net.connect(&address)).await;
         let Ok(Ok(node)) = connected else { return Ok(Carried::Refused) };
         let replaced = async { drop(self.doors.leader().wait_for(|leader| *leader != Some(primary)).await) };
-        let Some(dialer) = dialer else { return relay.carry(client, node, replaced, deadline).await };
+        let Some(dialer) = dialer else { return relay.carry(&mut client, node, replaced, deadline).await };
         let (near, far) = tokio::io::duplex(PIPE_BYTES);
         // If the tunnel does not open, the relay sees a node that has closed the connection.
         let tunnel = Box::pin(async {
@@ -255,7 +259,7 @@ impl Port {
         });
         tokio::select! {
             biased;
-            carried = relay.carry(client, near, replaced, deadline) => carried,
+            carried = relay.carry(&mut client, near, replaced, deadline) => carried,
             never = tunnel => never,
         }
     }

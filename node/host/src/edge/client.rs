@@ -12,6 +12,7 @@ use super::{Shared, translate};
 use crate::inbox::{Answer, Asked, Doors, ReplyTo};
 use crate::net::Net;
 use crate::node;
+use crate::task;
 use plait_proto::cache::v1::cache_server::CacheServer;
 use plait_proto::client::v1 as wire;
 use plait_proto::client::v1::client_server::{Client, ClientServer};
@@ -50,7 +51,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
     let cache = CacheApi { doors: shared.doors.clone(), users: Users::new(&shared.config.sql.users) };
     let cache = CacheServer::new(cache).max_decoding_message_size(host.grpc_message_bytes_max);
     let door = door.for_known(host.sql_login_timeout);
-    node::serve_grpc(
+    node::serve_routes(
         node::server(host, None).add_service(client).add_service(files).add_service(cache),
         door,
         tasks,
@@ -84,7 +85,7 @@ impl Client for ClientDoor {
             inflight_max: self.inflight_max,
             client,
         };
-        tokio::spawn(reader.run(request.into_inner()));
+        task::spawn(reader.run(request.into_inner()));
         Ok(Response::new(Replies { answers, shared }))
     }
 

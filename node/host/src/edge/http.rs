@@ -5,6 +5,7 @@ use super::accept::Door;
 use super::health::Service;
 use crate::inbox::{Account, Control, Doors};
 use crate::net::Net;
+use crate::node::serve_routes;
 use axum::Router;
 use axum::extract::{Path, RawQuery, State};
 use axum::http::{StatusCode, header};
@@ -13,14 +14,14 @@ use axum::routing::get;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
+use tonic::service::Routes;
+use tonic::transport::Server;
 
 pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<()>) {
     let http = Http { doors: shared.doors.clone(), answer_timeout: shared.config.host.answer_timeout };
-    tasks.spawn(async move {
-        if let Err(error) = axum::serve(door, http.router()).await {
-            tracing::error!(%error, "the HTTP door closed");
-        }
-    });
+    // tonic's server takes any routes of axum. A second server would compile all of HTTP once more.
+    let routes = Routes::from(http.router());
+    serve_routes(Server::builder().accept_http1(true).add_routes(routes), door, tasks);
 }
 
 #[derive(Clone)]

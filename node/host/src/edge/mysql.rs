@@ -26,6 +26,7 @@ use crate::inbox::{Answer, Asked, Doors, ReplyTo};
 use crate::lines::{Lines, SLOW_LOG};
 use crate::net::Net;
 use crate::sys;
+use crate::task;
 use columns::{Shape, column};
 use kill::Kill;
 use plait_base::{ClusterId, Slot};
@@ -68,7 +69,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
     let Config { cluster, slot, sql, host, data_dir, .. } = shared.config;
     let plain = MysqlDoor::new(shared.doors.clone(), (*cluster, *slot), sql, host);
     let slow_log = shared.lines.clone().map(|lines| (lines, data_dir.join(SLOW_LOG)));
-    tasks.spawn(MysqlDoor { tls: shared.sql_tls.clone(), slow_log, ..plain }.serve(door));
+    task::spawn_in(tasks, MysqlDoor { tls: shared.sql_tls.clone(), slow_log, ..plain }.serve(door));
 }
 
 /// State that all connections share.
@@ -136,7 +137,7 @@ impl MysqlDoor {
                 let Ok(permit) = refusals.clone().try_acquire_owned() else { continue };
                 let mut out = Vec::new();
                 Connection::refuse(1040, &shared.too_many(), &mut out);
-                tokio::spawn(async move {
+                task::spawn(async move {
                     let last_words = async {
                         stream.write_all(&out).await?;
                         stream.shutdown().await
@@ -147,7 +148,7 @@ impl MysqlDoor {
                 continue;
             };
             let shared = shared.clone();
-            tokio::spawn(async move {
+            task::spawn(async move {
                 let end = place.end();
                 let client = Talk::new(shared, stream, from.ip().to_string(), place);
                 let ended = tokio::select! {

@@ -11,6 +11,7 @@ use super::http::ask;
 use super::places::Places;
 use crate::inbox::{Control, Doors};
 use crate::net::Net;
+use crate::task;
 use plait_base::Slot;
 use plait_replica::cache::args::{Args, is};
 use plait_replica::cache::{Pipeline, glob};
@@ -48,13 +49,13 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
     });
     // Nobody logs in at this port, so at the limit a new connection replaces the oldest one.
     let places = Places::shared(shared.config.host.connections_max["sentinel"]);
-    tasks.spawn(async move {
+    task::spawn_in(tasks, async move {
         loop {
             let (stream, from) = door.accept().await;
             let sentinel = Arc::clone(&sentinel);
             let session = sentinel.doors.session();
             let Some(place) = places.enter(session.0 as u32, session) else { continue };
-            tokio::spawn(async move {
+            task::spawn(async move {
                 let end = place.end();
                 tokio::select! {
                     biased;

@@ -10,6 +10,7 @@ use crate::config::{Listen, Tls};
 use crate::events::Ring;
 use crate::exit::Exit;
 use crate::net::Net;
+use crate::task;
 use plait_proto::doors;
 use plait_proto::tunnel::{ADMIN, Acceptor, Call, EVENTS, OPEN, PAST_BYTES_MAX, splice, write_line};
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
@@ -61,12 +62,12 @@ pub fn serve<N: Net>(
         events: config.data_dir.join("events.ndjson"),
         ring,
     });
-    tasks.spawn(async move {
+    task::spawn_in(tasks, async move {
         loop {
             let ((stream, from), session) = (door.accept().await, sessions.session());
             let Some(place) = places.enter(session.0 as u32, session) else { continue };
             let (tunnel, end) = (Arc::clone(&tunnel), place.end());
-            tokio::spawn(async move {
+            task::spawn(async move {
                 tokio::select! {
                     biased;
                     ended = tunnel.carry(stream, &place) => if let Err(error) = ended {

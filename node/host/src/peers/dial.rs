@@ -3,14 +3,12 @@
 use super::{Keys, Link, Outgoing, Way};
 use crate::config::HTTPS;
 use crate::net::Net;
-use hyper_util::rt::TokioIo;
 use plait_base::{Draws, Slot};
 use plait_proto::peer::v1::peer_client::PeerClient;
 use plait_replica::Lane;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use tonic::transport::{Channel, Endpoint};
-use tower::service_fn;
 
 /// Flow control window: the maximum bytes sent on a connection but not yet read by the peer.
 pub const WINDOW_BYTES: u32 = 8 << 20;
@@ -100,11 +98,11 @@ pub async fn dial<N: Net>(
         _ => (Endpoint::from_static("http://peer"), address),
     };
     let (net, address) = (net.clone(), address.to_owned());
-    let connect = service_fn(move |_| {
+    let open = move || {
         let (net, address) = (net.clone(), address.clone());
-        async move { net.connect(&address).await.map(TokioIo::new) }
-    });
-    bounds(endpoint).connect_with_connector(connect).await
+        async move { net.connect(&address).await }
+    };
+    plait_proto::channel::connect(bounds(endpoint), open).await
 }
 
 /// The text of an error, followed by its causes.

@@ -87,7 +87,7 @@ impl Binder<'_, '_> {
         let modifiers = select.select_modifiers.clone().unwrap_or_default();
         let mut block = Block {
             joins,
-            distinct: select.distinct == Some(ast::Distinct::Distinct),
+            distinct: matches!(select.distinct, Some(ast::Distinct::Distinct)),
             counts: modifiers.sql_calc_found_rows,
             straight: modifiers.straight_join,
             ..Block::default()

@@ -14,16 +14,20 @@ use sqlparser::ast;
 use sqlparser::dialect::GenericDialect;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer, Whitespace};
+use std::sync::Arc;
 
 /// An expression that is parsed, but whose names are not resolved.
+///
+/// The tree is in an `Arc`, whose destructor is compiled once. With a `Box`, each crate that drops an answer of this one
+/// would compile the destructors of all the parser's types.
 #[derive(Debug, Clone)]
-pub struct Expression(pub Box<ast::Expr>, Vec<TokenWithSpan>, bool);
+pub struct Expression(pub Arc<ast::Expr>, Vec<TokenWithSpan>, bool);
 
 pub fn expression(p: &mut Parser<'_>) -> Result<Expression, Error> {
     let is_marked = crate::parse::text::marks_first_rules(&p.token_at(p.index()).token);
     let first = p.index() + usize::from(is_marked);
     let tree = p.parse_expr().map_err(refused)?;
-    Ok(Expression(Box::new(tree), (first..p.index()).map(|at| p.token_at(at).clone()).collect(), is_marked))
+    Ok(Expression(Arc::new(tree), (first..p.index()).map(|at| p.token_at(at).clone()).collect(), is_marked))
 }
 
 /// An expression in parentheses.

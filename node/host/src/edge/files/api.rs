@@ -3,6 +3,7 @@
 use super::Files;
 use super::upload::{Content, PIECE_BYTES, WholeStreams};
 use crate::edge::login::Users;
+use crate::task;
 use plait_base::{Bytes, Slot};
 use plait_proto::files::v1 as wire;
 use plait_proto::files::v1::files_server::{Files as Api, FilesServer};
@@ -215,7 +216,7 @@ impl Api for FilesApi {
         let mut piece =
             files.read(ino, at, left.min(PIECE_BYTES as u64)).await.map_err(|e| failed(&path, e))?;
         let (to, pieces) = mpsc::channel(2);
-        tokio::spawn(async move {
+        task::spawn(async move {
             while !piece.is_empty() {
                 (at, left) = (at + piece.len() as u64, left - piece.len() as u64);
                 if to.send(Ok(wire::Piece { bytes: piece })).await.is_err() || left == 0 {
