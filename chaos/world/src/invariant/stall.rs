@@ -8,7 +8,8 @@
 //! (`consensus::lease`). Each of these delays occurs once, and a faulty node cannot depose a sound leader
 //! (pre-vote, check-quorum).
 //! So if both nodes have been sound for a while, each answers a request within [`ANSWER_NS_MAX`]. The answer
-//! may be *yes*, *no*, or that the node is not serving now.
+//! may be *yes*, *no*, or that the node is not serving now. For an older request, that time counts from the moment at
+//! which the two have settled.
 //! A node is not yet sound if it has not been in sync since its start, or is receiving a snapshot. The time
 //! to catch up depends on the size of the state; `live` checks that the node does catch up.
 //! Not checked: periods in which any link between two nodes is faulty. A node that reaches only one other
@@ -18,7 +19,7 @@
 use crate::plan::FaultKind;
 use plait_base::Slot;
 
-/// How long both nodes must have been healthy before the request, in nanoseconds. This is enough time to
+/// How long both nodes must have been healthy before a wait counts, in nanoseconds. This is enough time to
 /// elect a leader, grant leases and clear any backlog.
 pub const SETTLED_NS: u64 = 1_500_000_000;
 
@@ -112,13 +113,17 @@ impl Stalls {
         whole: [bool; 3],
         what: impl Fn() -> String,
     ) -> Result<(), String> {
-        let sound = |slot: Slot| {
+        let settled_ns = |slot: Slot| {
             let node = self.nodes[slot.at()];
-            node.runs && node.faults == 0 && whole[slot.at()] && node.since_ns + SETTLED_NS < asked_ns
+            let is_sound = node.runs && node.faults == 0 && whole[slot.at()];
+            is_sound.then_some(node.since_ns + SETTLED_NS)
         };
-        let mut partners = slot.others().chain(self.is_single.then_some(slot));
-        let Some(other) = partners.find(|other| sound(slot) && sound(*other)) else { return Ok(()) };
-        let waited_ns = now_ns.saturating_sub(asked_ns);
+        let partners = slot.others().chain(self.is_single.then_some(slot));
+        let pairs = partners
+            .filter_map(|other| Some((settled_ns(slot)?.max(settled_ns(other)?).max(asked_ns), other)));
+        let Some((from_ns, other)) = pairs.min() else { return Ok(()) };
+        let Some(waited_ns) = now_ns.checked_sub(from_ns) else { return Ok(()) };
+
         self.judged += 1;
         self.longest_ns = self.longest_ns.max(waited_ns);
         if waited_ns <= ANSWER_NS_MAX {
@@ -128,7 +133,7 @@ impl Stalls {
             "{slot} and {other} are sound and hear each other since {:.3} s, and a request made on {slot} at {:.3} s has waited {} ms: {}",
             self.nodes[slot.at()].since_ns.max(self.nodes[other.at()].since_ns) as f64 / 1e9,
             asked_ns as f64 / 1e9,
-            waited_ns / 1_000_000,
+            now_ns.saturating_sub(asked_ns) / 1_000_000,
             what()
         ))
     }

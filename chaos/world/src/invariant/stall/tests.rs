@@ -51,3 +51,15 @@ fn one_alone_owes_nothing() {
     let found = stalls.waited(slot(1), 4 * S, 9 * S, [true, false, true], String::new);
     assert!(found.is_ok(), "the other has not yet got its state back");
 }
+
+#[test]
+fn a_request_from_before_the_nodes_have_settled_counts_from_then_on() {
+    let mut stalls = running();
+    let cut = FaultKind::OneWay { from: 3, to: 1 };
+    stalls.fault_on(&cut);
+    stalls.fault_off(&cut, 5 * S);
+
+    let due_ns = 5 * S + SETTLED_NS + ANSWER_NS_MAX;
+    assert!(stalls.waited(slot(1), 4 * S, due_ns, WHOLE, String::new).is_ok());
+    assert!(stalls.waited(slot(1), 4 * S, due_ns + 1, WHOLE, String::new).is_err());
+}
