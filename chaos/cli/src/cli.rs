@@ -241,7 +241,7 @@ pub fn main() -> ExitCode {
         Verb::Zoo { bug, seeds, ranges, jobs, profile } => zoo_verb(bug, seeds, ranges, jobs, &profile, json),
         Verb::Shrink(args) => shrink_verb(args, json),
         Verb::Bank { dir } => bank::bank(&dir, json).map(ExitCode::from),
-        Verb::Report { path, seed, what, model, out } => report_verb(path, seed, &what, model, out),
+        Verb::Report { path, seed, what, model, out } => report_verb(path, seed, &what, model, out, json),
         Verb::Check(ask) => crate::check::check(&ask).map(ExitCode::from),
         Verb::List => {
             show::list(json);
@@ -350,8 +350,8 @@ pub fn find_bug(name: &str) -> Result<Bug, Usage> {
     })?;
     if !bug.built() {
         return Err(Usage(format!(
-            "this build has no planted bugs of {}. Every build has {}; for the others: cargo build --profile sim -p \
-             plait-chaos --features zoo",
+            "this build has no planted bugs of {}. Every build has {}; for the others: cargo build --profile test \
+             --features zoo",
             bug.room(),
             always_built().join(", ")
         )));
@@ -448,10 +448,11 @@ fn report_verb(
     what: &What,
     model: Option<String>,
     out: Option<PathBuf>,
+    json: bool,
 ) -> Answer {
     if let Some(dir) = path.as_deref().filter(|path| path.is_dir()) {
         let data = plait_report::of_directory(dir).map_err(Usage)?;
-        write_report(&data, &out.unwrap_or_else(|| dir.join("report.html")))?;
+        write_report(&data, &out.unwrap_or_else(|| dir.join("report.html")), json)?;
         return Ok(ExitCode::SUCCESS);
     }
     let command = again(seed, path.as_deref(), what);
@@ -461,12 +462,12 @@ fn report_verb(
         if let Ok(data) = serde_json::from_slice::<serde_json::Value>(&bytes)
             && data["schema"] == "plait.report/1"
         {
-            write_report(&data, &out.unwrap_or(beside))?;
+            write_report(&data, &out.unwrap_or(beside), json)?;
             return Ok(ExitCode::SUCCESS);
         }
         if explain::is_history(&bytes) {
             let data = explain::of_history(file, &bytes, what.workload.as_deref(), model.as_deref())?;
-            write_report(&data, &out.unwrap_or(beside))?;
+            write_report(&data, &out.unwrap_or(beside), json)?;
             return Ok(ExitCode::from(data["exit_code"].as_u64().unwrap_or_default() as u8));
         }
     }
@@ -475,14 +476,18 @@ fn report_verb(
         Ok(report) => report,
         Err(why) => return Ok(code(Err(why))),
     };
-    write_report(&explain::of_run(&plan, &report, &command), &out.unwrap_or(beside))?;
+    write_report(&explain::of_run(&plan, &report, &command), &out.unwrap_or(beside), json)?;
     Ok(code(Ok(report.verdict)))
 }
 
 /// Writes the report and prints its name.
-pub fn write_report(data: &serde_json::Value, to: &std::path::Path) -> Result<(), Usage> {
+pub fn write_report(data: &serde_json::Value, to: &std::path::Path, json: bool) -> Result<(), Usage> {
     std::fs::write(to, plait_report::page(data)).map_err(|why| Usage(format!("{}: {why}", to.display())))?;
-    println!("report: {}", to.display());
+    if json {
+        println!("{}", serde_json::json!({ "schema": "plait.drawn/1", "report": to.to_string_lossy() }));
+    } else {
+        println!("report: {}", to.display());
+    }
     Ok(())
 }
 
