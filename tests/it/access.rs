@@ -41,7 +41,7 @@ fn assert_closed(cluster: &Cluster) {
 fn every_file_is_its_owners_alone() {
     let cluster = Cluster::up("modes");
     // The workload only has to make the cluster write files, so its verdict is ignored.
-    cluster.plait(&["load", "bank", "--for", "1s", "--clients", "2", "--json"]);
+    let _any_verdict = cluster.plait(&["load", "bank", "--for", "1s", "--clients", "2", "--json"]);
     cluster.plait(&["config", "check"]).ok();
     assert_closed(&cluster);
     cluster.plait(&["kill", "n3"]).ok();

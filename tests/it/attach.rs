@@ -54,16 +54,31 @@ fn block_on<T>(work: impl Future<Output = T>) -> T {
 }
 
 impl Machines {
-    fn new(test: &str) -> Machines {
+    fn without_files(test: &str) -> Machines {
         let desk = Cluster::new(test);
-        let it =
-            Machines { nodes: [None, None, None], ports: Ports::take(1), dir: desk.home.join("hosts"), desk };
+        Machines { nodes: [None, None, None], ports: Ports::take(1), dir: desk.home.join("hosts"), desk }
+    }
+
+    fn new(test: &str) -> Machines {
+        let it = Machines::without_files(test);
         it.write(&it.dir);
         it
     }
 
+    /// Takes the directory that a release has written, with this test's ports in place of those from 23000 on.
+    fn of_release(commit: &str) -> Machines {
+        let it = Machines::without_files("old-hosts");
+        let fixture =
+            plait_tests::tree::root().join(format!("tests/fixtures/releases/{commit}-hosts.tar.gz"));
+        run(Command::new("tar").arg("-xzf").arg(fixture).arg("-C").arg(&it.desk.home), WAIT_MAX).ok();
+        for name in ["client.env", "n1/node.toml", "n2/node.toml", "n3/node.toml"] {
+            edit(&it.dir.join(name), |old| old.replace(":230", &format!(":{}", it.ports.base / 100)));
+        }
+        it
+    }
+
     fn write(&self, out: &Path) {
-        let (base, scale) = (self.ports.base, std::env::var("PLAIT_TIMING_SCALE").unwrap_or("4".into()));
+        let (base, scale) = (self.ports.base, plait_tests::cluster::generous_scale());
         let line = format!(
             "hosts 127.0.0.1 127.0.0.2 127.0.0.3 --dir /machine --port-base {base} --set timing_scale={scale} \
              --set files.mount=false --set cache.password=secret --set sql.users.ann@shop=007 --out"
@@ -146,9 +161,12 @@ impl Machines {
         }
     }
 
-    fn attach(&self) {
-        self.desk.plait(&["attach", text(&self.dir), "--port-base", &self.desk.base.to_string()]).ok();
+    fn attach(&self) -> Value {
+        let base = self.desk.base.to_string();
+        let document =
+            self.desk.plait(&["attach", text(&self.dir), "--port-base", &base, "--json"]).ok().json();
         self.desk.note();
+        document
     }
 
     /// Repeats a command until it succeeds and prints this text.
@@ -164,6 +182,14 @@ impl Machines {
         self.until(&["sql", "-e", sql], "");
         self.until(&["sql", "n1", "-e", "SELECT id FROM t"], "4711");
     }
+}
+
+#[test]
+fn the_directory_of_33cc512_makes_a_cluster_that_can_be_attached() {
+    let mut it = Machines::of_release("33cc512");
+    it.found();
+    crate::surface::check_document("attach", &it.attach());
+    it.store_a_row();
 }
 
 #[test]

@@ -7,7 +7,7 @@ mod long;
 mod over;
 mod real;
 
-use plait_tests::cluster::{Ran, binary, run};
+use plait_tests::cluster::{Checked, Ran, binary, generous, run};
 use plait_tests::need::on_path as has;
 use plait_tests::ports::Ports;
 use serde_json::Value;
@@ -63,7 +63,7 @@ impl Home {
     }
 
     fn command(&self, words: &[&str]) -> Command {
-        let mut command = Command::new(binary("plait"));
+        let mut command = generous(binary("plait"));
         command.args(words).current_dir(&self.dir).env("PLAIT_HOME", &self.dir).env("NO_COLOR", "1");
         command.env_remove("PLAIT_NAME").env_remove("PLAIT_PORT_BASE");
         command
@@ -91,7 +91,7 @@ impl Home {
 
     /// Runs restic on the local repository, as a person without Plait would.
     #[track_caller]
-    fn restic(&self, dir: &std::path::Path, words: &[&str]) -> Ran {
+    fn restic(&self, dir: &std::path::Path, words: &[&str]) -> Checked {
         let mut restic = Command::new("restic");
         restic.env("RESTIC_REPOSITORY", self.backups().join("repository")).current_dir(dir);
         run(
@@ -116,7 +116,7 @@ impl Home {
 impl Drop for Home {
     fn drop(&mut self) {
         for name in ["default", "copy"] {
-            self.plait(&["down", "--wipe", "--name", name]);
+            let _may_be_gone = self.plait(&["down", "--wipe", "--name", name]);
         }
         let _ = std::fs::remove_dir_all(&self.dir);
     }

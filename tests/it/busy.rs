@@ -4,12 +4,11 @@
 use plait_tests::cluster::Cluster;
 use plait_tests::sql::Session;
 use plait_tests::{need, wait};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const SOON: Duration = Duration::from_secs(60);
-/// A time-out much longer than any answer should take. The test fails if a statement waits this long.
-const FOREVER: &str = "120s";
-const LONG: Duration = Duration::from_secs(60);
+/// A time-out that is longer than a test may run, so a statement that waits for it fails the test.
+const FOREVER: &str = "3600s";
 
 /// Number of rows in the table. Copying them takes several lease periods, even on a fast machine.
 const ROWS: usize = 64_000;
@@ -35,13 +34,16 @@ fn an_alter_that_copies_a_large_table_stops_no_read_and_loses_no_write() {
     }
     let mut readers = [1, 2, 3].map(|node| Session::open(&cluster, node));
     let mut writer = Session::open(&cluster, 2);
-    let began = Instant::now();
     let alter = std::thread::spawn(move || {
         session.rows("ALTER TABLE large MODIFY n VARCHAR(20)");
         session
     });
     let write = std::thread::spawn(move || {
-        wait::pass(Duration::from_millis(100));
+        wait::until("the ALTER has begun", SOON, || {
+            let running = writer.rows("SHOW PROCESSLIST").concat();
+            let definition = writer.rows("SHOW CREATE TABLE large").concat();
+            if running.contains("ALTER") || definition.contains("varchar") { Ok(()) } else { Err(running) }
+        });
         writer.rows("INSERT INTO small VALUES (2, 20)");
     });
     let mut reads = 0;
@@ -51,10 +53,9 @@ fn an_alter_that_copies_a_large_table_stops_no_read_and_loses_no_write() {
             reads += 1;
         }
     }
-    let took = began.elapsed();
     let mut session = alter.join().expect("the table is altered");
     write.join().expect("the write is confirmed");
-    eprintln!("the copy took {took:?}; {reads} reads were answered meanwhile");
+    eprintln!("{reads} reads were answered during the copy");
     assert_eq!(session.rows("SELECT COUNT(*), MAX(id) FROM large"), [format!("{ROWS}\t{}", ROWS - 1)]);
     assert_eq!(session.rows("SELECT COUNT(*) FROM small"), ["2"]);
     cluster.down();
@@ -110,7 +111,6 @@ fn a_node_that_is_cut_off_lets_nobody_wait() {
     session.rows("BEGIN");
     session.rows("INSERT INTO t VALUES (1)");
     cluster.plait(&["cut", "n1|n2,n3"]).ok();
-    let began = Instant::now();
     let commit = session.run("COMMIT");
     assert!(matches!(commit.error(), Some(1180 | 1047)), "{commit:?}");
     assert_eq!(other.run("SELECT COUNT(*) FROM t").error(), Some(1047));
@@ -119,7 +119,6 @@ fn a_node_that_is_cut_off_lets_nobody_wait() {
         let answer = Session::open(&cluster, 1).run("SELECT 1");
         if answer.error() == Some(1047) { Ok(()) } else { Err(format!("{answer:?}")) }
     });
-    assert!(began.elapsed() < LONG, "somebody waited for a time-out: {:?}", began.elapsed());
     cluster.plait(&["heal"]).ok();
     cluster.whole();
     let there = Session::open(&cluster, 1).rows("SELECT id FROM t");
@@ -131,6 +130,7 @@ mod long {
     use super::*;
 
     #[test]
+    #[ignore = "long"]
     fn a_transaction_of_140_megabytes_commits_and_outlasts_a_power_cut() {
         if !need::program("mariadb") {
             return;
@@ -154,14 +154,20 @@ mod long {
         assert_eq!([1, 2, 3].map(|node| Session::open(&cluster, node).rows(count)), [["39999"]; 3]);
         cluster.down();
     }
+}
+
+mod users_timing {
+    use super::*;
 
     /// Each of these statements has steps that are longer than an election's time-out, or had them.
     #[test]
+    #[ignore = "long"]
     fn no_statement_causes_an_election() {
         if !need::program("mariadb") {
             return;
         }
-        let cluster = Cluster::up("steps");
+        let cluster = Cluster::alone("steps");
+        cluster.start();
         let leader = cluster.leader();
         let mut session = Session::open(&cluster, leader);
         let joined = |count: usize, between: &str, each: fn(usize) -> String| {

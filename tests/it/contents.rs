@@ -169,6 +169,7 @@ fn a_slow_link_carries_each_content_about_once() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_full_disk_is_named_and_its_space_comes_back() {
     let mut cluster = Cluster::new("full-contents");
     cluster.set("limits.segment_bytes", "4MiB");
@@ -239,7 +240,7 @@ fn a_log_is_merged_while_it_is_read_and_its_lock_survives_a_sleep() {
 
     let processes = cluster.note();
     processes.iter().for_each(|process: &Process| process.signal(libc::SIGSTOP));
-    wait::pass(Duration::from_secs(4));
+    wait::hold_fault(Duration::from_secs(4));
     processes.iter().for_each(|process| process.signal(libc::SIGCONT));
     cluster.whole();
     log.write_all(b"awake\n").unwrap();

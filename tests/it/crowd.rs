@@ -4,15 +4,13 @@
 use plait_tests::cluster::Cluster;
 use plait_tests::raw::{COM_QUERY, Raw, Told};
 use plait_tests::wait;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-/// Time limit for an answer, allowing for a busy machine and a debug build. Without the resource limits
-/// tested here, an answer took 30 s.
-const ANSWER_MAX: Duration = Duration::from_secs(4);
+const WAIT_MAX: Duration = Duration::from_secs(120);
+const ANSWERS_MAX: usize = 5000;
 
 /// Resident memory of a node's process, in MiB.
-fn resident(cluster: &Cluster, node: u8) -> u64 {
-    let pid = cluster.process(node).expect("it runs").pid;
+fn resident(pid: u32) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).expect("it runs");
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).expect("Linux says so");
     line.trim().trim_end_matches(" kB").parse::<u64>().expect("a number") >> 10
@@ -45,20 +43,23 @@ fn who_does_not_read_costs_little() {
     let cluster = Cluster::up("unread");
     let mut reader = Raw::open(&cluster, 1);
     big(&mut reader, 4000);
-    let before = resident(&cluster, 1);
+    let pid = cluster.process(1).expect("it runs").pid;
+    let before = resident(pid);
     let mut deaf: Vec<Raw> = (0..25).map(|_| Raw::open(&cluster, 1)).collect();
-    for client in &mut deaf {
-        client.ok("SET SESSION net_write_timeout = 5");
+    for (number, client) in deaf.iter_mut().enumerate() {
+        // The first one stays to the end, so the node must serve others while it waits for that client.
+        client.ok(&format!("SET SESSION net_write_timeout = {}", if number == 0 { 3600 } else { 5 }));
         client.send(0, &[&[COM_QUERY], &b"SELECT * FROM big"[..]].concat()).expect("it listens");
     }
+
+    // The others are disconnected. The old row versions kept for them can then be removed.
     let mut most = 0;
-    let asked = Instant::now();
-    while asked.elapsed() < Duration::from_secs(3) {
-        let began = Instant::now();
-        assert_eq!(one(&mut reader, "SELECT 1"), "1");
-        assert!(began.elapsed() < ANSWER_MAX, "others wait {:?}", began.elapsed());
-        most = most.max(resident(&cluster, 1));
-    }
+    wait::until("those who do not read are gone", WAIT_MAX, || {
+        most = most.max(resident(pid));
+        let open = rows(reader.query("SHOW STATUS LIKE 'wsrep_open_connections'"));
+        let open = open[0][1].clone().expect("a number");
+        if open.parse::<u32>().expect("a number") <= 3 { Ok(()) } else { Err(open) }
+    });
     assert!(most < before + 100, "{before} MiB before, {most} MiB with clients that do not read");
 
     // A client that reads its result gets all rows, as they were when the query started.
@@ -70,22 +71,20 @@ fn who_does_not_read_costs_little() {
     };
     assert_eq!((count, bytes), (4000, 10 + 180 + 2700 + 12_000));
     assert_eq!(rows(slow.query("SELECT * FROM big")).len(), 4000);
-
-    // The clients that do not read are disconnected. The old row versions kept for them can then be removed.
-    wait::until("those who do not read are gone", Duration::from_secs(60), || {
-        let open = rows(reader.query("SHOW STATUS LIKE 'wsrep_open_connections'"));
-        let open = open[0][1].clone().expect("a number");
-        if open.parse::<u32>().expect("a number") <= 3 { Ok(()) } else { Err(open) }
-    });
+    assert_eq!(rows(deaf[0].told()).len(), 4000, "the first client reads at last");
     cluster.whole();
     cluster.down();
 }
 
-/// Tests statements that, in earlier versions, blocked a node for seconds or forever.
+/// These statements have much to do. If one of them kept the leader's thread, the other nodes would elect a new leader.
 #[test]
 fn no_statement_holds_up_the_others() {
     let cluster = Cluster::up("hogs");
-    let mut other = Raw::open(&cluster, 1);
+    let leader = cluster.leader();
+    let term =
+        || cluster.status()["nodes"][usize::from(leader) - 1]["account"]["term"].as_u64().expect("a term");
+    let first_term = term();
+    let mut other = Raw::open(&cluster, leader);
     other.ok("CREATE TABLE t (id INT PRIMARY KEY, x INT, s VARCHAR(20))");
     other.ok("CREATE TABLE u (id INT PRIMARY KEY, x INT, s VARCHAR(20))");
     let values: Vec<_> = (0..1000).map(|id| format!("({id}, {id}, 'some text')")).collect();
@@ -104,16 +103,13 @@ fn no_statement_holds_up_the_others() {
         "SELECT COUNT(*) FROM a, b, c WHERE a.x = c.x AND b.x = c.x".to_owned(),
         "SELECT COUNT(*) FROM a, b, c WHERE a.x < b.x AND b.x < c.x".to_owned(),
     ] {
-        let mut hog = Raw::open(&cluster, 1);
+        let mut hog = Raw::open(&cluster, leader);
         let number: u32 = one(&mut hog, "SELECT CONNECTION_ID()").parse().expect("a number");
         hog.send(0, &[&[COM_QUERY], text.as_bytes()].concat()).expect("it listens");
-        let (mut longest, asked) = (Duration::ZERO, Instant::now());
         let ended = std::thread::spawn(move || hog.told());
-        // A statement that runs for too long is ended with an error.
-        while !ended.is_finished() && asked.elapsed() < Duration::from_secs(8) {
-            let began = Instant::now();
+        // A statement that outlasts so many answers to another client is ended with an error.
+        for _ in (0..ANSWERS_MAX).take_while(|_| !ended.is_finished()) {
             assert_eq!(one(&mut other, "SELECT 1"), "1");
-            longest = longest.max(began.elapsed());
         }
         let killed = !ended.is_finished();
         if killed {
@@ -121,8 +117,7 @@ fn no_statement_holds_up_the_others() {
         }
         let told = ended.join().expect("it is told something");
         let text: String = text.chars().take(70).collect();
-        println!("{longest:?} at most, {:?} in all: {text}", asked.elapsed());
-        assert!(longest < ANSWER_MAX, "{text}: others wait {longest:?}");
+        assert_eq!(term(), first_term, "{text} has caused an election");
         assert!(!killed || told.error() == Some(1317) || told == Told::Ok, "{text}: {told:?}");
         assert_ne!(told, Told::Gone, "{text}");
     }

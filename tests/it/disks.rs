@@ -2,6 +2,7 @@
 //! serving, and no acknowledged write is lost. The disk is a small tmpfs, which only root can mount, or has an injected fault.
 
 use plait_tests::cluster::{Cluster, run};
+use plait_tests::load::Load;
 use plait_tests::{need, wait};
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -29,7 +30,7 @@ impl SmallDisk {
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        run(Command::new("umount").arg("--lazy").arg(&self.0), MOUNT_MAX);
+        let _may_be_gone = run(Command::new("umount").arg("--lazy").arg(&self.0), MOUNT_MAX);
     }
 }
 
@@ -62,7 +63,7 @@ fn a_full_disk_ends_its_node_alone_and_nothing_is_lost() {
         )
     };
     fill().ok();
-    let load = cluster.begin(&["load", "bank", "--for", "8s", "--clients", "6", "--json"]);
+    let load = Load::begin(&cluster, "bank");
     // Another program's file fills the rest of the disk.
     let hog = disk.0.join("somebody-elses");
     let mut growing = std::fs::File::create(&hog).expect("a new file");
@@ -70,7 +71,7 @@ fn a_full_disk_ends_its_node_alone_and_nothing_is_lost() {
         // The node frees space when it removes a file, and that must not last.
         assert!(growing.write_all(&vec![1; 24 << 20]).is_err(), "a disk of 24 MiB took more");
         // On a slow machine the load alone does not fill a segment.
-        fill();
+        let _may_be_refused = fill();
         let node = cluster.status()["nodes"][1].clone();
         if node["process"] == "crashed" { Ok(()) } else { Err(node.to_string()) }
     });
@@ -81,8 +82,8 @@ fn a_full_disk_ends_its_node_alone_and_nothing_is_lost() {
     std::fs::remove_file(&hog).expect("the neighbour's file");
     cluster.plait(&["start", "n2"]).ok();
     cluster.note();
-    let ran = load.end(Duration::from_secs(120));
-    assert_eq!((ran.code, ran.json()["verdict"].as_str()), (Some(0), Some("valid")), "{ran}");
+    load.confirms(100);
+    load.valid();
     cluster.whole();
     cluster.down();
 }

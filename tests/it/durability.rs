@@ -3,7 +3,8 @@
 //! `plait load` records the outcome of each transaction: *yes*, *no* or *unknown*. At the end it looks for
 //! each transaction on every node.
 
-use plait_tests::cluster::{Cluster, Running, run};
+use plait_tests::cluster::{Cluster, run};
+use plait_tests::load::Load;
 use plait_tests::sql::Session;
 use plait_tests::{need, wait};
 use serde_json::Value;
@@ -12,34 +13,21 @@ use std::time::Duration;
 
 const LOAD_MAX: Duration = Duration::from_secs(180);
 
-fn bank(cluster: &Cluster, span: &str) -> Running {
-    cluster.begin(&["load", "bank", "--for", span, "--clients", "6", "--json"])
-}
-
-/// Checks that `plait load` reports *valid*, and that it committed enough transactions for a meaningful
-/// result.
-#[track_caller]
-fn valid(load: Running) -> Value {
-    let ran = load.end(LOAD_MAX);
-    let verdict = ran.json();
-    assert_eq!((ran.code, verdict["verdict"].as_str()), (Some(0), Some("valid")), "{ran}");
-    assert_eq!(verdict["violations"], Value::Array(vec![]), "{ran}");
-    assert!(verdict["yes"].as_u64() > Some(50), "too little was done: {ran}");
-    verdict
-}
+/// Number of confirmed transactions that show that the cluster serves.
+const ENOUGH: u64 = 100;
 
 #[test]
 fn a_bank_survives_a_kill_of_each_node_in_turn() {
     let cluster = Cluster::up("kill");
-    let load = bank(&cluster, "12s");
+    let load = Load::begin(&cluster, "bank");
     for node in ["n1", "n2", "n3"] {
-        wait::pass(Duration::from_secs(1));
         cluster.plait(&["kill", node]).ok();
-        wait::pass(Duration::from_secs(1));
+        load.confirms(ENOUGH);
         cluster.plait(&["start", node]).ok();
         cluster.note();
+        load.confirms(ENOUGH);
     }
-    let verdict = valid(load);
+    let verdict = load.valid();
     assert_eq!(verdict["chains_equal"], true);
     cluster.whole();
     cluster.down();
@@ -48,18 +36,20 @@ fn a_bank_survives_a_kill_of_each_node_in_turn() {
 #[test]
 fn a_bank_survives_a_cut_and_a_pause() {
     let cluster = Cluster::up("cut");
-    let load = bank(&cluster, "12s");
+    let load = Load::begin(&cluster, "bank");
     cluster.plait(&["cut", "n1|n2,n3"]).ok();
-    wait::pass(Duration::from_secs(2));
+    load.confirms(ENOUGH);
     cluster.plait(&["heal"]).ok();
+    cluster.plait(&["wait", "--for", "ready"]).ok();
     cluster.plait(&["cut", "n2>n3"]).ok();
-    wait::pass(Duration::from_secs(2));
+    load.confirms(ENOUGH);
     cluster.plait(&["heal"]).ok();
+    cluster.plait(&["wait", "--for", "ready"]).ok();
     let leader = format!("n{}", cluster.leader());
     cluster.plait(&["pause", &leader]).ok();
-    wait::pass(Duration::from_secs(2));
+    load.confirms(ENOUGH);
     cluster.plait(&["resume", &leader]).ok();
-    valid(load);
+    load.valid();
     cluster.whole();
     cluster.down();
 }
@@ -68,14 +58,12 @@ fn a_bank_survives_a_cut_and_a_pause() {
 #[test]
 fn a_bank_survives_that_all_three_stand_still() {
     let cluster = Cluster::up("still");
-    let load = bank(&cluster, "18s");
-    wait::pass(Duration::from_secs(2));
-    let each =
-        |verb: &str| ["n1", "n2", "n3"].iter().for_each(|node| drop(cluster.plait(&[verb, node]).ok()));
-    each("pause");
-    wait::pass(Duration::from_secs(10));
-    each("resume");
-    let verdict = valid(load);
+    let load = Load::begin(&cluster, "bank");
+    cluster.plait(&["pause", "n1", "n2", "n3"]).ok();
+    wait::hold_fault(Duration::from_secs(10));
+    cluster.plait(&["resume", "n1", "n2", "n3"]).ok();
+    load.confirms(ENOUGH);
+    let verdict = load.valid();
     assert_eq!(verdict["chains_equal"], true);
     cluster.whole();
     cluster.down();
@@ -88,20 +76,20 @@ fn a_bank_survives_wall_clocks_that_are_an_hour_off() {
     let cluster = Cluster::up("clock");
     let term = |cluster: &Cluster| cluster.status()["nodes"][0]["account"]["term"].as_u64();
     let before = term(&cluster);
-    let load = bank(&cluster, "8s");
+    let load = Load::begin(&cluster, "bank");
     let mut on_n2 = Session::open(&cluster, 2);
     on_n2.rows("CREATE TABLE t (id INT PRIMARY KEY, at DATETIME NOT NULL)");
     on_n2.rows("INSERT INTO t VALUES (1, NOW())");
     cluster.plait(&["clock", "n2", "+1h"]).ok();
-    wait::pass(Duration::from_secs(1));
+    load.confirms(ENOUGH);
     cluster.plait(&["clock", "n1,n3", "-1h"]).ok();
     on_n2.rows("INSERT INTO t VALUES (2, NOW())");
-    wait::pass(Duration::from_secs(1));
+    load.confirms(ENOUGH);
     let mut on_n3 = Session::open(&cluster, 3);
     let minutes = "SELECT TIMESTAMPDIFF(MINUTE, a.at, b.at) >= 60, b.at > NOW() FROM t a JOIN t b ON a.id = 1 AND b.id = 2";
     assert_eq!(on_n3.rows(minutes), ["1\t1"], "a date is what its node held for right, everywhere");
     cluster.plait(&["heal"]).ok();
-    let verdict = valid(load);
+    let verdict = load.valid();
     assert_eq!(verdict["chains_equal"], true);
     assert_eq!(term(&cluster), before, "nobody was elected for it");
     cluster.whole();
@@ -111,15 +99,15 @@ fn a_bank_survives_wall_clocks_that_are_an_hour_off() {
 #[test]
 fn a_bank_survives_slow_and_lossy_links() {
     let cluster = Cluster::up("links");
-    let load = bank(&cluster, "8s");
+    let load = Load::begin(&cluster, "bank");
     cluster.plait(&["slow", "n1-n2", "--delay", "30ms", "--jitter", "20ms"]).ok();
     cluster.plait(&["drop", "n1>n3", "--loss", "20%"]).ok();
     cluster.plait(&["drop", "n3>n2", "--loss", "20%"]).ok();
     let faults = cluster.status()["faults"].as_array().map(Vec::len);
     assert_eq!(faults, Some(3));
-    wait::pass(Duration::from_secs(4));
+    load.confirms(ENOUGH);
     cluster.plait(&["heal"]).ok();
-    valid(load);
+    load.valid();
     cluster.whole();
     cluster.down();
 }
@@ -129,9 +117,8 @@ fn a_bank_survives_slow_and_lossy_links() {
 #[test]
 fn all_three_are_killed_and_come_back() {
     let cluster = Cluster::up("all");
-    for round in 0..3 {
-        let load = bank(&cluster, "3s");
-        wait::pass(Duration::from_secs(1));
+    for _ in 0..3 {
+        let load = Load::begin(&cluster, "bank");
         for node in ["n1", "n2", "n3"] {
             cluster.plait(&["kill", node]).ok();
         }
@@ -139,8 +126,8 @@ fn all_three_are_killed_and_come_back() {
             cluster.plait(&["start", node, "--no-wait"]).ok();
         }
         cluster.note();
-        let ran = load.end(LOAD_MAX);
-        assert_ne!(ran.json()["verdict"], "invalid", "round {round}: {ran}");
+        load.confirms(ENOUGH);
+        load.valid();
         cluster.whole();
     }
     cluster.down();
@@ -187,17 +174,15 @@ fn nothing_acknowledged_is_lost_with_the_power() {
         assert_eq!(ran.code, Some(0), "{ran}");
     }
     for round in 0..need::rounds(5) {
-        let load = bank(&cluster, "3s");
+        let load = Load::begin(&cluster, "bank");
         let crowd = crowded.then(|| Crowd::of(sysbench(&cluster, "run").arg("--mysql-ignore-errors=all")));
-        // The power cut comes at a different time in each round, and never before the load has begun to write.
-        wait::pass(Duration::from_millis(700 + 137 * round % 1500));
+        // The power cut comes after another number of writes in each round.
+        load.confirms(ENOUGH + 137 * round % 1500);
         cluster.plait(&["power-off", "site"]).ok();
         drop(crowd);
         cluster.start();
-        let ran = load.end(LOAD_MAX);
-        let verdict = ran.json();
-        assert_ne!(verdict["verdict"], "invalid", "round {round}: {ran}");
-        assert!(verdict["yes"].as_u64() > Some(20), "round {round}: too little was done: {ran}");
+        load.confirms(ENOUGH);
+        load.valid();
         cluster.whole();
     }
     cluster.down();
@@ -217,17 +202,14 @@ fn a_sync_that_does_nothing_is_seen() {
         return;
     }
     for round in 0..3 {
-        let load = bank(&cluster, "3s");
-        wait::pass(Duration::from_millis(1500));
+        let load = Load::begin(&cluster, "bank");
         cluster.plait(&["power-off", "site"]).ok();
         let base = cluster.base.to_string();
         let up = cluster.plait(&["up", "--timeout", "20s", "--port-base", &base]);
         if up.code != Some(0) {
-            // Stop the workload: no node can answer it any more, and its verdict is not needed.
-            load.end(Duration::ZERO);
             return println!("seen in round {round}: the cluster doesn't come up");
         }
-        let ran = load.end(LOAD_MAX);
+        let ran = load.end();
         if ran.json()["verdict"] == "invalid" {
             return println!("seen in round {round}: {}", ran.json()["violations"]);
         }
@@ -239,7 +221,7 @@ fn a_sync_that_does_nothing_is_seen() {
 #[test]
 fn a_wiped_node_joins_as_its_next_incarnation() {
     let cluster = Cluster::up("wiped");
-    cluster.plait(&["load", "counter", "--for", "2s", "--clients", "4", "--json"]).ok();
+    Load::begin(&cluster, "counter").valid();
     cluster.plait(&["stop", "n3"]).ok();
     std::fs::remove_dir_all(cluster.dir().join("n3")).expect("the node's directory");
     cluster.plait(&["start", "n3"]).ok();
@@ -248,7 +230,7 @@ fn a_wiped_node_joins_as_its_next_incarnation() {
     let status = cluster.status();
     let member = status["nodes"][2]["account"]["member"].as_str().map(str::to_owned);
     assert_eq!(member.as_deref(), Some("n3.2"), "{status}");
-    valid(bank(&cluster, "3s"));
+    Load::begin(&cluster, "bank").valid();
     cluster.down();
 }
 
@@ -257,8 +239,7 @@ fn a_wiped_node_joins_as_its_next_incarnation() {
 #[test]
 fn a_directory_deleted_under_its_node_costs_nothing() {
     let cluster = Cluster::up("deleted");
-    let load = bank(&cluster, "6s");
-    wait::pass(Duration::from_secs(1));
+    let load = Load::begin(&cluster, "bank");
     remove_in_use(&cluster.dir().join("n2"));
     wait::until("n2 joins anew", Duration::from_secs(30), || {
         let node = cluster.status()["nodes"][1].clone();
@@ -267,7 +248,9 @@ fn a_directory_deleted_under_its_node_costs_nothing() {
     cluster.note();
     let node = cluster.status()["nodes"][1].clone();
     assert!(node["why"].as_str().is_some_and(|why| why.contains("was deleted")), "{node}");
-    let verdict = valid(load);
+    cluster.plait(&["wait", "--for", "ready"]).ok();
+    load.confirms(ENOUGH);
+    let verdict = load.valid();
     assert_eq!(verdict["chains_equal"], true);
     cluster.whole();
     cluster.down();
@@ -281,7 +264,7 @@ fn a_cluster_without_files_acknowledges_nothing() {
     for node in ["n1", "n2", "n3"] {
         remove_in_use(&cluster.dir().join(node));
     }
-    wait::until("no node serves", Duration::from_secs(10), || {
+    wait::until("no node serves", Duration::from_secs(60), || {
         let status = cluster.status();
         if status["available"] == false { Ok(()) } else { Err(status["sentence"].to_string()) }
     });
@@ -301,7 +284,7 @@ fn a_cluster_without_files_acknowledges_nothing() {
 #[test]
 fn bootstrap_tells_sound_copies_from_damaged_ones() {
     let cluster = Cluster::up("two-damaged");
-    cluster.plait(&["load", "counter", "--for", "3s", "--clients", "2", "--json"]).ok();
+    Load::begin(&cluster, "counter").valid();
     cluster.down();
     cluster.plait(&["bootstrap"]).refused(6);
     for node in ["n1", "n3"] {
@@ -318,14 +301,14 @@ fn bootstrap_tells_sound_copies_from_damaged_ones() {
     cluster.plait(&["bootstrap", "--node", "n2", "--i-accept-data-loss"]).ok();
     cluster.note();
     cluster.whole();
-    valid(bank(&cluster, "2s"));
+    Load::begin(&cluster, "bank").valid();
     cluster.down();
 }
 
 #[test]
 fn two_of_three_wiped_is_refused() {
     let cluster = Cluster::up("two-wiped");
-    cluster.plait(&["load", "counter", "--for", "3s", "--clients", "2", "--json"]).ok();
+    Load::begin(&cluster, "counter").valid();
     cluster.down();
     for node in ["n2", "n3"] {
         std::fs::remove_dir_all(cluster.dir().join(node)).expect("the node's directory");

@@ -155,7 +155,7 @@ fn long_names_deep_trees_and_open_files_harm_nobody() {
     fs::remove_dir_all(there.join("d")).unwrap();
     assert_eq!(never_closed.metadata().unwrap().nlink(), 0);
     cluster.plait(&["kill", "n1"]).ok();
-    cluster.plait(&["doctor"]);
+    let _any_verdict = cluster.plait(&["doctor"]);
     assert_eq!(fs::metadata(&here).unwrap_err().kind(), ErrorKind::NotADirectory, "the stale mount is gone");
     cluster.down();
 }

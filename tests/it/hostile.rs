@@ -1,6 +1,7 @@
 //! Tests of bad input: it is refused with a clear reason, and neither other clients nor confirmed writes are harmed.
 
 use plait_tests::cluster::{Cluster, binary};
+use plait_tests::load::Load;
 use plait_tests::wait;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -34,7 +35,7 @@ fn noise_on_any_port_harms_nobody() {
     let cluster = Cluster::up("noise");
     let before = cluster.note();
     let http2 = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-    let load = cluster.begin(&["load", "bank", "--for", "5s", "--clients", "4", "--json"]);
+    let load = Load::begin(&cluster, "bank");
     for node in [1, 2, 3] {
         for port in [cluster.grpc_port(node), cluster.sql_port(node), cluster.admin_port(node)] {
             throw(port, b"");
@@ -48,8 +49,8 @@ fn noise_on_any_port_harms_nobody() {
             }
         }
     }
-    let ran = load.end(Duration::from_secs(120));
-    assert_eq!((ran.code, ran.json()["verdict"].as_str()), (Some(0), Some("valid")), "{ran}");
+    load.confirms(100);
+    load.valid();
     assert!(before.iter().all(|process| process.alive()), "a process ended");
     cluster.whole();
     cluster.down();
@@ -179,28 +180,34 @@ fn crc32c(bytes: &[u8]) -> u32 {
     !bytes.iter().fold(!0, byte)
 }
 
-/// Neither an idle open transaction nor a slow statement delays other clients.
-#[test]
-fn a_hog_holds_nobody_up() {
-    if !plait_tests::need::program("mariadb") {
-        return;
+mod users_timing {
+    use super::*;
+
+    /// Neither an idle open transaction nor a slow statement delays other clients.
+    #[test]
+    fn a_hog_holds_nobody_up() {
+        if !plait_tests::need::program("mariadb") {
+            return;
+        }
+        let cluster = Cluster::alone("hog");
+        cluster.start();
+        let mut hog = plait_tests::sql::Session::open(&cluster, 1);
+        hog.rows("CREATE TABLE big (id INT PRIMARY KEY, v VARCHAR(100))");
+        for chunk in 0..20 {
+            let rows: Vec<String> =
+                (0..500).map(|i| format!("({}, REPEAT('x', 90))", chunk * 500 + i)).collect();
+            hog.rows(&format!("INSERT INTO big VALUES {}", rows.join(",")));
+        }
+        let leader = cluster.leader();
+        hog.rows("BEGIN");
+        let load = Load::begin(&cluster, "bank");
+        let enough = load.confirmed() + 1000;
+        wait::until("others commit between the hog's statements", Duration::from_secs(180), || {
+            assert_eq!(hog.rows("SELECT COUNT(*) FROM big WHERE v LIKE '%y%'"), ["0"]);
+            if load.confirmed() >= enough { Ok(()) } else { Err(format!("{} of {enough}", load.confirmed())) }
+        });
+        load.valid();
+        assert_eq!(cluster.leader(), leader, "nobody was elected meanwhile");
+        cluster.down();
     }
-    let cluster = Cluster::up("hog");
-    let mut hog = plait_tests::sql::Session::open(&cluster, 1);
-    hog.rows("CREATE TABLE big (id INT PRIMARY KEY, v VARCHAR(100))");
-    for chunk in 0..20 {
-        let rows: Vec<String> = (0..500).map(|i| format!("({}, REPEAT('x', 90))", chunk * 500 + i)).collect();
-        hog.rows(&format!("INSERT INTO big VALUES {}", rows.join(",")));
-    }
-    let leader = cluster.leader();
-    let load = cluster.begin(&["load", "bank", "--for", "6s", "--clients", "4", "--json"]);
-    hog.rows("BEGIN");
-    wait::until("the load is over", Duration::from_secs(60), || {
-        assert_eq!(hog.rows("SELECT COUNT(*) FROM big WHERE v LIKE '%y%'"), ["0"]);
-        if load.process().is_none() { Ok(()) } else { Err("it runs".to_owned()) }
-    });
-    let ran = load.end(Duration::from_secs(60));
-    assert_eq!(ran.json()["verdict"], "valid", "{ran}");
-    assert_eq!(cluster.leader(), leader, "nobody was elected meanwhile");
-    cluster.down();
 }

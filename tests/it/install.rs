@@ -53,7 +53,7 @@ fn check_package(cluster: &Cluster, package: &str) {
         "share/man/man1/plait-site-up.1.gz",
         "share/bash-completion/completions/plait",
         "share/zsh/vendor-completions/_plait",
-        "share/doc/plait/copyright",
+        "share/doc/plait-testbed/copyright",
     ] {
         assert!(contents.contains(&format!(" ./usr/{file}\n")), "{file}");
     }
@@ -62,6 +62,9 @@ fn check_package(cluster: &Cluster, package: &str) {
         assert!(modes.iter().any(|mode| line.starts_with(&format!("{mode} root/root"))), "{line}");
     }
     assert!(ask(&["--field", "Depends"]).contains("libc6 (>= "));
+    // Ubuntu's package `plait` is another program, with a higher version.
+    let names = ask(&["--field", "Package", "Conflicts", "Replaces"]);
+    assert_eq!(names, "Package: plait-testbed\nConflicts: plait\nReplaces: plait (<< 0.2)\n");
 
     let missing = run(with_programs_of(cluster, "none").args(["site", "up"]), LIMIT).refused(5).err;
     let (_, needed) = missing.split_once("--no-install-recommends ").expect("Debian's command");
@@ -111,6 +114,7 @@ fn programs_that_are_too_old_are_refused_by_name() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_archive_has_programs_that_run_anywhere_and_all_licences() {
     let cluster = Cluster::new("archive");
     let mut dist = Command::new(root().join("client/programs/dist"));

@@ -2,12 +2,11 @@
 //!
 //! Each test has its own directory and ports, so these tests run side by side.
 
-use plait_tests::cluster::{Ran, binary, run};
+use plait_tests::cluster::{Ran, binary, generous, run};
 use plait_tests::ports::Ports;
 use serde_json::Value;
 use std::path::PathBuf;
 use std::process::Command;
-use std::sync::Mutex;
 use std::time::Duration;
 
 const LIMIT: Duration = Duration::from_secs(600);
@@ -19,8 +18,8 @@ struct Learner {
 }
 
 impl Learner {
-    fn new(number: u16) -> Learner {
-        Learner::in_directory(&format!("plait labs {}-{number}", std::process::id()))
+    fn new(test: &str) -> Learner {
+        Learner::in_directory(&format!("plait labs {}-{test}", std::process::id()))
     }
 
     fn in_directory(name: &str) -> Learner {
@@ -31,7 +30,7 @@ impl Learner {
     }
 
     fn plait(&self, words: &[&str]) -> Ran {
-        let mut command = Command::new(binary("plait"));
+        let mut command = generous(binary("plait"));
         command.args(words).current_dir(&self.home).env("PLAIT_HOME", &self.home).env("NO_COLOR", "1");
         run(
             command
@@ -52,9 +51,9 @@ impl Learner {
 
 impl Drop for Learner {
     fn drop(&mut self) {
-        self.plait(&["lab", "reset"]);
+        let _may_be_gone = self.plait(&["lab", "reset"]);
         for name in ["default", "lab"] {
-            self.plait(&["down", "--wipe", "--name", name]);
+            let _may_be_gone = self.plait(&["down", "--wipe", "--name", name]);
         }
         let _ = std::fs::remove_dir_all(&self.home);
     }
@@ -100,27 +99,38 @@ fn sit(learner: &Learner, id: &str) {
     assert_eq!(learner.plait(&["ls", "--json"]).ok().json()["clusters"], serde_json::json!([]), "{id}");
 }
 
-#[test]
-fn every_lab_refuses_nothing_done_and_a_mistake_and_accepts_its_solution() {
-    let learners = [0, 1, 2].map(Learner::new);
-    let listed = learners[0].plait(&["lab", "ls", "--json"]).ok().json();
-    let mut ids: Vec<&str> =
-        listed["labs"].as_array().expect("a list").iter().filter_map(|lab| lab["id"].as_str()).collect();
-    assert_eq!(ids.len(), 26);
-    // Lab 19 needs restic, and the two before it the programs of the site.
-    if !plait_tests::need::on_path("restic") {
-        ids.remove(18);
+/// A lab must refuse a learner who has done nothing and one who has made its mistake, and accept its solution.
+fn try_lab(id: &str) {
+    let can_run = match &id[..2] {
+        "17" | "18" => plait_tests::need::site(),
+        "19" => plait_tests::need::on_path("restic"),
+        _ => true,
+    };
+    if can_run {
+        sit(&Learner::new(id), id);
     }
-    if !plait_tests::need::site() {
-        ids.drain(16..18);
-    }
-    let left = Mutex::new(ids);
-    let next = || left.lock().expect("nothing panics with this lock").pop();
-    std::thread::scope(|scope| {
-        for learner in &learners {
-            scope.spawn(|| std::iter::from_fn(next).for_each(|id| sit(learner, id)));
+}
+
+macro_rules! lab {
+    ($test:ident, $id:literal) => {
+        #[test]
+        fn $test() {
+            try_lab($id);
         }
-    });
+    };
+}
+
+// `tests/build.rs` writes a call of this macro for each folder in `labs/`.
+include!(concat!(env!("OUT_DIR"), "/labs.rs"));
+
+#[test]
+fn the_program_lists_each_lab_that_is_tested() {
+    let tested = include_str!(concat!(env!("OUT_DIR"), "/labs.rs"));
+    let listed = Learner::new("list").plait(&["lab", "ls", "--json"]).ok().json();
+    let ids: Vec<&str> =
+        listed["labs"].as_array().expect("a list").iter().filter_map(|lab| lab["id"].as_str()).collect();
+    assert!(ids.len() >= 26, "{ids:?}");
+    assert_eq!(tested.split('"').skip(1).step_by(2).collect::<Vec<_>>(), ids);
 }
 
 const OWN_LAB: &str = r#"title = "Mine <b>"
@@ -154,7 +164,7 @@ keep = { word = "value" }
 
 #[test]
 fn an_instructors_lab_runs_from_its_folder_and_leaves_the_users_clusters_alone() {
-    let learner = Learner::new(3);
+    let learner = Learner::new("own");
     // The user has a cluster with the name that a lab would take.
     learner.plait(&["up", "--name", "lab"]).ok();
     learner
@@ -217,6 +227,7 @@ mod long {
     use super::*;
 
     #[test]
+    #[ignore = "long"]
     fn five_labs_show_on_the_real_servers_what_plait_hides() {
         // Galera takes no path with a space.
         let learner = Learner::in_directory(&format!("plait-labs-{}", std::process::id()));

@@ -1,8 +1,10 @@
 //! Tests that a cluster starts, stays up, and leaves nothing behind when it ends.
 
 use plait_tests::cluster::{Cluster, Process};
+use plait_tests::load::Load;
 use plait_tests::{need, wait};
 use serde_json::Value;
+use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::process::Stdio;
 use std::time::Duration;
@@ -78,7 +80,7 @@ fn a_leader_that_is_stopped_hands_over() {
 #[test]
 fn nodes_outlive_their_supervisor_and_get_another() {
     let cluster = Cluster::up("supervisor");
-    let load = cluster.begin(&["load", "counter", "--for", "4s", "--clients", "2", "--json"]);
+    let load = Load::begin(&cluster, "counter");
     cluster.plait(&["cut", "n1>n3"]).ok();
     cluster.plait(&["pause", "n2"]).ok();
     let before = cluster.status();
@@ -94,8 +96,8 @@ fn nodes_outlive_their_supervisor_and_get_another() {
     assert_eq!(known(&after), known(&before));
     cluster.plait(&["resume", "n2"]).ok();
     cluster.plait(&["heal"]).ok();
-    let ran = load.end(Duration::from_secs(60));
-    assert_eq!(ran.json()["verdict"], "valid", "{ran}");
+    load.confirms(100);
+    load.valid();
     cluster.whole();
 
     // The new supervisor can end nodes that it did not start. `up` and `down` work without a running supervisor.
@@ -165,13 +167,11 @@ fn an_up_that_nobody_listens_to_goes_on() {
 fn an_interrupted_up_leaves_nothing_running() {
     let cluster = Cluster::new("interrupt");
     let base = cluster.base.to_string();
-    for round in 0..need::rounds(8) {
-        let up = cluster.begin(&["up", "--port-base", &base]);
-        let instant = Duration::from_millis(13 + 170 * round % 1360);
-        wait::until("the instant of the interrupt", Duration::from_secs(30), || {
-            let over = up.running_for() >= instant || up.process().is_none();
-            if over { Ok(()) } else { Err("it has not come".to_owned()) }
-        });
+    for round in 0..need::rounds(12) {
+        // Each round interrupts at another step. A step prints one line when it begins, and one when it ends.
+        let mut up = cluster.begin(&["up", "--port-base", &base, "--progress", "json"]);
+        let mut steps = BufReader::new(up.take_errors()).lines();
+        steps.nth(round as usize % 12);
         let mut started = Vec::new();
         if let Some(process) = up.process() {
             started = descendants(process.pid);
@@ -183,9 +183,7 @@ fn an_interrupted_up_leaves_nothing_running() {
             cluster.note();
             cluster.plait(&["down"]).ok();
         } else {
-            // On a busy machine the signal can end the command before it has begun its work.
-            let is_before_work = ran.code.is_none() && started.is_empty() && ran.err.is_empty();
-            assert!(ran.code == Some(130) || is_before_work, "{ran}");
+            assert_eq!(ran.code, Some(130), "{ran}");
         }
         let alive: Vec<_> = started.iter().filter(|process| process.alive()).collect();
         assert!(alive.is_empty(), "round {round}: {alive:?} are left of {ran}");

@@ -25,6 +25,7 @@ mod labs;
 mod life;
 mod live;
 mod memory;
+mod mission;
 mod mounts;
 mod operations;
 mod paths;

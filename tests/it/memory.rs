@@ -66,7 +66,7 @@ fn a_full_memory_is_a_refusal() {
     cluster.plait(&["up", "--set", "sql.memory_bytes_max=0"]).ok();
     sql("CREATE TABLE u (b LONGBLOB)");
     wait::until("a node runs out of memory", LIMIT, || {
-        cluster.plait(&["sql", "-e", "INSERT INTO u VALUES (REPEAT('x', 12000000))"]);
+        let _may_be_refused = cluster.plait(&["sql", "-e", "INSERT INTO u VALUES (REPEAT('x', 12000000))"]);
         let status = cluster.plait(&["status"]).out;
         assert!(!status.contains("--refill") && !status.contains("invariant"), "{status}");
         if status.contains("out of memory") { Ok(()) } else { Err(status) }

@@ -23,7 +23,8 @@ fn directory(test: &str, suite: &str) -> Option<(Cluster, PathBuf)> {
     if !need::program(suite) {
         return None;
     }
-    let cluster = Cluster::new(test);
+    // pjdfstest makes sockets deep in this directory, and the path of a socket has at most 107 bytes.
+    let cluster = Cluster::new(&test[..3]);
     let card = cluster.start();
     if !need::met("fuse", card["files"].is_string(), "can't be used here, so the files are not mounted") {
         return None;

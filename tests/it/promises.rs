@@ -8,9 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Time for an idle node to write a mark, even on a slow machine. A mark is a log record proving that all
-/// earlier records are on disk.
-const REST: Duration = Duration::from_millis(1500);
+const WAIT_MAX: Duration = Duration::from_secs(60);
 
 fn copy(from: &Path, to: &Path) {
     let ran = std::process::Command::new("cp").arg("-a").arg(from).arg(to).status();
@@ -110,22 +108,30 @@ fn a_confirmed_row_outlives_the_damage_of_one_copy() {
     cluster.whole();
     cluster.plait(&["kill", "n3"]).ok();
     insert(&mut Session::open(&cluster, 1), 0..3);
-    wait::pass(REST);
+    // A mark is a record of the log which proves that all earlier ones are on disk.
+    wait::until("n2 has a mark behind its last entry", WAIT_MAX, || {
+        let log = cluster.plait(&["debug", "log", "n2"]).ok().out;
+        if log.rfind(": mark") > log.rfind(": entry") { Ok(()) } else { Err(log) }
+    });
     cluster.plait(&["kill", "n2"]).ok();
     cluster.plait(&["kill", "n1"]).ok();
     let (path, at) = last_entry(&cluster.dir().join("n2"));
     flip(&path, at);
     cluster.plait(&["start", "n3", "--no-wait"]).ok();
-    cluster.plait(&["start", "n2", "--no-wait"]);
-    wait::pass(REST);
+    let _may_end_at_once = cluster.plait(&["start", "n2", "--no-wait"]);
+    wait::until("n2 has found the damage, and n3 answers", WAIT_MAX, || {
+        let log = fs::read_to_string(cluster.dir().join("logs/n2.log")).expect("its log");
+        let n3_answers = cluster.status()["nodes"][2]["account"].is_object();
+        if log.contains("damaged") && n3_answers { Ok(()) } else { Err(log) }
+    });
     let refused: Ran = cluster.plait(&["sql", "n3", "-e", "SELECT COUNT(*) FROM t"]);
     assert!(
         refused.code != Some(0) && refused.err.contains("1047"),
         "it lacks what was confirmed: {refused}"
     );
-    cluster.plait(&["start", "n1"]);
+    let _may_be_refused = cluster.plait(&["start", "n1"]);
     wait::until("n2 is taken in again", Duration::from_secs(60), || {
-        cluster.plait(&["start", "n2", "--no-wait"]);
+        let _may_be_refused = cluster.plait(&["start", "n2", "--no-wait"]);
         let status = cluster.status();
         let serving =
             status["nodes"].as_array().is_some_and(|nodes| nodes.iter().all(|node| node["serves"] == true));

@@ -1,11 +1,15 @@
 //! Tests the README and the guides: each console block is executed and must print the output shown there.
 //!
 //! A line that begins with `$` is typed into a shell. The lines below it must appear in the output in the
-//! same order, possibly with other lines in between. Numbers and units of time and size may differ; `…`
-//! stands for any text. Each command runs exactly as printed. If the output shown before it suggests the
+//! same order, possibly with other lines in between (`matching` compares them). A comment `<!-- varies: 702 1217 -->` in
+//! the section names the numbers that differ from run to run. A command must end with exit code 0, or with the one that its
+//! comment names, as in `# exit code 1`. Each command runs exactly as printed. If the output shown before it suggests the
 //! command, the real output must suggest the very same one.
 
-use plait_tests::cluster::{Cluster, binary, run};
+mod matching;
+
+use matching::shows;
+use plait_tests::cluster::{Cluster, binary, generous, run};
 use plait_tests::tree::root;
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
@@ -22,68 +26,40 @@ const MARK: &str = "== the command has ended:";
 #[derive(Debug)]
 struct Step {
     command: String,
+    exit_code: i32,
     expected: Vec<String>,
 }
 
-/// All steps of the console blocks below a heading.
-fn steps(readme: &str, heading: &str) -> Vec<Step> {
-    let (_, section) = readme.split_once(&format!("\n## {heading}\n")).expect("README has this heading");
-    let section = section.split("\n## ").next().expect("a section has a text");
+/// The text below a heading.
+fn section<'a>(page: &'a str, heading: &str) -> &'a str {
+    let (_, rest) = page.split_once(&format!("\n## {heading}\n")).expect("the page has this heading");
+    rest.split("\n## ").next().expect("a section has a text")
+}
+
+fn varying_numbers(section: &str) -> Vec<String> {
+    let lists = section.lines().filter_map(|line| line.strip_prefix("<!-- varies:")?.strip_suffix("-->"));
+    lists.flat_map(str::split_whitespace).map(str::to_owned).collect()
+}
+
+/// All steps of the console blocks in a section.
+fn steps(section: &str) -> Vec<Step> {
     let mut steps: Vec<Step> = Vec::new();
     for block in section.split("```console\n").skip(1) {
         for line in block.split("```").next().unwrap_or_default().lines() {
             match (line.strip_prefix("$ "), steps.last_mut()) {
-                (Some(command), _) => {
-                    let command = command.split("  #").next().unwrap_or(command).trim().to_owned();
-                    steps.push(Step { command, expected: Vec::new() });
+                (Some(typed), _) => {
+                    let (command, comment) = typed.split_once("  #").unwrap_or((typed, ""));
+                    let exit_code =
+                        comment.strip_prefix(" exit code ").map_or(0, |code| code.parse().expect("a number"));
+                    steps.push(Step { command: command.trim().to_owned(), exit_code, expected: Vec::new() });
                 }
                 (None, Some(step)) if !line.trim().is_empty() => step.expected.push(line.to_owned()),
                 _ => {}
             }
         }
     }
-    assert!(!steps.is_empty(), "{heading} has something to type");
+    assert!(!steps.is_empty(), "the section has something to type");
     steps
-}
-
-/// Normalizes a text, so that numbers, units and spacing do not matter.
-fn plain(text: &str) -> String {
-    let mut words = Vec::new();
-    for word in text.split_whitespace() {
-        let mut plain = String::new();
-        let mut chars = word.chars().peekable();
-        while let Some(c) = chars.next() {
-            if c.is_ascii_digit() {
-                while chars.next_if(|c| c.is_ascii_digit() || matches!(c, '.' | ',')).is_some() {}
-                plain.push('#');
-            } else {
-                plain.push(c);
-            }
-        }
-        let unit = plain.trim_end_matches([',', ')', '.', ';']);
-        let is_unit = ["µs", "ms", "s", "KiB", "MiB", "GiB"].contains(&unit);
-        if is_unit && words.last().is_some_and(|last: &String| last.ends_with('#')) {
-            plain = plain.replacen(unit, "unit", 1);
-        }
-        words.push(plain);
-    }
-    words.join(" ")
-}
-
-/// True if `line` contains all parts of `expected`, in the same order.
-fn shows(line: &str, expected: &str) -> bool {
-    let line = plain(line);
-    let mut rest = line.as_str();
-    expected.split('…').all(|part| {
-        let part = plain(part);
-        match rest.find(&part) {
-            Some(at) => {
-                rest = &rest[at + part.len()..];
-                true
-            }
-            None => false,
-        }
-    })
 }
 
 /// A shell in which `plait` is the program under test, with its own data directory and ports.
@@ -102,7 +78,7 @@ impl Shell {
             bin.parent().expect("a directory").display(),
             std::env::var("PATH").unwrap_or_default()
         );
-        let mut command = Command::new("bash");
+        let mut command = generous("bash");
         command.args(["--noprofile", "--norc"]).current_dir(&cluster.home).env("PATH", path);
         command.env("PLAIT_HOME", cluster.home.join("home")).env("PLAIT_PORT_BASE", cluster.base.to_string());
         command
@@ -113,22 +89,23 @@ impl Shell {
         let mut child =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("bash can be started");
         let mut stdin = child.stdin.take().expect("it is piped");
-        writeln!(stdin, "exec 2>&1").expect("bash reads");
+        // A bare `wait` hides the exit code of the command that it has waited for.
+        writeln!(stdin, "exec 2>&1; wait() {{ builtin wait $!; }}").expect("bash reads");
         let (send, lines) = channel();
         let stdout = BufReader::new(child.stdout.take().expect("it is piped"));
         std::thread::spawn(move || stdout.lines().map_while(Result::ok).all(|line| send.send(line).is_ok()));
         Shell { child, stdin, lines, home: cluster.home.join("home") }
     }
 
-    /// Types a command and returns its output.
-    fn run(&mut self, command: &str) -> Vec<String> {
+    /// Types a command and returns its exit code and its output.
+    fn run(&mut self, command: &str) -> (i32, Vec<String>) {
         writeln!(self.stdin, "{command}\necho \"{MARK} $?\"").expect("bash reads");
         let mut output = Vec::new();
         loop {
             let line = self.lines.recv_timeout(COMMAND_MAX);
             let line = line.unwrap_or_else(|why| panic!("`{command}`: {why} after {output:#?}"));
-            if line.starts_with(MARK) {
-                return output;
+            if let Some(code) = line.strip_prefix(MARK) {
+                return (code.trim().parse().expect("an exit code"), output);
             }
             output.push(line);
         }
@@ -138,9 +115,12 @@ impl Shell {
 impl Drop for Shell {
     fn drop(&mut self) {
         let _ = self.child.kill().and_then(|()| self.child.wait());
-        run(Command::new(binary("plait")).args(["lab", "reset"]).env("PLAIT_HOME", &self.home), COMMAND_MAX);
+        let _may_be_gone = run(
+            Command::new(binary("plait")).args(["lab", "reset"]).env("PLAIT_HOME", &self.home),
+            COMMAND_MAX,
+        );
         if Path::new(&self.home).join("default").exists() {
-            run(
+            let _may_be_gone = run(
                 Command::new(binary("plait")).args(["down", "--wipe"]).env("PLAIT_HOME", &self.home),
                 COMMAND_MAX,
             );
@@ -148,23 +128,32 @@ impl Drop for Shell {
     }
 }
 
+/// The pages show the ports of the default block, which begins at 13300.
+fn with_ports_from(base: u16, text: &str) -> String {
+    text.replace("127.0.0.1:133", &format!("127.0.0.1:{}", base / 100))
+}
+
 fn follow(test: &str, page: &str, heading: &str) {
     let readme = std::fs::read_to_string(root().join(page)).expect("the page is in the tree");
     let cluster = Cluster::new(test);
     let mut shell = Shell::new(&cluster);
     let (mut shown, mut before): (Vec<String>, Vec<String>) = (Vec::new(), Vec::new());
-    for step in steps(&readme, heading) {
+    let section = section(&readme, heading);
+    let varying = varying_numbers(section);
+    for step in steps(section) {
         let suggests = |lines: &[String]| lines.iter().any(|line| line.contains(&step.command));
         assert!(
             suggests(&before) || !suggests(&shown),
             "`{}` is not what the output suggests: {before:#?}",
             step.command
         );
-        let output = shell.run(&step.command);
+        let (exit_code, output) = shell.run(&step.command);
+        assert_eq!(exit_code, step.exit_code, "the exit code of `{}`: {output:#?}", step.command);
+
         let mut rest = output.iter();
         for expected in &step.expected {
             assert!(
-                rest.any(|line| shows(line, expected)),
+                rest.any(|line| shows(line, &with_ports_from(cluster.base, expected), &varying)),
                 "`{}` does not show\n{expected}\nbut\n{}",
                 step.command,
                 output.join("\n")
@@ -198,13 +187,7 @@ fn the_path_of_an_application() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_path_of_a_consistency_claim() {
     follow("readme-3", "docs/simulator.md", "Test a consistency claim");
-}
-
-#[test]
-fn output_is_compared_without_its_numbers() {
-    assert!(shows("  longest pause  0.44 s, when n1 was killed", "longest pause 1.2 ms, when n1 was killed"));
-    assert!(shows("✔ Valid: 2,875 looks.", "✔ Valid: … looks."));
-    assert!(!shows("n2 is killed", "n2 is paused"));
 }

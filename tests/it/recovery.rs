@@ -45,10 +45,10 @@ fn all_have(cluster: &Cluster, rows: usize) {
 
 /// The commands of the first advice that names any, without the options that the tests add themselves.
 #[track_caller]
-fn advice(refused: &Ran) -> Vec<String> {
-    let steps = refused.err.lines().filter(|line| line.starts_with("  next:") || line.starts_with("    or:"));
+fn advice(refusal: &str) -> Vec<String> {
+    let steps = refusal.lines().filter(|line| line.starts_with("  next:") || line.starts_with("    or:"));
     let step = steps.filter_map(|line| Some(&line[line.find("plait ")?..])).next();
-    let step = step.unwrap_or_else(|| panic!("no command is named: {refused}"));
+    let step = step.unwrap_or_else(|| panic!("no command is named: {refusal}"));
     let command = |text: &str| text.trim_start_matches("plait ").replace(" --name t", "");
     step.split(", then ").map(command).collect()
 }
@@ -73,7 +73,7 @@ fn a_cluster_serves_again_after_its_nodes_were_replaced() {
     }
     let refused = plait(&cluster, "up").refused(7);
     assert!(refused.err.contains("plait bootstrap --node n1 --i-accept-data-loss --name t"), "{refused}");
-    plait(&cluster, &advice(&refused)[0]).ok();
+    plait(&cluster, &advice(&refused.err)[0]).ok();
     all_have(&cluster, 300);
 
     // Over so narrow a link, n1 stays a learner. Then n2 and n3 are the only voters, and both are needed.
@@ -88,15 +88,15 @@ fn a_cluster_serves_again_after_its_nodes_were_replaced() {
     plait(&cluster, "wait n1 --timeout 200ms").refused(4);
     plait(&cluster, "kill n3").ok();
     for line in ["wipe n3", "start n3 --refill"] {
-        assert_eq!(advice(&plait(&cluster, line).refused(7)), ["up"]);
+        assert_eq!(advice(&plait(&cluster, line).refused(7).err), ["up"]);
     }
     plait(&cluster, "wipe n3 --i-accept-data-loss").ok();
     plait(&cluster, "heal").ok();
     let way_out = ["bootstrap --node n2 --i-accept-data-loss"];
     for line in ["start n3", "up", "bootstrap"] {
-        assert_eq!(advice(&plait(&cluster, line).refused(7)), way_out, "{line}");
+        assert_eq!(advice(&plait(&cluster, line).refused(7).err), way_out, "{line}");
     }
-    assert_eq!(advice(&plait(&cluster, "wait --timeout 100ms").refused(4)), way_out);
+    assert_eq!(advice(&plait(&cluster, "wait --timeout 100ms").refused(4).err), way_out);
     plait(&cluster, "bootstrap --node n1 --i-accept-data-loss").refused(6);
     plait(&cluster, way_out[0]).ok();
     all_have(&cluster, 600);
@@ -110,6 +110,7 @@ mod long {
 
     /// The log outgrows its usual bound during the transfer, and the leader changes.
     #[test]
+    #[ignore = "long"]
     fn a_slow_transfer_under_writes_is_needed_only_once() {
         let mut cluster = Cluster::new("slow-refill");
         for key in ["limits.checkpoint_log_bytes", "limits.log_bytes_max"] {
@@ -122,12 +123,12 @@ mod long {
             static ENDS: AtomicBool = AtomicBool::new(false);
             let mut session = Raw::open(&cluster, 1);
             let writer = scope.spawn(move || {
-                let began = std::time::Instant::now();
-                while !ENDS.load(Ordering::Relaxed) && began.elapsed() < LIMIT {
+                // One write for each look keeps the rate below that of the link.
+                wait::until("the transfer ends", LIMIT, || {
                     // A write may be refused while the leader changes.
-                    session.query("INSERT INTO t (v) VALUES (REPEAT('y', 2000))");
-                    wait::pass(Duration::from_millis(20));
-                }
+                    session.query("INSERT INTO t (v) VALUES (REPEAT('y', 12000))");
+                    ENDS.load(Ordering::Relaxed).then_some(()).ok_or_else(String::new)
+                });
             });
             wait::until("the logs are cut", LIMIT, || {
                 let first = [1, 2].map(|node| account(&cluster, node)["log_first_index"].as_u64());
@@ -164,12 +165,13 @@ mod long {
         let ran = plait(cluster, line);
         if ran.code != Some(0) {
             assert!(refusals_max > 0 && matches!(ran.code, Some(6 | 7)), "plait {line}: {ran}");
-            advice(&ran).iter().for_each(|step| follow(cluster, step, refusals_max - 1));
+            advice(&ran.err).iter().for_each(|step| follow(cluster, step, refusals_max - 1));
         }
     }
 
     /// In each round one node keeps its disk, so no row may be lost. `PLAIT_ROUNDS` asks for more rounds.
     #[test]
+    #[ignore = "long"]
     fn any_sequence_of_commands_ends_in_a_serving_cluster() {
         let mut cluster = Cluster::new("walk");
         // Some nodes are then filled from the log, and some by a snapshot.
@@ -188,7 +190,7 @@ mod long {
                 let (any, other) = (below(3) + 1, (keeper + below(2)) % 3 + 1);
                 let step = below(12);
                 if step < 7 {
-                    plait(&cluster, &format!("kill n{other}"));
+                    let _may_be_refused = plait(&cluster, &format!("kill n{other}"));
                 }
                 let line = match step {
                     0 | 1 => format!("start n{other} --refill --no-wait"),
@@ -208,7 +210,7 @@ mod long {
                     assert!(matches!(ran.code, Some(0 | 6 | 7)), "plait {line}: {ran}");
                 }
                 if step < 7 && below(2) == 0 {
-                    plait(&cluster, &format!("start n{other} --no-wait"));
+                    let _may_be_refused = plait(&cluster, &format!("start n{other} --no-wait"));
                 }
             }
             follow(&cluster, "up", 1);

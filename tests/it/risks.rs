@@ -24,7 +24,8 @@ fn risks_outlast_a_restart_and_a_missing_node_is_no_all_clear() {
         "n1",
         "CREATE TABLE good (id TINYINT AUTO_INCREMENT PRIMARY KEY, u INT UNIQUE); INSERT INTO good (u) VALUES (1)",
     );
-    assert_eq!(entries(&risks().ok()), [""; 0]);
+    let clear = risks();
+    assert_eq!((clear.code, entries(&clear)), (Some(0), vec![]));
 
     sql(
         "n2",

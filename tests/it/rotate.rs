@@ -54,7 +54,7 @@ fn a_rotation_stops_at_a_second_failure_continues_after_a_kill_and_loses_nothing
         old.iter().any(|process| !process.alive()).then_some(()).ok_or_else(|| "all run".to_owned())
     });
     rotation.process().expect("it has two more nodes to do").signal(libc::SIGKILL);
-    rotation.end(WAIT_MAX);
+    let _killed = rotation.end(WAIT_MAX);
     let finished = cluster.plait(&["rotate", "--json"]).ok().json();
     assert_eq!((&finished["finished"], &finished["workers"]), (&json!(true), &json!(8)));
     assert_eq!(connections_max(&cluster), ["777"; 3]);

@@ -4,6 +4,7 @@
 
 use crate::tools::{python, script};
 use plait_tests::cluster::Cluster;
+use plait_tests::load::Load;
 use plait_tests::sql::{Answer, Session};
 use plait_tests::{need, wait};
 use serde_json::Value;
@@ -41,6 +42,27 @@ fn account(cluster: &Cluster, node: u8) -> Value {
 
 fn member(cluster: &Cluster, node: u8) -> String {
     account(cluster, node)["member"].as_str().expect("a node that runs is a member").to_owned()
+}
+
+/// Waits until n3, which has just been started, has come so far: 0 not at all, 1 it answers, 2 it knows the others, 3 it has
+/// received something, 4 it serves.
+fn n3_reaches(cluster: &Cluster, stage: u64) {
+    let mut first_index = None;
+    wait::until(&format!("n3 reaches stage {stage}"), SOON, || {
+        let account = account(cluster, 3);
+        let index = account["commit_index"].as_u64();
+        first_index = first_index.or(index);
+
+        let serves = account["state"] == "Synced";
+        let has_reached = match stage {
+            0 => true,
+            1 => account.is_object(),
+            2 => account.is_object() && account["state"] != "Initialized",
+            3 => serves || index > first_index || account["snapshot_bytes"].as_u64() > Some(0),
+            _ => serves,
+        };
+        if has_reached { Ok(()) } else { Err(account.to_string()) }
+    });
 }
 
 /// Inserts `rows` rows of 1,000 bytes into `t (id INT PRIMARY KEY, v TEXT)`, starting at id `first`.
@@ -228,8 +250,7 @@ fn a_node_is_killed_while_it_catches_up() {
         for round in 0..5 {
             cluster.plait(&["start", "n3", "--no-wait"]).ok();
             cluster.note();
-            // The node is killed at a different time in each round.
-            wait::pass(Duration::from_millis(60 * round));
+            n3_reaches(&cluster, round);
             cluster.plait(&["kill", "n3"]).ok();
             fill(&mut session, 8_000 + 100 * round as u32, 100);
         }
@@ -305,11 +326,11 @@ fn a_node_is_seeded_under_load_and_either_side_is_killed() {
     let mut session = table(&cluster);
     fill(&mut session, 0, 8_000);
     wipe(&cluster, 3);
-    let load = cluster.begin(&["load", "bank", "--for", "12s", "--clients", "4", "--json"]);
+    let load = Load::begin(&cluster, "bank");
     for round in 0..3 {
         cluster.plait(&["start", "n3", "--no-wait"]).ok();
         cluster.note();
-        wait::pass(Duration::from_millis(40 + 100 * round));
+        n3_reaches(&cluster, 1 + round);
         cluster.plait(&["kill", "n3"]).ok();
     }
     cluster.plait(&["start", "n3", "--no-wait"]).ok();
@@ -319,8 +340,8 @@ fn a_node_is_seeded_under_load_and_either_side_is_killed() {
         cluster.plait(&["start", name, "--no-wait"]).ok();
         cluster.note();
     }
-    let ran = load.end(Duration::from_secs(180));
-    assert_eq!((ran.code, ran.json()["verdict"].as_str()), (Some(0), Some("valid")), "{ran}");
+    load.confirms(100);
+    load.valid();
     each_gives(&cluster, "SELECT COUNT(*), COUNT(DISTINCT id) FROM t", &["8000\t8000"]);
     let joined = member(&cluster, 3);
     assert!(joined.starts_with("n3.") && joined != "n3.1", "it joined anew: {joined}");

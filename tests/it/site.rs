@@ -6,7 +6,7 @@ mod project;
 mod scale;
 mod with;
 
-use plait_tests::cluster::{Process, Ran, binary, run};
+use plait_tests::cluster::{Process, Ran, binary, generous, run};
 use plait_tests::ports::Ports;
 use plait_tests::{need, wait};
 use serde_json::Value;
@@ -60,7 +60,7 @@ impl Site {
     }
 
     fn command(&self, words: &[&str]) -> Command {
-        let mut command = Command::new(binary("plait"));
+        let mut command = generous(binary("plait"));
         command.args(words).current_dir(&self.home).env("PLAIT_HOME", &self.home).env("NO_COLOR", "1");
         command.env("PLAIT_PORT_BASE", self.base.to_string()).env_remove("PLAIT_NAME");
         command
@@ -141,7 +141,7 @@ impl Drop for Site {
         if std::thread::panicking() {
             eprintln!("{}", self.plait(&["site", "logs", "-n", "8"]).out);
         }
-        self.plait(&["down", "--wipe"]);
+        let _may_be_gone = self.plait(&["down", "--wipe"]);
         let _ = std::fs::remove_dir_all(&self.home);
     }
 }

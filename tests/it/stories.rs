@@ -60,7 +60,8 @@ fn a_cut_of_the_leader_is_named_in_refusals_and_told_in_a_few_sentences() {
 /// Draws a report, and returns its data.
 fn report(dir: &std::path::Path, words: &[&str]) -> Value {
     let file = dir.join("drawn.html");
-    run(Command::new(binary("plait-chaos")).arg("report").args(words).arg("--out").arg(&file), LIMIT);
+    let _any_verdict =
+        run(Command::new(binary("plait-chaos")).arg("report").args(words).arg("--out").arg(&file), LIMIT);
     let page = std::fs::read_to_string(&file).expect("a report");
     let data = page
         .split_once("id=\"data\">")

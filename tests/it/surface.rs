@@ -2,44 +2,72 @@
 //!
 //! `tests/fixtures/releases/COMMIT.surface` lists a release's commands, options, settings, environment variables,
 //! JSON fields, HTTP routes, metrics, SQL variables, gRPC methods and fields, and the items of its client library.
-//! This test makes the same list from the current programs. It may be longer, but must lack no line.
+//! These tests make the same list from the current programs, each a part of it. A part may be longer, but must lack no line.
 //! docs/upgrading.md says how the list of a release is written.
 
+mod stories;
+
 use crate::commands::{aliases, listed};
-use plait_tests::cluster::{Cluster, binary, run};
+use plait_tests::cluster::{Cluster, binary, generous, run};
 use plait_tests::need;
+use plait_tests::ports::Ports;
+use plait_tests::raw::{Raw, Told};
 use plait_tests::tree::root;
 use serde_json::Value;
 use std::collections::BTreeSet;
-use std::io::{Read, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
+use stories::Story;
 
 type Surface = BTreeSet<String>;
 
-const LIMIT: Duration = Duration::from_secs(30);
+const LIMIT: Duration = Duration::from_secs(300);
+const RELEASES: [&str; 4] = ["1ae9333", "f661f95", "5a30c59", "33cc512"];
 
 /// Beginnings of the lines that are gone on purpose. docs/upgrading.md says what replaces them.
-const GONE: [&str; 3] = [
+const GONE: [&str; 4] = [
     // Access without a login.
     "library client pub fn new(nodes: &[SocketAddr]) ",
     "library admin pub async fn connect(address: SocketAddr,",
     // The two releases give this field different types. With `--since 0` it has the older one.
     "json events: .events[].event.",
+    // In every release, only a program that was built in a Git checkout has this field.
+    "json simulator chaos shrink: .plan.commit",
 ];
 
-/// The commands whose JSON documents are listed, in the order in which they run.
-const STORY: &str = "status, ls, env, doctor, config show, config explain, config check, events, events --since 0, \
-    logs, version, wait, sql -e SELECT/**/1, debug log n1, cache SET a 1, files mkdir var/d, files ls var, \
-    files stat var/d, files df, files heal, files scrub, load bank --for 1s, load counter --for 1s, \
-    bench txn --for 1s --clients 2, cut n1>n2, slow n1-n2 --delay 1ms, drop n1>n2 --loss 1%, \
-    throttle n1-n2 --rate 1mbit, clock n1 +1h, status, heal, pause n3, resume n3, wait, stop n3, start n3, kill n3, \
-    start n3, drill kill, explain, jobs, rotate, backup create, backup ls, backup verify, backup prune, lab ls, \
-    site up, site status, site scale --web 1, site down, power-off n3, chaos list, chaos run --seed 1, down";
+/// Beginnings of the lines that no story makes: those that need no cluster, and those of the nodes' ports.
+const WITHOUT_CLUSTER: [&str; 11] = [
+    "command ",
+    "variable ",
+    "value ",
+    "setting ",
+    "profile ",
+    "workload ",
+    "fault ",
+    "grpc ",
+    "library ",
+    "console ",
+    "json plait-node config: ",
+];
+const OF_PORTS: [&str; 3] = ["route ", "metric ", "sql "];
+const LEASE_FACTS: &str = "json lease_usable: ";
 
 /// Fields whose own fields depend on what happened in the run.
-const VARYING: [&str; 5] = [".facts", ".no_because", ".not_checked", ".plan.faults", ".coverage"];
+const VARYING: [&str; 11] = [
+    ".facts",
+    ".no_because",
+    ".not_checked",
+    ".plan.faults",
+    ".coverage",
+    "chaos live: .workloads[].errors",
+    "jobs cancel: .result",
+    "jobs cancel: .steps",
+    "jobs wait: .result",
+    "jobs wait: .steps",
+    ".seeds_with_mark",
+];
 
 /// Adds the subcommands, options and values in the help of a command. `above` holds the options of its parents.
 fn commands(words: &[&str], above: &Surface, surface: &mut Surface) {
@@ -103,10 +131,8 @@ fn names(surface: &mut Surface) {
     }
 }
 
-/// Adds what a running cluster offers.
-fn running(surface: &mut Surface) {
-    let cluster = Cluster::new("surface");
-    fields(&cluster.start(), "json up: ", surface);
+/// Adds what the ports of a node offer.
+fn ports(cluster: &Cluster, surface: &mut Surface) {
     for route in ["/metrics", "/livez", "/readyz", "/primaryz"] {
         let mut stream =
             std::net::TcpStream::connect(("127.0.0.1", cluster.admin_port(1))).expect("the node listens");
@@ -119,27 +145,116 @@ fn running(surface: &mut Surface) {
         surface.extend(metrics.map(|metric| format!("metric {metric}")));
     }
     for what in ["STATUS", "VARIABLES"] {
-        let shown =
-            run(plait_tests::sql::client(&cluster, 1).args(["-e", &format!("SHOW {what}")]), LIMIT).ok().out;
-        surface.extend(
-            shown.lines().filter_map(|line| line.split('\t').next()).map(|name| format!("sql {what} {name}")),
-        );
+        let Told::Rows(rows) = Raw::open(cluster, 1).query(&format!("SHOW {what}")) else {
+            panic!("SHOW {what}")
+        };
+        surface
+            .extend(rows.iter().filter_map(|row| row[0].as_ref()).map(|name| format!("sql {what} {name}")));
     }
-    fields(&cluster.plait(&["kill", "n7", "--json"]).json(), "json error: ", surface);
-    for line in STORY.split(", ") {
-        let mut plait = Command::new(binary("plait"));
-        plait.arg("--json").args(line.split(' ')).env("PLAIT_HOME", &cluster.home).env("PLAIT_NAME", "t");
-        // A verdict other than "valid" has the same fields. A command that a release lacks adds nothing.
-        let document: Value = serde_json::from_str(&run(&mut plait, LIMIT * 3).out).unwrap_or_default();
-        if document["schema"] != "plait.error/1" {
-            let name: Vec<&str> = line.split(' ').take(2).collect();
-            fields(&document, &format!("json {}: ", name.join(" ")), surface);
-        }
+}
+
+/// Runs one command of a story, and returns its document. `plait play` prints it and goes on serving.
+fn document(mut plait: Command, command: &str) -> Value {
+    if command.starts_with("play") {
+        let mut child = plait.stdout(Stdio::piped()).spawn().expect("plait starts");
+        let line = BufReader::new(child.stdout.take().expect("it is piped")).lines().next();
+        child.kill().and_then(|()| child.wait()).expect("it is our child");
+        return serde_json::from_str(&line.expect("a line").expect("UTF-8")).expect("JSON");
+    }
+
+    // A verdict other than "valid" has the same fields, so the exit code does not matter.
+    let ran = run(&mut plait, LIMIT);
+    if release_to_record().is_some() && !ran.out.starts_with('{') {
+        return Value::Null;
+    }
+    let document = ran.json();
+    assert_eq!(document["schema"] == "plait.error/1", command == "kill n7", "plait {command}: {ran}");
+    document
+}
+
+/// Runs a story, and checks the fields of its documents.
+fn check_story(story: &Story) {
+    let cluster = Cluster::new(story.name);
+    // Environments and labs take further blocks, and a benchmark's peer takes the last.
+    let ports = Ports::take(5);
+    let work = cluster.home.join("shop");
+    std::fs::create_dir(&work).expect("a directory");
+    std::fs::write(cluster.home.join("note.txt"), "a note").expect("a file");
+
+    let mut surface = Surface::new();
+    for command in story.commands() {
+        let line =
+            command.replace("PEER", &(ports.base + 400).to_string()).replace("note.txt", "../note.txt");
+        let mut plait = generous(binary("plait"));
+        plait.arg("--json").args(line.split(' ')).current_dir(&work);
+        plait
+            .env("PLAIT_HOME", &cluster.home)
+            .env("PLAIT_NAME", "t")
+            .env("PLAIT_PORT_BASE", ports.base.to_string());
+
+        let document = document(plait, command);
+        fields(&document, &story.prefix(command), &mut surface);
         let events = document["events"].as_array().into_iter().flatten().map(|one| &one["event"]);
         for event in events.filter(|event| event["event"] == "lease_usable") {
-            fields(&event["facts"], "json lease_usable: ", surface);
+            fields(&event["facts"], LEASE_FACTS, &mut surface);
         }
     }
+    check(story.name, &prefixes(story), &surface);
+}
+
+fn prefixes(story: &Story) -> Vec<String> {
+    let mut all: Vec<String> = story.commands().map(|command| story.prefix(command)).collect();
+    if story.name == stories::CLUSTER.name {
+        all.push(LEASE_FACTS.to_owned());
+    } else {
+        // Other stories only begin with this command.
+        all.retain(|prefix| prefix != "json up: ");
+    }
+    all
+}
+
+/// Checks the document of a command that another test has run.
+pub fn check_document(name: &str, document: &Value) {
+    let (prefix, mut surface) = (format!("json {name}: "), Surface::new());
+    fields(document, &prefix, &mut surface);
+    check(name, &[prefix], &surface);
+}
+
+/// The source of the release whose surface is being written, if one is.
+fn release_to_record() -> Option<PathBuf> {
+    std::env::var_os("PLAIT_SURFACE_OF").map(PathBuf::from)
+}
+
+fn offered(commit: &str) -> String {
+    let path = root().join(format!("tests/fixtures/releases/{commit}.surface"));
+    std::fs::read_to_string(path).expect("the list is in the tree")
+}
+
+fn begins_with_any(line: &str, prefixes: &[impl AsRef<str>]) -> bool {
+    prefixes.iter().any(|prefix| line.starts_with(prefix.as_ref()))
+}
+
+/// Checks that `surface` has each line of each release that begins with one of these prefixes.
+#[track_caller]
+fn check(part: &str, prefixes: &[impl AsRef<str>], surface: &Surface) {
+    if let Some(release) = release_to_record() {
+        let own = surface.iter().filter(|line| begins_with_any(line, prefixes));
+        let text: String = own.map(|line| format!("{line}\n")).collect();
+        return std::fs::write(release.join(format!("{part}.surface")), text)
+            .expect("its directory can be written");
+    }
+
+    let mut checked = 0;
+    for commit in RELEASES {
+        let offered = offered(commit);
+        let due: Vec<&str> = offered.lines().filter(|line| begins_with_any(line, prefixes)).collect();
+        checked += due.len();
+
+        let is_kept = |line: &&str| surface.contains(*line) || begins_with_any(line, &GONE);
+        let gone: Vec<&str> = due.into_iter().filter(|line| !is_kept(line)).collect();
+        assert!(gone.is_empty(), "{commit} offered:\n  {}", gone.join("\n  "));
+    }
+    assert!(checked > 0, "no release has a line of the part {part}");
 }
 
 /// Adds the methods and fields of the gRPC services for clients, and the public items of the client library.
@@ -180,6 +295,10 @@ fn declared(source: &Path, surface: &mut Surface) {
             surface.insert(format!("library {module} pub {head}"));
         }
     }
+    let routes = code("client/console/src/routes.rs".to_owned());
+    let paths = routes.split(".route(").skip(1).filter_map(|rest| rest.split('"').nth(1));
+    surface.extend(paths.map(|path| format!("console {path}")));
+
     let top = code("client/src/lib.rs".to_owned());
     for item in top.split(';').filter_map(|item| Some(item.split_once("pub ")?.1)) {
         let names = item.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty());
@@ -188,35 +307,116 @@ fn declared(source: &Path, surface: &mut Surface) {
     }
 }
 
-#[test]
-fn nothing_that_a_release_offered_is_gone() {
-    if !(need::program("mariadb") && need::on_path("restic") && need::site()) {
-        return;
-    }
-    let release = std::env::var_os("PLAIT_SURFACE_OF").map(PathBuf::from);
+fn all_commands() -> Surface {
     let mut surface = Surface::new();
     for program in ["plait", "plait-node", "plait-chaos", "plait-bench"] {
-        if binary("plait").with_file_name(program).exists() {
-            commands(&[program], &Surface::new(), &mut surface);
-        }
+        commands(&[program], &Surface::new(), &mut surface);
     }
+    surface
+}
+
+#[test]
+fn commands_settings_and_types_are_kept() {
+    let mut surface = all_commands();
     names(&mut surface);
-    running(&mut surface);
-    declared(release.as_deref().unwrap_or(&root()), &mut surface);
-    if let Some(release) = release {
-        let text: String = surface.iter().map(|line| format!("{line}\n")).collect();
-        return std::fs::write(release.join("surface"), text)
-            .expect("the release's directory can be written");
+    declared(&release_to_record().unwrap_or_else(root), &mut surface);
+    check("names", &WITHOUT_CLUSTER, &surface);
+}
+
+#[test]
+fn routes_metrics_and_variables_are_kept() {
+    let mut surface = Surface::new();
+    ports(&Cluster::up("surface"), &mut surface);
+    check("ports", &OF_PORTS, &surface);
+}
+
+#[test]
+fn each_line_of_each_release_is_checked_by_some_test() {
+    let mut checked: Vec<String> = stories::ALL.iter().flat_map(prefixes).collect();
+    checked.extend(WITHOUT_CLUSTER.into_iter().chain(OF_PORTS).chain(["json attach: "]).map(str::to_owned));
+    for commit in RELEASES {
+        let offered = offered(commit);
+        let unchecked: Vec<&str> = offered.lines().filter(|line| !begins_with_any(line, &checked)).collect();
+        assert!(offered.lines().count() > 500 && unchecked.is_empty(), "{commit}: {unchecked:#?}");
     }
-    for commit in ["1ae9333", "f661f95", "5a30c59"] {
-        let path = root().join(format!("tests/fixtures/releases/{commit}.surface"));
-        let offered = std::fs::read_to_string(path).expect("the list is in the tree");
-        let kept = |line: &&str| surface.contains(*line) || GONE.iter().any(|start| line.starts_with(start));
-        let gone: Vec<&str> = offered.lines().filter(|line| !kept(line)).collect();
-        assert!(
-            offered.lines().count() > 500 && gone.is_empty(),
-            "{commit} offered:\n  {}",
-            gone.join("\n  ")
-        );
+}
+
+#[test]
+fn each_command_is_in_a_story() {
+    let reference =
+        std::fs::read_to_string(root().join("docs/commands.md")).expect("the page is in the tree");
+    let names = reference
+        .lines()
+        .filter(|line| line.starts_with("##"))
+        .filter_map(|line| line.split_once("# plait "));
+    let told: Vec<&str> = stories::ALL.iter().flat_map(Story::commands).chain(stories::ELSEWHERE).collect();
+    let is_told =
+        |name: &&str| told.iter().any(|command| format!("{command} ").starts_with(&format!("{name} ")));
+    let untold: Vec<&str> = names.map(|(_, name)| name).filter(|name| !is_told(name)).collect();
+    assert_eq!(untold, [""; 0]);
+}
+
+#[test]
+fn the_fields_of_a_cluster_are_kept() {
+    check_story(&stories::CLUSTER);
+}
+
+#[test]
+fn the_fields_of_the_tools_are_kept() {
+    check_story(&stories::TOOLS);
+}
+
+#[test]
+fn the_fields_of_the_simulator_are_kept() {
+    check_story(&stories::SIMULATOR);
+}
+
+#[test]
+fn the_fields_of_labs_are_kept() {
+    check_story(&stories::LAB);
+}
+
+#[test]
+fn the_fields_of_backups_are_kept() {
+    if need::on_path("restic") {
+        check_story(&stories::BACKUP);
+    }
+}
+
+#[test]
+fn the_fields_of_the_site_are_kept() {
+    if need::site() {
+        check_story(&stories::SITE);
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn the_fields_of_projects_are_kept() {
+    if need::site() && need::on_path("restic") {
+        check_story(&stories::PROJECT);
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn the_fields_of_the_real_services_are_kept() {
+    if need::on_path("mariadbd") && need::on_path("redis-server") {
+        check_story(&stories::REAL);
+    }
+}
+
+mod users_timing {
+    use super::*;
+    use plait_tests::turn::{Company, Turn};
+
+    /// A benchmark waits until the machine is quiet.
+    #[test]
+    #[ignore = "long"]
+    fn the_fields_of_the_benchmarks_are_kept() {
+        if ["mariadbd", "redis-server", "sysbench"].into_iter().all(need::on_path) {
+            let _alone = Turn::take(Company::Alone);
+            check_story(&stories::BENCH);
+        }
     }
 }

@@ -389,12 +389,15 @@ fn functions_are_short_enough_to_read() {
     none("a function has at most 120 lines, or a comment that it `is long because` …", found);
 }
 
+/// The two reasons for which `cargo test` may leave a test out. `tests/run` has steps that run such tests.
+const RUN_BY_A_STEP: [&str; 2] = ["#[ignore = \"long\"]", "#[ignore = \"optional service\"]"];
+
 #[test]
 fn nothing_is_left_unfinished() {
     let words = ["todo!(", "unimplemented!(", "FIXME", "XXX", "dbg!(", "#[ignore"];
     let mut found = Vec::new();
     for source in sources().iter().filter(|s| s.path != "tests/it/tidy.rs" && !s.is_generated()) {
-        for (number, line) in source.lines() {
+        for (number, line) in source.lines().filter(|(_, line)| !RUN_BY_A_STEP.contains(&line.trim())) {
             let hits = words.iter().filter(|word| line.contains(*word));
             found.extend(hits.map(|word| format!("{}:{number}: {word}", source.path)));
         }
@@ -421,13 +424,16 @@ fn no_file_names_a_machine() {
 /// Tests must wait for a condition with a deadline. Only `plait_tests::wait` may sleep between two checks.
 #[test]
 fn tests_wait_for_conditions() {
+    // In these, all processes stand still for a time, as in a closed laptop.
+    const HOLD_A_FAULT: [&str; 2] = ["tests/it/durability.rs", "tests/it/contents.rs"];
     let mut found = Vec::new();
     for source in sources().iter().filter(|s| s.is_rust() && s.is_test()) {
         if matches!(source.path.as_str(), "tests/src/wait.rs" | "tests/it/tidy.rs") {
             continue;
         }
         for (number, line) in source.lines() {
-            if line.contains("thread::sleep(") || line.contains("time::sleep(") {
+            let holds = line.contains("hold_fault(") && !HOLD_A_FAULT.contains(&source.path.as_str());
+            if holds || line.contains("thread::sleep(") || line.contains("time::sleep(") {
                 found.push(format!("{}:{number}: {}", source.path, line.trim()));
             }
         }

@@ -1,6 +1,7 @@
 //! Transactions, with MariaDB as the judge: several sessions take turns on one node of Plait and on a real MariaDB. After
 //! each statement both must agree on who waits, who has failed, and what was read.
 
+mod recorded;
 mod seeded;
 mod stage;
 
@@ -32,7 +33,31 @@ fn sessions_wait_fail_and_read_as_on_mariadb() {
             assert_eq!(ours, theirs, "Plait and MariaDB, after `{name}> {text}` in\n{case}");
         }
     }
-    seeded::compare(&mut stages, need::rounds(60));
     drop((stages, maria));
     cluster.down();
+}
+
+#[test]
+fn random_turns_get_the_answers_that_were_recorded_on_mariadb() {
+    let cluster = Cluster::up("recorded-turns");
+    recorded::replay(&mut Stage::new(cluster.sql_port(1), false));
+    cluster.down();
+}
+
+/// MariaDB's waiting threads race, so its answers vary, and this test belongs to the soak. With `PLAIT_GOLDEN=write` it
+/// records the answers.
+#[test]
+#[ignore = "optional service"]
+fn random_turns_race_mariadb() {
+    let cluster = Cluster::up("racing-turns");
+    let Some(maria) = Maria::start(&cluster) else { return };
+    let mut stages = [Stage::new(maria.port, true), Stage::new(cluster.sql_port(1), false)];
+    assert!(stages[0].has_snapshot_isolation(), "MariaDB is too old for innodb_snapshot_isolation");
+
+    let rounds: Vec<_> =
+        (0..need::rounds(recorded::ROUNDS)).map(|seed| seeded::round(&mut stages, seed)).collect();
+    seeded::judge(&rounds);
+    if std::env::var_os("PLAIT_GOLDEN").is_some_and(|mode| mode == "write") {
+        recorded::write(&rounds);
+    }
 }

@@ -1,4 +1,4 @@
-//! Opens the clusters that the releases 1ae9333, f661f95 and 5a30c59 wrote (`tests/fixtures/releases`) with `plait up`.
+//! Opens the clusters that the releases wrote (`tests/fixtures/releases`) with `plait up`.
 
 use plait_tests::cluster::{Cluster, binary, run};
 use plait_tests::need;
@@ -20,17 +20,23 @@ struct Release {
 const SQL_ONLY: Release = Release { commit: "1ae9333", format: 3 };
 const THREE_SERVICES: Release = Release { commit: "f661f95", format: 7 };
 const WITH_BACKUPS: Release = Release { commit: "5a30c59", format: 8 };
+const WITH_PLAYGROUND: Release = Release { commit: "33cc512", format: 9 };
 
 impl Release {
     fn file(self, ending: &str) -> PathBuf {
-        root().join(format!("tests/fixtures/releases/{}.{ending}", self.commit))
+        root().join(format!("tests/fixtures/releases/{}{ending}", self.commit))
+    }
+
+    /// Unpacks one directory of a fixture, beside the directory of a cluster.
+    fn unpack(self, ending: &str, name: &str, cluster: &Cluster) {
+        let mut tar = Command::new("tar");
+        run(tar.arg("-xzf").arg(self.file(ending)).arg("-C").arg(&cluster.home).arg(name), LIMIT).ok();
     }
 
     /// Unpacks one of the release's clusters. Nothing runs yet.
     fn cluster(self, name: &str) -> Cluster {
         let cluster = Cluster::new("upgrade");
-        let mut tar = Command::new("tar");
-        run(tar.arg("-xzf").arg(self.file("tar.gz")).arg("-C").arg(&cluster.home).arg(name), LIMIT).ok();
+        self.unpack(".tar.gz", name, &cluster);
         fs::rename(cluster.home.join(name), cluster.dir()).expect("it was unpacked");
         cluster
     }
@@ -42,7 +48,7 @@ impl Release {
         let mut contents = Command::new(root().join("tests/fixtures/releases/contents"));
         contents.arg(binary("plait")).arg(node).arg(self.format.to_string());
         let found = run(contents.env("PLAIT_HOME", &cluster.home).env("PLAIT_NAME", "t"), LIMIT).ok().out;
-        assert_eq!(found, fs::read_to_string(self.file("txt")).expect("the fixture is in the tree"));
+        assert_eq!(found, fs::read_to_string(self.file(".txt")).expect("the fixture is in the tree"));
     }
 }
 
@@ -95,7 +101,8 @@ fn opens_whole(release: Release) {
 
     let cluster = release.cluster("clean");
     let said = run(&mut up(&cluster), LIMIT).ok().err;
-    assert!(said.contains(&format!("format {}", release.format)), "{said}");
+    let is_older = release.format < plait_base::FORMAT;
+    assert_eq!(said.contains(&format!("format {}", release.format)), is_older, "{said}");
     cluster.note();
     cluster.whole();
     // The old release refuses a node whose identity file has a newer format.
@@ -122,6 +129,49 @@ fn the_clusters_of_f661f95_open_whole() {
 #[test]
 fn the_clusters_of_5a30c59_open_whole() {
     opens_whole(WITH_BACKUPS);
+}
+
+#[test]
+fn the_clusters_of_33cc512_open_whole() {
+    opens_whole(WITH_PLAYGROUND);
+}
+
+#[test]
+fn the_backup_of_33cc512_is_restored_whole() {
+    if !(need::program("mariadb") && need::on_path("restic")) {
+        return;
+    }
+    let cluster = Cluster::new("old-backup");
+    WITH_PLAYGROUND.unpack("-backup.tar.gz", ".backups", &cluster);
+    fs::rename(cluster.home.join(".backups/young"), cluster.home.join(".backups/t"))
+        .expect("it was unpacked");
+
+    let mut restore = plait_tests::cluster::generous(binary("plait"));
+    restore.args(["backup", "restore", "latest", "--into", "t", "--port-base", &cluster.base.to_string()]);
+    restore.arg("--repo").arg(cluster.home.join(".backups/t/repository"));
+    restore.arg("--key-file").arg(cluster.home.join(".backups/t/key"));
+    run(restore.env("PLAIT_HOME", &cluster.home).env("PLAIT_NAME", "young"), LIMIT).ok();
+    WITH_PLAYGROUND.is_whole_on(&cluster, "n2");
+}
+
+#[test]
+fn the_real_services_of_33cc512_open_whole() {
+    let cluster = Cluster::new("old-real");
+    WITH_PLAYGROUND.unpack("-real.tar.gz", "real", &cluster);
+    fs::rename(cluster.home.join("real"), cluster.dir()).expect("it was unpacked");
+    let started = run(&mut up(&cluster), LIMIT * 5);
+    if !need::met("real", started.code != Some(5), &format!("can't run here: {}", started.err)) {
+        return;
+    }
+    started.ok();
+
+    for node in ["n1", "n2", "n3"] {
+        let query = "SELECT CONCAT_WS(' ', id, word, @@max_connections, @@wsrep_on) FROM marks";
+        let found = cluster.plait(&["sql", node, "--json", "-e", query]).ok().json();
+        assert_eq!(found["results"][0]["rows"], serde_json::json!([["2 kept 77 ON"]]), "{node}");
+    }
+    assert_eq!(run(cluster.command(&[]).args(["cache", "GET", "mark"]), LIMIT).ok().out, "\"kept\"\n");
+    assert_eq!(cluster.plait(&["files", "cat", "pub/media/mark.txt"]).ok().out, "kept\n");
 }
 
 /// `plait-upgrade` has a test that stops at each single change on disk.
@@ -156,7 +206,7 @@ fn the_rows_of_5a30c59_move_into_segments_although_the_power_fails() {
         cluster.set("host.checkpoint_bytes_per_s", rate);
         cluster.start();
         plait_tests::wait::until("n1 has segments", LIMIT, || {
-            cluster.plait(&["sql", "-e", "UPDATE plait_ready SET token = UUID()"]);
+            let _may_be_refused = cluster.plait(&["sql", "-e", "UPDATE plait_ready SET token = UUID()"]);
             let found = ["a", "b"]
                 .iter()
                 .flat_map(|side| cluster.dir().join(format!("n1/checkpoint-{side}.segments")).metadata());

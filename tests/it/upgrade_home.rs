@@ -1,6 +1,6 @@
-//! Opens what the release 5a30c59 wrote around the nodes: a site, a backup, a project's environment and a lab's result.
+//! Opens what the releases wrote around the nodes: a site, a backup, a project's environment and a lab's result.
 
-use plait_tests::cluster::{Ran, binary, run};
+use plait_tests::cluster::{Ran, binary, generous, run};
 use plait_tests::need;
 use plait_tests::ports::Ports;
 use plait_tests::tree::root;
@@ -21,7 +21,7 @@ struct Home(PathBuf);
 
 impl Home {
     fn run(&self, program: impl AsRef<std::ffi::OsStr>, line: &str) -> Ran {
-        let mut command = Command::new(program);
+        let mut command = generous(program);
         command.args(line.split(' ')).current_dir(self.0.join("shop")).env("PLAIT_HOME", &self.0);
         run(command.env_remove("PLAIT_NAME").env_remove("PLAIT_PORT_BASE"), LIMIT)
     }
@@ -47,7 +47,7 @@ impl Home {
 impl Drop for Home {
     fn drop(&mut self) {
         for name in ["default", "shop-staging"] {
-            self.run(binary("plait"), &format!("down --wipe --name {name}"));
+            let _may_be_gone = self.run(binary("plait"), &format!("down --wipe --name {name}"));
         }
         let _ = std::fs::remove_dir_all(&self.0);
     }
@@ -55,14 +55,25 @@ impl Drop for Home {
 
 #[test]
 fn the_site_backup_project_and_labs_of_5a30c59_open_whole() {
+    opens_whole("5a30c59");
+}
+
+#[test]
+fn the_site_backup_project_and_labs_of_33cc512_open_whole() {
+    opens_whole("33cc512");
+}
+
+fn opens_whole(commit: &str) {
     if !(need::site() && need::on_path("restic")) {
         return;
     }
     let (ports, dir) =
-        (Ports::take(2), std::env::temp_dir().join(format!("plait-home-{}", std::process::id())));
+        (Ports::take(2), std::env::temp_dir().join(format!("plait-home-{}-{commit}", std::process::id())));
     std::fs::create_dir(&dir).expect("a temporary directory");
     let mut unpack = Command::new("sh");
-    unpack.args(["-c", UNPACK, "sh"]).arg(root().join("tests/fixtures/releases/5a30c59-home.tar.gz"));
+    unpack
+        .args(["-c", UNPACK, "sh"])
+        .arg(root().join(format!("tests/fixtures/releases/{commit}-home.tar.gz")));
     run(unpack.arg(ports.base.to_string()).current_dir(&dir), LIMIT).ok();
     let home = Home(dir);
 

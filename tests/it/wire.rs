@@ -2,6 +2,7 @@
 //! that MySQL would send, and other clients are not affected.
 
 use plait_tests::cluster::{Cluster, Process};
+use plait_tests::load::Load;
 use plait_tests::raw::{
     COM_PING, COM_QUERY, COM_QUIT, COM_STMT_EXECUTE, COM_STMT_PREPARE, Raw, Told, response,
 };
@@ -161,25 +162,26 @@ fn prepared_statements_have_a_bound() {
 
 /// A long-running transaction keeps its snapshot until it ends, and does not delay other transactions.
 #[test]
-fn a_transaction_that_stays_open_for_a_minute() {
-    let (cluster, before) = cluster("minute");
+fn a_transaction_that_stays_open_for_long() {
+    let (cluster, before) = cluster("open");
     let mut raw = Raw::open(&cluster, 3);
     raw.ok("INSERT INTO t VALUES (1, 'then')");
     raw.ok("BEGIN");
     assert_eq!(raw.query("SELECT v FROM t WHERE id = 1"), Told::Rows(vec![vec![Some("then".to_owned())]]));
     raw.ok("INSERT INTO t VALUES (2, 'mine')");
-    let load = cluster.begin(&["load", "bank", "--for", "60s", "--clients", "6", "--json"]);
+    let load = Load::begin(&cluster, "bank");
     let mut other = Raw::open(&cluster, 1);
-    let mut n = 0;
-    while load.running_for() < Duration::from_secs(60) {
+    let checkpoints = || cluster.status()["nodes"][2]["account"]["checkpoints"].as_u64().expect("a number");
+    let (enough, mut n) = (checkpoints() + 2, 0);
+    wait::until("two checkpoints and many commits pass the transaction", Duration::from_secs(300), || {
         n += 1;
-        other.ok(&format!("UPDATE t SET v = 'now {n}' WHERE id = 1"));
+        other.ok(&format!("UPDATE t SET v = REPEAT('now {n}', 20000) WHERE id = 1"));
         let read = raw.query("SELECT v FROM t WHERE id = 1");
         assert_eq!(read, Told::Rows(vec![vec![Some("then".to_owned())]]), "its snapshot");
-        wait::pass(Duration::from_millis(200));
-    }
-    let ran = load.end(Duration::from_secs(120));
-    assert_eq!((ran.code, ran.json()["verdict"].as_str()), (Some(0), Some("valid")), "{ran}");
+        let has_passed = load.confirmed() >= 5000 && checkpoints() >= enough;
+        if has_passed { Ok(()) } else { Err(format!("{} commits", load.confirmed())) }
+    });
+    load.valid();
     raw.ok("COMMIT");
     let read = other.query("SELECT v FROM t WHERE id = 2");
     assert_eq!(read, Told::Rows(vec![vec![Some("mine".to_owned())]]));
@@ -232,9 +234,9 @@ fn two_thousand_connections_that_are_idle() {
     let a_connection = memory(&node).saturating_sub(empty) * 1024 / 2_000;
     println!("an idle connection takes about {a_connection} bytes");
     assert!(a_connection < 64 << 10, "an idle connection takes {a_connection} bytes");
-    let load = cluster.begin(&["load", "bank", "--for", "5s", "--clients", "6", "--json"]);
-    let ran = load.end(Duration::from_secs(120));
-    assert_eq!((ran.code, ran.json()["verdict"].as_str()), (Some(0), Some("valid")), "{ran}");
+    let load = Load::begin(&cluster, "bank");
+    load.confirms(100);
+    load.valid();
     unharmed(&cluster, &before);
     for mut raw in idle {
         assert_eq!(raw.command(COM_PING, b""), Told::Ok);

@@ -216,7 +216,7 @@ fn two_zones_serve_while_the_third_is_cut_off() {
     let scratch = Scratch::new("zones");
     let names = format!("127.0.0.1 localhost\n192.0.2.1 {}\n192.0.2.2 {}\n", HOSTS[0], HOSTS[1]);
     fs::write(scratch.0.join("hosts"), names).expect("a file");
-    let scale = format!("timing_scale={}", std::env::var("PLAIT_TIMING_SCALE").unwrap_or("1".into()));
+    let scale = format!("timing_scale={}", plait_tests::cluster::generous_scale());
     let login = format!("sql.users.ann.lee={PASSWORD}");
     let options = ["--dir", DIR, "--program", PROGRAM, "--user", "root", "--set", &scale, "--set", &login];
     scratch.hosts(&[&HOSTS[..], &options].concat()).ok();

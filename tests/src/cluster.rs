@@ -1,28 +1,31 @@
 //! A cluster of real processes for one test, with its own directory and block of ports. Its processes are ended by pid.
 //!
-//! Only one cluster runs at a time in a test process, because two would disturb each other.
+//! Tests run side by side, so a cluster has generous timings. [`Cluster::alone`] makes one with the timing that users have.
 
 use crate::ports::{self, Ports};
+use crate::turn::{Company, Turn};
 use crate::wait;
 use serde_json::Value;
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::sync::{Mutex, MutexGuard};
+use std::process::{Child, ChildStderr, Command, Stdio};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// Longest time for any command except `load`.
 const VERB_MAX: Duration = Duration::from_secs(90);
 
-static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+/// Factor for the ticks and leases of a cluster that shares the machine.
+const GENEROUS_SCALE: &str = "4";
 
 /// Result of a command that has ended.
 #[derive(Debug)]
+#[must_use = "the command may have failed: check it with `ok` or `refused`"]
 pub struct Ran {
     pub code: Option<i32>,
     pub out: String,
     pub err: String,
-    pub took: Duration,
+    took: Duration,
 }
 
 impl Ran {
@@ -33,18 +36,39 @@ impl Ran {
     }
 
     #[track_caller]
-    pub fn ok(self) -> Ran {
+    pub fn ok(self) -> Checked {
         assert_eq!(self.code, Some(0), "{self}");
-        self
+        Checked { out: self.out, err: self.err }
     }
 
     /// Checks a failed command's exit code. Also checks that the error message says what happened, why, and what
     /// to do next.
     #[track_caller]
-    pub fn refused(self, code: i32) -> Ran {
+    pub fn refused(self, code: i32) -> Checked {
         assert_eq!(self.code, Some(code), "{self}");
         assert!(self.err.lines().count() >= 3, "an error has three parts: {self}");
-        self
+        Checked { out: self.out, err: self.err }
+    }
+}
+
+/// Output of a command whose exit code was as expected.
+#[derive(Debug)]
+pub struct Checked {
+    pub out: String,
+    pub err: String,
+}
+
+impl Checked {
+    /// The output as one JSON document.
+    #[track_caller]
+    pub fn json(&self) -> Value {
+        serde_json::from_str(&self.out).unwrap_or_else(|why| panic!("no JSON ({why}): {self}"))
+    }
+}
+
+impl std::fmt::Display for Checked {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}\n{}", self.out, self.err)
     }
 }
 
@@ -54,13 +78,29 @@ impl std::fmt::Display for Ran {
     }
 }
 
-/// Path of a program under test. It is in the same build directory as the tests.
-pub fn binary(name: &str) -> PathBuf {
+/// The directory of the programs under test. The tests are built in the same one.
+pub fn programs() -> PathBuf {
     let test = std::env::current_exe().expect("a test is a file");
-    let dir = test.parent().and_then(Path::parent).expect("tests are in target/<profile>/deps");
-    let path = dir.join(name);
-    assert!(path.exists(), "{} is not built; run: cargo build --profile sim --workspace", path.display());
+    test.parent().and_then(Path::parent).expect("tests are in target/<profile>/deps").to_owned()
+}
+
+/// Path of a program under test.
+pub fn binary(name: &str) -> PathBuf {
+    let path = programs().join(name);
+    assert!(path.exists(), "{} is not built; run: cargo test --workspace --no-run", path.display());
     path
+}
+
+/// The timing scale of a cluster that shares the machine: `PLAIT_TIMING_SCALE` if that is set.
+pub fn generous_scale() -> String {
+    std::env::var("PLAIT_TIMING_SCALE").unwrap_or_else(|_| GENEROUS_SCALE.to_owned())
+}
+
+/// A command for `program`. Any cluster that it starts has generous timings.
+pub fn generous(program: impl AsRef<std::ffi::OsStr>) -> Command {
+    let mut command = Command::new(program);
+    command.env("PLAIT_TIMING_SCALE", generous_scale());
+    command
 }
 
 /// Waits for a child process, and kills it at the deadline.
@@ -139,18 +179,17 @@ pub struct Cluster {
     keys: Vec<(String, String)>,
     seen: Mutex<Vec<Process>>,
     _ports: Ports,
-    _one: MutexGuard<'static, ()>,
 }
 
 impl Cluster {
     /// Makes a directory and chooses ports for a cluster. Nothing runs yet.
     pub fn new(test: &str) -> Cluster {
-        // The lock is poisoned if an earlier test failed. That test's cluster was removed, so it is safe to continue.
-        let one = ONE_AT_A_TIME.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
-        let home = std::env::temp_dir().join(format!("plait-{}-{test}", std::process::id()));
+        let ports = Ports::take(1);
+        // Tests of one process may have the same name, but never the same ports. Paths of sockets must stay short.
+        let home =
+            std::env::temp_dir().join(format!("plait-{}-{}-{test}", std::process::id(), ports.base / 100));
         let _ = std::fs::remove_dir_all(&home);
         std::fs::create_dir_all(&home).expect("a temporary directory");
-        let ports = Ports::take(1);
         Cluster {
             home,
             base: ports.base,
@@ -158,8 +197,17 @@ impl Cluster {
             keys: Vec::new(),
             seen: Mutex::new(Vec::new()),
             _ports: ports,
-            _one: one,
         }
+    }
+
+    /// Like [`Cluster::new`], but with the timing that users have. No other test runs servers while it exists.
+    pub fn alone(test: &str) -> Cluster {
+        let _turn = Turn::take(Company::Alone);
+        let mut cluster = Cluster::new(test);
+        if std::env::var_os("PLAIT_TIMING_SCALE").is_none() {
+            cluster.set("timing_scale", "1");
+        }
+        cluster
     }
 
     /// Starts a cluster and waits until its three nodes serve.
@@ -197,7 +245,7 @@ impl Cluster {
 
     /// Makes a `plait` command for this cluster, but does not run it.
     pub fn command(&self, words: &[&str]) -> Command {
-        let mut command = Command::new(binary("plait"));
+        let mut command = generous(binary("plait"));
         command.args(words).args(["--name", "t"]).env("PLAIT_HOME", &self.home).env("NO_COLOR", "1");
         command.env_remove("PLAIT_PORT_BASE").env_remove("PLAIT_NAME").env_remove("PLAIT_ZOO");
         command.envs(self.bug.map(|bug| ("PLAIT_ZOO", bug)));
@@ -213,7 +261,7 @@ impl Cluster {
     pub fn begin(&self, words: &[&str]) -> Running {
         let mut command = self.command(words);
         let child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
-        Running { child: child.expect("plait starts"), began: Instant::now() }
+        Running { child: child.expect("plait starts") }
     }
 
     pub fn status(&self) -> Value {
@@ -315,15 +363,10 @@ impl Cluster {
 impl Drop for Cluster {
     /// Stops all remaining processes of the cluster: first with `plait down`, then by pid.
     fn drop(&mut self) {
-        if let Ok(mut child) =
+        if let Ok(child) =
             self.command(&["down", "--wipe"]).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
         {
-            let began = Instant::now();
-            while matches!(child.try_wait(), Ok(None)) && began.elapsed() < VERB_MAX {
-                wait::pass(Duration::from_millis(20));
-            }
-            let _ = child.kill();
-            let _ = child.wait();
+            let _tried = finish(child, VERB_MAX);
         }
         let seen = self.seen.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
         seen.iter().for_each(|process| process.signal(libc::SIGKILL));
@@ -338,12 +381,12 @@ impl Drop for Cluster {
 /// A command that runs at the same time as the test.
 pub struct Running {
     child: Child,
-    began: Instant,
 }
 
 impl Running {
-    pub fn running_for(&self) -> Duration {
-        self.began.elapsed()
+    /// Takes the command's standard error, to read it while the command runs.
+    pub fn take_errors(&mut self) -> ChildStderr {
+        self.child.stderr.take().expect("it is piped, and taken once")
     }
 
     pub fn process(&self) -> Option<Process> {

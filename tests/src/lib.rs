@@ -4,9 +4,11 @@
 //! Plait's crates, so they can use only what a user has.
 
 pub mod cluster;
+pub mod load;
 pub mod need;
 pub mod ports;
 pub mod raw;
 pub mod sql;
 pub mod tree;
+pub mod turn;
 pub mod wait;

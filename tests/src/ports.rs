@@ -3,6 +3,7 @@
 //! Free ports prove nothing, because those of a cluster that is down are free too. So a test holds an abstract Unix socket
 //! for each of its blocks. The kernel releases it when the test ends.
 
+use crate::turn::{Company, Turn};
 use std::net::TcpListener;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixListener};
@@ -16,11 +17,13 @@ pub struct Ports {
     /// The first port.
     pub base: u16,
     _held: Vec<UnixListener>,
+    _turn: Turn,
 }
 
 impl Ports {
-    /// Takes this number of adjacent blocks.
+    /// Takes this number of adjacent blocks. It first waits for the test's turn, because a test with ports runs servers.
     pub fn take(blocks: u16) -> Ports {
+        let turn = Turn::take(Company::Shared);
         let hold = |base: u16| {
             let name = SocketAddr::from_abstract_name(format!("plait-test-ports-{base}")).ok()?;
             UnixListener::bind_addr(&name).ok().filter(|_| are_free(base))
@@ -29,9 +32,10 @@ impl Ports {
         let (choices, first) = (COUNT - blocks + 1, (std::process::id() % 1000) as u16);
         let mut bases = (0..choices).map(|n| LOWEST + (first + n) % choices * BLOCK);
         let taken = bases.find_map(|base| {
-            Some(Ports { base, _held: (0..blocks).map(|n| hold(base + n * BLOCK)).collect::<Option<_>>()? })
+            Some((base, (0..blocks).map(|n| hold(base + n * BLOCK)).collect::<Option<_>>()?))
         });
-        taken.expect("free blocks of 100 ports between 16300 and 28000")
+        let (base, held) = taken.expect("free blocks of 100 ports between 16300 and 28000");
+        Ports { base, _held: held, _turn: turn }
     }
 }
 

@@ -48,17 +48,27 @@ impl Told {
 impl Raw {
     /// Opens a connection and reads the greeting, but does not log in. Also returns the salt of the greeting.
     pub fn greeted(port: u16) -> (Raw, Vec<u8>) {
-        let stream = TcpStream::connect(("127.0.0.1", port)).expect("the port listens");
+        Raw::try_greeted(port).expect("the port listens, and greets in protocol 10")
+    }
+
+    fn try_greeted(port: u16) -> Option<(Raw, Vec<u8>)> {
+        let stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
         stream.set_read_timeout(Some(PATIENCE)).expect("a socket");
         stream.set_write_timeout(Some(PATIENCE)).expect("a socket");
-        stream.set_nodelay(true).expect("a socket");
+        stream.set_nodelay(true).ok()?;
         let mut raw = Raw { stream };
-        let (_, greeting) = raw.packet().expect("a greeting");
-        assert_eq!(greeting[0], 10, "protocol 10");
+        let (_, greeting) = raw.packet().filter(|(_, greeting)| greeting[0] == 10)?;
         let version = greeting[1..].iter().position(|byte| *byte == 0).expect("a version") + 2;
         let mut salt = greeting[version + 4..version + 12].to_vec();
         salt.extend_from_slice(&greeting[version + 31..version + 43]);
-        (raw, salt)
+        Some((raw, salt))
+    }
+
+    /// Opens a connection and logs in. `None` if nobody serves at this port now.
+    pub fn try_open(port: u16) -> Option<Raw> {
+        let (mut raw, salt) = Raw::try_greeted(port)?;
+        raw.send(1, &response(&salt)).ok()?;
+        (raw.told() == Told::Ok).then_some(raw)
     }
 
     /// Opens a connection and logs in.

@@ -2,22 +2,25 @@
 
 use std::time::{Duration, Instant};
 
-/// Pause between two checks.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// Bounds of the pause between two checks. It grows with the wait, because many checks start a process.
+const PAUSE_MIN: Duration = Duration::from_millis(20);
+const PAUSE_MAX: Duration = Duration::from_millis(150);
 
 /// Calls `look` until it returns `Ok`. Panics with the last error once `limit` has passed.
+#[track_caller]
 pub fn until<T>(what: &str, limit: Duration, mut look: impl FnMut() -> Result<T, String>) -> T {
     let began = Instant::now();
     loop {
         match look() {
             Ok(value) => return value,
             Err(why) if began.elapsed() >= limit => panic!("{what}: not within {limit:?}; last: {why}"),
-            Err(_) => std::thread::sleep(LOOK_EVERY),
+            Err(_) => std::thread::sleep((began.elapsed() / 10).clamp(PAUSE_MIN, PAUSE_MAX)),
         }
     }
 }
 
-/// Sleeps for `span`, to give a fault a fixed duration. To wait for a condition, use [`until`].
-pub fn pass(span: Duration) {
+/// Lets a fault last for `span`, where its length is what is tested and no process can report it. `tidy` lists the tests
+/// that may do so. To wait for a condition, use [`until`].
+pub fn hold_fault(span: Duration) {
     std::thread::sleep(span);
 }

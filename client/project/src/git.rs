@@ -202,6 +202,10 @@ mod tests {
 
     #[test]
     fn a_submodule_is_exported_as_committed_or_named_as_missing() {
+        if std::process::Command::new("git").arg("--version").output().is_err() {
+            return println!("skipped: git is not installed");
+        }
+
         let dir = std::env::temp_dir().join(format!("plait submodule {}", std::process::id()));
         let (top, out) = (dir.join("project"), dir.join("out"));
         let module = top.join("a theme");

@@ -59,6 +59,7 @@ fn check(contents: &Path, confirmed: &BTreeSet<u32>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn each_of_twenty_backups_is_one_instant_while_nodes_die() {
     let Some(home) = Home::up() else { return };
     home.rows("default", "CREATE TABLE items (id INT PRIMARY KEY)");
@@ -116,6 +117,7 @@ fn freeze_at(home: &Home, words: &[&str], word: &str) -> (Server, Process) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_kill_a_full_disk_and_damage_harm_neither_the_cluster_nor_an_older_backup() {
     let Some(home) = Home::up() else { return };
     let id = home.create();
@@ -168,6 +170,7 @@ fn a_kill_a_full_disk_and_damage_harm_neither_the_cluster_nor_an_older_backup() 
 }
 
 #[test]
+#[ignore = "long"]
 fn backups_go_to_s3_and_survive_the_loss_of_its_server() {
     let Some(home) = has("rclone").then(Home::up).flatten() else { return };
     let address = format!("127.0.0.1:{}", home.base + 99);

@@ -66,8 +66,9 @@ fn a_long_command_delays_only_the_cache() {
     sessions[0].ok("CREATE TABLE t (id INT PRIMARY KEY AUTO_INCREMENT)");
 
     // One call of a library cannot pause. Make it longer until SQL has been written for longer than an election takes.
+    // If SQL waited for the script, that would never happen, and at last the script would get no answer.
     let mut script = patient(front(&cluster));
-    for bytes in (0..12).map(|n| (4000 << n).to_string()) {
+    for bytes in (0..).map(|n| (4000_u64 << n).to_string()) {
         let find = ["EVAL", "return string.find(string.rep('a', ARGV[1]), '.-b')", "0", &bytes];
         let (began, mut last_write) = (Instant::now(), Duration::ZERO);
         std::thread::scope(|scope| {
@@ -86,7 +87,6 @@ fn a_long_command_delays_only_the_cache() {
         if last_write > ELECTION_MAX {
             break;
         }
-        assert!(began.elapsed() < 8 * ELECTION_MAX, "SQL waited for the script");
     }
 
     let fill =

@@ -117,7 +117,7 @@ impl Project {
         let ran = self.plait(&format!("environment up {environments}"));
         let lacks = ran.code == Some(5)
             && ["not installed", "not mounted", "no other port"].iter().any(|words| ran.err.contains(words));
-        need::met("site", !lacks, &format!("can't run here: {}", ran.err)) && ran.ok().code.is_some()
+        need::met("site", !lacks, &format!("can't run here: {}", ran.err)).then(|| ran.ok()).is_some()
     }
 
     fn view(&self, name: &str) -> Value {
@@ -195,7 +195,7 @@ impl Drop for Project {
     fn drop(&mut self) {
         for entry in fs::read_dir(&self.site.home).into_iter().flatten().flatten() {
             if let Some(name) = entry.file_name().to_str().filter(|name| name.starts_with("my-shop-")) {
-                self.site.plait(&["down", "--wipe", "--name", name]);
+                let _may_be_gone = self.site.plait(&["down", "--wipe", "--name", name]);
             }
         }
     }

@@ -28,7 +28,7 @@ struct Leave<'a>(&'a Site, &'a AtomicBool);
 impl Drop for Leave<'_> {
     fn drop(&mut self) {
         self.1.store(true, Ordering::Relaxed);
-        self.0.plait(&["files", "mkdir", "var/go"]);
+        let _may_exist = self.0.plait(&["files", "mkdir", "var/go"]);
     }
 }
 
@@ -134,6 +134,7 @@ fn start(site: &Site) -> Option<Value> {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_request_fails_in_ten_rotations() {
     let site = Site::new();
     if start(&site).is_some() {

@@ -12,6 +12,7 @@ fn until(what: &str, wanted: &str, look: impl Fn() -> String) {
 }
 
 #[test]
+#[ignore = "optional service"]
 fn dns() {
     let site = Site::new();
     let Some(_) = site.up("dns", &["--with", "dns"]) else { return };
@@ -34,6 +35,7 @@ fn dns() {
 }
 
 #[test]
+#[ignore = "optional service"]
 fn search() {
     let site = Site::new();
     let Some(_) = site.up("search", &["--with", "search"]) else { return };
@@ -59,6 +61,7 @@ fn search() {
 }
 
 #[test]
+#[ignore = "optional service"]
 fn queue() {
     let site = Site::new();
     let Some(_) = site.up("queue", &["--with", "queue"]) else { return };
@@ -72,6 +75,7 @@ fn queue() {
 }
 
 #[test]
+#[ignore = "optional service"]
 fn monitoring() {
     let site = Site::new();
     let collector = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");

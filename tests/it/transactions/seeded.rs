@@ -78,28 +78,46 @@ fn statement(draws: &mut Draws) -> String {
     }
 }
 
+/// One statement, with the answers that came during its turn.
+pub struct Turn {
+    pub name: char,
+    pub text: String,
+    pub theirs: Answers,
+    pub ours: Answers,
+}
+
+/// The turns of one seed, up to the end or to the first difference.
+pub struct Round {
+    pub seed: u64,
+    pub turns: Vec<Turn>,
+}
+
 /// What a round has done before a turn.
 #[derive(Default)]
 struct Past {
     has_deleted: bool,
-    waiters: usize,
+    waiting: Vec<char>,
     has_waited_at_read_committed: bool,
     /// The sessions whose transactions have read without a lock.
     readers: Vec<char>,
-    told: String,
 }
 
 /// The kind of a difference; `None` if it has no excuse.
-fn explained([theirs, ours]: &[Answers; 2], past: &Past) -> Option<Outcome> {
+fn explained(theirs: &Answers, ours: &Answers, past: &Past) -> Option<Outcome> {
+    // The servers may differ in who waits and who is sent back. Nothing excuses other rows, counts or errors.
+    let is_sent_back = |answer: &str| answer == "deadlock" || answer == "newer row";
+    let both = || theirs.iter().filter_map(|(name, answer)| Some((answer, ours.get(name)?)));
+    if both().any(|(their, our)| their != our && !is_sent_back(their) && !is_sent_back(our)) {
+        return None;
+    }
+
     let count = |answers: &Answers, what: &str| answers.values().filter(|answer| *answer == what).count();
-    // Those who have got an answer on both servers have the same one.
-    let only_waits_differ =
-        theirs.iter().all(|(name, answer)| ours.get(name).is_none_or(|own| own == answer));
+    let only_waits_differ = both().all(|(their, our)| their == our);
     match (count(theirs, "deadlock"), count(ours, "deadlock")) {
         _ if count(theirs, "newer row") > count(ours, "newer row") => Some(Outcome::SnapshotMoves),
         (1.., 1..) => Some(Outcome::OtherVictim),
         (1.., 0) => Some(Outcome::LockRaised),
-        _ if past.waiters == 2 => Some(Outcome::OrderOfWaiters),
+        _ if past.waiting.len() == 2 => Some(Outcome::OrderOfWaiters),
         _ if past.has_deleted && only_waits_differ => Some(Outcome::DeletedEntry),
         _ if past.has_waited_at_read_committed && only_waits_differ && theirs.len() < ours.len() => {
             Some(Outcome::AwaitedRowKept)
@@ -111,72 +129,90 @@ fn explained([theirs, ours]: &[Answers; 2], past: &Past) -> Option<Outcome> {
     }
 }
 
-/// Plays one round. `Err` tells it up to a difference that has no excuse.
-fn round(stages: &mut [Stage; 2], seed: u64) -> Result<Outcome, String> {
-    let (mut draws, mut past) = (Draws::new(seed, "turns", 0), Past::default());
-    let (level, is_on, names) =
-        (LEVELS[seed as usize % 3], seed / 3 % 2, &['a', 'b', 'c'][..2 + seed as usize / 6 % 2]);
+fn level(seed: u64) -> &'static str {
+    LEVELS[seed as usize % 3]
+}
+
+/// Makes the tables and the sessions of a round. Returns the names of the sessions.
+pub fn prepare(stage: &mut Stage, seed: u64) -> &'static [char] {
+    let names = &['a', 'b', 'c'][..2 + seed as usize / 6 % 2];
     let settings = format!(
-        "SET SESSION TRANSACTION ISOLATION LEVEL {level}; SET innodb_snapshot_isolation = {is_on}, autocommit = 0"
+        "SET SESSION TRANSACTION ISOLATION LEVEL {}; SET innodb_snapshot_isolation = {}, autocommit = 0",
+        level(seed),
+        seed / 3 % 2
     );
-    for stage in stages.iter_mut() {
-        stage.clear();
-        stage.play('s', TABLES);
-        names.iter().for_each(|name| drop(stage.play(*name, &settings)));
-    }
-    let mut open = names.to_vec();
-    for turn in 0.. {
+    stage.clear();
+    stage.play('s', TABLES);
+    names.iter().for_each(|name| drop(stage.play(*name, &settings)));
+    names
+}
+
+/// Plays one round on MariaDB and on Plait.
+pub fn round(stages: &mut [Stage; 2], seed: u64) -> Round {
+    let mut draws = Draws::new(seed, "turns", 0);
+    let mut open = stages.each_mut().map(|stage| prepare(stage, seed))[0].to_vec();
+    let mut turns = Vec::new();
+    loop {
+        let is_ending = turns.len() >= TURNS;
         let free: Vec<char> = open.iter().copied().filter(|name| !stages[0].waiting.contains(name)).collect();
         let (name, text) = match free.first() {
-            Some(_) if turn < TURNS => (*draws.pick(&free), statement(&mut draws)),
+            Some(_) if !is_ending => (*draws.pick(&free), statement(&mut draws)),
             Some(name) => (*name, "COMMIT".into()),
             None => ('s', "SELECT * FROM t UNION ALL SELECT id, v, -1, -1 FROM u ORDER BY 3, 1".into()),
         };
-        open.retain(|other| turn < TURNS || *other != name);
-        past.waiters = stages[0].waiting.len();
-        let answers = stages.each_mut().map(|stage| stage.play(name, &text));
-        past.told += &format!("{name}> {text}\n    {:?}\n", answers[0]);
-        if answers[0] != answers[1] {
-            let story = || {
-                format!(
-                    "seed {seed}: {settings}\n{}on MariaDB, and on Plait\n    {:?}",
-                    past.told, answers[1]
-                )
-            };
-            return explained(&answers, &past).ok_or_else(story);
-        }
-        past.has_deleted |= text.starts_with("DELETE") || text.starts_with("UPDATE t SET");
-        past.has_waited_at_read_committed |= level == LEVELS[0] && past.waiters > 0;
-        if text.starts_with("SELECT") && !text.ends_with("UPDATE") && !text.ends_with("MODE") {
-            past.readers.push(name);
-        } else if text == "COMMIT" || text == "ROLLBACK" {
-            past.readers.retain(|other| *other != name);
-        }
-        if name == 's' {
-            break;
+        open.retain(|other| !is_ending || *other != name);
+
+        let [theirs, ours] = stages.each_mut().map(|stage| stage.play(name, &text));
+        let is_last = name == 's' || theirs != ours;
+        turns.push(Turn { name, text, theirs, ours });
+        if is_last {
+            return Round { seed, turns };
         }
     }
-    Ok(Outcome::Same)
 }
 
-pub fn compare(stages: &mut [Stage; 2], rounds: u64) {
-    let (mut counts, mut stories) = (BTreeMap::<Outcome, u64>::new(), Vec::new());
-    for seed in 0..rounds {
-        match round(stages, seed) {
-            Ok(outcome) => *counts.entry(outcome).or_default() += 1,
-            Err(story) => stories.push(story),
+/// `None` if the round ends in a difference that has no excuse.
+fn outcome(round: &Round) -> Option<Outcome> {
+    let mut past = Past::default();
+    for Turn { name, text, theirs, ours } in &round.turns {
+        if theirs != ours {
+            return explained(theirs, ours, &past);
+        }
+        past.has_deleted |= text.starts_with("DELETE") || text.starts_with("UPDATE t SET");
+        past.has_waited_at_read_committed |= level(round.seed) == LEVELS[0] && !past.waiting.is_empty();
+        if text.starts_with("SELECT") && !text.ends_with("UPDATE") && !text.ends_with("MODE") {
+            past.readers.push(*name);
+        } else if text == "COMMIT" || text == "ROLLBACK" {
+            past.readers.retain(|other| other != name);
+        }
+        past.waiting.push(*name);
+        past.waiting.retain(|other| !theirs.contains_key(other));
+    }
+    Some(Outcome::Same)
+}
+
+/// Checks that each difference has an excuse. Returns the number of rounds that need none.
+#[track_caller]
+pub fn judge(rounds: &[Round]) -> usize {
+    let mut counts = BTreeMap::<Outcome, usize>::new();
+    let mut unexcused = String::new();
+    for round in rounds {
+        match outcome(round) {
+            Some(outcome) => *counts.entry(outcome).or_default() += 1,
+            None => unexcused += &super::recorded::text_of(round),
         }
     }
-    // About three quarters are the same. The number varies, because the waiting threads of MariaDB race.
     println!("{counts:?}");
-    assert!(
-        stories.is_empty(),
-        "{} rounds differ without an excuse:\n{}",
-        stories.len(),
-        stories.join("\n\n")
-    );
-    assert!(
-        counts.get(&Outcome::Same) >= Some(&(rounds * 2 / 3)),
-        "too many rounds needed an excuse: {counts:?}"
-    );
+    assert!(unexcused.is_empty(), "these rounds differ without an excuse:\n{unexcused}");
+    counts.get(&Outcome::Same).copied().unwrap_or(0)
+}
+
+#[test]
+fn wrong_rows_have_no_excuse_while_two_sessions_wait() {
+    let answers = |rows: &str| Answers::from([('a', "ok 0".to_owned()), ('b', rows.to_owned())]);
+    let past = Past { waiting: vec!['b', 'c'], ..Past::default() };
+    assert_eq!(explained(&answers("(10 30)"), &answers("(10 31)"), &past), None);
+
+    let still_waits = Answers::from([('a', "ok 0".to_owned())]);
+    assert_eq!(explained(&answers("(10 30)"), &still_waits, &past), Some(Outcome::OrderOfWaiters));
 }

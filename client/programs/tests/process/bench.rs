@@ -5,9 +5,10 @@ use plait_proto::admin::v1::{Death, PowerOffRequest, StatusRequest};
 use plait_proto::client::v1 as client;
 use plait_proto::client::v1::client_client::ClientClient;
 use plait_proto::{local, login};
+use plait_tests::ports::Ports;
 use std::fs;
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -28,6 +29,7 @@ pub struct Bench {
     pub ports: [[u16; 3]; 3],
     children: [Option<Child>; 3],
     sets: Vec<String>,
+    _block: Ports,
 }
 
 /// Waits for a condition. On a time-out, the test fails with `what` in its message.
@@ -41,12 +43,12 @@ impl Bench {
         let dir = std::env::temp_dir().join(format!("plait-process-{name}-{}", std::process::id()));
         let _ = fs::remove_dir_all(&dir);
         fs::DirBuilder::new().mode(0o700).create(&dir).unwrap();
-        // Keep all listeners open until every port is chosen, so that no port is assigned twice.
-        let held: Vec<TcpListener> = (0..9).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-        let port = |n: usize| held[n].local_addr().unwrap().port();
-        let ports = [0, 1, 2].map(|node| [0, 1, 2].map(|kind| port(node * 3 + kind)));
+        // The kernel would give a port of its own choice to another program while a node is down.
+        let block = Ports::take(1);
+        let ports = [0, 1, 2].map(|node| [0, 1, 2].map(|kind| block.base + node * 3 + kind));
         let runtime = Rc::new(tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap());
-        let bench = Bench { dir, runtime, ports, children: [None, None, None], sets: Vec::new() };
+        let bench =
+            Bench { dir, runtime, ports, children: [None, None, None], sets: Vec::new(), _block: block };
         for n in 1..=3 {
             let [grpc, http, sql] = bench.ports[n - 1];
             let peers: String = (1..=3)

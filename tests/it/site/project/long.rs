@@ -11,6 +11,7 @@ fn serves(project: &Project, environment: &str) -> u32 {
 }
 
 #[test]
+#[ignore = "long"]
 fn each_step_of_a_deploy_fails_and_is_killed() {
     let project = Project::new();
     project.commit(1);
@@ -52,6 +53,7 @@ fn each_step_of_a_deploy_fails_and_is_killed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn staging_keeps_its_code_whichever_step_of_a_sync_ends_it() {
     let project = Project::new();
     project.edit(super::APP, "    post_deploy: sh phase.sh post\n", "");
@@ -90,6 +92,7 @@ fn staging_keeps_its_code_whichever_step_of_a_sync_ends_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_project_behaves_as_the_guides_of_the_cloud_say() {
     super::settings::a_project_behaves_as_the_guides_of_the_cloud_say();
 }
