@@ -30,11 +30,11 @@ playground:
 dist: build playground
     ./client/programs/dist {{ quote(target / "release") }} {{ quote(target / "dist") }}
 
-# Check each feature once; `just test quick` is for daily work, and `just test fmt real` runs only these steps
+# Check the simulator and real clusters; `just test features` checks each feature, and `just test fmt real` runs only these steps
 test *steps:
     ./tests/run "$@"
 
-# Run the checks of CI: `test`, then the long steps; a skipped test is a failure
+# Run the checks of CI: `test`, then all other steps; a skipped test is a failure
 ci:
     ./.ci/run
 
@@ -45,15 +45,15 @@ soak minutes="60":
 # Format the code, and run clippy as CI does
 lint:
     cargo fmt --all
-    cargo clippy --profile sim --workspace --all-targets --features plait-chaos/zoo,plait-host/zoo -- -D warnings
+    cargo clippy --profile test --workspace --all-targets -- -D warnings
 
 # Run the simulator: `just chaos run --seed 7`, `just chaos hunt --seeds 1..1000`
 chaos *words:
-    cargo run --profile sim --bin plait-chaos --features zoo -- "$@"
+    cargo run --profile test --bin plait-chaos --features zoo -- "$@"
 
 # Show for each planted bug how many seeds the simulator needs to find it (median)
 zoo *words:
-    cargo run --profile sim --bin plait-chaos --features zoo -- zoo "$@"
+    cargo run --profile test --bin plait-chaos --features zoo -- zoo "$@"
 
 # Fuzz the parsers: `just fuzz`, or `just fuzz 30 resp` for 30 seconds of one
 fuzz *words:
@@ -69,7 +69,7 @@ proto:
 
 # Write the expected output of all golden tests again; review the diff
 golden:
-    PLAIT_GOLDEN=write cargo test --workspace --exclude plait-tests -- scripts sql::tests format reference
+    PLAIT_GOLDEN=write cargo test --workspace --lib -- scripts sql::tests format reference
 
 # Run a benchmark on a running cluster: `just bench txn`, `just bench sql --quick`
 bench *words: build-cluster
