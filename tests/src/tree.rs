@@ -69,7 +69,7 @@ fn walk(root: &Path, dir: &Path, found: &mut Vec<String>) {
         let path = entry.expect("an entry").path();
         let name = path.file_name().expect("it has a name").to_string_lossy();
         if path.is_dir() {
-            if !name.starts_with("target") && name != ".git" && name != "plait-runs" {
+            if !name.starts_with("target") && ![".git", "plait-runs", "node_modules"].contains(&&*name) {
                 walk(root, &path, found);
             }
         } else if let Ok(inside) = path.strip_prefix(root) {
