@@ -24,7 +24,7 @@ cluster *words: build-cluster
 
 # Build the playground as a static site in target/playground; installs Rust's target for WebAssembly
 playground:
-    ./chaos/play/site
+    ./client/play/site
 
 # Pack the programs, the playground, manual pages, completions and licences into an archive and a .deb in target/dist
 dist: build playground

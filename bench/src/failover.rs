@@ -12,15 +12,18 @@ use plait_client::cluster::Cluster;
 use plait_client::fail::{Code, Fail, Res};
 use plait_client::say;
 use plait_client::slot::Slot;
-use plait_client::supervise::talk::{self, Ask};
+use plait_client::supervise::talk;
 use plait_client::verb::status;
 use plait_client::verb::up::ready;
 use plait_client::{Client, Policy};
-use serde_json::json;
+use plait_control::ops::fault::{self, Fault, Target};
+use plait_control::ops::mend::Mend;
+use plait_load::{End, Outcome};
+use plait_trial::{Ledger, Tally};
+use serde_json::{Value, json};
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+use tokio::task::JoinSet;
 
 const WINDOW: Duration = Duration::from_secs(5);
 /// Number of clients on each node. Each writes a row of its own.
@@ -29,7 +32,6 @@ const CLIENTS: usize = 4;
 const PACE: Duration = Duration::from_millis(2);
 const ANSWER_MAX: Duration = Duration::from_secs(10);
 const BACK_MAX: Duration = Duration::from_secs(60);
-const DEED_MAX: Duration = Duration::from_secs(10);
 /// Maximum number of retries for a round that ran on a busy machine. After the last retry, the round is
 /// reported as disturbed.
 const REPEATS_MAX: u32 = 3;
@@ -111,9 +113,6 @@ pub async fn run(ctx: &Ctx, rounds: u32) -> Res<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Times at which the clients of each node got a confirmation.
-type Acks = Arc<[Mutex<Vec<Instant>>; 3]>;
-
 async fn one(
     ctx: &Ctx,
     cluster: &Cluster,
@@ -129,106 +128,60 @@ async fn one(
         Case::KillFollower => leader.others().nth(round as usize % 2).expect("two others"),
         Case::KillLeader | Case::PauseLeader => leader,
     };
-    let acks: Acks = Arc::default();
-    let over = Arc::new(AtomicBool::new(false));
-    let mut tasks = Vec::new();
-    for slot in victim.others() {
-        for n in 0..CLIENTS {
-            let client = clients[slot.at()].with(Policy::once(ANSWER_MAX));
-            let (acks, over) = (acks.clone(), over.clone());
-            tasks.push(tokio::spawn(write(client, acks, over, slot, n)));
-        }
+    let fault = if case == Case::PauseLeader { Fault::Pause } else { Fault::Kill }(Target::Node(victim));
+    let (control, survivors) =
+        (ctx.control().silent(), Vec::from_iter(victim.others().map(|slot| slot.to_string())));
+
+    // The ledger only measures the gaps, and keeps no history.
+    let (ledger, mut writers) = (Ledger::new(Box::new(std::io::sink()), 2 * CLIENTS, 0), JoinSet::new());
+    for (number, slot) in victim.others().flat_map(|slot| [slot; CLIENTS]).enumerate() {
+        writers.spawn(write(clients[slot.at()].with(Policy::once(ANSWER_MAX)), ledger.clone(), slot, number));
     }
     let calibrator = Calibrator::start();
     tokio::time::sleep(WINDOW).await;
-    let fault = Instant::now();
-    let ask =
-        if case == Case::PauseLeader { Ask::Pause { slot: victim } } else { Ask::Kill { slot: victim } };
-    talk::deed(&ctx.place, &ask, DEED_MAX).await?;
+
+    let before: Vec<Tally> = survivors.iter().map(|node| ledger.tally(node)).collect();
+    let mend = Mend::before(&control, fault.clone()).await?;
+    ledger.fault_begins(1, fault.word(), &fault.on());
+    fault::make(&control, &fault).await?;
     tokio::time::sleep(WINDOW).await;
-    over.store(true, Ordering::Relaxed);
-    let end = Instant::now();
+    writers.shutdown().await;
+    ledger.close();
     let disturbed = calibrate::verdict(calibrator.p99()) == "disturbed";
-    let mut not_yes = 0;
-    for task in tasks {
-        not_yes += task.await.map_err(|e| Fail::bug("a client of the bench ended", e))?;
-    }
-    let ask = if case == Case::PauseLeader {
-        Ask::Resume { slot: victim }
-    } else {
-        Ask::Start { slot: victim, alone: false, refill: false }
-    };
-    talk::deed(&ctx.place, &ask, DEED_MAX).await?;
+
+    mend.now(&control).await?;
     for slot in Slot::ALL {
         ready::node(ctx, cluster.block(), slot, Instant::now() + BACK_MAX, |_| {}).await?;
     }
-    let worst = victim.others().map(|slot| {
-        let times = acks[slot.at()].lock().expect("nothing panics while it holds the times").clone();
-        stall(&times, fault - WINDOW, fault, end)
-    });
-    let stall = worst.max().flatten().ok_or_else(|| {
-        Fail::new(Code::Unknown, "the stall is not known", "a survivor answered nothing before the fault")
-            .next(ctx.command("status"))
-    })?;
-    Ok((stall, disturbed, not_yes))
-}
-
-async fn write(client: Client, acks: Acks, over: Arc<AtomicBool>, slot: Slot, n: usize) -> usize {
-    let key = 1_000_000 + i64::from(slot.get()) * 100 + n as i64;
-    let mut not_yes = 0;
-    for i in 0.. {
-        if over.load(Ordering::Relaxed) {
-            break;
-        }
-        match client.transact(&Script::new().put(TABLE, [key, i])).await {
-            Ok(_) => {
-                acks[slot.at()].lock().expect("nothing panics while it holds the times").push(Instant::now())
-            }
-            Err(_) => not_yes += 1,
-        }
-        tokio::time::sleep(PACE).await;
-    }
-    not_yes
-}
-
-/// Returns the longest pause after the fault minus the longest pause before the fault. Returns `None` if no
-/// write was confirmed before the fault.
-fn stall(acks: &[Instant], from: Instant, fault: Instant, end: Instant) -> Option<Duration> {
-    let mut before = Duration::ZERO;
-    let mut after = Duration::ZERO;
-    let mut last = *acks.iter().find(|ack| **ack >= from && **ack <= fault)?;
-    for at in acks.iter().copied().filter(|ack| *ack > last).chain([end]).collect::<Vec<_>>() {
-        let at = at.min(end);
-        let gap = at.saturating_duration_since(last);
-        if at <= fault {
-            before = before.max(gap);
-        } else {
-            after = after.max(gap);
-        }
-        last = at;
-    }
-    Some(after.saturating_sub(before))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_stall_is_what_the_fault_added() {
-        let zero = Instant::now();
-        let at = |ms: u64| zero + Duration::from_millis(ms);
-        // One write every 10 ms. The fault begins at 1 s. Writes pause for 40 ms before the fault and for 300 ms
-        // during the fault.
-        let mut acks: Vec<Instant> = (0..50).map(|i| at(i * 10)).collect();
-        acks.extend((53..100).map(|i| at(i * 10)));
-        acks.extend((129..200).map(|i| at(i * 10)));
-        assert_eq!(stall(&acks, zero, at(1000), at(2000)), Some(Duration::from_millis(300 - 40)));
-        // No further write is confirmed.
-        assert_eq!(
-            stall(&acks[..90], zero, at(1000), at(2000)),
-            Some(Duration::from_millis(2000 - 920 - 40))
+    if before.iter().any(|tally| tally.yes == 0) {
+        let fail = Fail::new(
+            Code::Unknown,
+            "the stall is not known",
+            "a survivor answered nothing before the fault",
         );
-        assert_eq!(stall(&[], zero, at(1000), at(2000)), None);
+        return Err(fail.next(ctx.command("status")));
+    }
+
+    let gaps = ledger.marks().remove(0).gaps;
+    let stalls = survivors.iter().zip(&before).map(|(node, before)| gaps[node].saturating_sub(before.pause));
+    let not_yes = survivors.iter().map(|node| ledger.tally(node).unknown as usize).sum();
+    Ok((stalls.max().unwrap_or_default(), disturbed, not_yes))
+}
+
+/// Writes one row again and again, until its task is ended.
+async fn write(client: Client, ledger: Ledger, slot: Slot, number: usize) {
+    let node = slot.to_string();
+    for value in 0.. {
+        let began = ledger.begin(number, &node, "write", &Value::Null);
+        let written = client.transact(&Script::new().put(TABLE, [1_000_000 + number as i64, value])).await;
+        let outcome = if written.is_ok() { Outcome::Yes } else { Outcome::Unknown };
+        ledger.end(
+            number,
+            &node,
+            began,
+            &[&node],
+            &End { outcome, value: Value::Null, error: None, cause: None, reusable: true },
+        );
+        tokio::time::sleep(PACE).await;
     }
 }

@@ -12,7 +12,7 @@ use plait_client::fail::{Fail, Res};
 use plait_client::say;
 use serde_json::json;
 use std::fs::{self, File};
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -87,7 +87,7 @@ impl Drop for Scratch {
 
 fn random(bytes: usize) -> io::Result<Vec<u8>> {
     let mut content = vec![0; bytes];
-    File::open("/dev/urandom")?.read_exact(&mut content)?;
+    getrandom::fill(&mut content).map_err(|why| io::Error::other(why.to_string()))?;
     Ok(content)
 }
 

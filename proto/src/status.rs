@@ -102,6 +102,8 @@ pub struct NodeStatus {
     pub state_bytes: u64,
     pub snapshot_reads_back: bool,
     pub draining: bool,
+    /// True if the node knows probes. An older leader would append no entry for one.
+    pub probes: bool,
     pub uptime_ms: u64,
     pub requests: u64,
     pub files_mounted_at: Option<String>,

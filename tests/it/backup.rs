@@ -4,6 +4,7 @@ mod busy;
 mod contents;
 mod definitions;
 mod long;
+mod moves;
 mod over;
 mod real;
 

@@ -1,5 +1,7 @@
 //! The real MariaDB Galera, Redis and GlusterFS in the place of Plait's services.
 
+mod operator;
+
 use plait_client::home::Place;
 use plait_client::process::Process as Known;
 use plait_client::process::tree::Table;
@@ -79,7 +81,7 @@ fn down(cluster: &Cluster, before: impl FnOnce()) {
 }
 
 /// Starts a cluster with both real services. `None` if this machine can't run them.
-fn start(test: &str, options: &[&str]) -> Option<Cluster> {
+pub fn start(test: &str, options: &[&str]) -> Option<Cluster> {
     let cluster = Cluster::new(test);
     let base = cluster.base.to_string();
     let ran = plait(&cluster, &[&["up", "--real", "sql,cache", "--port-base", &base], options].concat());

@@ -19,7 +19,7 @@ const PURE: [&str; 12] = [
     "chaos/load",
     "chaos/check",
     "chaos/story",
-    "chaos/play",
+    "client/play",
 ];
 
 /// For each Plait crate, the Plait crates that it may depend on. An unlisted crate may depend on none.
@@ -131,7 +131,7 @@ const MAY_SEE: &[(&str, &[&str])] = &[
         "plait-upgrade",
         &["plait-base", "plait-consensus", "plait-store", "plait-sql", "plait-replica", "plait-host"],
     ),
-    ("plait-bench", &["plait-client", "plait-proto"]),
+    ("plait-bench", &["plait-control", "plait-load", "plait-trial", "plait-client", "plait-proto"]),
     (
         "plait-tier-b",
         &["plait-base", "plait-replica", "plait-host", "plait-proto", "plait-wire", "plait-world"],
@@ -274,6 +274,21 @@ fn crates_see_only_what_lies_below_them() {
 }
 
 #[test]
+fn no_crate_of_chaos_imports_one_of_client() {
+    let name = |manifest: &toml::Table| manifest["package"]["name"].as_str().expect("a name").to_owned();
+    let (all, mut found) = (manifests(), Vec::new());
+    let of_client: Vec<String> =
+        all.iter().filter(|(path, _)| path.starts_with("client/")).map(|(_, it)| name(it)).collect();
+    for (path, manifest) in all.iter().filter(|(path, _)| path.starts_with("chaos/")) {
+        let imports = [names(manifest, "dependencies"), names(manifest, "dev-dependencies")].concat();
+        found.extend(
+            imports.iter().filter(|other| of_client.contains(other)).map(|other| format!("{path}: {other}")),
+        );
+    }
+    none("`client/` imports `chaos/`, and not the other way", found);
+}
+
+#[test]
 fn pure_rooms_share_one_clippy_toml() {
     let read = |room: &str| {
         let path = root().join(room).join("clippy.toml");
@@ -302,7 +317,7 @@ fn pure_rooms_are_pure() {
     let mut found = Vec::new();
     for source in sources().iter().filter(|s| s.is_rust() && !s.is_test()) {
         let inside = |room: &&str| source.path.strip_prefix(room).is_some_and(|rest| rest.starts_with('/'));
-        if !PURE.iter().any(inside) || source.path == "chaos/play/build.rs" {
+        if !PURE.iter().any(inside) || source.path == "client/play/build.rs" {
             continue;
         }
         for (number, line) in source.lines() {
@@ -534,46 +549,8 @@ fn dependencies_have_licences_we_accept() {
 
 /// True if accepted licences alone satisfy the SPDX expression. `/` is an old way to write `OR`.
 fn is_accepted(expression: &str, accepted: &BTreeSet<String>) -> bool {
-    let text = expression.replace('/', " OR ").replace('(', " ( ").replace(')', " ) ");
-    let words: Vec<&str> = text.split_whitespace().collect();
-    let mut at = 0;
-    let verdict = any_of(&words, &mut at, accepted);
-    verdict && at == words.len()
-}
-
-fn any_of(words: &[&str], at: &mut usize, accepted: &BTreeSet<String>) -> bool {
-    let mut verdict = all_of(words, at, accepted);
-    while words.get(*at) == Some(&"OR") {
-        *at += 1;
-        verdict |= all_of(words, at, accepted);
-    }
-    verdict
-}
-
-fn all_of(words: &[&str], at: &mut usize, accepted: &BTreeSet<String>) -> bool {
-    let mut verdict = one_of(words, at, accepted);
-    while words.get(*at) == Some(&"AND") {
-        *at += 1;
-        verdict &= one_of(words, at, accepted);
-    }
-    verdict
-}
-
-fn one_of(words: &[&str], at: &mut usize, accepted: &BTreeSet<String>) -> bool {
-    let Some(word) = words.get(*at) else { return false };
-    *at += 1;
-    if *word == "(" {
-        let verdict = any_of(words, at, accepted);
-        let closed = words.get(*at) == Some(&")");
-        *at += 1;
-        return verdict && closed;
-    }
-    let mut name = (*word).to_owned();
-    if words.get(*at) == Some(&"WITH") {
-        name += &format!(" WITH {}", words.get(*at + 1).unwrap_or(&"?"));
-        *at += 2;
-    }
-    accepted.contains(&name)
+    let parsed = spdx::Expression::parse_mode(expression, spdx::ParseMode::LAX);
+    parsed.is_ok_and(|parsed| parsed.evaluate(|licence| accepted.contains(&licence.to_string())))
 }
 
 #[test]

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 
 /// Longest time for any command except `load`.
 const VERB_MAX: Duration = Duration::from_secs(90);
+const SCRIPT_MAX: Duration = Duration::from_secs(600);
 
 /// Factor for the ticks and leases of a cluster that shares the machine.
 const GENEROUS_SCALE: &str = "4";
@@ -255,6 +256,20 @@ impl Cluster {
 
     pub fn plait(&self, words: &[&str]) -> Ran {
         run(&mut self.command(words), VERB_MAX)
+    }
+
+    /// Runs lines of bash in the cluster's home, in which `plait` means this cluster.
+    pub fn shell(&self, script: &str) -> Ran {
+        let paths = std::env::var_os("PATH").unwrap_or_default();
+        let paths = std::env::join_paths([programs()].into_iter().chain(std::env::split_paths(&paths)))
+            .expect("paths");
+
+        let mut bash = generous("bash");
+        bash.args(["-c", script]).current_dir(&self.home).env("PATH", paths).env("NO_COLOR", "1");
+        bash.env("PLAIT_HOME", &self.home)
+            .env("PLAIT_NAME", "t")
+            .env("PLAIT_PORT_BASE", self.base.to_string());
+        run(bash.envs(self.keys.iter().map(|(name, value)| (name, value))), SCRIPT_MAX)
     }
 
     /// Runs a `plait` command in the background. [`Running::end`] waits for it.

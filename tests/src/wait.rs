@@ -8,13 +8,22 @@ const PAUSE_MAX: Duration = Duration::from_millis(150);
 
 /// Calls `look` until it returns `Ok`. Panics with the last error once `limit` has passed.
 #[track_caller]
-pub fn until<T>(what: &str, limit: Duration, mut look: impl FnMut() -> Result<T, String>) -> T {
+pub fn until<T>(what: &str, limit: Duration, look: impl FnMut() -> Result<T, String>) -> T {
+    match within(limit, look) {
+        Ok(value) => value,
+        Err(why) => panic!("{what}: not within {limit:?}; last: {why}"),
+    }
+}
+
+/// Like [`until`], for a condition that may never hold. Returns the last result.
+pub fn within<T, E>(limit: Duration, mut look: impl FnMut() -> Result<T, E>) -> Result<T, E> {
     let began = Instant::now();
     loop {
         match look() {
-            Ok(value) => return value,
-            Err(why) if began.elapsed() >= limit => panic!("{what}: not within {limit:?}; last: {why}"),
-            Err(_) => std::thread::sleep((began.elapsed() / 10).clamp(PAUSE_MIN, PAUSE_MAX)),
+            Err(_) if began.elapsed() < limit => {
+                std::thread::sleep((began.elapsed() / 10).clamp(PAUSE_MIN, PAUSE_MAX))
+            }
+            result => return result,
         }
     }
 }

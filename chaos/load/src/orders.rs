@@ -128,34 +128,57 @@ impl Book {
         self.0.borrow_mut().extend(end.value.as_u64().map(|number| (number, end.outcome)));
     }
 
-    /// Compares the answers with the last read of a service, and tells `violation` of each wrong order.
+    /// Compares the answers with the last read of a service. Tells `violation` of each kind of wrong order, with their
+    /// total, the worst kind first.
     pub fn compare(&self, name: &str, read: &[Value], mut violation: impl FnMut(String)) -> Compared {
         let mut there: BTreeMap<u64, u64> = BTreeMap::new();
         for number in read.iter().filter_map(Value::as_array).flatten().filter_map(Value::as_u64) {
             *there.entry(number).or_default() += 1;
         }
-        let (answers, mut found) = (self.0.borrow(), Compared::default());
-        for (number, _) in
-            answers.iter().filter(|(number, it)| **it == Outcome::Yes && !there.contains_key(number))
+
+        let answers = self.0.borrow();
+        let answered = |outcome: Option<Outcome>| {
+            there
+                .keys()
+                .copied()
+                .filter(|number| answers.get(number).copied() == outcome)
+                .collect::<Vec<u64>>()
+        };
+        let lost: Vec<u64> = answers
+            .iter()
+            .filter(|(number, it)| **it == Outcome::Yes && !there.contains_key(number))
+            .map(|it| *it.0)
+            .collect();
+        let doubled: Vec<u64> = there.iter().filter(|(_, copies)| **copies > 1).map(|it| *it.0).collect();
+        let (refused, unsent) = (answered(Some(Outcome::No)), answered(None));
+
+        let mut tell = |orders: &[u64], one: String, several: String| match orders {
+            [] => {}
+            [order] => violation(format!("order {order} {one}")),
+            [first, ..] => violation(format!("{} orders {several}; the first is {first}", orders.len())),
+        };
+        for (orders, was, has) in
+            [(&lost, "confirmed", "lacks"), (&refused, "refused", "has"), (&unsent, "never sent", "has")]
         {
-            found.lost += 1;
-            violation(format!("order {number} was confirmed, and the {name} lacks it"));
+            tell(
+                orders,
+                format!("was {was}, and the {name} {has} it"),
+                format!("were {was}, and the {name} {has} them"),
+            );
         }
-        for (number, copies) in &there {
-            if *copies > 1 {
-                found.doubled += 1;
-                violation(format!("order {number} is in the {name} {copies} times"));
-            }
-            match answers.get(number) {
-                Some(Outcome::Yes) => {}
-                Some(Outcome::Unknown) => found.unknown_done += 1,
-                answer => {
-                    found.done_but_refused += 1;
-                    let was = answer.map_or("never sent", |_| "refused");
-                    violation(format!("order {number} was {was}, and the {name} has it"));
-                }
-            }
+        let copies = doubled.first().map_or(0, |order| there[order]);
+        tell(
+            &doubled,
+            format!("is in the {name} {copies} times"),
+            format!("are in the {name} more than once"),
+        );
+
+        Compared {
+            lost: lost.len() as u64,
+            done_but_refused: (refused.len() + unsent.len()) as u64,
+            doubled: doubled.len() as u64,
+            unknown_done: answered(Some(Outcome::Unknown)).len() as u64,
+            not_checked: None,
         }
-        found
     }
 }

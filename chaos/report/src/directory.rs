@@ -30,6 +30,11 @@ fn name_clients(operations: &mut [Value], document: &Value) {
     }
 }
 
+/// False for the event of a unit. Only the stories tell of those.
+fn has_lane(event: &Value) -> bool {
+    ["n1", "n2", "n3", "cluster"].iter().any(|who| event["node"] == *who)
+}
+
 pub fn of_directory(dir: &Path) -> Result<Value, String> {
     let (history, verdict) = (dir.join("history.jsonl"), dir.join("verdict.json"));
     let document: Value = serde_json::from_str(&read(&verdict, &Value::Null)?)
@@ -42,7 +47,10 @@ pub fn of_directory(dir: &Path) -> Result<Value, String> {
     name_clients(&mut operations, &document);
     let left_out = document["requests"].as_u64().unwrap_or(0).saturating_sub(operations.len() as u64);
     operations.iter_mut().filter(|op| op["node"] == FRONT_DOOR).for_each(|op| op["node"] = "".into());
-    let nodes = operations.iter().chain(&events).filter_map(|line| line["node"].as_str());
+    let nodes = operations
+        .iter()
+        .chain(events.iter().filter(|event| has_lane(event)))
+        .filter_map(|line| line["node"].as_str());
     let nodes: BTreeSet<&str> = nodes.filter(|node| !["", "cluster"].contains(node)).collect();
     let (mut faults, mut outages) = (Vec::new(), Vec::new());
     for outage in document["outages"].as_array().into_iter().flatten() {
@@ -62,8 +70,8 @@ pub fn of_directory(dir: &Path) -> Result<Value, String> {
             "node_ms": outage["node_gap_ms"] }));
     }
     let (source, on) = match document["target"] == "foreign" {
-        true => ("foreign", "on a foreign cluster"),
-        false => ("live", "on real processes"),
+        true => ("foreign", "on a foreign cluster".to_owned()),
+        false => ("live", format!("on {}", document["services_title"].as_str().unwrap_or("real processes"))),
     };
     let (judged, model) = (&document["judged"], document["model"].as_str());
     let valid = match document["verdict"].as_str() {
@@ -94,6 +102,7 @@ pub fn of_directory(dir: &Path) -> Result<Value, String> {
     });
     data["operations"] = operations.into();
     stories::add(&mut data);
+    data["events"].as_array_mut().into_iter().for_each(|events| events.retain(has_lane));
     if document["stories"].is_array() {
         data["stories"] = document["stories"].clone();
     }

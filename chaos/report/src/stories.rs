@@ -30,6 +30,8 @@ fn incident(fault: &Value) -> Incident {
     Incident {
         kind,
         say,
+        word: fault["kind"].as_str().unwrap_or_default().to_owned(),
+        on: nodes.join(","),
         nodes,
         from_us: us(&fault["from_ms"]).unwrap_or_default(),
         to_us: us(&fault["to_ms"]),
@@ -56,19 +58,23 @@ pub fn add(data: &mut Value) {
     }
     let mut events: Vec<Event> = list(data, "events").map(event).collect();
     events.sort_by_key(|event| event.wall_us);
-    // On real processes, the supervisor has recorded the faults with their real times.
-    let mut faults = plait_story::incidents(&events);
-    if data["source"] == "simulated" {
-        faults = list(data, "faults").map(incident).collect();
-        faults.sort_by_key(|fault| fault.from_us);
-        let is_end = |event: &&mut Event| {
-            ["its process is gone", "its machine has no power"].iter().any(|end| event.name.starts_with(end))
-        };
-        events.iter_mut().filter(is_end).for_each(|event| event.name = "process_ended".into());
+    let has_all = data["left_out"]["operations"].as_u64().unwrap_or_default() == 0;
+    if data["source"] != "simulated" {
+        // On real processes, the supervisor has recorded the faults with their real times.
+        let mut stories = plait_story::stories_with(&events, &|fault| has_all.then(|| answers(data, fault)));
+        stories.truncate(STORIES_MAX);
+        data["stories"] = json!(stories);
+        return;
     }
+
+    let mut faults: Vec<Incident> = list(data, "faults").map(incident).collect();
+    faults.sort_by_key(|fault| fault.from_us);
+    let is_end = |event: &&mut Event| {
+        ["its process is gone", "its machine has no power"].iter().any(|end| event.name.starts_with(end))
+    };
+    events.iter_mut().filter(is_end).for_each(|event| event.name = "process_ended".into());
     let causes: Vec<Incident> =
         list(data, "faults").filter(|fault| fault["needed"] == true).map(incident).collect();
-    let has_all = data["left_out"]["operations"].as_u64().unwrap_or_default() == 0;
     let tell = |at: usize| {
         let mut story = plait_story::tell(&faults, at, &events, has_all.then(|| answers(data, &faults[at])));
         if causes.contains(&faults[at]) {

@@ -218,8 +218,18 @@ impl Event {
     pub fn harm(&self) -> Option<String> {
         let who = &self.who;
         Some(match self.name.as_str() {
+            crate::real::EVENT => {
+                let (_, clause) = crate::Trouble::of(self)
+                    .filter(|(trouble, _)| !trouble.is_effect() && *trouble != crate::Trouble::None)?;
+                format!("{who}'s {} {clause}", self.fact("server"))
+            }
             // A unit of the site has no part in writes.
-            _ if who != "cluster" && !crate::incident::NODES.contains(&who.as_str()) => return None,
+            _ if who != "cluster"
+                && !crate::incident::NODES.contains(&who.as_str())
+                && crate::real::server_of(who).is_none() =>
+            {
+                return None;
+            }
             "killed" => format!("{who} was killed"),
             "stopped" => format!("{who} was stopped"),
             "paused" => format!("{who} was paused"),

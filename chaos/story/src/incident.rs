@@ -23,6 +23,8 @@ pub enum Kind {
     /// The disks refuse all writes, so the processes end.
     FullDisk,
     SlowDisk,
+    /// A real server has reported a trouble of its own.
+    Server,
     Other,
 }
 
@@ -49,6 +51,9 @@ pub struct Incident {
     pub kind: Kind,
     /// The fault as a clause, as in `n1 was killed`.
     pub say: String,
+    /// Its name and its target in a history, as in `kill` and `n1`.
+    pub word: String,
+    pub on: String,
     pub nodes: Vec<String>,
     pub from_us: u64,
     /// `None` if the fault still stands.
@@ -118,10 +123,22 @@ pub fn incidents(events: &[Event]) -> Vec<Incident> {
             let to_us =
                 nodes.iter().map(back).collect::<Option<Vec<u64>>>().and_then(|all| all.into_iter().max());
             let say = format!("{} {}", list(&nodes), if nodes.len() == 1 { was } else { were });
-            found.push(Incident { kind, say, nodes, from_us: event.wall_us, to_us });
+            let (word, on) = (word_of(event).to_owned(), nodes.join(","));
+            found.push(Incident { kind, say, word, on, nodes, from_us: event.wall_us, to_us });
         }
     }
     found
+}
+
+/// The name of the fault that an event of a process begins.
+pub(crate) fn word_of(event: &Event) -> &'static str {
+    match event.name.as_str() {
+        "killed" => "kill",
+        "stopped" => "stop",
+        "paused" => "pause",
+        "powered_off" => "power-off",
+        _ => "crash",
+    }
 }
 
 fn of_process(event: &Event) -> Option<(Kind, &'static str, &'static str)> {
@@ -177,5 +194,14 @@ fn of_links(event: &Event, later: &[Event]) -> Incident {
         e.name == "cluster_down"
             || e.name == "faults_healed" && e.fact("faults").split(", ").any(|one| one == id)
     };
-    Incident { kind, say, nodes, from_us: event.wall_us, to_us: later.iter().find(ends).map(|e| e.wall_us) }
+    let on = if matches!(verb, "cut" | "full-disk") { rest } else { rest.split(' ').next().unwrap_or(rest) };
+    Incident {
+        kind,
+        say,
+        word: verb.to_owned(),
+        on: on.to_owned(),
+        nodes,
+        from_us: event.wall_us,
+        to_us: later.iter().find(ends).map(|e| e.wall_us),
+    }
 }

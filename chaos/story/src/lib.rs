@@ -10,18 +10,43 @@ mod incident;
 mod real;
 mod site;
 mod tell;
+mod trouble;
 
 pub use event::{Event, time_of_day};
 pub use incident::{Incident, Kind, incidents};
+pub use real::EVENT as SERVER_EVENT;
 pub use tell::{Answers, Story, tell};
+pub use trouble::Trouble;
 
-/// The stories of all faults in the events of a real cluster and its site, oldest first. `events` must be sorted by time.
+/// All that has gone wrong on a real cluster, oldest first: faults of nodes, links and units, and the troubles of real
+/// servers. Histories, reports and stories are views of this list. `events` must be sorted by time.
+pub fn faults(events: &[Event]) -> Vec<Incident> {
+    let mut all = incidents(events);
+    all.extend((0..events.len()).filter_map(|at| site::incident(&events[at], &events[at..])));
+    trouble::add(&mut all, events);
+    all.sort_by_key(|it| it.from_us);
+    all
+}
+
+/// One story for each of the [`faults`].
 pub fn stories(events: &[Event]) -> Vec<Story> {
-    let all = incidents(events);
-    let mut stories: Vec<Story> = (0..all.len()).map(|at| tell(&all, at, events, None)).collect();
-    stories.extend(site::stories(events));
-    stories.sort_by_key(|story| story.from_us);
-    stories
+    stories_with(events, &|_| None)
+}
+
+/// Like [`stories`], for a trial. `answers` counts what its clients got during a fault.
+pub fn stories_with(events: &[Event], answers: &dyn Fn(&Incident) -> Option<Answers>) -> Vec<Story> {
+    let (all, of_nodes) = (faults(events), incidents(events));
+    let story = |(at, it): (usize, &Incident)| {
+        if let Some(among_nodes) = of_nodes.iter().position(|other| other == it) {
+            return tell(&of_nodes, among_nodes, events, answers(it));
+        }
+        let story = site::tell(it, &all[..at]);
+        match real::server_of(&it.on) {
+            Some(server) => real::retell(story, server, &all, events, answers(it)),
+            None => story,
+        }
+    };
+    all.iter().enumerate().map(story).collect()
 }
 
 #[cfg(test)]

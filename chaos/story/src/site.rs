@@ -4,7 +4,8 @@
 //! from the units that were out.
 
 use crate::event::Event;
-use crate::incident::{Incident, Kind, NODES, list};
+use crate::incident::{Incident, Kind, NODES, list, word_of};
+use crate::real;
 use crate::tell::{Story, span};
 
 /// The two units of each level that all requests pass, and the result if both are out.
@@ -13,18 +14,25 @@ const PAIRS: [([&str; 2], &str); 2] = [
     (["lb1", "lb2"], "No balancer was left, so no request could reach the application."),
 ];
 
-fn incident(event: &Event, later: &[Event]) -> Option<Incident> {
+/// The fault of a unit that begins with this event. A real server is a unit too.
+pub(crate) fn incident(event: &Event, later: &[Event]) -> Option<Incident> {
     let (kind, was) = match event.name.as_str() {
         _ if event.who == "cluster" || NODES.contains(&event.who.as_str()) => return None,
         "killed" => (Kind::Down, "was killed"),
         "stopped" => (Kind::Down, "was stopped in order"),
         "paused" => (Kind::Frozen, "was paused"),
+        "unit_crashed" if real::server_of(&event.who).is_some() => (Kind::Down, "crashed"),
         _ => return None,
     };
     let node = event.who.split_once('/').map(|(node, _)| node);
     let web_node = node.and_then(|node| node.strip_prefix('w')?.parse::<u8>().ok());
     let ends = |e: &&Event| match e.name.as_str() {
-        "site_up" | "site_down" | "cluster_down" => true,
+        "cluster_down" => true,
+        "site_up" | "site_down" => real::server_of(&event.who).is_none(),
+        // A server that has crashed is started again without a command.
+        real::EVENT if event.name == "unit_crashed" => {
+            Some(e.who.as_str()) == node && Some(e.fact("server")) == real::server_of(&event.who)
+        }
         "site_scaled" => web_node.zip(e.fact("web").parse().ok()).is_some_and(|(own, left)| own > left),
         "unit_started" => e.who == event.who,
         // A unit is started and resumed with its node.
@@ -35,13 +43,16 @@ fn incident(event: &Event, later: &[Event]) -> Option<Incident> {
     Some(Incident {
         kind,
         say: format!("{} {was}", event.who),
+        word: word_of(event).to_owned(),
+        on: event.who.clone(),
         nodes: vec![event.who.clone()],
         from_us: event.wall_us,
         to_us: later.iter().find(ends).map(|e| e.wall_us),
     })
 }
 
-fn tell(it: &Incident, earlier: &[Incident]) -> Story {
+/// `earlier` are the faults that began before this one.
+pub(crate) fn tell(it: &Incident, earlier: &[Incident]) -> Story {
     let beside: Vec<&Incident> = earlier.iter().filter(|other| other.stands_at(it.from_us)).collect();
     let mut happened = vec![match it.to_us {
         Some(to) => format!("{}, for {}.", it.say, span(to - it.from_us)),
@@ -49,7 +60,7 @@ fn tell(it: &Incident, earlier: &[Incident]) -> Story {
     }];
     let others: Vec<&str> = beside.iter().map(|other| other.say.as_str()).collect();
     happened.extend((!others.is_empty()).then(|| format!("At the same time {}.", list(&others))));
-    let is_out = |name: &&str| beside.iter().chain([&it]).any(|fault| fault.nodes[0] == *name);
+    let is_out = |name: &&str| beside.iter().chain([&it]).any(|fault| fault.on == *name);
     let level =
         PAIRS.iter().find(|(pair, _)| pair.contains(&it.nodes[0].as_str()) && pair.iter().all(is_out));
     let noticed =
@@ -67,11 +78,4 @@ fn tell(it: &Incident, earlier: &[Incident]) -> Story {
             "A unit of the site has no vote, and no copy of the database, the cache or the files.".to_owned(),
         ],
     }
-}
-
-/// The stories of the units that were killed, stopped or paused, oldest first.
-pub(crate) fn stories(events: &[Event]) -> Vec<Story> {
-    let all: Vec<Incident> =
-        (0..events.len()).filter_map(|at| incident(&events[at], &events[at..])).collect();
-    (0..all.len()).map(|at| tell(&all[at], &all[..at])).collect()
 }

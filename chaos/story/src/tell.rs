@@ -5,7 +5,7 @@ use crate::incident::{Incident, Kind, NODES, list};
 use serde::Serialize;
 
 /// Events later than this after the end of a fault do not belong to its recovery, in microseconds.
-const RECOVERY_US: u64 = 60_000_000;
+pub(crate) const RECOVERY_US: u64 = 60_000_000;
 /// A node that wakes or starts notices within this time that it can't serve, in microseconds.
 const NOTICES_US: u64 = 2_000_000;
 /// A node reports its refusals up to this much later, in microseconds.
@@ -19,6 +19,15 @@ pub struct Answers {
     pub unknown: u64,
     /// True if the run was judged valid. Only then may a story say that it was safe.
     pub valid: bool,
+}
+
+impl Answers {
+    pub(crate) fn sentence(self) -> String {
+        let Answers { confirmed, refused, unknown, .. } = self;
+        format!(
+            "Of the operations in that time, {confirmed} were confirmed, {refused} refused, and {unknown} had no known outcome."
+        )
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -46,7 +55,7 @@ fn counted(n: u64, noun: &str) -> String {
     format!("{n} {noun}{}", if n == 1 { "" } else { "s" })
 }
 
-fn between(events: &[Event], from_us: u64, to_us: u64) -> &[Event] {
+pub(crate) fn between(events: &[Event], from_us: u64, to_us: u64) -> &[Event] {
     let at = |us: u64| events.partition_point(|event| event.wall_us < us);
     &events[at(from_us)..at(to_us.max(from_us))]
 }
@@ -325,11 +334,7 @@ impl Scene<'_> {
                 e.fact("to")
             ));
         }
-        if let Some(Answers { confirmed, refused, unknown, .. }) = answers {
-            all.push(format!(
-                "Of the operations in that time, {confirmed} were confirmed, {refused} refused, and {unknown} had no known outcome."
-            ));
-        }
+        all.extend(answers.map(Answers::sentence));
         for node in NODES.into_iter().filter(|_| answers.is_none()) {
             let counts = || named(self.reports, "clients_turned_away").filter(|e| e.who == node);
             let sum = |name: &str| counts().filter_map(|e| e.fact(name).parse::<u64>().ok()).sum::<u64>();
@@ -385,7 +390,7 @@ impl Scene<'_> {
             Kind::Down => "Each confirmed row and file is on two disks, so the remaining nodes have it, and only a node that has it can be elected.",
             Kind::CutOff | Kind::Frozen => "A write needs two disks, so one node alone can confirm none.",
             Kind::SlowDisk => "A write is still confirmed only when two disks have it. It need not wait for a slow follower, and a slow leader hands over.",
-            Kind::Links | Kind::Other => "A write is confirmed only when two disks have it, however late or often its messages arrive.",
+            Kind::Links | Kind::Server | Kind::Other => "A write is confirmed only when two disks have it, however late or often its messages arrive.",
         }.to_owned()];
         if self.runs_with("reads_locally") {
             all.push(

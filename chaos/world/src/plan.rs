@@ -264,6 +264,7 @@ pub struct Fault {
 }
 
 mod point;
+mod probes;
 
 pub use point::Point;
 

@@ -123,6 +123,7 @@ impl Bug {
                 O::VoteForgotten => &["leader"],
                 O::DuplicateApplied => &["chain"],
                 O::MiddleCutAsTail | O::MarkedEndCut => &["commit", "ack", "ledger", "panic", "reseed"],
+                O::ProbeSkipsLog => &["probe"],
                 O::NameUsedTwice => &["names"],
                 O::CutAtNewest => &["open"],
                 O::SegmentNotSynced | O::SegmentNotReadBack | O::OlderSegmentWins | O::OldTailKept => {
@@ -207,6 +208,7 @@ impl Bug {
             Bug::Order(order::Bug::SegmentNotReadBack) | Bug::Cache(cache::Bug::ChangedKeysMissed) => {
                 "checkpoints"
             }
+            Bug::Order(order::Bug::ProbeSkipsLog) => "probes",
             Bug::Order(order::Bug::LeaseByCommit) => "rebuild",
             Bug::Order(order::Bug::OnlyNewestRequest) => "distant",
             Bug::Order(

@@ -6,11 +6,12 @@ use plait_control::backups::{Attempt, Record};
 use plait_control::cluster::{self, Cluster, Origin, Setting};
 use plait_control::context::{Context, Step};
 use plait_control::fail::{Code, Fail, Res};
+use plait_control::health::States;
 use plait_control::home::Place;
 use plait_control::operation::{self, Run, Title};
 use plait_control::process::Process;
-use plait_control::real::health::Report;
-use plait_control::real::{self, Service, transfer};
+use plait_control::real::Service;
+use plait_control::service::Services;
 use plait_control::slot::Slot;
 use plait_control::supervise::talk;
 use plait_control::{account, events, home, ops, text};
@@ -42,32 +43,13 @@ pub struct Created {
     pub caveats: Vec<String>,
 }
 
-/// The words that let `plait-node backup` read a node's real services: all if `is_whole`, otherwise only
-/// MariaDB. `Err` inside says why it can't just now.
-async fn real_words(
-    place: &Place,
-    slot: Slot,
-    reports: &[Report],
-    is_whole: bool,
-) -> Res<Res<Vec<OsString>>> {
+/// The words that let `plait-node backup` read a node's services: all if `is_whole`, otherwise only SQL.
+async fn source_words(place: &Place, states: &States, slot: Slot, is_whole: bool) -> Res<Vec<OsString>> {
     let mut words = Vec::new();
-    for report in reports {
-        if report.service == Service::Sql {
-            words.extend(["--mariadb".into(), Cluster::load(place)?.block().sql(slot).to_string().into()]);
-        } else if is_whole && report.service == Service::Files {
-            words.extend(["--gluster".into(), place.mount(slot).into()]);
-        } else if is_whole {
-            let is_primary = |it: &Slot| report.nodes[it.at()].is_primary && report.nodes[it.at()].serves;
-            let Some(primary) = Slot::ALL.into_iter().find(is_primary) else {
-                return Ok(Err(Fail::state("the keys of Redis were not read", report.sentence())));
-            };
-            match transfer::save_cache(place, primary).await {
-                Ok(file) => words.extend(["--redis".into(), file.into()]),
-                Err(fail) => return Ok(Err(fail)),
-            }
-        }
+    for provider in states.services.all().into_iter().filter(|it| is_whole || it.service() == Service::Sql) {
+        words.extend(provider.backup_words(place, states, slot).await?);
     }
-    Ok(Ok(words))
+    Ok(words)
 }
 
 /// Runs a verb of `plait-node backup` on a node that serves, a follower if possible. If that node fails, another is asked.
@@ -82,28 +64,30 @@ pub(crate) async fn from_a_node(
     talk::view(&ctx.place).await?;
     let (what, mut first_failure, mut failures) = ("the state of the cluster was not read", None, [0; 3]);
     let look = async || {
-        let accounts = account::all(&ctx.place, ASK_MAX).await;
-        let reports = ops::real::reports(&ctx.place).await;
-        let galera = reports.iter().find(|report| report.service == Service::Sql);
+        let (view, units) =
+            (talk::view(&ctx.place).await?, talk::units(&ctx.place).await.unwrap_or_default());
+        let states = States::with(&ctx.place, view, units, account::all(&ctx.place, ASK_MAX)).await?;
+        let (accounts, reports) = (&states.accounts, &states.reports);
         let unfit = |slot: Slot| {
             reports.iter().find(|report| report.service != Service::Cache && !report.nodes[slot.at()].serves)
         };
         let serving = accounts.iter().filter(|it| it.serves() && unfit(it.slot).is_none());
         // The nodes of Galera may have different rows, so it is always read at the first one.
-        let best = serving.min_by_key(|it| (failures[it.slot.at()], it.leads() && galera.is_none()));
+        let best =
+            serving.min_by_key(|it| (failures[it.slot.at()], it.leads() && states.services.sql.is_strict()));
         let fail = if let Some(slot) = best.map(|it| it.slot) {
             dir.map_or(Ok(()), |dir| home::remove_tree(dir).and_then(|()| home::make_dir(dir)))?;
             let config = ctx.place.node_config(slot);
             let words: Vec<&OsStr> =
                 [verb.as_ref(), config.as_os_str()].into_iter().chain(dir.map(Path::as_os_str)).collect();
             failures[slot.at()] += 1;
-            let result = match real_words(&ctx.place, slot, &reports, dir.is_some()).await? {
+            let result = match source_words(&ctx.place, &states, slot, dir.is_some()).await {
                 Ok(more) => {
                     repository
                         .node(
                             what,
                             &[words, more.iter().map(OsString::as_os_str).collect()].concat(),
-                            step.zip(account::statuses(&accounts).map(|it| it.state_bytes).max()),
+                            step.zip(account::statuses(accounts).map(|it| it.state_bytes).max()),
                         )
                         .await
                 }
@@ -178,15 +162,31 @@ fn save_settings(place: &Place, contents: &Path) -> Res<()> {
     cluster.save(&Place { home: contents.to_owned(), name: String::new() })
 }
 
+/// Adds the engines and options that tables were declared with. Plait's store does not keep them, and each node knows only
+/// the statements of its own clients.
+async fn save_storage(ctx: &Context, contents: &Path) -> Res<()> {
+    if !Services::at(&ctx.place)?.sql.is_strict() {
+        return Ok(());
+    }
+
+    let path = contents.join("backup.json");
+    let text = std::fs::read_to_string(&path).map_err(|error| Fail::file("read", &path, &error))?;
+    let mut manifest: Value =
+        serde_json::from_str(&text).map_err(|error| Fail::bug("a backup's manifest is not JSON", error))?;
+    manifest["storage"] = serde_json::json!(ops::risks::declared_storage(ctx).await?);
+    home::write(&path, &format!("{manifest:#}\n"))
+}
+
 async fn make(run: &Run<'_>, repository: &Repository, contents: &Path) -> Res<Created> {
     let ctx = &repository.ctx;
     talk::view(&ctx.place).await?;
     let has_new_key = ctx.unless_cancelled(repository.prepare()).await?;
     let when =
-        if real::services(&ctx.place).is_empty() { " at one instant" } else { ", one after the other" };
+        if Services::at(&ctx.place)?.share_one_log() { " at one instant" } else { ", one after the other" };
     let dumped =
         run.step("pin", format!("reading the database, the cache and the files{when}"), async |step| {
             let (slot, dumped) = from_a_node(repository, ctx, "dump", Some(contents), Some(step)).await?;
+            save_storage(ctx, contents).await?;
             save_settings(&ctx.place, contents)?;
             code::save(&ctx.place, contents)?;
             let position = text::count(dumped["position"].as_u64().unwrap_or_default());
@@ -202,8 +202,10 @@ async fn make(run: &Run<'_>, repository: &Repository, contents: &Path) -> Res<Cr
 async fn store(repository: &Repository, contents: &Path, dumped: &Value, step: &Step<'_>) -> Res<Created> {
     let [position, taken_us] = ["position", "taken_us"].map(|name| dumped[name].as_u64().unwrap_or_default());
     let ([plait, name], mut summary) = (repository.tags(), Value::Null);
-    let real: Vec<String> = real::services(&repository.ctx.place)
-        .into_iter()
+    let real: Vec<String> = Services::at(&repository.ctx.place)?
+        .real()
+        .iter()
+        .copied()
         .map(|it| cluster::service_word(it).to_owned())
         .collect();
     let tags = [plait, name, format!("taken={taken_us}"), format!("position={position}")].into_iter();

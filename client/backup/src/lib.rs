@@ -10,6 +10,7 @@ pub mod create;
 mod fetch;
 mod program;
 pub mod prune;
+mod rename;
 pub mod replace;
 pub mod repository;
 pub mod restore;

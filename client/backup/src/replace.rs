@@ -4,6 +4,7 @@
 //! Invariant: a cluster that may have confirmed a client's write is never removed.
 
 use crate::create::from_a_node;
+use crate::rename::{self, rename};
 use crate::repository::Repository;
 use crate::restore::free_base;
 use plait_control::backups::Record;
@@ -20,7 +21,7 @@ use plait_control::supervise::talk;
 use plait_site::description::Site;
 use plait_site::layout::Layout;
 use plait_site::status;
-use rustix::fs::{CWD, RenameFlags, renameat_with};
+use rustix::fs::RenameFlags;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
@@ -43,15 +44,6 @@ pub struct Replace {
     work: PathBuf,
     /// True if no client uses the new cluster before the operation has settled. The old one then always comes back.
     is_tentative: bool,
-}
-
-pub(crate) fn rename(from: &Path, to: &Path, how: RenameFlags) -> Res<()> {
-    let sync = |path: &Path| std::fs::File::open(path.parent().unwrap_or(path))?.sync_all();
-    let renamed = renameat_with(CWD, from, CWD, to, how).map_err(std::io::Error::from);
-    renamed
-        .and_then(|()| sync(to))
-        .and_then(|()| sync(from))
-        .map_err(|e| Fail::file("move a cluster to", to, &e))
 }
 
 impl Replace {
@@ -209,6 +201,7 @@ impl Stored for Replace {
 impl Undo for Replace {
     async fn undo(self, ctx: &Context) -> Res<String> {
         let (place, aside, quiet) = (&ctx.place, self.aside(&ctx.place), ctx.silent());
+        rename::mend_exchange(&aside.dir(), &place.dir())?;
         let id = |place: &Place| place.exists().then(|| Cluster::load(place).map(|it| it.id)).transpose();
         if id(place)?.as_ref() == Some(&self.new) {
             Replace::keep(&aside, place)?;

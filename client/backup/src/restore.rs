@@ -6,7 +6,8 @@
 use crate::create::from_a_node;
 use crate::fetch::fetch;
 use crate::program::watched;
-use crate::replace::{Replace, rename};
+use crate::rename::rename;
+use crate::replace::Replace;
 use crate::repository::{Backup, Repository};
 use crate::{code, services};
 use plait_control::backups::Record;

@@ -23,6 +23,7 @@ use plait_control::context::Context;
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::faults;
 use plait_control::home::{self, Place};
+use plait_control::ops::fault;
 use plait_control::slot::Slot;
 use plait_control::supervise::Birth;
 use rustix::fs::Mode;
@@ -125,7 +126,7 @@ pub enum Verb {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         words: Vec<String>,
     },
-    /// Make another node the primary of the cache, without losing a write
+    /// Make another node the primary of the cache; the real Redis may lose writes
     #[command(name = "failover")]
     FailoverTo {
         service: verb::failover::Service,
@@ -188,7 +189,7 @@ pub enum Verb {
         /// n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' or leader-followers for groups
         links: String,
         /// Delay of each frame, as in 80ms
-        #[arg(long, value_parser = faults::span)]
+        #[arg(long, value_parser = faults::span, default_value = fault::DELAY)]
         delay: Duration,
         /// Largest random addition to the delay
         #[arg(long, value_parser = faults::span, default_value = "0ms")]
@@ -200,7 +201,7 @@ pub enum Verb {
         /// n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' or leader-followers for groups
         links: String,
         /// Share of the frames that is lost, as in 5%
-        #[arg(long, value_parser = faults::per_mille)]
+        #[arg(long, value_parser = faults::per_mille, default_value = fault::LOSS)]
         loss: u32,
     },
     /// Limit the rate of a link: n1-n2 --rate 1mbit
@@ -208,7 +209,7 @@ pub enum Verb {
         /// n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' or leader-followers for groups
         links: String,
         /// Highest rate, as in 1mbit
-        #[arg(long, value_parser = faults::rate)]
+        #[arg(long, value_parser = faults::rate, default_value = fault::RATE)]
         rate: u64,
     },
     /// Shift a node's wall clock: n2 +1h (leases use another clock)
@@ -216,7 +217,7 @@ pub enum Verb {
         /// One node or several: n2, or n2,n3
         nodes: faults::Nodes,
         /// The shift, as in +1h or -30s
-        #[arg(value_parser = faults::signed_span, allow_hyphen_values = true)]
+        #[arg(value_parser = faults::signed_span, allow_hyphen_values = true, default_value = fault::SHIFT)]
         by: i64,
     },
     #[command(flatten)]

@@ -44,7 +44,7 @@ interface Project { name: string; own: string; environments: Environment[]; sett
 
 interface LoadReport {
   service: string; yes: number; no: number; unknown: number; longest_pause_s: number;
-  longest_pause_because: string | null;
+  longest_pause_because: string | null; not_asked?: number;
 }
 
 interface Job {

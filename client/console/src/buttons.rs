@@ -2,19 +2,17 @@
 
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
-use plait_control::ops::fault::{self, Fault, Target, around};
+use plait_control::ops::fault::{self, Fault, Target};
 use plait_control::ops::{mend, node, unit};
 use plait_control::slot::Slot;
 use plait_control::supervise::talk::{self, Ask, Deed, NodeState, Overview, UnitView, Work};
 use serde_json::Value;
-use std::time::Duration;
 
-const DELAY: Duration = Duration::from_millis(30);
-const SYNC_DELAY: Duration = Duration::from_millis(300);
-const LOSS_PER_MILLE: u32 = 200;
-const HOUR_MS: i64 = 3_600_000;
 /// The load runs until it is ended, but at most for an hour.
 const LOAD: Work = Work::Shop { span_ms: 3_600_000, rate: 100 };
+const NODE_FAULTS: [&str; 8] =
+    ["cut", "kill", "stop", "pause", "power-off", "clock", "full-disk", "slow-disk"];
+const LINK_FAULTS: [&str; 3] = ["slow", "cut", "drop"];
 const UNIT_VERBS: [&str; 4] = ["kill", "pause", "resume", "start"];
 
 #[derive(Debug, Clone)]
@@ -31,28 +29,22 @@ enum Action {
     EndLoad,
 }
 
-/// The name of each button, with its action.
+/// The name of each button, with its action. The name of a fault is its command.
 fn all() -> Vec<(String, Action)> {
     let plain = [("mend", Action::Mend), ("load", Action::Load), ("end-load", Action::EndLoad)];
     let mut all: Vec<(String, Action)> = plain.map(|(name, action)| (name.to_owned(), action)).into();
-    let mut faults = vec![Fault::PowerOff(None)];
+    let mut faults = vec!["power-off site".to_owned()];
     for slot in Slot::ALL {
         all.push((format!("resume {slot}"), Action::Resume(slot)));
         all.push((format!("start {slot}"), Action::Start(slot)));
-        all.push((format!("cut {slot}"), Action::Make(Fault::Cut(around(slot)))));
-        faults.extend([Fault::Kill, Fault::Stop, Fault::Pause].map(|fault| fault(Target::Node(slot))));
-        faults.extend([Fault::PowerOff(Some(slot)), Fault::Clock { nodes: vec![slot], by_ms: HOUR_MS }]);
-        faults
-            .extend([Fault::FullDisk(vec![slot]), Fault::SlowDisk { nodes: vec![slot], delay: SYNC_DELAY }]);
-        for links in slot.others().filter(|other| *other > slot).map(|other| format!("{slot}-{other}")) {
-            faults.push(Fault::Slow { links: links.clone(), delay: DELAY, jitter: Duration::ZERO });
-            faults.extend([Fault::Cut(links.clone()), Fault::Drop { links, per_mille: LOSS_PER_MILLE }]);
+        faults.extend(NODE_FAULTS.map(|word| format!("{word} {slot}")));
+        for other in slot.others().filter(|other| *other > slot) {
+            faults.extend(LINK_FAULTS.map(|word| format!("{word} {slot}-{other}")));
         }
     }
-    all.extend(
-        faults.into_iter().map(|fault| (format!("{} {}", fault.word(), fault.on()), Action::Make(fault))),
-    );
-    all
+
+    let make = |name: String| (name.clone(), Action::Make(name.parse().expect("it is a fault's command")));
+    all.into_iter().chain(faults.into_iter().map(make)).collect()
 }
 
 /// The action of a button for one unit of the site.
@@ -106,11 +98,11 @@ impl Action {
 
     async fn run(self, ctx: &Context) -> Res<String> {
         let done = match self {
-            Action::Make(fault) => fault.make(ctx).await?,
+            Action::Make(fault) => fault::make(ctx, &fault).await?,
             Action::Resume(slot) => node::resume(ctx, slot).await?,
             Action::Start(slot) => node::start(ctx, slot, false, false).await?,
             Action::Heal(id) => fault::heal(ctx, id).await?,
-            Action::Unit(deed, name) => plait_site::scale::units(&name).act(ctx, deed).await?,
+            Action::Unit(deed, name) => unit::act_on_all(ctx, &plait_site::scale::units(&name), deed).await?,
             Action::Mend => {
                 mend::all(ctx).await?;
                 mend_units(ctx).await?;

@@ -13,7 +13,6 @@ use subtle::ConstantTimeEq;
 const OPEN: [&str; 2] = ["/", "/livez"];
 
 pub struct Guard {
-    hosts: [String; 2],
     token: String,
 }
 
@@ -24,9 +23,18 @@ pub fn parameter(uri: &Uri, name: &str) -> Option<String> {
         .map(|(_, value)| value.into_owned())
 }
 
+/// The names of this machine that no other site can take.
+const HOSTS: [&str; 2] = ["127.0.0.1", "localhost"];
+
+/// Any port is right, because a forward may have changed it.
+fn is_this_machine(host: &str) -> bool {
+    let (name, port) = host.split_once(':').unwrap_or((host, "80"));
+    HOSTS.iter().any(|own| own.eq_ignore_ascii_case(name)) && port.parse::<u16>().is_ok()
+}
+
 impl Guard {
-    pub fn new(port: u16, token: String) -> Guard {
-        Guard { hosts: ["127.0.0.1", "localhost"].map(|host| format!("{host}:{port}")), token }
+    pub fn new(token: String) -> Guard {
+        Guard { token }
     }
 
     pub fn check(&self, uri: &Uri, headers: &HeaderMap) -> Result<(), (StatusCode, Fail)> {
@@ -38,10 +46,8 @@ impl Guard {
                     .next("open the address that `plait console` prints"),
             ))
         };
-        let Some(host) =
-            text(HOST).filter(|host| self.hosts.iter().any(|own| own.eq_ignore_ascii_case(host)))
-        else {
-            return refuse(StatusCode::FORBIDDEN, format!("its Host must be {}", self.hosts.join(" or ")));
+        let Some(host) = text(HOST).filter(|host| is_this_machine(host)) else {
+            return refuse(StatusCode::FORBIDDEN, format!("its Host must be {}", HOSTS.join(" or ")));
         };
         if text(ORIGIN).is_some_and(|origin| origin.strip_prefix("http://") != Some(host)) {
             return refuse(StatusCode::FORBIDDEN, "it comes from a page of another origin".to_owned());
@@ -61,7 +67,7 @@ mod tests {
 
     #[test]
     fn a_request_needs_this_host_no_other_origin_and_the_token() {
-        let guard = Guard::new(13300, "secret".into());
+        let guard = Guard::new("secret".into());
         let status = |uri: &str, headers: &[(&'static str, &str)]| {
             let mut map = HeaderMap::new();
             for (name, value) in headers {
@@ -80,6 +86,16 @@ mod tests {
             ),
             200
         );
+        assert_eq!(
+            status(
+                "/api/do?token=secret",
+                &[("host", "localhost:8080"), ("origin", "http://localhost:8080")]
+            ),
+            200
+        );
+        for host in ["localhost.example.org", "localhost:80@example.org", "127.0.0.1:"] {
+            assert_eq!(status("/", &[("host", host)]), 403, "{host}");
+        }
         for uri in ["/api/past", "/api/past?token=", "/api/past?token=secre", "/other"] {
             assert_eq!(status(uri, &[own]), 401, "{uri}");
         }

@@ -13,6 +13,7 @@ mod history;
 mod labs;
 mod page;
 pub mod playground;
+mod prober;
 mod routes;
 mod sample;
 mod site;
@@ -46,7 +47,7 @@ pub async fn serve(place: Place) -> Res<()> {
     let listener = tokio::net::TcpListener::bind(local(port)).await;
     let listener =
         listener.map_err(|e| Fail::unfit(format!("can't listen on port {port}"), e.to_string()))?;
-    let guard = guard::Guard::new(port, make_token(&place)?);
+    let guard = guard::Guard::new(make_token(&place)?);
     // The commands on the page need `--data-dir` only if the user's shell would not find the cluster.
     let data_dir = (home::home(None).ok().as_ref() != Some(&place.home)).then(|| place.home.clone());
     let watch = Arc::new(Watch::new(Context::new(place, data_dir.as_deref())));

@@ -1,16 +1,19 @@
 //! Makes one frame: asks the running nodes for their status and their trail, and compares that with the last frame.
 
 use crate::history::{Frame, Point};
+use crate::prober::Prober;
 use crate::writes;
 use plait_control::account::{Account, Reads};
+use plait_control::context::Context;
 use plait_control::events::now_us;
 use plait_control::faults::{self, Way};
+use plait_control::health::{Level, States};
 use plait_control::home::Place;
-use plait_control::ops::{findings, real, status};
+use plait_control::ops::findings;
 use plait_control::real::health::Report;
 use plait_control::real::{Service, program};
 use plait_control::slot::Slot;
-use plait_control::supervise::talk::{NodeState, View};
+use plait_control::supervise::talk::{NodeState, Overview, View};
 use plait_control::text::{self, counted};
 use plait_library::Admin;
 use plait_site::status::Trouble;
@@ -33,6 +36,7 @@ struct Sample {
 pub struct Sampler {
     admins: [Option<Admin>; 3],
     last: Option<Sample>,
+    prober: Prober,
     /// Frames a second on each link, smoothed.
     link_rates: [[f64; 3]; 3],
 }
@@ -68,26 +72,36 @@ pub async fn trails(place: &Place) -> [Value; 3] {
 }
 
 /// Adds the site to the sentence about the nodes. The worse of the two comes first, and gives the level.
-fn with_site((level, nodes): (status::Level, String), site: Option<Trouble>) -> (status::Level, String) {
-    match site.filter(|_| level != status::Level::Down) {
+fn with_site((level, nodes): (Level, String), site: Option<Trouble>) -> (Level, String) {
+    match site.filter(|_| level != Level::Down) {
         None => (level, nodes),
-        Some(site) if site.serves => (status::Level::Impaired, format!("{nodes} {}", site.sentence)),
-        Some(site) => {
-            (status::Level::Down, format!("{} The database, the cache and the files work.", site.sentence))
-        }
+        Some(site) if site.serves => (Level::Impaired, format!("{nodes} {}", site.sentence)),
+        Some(site) => (Level::Down, format!("{} The database, the cache and the files work.", site.sentence)),
     }
 }
 
 impl Sampler {
-    pub async fn frame(&mut self, place: &Place, view: &View, site: Option<Trouble>) -> Frame {
+    /// `None` if the cluster's file can't be read just now.
+    pub async fn frame(
+        &mut self,
+        ctx: &Context,
+        overview: &Overview,
+        site: Option<Trouble>,
+    ) -> Option<Frame> {
+        let (place, view) = (&ctx.place, &overview.view);
         let ([n1, n2, n3], [a, b, c]) = (Slot::ALL, &mut self.admins);
-        let (a, b, c, reports) = tokio::join!(
-            status_of(place, view, n1, a),
-            status_of(place, view, n2, b),
-            status_of(place, view, n3, c),
-            real::reports(place)
-        );
-        let accounts = [a, b, c];
+        let accounts = async {
+            tokio::join!(
+                status_of(place, view, n1, a),
+                status_of(place, view, n2, b),
+                status_of(place, view, n3, c)
+            )
+            .into()
+        };
+        let states = States::with(place, view.clone(), overview.units.clone(), accounts).await.ok()?;
+        let reading = self.prober.reading(ctx, &states).await;
+        let States { accounts, reports, .. } = states;
+
         // All nodes are asked for the same writes: those that two of them know to be committed.
         let mut commits = accounts.each_ref().map(|account| account.status().map(|it| it.commit_index));
         commits.sort_unstable();
@@ -100,12 +114,11 @@ impl Sampler {
         let now = Sample { at: Instant::now(), accounts, trails };
         let last = last.filter(|last| last.at.elapsed() < GAP_MAX);
         let point = last.as_ref().map_or_else(Point::default, |last| point(last, &now));
-        let notice = real::notice(view, &now.accounts, &reports)
-            .unwrap_or_else(|| status::notice(view, &now.accounts));
-        let (level, sentence) = with_site(notice, site);
+        let (level, sentence) = with_site((reading.level, reading.notice), site);
         let cluster = json!({
             "level": level,
             "sentence": sentence,
+            "next": reading.next,
             "mode": findings::mode(&now.accounts),
             "backups": plait_control::backups::Record::of(place, &view.cluster).sentences(now_us()),
             "nodes": now.accounts.each_ref().map(|account| with_real(node(view, account), account.slot, &reports)),
@@ -114,7 +127,7 @@ impl Sampler {
         });
         let (cluster, log) = (cluster.to_string().into(), writes::log(&now.trails).to_string().into());
         self.last = Some(now);
-        Frame { at: now_us() / 1000, point, cluster, log }
+        Some(Frame { at: now_us() / 1000, point, cluster, log })
     }
 
     fn links(&mut self, view: &View, last: Option<&Sample>, now: &Sample) -> Value {

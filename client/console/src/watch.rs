@@ -91,7 +91,9 @@ impl Watch {
         while self.is_wanted() {
             let began = Instant::now();
             let site = plait_site::status::trouble(&self.ctx, &overview.view, &overview.units);
-            let frame = sampler.frame(&self.ctx.place, &overview.view, site).await;
+            let Some(frame) = sampler.frame(&self.ctx, &overview, site).await else {
+                return sleep(FRAME_EVERY).await;
+            };
             {
                 let mut seen = self.seen();
                 seen.history.push(frame);

@@ -6,18 +6,19 @@
 pub mod account;
 pub mod checkout;
 pub mod cluster;
-pub mod distribution;
+pub mod health;
 mod keys;
 mod mounts;
 pub mod mysql;
 pub mod ops;
 pub mod release;
+pub mod service;
 pub mod size;
 pub mod version;
 
 pub use plait_proto::meter;
 pub use plait_real as real;
 pub use plait_supervisor::{
-    attached, backups, context, events, fail, faults, home, http, operation, ports, process, programs, slot,
-    supervise, tail, text,
+    attached, backups, context, distribution, events, fail, faults, home, http, operation, ports, process,
+    programs, slot, supervise, tail, text,
 };

@@ -13,8 +13,9 @@ use plait_control::fail::{Fail, Res};
 use plait_control::home::{self, Lock, Place};
 use plait_control::ops::{console, down, failover, status, up};
 use plait_control::ports::{self, BLOCK, Block};
+use plait_control::service::Services;
 use plait_control::slot::Slot;
-use plait_control::{account, events, real, text};
+use plait_control::{account, events, text};
 use plait_lesson::facts::Figures;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
@@ -104,7 +105,7 @@ impl Sitting {
         })?;
         Ok(Sitting {
             lab: folder::read(&place.lab().join("folder"), Some(&state.id))?
-                .on(!real::services(&place).is_empty())?,
+                .on(place.exists() && !Services::at(&place)?.share_one_log())?,
             ctx: ctx.at(place),
             state,
         })

@@ -67,6 +67,11 @@ impl Admin {
             .map_err(|e| format!("{}: its status is not JSON: {e}", self.socket.display()))
     }
 
+    /// Tries whether the node would confirm a write to `sql`, `cache` or `files` now. It changes no data.
+    pub async fn probe(&self, service: &str) -> Result<wire::ProbeReply, String> {
+        self.call(self.client.clone().probe(wire::ProbeRequest { service: service.to_owned() })).await
+    }
+
     /// The newest `max` operations that the node has applied, with the times of their stages, as one JSON object.
     /// `until_index` leaves out later entries of the log.
     pub async fn trail(&self, until_index: Option<u64>, max: u32) -> Result<serde_json::Value, String> {

@@ -2,7 +2,7 @@
 //!
 //! They travel among the settings of `plait up`, as `real=sql,cache` and `real.my.cnf=FILE`.
 
-use crate::{Service, tools};
+use crate::{Service, check, production, tools};
 use plait_supervisor::cluster::{Cluster, Origin, REAL, Setting, plain, service_word};
 use plait_supervisor::context::Context;
 use plait_supervisor::fail::{Fail, Res};
@@ -49,9 +49,11 @@ pub fn words(services: &[Service]) -> String {
 /// The text of a file that the user has added. It is empty if there is none.
 pub(crate) fn users_file(place: &Place, name: &str) -> Res<String> {
     let path = place.dir().join(name);
-    match std::fs::read_to_string(&path) {
+    match std::fs::read(&path) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(String::new()),
-        text => text.map_err(|error| Fail::file("read", &path, &error)),
+        read => {
+            read.map(|bytes| production::decode(&bytes)).map_err(|error| Fail::file("read", &path, &error))
+        }
     }
 }
 
@@ -63,11 +65,11 @@ impl Choice {
             let (key, value) = flag.split_once('=').unwrap_or_default();
             match FILES.into_iter().find(|(name, _)| key.strip_prefix("real.") == Some(name)) {
                 Some((name, service)) => {
-                    let text = std::fs::read_to_string(value).map_err(|error| {
+                    let bytes = std::fs::read(value).map_err(|error| {
                         Fail::usage(format!("can't read '{value}' as {name}"), error.to_string())
-                            .next("name a text file in UTF-8")
+                            .next("name a text file")
                     })?;
-                    choice.files.push((name, service, text.trim_start_matches('\u{feff}').to_owned()));
+                    choice.files.push((name, service, production::decode(&bytes)));
                 }
                 None if key == REAL => choice.services = Some(parse(value)?),
                 None => others.push(flag),
@@ -97,6 +99,7 @@ impl Choice {
             }
             refuse_imitations(real, settings)?;
             tools::check(&ctx.place, real)?;
+            self.check_files(&ctx.place, real)?;
         }
         if *real != had {
             cluster.keep(&[Setting {
@@ -104,6 +107,21 @@ impl Choice {
                 value: words(real).into(),
                 origin: Origin::Flag,
             }]);
+        }
+        Ok(())
+    }
+
+    /// Checks each file that the servers would read: the one that the user names now, or else the cluster's copy.
+    fn check_files(&self, place: &Place, real: &[Service]) -> Res<()> {
+        for (name, _) in FILES.into_iter().filter(|(_, service)| real.contains(service)) {
+            match self.files.iter().find(|(given, ..)| *given == name) {
+                Some((.., text)) => check::file(name, text, "the file, and name it again")?,
+                None => check::file(
+                    name,
+                    &users_file(place, name)?,
+                    &place.dir().join(name).display().to_string(),
+                )?,
+            }
         }
         Ok(())
     }

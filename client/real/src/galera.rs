@@ -1,7 +1,7 @@
 //! The keeper of one MariaDB server with Galera. It does what an operator does before a start: it installs the first
 //! server, recovers the position of one that has crashed, and lets the right one begin the cluster.
 
-mod config;
+pub(crate) mod config;
 pub(crate) mod position;
 mod watch;
 
@@ -13,6 +13,7 @@ use plait_supervisor::slot::Slot;
 use plait_supervisor::task::spawn_local;
 use position::{Copy, RECOVERED};
 use rustix::process::Signal;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 use tokio::net::TcpListener;
@@ -20,6 +21,7 @@ use tokio::process::Command;
 use watch::Watch;
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
+const CONFINED: &str = "/usr/sbin/mariadbd";
 
 pub(crate) async fn keep(keeper: Rc<Keeper>, mut ports: Vec<TcpListener>) -> Res<()> {
     let (Keeper { place, slot, dir, settings, .. }, port) = (&*keeper, keeper.block.sql(keeper.slot));
@@ -29,9 +31,10 @@ pub(crate) async fn keep(keeper: Rc<Keeper>, mut ports: Vec<TcpListener>) -> Res
         config::Server { slot: *slot, port, dir, provider: &tools::find(tools::PROVIDER)?, settings };
     home::replace(&dir.join("my.cnf"), &server.file(&choice::users_file(place, "my.cnf")?))?;
     let secret = secret(&keeper).await?;
+    let program = decide_alone(&keeper).await.and_then(|_alone| server_program(&keeper))?;
     let watch = Rc::new(Watch::new(keeper.clone(), secret.clone()));
     let asked = watch.clone();
-    keeper::report(ports.pop().expect("a port for the health"), move || {
+    keeper::report(ports.pop().expect("a port for the health"), move |_| {
         let watch = asked.clone();
         async move { watch.look().await }
     });
@@ -39,13 +42,13 @@ pub(crate) async fn keep(keeper: Rc<Keeper>, mut ports: Vec<TcpListener>) -> Res
 
     if *slot == Slot::ALL[0] && copies(&keeper).iter().all(|copy| *copy == Copy::Empty) {
         watch.enter("installs its system tables");
-        install(&keeper, &secret).await?;
+        install(&keeper, &program, &secret).await?;
     }
     if Copy::of(dir) == Copy::Unknown {
         watch.enter("recovers its position after a crash");
-        recover(&keeper).await?;
+        recover(&keeper, &program).await?;
     }
-    let (_running, mut command) = await_turn(&keeper, &watch).await?;
+    let (_running, mut command) = await_turn(&keeper, &program, &watch).await?;
     // Until it answers, the server ignores SIGTERM while it waits for the others.
     let child = keeper.spawn(&mut command, Signal::KILL)?;
     spawn_local(watch.follow());
@@ -75,22 +78,48 @@ async fn secret(keeper: &Keeper) -> Res<String> {
     std::fs::read_to_string(&path).map_err(|e| Fail::file("read", &path, &e))
 }
 
+/// The server's program. The system's own is copied, because Ubuntu's AppArmor profile for its path would keep it out of
+/// the cluster's directory. The caller must hold the lock of [`decide_alone`].
+fn server_program(keeper: &Keeper) -> Res<PathBuf> {
+    let (own, copy) = (tools::find("mariadbd")?, keeper.place.real().join("mariadbd"));
+    let stamp = |path: &Path| path.metadata().and_then(|it| Ok((it.len(), it.modified()?)));
+    if own != Path::new(CONFINED) {
+        return Ok(own);
+    }
+
+    let refresh = || {
+        let wanted = stamp(&own)?;
+        if stamp(&copy).ok() != Some(wanted) {
+            let next = copy.with_extension("next");
+            std::fs::copy(&own, &next)?;
+            std::fs::File::open(&next)?.set_modified(wanted.1)?;
+            std::fs::rename(&next, &copy)?;
+        }
+        Ok(())
+    };
+    refresh().map_err(|error| Fail::file("write", &copy, &error)).map(|()| copy)
+}
+
 /// A command that reads the server's `my.cnf`, and no other one.
-fn configured(keeper: &Keeper, program: &str) -> Res<Command> {
+fn configured(keeper: &Keeper, program: &Path) -> Res<Command> {
     let mut command = keeper.command(program)?;
     command.arg(format!("--defaults-file={}", keeper.dir.join("my.cnf").display()));
     Ok(command)
 }
 
-async fn install(keeper: &Keeper, secret: &str) -> Res<()> {
+async fn install(keeper: &Keeper, program: &Path, secret: &str) -> Res<()> {
     let [new, data, script] = ["new", "data", "tmp/keeper.sql"].map(|name| keeper.dir.join(name));
     home::remove_tree(&new)?;
     home::write(&script, &config::keepers_account(secret))?;
-    let mut command = configured(keeper, "mariadb-install-db")?;
+    let mut command = configured(keeper, &tools::find("mariadb-install-db")?)?;
+    command.env("MYSQLD_BOOTSTRAP", program);
     command.args([format!("--datadir={}", new.display()), format!("--extra-file={}", script.display())]);
     let output = command.args(["--skip-test-db", "--skip-name-resolve", "--wsrep-on=OFF"]).output().await;
     home::remove(&script)?;
-    let failed = |why: String| Fail::unfit("mariadb-install-db has failed", why);
+    let failed = |why: String| {
+        Fail::unfit("mariadb-install-db has failed", why)
+            .next("if AppArmor or SELinux has denied it, `sudo dmesg` says so")
+    };
     let output = output.map_err(|error| failed(error.to_string()))?;
     if !output.status.success() {
         return Err(failed(String::from_utf8_lossy(&output.stderr).trim().to_owned()));
@@ -100,10 +129,10 @@ async fn install(keeper: &Keeper, secret: &str) -> Res<()> {
 }
 
 /// Asks InnoDB for the position of its last commit, as `galera_recovery` does.
-async fn recover(keeper: &Keeper) -> Res<()> {
+async fn recover(keeper: &Keeper, program: &Path) -> Res<()> {
     let log = keeper.dir.join("recovery.log");
     home::remove(&log)?;
-    let mut command = configured(keeper, "mariadbd")?;
+    let mut command = configured(keeper, program)?;
     let status = command.arg("--wsrep-recover").arg(format!("--log-error={}", log.display())).status().await;
     let text = text_of(&log);
     match text.lines().find_map(|line| line.split_once("Recovered position:")) {
@@ -134,8 +163,8 @@ fn others_run(keeper: &Keeper) -> Res<bool> {
 
 /// Waits until another server runs, or this one may begin the cluster. Returns the lock of a running server, and its
 /// command.
-async fn await_turn(keeper: &Keeper, watch: &Watch) -> Res<(Lock, Command)> {
-    let (mut command, data) = (configured(keeper, "mariadbd")?, keeper.dir.join("data"));
+async fn await_turn(keeper: &Keeper, program: &Path, watch: &Watch) -> Res<(Lock, Command)> {
+    let (mut command, data) = (configured(keeper, program)?, keeper.dir.join("data"));
     let _alone = loop {
         let (alone, copies) = (decide_alone(keeper).await?, copies(keeper));
         if others_run(keeper)? {

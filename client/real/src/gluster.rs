@@ -7,6 +7,7 @@
 mod brick;
 mod watch;
 
+use crate::health::TRY_WRITE;
 use crate::keeper::{self, Keeper, text_of};
 use crate::network::{call, routed_ip};
 use crate::{data, tools};
@@ -63,7 +64,8 @@ pub(crate) fn risk_of_losing(place: &Place, slots: &[Slot]) -> Option<String> {
     (!is_safe).then(|| format!("the brick of {lost} may have the only copy of some files"))
 }
 
-fn brick(place: &Place, slot: Slot) -> PathBuf {
+/// The directory in which a node has its copy of the files.
+pub fn brick(place: &Place, slot: Slot) -> PathBuf {
     dir(place, slot).join("brick/files")
 }
 
@@ -137,8 +139,11 @@ fn close(point: &Path) -> Result<(), plait_mount::Error> {
 pub(crate) async fn keep(keeper: Rc<Keeper>, mut ports: Vec<TcpListener>) -> Res<()> {
     let (point, watch) = (keeper.place.mount(keeper.slot), Watch::new(&keeper));
     let unfit = |why: String| Fail::unfit(format!("the files can't be mounted in {}", point.display()), why);
-    let asked = watch.clone();
-    keeper::report(ports.pop().expect("it has a port"), move || std::future::ready(asked.health()));
+    let (asked, mount) = (watch.clone(), point.clone());
+    keeper::report(ports.pop().expect("it has a port"), move |path| {
+        let (watch, mount, tries_write) = (asked.clone(), mount.clone(), path == TRY_WRITE);
+        async move { if tries_write { watch.try_write(mount).await } else { watch.health() } }
+    });
     // A killed keeper leaves its mount, which is dead.
     plait_mount::clear(&point).map_err(|e| unfit(e.to_string()))?;
     let (mut daemons, pid) = start(&keeper).await?;

@@ -19,6 +19,9 @@ const ASK_MAX: Duration = Duration::from_millis(700);
 /// The fact of GlusterFS that lists the nodes whose bricks a mount reaches.
 pub(crate) const REACHES: &str = "bricks_reached";
 
+/// The path at which the keeper of GlusterFS tries a write.
+pub(crate) const TRY_WRITE: &str = "/writez";
+
 /// The state of one service on one node.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Health {
@@ -42,8 +45,37 @@ impl Health {
         Health { text: why.into(), ..Health::default() }
     }
 
+    /// A fact by the program's own name. It is empty if it is not known.
+    pub fn fact(&self, name: &str) -> &str {
+        self.facts.get(name).map_or("", String::as_str)
+    }
+
+    pub fn number(&self, name: &str) -> Option<u64> {
+        self.fact(name).parse().ok()
+    }
+
+    /// True if Galera has put this server out, because it could not apply what the others did.
+    pub fn is_inconsistent(&self) -> bool {
+        self.fact("wsrep_local_state_comment") == "Inconsistent"
+    }
+
+    /// True if Redis is above its `maxmemory`, and may evict nothing.
+    pub fn is_out_of_memory(&self) -> bool {
+        let max = self.number("maxmemory").filter(|max| *max > 0);
+        max.is_some() && self.number("used_memory") > max && self.fact("maxmemory_policy") == "noeviction"
+    }
+
+    /// Lets a node's keeper try a write through its mount of GlusterFS.
+    pub async fn of_write(block: Block, slot: Slot, patience: Duration) -> Health {
+        Health::at(block, Service::Files, slot, TRY_WRITE, patience).await
+    }
+
     pub async fn of(block: Block, service: Service, slot: Slot, patience: Duration) -> Health {
-        let answer = http::get(local(block.health(service, slot)), "/readyz", patience).await;
+        Health::at(block, service, slot, "/readyz", patience).await
+    }
+
+    async fn at(block: Block, service: Service, slot: Slot, path: &str, patience: Duration) -> Health {
+        let answer = http::get(local(block.health(service, slot)), path, patience).await;
         let health = answer.ok().and_then(|answer| serde_json::from_str(&answer.body).ok());
         health.unwrap_or_else(|| Health::out("no answer"))
     }
@@ -77,19 +109,47 @@ pub async fn reports(place: &Place, units: &[UnitView]) -> Vec<Report> {
     let Ok(cluster) = Cluster::load(place) else { return Vec::new() };
     let mut reports = Vec::new();
     for service in cluster.real() {
-        let [n1, n2, n3] = Slot::ALL.map(|slot| of_node(place, cluster.block(), units, service, slot));
-        let mut report = Report { service, nodes: tokio::join!(n1, n2, n3).into() };
-        let is_out = |unit: &&UnitView| unit.role == Role::Galera && unit.state != NodeState::Running;
-        report.compare_members(units.iter().filter(is_out).count() as u64);
-        report.compare_mounts();
-        reports.push(report);
+        reports.push(Report::of(place, cluster.block(), units, service).await);
     }
     reports
 }
 
 impl Report {
+    /// Asks the keepers of one service, and compares their views.
+    pub async fn of(place: &Place, block: Block, units: &[UnitView], service: Service) -> Report {
+        let [n1, n2, n3] = Slot::ALL.map(|slot| of_node(place, block, units, service, slot));
+        let mut report = Report { service, nodes: tokio::join!(n1, n2, n3).into() };
+
+        let is_out = |unit: &&UnitView| unit.role == Role::Galera && unit.state != NodeState::Running;
+        report.compare_members(units.iter().filter(is_out).count() as u64);
+        report.compare_mounts();
+        report
+    }
+
+    /// The servers of Galera that are a Primary component beside the largest one. Of equal ones, the first counts.
+    pub fn split_off(&self) -> Vec<Slot> {
+        let size = |slot: Slot| {
+            let node = &self.nodes[slot.at()];
+            node.number("wsrep_cluster_size").filter(|_| node.fact("wsrep_cluster_status") == "Primary")
+        };
+        let Some(main) = Slot::ALL.into_iter().rev().max_by_key(|slot| size(*slot)) else {
+            return Vec::new();
+        };
+        // Two views of one component share a member, so their sizes add up to more than three.
+        main.others().filter(|other| size(main).zip(size(*other)).is_some_and(|(a, b)| a + b <= 3)).collect()
+    }
+
     /// Corrects Galera servers that have not noticed a failure yet. `out` is the number of those that do not run.
     fn compare_members(&mut self, out: u64) {
+        let split_off = self.split_off();
+        for slot in &split_off {
+            self.nodes[slot.at()].serves = false;
+            self.nodes[slot.at()].text += ", apart from the others";
+        }
+        if !split_off.is_empty() {
+            return;
+        }
+
         let number = |it: &Health, name: &str| it.facts.get(name).and_then(|text| text.parse::<u64>().ok());
         let view = |it: &Health| number(it, "wsrep_cluster_conf_id").filter(|_| it.is_primary);
         let newest = self.nodes.iter().filter_map(view).max();
@@ -124,7 +184,7 @@ impl Report {
         Slot::ALL.into_iter().filter(|slot| holds(&self.nodes[slot.at()])).map(|it| it.to_string()).collect()
     }
 
-    /// True if a client can write.
+    /// True if the servers say that a client can write. Only a probe shows it.
     pub fn is_available(&self) -> bool {
         let takes_writes = |it: &Health| if self.service == Service::Sql { it.serves } else { it.is_primary };
         self.nodes.iter().any(takes_writes) && !self.nodes.iter().any(|it| it.holds_writes)
@@ -146,6 +206,7 @@ impl Report {
     pub fn sentence(&self) -> String {
         let (serving, primary) = (self.names(|it| it.serves), self.names(|it| it.is_primary));
         let state = match (self.service, &serving[..], &primary[..]) {
+            _ if !self.split_off().is_empty() => "has more than one Primary component".to_owned(),
             _ if self.nodes.iter().any(|it| it.holds_writes) => "holds all writes back".to_owned(),
             (Service::Sql, [], []) => "has no Primary component, and refuses statements".to_owned(),
             (Service::Sql, [], _) => "has no node that is Synced".to_owned(),
@@ -165,10 +226,44 @@ impl Report {
         format!("{} {state}.", crate::program(self.service))
     }
 
-    /// The promise of the real program, in the place of Plait's own.
+    /// The promise of the real program with the settings that its servers have now.
     pub fn promise(&self) -> &'static str {
+        let any = |name: &str, values: &[&str]| self.nodes.iter().any(|it| values.contains(&it.fact(name)));
         match self.service {
-            Service::Sql => "Galera: a confirmed write stays; reads can be stale, and updates lost",
+            _ if self.nodes.iter().all(|it| it.facts.is_empty()) => "not known: no server answers",
+            Service::Sql if !self.split_off().is_empty() => {
+                "Galera: none in a split brain; one side loses its writes"
+            }
+            Service::Sql if any("innodb_flush_log_at_trx_commit", &["0"]) => {
+                "Galera: commits are not flushed, so a crash of all nodes loses confirmed writes"
+            }
+            Service::Sql if any("innodb_flush_log_at_trx_commit", &["2"]) => {
+                "Galera: commits are not synced, so a power cut of all nodes loses confirmed writes"
+            }
+            Service::Sql => match (
+                any("wsrep_sync_wait", &["0", "2", "4", "6"]),
+                any("innodb_snapshot_isolation", &["ON"]),
+            ) {
+                (true, false) => "Galera: a confirmed write stays; reads can be stale, and updates lost",
+                (true, true) => {
+                    "Galera: a confirmed write stays; reads can be stale; a late update gets 1020"
+                }
+                (false, false) => "Galera: a confirmed write stays; reads wait for it; updates can be lost",
+                (false, true) => {
+                    "Galera: a confirmed write stays; reads wait for it; a late update gets 1020"
+                }
+            },
+            Service::Cache if any("maxmemory", &["0"]) => {
+                "Redis: confirmed writes can be lost; its memory has no limit"
+            }
+            Service::Cache if any("maxmemory_policy", &["noeviction"]) => {
+                "Redis: confirmed writes can be lost; when it is full, it refuses writes"
+            }
+            Service::Cache
+                if self.nodes.iter().any(|it| it.fact("maxmemory_policy").starts_with("volatile")) =>
+            {
+                "Redis: confirmed writes can be lost, and keys that expire can be evicted"
+            }
             Service::Cache => "Redis: confirmed writes can be lost, and any key can be evicted",
             Service::Files => "GlusterFS: writes need two bricks; a silent one holds all mounts for 42 s",
         }
@@ -212,6 +307,8 @@ mod tests {
             for (node, (id, size)) in report.nodes.iter_mut().zip(views) {
                 let facts = [("wsrep_cluster_conf_id", id), ("wsrep_cluster_size", size)];
                 node.facts = facts.map(|(name, value)| (name.to_owned(), value.to_string())).into();
+                node.facts
+                    .extend((id > 0).then(|| ("wsrep_cluster_status".to_owned(), "Primary".to_owned())));
             }
             report.compare_members(out);
             report.sentence()
@@ -219,6 +316,9 @@ mod tests {
         assert_eq!(of([(5, 2), (5, 2), (4, 3)], 0), "MariaDB Galera serves on n1 and n2.");
         assert_eq!(of([(4, 3), (4, 3), (0, 0)], 1), "MariaDB Galera holds all writes back.");
         assert_eq!(of([(5, 2), (5, 2), (0, 0)], 1), "MariaDB Galera serves on n1 and n2.");
+        for split in [[(5, 2), (5, 2), (5, 1)], [(5, 1), (0, 0), (6, 1)]] {
+            assert_eq!(of(split, 0), "MariaDB Galera has more than one Primary component.");
+        }
     }
 
     #[test]

@@ -7,8 +7,9 @@ use crate::health::Health;
 use crate::plan::{self, NETWORK, UNITS};
 use crate::settings::Settings;
 use crate::{galera, gluster, network, redis, tools};
+use axum::http::{StatusCode, Uri};
 use plait_supervisor::cluster::{self, Cluster};
-use plait_supervisor::events;
+use plait_supervisor::events::{self, Trouble};
 use plait_supervisor::fail::{Fail, Res};
 use plait_supervisor::home::Place;
 use plait_supervisor::ports::Block;
@@ -23,19 +24,18 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::rc::Rc;
 use std::time::Duration;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::process::{Child, Command};
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::LocalSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 /// A server sees itself as this user, and has no capabilities. Its files belong to the cluster's owner. As root, the rsync
 /// of a state transfer would change to a user who can't write them.
 const AS_NOBODY: [&str; 3] = ["--user", "--map-user=65534", "--map-group=65534"];
-/// Bounds on a request for the health.
-const REQUEST_BYTES_MAX: u64 = 8 << 10;
-const REQUEST_MAX: Duration = Duration::from_secs(5);
+/// Number of requests for the health that may wait.
+const REQUESTS_MAX: usize = 64;
 const ACCEPT_AGAIN: Duration = Duration::from_millis(50);
 const BUFFER_BYTES: usize = 16 << 10;
 
@@ -118,9 +118,9 @@ pub fn run(place: Place, unit: &str) -> Res<()> {
 
 impl Keeper {
     /// A command that runs a program in the server's directory.
-    pub fn command(&self, program: &str) -> Res<Command> {
+    pub fn command(&self, program: &Path) -> Res<Command> {
         let mut command = Command::new(tools::find("unshare")?);
-        command.args(AS_NOBODY).arg(tools::find(program)?).current_dir(&self.dir);
+        command.args(AS_NOBODY).arg(program).current_dir(&self.dir);
         command.env("HOME", &self.dir).stdin(Stdio::null()).kill_on_drop(true);
         Ok(command)
     }
@@ -146,8 +146,16 @@ impl Keeper {
 
     /// Records an event. `text` is the rest of a sentence that begins with the server's name.
     pub fn tell(&self, server: &str, text: &str) {
-        let facts = vec![("server", server.to_owned()), ("text", text.to_owned())];
-        if let Err(error) = events::write(&self.place, "server_changed", &self.slot.to_string(), facts) {
+        self.record(server, text, None);
+    }
+
+    /// Like [`Keeper::tell`], and the event says which trouble the server has from now on.
+    pub fn tell_trouble(&self, server: &str, text: &str, trouble: Trouble) {
+        self.record(server, text, Some(trouble));
+    }
+
+    fn record(&self, server: &str, text: &str, trouble: Option<Trouble>) {
+        if let Err(error) = events::of_server(&self.place, self.slot, server, text, trouble) {
             eprintln!("an event was not written: {error}");
         }
     }
@@ -192,29 +200,29 @@ pub(crate) fn pass_on(ports: Vec<TcpListener>, to: SocketAddr) {
 }
 
 /// Answers `GET /readyz` and `GET /primaryz` with the health as JSON. The status is 200 if the server serves, or is the
-/// primary, and otherwise 503.
+/// primary, and otherwise 503. `look` gets the path.
 pub(crate) fn report<F: Future<Output = Health> + 'static>(
     port: TcpListener,
-    look: impl Fn() -> F + 'static,
+    look: impl Fn(&str) -> F + 'static,
 ) {
-    accept(port, move |mut client| {
-        let health = look();
-        async move {
-            let request = async {
-                let mut lines = BufReader::new((&mut client).take(REQUEST_BYTES_MAX)).lines();
-                let first = lines.next_line().await.ok()??;
-                while !lines.next_line().await.ok()??.is_empty() {}
-                Some(first)
-            };
-            let Ok(Some(request)) = timeout(REQUEST_MAX, request).await else { return };
-            let health = health.await;
-            let is_good =
-                if request.starts_with("GET /primaryz") { health.is_primary } else { health.serves };
-            let status = if is_good { "200 OK" } else { "503 Service Unavailable" };
-            let body = serde_json::to_string(&health).expect("a report is JSON");
-            let head =
-                format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\nconnection: close\r\n\r\n", body.len());
-            let _ = client.write_all((head + &body).as_bytes()).await;
+    // The keeper's state stays on its thread, so the HTTP server asks for it through a channel.
+    let (asks, mut asked) = mpsc::channel::<(Uri, oneshot::Sender<Health>)>(REQUESTS_MAX);
+    spawn_local(async move {
+        while let Some((uri, answer)) = asked.recv().await {
+            let health = look(uri.path());
+            spawn_local(async move { drop(answer.send(health.await)) });
         }
     });
+
+    let answer = move |uri: Uri| async move {
+        let (to, health) = oneshot::channel();
+        let wants_primary = uri.path() == "/primaryz";
+        let _ = asks.send((uri, to)).await;
+        let health = health.await.unwrap_or_else(|_| Health::out("its keeper ends"));
+
+        let is_good = if wants_primary { health.is_primary } else { health.serves };
+        let status = if is_good { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+        (status, serde_json::to_string(&health).expect("a report is JSON"))
+    };
+    spawn_local(async move { drop(axum::serve(port, axum::routing::get(answer)).await) });
 }

@@ -8,38 +8,30 @@
 //! To add a service, add a row to [`choice::OFFERED`], its programs to `tools.rs`, its units to [`plan`], and their
 //! keepers to [`keeper::run`].
 
+mod check;
 pub mod choice;
 pub mod data;
+mod deprecated;
 mod galera;
 mod gluster;
 pub mod health;
 pub mod keeper;
 pub mod network;
 pub mod plan;
+mod production;
 mod redis;
 mod settings;
 pub mod sql;
 mod tools;
 pub mod transfer;
 
-pub use gluster::dir as gluster_dir;
+pub use check::kept_files as check_files;
+#[allow(deprecated)]
+pub use deprecated::{is_real, refuse, services};
+pub use gluster::{brick as gluster_brick, dir as gluster_dir};
 pub use plait_load::Service;
-pub use redis::fail_over;
+pub use redis::{debug_command, fail_over};
 pub use tools::check as check_programs;
-
-use plait_supervisor::cluster::Cluster;
-use plait_supervisor::fail::{Fail, Res};
-use plait_supervisor::home::Place;
-
-/// The services of a cluster that real programs provide. The cluster may be down.
-pub fn services(place: &Place) -> Vec<Service> {
-    Cluster::load(place).map(|cluster| cluster.real()).unwrap_or_default()
-}
-
-/// True if a real program provides this service of the cluster.
-pub fn is_real(place: &Place, service: Service) -> bool {
-    services(place).contains(&service)
-}
 
 /// The name of the real program for a service.
 pub fn program(service: Service) -> &'static str {
@@ -63,15 +55,4 @@ pub fn doors(service: Service) -> &'static [&'static str] {
 pub fn programs(services: &[Service]) -> String {
     let names = services.iter().map(|service| program(*service)).collect::<Vec<_>>().join(" and ");
     names.replacen(" and ", ", ", services.len().saturating_sub(2))
-}
-
-/// Fails if one of these services is real. `deed` would then act on Plait's own service, which no client uses.
-pub fn refuse(place: &Place, of: &[Service], deed: &str, why: &str) -> Res<()> {
-    let mut real = services(place);
-    real.retain(|service| of.contains(service));
-    if real.is_empty() {
-        return Ok(());
-    }
-    Err(Fail::state(format!("{deed} does not work on {}", programs(&real)), why)
-        .next("use a cluster without --real: plait up --name NAME"))
 }

@@ -5,6 +5,7 @@
 //! Invariant: rules are only ever made in a namespace that has no interface but its own loopback, which is still down.
 
 use crate::{Service, tools};
+use plait_supervisor::cluster::Cluster;
 use plait_supervisor::context::Context;
 use plait_supervisor::fail::{Fail, Res};
 use plait_supervisor::faults::{self, Fault};
@@ -112,7 +113,7 @@ pub(crate) async fn hold(place: &Place, mut term: Signal) -> Res<()> {
             .next("leave its start to `plait up`"));
     }
     call("ip", &["link", "set", "lo", "up"])?;
-    let has_gluster = crate::is_real(place, Service::Files);
+    let has_gluster = Cluster::load(place)?.real().contains(&Service::Files);
     let mut held = Held { process: Process::myself(), rules: String::new() };
     loop {
         if let Some(rules) = wanted(place, has_gluster).filter(|rules| *rules != held.rules) {
@@ -154,10 +155,11 @@ pub(crate) fn enter(place: &Place, stays_root: bool) -> Res<Process> {
 /// Waits until the faults that stand are in effect between the real servers, if the cluster has any.
 pub async fn settle(ctx: &Context) -> Res<()> {
     let (place, began) = (&ctx.place, Instant::now());
+    let real = Cluster::load(place)?.real();
+    let has_gluster = real.contains(&Service::Files);
     while began.elapsed() < WAIT_MAX {
-        if crate::services(place).is_empty()
-            || Held::read(place)
-                .is_some_and(|held| Some(held.rules) == wanted(place, crate::is_real(place, Service::Files)))
+        if real.is_empty()
+            || Held::read(place).is_some_and(|held| Some(held.rules) == wanted(place, has_gluster))
         {
             return Ok(());
         }

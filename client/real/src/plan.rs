@@ -32,7 +32,7 @@ pub fn service_of(role: Role) -> Option<Service> {
 
 /// The names of the units that run a real server, as in `n1/galera`.
 pub fn servers(place: &Place) -> Vec<String> {
-    let real = crate::services(place);
+    let real = Cluster::load(place).map(|cluster| cluster.real()).unwrap_or_default();
     let own =
         UNITS.into_iter().filter(|(role, service, _)| real.contains(service) && *role != Role::RedisDoor);
     Slot::ALL.iter().flat_map(|slot| own.clone().map(move |(.., word)| format!("{slot}/{word}"))).collect()

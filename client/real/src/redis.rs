@@ -1,16 +1,18 @@
 //! The keepers of one Redis server and of its Sentinel.
 
-mod config;
+pub(crate) mod config;
 pub(crate) mod door;
 
 use crate::choice::users_file;
 use crate::keeper::{self, Keeper, text_of};
 use crate::network::{address, slot_at};
 use crate::settings::Settings;
+use crate::tools;
 use config::{Chosen, Node, sentinel_id};
 use plait_library::resp::{Answer, AsyncConnection};
 use plait_proto::doors::{REPLICA, SENTINEL};
 use plait_supervisor::cluster::Cluster;
+use plait_supervisor::events::{self, Trouble};
 use plait_supervisor::fail::{Fail, Res};
 use plait_supervisor::home::{self, Place};
 use plait_supervisor::ports::local;
@@ -49,10 +51,15 @@ pub(crate) async fn keep_server(keeper: Rc<Keeper>, ports: Vec<TcpListener>) -> 
     }
     home::make_dir(dir)?;
     let node = node(&keeper);
-    let file = node.server(&users_file(place, "redis.conf")?);
+    let own = users_file(place, "redis.conf")?;
+    let mut file = node.server(&own);
+    if !decides_on_debug(&own) {
+        file += &format!("enable-debug-command yes\nrename-command DEBUG {}\n", debug_command(place)?);
+    }
     home::replace(&dir.join("redis.conf"), &file)?;
     carry_over(dir, config::is_append_only(&file))?;
-    let child = keeper.spawn(keeper.command("redis-server")?.arg("redis.conf"), Signal::TERM)?;
+    let child =
+        keeper.spawn(keeper.command(&tools::find("redis-server")?)?.arg("redis.conf"), Signal::TERM)?;
     match node.chosen.primary {
         primary if primary == *slot => {
             keeper.tell("Redis", "starts as the primary, with the data that it has saved")
@@ -60,6 +67,22 @@ pub(crate) async fn keep_server(keeper: Rc<Keeper>, ports: Vec<TcpListener>) -> 
         primary => keeper.tell("Redis", &format!("starts as a replica of {primary}")),
     }
     keeper.outlive(child).await
+}
+
+/// True if the user's file allows or renames DEBUG.
+fn decides_on_debug(own: &str) -> bool {
+    own.to_lowercase().lines().any(|line| {
+        let words: Vec<&str> = line.split_whitespace().take(2).collect();
+        matches!(words[..], ["rename-command", "debug"] | ["enable-debug-command", "yes" | "local"])
+    })
+}
+
+/// The name under which the servers know DEBUG, whose digest compares their keys. Clients don't know that name.
+pub fn debug_command(place: &Place) -> Res<String> {
+    if decides_on_debug(&users_file(place, "redis.conf")?) {
+        return Ok("DEBUG".to_owned());
+    }
+    Ok(format!("debug-{}", Cluster::load(place)?.id))
 }
 
 /// Keeps the keys when `appendonly` has changed. With it, Redis ignores its snapshot, but takes one as the beginning of
@@ -87,7 +110,11 @@ pub async fn fail_over(place: &Place, slot: Slot) -> Res<()> {
     };
     let why = match tokio::time::timeout(ANSWER_MAX, talk).await {
         Ok(Ok(Answer::Error(why))) => why,
-        Ok(Ok(_)) => return Ok(()),
+        Ok(Ok(_)) => {
+            let text = "is asked for a failover: plait failover cache";
+            let written = events::of_server(place, slot, "Sentinel", text, Some(Trouble::FailoverAsked));
+            return written.map_err(|error| Fail::file("write", &place.events(), &error));
+        }
         Ok(Err(error)) => error.to_string(),
         Err(_) => "it does not answer".to_owned(),
     };
@@ -99,16 +126,28 @@ pub(crate) async fn keep_sentinel(keeper: Rc<Keeper>, ports: Vec<TcpListener>) -
     keeper::pass_on(ports, address(*slot, keeper.block.port(&SENTINEL, *slot)));
     home::make_dir(dir)?;
     home::replace(&path, &node(&keeper).sentinel(&users_file(place, "sentinel.conf")?, &text_of(&path)))?;
-    let mut command = keeper.command("redis-server")?;
+    let mut command = keeper.command(&tools::find("redis-server")?)?;
     command.args(["sentinel.conf", "--sentinel"]).stdout(Stdio::piped());
     let mut child = keeper.spawn(&mut command, Signal::TERM)?;
     let mut log = BufReader::new(child.stdout.take().expect("it is piped")).split(b'\n');
     while let Ok(Some(line)) = log.next_segment().await {
         let line = String::from_utf8_lossy(&line);
         eprintln!("{line}");
-        news(&line).inspect(|text| keeper.tell("Sentinel", text));
+        match (news(&line), trouble(&line)) {
+            (Some(text), Some(trouble)) => keeper.tell_trouble("Sentinel", &text, trouble),
+            (Some(text), None) => keeper.tell("Sentinel", &text),
+            (None, _) => {}
+        }
     }
     keeper.outlive(child).await
+}
+
+/// The trouble that a Sentinel sees from this line of its log on. `None` if the line does not change that.
+fn trouble(line: &str) -> Option<Trouble> {
+    if line.contains("+sdown master") {
+        return Some(Trouble::PrimaryMissed);
+    }
+    (line.contains("-sdown master") || line.contains("+switch-master")).then_some(Trouble::None)
 }
 
 /// Translates a line of a Sentinel's log that tells of a failover.

@@ -6,8 +6,8 @@ use plait_library::{Answer, Error, Rows, Value, Warning};
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// Errors after which the same statement may succeed: not ready, lock wait timeout, deadlock.
-const PASSING: [u16; 3] = [1047, 1205, 1213];
+/// Errors after which the same transaction may succeed: a changed row, not ready, lock wait timeout, deadlock.
+const PASSING: [u16; 4] = [1020, 1047, 1205, 1213];
 /// The error of a commit whose outcome the server does not know.
 const OUTCOME_UNKNOWN: u16 = 1180;
 
@@ -69,14 +69,17 @@ async fn ask(connection: &mut Conn, text: &[u8]) -> Result<Answer, mysql_async::
 }
 
 impl Session {
-    /// Logs in at a port of 127.0.0.1. `patience` bounds the login, and each statement.
+    /// Logs in at a port of 127.0.0.1. An empty database selects none. `patience` bounds the login, and each statement.
     pub async fn open(
         port: u16,
         [user, password, database]: [&str; 3],
         patience: Duration,
     ) -> Result<Session, Error> {
         let options = OptsBuilder::default().ip_or_hostname("127.0.0.1").tcp_port(port).prefer_socket(false);
-        let options = options.user(Some(user)).pass(Some(password)).db_name(Some(database));
+        let options = options
+            .user(Some(user))
+            .pass(Some(password))
+            .db_name(Some(database).filter(|name| !name.is_empty()));
         // With these two the library asks the server nothing, so a node outside the Primary component takes the login.
         let options = options.max_allowed_packet(Some(1 << 30)).wait_timeout(Some(28_800));
         match timeout(patience, Conn::new(options)).await {
@@ -85,6 +88,18 @@ impl Session {
             Err(_) => {
                 Err(Error::Unreachable { why: format!("port {port} did not answer before the deadline") })
             }
+        }
+    }
+
+    /// The number that the server has given to the connection.
+    pub fn id(&self) -> Option<u32> {
+        self.connection.as_ref().map(Conn::id)
+    }
+
+    /// Says goodbye, so that the server does not count an aborted client.
+    pub async fn close(self) {
+        if let Some(connection) = self.connection {
+            let _ = timeout(self.patience, connection.disconnect()).await;
         }
     }
 

@@ -1,6 +1,7 @@
 //! Finds the real programs, and checks that this machine can run them.
 
 use crate::Service;
+use plait_supervisor::distribution;
 use plait_supervisor::fail::{Fail, Res};
 use plait_supervisor::home::Place;
 use std::os::unix::fs::PermissionsExt;
@@ -9,13 +10,14 @@ use std::process::{Command, Stdio};
 
 pub const PROVIDER: &str = "libgalera_smm.so";
 /// Each program with Debian's package, and with the service that needs it. `None`: every service does.
-const NEEDED: [(&str, &str, Option<Service>); 15] = [
+const NEEDED: [(&str, &str, Option<Service>); 16] = [
     ("unshare", "util-linux", None),
     ("ip", "iproute2", None),
     ("nft", "nftables", None),
     ("mariadbd", "mariadb-server", Some(Service::Sql)),
     ("mariadb-install-db", "mariadb-server", Some(Service::Sql)),
     (PROVIDER, "galera-4", Some(Service::Sql)),
+    ("wsrep_sst_rsync", "mariadb-server", Some(Service::Sql)),
     // Galera's script for a state transfer calls these three.
     ("rsync", "rsync", Some(Service::Sql)),
     ("ss", "iproute2", Some(Service::Sql)),
@@ -26,6 +28,19 @@ const NEEDED: [(&str, &str, Option<Service>); 15] = [
     ("glusterfs", "glusterfs-client", Some(Service::Files)),
     ("nsenter", "util-linux", Some(Service::Files)),
     ("mount", "mount", Some(Service::Files)),
+];
+
+/// The oldest version of each service's program, with the words before its number, and the reason.
+const OLDEST: [(Service, &str, &str, [u32; 2], &str); 3] = [
+    (Service::Sql, "mariadbd", "Ver ", [10, 5], "Galera 4, and the commands with MariaDB's own names"),
+    (
+        Service::Cache,
+        "redis-server",
+        "v=",
+        [7, 0],
+        "`bind-source-addr`, by which a cut finds its connections",
+    ),
+    (Service::Files, "glusterfs", "glusterfs ", [10, 0], "the volume's level of features"),
 ];
 
 /// The directories of PATH, each with the `sbin` beside it, which an ordinary user's PATH lacks.
@@ -52,7 +67,9 @@ fn look(name: &str) -> Option<PathBuf> {
     let is_program = |path: &PathBuf| {
         path.metadata().is_ok_and(|meta| meta.is_file() && meta.permissions().mode() & 0o111 != 0)
     };
-    directories().into_iter().map(|dir| dir.join(name)).find(is_program)
+    let valkey = name.strip_prefix("redis-").map(|rest| format!("valkey-{rest}"));
+    let names: Vec<&str> = [name].into_iter().chain(valkey.as_deref()).collect();
+    directories().iter().flat_map(|dir| names.iter().map(|name| dir.join(name))).find(is_program)
 }
 
 pub fn find(name: &str) -> Res<PathBuf> {
@@ -85,6 +102,42 @@ fn check_root() -> Res<()> {
     }
 }
 
+/// The first two numbers of the version that follows `mark` in a program's answer to `--version`.
+fn version_in(answer: &str, mark: &str) -> Option<[u32; 2]> {
+    let mut numbers = answer.split_once(mark)?.1.split(|c: char| !c.is_ascii_digit()).map(str::parse);
+    Some([numbers.next()?.ok()?, numbers.next()?.ok()?])
+}
+
+fn check_versions(real: &[Service]) -> Res<()> {
+    for (service, name, mark, oldest, needs) in
+        OLDEST.into_iter().filter(|(service, ..)| real.contains(service))
+    {
+        let path = find(name)?;
+        let unfit =
+            |why: String| Fail::unfit(format!("{} can't run on this machine", crate::program(service)), why);
+        let mut command = Command::new(&path);
+        if service == Service::Sql {
+            command.arg("--no-defaults");
+        }
+        let output = command.arg("--version").stdin(Stdio::null()).output();
+        let output = output.map_err(|error| unfit(format!("{}: {error}", path.display())))?;
+        let answer = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+
+        let found = match version_in(&answer, mark) {
+            Some(version) if version >= oldest => continue,
+            Some([major, minor]) => format!("is version {major}.{minor}"),
+            None => format!("names no version ({})", answer.lines().next().unwrap_or_default()),
+        };
+        let [major, minor] = oldest;
+        return Err(unfit(format!(
+            "{} {found}, and Plait needs {major}.{minor} or later for {needs}",
+            path.display()
+        ))
+        .next("put a newer one first on PATH"));
+    }
+    Ok(())
+}
+
 /// Names all programs that are missing. Then tries a network namespace and its firewall.
 pub fn check(place: &Place, real: &[Service]) -> Res<()> {
     let needed = NEEDED.into_iter().filter(|(.., service)| service.is_none_or(|it| real.contains(&it)));
@@ -94,9 +147,14 @@ pub fn check(place: &Place, real: &[Service]) -> Res<()> {
     packages.dedup();
     if !names.is_empty() {
         let what = format!("{} can't run on this machine", crate::programs(real));
-        return Err(Fail::unfit(what, format!("these programs are missing: {}", names.join(", ")))
-            .next(format!("on Debian or Ubuntu: sudo apt install {}", packages.join(" "))));
+        let fail = Fail::unfit(what, format!("these programs are missing: {}", names.join(", ")));
+        let fail = fail.next(distribution::advice_for_all(&packages));
+        if names.contains(&"wsrep_sst_rsync") {
+            return Err(fail.next("from MariaDB 12.3 on, also install mariadb-server-galera"));
+        }
+        return Err(fail);
     }
+    check_versions(real)?;
     if real.contains(&Service::Sql) && !is_plain(&place.dir()) {
         let why = "its scripts take only paths of ASCII letters, digits and the signs / . _ - +";
         return Err(Fail::unfit(format!("Galera can't keep its data in {}", place.dir().display()), why)
@@ -113,13 +171,20 @@ pub fn check(place: &Place, real: &[Service]) -> Res<()> {
         Err(error) => error.to_string(),
     };
     Err(Fail::unfit("the real servers can't have a network namespace with nftables", why)
-        .next("allow user namespaces; on Ubuntu: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0")
+        .next("on Ubuntu, allow them to Plait: sudo cp /usr/share/plait/apparmor/plait /etc/apparmor.d/ && sudo systemctl reload apparmor")
         .next("in a container, allow the system call `unshare`"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_version_is_read_from_each_programs_answer() {
+        assert_eq!(version_in("mariadbd  Ver 10.11.19-MariaDB-0+deb12u1 for debian", "Ver "), Some([10, 11]));
+        assert_eq!(version_in("Valkey server v=9.1.0 sha=30d80890:0", "v="), Some([9, 1]));
+        assert_eq!(version_in("error while loading shared libraries", "v="), None);
+    }
 
     #[test]
     fn a_path_that_a_shell_would_change_is_not_plain() {

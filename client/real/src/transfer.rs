@@ -1,16 +1,17 @@
 //! Takes the keys out of the real Redis, and puts them in, as an RDB file.
 
+use crate::data;
 use crate::settings::Settings;
-use crate::{data, tools};
+use plait_library::resp::{Answer, AsyncConnection};
 use plait_proto::doors;
 use plait_supervisor::cluster::Cluster;
 use plait_supervisor::fail::{Fail, Res};
 use plait_supervisor::home::{self, Place};
+use plait_supervisor::ports::local;
 use plait_supervisor::slot::Slot;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+
 use std::time::Duration;
-use tokio::process::Command;
 
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -20,17 +21,23 @@ fn not_saved(slot: Slot, why: impl Into<String>) -> Fail {
 }
 
 async fn ask(place: &Place, slot: Slot, words: &[&str]) -> Res<String> {
-    let port = Cluster::load(place)?.block().port(&doors::REPLICA, slot).to_string();
-    let mut command = Command::new(tools::find("redis-cli")?);
-    command.envs(Settings::load(place, slot)?.cache_password().map(|password| ("REDISCLI_AUTH", password)));
-    command.args(["-h", "127.0.0.1", "-p", &port]).args(words).stdin(Stdio::null()).kill_on_drop(true);
-    let output = tokio::time::timeout(ANSWER_MAX, command.output()).await;
-    let output = output.map_err(|_| not_saved(slot, "it does not answer"))?;
-    let output = output.map_err(|error| not_saved(slot, error.to_string()))?;
-    if !output.status.success() {
-        return Err(not_saved(slot, String::from_utf8_lossy(&output.stderr).trim()));
+    let address = local(Cluster::load(place)?.block().port(&doors::REPLICA, slot));
+    let password = Settings::load(place, slot)?.cache_password();
+    let talk = async {
+        let mut server = AsyncConnection::open(address).await?;
+        if let Some(password) = &password {
+            server.ask(&["AUTH", password]).await?;
+        }
+        server.ask(words).await
+    };
+
+    match tokio::time::timeout(ANSWER_MAX, talk).await {
+        Ok(Ok(Answer::Bytes(bytes))) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
+        Ok(Ok(Answer::Text(text) | Answer::Error(text))) => Ok(text),
+        Ok(Ok(other)) => Err(not_saved(slot, format!("it answers {other:?}"))),
+        Ok(Err(error)) => Err(not_saved(slot, error.to_string())),
+        Err(_) => Err(not_saved(slot, "it does not answer")),
     }
-    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
 /// Lets a node's Redis save its keys as they are now, and returns its file. Only a later save replaces that.

@@ -19,10 +19,11 @@ use crowd::Crowd;
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res, nearest};
 use plait_control::operation::{self, Run, Stored, Title, Undo};
-use plait_control::ops::fault::Target;
+use plait_control::ops::fault::{self, Target};
 use plait_control::ops::mend::Mend;
 use plait_control::ops::{node, sessions, wait};
 use plait_control::real;
+use plait_control::service::Services;
 use plait_control::slot::Slot;
 use plait_control::supervise::{plan, talk};
 use plait_control::text;
@@ -164,7 +165,7 @@ impl Round<'_> {
                 shoppers::let_pay(self.layout).await;
             }
             let from = ledger.fault_begins(id, fault.word(), &fault.on());
-            fault.make(&quiet).await?;
+            fault::make(&quiet, &fault).await?;
             let standing = ledger.now();
             shoppers::let_pay(self.layout).await;
             tokio::time::sleep(HOLD_MIN).await;
@@ -181,7 +182,7 @@ impl Round<'_> {
             if let Ok(slot) = target.parse() {
                 node::start(&quiet, slot, true, false).await?;
             }
-            if !real::services(&quiet.place).is_empty() {
+            if !Services::at(&quiet.place)?.share_one_log() {
                 wait::wait(&quiet, wait::What::Ready, None).await?;
             }
             status::whole(&quiet, self.layout).await?;
@@ -247,6 +248,13 @@ pub async fn drill(ctx: &Context, options: &Options) -> Res<(Ended, Drill)> {
         let drill = run.step("judge", "counting the orders", async |_| {
             trial.end_at(trial.ledger.now());
             let record = crowd.leave().await;
+            for visit in record
+                .visits
+                .iter()
+                .filter(|visit| visit.method != crowd::Method::Command && visit.to >= made[0].from)
+            {
+                trial.ledger.waited(visit.from, visit.to);
+            }
             let stored = match &options.orders {
                 _ if has_shoppers => Some(shoppers::stored(layout, &record.mark).await?),
                 Some(query) => {

@@ -21,7 +21,7 @@ use crate::tools::Tools;
 use minijinja::{Environment, UndefinedBehavior};
 use plait_control::fail::{Fail, Res};
 use plait_control::home;
-use plait_control::real::{Service::Sql, is_real};
+use plait_control::service::Services;
 use plait_control::slot::Slot;
 use plait_control::supervise::Role;
 use plait_control::supervise::plan::{self, Check, Program};
@@ -274,7 +274,7 @@ impl Planner<'_> {
         json!({
             "name": machine.to_string(), "node": machine.node(), "ip": machine.host().ip(),
             "gateway": machine.gateway().ip(), "status": self.layout.block.http(machine.node()),
-            "galera": is_real(&self.layout.place, Sql).then(|| self.layout.block.health(Sql, machine.node())),
+            "galera": Services::at(&self.layout.place).ok().and_then(|it| it.sql.health_port(self.layout.block, machine.node())),
             "sql": self.layout.block.sql(machine.node()),
         })
     }

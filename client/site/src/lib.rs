@@ -25,6 +25,7 @@ pub mod tools;
 pub mod traces;
 pub mod up;
 pub mod variables;
+pub mod visitors;
 pub mod web;
 
 pub use level::{files_of, is_unit_name};

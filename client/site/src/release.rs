@@ -14,9 +14,10 @@ use crate::{seed, up};
 use plait_control::account;
 use plait_control::context::{Context, Step};
 use plait_control::fail::{Code, Fail, Res};
+use plait_control::health::States;
 use plait_control::home::{self, Lock, Place};
 use plait_control::http::Request;
-use plait_control::ops::{real, unit};
+use plait_control::ops::unit;
 use plait_control::slot::Slot;
 use plait_control::supervise::Role;
 use plait_control::supervise::plan::{self, Program};
@@ -57,20 +58,16 @@ pub(crate) fn open_gate(place: &Place) -> Res<()> {
 /// Waits for a node that serves and has the files mounted, and returns the first one.
 pub async fn serving_node(ctx: &Context) -> Res<Slot> {
     let look = async || {
-        let accounts = account::all(&ctx.place, ASK_MAX).await;
-        let reports = real::reports(&ctx.place).await;
-        let is_real = reports.iter().any(|it| it.service == plait_control::real::Service::Files);
-        let mut mounted =
-            accounts.iter().filter(|it| it.is(|it| it.ready && (is_real || it.files_mounted_at.is_some())));
-        let first = mounted.find(|it| real::obstacle(&reports, it.slot).is_none());
-        let unmounted =
-            accounts[0].status().and_then(|it| it.files_not_mounted_because.clone()).filter(|_| !is_real);
-        let why = || {
+        let states = States::of(&ctx.place).await?;
+        let obstacle = |slot: Slot| {
+            let account = &states.accounts[slot.at()];
+            let unmounted = states.services.files.mount(&ctx.place, &states, slot).err();
             unmounted
-                .or_else(|| real::obstacle(&reports, Slot::ALL[0]))
-                .unwrap_or_else(|| accounts[0].why_not())
+                .or_else(|| states.obstacle(slot, None))
+                .or_else(|| (!account.serves()).then(|| account.why_not()))
         };
-        Ok(first.map(|account| account.slot).ok_or_else(why))
+        let first = Slot::ALL.into_iter().find(|slot| obstacle(*slot).is_none());
+        Ok(first.ok_or_else(|| obstacle(Slot::ALL[0]).unwrap_or_default()))
     };
     ctx.until(ctx.patience(SERVING_MAX), look).await?.map_err(|why| {
         Fail::state("no node serves with its files mounted", format!("n1: {why}")).next(ctx.command("status"))

@@ -19,7 +19,6 @@ use crate::slot::Slot;
 use plait_load::Service;
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::io::Read;
 
 /// The format of `cluster.toml` that this build writes.
 const FORMAT: i64 = 1;
@@ -52,9 +51,7 @@ pub struct Cluster {
 impl Cluster {
     /// Makes a new cluster, whose nodes have no identity yet.
     pub fn new(base: u16) -> Res<Cluster> {
-        let mut id = [0_u8; 16];
-        let read = std::fs::File::open("/dev/urandom").and_then(|mut random| random.read_exact(&mut id));
-        read.map_err(|e| Fail::unfit("can't draw a cluster id", format!("/dev/urandom: {e}")))?;
+        let id = crate::home::random()?;
         let mut text = String::new();
         id.iter().enumerate().for_each(|(i, byte)| {
             let dash = if matches!(i, 4 | 6 | 8 | 10) { "-" } else { "" };

@@ -7,7 +7,7 @@
 use crate::home::Place;
 use crate::slot::Slot;
 use crate::tail;
-pub use plait_story::Event;
+pub use plait_story::{Event, Incident, Trouble, faults};
 use std::io::Write;
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -35,6 +35,19 @@ pub fn write(
     tail::open_log(&place.events())?.write_all(format!("{line}\n").as_bytes())
 }
 
+/// Appends an event of a node's real server. `text` is the rest of a sentence that begins with the server's name.
+pub fn of_server(
+    place: &Place,
+    slot: Slot,
+    server: &str,
+    text: &str,
+    trouble: Option<Trouble>,
+) -> std::io::Result<()> {
+    let mut facts = vec![("server", server.to_owned()), ("text", text.to_owned())];
+    facts.extend(trouble.map(|trouble| ("trouble", trouble.word().to_owned())));
+    write(place, plait_story::SERVER_EVENT, &slot.to_string(), facts)
+}
+
 /// The present time as events have it: microseconds since 1970.
 pub fn now_us() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros() as u64
@@ -52,6 +65,10 @@ pub fn read(place: &Place, since_us: u64) -> Vec<Event> {
     let aside = std::fs::read_dir(place.dir()).into_iter().flatten().flatten();
     let aside = aside.filter(|entry| entry.file_name().to_string_lossy().contains(".aside-"));
     paths.extend(aside.map(|entry| entry.path().join("events.ndjson")));
+    read_files(&paths, since_us)
+}
+
+fn read_files(paths: &[PathBuf], since_us: u64) -> Vec<Event> {
     let texts: Vec<String> =
         paths.iter().map(|path| tail::end_of(path, TAIL_BYTES_MAX).unwrap_or_default()).collect();
     let mut events: Vec<Event> = texts
@@ -72,6 +89,20 @@ pub fn stories(place: &Place, events: &[Event]) -> Vec<plait_story::Story> {
     }
     let outages = crate::attached::outages::find(events);
     (0..outages.len()).map(|at| plait_story::tell(&outages, at, events, None)).collect()
+}
+
+/// The size of the record that [`recorded_faults`] reads. It changes with each new event there.
+pub fn record_bytes(place: &Place) -> u64 {
+    let paths = if place.is_attached() { files(place) } else { vec![place.events()] };
+    paths.iter().filter_map(|path| path.metadata().ok()).map(|file| file.len()).sum()
+}
+
+/// The faults of which [`stories`] tells, oldest first.
+pub fn recorded_faults(place: &Place) -> Vec<Incident> {
+    if place.is_attached() {
+        return crate::attached::outages::find(&read(place, 0));
+    }
+    faults(&read_files(&[place.events().with_added_extension("1"), place.events()], 0))
 }
 
 /// Describes the last event between `from_us` and `to_us` that can stop writes. Times are in microseconds

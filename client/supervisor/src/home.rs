@@ -6,7 +6,7 @@
 use crate::fail::{Fail, Res};
 use crate::slot::Slot;
 use std::fs::{DirBuilder, File, Permissions, TryLockError};
-use std::io::{Read, Write};
+use std::io::Write;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -294,12 +294,15 @@ pub fn remove_tree(path: &Path) -> Res<()> {
     removed.map_err(|e| Fail::file("remove", path, &e))
 }
 
+pub(crate) fn random() -> Res<[u8; 16]> {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).map_err(|e| Fail::unfit("can't draw random bytes", e.to_string()))?;
+    Ok(bytes)
+}
+
 /// Draws a secret of 16 bytes, as hexadecimal digits.
 pub fn secret() -> Res<String> {
-    let mut bytes = [0; 16];
-    let read = File::open("/dev/urandom").and_then(|mut random| random.read_exact(&mut bytes));
-    read.map_err(|e| Fail::unfit("can't draw a secret", format!("/dev/urandom: {e}")))?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(random()?.iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
 /// The space that a file takes on its disk, or a directory with all its contents.

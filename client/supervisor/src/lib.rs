@@ -8,6 +8,7 @@ pub mod attached;
 pub mod backups;
 pub mod cluster;
 pub mod context;
+pub mod distribution;
 pub mod events;
 pub mod faults;
 pub mod home;

@@ -6,7 +6,8 @@ mod mount;
 pub mod shell;
 
 use crate::server::{Address, Server};
-use plait_control::{mysql, real};
+use plait_control::mysql;
+use plait_control::service::{Access, Services};
 use plait_load::{Answer, Begin, End, Next, Run, Session, Txn};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -41,10 +42,13 @@ impl Connection {
                 }
                 Address::Shell(command, variables) => Link::Shell(command.clone(), variables.clone()),
                 Address::Mount(path, turn) => Link::Mount(mount::open(path, turn).await?),
-                Address::Files(ctx, node) if real::is_real(&ctx.place, real::Service::Files) => {
-                    Link::Mount(mount::of_gluster(&ctx.place, *node).await?)
+                Address::Files(ctx, node) => {
+                    let access = async { Services::at(&ctx.place)?.files.access(ctx, *node).await };
+                    match access.await.map_err(files::why)? {
+                        Access::Mount(path) => Link::Mount(path.join("var")),
+                        Access::Socket(client) => Link::Files(client),
+                    }
                 }
-                Address::Files(ctx, node) => Link::Files(Box::new(files::open(ctx, *node).await?)),
             })
         };
         let name = server.name.clone();

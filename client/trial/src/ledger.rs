@@ -79,7 +79,7 @@ fn count(reasons: &mut BTreeMap<String, u64>, reason: &str) {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Mark {
     pub id: u32,
-    pub word: &'static str,
+    pub word: String,
     pub on: String,
     pub from: Duration,
     /// `None` while it stands.
@@ -97,6 +97,10 @@ struct Inner {
     broken: Option<String>,
     tallies: BTreeMap<String, Tally>,
     marks: Vec<Mark>,
+    /// The faults that others have made, and the troubles of real servers.
+    recorded: Vec<Mark>,
+    /// The labels whose gap is also one of the whole workload, each with the usual time between two of its requests.
+    parts: BTreeMap<String, Duration>,
     /// The end of the workload. No gap is measured after it.
     ends: Duration,
 }
@@ -117,15 +121,25 @@ impl Inner {
     }
 
     fn gap_ends(&mut self, label: &str, now: Duration) {
-        let (bytes, now) = (self.bytes, now.min(self.ends));
-        let tally = self.tally(label);
-        let from = std::mem::replace(&mut tally.last_yes, now).min(now);
-        if now - from > tally.pause {
-            (tally.pause, tally.pause_until, tally.pause_bytes) = (now - from, now, bytes);
+        let now = now.min(self.ends);
+        let from = std::mem::replace(&mut self.tally(label).last_yes, now).min(now);
+        self.note_gap(label, from, now);
+        if let Some(usual) = self.parts.get(label) {
+            self.note_gap(ALL, (from + *usual).min(now), now);
         }
-        for mark in self.marks.iter_mut().filter(|mark| mark.until.is_none_or(|until| from <= until)) {
+    }
+
+    fn note_gap(&mut self, label: &str, from: Duration, to: Duration) {
+        let bytes = self.bytes;
+        let tally = self.tally(label);
+        if to - from > tally.pause {
+            (tally.pause, tally.pause_until, tally.pause_bytes) = (to - from, to, bytes);
+        }
+
+        let overlaps = |mark: &&mut Mark| mark.from <= to && mark.until.is_none_or(|until| from <= until);
+        for mark in self.marks.iter_mut().chain(&mut self.recorded).filter(overlaps) {
             let gap = mark.gaps.entry(label.to_owned()).or_default();
-            *gap = (now - from).max(*gap);
+            *gap = (to - from).max(*gap);
         }
     }
 }
@@ -138,7 +152,7 @@ pub struct Ledger {
 
 impl Ledger {
     /// Clients are numbered from 0 up to `processes`. Each has one request at a time.
-    pub(crate) fn new(file: Box<dyn Write + Send>, processes: usize, bytes_max: u64) -> Ledger {
+    pub fn new(file: Box<dyn Write + Send>, processes: usize, bytes_max: u64) -> Ledger {
         let (history, tallies) =
             (History::new(processes), BTreeMap::from([(ALL.to_owned(), Tally::default())]));
         let inner = Inner {
@@ -149,6 +163,8 @@ impl Ledger {
             broken: None,
             tallies,
             marks: Vec::new(),
+            recorded: Vec::new(),
+            parts: BTreeMap::new(),
             ends: Duration::MAX,
         };
         Ledger { began: Instant::now(), inner: Arc::new(Mutex::new(inner)) }
@@ -220,7 +236,13 @@ impl Ledger {
 
     pub fn fault_begins(&self, id: u32, word: &'static str, on: &str) -> Duration {
         let from = self.note(word, on);
-        self.lock().marks.push(Mark { id, word, on: on.to_owned(), from, ..Mark::default() });
+        self.lock().marks.push(Mark {
+            id,
+            word: word.to_owned(),
+            on: on.to_owned(),
+            from,
+            ..Mark::default()
+        });
         from
     }
 
@@ -230,6 +252,39 @@ impl Ledger {
         marks.retain(|mark| mark.id != id || cure.is_some());
         marks.iter_mut().filter(|mark| mark.id == id).for_each(|mark| mark.until = Some(until));
         until
+    }
+
+    /// Notes a fault of the cluster's record, or the end of one that is known.
+    pub(crate) fn recorded(&self, mark: Mark) {
+        let is_same =
+            |known: &Mark| (known.from, &known.word, &known.on) == (mark.from, &mark.word, &mark.on);
+        let known = self.lock().recorded.iter().position(is_same);
+        let at = known.unwrap_or_else(|| {
+            self.note(&mark.word, &mark.on);
+            let recorded = &mut self.lock().recorded;
+            recorded.push(Mark { until: None, ..mark.clone() });
+            recorded.len() - 1
+        });
+
+        let before = std::mem::replace(&mut self.lock().recorded[at].until, mark.until);
+        if before.is_none() && mark.until.is_some() {
+            let cure = match mark.word.as_str() {
+                "kill" | "stop" | "crash" | "power-off" => "start",
+                "pause" => "resume",
+                _ => "heal",
+            };
+            self.note(cure, &mark.on);
+        }
+    }
+
+    /// Lets each gap of this label count as one of the whole workload, less the `usual` time between its requests.
+    pub fn needs(&self, label: &str, usual: Duration) {
+        self.lock().parts.insert(label.to_owned(), usual);
+    }
+
+    /// Counts the wait of one client as a gap of the whole workload, although others were served meanwhile.
+    pub fn waited(&self, from: Duration, to: Duration) {
+        self.lock().note_gap(ALL, from, to);
     }
 
     pub(crate) fn ends_at(&self, time: Duration) {
@@ -250,8 +305,16 @@ impl Ledger {
         self.lock().tally(label).clone()
     }
 
+    /// The faults that the trial itself has made.
     pub fn marks(&self) -> Vec<Mark> {
         self.lock().marks.clone()
+    }
+
+    /// The other faults of the cluster's record. Their ids follow those of the trial's own.
+    pub fn recorded_marks(&self) -> Vec<Mark> {
+        let inner = self.lock();
+        let first = inner.marks.iter().map(|mark| mark.id + 1).max().unwrap_or(1);
+        (first..).zip(&inner.recorded).map(|(id, mark)| Mark { id, ..mark.clone() }).collect()
     }
 
     /// The outcomes of all requests in the history, with the reads that check the workload.

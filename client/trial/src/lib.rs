@@ -9,6 +9,7 @@
 
 pub mod compare;
 mod conn;
+mod follow;
 mod ledger;
 mod load;
 mod orders;

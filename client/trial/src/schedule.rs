@@ -2,7 +2,7 @@
 
 use crate::trial::Trial;
 use plait_control::fail::{Fail, Res};
-use plait_control::ops::fault::{Fault, Target};
+use plait_control::ops::fault::{self, Fault, Target};
 use plait_control::ops::mend::Mend;
 use plait_control::ops::node;
 use std::time::Duration;
@@ -43,7 +43,8 @@ impl Strike {
         let (ctx, mut mends) = (&trial.ctx.silent(), Vec::new());
         let begun = trial.ledger.fault_begins(self.id, self.word, &self.on);
         for fault in self.faults.clone() {
-            let made = async { Ok((Mend::before(ctx, fault.clone()).await?, fault.make(ctx).await?).0) };
+            let made =
+                async { Ok((Mend::before(ctx, fault.clone()).await?, fault::make(ctx, &fault).await?).0) };
             let Some(mend) = self.noted(&fault.command(), made.await) else { continue };
             self.begun = Some(begun);
             if self.in_turn { self.mend(trial, &mend, true).await } else { mends.push(mend) }

@@ -1,17 +1,20 @@
 //! The course of every trial: its directory, its clock, its progress, and its files at the end.
 
+use crate::follow::Follower;
 use crate::ledger::{ALL, Ledger, Mark, Tally};
 use crate::verdict::Verdict;
 use plait_control::cluster::service_word;
 use plait_control::context::{Context, Step};
-use plait_control::events::{self, Event};
+use plait_control::events::{self, Event, Incident};
 use plait_control::fail::{Fail, Res};
 use plait_control::home::{self, Lock};
-use plait_control::real::{self, Service};
+use plait_control::real;
+use plait_control::service::Services;
 use plait_control::text::count;
 use serde_json::{Map, Value, json};
 use std::io::{BufWriter, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -45,6 +48,7 @@ pub struct Trial {
     pub dir: PathBuf,
     setup: Setup,
     began_us: u64,
+    follower: Mutex<Option<Follower>>,
     /// No request is due at this time or later.
     end: watch::Sender<Duration>,
 }
@@ -120,9 +124,12 @@ impl Trial {
                 .next("make room there, or choose another directory")
         })?;
         let bytes_max = if setup.keeps_all { u64::MAX } else { HISTORY_BYTES_MAX };
+        let began_us = events::now_us();
         let ledger = Ledger::new(Box::new(BufWriter::new(file)), setup.processes, bytes_max);
-        let (began_us, end) = (events::now_us(), watch::Sender::new(Duration::MAX));
-        Ok(Trial { ctx: ctx.clone(), ledger, dir, setup, began_us, end })
+        let follower =
+            (!setup.is_foreign).then(|| Follower::start(ctx.place.clone(), ledger.clone(), began_us));
+        let (follower, end) = (Mutex::new(follower), watch::Sender::new(Duration::MAX));
+        Ok(Trial { ctx: ctx.clone(), ledger, dir, setup, began_us, follower, end })
     }
 
     /// Lets no request be due from `time` on.
@@ -185,14 +192,25 @@ impl Trial {
         value
     }
 
-    /// The events of the cluster, from those that say in which modes and under which leader the trial begins.
+    /// The events of the cluster, from those that say in which modes, under which leader and with which faults the trial
+    /// begins.
     fn events(&self) -> Vec<Event> {
         let mut all = if self.setup.is_foreign { Vec::new() } else { events::read(&self.ctx.place, 0) };
         let during = all.split_off(all.partition_point(|event| event.wall_us < self.began_us));
         let start =
             all.iter().rfind(|event| event.name == "process_started" && event.facts.contains_key("member"));
         let elected = all.iter().rfind(|event| event.name == "elected");
-        start.into_iter().chain(elected).cloned().chain(during).collect()
+        let stands = |fault: &Incident| fault.to_us.is_none();
+        let standing: Vec<u64> =
+            events::faults(&all).into_iter().filter(stands).map(|fault| fault.from_us).collect();
+        let mut before: Vec<&Event> = all
+            .iter()
+            .filter(|event| standing.contains(&event.wall_us))
+            .chain(start)
+            .chain(elected)
+            .collect();
+        before.sort_by_key(|event| event.wall_us);
+        before.into_iter().cloned().chain(during).collect()
     }
 
     fn cause_among(&self, events: &[Event], tally: &Tally) -> Option<String> {
@@ -211,19 +229,21 @@ impl Trial {
         if self.setup.is_foreign {
             return (json!({}), "the servers that you have named".to_owned());
         }
-        let (all, real) = ([Service::Sql, Service::Cache, Service::Files], real::services(&self.ctx.place));
-        let program = |service| if real.contains(&service) { real::program(service) } else { "Plait" };
-        let own: Vec<&str> = all.into_iter().filter(|it| !real.contains(it)).map(service_word).collect();
-        let phrase = match (&real[..], &own[..]) {
-            ([], _) => "Plait's own services. The real ones promise less: plait compare".to_owned(),
-            (_, []) => format!("{}, all on one machine", real::programs(&real)),
-            _ => format!(
-                "{}, on one machine; for {}, on Plait's own",
-                real::programs(&real),
-                own.join(" and ")
-            ),
+        let Ok(services) = Services::at(&self.ctx.place) else {
+            return (json!({}), "a cluster that is gone".to_owned());
         };
-        (all.into_iter().map(|service| (service_word(service), program(service))).collect(), phrase)
+        let (all, real) = (services.all(), services.real());
+        let own: Vec<&str> =
+            all.iter().map(|it| it.service()).filter(|it| !real.contains(it)).map(service_word).collect();
+        let phrase = match (real, &own[..]) {
+            ([], _) if self.ctx.place.name.starts_with("compare-") => "Plait's own services".to_owned(),
+            ([], _) => "Plait's own services. The real ones promise less: plait compare".to_owned(),
+            (_, []) => format!("{}, all on one machine", real::programs(real)),
+            _ => {
+                format!("{}, on one machine; for {}, on Plait's own", real::programs(real), own.join(" and "))
+            }
+        };
+        (all.into_iter().map(|it| (service_word(it.service()), it.program())).collect(), phrase)
     }
 
     fn event_line(&self, event: &Event) -> String {
@@ -237,10 +257,15 @@ impl Trial {
     /// Writes the events, the verdict and the report. The fields of `own` join those that every trial has.
     pub fn finish(&self, schema: &str, verdict: Verdict, own: Value) -> Res<Ended> {
         let step = self.ctx.step("report", "writing the report");
+        if let Some(follower) = self.follower.lock().expect("no holder panics").take() {
+            follower.stop();
+        }
         let (span, tally) = (self.ledger.close(), self.ledger.tally(ALL));
         let (events, (bytes, whole)) = (self.events(), self.ledger.flush());
         let (cause, report) = (self.cause_among(&events, &tally), self.dir.join("report.html"));
         let (ran_on, covers) = self.covers();
+        let marks = [("trial", self.ledger.marks()), ("others", self.ledger.recorded_marks())];
+        let outages = marks.iter().flat_map(|(by, marks)| marks.iter().map(|mark| outage(mark, by, span)));
         let drawn_to = (tally.pause_bytes + DRAWN_BYTES / 2).max(DRAWN_BYTES).min(bytes);
         let mut document = json!({
             "workload": self.setup.name, "target": if self.setup.is_foreign { "foreign" } else { "plait" },
@@ -250,7 +275,7 @@ impl Trial {
             "unknown": tally.unknown, "not_asked": tally.unsent, "yes_per_s": tally.yes as f64 / span.as_secs_f64().max(1e-9),
             "longest_pause_s": tally.pause.as_secs_f64(), "longest_pause_because": cause,
             "p50_s": tally.latency(50.0).as_secs_f64(), "p99_s": tally.latency(99.0).as_secs_f64(),
-            "outages": self.ledger.marks().iter().map(|mark| outage(mark, span)).collect::<Value>(),
+            "outages": outages.collect::<Value>(), "services_title": covers.split(['.', ';']).next(),
             "run": self.dir.to_string_lossy(), "report": report.to_string_lossy(), "history_complete": whole.is_ok(),
             "requests": self.ledger.counts().all(), "processes": self.setup.processes,
             "drawn_bytes": (!self.setup.keeps_all).then_some([drawn_to.saturating_sub(DRAWN_BYTES), drawn_to]),
@@ -258,8 +283,7 @@ impl Trial {
         own.as_object().into_iter().flatten().for_each(|(name, value)| document[name] = value.clone());
         let mut file = Map::from_iter([("schema".to_owned(), schema.into())]);
         file.extend(document.as_object().cloned().unwrap_or_default());
-        let of_nodes = events.iter().filter(|event| ["n1", "n2", "n3", "cluster"].contains(&&*event.who));
-        let lines: String = of_nodes.take(EVENTS_MAX).map(|event| self.event_line(event)).collect();
+        let lines: String = events.iter().take(EVENTS_MAX).map(|event| self.event_line(event)).collect();
         let written = home::write(&self.dir.join("verdict.json"), &format!("{:#}\n", Value::Object(file)))
             .and_then(|()| home::write(&self.dir.join("events.jsonl"), &lines))
             .and_then(|()| {
@@ -274,14 +298,15 @@ impl Trial {
     }
 }
 
-fn outage(mark: &Mark, end: Duration) -> Value {
+/// `by` says who has made the fault.
+fn outage(mark: &Mark, by: &str, end: Duration) -> Value {
     // A label is a server's if it is a node's name.
     let of_servers = mark
         .gaps
         .iter()
         .filter(|(label, _)| label.strip_prefix('n').is_some_and(|n| n.parse::<u32>().is_ok()));
     json!({
-        "id": mark.id, "fault": mark.word, "on": mark.on, "begun_ms": ms(mark.from), "ended_ms": ms(mark.until.unwrap_or(end)),
+        "id": mark.id, "fault": mark.word, "on": mark.on, "by": by, "begun_ms": ms(mark.from), "ended_ms": ms(mark.until.unwrap_or(end).max(mark.from)),
         "longest_gap_ms": ms(mark.gaps.get(ALL).copied().unwrap_or_default()),
         "node_gap_ms": of_servers.map(|(name, gap)| (name.clone(), ms(*gap))).collect::<Value>(),
     })

@@ -152,12 +152,19 @@ pub fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
 /// Something that an operator should know.
 #[derive(Debug, Clone, Serialize)]
 pub struct Finding {
-    /// `memory`, `cache`, `files`, `disk` or `rotation`.
+    /// `sql`, `memory`, `cache`, `files`, `disk` or `rotation`.
     pub about: &'static str,
     /// True if data is lost or requests fail; false if the cluster mends it by itself.
     pub serious: bool,
     pub found: String,
     pub next: Option<String>,
+}
+
+impl Finding {
+    /// The failure of a command that this finding keeps from succeeding.
+    pub fn fail(self, what: impl Into<String>) -> Fail {
+        Fail { next: self.next.into_iter().collect(), ..Fail::state(what, self.found) }
+    }
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 pub mod answer;
 pub mod fail;
+pub mod fault;
 pub mod faults;
 pub mod notice;
 pub mod slot;

@@ -7,6 +7,8 @@ pub const NOT_REDUNDANT: &str =
 
 pub const OUT_OF_SIGHT: &str = "Nodes that this machine can't reach may still serve others.";
 
+pub const WAITS: &str = "Your application must wait";
+
 /// How well the cluster serves an application.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -44,8 +46,50 @@ impl Seen {
     }
 }
 
-/// `has_faults` is true if a fault of links, clocks or disks stands.
-pub fn notice(nodes: &[Seen], has_faults: bool) -> (Level, String) {
+impl Level {
+    /// The one judgement of a cluster. Only a confirmed write makes it available; its states can only impair it.
+    pub fn of(confirms: bool, has_defect: bool) -> Level {
+        match (confirms, has_defect) {
+            (false, _) => Level::Down,
+            (true, true) => Level::Impaired,
+            (true, false) => Level::Good,
+        }
+    }
+}
+
+/// `has_faults` is true if a fault of links, clocks or disks stands, and `confirms` if a write would be confirmed now.
+pub fn notice(nodes: &[Seen], has_faults: bool, confirms: bool) -> (Level, String) {
+    let (by_states, sentence) = of_states(nodes, has_faults);
+    let level = Level::of(confirms, by_states != Level::Good);
+
+    match (level, by_states) {
+        (Level::Down, Level::Good | Level::Impaired) => {
+            (level, format!("{WAITS}: {}.", why_writes_wait(nodes)))
+        }
+        (Level::Impaired, Level::Down) => {
+            (level, "Your application can write, but not all nodes serve.".to_owned())
+        }
+        _ => (level, sentence),
+    }
+}
+
+fn why_writes_wait(nodes: &[Seen]) -> String {
+    let missing: Vec<String> =
+        nodes.iter().filter(|it| it.process != "running" || it.is_cut_off).map(Seen::why_out).collect();
+    if !missing.is_empty() {
+        return format!(
+            "{}, and no write is confirmed until a leader is sure that its lease has ended",
+            missing.join(", ")
+        );
+    }
+    if nodes.iter().any(|it| it.has_slow_disk) {
+        return "no write is confirmed until two disks have it".to_owned();
+    }
+    "no write is confirmed until a leader has a majority, and older leases have ended".to_owned()
+}
+
+/// Describes the nodes' own states.
+fn of_states(nodes: &[Seen], has_faults: bool) -> (Level, String) {
     const CAN: &str = "Your application can read and write on";
     let (serving, out): (Vec<&Seen>, Vec<&Seen>) = nodes.iter().partition(|it| it.serves && !it.is_cut_off);
     let missing: Vec<&Seen> = nodes.iter().filter(|it| it.process != "running" || it.is_cut_off).collect();
@@ -73,7 +117,7 @@ pub fn notice(nodes: &[Seen], has_faults: bool) -> (Level, String) {
             format!("{}. {OUT_OF_SIGHT}", why(&out)),
         ),
         _ if missing.len() < 2 => {
-            (Level::Down, "Your application must wait: no two nodes have agreed on a leader yet.".into())
+            (Level::Down, format!("{WAITS}: no two nodes have agreed on a leader yet."))
         }
         _ => (
             Level::Down,

@@ -19,6 +19,7 @@ pub const LARGE_BYTES: u64 = 10 << 20;
 #[serde(rename_all = "kebab-case")]
 pub enum Rule {
     Engine,
+    Refused,
     NoPrimaryKey,
     LostUpdate,
     NamedLock,
@@ -36,6 +37,11 @@ pub fn is_plaits_own(table: &str) -> bool {
     let own = ["ready", "path", "seats", "shop", "drill", "probe"];
     table.strip_prefix("plait_").is_some_and(|rest| own.contains(&rest))
 }
+
+/// The engine of a new table, and the only one whose rows Galera replicates.
+pub const INNODB: &str = "InnoDB";
+/// The file in a node's directory that has its [`Collected`].
+pub const FILE: &str = "risks.json";
 
 /// All occurrences of one rule with one table and one statement.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,13 +70,23 @@ impl Sighting {
     }
 }
 
-/// The engine that a statement has asked for. The store itself does not keep it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// The engine, or one option of storage, that a statement has asked for. The store itself keeps neither.
+#[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeclaredEngine {
     /// `None` for the home database.
     pub database: Option<String>,
     pub table: String,
+    /// The name of the engine, or the value of `option`.
     pub engine: String,
+    /// As in `ROW_FORMAT`. `None` for the engine.
+    #[serde(default)]
+    pub option: Option<String>,
+    /// The rows that the table had at that statement.
+    #[serde(default)]
+    pub rows: u64,
+    /// An engine that Galera does not replicate, and under which the table has got rows before.
+    #[serde(default)]
+    pub former: Option<String>,
     /// The table's number. It stays the same through RENAME and ALTER.
     pub number: u32,
     /// True if the declared table is gone, and this one has only inherited its name, as after TRUNCATE.
@@ -84,6 +100,49 @@ impl DeclaredEngine {
     /// Of several declarations for one table, the one with the highest rank holds.
     pub fn rank(&self) -> (bool, u64, i64) {
         (!self.is_by_name, self.seqno, self.at_us)
+    }
+
+    /// The engine under which the table has got rows that Galera did not replicate, if `earlier` shows one.
+    pub fn former_after(&self, earlier: &DeclaredEngine) -> Option<String> {
+        if self.rows == 0 || self.option.is_some() || self.number != earlier.number {
+            return None;
+        }
+        if earlier.engine == INNODB { earlier.former.clone() } else { Some(earlier.engine.clone()) }
+    }
+}
+
+/// How a table was declared to be stored. A backup carries this from one kind of server to the other.
+#[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Storage {
+    /// `None` if it is not known.
+    pub engine: Option<String>,
+    /// As in `ROW_FORMAT` and `COMPRESSED`.
+    pub options: BTreeMap<String, String>,
+    /// See [`DeclaredEngine::former`].
+    pub former: Option<String>,
+}
+
+impl Storage {
+    /// Joins the declarations that any nodes have noted for one table.
+    pub fn of(mut declarations: Vec<&DeclaredEngine>) -> Storage {
+        declarations.sort_by_key(|it| it.rank());
+        let (engines, options): (Vec<_>, Vec<_>) =
+            declarations.into_iter().partition(|it| it.option.is_none());
+        let mut storage = Storage::default();
+
+        if let Some((newest, earlier)) = engines.split_last() {
+            storage.engine = Some(newest.engine.clone());
+            storage.former =
+                newest.former.clone().or_else(|| earlier.iter().find_map(|it| newest.former_after(it)));
+        }
+
+        // The options of a dropped table do not pass to a new one with its name.
+        let is_new = engines.last().is_some_and(|it| !it.is_by_name);
+        for it in options.into_iter().filter(|it| !(is_new && it.is_by_name)) {
+            storage.options.extend(it.option.clone().map(|name| (name, it.engine.clone())));
+        }
+        storage
     }
 }
 

@@ -187,8 +187,4 @@ impl Config {
     pub fn async_databases(&self) -> u16 {
         self.async_databases
     }
-
-    pub fn needs_password(&self) -> bool {
-        !self.password.is_empty()
-    }
 }

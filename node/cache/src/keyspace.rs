@@ -184,11 +184,6 @@ impl Db {
         (self.expiring.len(), self.expiring.first().map(|(at, key)| (*at, key)))
     }
 
-    /// The keys that have an expiry time, earliest first.
-    pub fn by_expiry(&self) -> impl Iterator<Item = &(u64, Blob)> {
-        self.expiring.iter()
-    }
-
     /// The first and the last time at which a key expires.
     pub(crate) fn expiry_bounds(&self) -> Option<(u64, u64)> {
         Some((self.expiring.first()?.0, self.expiring.last()?.0))

@@ -13,7 +13,7 @@ mod write;
 
 use crate::value::Value;
 
-/// Version of the format that Redis 7.0 writes. Newer ones are refused.
+/// Version of the format that Redis 7.0 writes. `RESTORE` refuses newer ones.
 const VERSION: u16 = 10;
 
 /// The first byte of a value, which gives its type and encoding.
@@ -37,6 +37,18 @@ mod kind {
     pub const SORTED_LISTPACK: u8 = 17;
     pub const LIST_LISTPACKS: u8 = 18;
     pub const STREAM: u8 = 19;
+    /// From here on, only the files of newer servers have them. Redis 7.2 and Valkey write these two.
+    pub const SET_LISTPACK: u8 = 20;
+    /// Each consumer also has the time of its last success.
+    pub const STREAM_ACTIVE: u8 = 21;
+    /// Hashes whose fields expire: of Valkey 9, and two of Redis 7.4.
+    pub const HASH_EXPIRING_VALKEY: u8 = 22;
+    pub const HASH_EXPIRING: u8 = 24;
+    pub const HASH_EXPIRING_LISTPACK: u8 = 25;
+    /// Redis 8.6: the stream also has the ids of idempotent producers.
+    pub const STREAM_PRODUCERS: u8 = 26;
+    /// Redis 8.8: each group also has the entries that XNACK has given back.
+    pub const STREAM_RETURNED: u8 = 27;
     /// The code of a library of functions.
     pub const FUNCTIONS: u8 = 245;
 }

@@ -131,6 +131,9 @@ impl Consensus {
         /// Leader: appends an operation produced by a room itself. Such operations keep their order, are never
         /// resent, and are not recorded in the duplicate table. Returns false if this node is not the leader.
         fn append(&mut self, room: Room, op: Bytes) -> bool;
+        /// Asks the leader to commit one more entry. An idle leader appends one without operations, which takes no
+        /// seqno. The request may be lost.
+        fn ask_for_entry(&mut self);
         /// Requests a read index and returns the round number. The answer is an [`Effect::ReadIndex`] for that round
         /// or a later round. The answer may never come, so the caller needs a deadline.
         fn ask_read_index(&mut self, room: Room) -> Option<u64>;
@@ -221,6 +224,8 @@ impl Consensus {
         fn snapshot_wanted(&self) -> bool;
         /// When this node's lease expires; `None` if it has no usable lease.
         fn lease_until(&self, now: Now, room: Room) -> Option<Mono>;
+        /// Leader: true if no write to this room becomes stable without the node in `slot`, because it may hold a lease.
+        fn awaits(&self, now: Mono, room: Room, slot: Slot) -> bool;
         /// The stable index: every node that may serve reads has applied everything up to it.
         fn stable(&self, room: Room) -> Index;
         /// The leader's applied index, as far as this node knows; `None` if no leader is known. No higher index can

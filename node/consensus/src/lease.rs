@@ -176,6 +176,11 @@ impl Grants {
         self.refused[slot.at()]
     }
 
+    /// True if the node may still use a lease.
+    pub fn may_hold(&self, now: Mono, slot: Slot) -> bool {
+        self.expiry[slot.at()] > now
+    }
+
     /// True if a node that is `lag` entries behind the leader may get a lease. After a refusal, the lag must
     /// first fall to a quarter of `lag_max`.
     pub fn near_enough(&mut self, slot: Slot, lag: u64, lengths: &Lengths) -> bool {

@@ -12,7 +12,7 @@ use raft::eraftpb;
 #[derive(Debug, Clone, PartialEq)]
 pub enum Message {
     Raft(Box<eraftpb::Message>),
-    /// Proposals that are forwarded to the presumed leader.
+    /// Proposals that are forwarded to the presumed leader. An empty list asks for an entry without operations.
     Forward(Vec<Proposal>),
     /// Receipt: the leader of `term` has accepted these proposals, which the receiver made in boot epoch `epoch`.
     Taken {

@@ -96,4 +96,6 @@ plait_base::planted_bugs! {
     LogCutUnderTransfer,
     /// A checkpoint that overwrites a longer one keeps the rest of its bytes.
     OldTailKept,
+    /// A probe is confirmed once its node may read, without a new entry in the log.
+    ProbeSkipsLog,
 }

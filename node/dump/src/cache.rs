@@ -1,7 +1,7 @@
 //! The cache in a backup: `cache.rdb`, which Redis loads, and the settings in the manifest.
 
 use crate::manifest::{Manifest, Text};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use plait_replica::cache::{Cache, DATABASES};
 use std::io::{BufWriter, Write};
 use std::path::Path;
@@ -24,12 +24,12 @@ pub fn load(dir: &Path, manifest: &Manifest) -> Result<Cache> {
     Ok(cache)
 }
 
-/// Reads a file that a Redis server has saved.
-pub fn of_redis(path: &Path) -> Result<Cache> {
+/// Reads a file that a Redis server has saved, and notes the details that the backup lacks.
+pub fn of_redis(path: &Path, manifest: &mut Manifest) -> Result<Cache> {
     let (mut cache, file) = (Cache::new(0), std::fs::read(path).context("the file of Redis")?);
-    cache.read_rdb(&file).context(
-        "the file of Redis can't be read; it must be from Redis 7.0, with a checksum, at most 16 databases, and no module's data",
-    )?;
+    let losses =
+        cache.read_foreign_rdb(&file).map_err(|why| anyhow!("the file of Redis can't be read: {why}"))?;
+    manifest.left_out.extend(losses);
     Ok(cache)
 }
 

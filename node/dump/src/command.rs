@@ -186,7 +186,8 @@ fn dump(
         None => manifest.counts.files = files::dump(&files, &mut source, dir)?,
     }
     drop(source);
-    cache::dump(&redis.map_or(Ok(cache), cache::of_redis)?, dir, &mut manifest)?;
+    let cache = redis.map_or(Ok(cache), |file| cache::of_redis(file, &mut manifest))?;
+    cache::dump(&cache, dir, &mut manifest)?;
     if let Some(port) = mariadb {
         let users: Vec<&str> = config.sql.users.keys().map(String::as_str).collect();
         manifest.database.clone_from(&config.sql.database);
@@ -246,6 +247,8 @@ fn load(config: &Config, dir: &Path, floors: &[Ids], real: &[String]) -> Result<
         cache = plait_replica::cache::Cache::new(0);
         left_out.extend(cache::not_for_redis(&manifest));
     }
+    let notes = serde_json::to_vec(&sql::storage::notes(&store, &manifest, now_us()))?;
+    std::fs::write(nodes[0].data_dir.join(plait_base::risk::FILE), notes).context("the declared engines")?;
     let seqno = seqno.max(store.applied());
     let bytes = store.state_bytes() + cache.keyspace().bytes() as u64;
     progress::begin("writing the checkpoints", bytes * nodes.len() as u64);

@@ -1,7 +1,9 @@
 //! `backup.json`: what a backup is, and the facts for which SQL and the files of Redis have no place.
 
 use anyhow::{Context, Result, ensure};
+use plait_base::risk::Storage;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 pub const FORMAT: u32 = 1;
@@ -30,6 +32,9 @@ pub struct Manifest {
     /// One sentence for each object of a real service that the backup lacks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<String>,
+    /// The declared engine and options of storage of each table for which they are known. It is named as in [`Ids`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub storage: BTreeMap<String, Storage>,
     /// One sentence for each table of MariaDB whose rows are less certain than the others.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub caveats: Vec<String>,
@@ -82,6 +87,11 @@ impl Text {
 }
 
 impl Manifest {
+    /// The name under which the manifest lists a table.
+    pub fn dotted(&self, database: &str, table: &str) -> String {
+        if database == self.database { table.to_owned() } else { format!("{database}.{table}") }
+    }
+
     pub fn is_real(&self, service: &str) -> bool {
         self.real.iter().any(|it| it == service)
     }

@@ -3,6 +3,7 @@
 //! Each file begins with `DELIMITER`, and each statement ends with a line that has only that delimiter. No statement has
 //! such a line of its own, so a reader needs no parser.
 
+mod characters;
 mod direct;
 mod dump;
 mod engine;
@@ -10,7 +11,9 @@ pub mod from_mariadb;
 mod literal;
 mod load;
 mod mariadb;
+mod moved;
 mod rescue;
+pub mod storage;
 
 pub use dump::{definitions, dump, ids};
 pub use engine::Engine;

@@ -22,7 +22,7 @@ pub fn available() -> Result<(), Error> {
         return unavailable(match error.kind() {
             ErrorKind::NotFound => format!(
                 "{DEVICE} is missing. Run `modprobe fuse`; or start the container with `--device {DEVICE}` \
-                 and `--cap-add SYS_ADMIN`"
+                 and `--cap-add SYS_ADMIN`, and under AppArmor also `--security-opt apparmor=unconfined`"
             ),
             ErrorKind::PermissionDenied => {
                 format!(
@@ -37,7 +37,7 @@ pub fn available() -> Result<(), Error> {
     }
     unavailable(format!(
         "this process may not mount, and {HELPER} is missing. Install the package fuse3, or run this as root (in a \
-         container: with `--cap-add SYS_ADMIN`)"
+         container: with `--cap-add SYS_ADMIN` and `--security-opt apparmor=unconfined`)"
     ))
 }
 

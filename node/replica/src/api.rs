@@ -157,6 +157,8 @@ pub enum Request {
     Checkpoint,
     /// A step of a backup. Answered with [`Reply::Backup`].
     Backup(crate::BackupRequest),
+    /// Tries whether a write to this room would be confirmed. Answered with [`Reply::Probe`].
+    Probe(plait_base::Room),
 }
 
 /// A client's request to the replicated counters.
@@ -181,6 +183,8 @@ pub enum Reply {
     Files(Result<plait_files::Answer, plait_files::Errno>),
     Tally(i64),
     Backup(crate::BackupPart),
+    /// The entry whose confirmation the probe has seen.
+    Probe(Result<plait_base::Index, crate::ProbeFailure>),
     /// The request was refused by the node itself, not by the target room.
     Refused(Refusal),
     Done,
@@ -193,7 +197,7 @@ impl Reply {
             Reply::Store(reply) => reply,
             Reply::Refused(refusal) => Err(refusal.into()),
             Reply::Done => Ok(plait_sql::Reply::default()),
-            Reply::Cache(_) | Reply::Files(_) | Reply::Tally(_) | Reply::Backup(_) => {
+            Reply::Cache(_) | Reply::Files(_) | Reply::Tally(_) | Reply::Backup(_) | Reply::Probe(_) => {
                 unreachable!("only a request to another room is answered like this")
             }
         }

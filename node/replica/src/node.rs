@@ -45,6 +45,7 @@ pub struct Replica {
     pub(crate) files: FilesClients,
     pub(crate) adding: Adding,
     pub(crate) reading: Vec<Reading>,
+    pub(crate) probes: Vec<crate::probe::Probe>,
     pub(crate) replies: Replies,
     /// This node's term as leader, as last reported to the rooms; `None` if this node is not the leader.
     leads: Option<Term>,
@@ -160,6 +161,7 @@ impl Replica {
             files: FilesClients::new(Contents::new(config.slot, here, &config.limits), config.limits.lease),
             adding: Adding::new(),
             reading: Vec::new(),
+            probes: Vec::new(),
             replies: Replies::default(),
             leads: None,
             resigning: None,
@@ -237,6 +239,7 @@ impl Replica {
             Request::Files(request) => self.start_files(now, ticket, request),
             Request::Tally(request) => self.start_tally(now, ticket, request),
             Request::Backup(request) => self.start_backup(now, ticket, session, request),
+            Request::Probe(room) => self.start_probe(now, ticket, room),
             Request::Checkpoint => {
                 self.checkpoints.wanted = true;
                 self.out.push(Output::Reply { ticket, reply: Reply::Done });
@@ -261,6 +264,7 @@ impl Replica {
             queue.history().stable_seqno(stable);
         }
         self.expire_replies(now);
+        self.ask_for_probed_entry();
         self.tend_locks(now);
         self.tend_tombstones(now);
         self.tend_versions(now);
@@ -293,6 +297,7 @@ impl Replica {
             }
             self.consult(now);
             self.release();
+            self.end_probes(now);
             self.note_state(now);
             self.speak(now);
         }
@@ -340,7 +345,10 @@ impl Replica {
                 self.collecting = true;
             }
             Effect::Unresolved { id, sent } => self.unresolved(now, id, sent),
-            Effect::ReadIndex { room, round, index } => self.read_index_known(room, round, index),
+            Effect::ReadIndex { room, round, index } => {
+                self.read_index_known(room, round, index);
+                self.probe_index_known(room, round, index);
+            }
             Effect::PeerApplied { slot, room, index, chain } => self.compare_chains(slot, room, index, chain),
             Effect::SnapshotOffered { from, index } => self.snapshot_offered(now, from, index),
             Effect::SnapshotInstalled { index } => self.snapshot_installed(now, index),

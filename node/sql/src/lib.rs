@@ -40,6 +40,7 @@ pub use contention::row_locks::RowLockTable;
 pub use contention::row_locks::report::LockCounters;
 pub use contention::row_queues;
 pub use function::Warning;
+pub use function::like::matches as like;
 pub use function::reals::float_text;
 pub use local::Local;
 pub use parse::delimited::{File, WantedFile};
@@ -52,6 +53,7 @@ pub use request::{
     Change, Client, OUT_PARAMETERS, PART_BYTES, Param, Patience, Prepared, Reply, Request, Rest, Step, Texts,
 };
 pub use risks::Risks;
+pub use session::named::READ_LOCK;
 pub use session::sending::PIECE_BYTES;
 pub use session::{Context, Progress, RETRIES_MAX, Session};
 pub use users::logins::Login;

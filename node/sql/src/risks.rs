@@ -8,13 +8,14 @@ pub(crate) mod watch;
 
 use crate::session::vars::Vars;
 use plait_base::Wall;
-use plait_base::risk::{Collected, DeclaredEngine, ENGINES_MAX, Rule, Sighting, is_plaits_own};
+use plait_base::risk::{Collected, DeclaredEngine, ENGINES_MAX, INNODB, Rule, Sighting, is_plaits_own};
 use plait_store::{Store, names};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use watch::{Engine, Noticed};
 
-const INNODB: &str = "InnoDB";
+/// Longest name of an engine, or value of an option, that is kept.
+const VALUE_CHARS_MAX: usize = 32;
 
 /// The risks of one node. Their number is bounded: see [`plait_base::risk`].
 #[derive(Debug, Default)]
@@ -87,35 +88,50 @@ impl Risks {
     }
 
     fn declared(&mut self, stored: &str, engine: Engine, store: &Store, now: Wall) {
-        let Some(number) = store.table(stored, store.applied()).map(|info| info.lineage()) else { return };
-        let engine = match engine {
-            Engine::Named(name) if name.eq_ignore_ascii_case(INNODB) => INNODB.to_owned(),
-            Engine::Named(name) => name.chars().take(32).collect(),
+        let Some(info) = store.table(stored, store.applied()) else { return };
+        let declarations = match engine {
+            Engine::Named(name) if name.eq_ignore_ascii_case(INNODB) => vec![(None, INNODB.to_owned())],
+            Engine::Named(name) => vec![(None, name)],
+            Engine::Option(name, value) => vec![(Some(name.to_owned()), value)],
             Engine::Like(model) => {
                 let model = store.table(&model, store.applied()).map(|info| info.lineage());
-                let mut engines = self.collected(store).engines.iter();
-                let Some(known) = engines.find(|it| Some(it.number) == model) else { return };
-                known.engine.clone()
+                let known = self.collected(store).engines.iter().filter(|it| Some(it.number) == model);
+                known.map(|it| (it.option.clone(), it.engine.clone())).collect()
             }
         };
+
         if self.collected.engines.len() >= ENGINES_MAX {
             self.follow_tables(store);
         }
-        let ((database, table), engines) = (names::split(stored), &mut self.collected.engines);
-        engines.retain(|it| it.number != number);
+        let (database, table) = names::split(stored);
+        for (option, value) in declarations {
+            self.replace(DeclaredEngine {
+                database: database.map(str::to_owned),
+                table: table.to_owned(),
+                engine: value.chars().take(VALUE_CHARS_MAX).collect(),
+                option,
+                rows: store.rows_about(info.id),
+                former: None,
+                number: info.lineage(),
+                is_by_name: false,
+                seqno: store.applied().0,
+                at_us: now.0,
+            });
+        }
+    }
+
+    /// Puts a declaration in the place of the earlier one for the same table and option.
+    fn replace(&mut self, mut new: DeclaredEngine) {
+        let engines = &mut self.collected.engines;
+        if let Some(at) = engines.iter().position(|it| (it.number, &it.option) == (new.number, &new.option)) {
+            new.former = new.former_after(&engines.remove(at));
+        }
+
         if engines.len() >= ENGINES_MAX {
             // `plait risks` counts the tables whose engine no node knows.
             engines.remove(engines.iter().position(|it| it.engine == INNODB).unwrap_or(0));
         }
-        engines.push(DeclaredEngine {
-            database: database.map(str::to_owned),
-            table: table.to_owned(),
-            engine,
-            number,
-            is_by_name: false,
-            seqno: store.applied().0,
-            at_us: now.0,
-        });
+        engines.push(new);
         (self.has_changed, self.is_urgent) = (true, true);
     }
 
@@ -136,14 +152,17 @@ impl Risks {
                 (Some((database, table)), _) => {
                     (it.database, it.table) = (database.map(str::to_owned), table.to_owned());
                 }
-                (None, Some(heir)) => (it.number, it.is_by_name) = (heir.lineage(), true),
+                (None, Some(heir)) => {
+                    (it.number, it.is_by_name) = (heir.lineage(), true);
+                    (it.rows, it.former) = (0, None);
+                }
                 (None, None) => return false,
             }
             true
         });
         if has_moved {
-            engines.sort_by_key(|it| (it.number, Reverse(it.rank())));
-            engines.dedup_by_key(|it| it.number);
+            engines.sort_by_key(|it| (it.number, it.option.clone(), Reverse(it.rank())));
+            engines.dedup_by_key(|it| (it.number, it.option.clone()));
             self.has_changed = true;
         }
     }

@@ -7,7 +7,7 @@ use serde_json::json;
 use std::process::Command;
 
 /// Takes the third cluster down, which [`Home`] does not know.
-struct Three(Home);
+pub(super) struct Three(pub(super) Home);
 
 impl Drop for Three {
     fn drop(&mut self) {

@@ -293,7 +293,10 @@ impl Audit for Books {
         let there = Books::ids(seen);
         let missing: Vec<&u64> = self.yes.difference(&there).collect();
         if let Some(first) = missing.first() {
-            wrong.push(format!("{} confirmed transfers are missing, the first is {first}", missing.len()));
+            wrong.insert(
+                0,
+                format!("{} confirmed transfers are missing, the first is {first}", missing.len()),
+            );
         }
         let undone: Vec<&u64> = self.no.intersection(&there).collect();
         if let Some(first) = undone.first() {

@@ -136,9 +136,17 @@ impl Audit for Sum {
 
     fn last(&self, seen: &Value) -> Vec<String> {
         let most = self.yes + self.unknown;
-        let fits = seen.as_i64().is_some_and(|seen| (self.yes..=most).contains(&seen));
-        let wrong = || format!("the counters add up to {seen}, and must to between {} and {most}", self.yes);
-        if fits { Vec::new() } else { vec![wrong()] }
+        match seen.as_i64() {
+            Some(sum) if sum < self.yes => {
+                vec![format!(
+                    "confirmed additions of {} are lost: the counters add up to {sum}, and {} was confirmed",
+                    self.yes - sum,
+                    self.yes
+                )]
+            }
+            Some(sum) if sum <= most => Vec::new(),
+            _ => vec![format!("the counters add up to {seen}, although at most {most} was added")],
+        }
     }
 
     fn done(&self, seen: &Value) -> Option<u64> {

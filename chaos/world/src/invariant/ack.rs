@@ -120,6 +120,23 @@ impl Acks {
         *known = (*known).min(index);
     }
 
+    /// The term of an entry on each disk.
+    fn terms(&self, index: u64) -> Vec<Option<u64>> {
+        self.disks.iter().map(|disk| disk.entries.get(&index).map(|record| record.term)).collect()
+    }
+
+    /// The number of disks that have the same entry at this index.
+    fn copies(&self, index: u64) -> usize {
+        let terms = self.terms(index);
+        let snapshots = self.disks.iter().filter(|disk| disk.base >= index).count();
+        let alike = |term: &Option<u64>| terms.iter().filter(|t| t.is_some() && *t == term).count();
+        snapshots + terms.iter().map(alike).max().unwrap_or(0)
+    }
+
+    pub fn is_on_a_majority(&self, index: u64) -> bool {
+        self.copies(index) >= if self.is_single { 1 } else { 2 }
+    }
+
     /// Checks that node `slot` was allowed to acknowledge the transaction at `seqno`. `applied_seqno` and
     /// `applied_index` are the node's position when it answered.
     pub fn yes(
@@ -137,13 +154,9 @@ impl Acks {
         // Find an upper bound for the log index of `seqno`. The bound is at most the node's own applied index.
         let index =
             self.index_of.range(seqno..).next().map_or(applied_index, |(_, i)| (*i).min(applied_index));
-        let terms: Vec<Option<u64>> =
-            self.disks.iter().map(|d| d.entries.get(&index).map(|record| record.term)).collect();
-        let snapshots = self.disks.iter().filter(|disk| disk.base >= index).count();
-        let alike = |term: &Option<u64>| terms.iter().filter(|t| t.is_some() && *t == term).count();
-        let has = snapshots + terms.iter().map(alike).max().unwrap_or(0);
         self.checked += 1;
-        if has < if self.is_single { 1 } else { 2 } {
+        if !self.is_on_a_majority(index) {
+            let (terms, has) = (self.terms(index), self.copies(index));
             let terms: Vec<String> =
                 terms.iter().map(|term| term.map_or("none".to_owned(), |term| term.to_string())).collect();
             return Err(format!(

@@ -25,8 +25,8 @@ use plait_base::Draws;
 /// nodes die, freeze and are cut off. In `handovers`, the cache's clients follow a primary that hands over.
 /// In `recoveries`, disks are wiped in a row, majorities are lost, and transfers are slow.
 /// In `upgrades`, nodes die and come back with a newer build. In `single`, the cluster has one node.
-/// In `checkpoints`, those are frequent, and fail or rot.
-pub const PROFILES: [&str; 20] = [
+/// In `checkpoints`, those are frequent, and fail or rot. In `probes`, clients probe a log that is mostly idle.
+pub const PROFILES: [&str; 21] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -47,6 +47,7 @@ pub const PROFILES: [&str; 20] = [
     RECOVERIES,
     "single",
     "checkpoints",
+    "probes",
 ];
 
 /// Start and end of each storm (a period with faults), in ms.
@@ -156,6 +157,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "single" => with_one_node(plan),
         "triggers" => with_triggers(plan),
         "gaps" => with_gaps(plan),
+        "probes" => super::probes::probing(plan),
         "names" => namesakes(plan),
         _ => plan,
     })
@@ -178,8 +180,9 @@ fn faults_of(seed: u64, profile: &str) -> Option<Vec<Fault>> {
         "handovers" if seed.is_multiple_of(3) => faults(seed, &[CRASH_LOOP, PARTITION, PAUSE, SLOW]),
         "upgrades" => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, WIPE]),
         "checkpoints" => faults(seed, &[KV_ERROR, KV_ERROR, KV_ROT, KILL_ALL, POWER_OFF, PARTITION]),
+        "probes" if seed % 3 != 1 => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW, KILL_ALL, POWER_OFF]),
         "single" => faults_among(seed, &kinds_for_one_node(seed), Some(1)),
-        "gaps" | "backups" | "handovers" | RECOVERIES => Vec::new(),
+        "gaps" | "backups" | "handovers" | "probes" | RECOVERIES => Vec::new(),
         "queues" | "names" | "purges" | "memory" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
         "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "memory" | "objects" => Vec::new(),
         _ => return None,

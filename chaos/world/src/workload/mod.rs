@@ -26,6 +26,7 @@ pub mod locks;
 pub mod names;
 pub mod objects;
 pub mod orders;
+pub mod probes;
 pub mod rebuild;
 pub mod recorded;
 pub mod register;
@@ -79,6 +80,7 @@ pub fn names() -> Vec<&'static str> {
         "objects",
         "backups",
         "handovers",
+        "probes",
     ];
     [&OF_THE_STORE[..], &others, &plait_load::NAMES, &plait_load::CACHE_NAMES].concat()
 }
@@ -332,6 +334,7 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         "churn" => drive(plan, churn::Churn::default()),
         "objects" => drive(plan, objects::Objects::default()),
         "handovers" => drive(plan, handovers::Handovers::default()),
+        "probes" => drive(plan, probes::Probes::default()),
         "backups" => drive(plan, backups::Backups::default()),
         "audit" => drive(plan, audit::Audit),
         _ => Box::new(recorded::Recording::new(plan)),

@@ -54,6 +54,7 @@ pub(super) fn request_text(request: &Request) -> String {
         }
         Request::Tally(TallyRequest::Add { name, n }) => format!("add {n} to {}", name.escape_ascii()),
         Request::Tally(TallyRequest::Read { name }) => format!("read {}", name.escape_ascii()),
+        Request::Probe(room) => format!("probe the {room}"),
         Request::Files(request) => format!("{request:?}"),
         _ => String::new(),
     }
@@ -64,6 +65,8 @@ pub(super) fn reply_text(reply: &Reply) -> String {
     match reply {
         Reply::Cache(bytes) => bytes.escape_ascii().to_string().replace("\\r\\n", " ").trim_end().to_owned(),
         Reply::Tally(n) => n.to_string(),
+        Reply::Probe(Ok(index)) => format!("entry {index} is stable"),
+        Reply::Probe(Err(failure)) => failure.to_string(),
         Reply::Files(Ok(answer)) => format!("{answer:?}"),
         Reply::Files(Err(errno)) => format!("{errno:?}"),
         _ => String::new(),

@@ -106,7 +106,7 @@ pub async fn run(ctx: &Ctx, args: BackupArgs) -> Res<ExitCode> {
         BackupVerb::Schedule { every, off } => {
             let every = (!off).then_some(every);
             let has_new_key = create::schedule(repository, every).await?;
-            let is_one_instant = real::services(&ctx.place).is_empty();
+            let is_one_instant = plait_control::service::Services::at(&ctx.place)?.share_one_log();
             ctx.say.result(
                 "backup-schedule",
                 json!({ "every_s": every.map(|it| it.as_secs()), "is_one_instant": is_one_instant }),

@@ -19,12 +19,22 @@ pub async fn cache(ctx: &Ctx) -> Res<()> {
 
 /// Makes `wanted` the primary, or any other node if it is `None`.
 pub async fn cache_to(ctx: &Ctx, wanted: Option<Slot>) -> Res<()> {
-    let Moved { from: old, to: new, took } = failover::cache_to(&ctx.control(), wanted).await?;
-    ctx.say.result("failover", json!({ "from": old, "to": new, "took_s": took.as_secs_f64() }), || {
-        if old == new {
-            return format!("{} {new} is the cache's primary already.", ctx.say.tick());
-        }
-        format!("{} The cache's primary moved from {old} to {new} in {}.", ctx.say.tick(), say::span(took))
-    });
+    let Moved { from: old, to: new, took, warning } = failover::cache_to(&ctx.control(), wanted).await?;
+    ctx.say.result(
+        "failover",
+        json!({ "from": old, "to": new, "took_s": took.as_secs_f64(), "warning": warning }),
+        || {
+            if old == new {
+                return format!("{} {new} is the cache's primary already.", ctx.say.tick());
+            }
+            let warning =
+                warning.map_or_else(String::new, |warning| format!("\n{} {warning}", ctx.say.warn("!")));
+            format!(
+                "{} The cache's primary moved from {old} to {new} in {}.{warning}",
+                ctx.say.tick(),
+                say::span(took)
+            )
+        },
+    );
     Ok(())
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 /// Makes a fault, and says how to undo it.
 pub(crate) async fn make(ctx: &Ctx, fault: Fault) -> Res<()> {
-    let done = fault.make(&ctx.control()).await?;
+    let done = fault::make(&ctx.control(), &fault).await?;
     let Some(target) = fault.target() else {
         let undo = ctx.command(&format!("heal {}", done.faults.first().cloned().unwrap_or_default()));
         shown(ctx, fault.word(), &done, format!(" Undo it: {undo}"));
@@ -46,7 +46,7 @@ fn shown(ctx: &Ctx, verb: &str, done: &Done, hint: String) {
 }
 
 pub async fn cut(ctx: &Ctx, links: &str) -> Res<()> {
-    make(ctx, Fault::Cut(links.to_owned())).await?;
+    make(ctx, Fault::Cut(links.parse()?)).await?;
     let plan = plait_control::supervise::plan::read(&ctx.place);
     let is_there = |(role, _): &(Role, &str)| plan.iter().any(|program| program.role == *role);
     let servers = [(Role::Search, "search"), (Role::Queue, "queue")].into_iter().filter(is_there);
@@ -62,15 +62,15 @@ pub async fn cut(ctx: &Ctx, links: &str) -> Res<()> {
 }
 
 pub async fn slow(ctx: &Ctx, links: &str, delay: Duration, jitter: Duration) -> Res<()> {
-    make(ctx, Fault::Slow { links: links.to_owned(), delay, jitter }).await
+    make(ctx, Fault::Slow { links: links.parse()?, delay, jitter }).await
 }
 
 pub async fn drop(ctx: &Ctx, links: &str, loss_per_mille: u32) -> Res<()> {
-    make(ctx, Fault::Drop { links: links.to_owned(), per_mille: loss_per_mille }).await
+    make(ctx, Fault::Drop { links: links.parse()?, per_mille: loss_per_mille }).await
 }
 
 pub async fn throttle(ctx: &Ctx, links: &str, rate: u64) -> Res<()> {
-    make(ctx, Fault::Throttle { links: links.to_owned(), bytes_per_s: rate }).await
+    make(ctx, Fault::Throttle { links: links.parse()?, bytes_per_s: rate }).await
 }
 
 pub async fn clock(ctx: &Ctx, nodes: &[Slot], wall_ms: i64) -> Res<()> {
@@ -89,7 +89,7 @@ pub enum DiskVerb {
         /// One node or several: n2, leader, or n2,n3
         nodes: faults::Nodes,
         /// Time that is added to each sync
-        #[arg(long, value_parser = faults::span, default_value = "300ms")]
+        #[arg(long, value_parser = faults::span, default_value = fault::SYNC_DELAY)]
         delay: Duration,
     },
 }

@@ -67,7 +67,7 @@ pub enum FilesVerb {
 }
 
 pub async fn run(ctx: &Ctx, node: Option<Slot>, verb: &FilesVerb) -> Res<()> {
-    files::refuse_real(&ctx.control())?;
+    plait_control::service::Services::at(&ctx.place)?.files.check_socket(&ctx.control())?;
     match verb {
         FilesVerb::Heal { .. } => return heal::heal(ctx).await.map(drop),
         FilesVerb::Scrub => return heal::scrub(ctx).await.map(drop),

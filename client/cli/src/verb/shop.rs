@@ -29,12 +29,38 @@ pub async fn run(ctx: &Ctx, args: &ShopArgs) -> Res<ExitCode> {
         let work = Work::Shop { span_ms: args.span.as_millis() as u64, rate: args.rate };
         return super::jobs::start(ctx, work).await.map(|()| ExitCode::SUCCESS);
     }
-    let (ended, services) = shop::shop(&ctx.control(), args.span, args.rate).await?;
+    let (control, mut visits) = (ctx.control(), plait_site::visitors::Visits::default());
+    let (mut ended, services) = tokio::select! {
+    ended = shop::shop(&control, args.span, args.rate) => ended?,
+    never = visits.send(&control) => match never {},
+    };
+
     let rows = services.iter().map(|it| {
         let pause =
             trial::pause(Duration::from_secs_f64(it.longest_pause_s), it.longest_pause_because.as_ref());
-        vec![it.service.to_owned(), count(it.yes), count(it.no), count(it.unknown), pause]
+        vec![
+            it.service.to_owned(),
+            count(it.yes),
+            count(it.no),
+            count(it.unknown),
+            count(it.not_asked),
+            count(it.found.lost),
+            pause,
+        ]
     });
-    let head = ["service", "confirmed", "refused", "without answer", "longest pause"];
-    Ok(trial::show(&ctx.say, "load", &ended, Own::table(&head, rows)))
+    let head = ["service", "confirmed", "refused", "without answer", "not sent", "lost", "longest pause"];
+    let mut own = Own::table(&head, rows);
+
+    if visits.pages > 0 {
+        own.figures.push((
+            "visitors",
+            format!(
+                "asked the site for {} pages, of which {} failed",
+                count(visits.pages),
+                count(visits.failed)
+            ),
+        ));
+        ended.document["visitors"] = serde_json::json!({ "pages": visits.pages, "failed": visits.failed });
+    }
+    Ok(trial::show(&ctx.say, "load", &ended, own))
 }

@@ -14,6 +14,7 @@ use crate::say;
 use plait_control::cluster::{Cluster, Login};
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::ops::refusal;
+use plait_control::service::Services;
 use plait_control::slot::Slot;
 use plait_control::supervise::talk;
 use plait_control::text::counted;
@@ -104,11 +105,11 @@ async fn explained(ctx: &Ctx, slot: Slot, fail: Fail) -> Fail {
 }
 
 async fn open(ctx: &Ctx, cluster: &Cluster, slot: Slot) -> Res<Session> {
-    let error =
-        match Session::open(cluster, slot, &Login::told(&ctx.place)?, ctx.patience(STATEMENT_MAX)).await {
-            Ok(session) => return Ok(session),
-            Err(error) => error,
-        };
+    let opened = Services::of(cluster).sql.session(&ctx.place, slot, ctx.patience(STATEMENT_MAX)).await?;
+    let error = match async { Session::open(opened?).await }.await {
+        Ok(session) => return Ok(session),
+        Err(error) => error,
+    };
     let other = slot.others().next().expect("there are three nodes");
     let fail =
         Fail::state(format!("{slot} accepts no session"), error.to_string()).next(ctx.command("status"));
@@ -169,6 +170,9 @@ async fn execute(
         }
         (Error::Refused { code: 1114, .. }, _) if fail.why.contains("sql.memory_bytes_max") => {
             fail.next(progress::LARGER)
+        }
+        (Error::Refused { code: 1020, .. }, _) => {
+            fail.next("another transaction has changed the row; run the whole transaction again")
         }
         (_, true) => fail.next(again),
         _ if line > 1 => fail.next(format!("correct the statement in line {line}")),

@@ -3,17 +3,17 @@
 use crate::cli::Ctx;
 use crate::say;
 use crate::verb::up::ready::mending;
-use plait_control::account::{Reads, statuses};
+use plait_control::account::Reads;
 use plait_control::cluster::service_word;
 use plait_control::fail::Res;
 use plait_control::faults::{self, Way};
-use plait_control::ops::status::{Level, Status, Verdict, judge};
-use plait_control::ops::{findings, real};
+use plait_control::health::Level;
+use plait_control::ops::status::Status;
 use plait_control::real::Service;
 use plait_control::real::health::Report;
 use plait_control::slot::Slot;
 use plait_control::supervise::talk::{self, NodeState, NodeView};
-use plait_proto::doors;
+
 use std::time::Duration;
 
 pub use plait_control::ops::status::leader;
@@ -23,7 +23,7 @@ const WIDTH: usize = 80;
 
 pub async fn run(ctx: &Ctx, watch: bool, every: Duration) -> Res<()> {
     if !watch {
-        return once(ctx, Status::settled(&ctx.control())).await;
+        return once(ctx).await;
     }
     let mut interrupt = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::interrupt())
         .map_err(|e| plait_control::fail::Fail::unfit("can't listen for signals", e.to_string()))?;
@@ -33,7 +33,7 @@ pub async fn run(ctx: &Ctx, watch: bool, every: Duration) -> Res<()> {
             // Moves the cursor to the top left corner and clears the screen.
             print!("\x1b[H\x1b[2J");
         }
-        once(ctx, Status::of(&ctx.place)).await?;
+        once(ctx).await?;
         tokio::select! {
             biased;
             _ = interrupt.recv() => return Ok(()),
@@ -42,16 +42,10 @@ pub async fn run(ctx: &Ctx, watch: bool, every: Duration) -> Res<()> {
     }
 }
 
-async fn once(ctx: &Ctx, status: impl Future<Output = Res<Status>>) -> Res<()> {
-    let (status, reports) = tokio::join!(status, real::reports(&ctx.place));
-    let status = status?;
-    let (page, mut document) = (Page(&status, &reports), status.json(&ctx.control()));
-    let Verdict { available, sentence } = page.verdict();
-    (document["available"], document["sentence"]) = (available.into(), sentence.into());
-    document["real"] = reports.iter().map(Report::json).collect();
-    let units = talk::units(&ctx.place).await.unwrap_or_default();
-    document["units"] = serde_json::json!(units);
-    let trouble = plait_site::status::trouble(&ctx.control(), &status.view, &units);
+async fn once(ctx: &Ctx) -> Res<()> {
+    let status = Status::of(&ctx.control()).await?;
+    let (page, mut document, units) = (Page(&status), status.json(&ctx.control()), &status.states.units);
+    let trouble = plait_site::status::trouble(&ctx.control(), &status.states.view, units);
     document["site_trouble"] = serde_json::json!(trouble);
     // If the nodes are not available, that is the cause, and comes first.
     let trouble = trouble.filter(|_| document["available"] == true);
@@ -60,10 +54,10 @@ async fn once(ctx: &Ctx, status: impl Future<Output = Res<Status>>) -> Res<()> {
             let sentence = say::wrap(&site.sentence, WIDTH);
             (if site.serves { ctx.say.warn(&sentence) } else { ctx.say.bad(&sentence) }) + "\n"
         });
-        let record = plait_control::backups::Record::of(&ctx.place, &status.view.cluster);
+        let record = plait_control::backups::Record::of(&ctx.place, &status.states.view.cluster);
         let backups = Some(record.sentences(plait_control::events::now_us())).filter(|text| !text.is_empty());
         let backups = backups.map(|text| format!("\n{}\n", say::wrap(&text, WIDTH))).unwrap_or_default();
-        headline + &page.text(ctx) + &backups + &site(ctx, &units)
+        headline + &page.text(ctx) + &backups + &site(ctx, units)
     });
     Ok(())
 }
@@ -97,17 +91,10 @@ fn crashed(ctx: &Ctx, node: &NodeView, standing: &[faults::Fault]) -> String {
     text + &format!("  next: {mend}\n    or: {otherwise}\n    or: {}\n", ctx.command(&format!("logs {slot}")))
 }
 
-/// A status as text, with the reports of the real services.
-struct Page<'a>(&'a Status, &'a [Report]);
+/// A status as text.
+struct Page<'a>(&'a Status);
 
 impl Page<'_> {
-    fn verdict(&self) -> Verdict {
-        match real::notice(&self.0.view, &self.0.accounts, self.1) {
-            Some((level, sentence)) => Verdict { available: level != Level::Down, sentence },
-            None => judge(&self.0.view, &self.0.accounts),
-        }
-    }
-
     /// One table for each real service.
     fn real(&self) -> String {
         let table = |report: &Report| {
@@ -123,16 +110,16 @@ impl Page<'_> {
             });
             say::table(&[head].into_iter().chain(rows).collect::<Vec<_>>()) + "\n"
         };
-        let own = (!self.1.is_empty()).then(|| "Plait's own nodes\n".to_owned());
-        self.1.iter().map(table).chain(own).collect()
+        let own = (!self.0.states.reports.is_empty()).then(|| "Plait's own nodes\n".to_owned());
+        self.0.states.reports.iter().map(table).chain(own).collect()
     }
 
     /// One line for each node.
     fn table(&self) -> String {
         let head = ["node", "state", "role", "term", "reads", "behind", "seqno", "chain", "memory"];
         let mut rows = vec![head.map(str::to_owned).to_vec()];
-        for account in self.0.view.own(&self.0.accounts) {
-            let node = self.0.view.node(account.slot);
+        for account in self.0.states.view.own(&self.0.states.accounts) {
+            let node = self.0.states.view.node(account.slot);
             let status = account.status();
             let role = match (account.answered(), account.leads()) {
                 (false, _) => "-",
@@ -166,12 +153,9 @@ impl Page<'_> {
     }
 
     fn text(&self, ctx: &Ctx) -> String {
-        let view = &self.0.view;
-        let verdict = self.verdict();
-        let sentence = say::wrap(&verdict.sentence, WIDTH);
-        let sentence = if verdict.available { ctx.say.good(&sentence) } else { ctx.say.bad(&sentence) };
-        let mut text = format!("{sentence}\n\n{}{}", self.real(), self.table());
-        for account in self.0.view.own(&self.0.accounts) {
+        let view = &self.0.states.view;
+        let mut text = format!("{}\n\n{}{}", self.headline(ctx), self.real(), self.table());
+        for account in self.0.states.view.own(&self.0.states.accounts) {
             let node = view.node(account.slot);
             if node.state == NodeState::Crashed {
                 text.push_str(&crashed(ctx, node, &view.faults));
@@ -183,13 +167,15 @@ impl Page<'_> {
                 text.push_str(&format!("\n! {} does not answer: {why}\n", account.slot));
             }
         }
-        for finding in findings::all(&ctx.control(), &self.0.accounts) {
+        for finding in self.0.reading.findings.iter().filter(|it| {
+            !self.0.reading.sentence.contains(&it.found) || it.next.as_ref() != self.0.reading.next.first()
+        }) {
             let mark = if finding.serious { ctx.say.bad(ctx.say.cross()) } else { ctx.say.warn("!") };
             text.push_str(&format!(
                 "\n{mark} {}\n",
                 say::wrap(&finding.found, WIDTH - 2).replace('\n', "\n  ")
             ));
-            text.extend(finding.next.map(|next| format!("  next: {next}\n")));
+            text.extend(finding.next.as_ref().map(|next| format!("  next: {next}\n")));
         }
         if !view.faults.is_empty() {
             text.push_str(&format!("\nfaults (undo all: {})\n", ctx.command("heal")));
@@ -218,65 +204,38 @@ impl Page<'_> {
             plait_control::ports::Block::new(view.port_base).expect("a cluster that runs has a good base");
         let main = view.front().main.map_or_else(|| "no node".into(), |slot| slot.to_string());
         text.push_str(&format!("\nThe SQL front door, port {}, leads to {main}.\n", block.door()));
-        text.push_str(&self.cache(block.front(&doors::CACHE_FRONT)));
-        text + &self.files() + &self.promises()
+        for provider in self.0.states.services.all() {
+            text.extend(provider.summary(&self.0.states).into_iter().map(|line| line + "\n"));
+        }
+        text + &self.promises()
     }
 
     fn promises(&self) -> String {
-        let row = |(service, promise)| {
-            let real = self.1.iter().find(|report| service_word(report.service) == service);
-            vec![format!("  {service}"), real.map_or(promise, |report| report.promise().to_owned())]
-        };
-        let rows: Vec<Vec<String>> = findings::promises(&self.0.accounts).into_iter().map(row).collect();
+        let mut rows = Vec::new();
+        for provider in self.0.states.services.all() {
+            let name = format!("  {}", service_word(provider.service()));
+            rows.extend(
+                provider.promises(&self.0.states).into_iter().map(|promise| vec![name.clone(), promise]),
+            );
+        }
         if rows.is_empty() { String::new() } else { format!("\npromises in force\n{}", say::table(&rows)) }
     }
 
-    /// Describes the size of the shared files.
-    fn files(&self) -> String {
-        if self.1.iter().any(|report| report.service == Service::Files) {
-            return String::new();
-        }
-        let Some(newest) = statuses(&self.0.accounts).max_by_key(|it| it.cache_applied) else {
-            return String::new();
+    /// The sentence in the colour of its level, and the first step that mends the cluster.
+    fn headline(&self, ctx: &Ctx) -> String {
+        let reading = &self.0.reading;
+        let sentence = say::wrap(&reading.sentence, WIDTH);
+        let sentence = match reading.level {
+            Level::Good => ctx.say.good(&sentence),
+            Level::Impaired => ctx.say.warn(&sentence),
+            Level::Down => ctx.say.bad(&sentence),
         };
-        format!(
-            "The shared files have {} inodes and {}.\n",
-            say::count(newest.files),
-            say::bytes(newest.files_bytes)
-        )
-    }
-
-    /// Describes the cache: its primary, and how far the replicas are behind.
-    fn cache(&self, port: u16) -> String {
-        if self.1.iter().any(|report| report.service == Service::Cache) {
-            let main = self.0.view.doors.get(doors::CACHE_FRONT.name).and_then(|door| door.main);
-            let main = main.map_or_else(|| "no node".into(), |slot| slot.to_string());
-            return format!("The cache's front door, port {port}, leads to {main}.\n");
-        }
-        let mut text = String::new();
-        // In classic cache mode there may be two primaries.
-        for primary in self.0.accounts.iter().filter(|account| account.is_cache_primary()) {
-            let Some(status) = primary.status() else { continue };
-            let (keys, bytes) = (status.cache_keys, say::bytes(status.cache_bytes));
-            text += &format!(
-                "The cache, port {port}, has its primary on {}: {keys} keys, {bytes}.\n",
-                primary.slot
-            );
-        }
-        if text.is_empty() {
-            text = format!("The cache, port {port}, has no primary now.\n");
-        }
-        let newest = statuses(&self.0.accounts).map(|it| it.cache_applied).max().unwrap_or_default();
-        for account in self.0.accounts.iter().filter(|account| !account.is_cache_primary()) {
-            let Some(lag) = account.status().map(|it| newest - it.cache_applied) else { continue };
-            text += &format!("  {} is a replica, {lag} log entries behind.\n", account.slot);
-        }
-        text
+        sentence + &reading.next.first().map_or_else(String::new, |next| format!("\n  next: {next}"))
     }
 
     /// Writes the links as a matrix with the faults of each link.
     fn links(&self) -> String {
-        let rules = faults::rules(&self.0.view.faults);
+        let rules = faults::rules(&self.0.states.view.faults);
         let mut rows = vec![vec!["  ".to_owned(), "n1".into(), "n2".into(), "n3".into()]];
         for from in Slot::ALL {
             let mut row = vec![format!("  {from}")];
@@ -298,8 +257,13 @@ impl Page<'_> {
 mod tests {
     use super::*;
     use plait_control::account::Account;
+    use plait_control::cluster::Cluster;
+    use plait_control::context::Context;
     use plait_control::faults::Fault;
+    use plait_control::health::{Probe, Probes, Reading, States};
+    use plait_control::home::Place;
     use plait_control::process::Process;
+    use plait_control::service::Services;
     use plait_control::supervise::talk::View;
     use plait_library::LinkRule;
     use serde_json::{Value, json};
@@ -326,7 +290,23 @@ mod tests {
             doors: Default::default(),
         };
         let accounts = accounts.try_into().expect("three");
-        Status { view, accounts, pss_bytes: [Some(1_023 << 20); 3] }
+        let cluster = Cluster::new(13300).expect("a cluster");
+        let states = States {
+            services: Services::of(&cluster),
+            cluster,
+            view,
+            units: Vec::new(),
+            accounts,
+            reports: Vec::new(),
+        };
+        let probe = if states.claim_writes(Service::Sql) {
+            Probe::Confirmed
+        } else {
+            Probe::Failed("no answer".into())
+        };
+        let probes = Probes { services: [probe.clone(), probe.clone(), probe], nodes: Vec::new() };
+        let ctx = Context::new(Place::new("/nonexistent".into(), "default").expect("a name"), None);
+        Status { reading: Reading::of(&ctx, &states, &probes), states, pss_bytes: [Some(1_023 << 20); 3] }
     }
 
     fn account(state: &str, ready: bool) -> Value {
@@ -348,11 +328,7 @@ mod tests {
             [running("Initialized"), (NodeState::PoweredOff, Value::Null), running("Synced")],
             cut("n1"),
         );
-        let text = format!(
-            "{}\n{}",
-            say::wrap(&judge(&picture.view, &picture.accounts).sentence, WIDTH),
-            Page(&picture, &[]).table()
-        );
+        let text = format!("{}\n{}", say::wrap(&picture.reading.sentence, WIDTH), Page(&picture).table());
         let widest = text.lines().max_by_key(|line| line.chars().count()).expect("it has lines");
         assert!(widest.chars().count() <= WIDTH, "{text}");
     }
@@ -360,7 +336,7 @@ mod tests {
     #[test]
     fn a_node_that_was_just_cut_off_does_not_count() {
         let synced = || (NodeState::Running, account("Synced", true));
-        let sentence = |picture: &Status| judge(&picture.view, &picture.accounts).sentence;
+        let sentence = |picture: &Status| picture.reading.sentence.clone();
         assert!(
             sentence(&picture([synced(), synced(), synced()], Vec::new()))
                 .starts_with("Available: all three")

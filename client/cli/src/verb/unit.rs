@@ -4,7 +4,7 @@ use super::fault::make;
 use crate::cli::Ctx;
 use plait_control::fail::Res;
 use plait_control::ops::fault::{Fault, Target};
-use plait_control::ops::unit;
+use plait_control::ops::{real, unit};
 use plait_control::supervise::talk::Deed;
 use serde_json::json;
 
@@ -36,9 +36,10 @@ pub async fn run(ctx: &Ctx, args: &UnitArgs) -> Res<()> {
         Deed::Resume => "resume",
         Deed::Start => "start",
     };
-    let done = units.act(&ctx.control(), args.deed).await?;
+    let done = unit::act_on_all(&ctx.control(), &units, args.deed).await?;
     if args.deed == Deed::Start && !args.no_wait {
         unit::ready(&ctx.control(), |unit| units.members.contains(&unit.name), |_| {}).await?;
+        real::server_ready(&ctx.control(), &units.name).await?;
     }
     let document = json!({ "unit": units.name, "done": done.text });
     ctx.say.result(verb, document, || format!("{} {}.", ctx.say.tick(), done.text));

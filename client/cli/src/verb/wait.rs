@@ -10,9 +10,12 @@ use serde_json::json;
 pub use wait::What;
 
 pub async fn run(ctx: &Ctx, what: What, node: Option<Slot>) -> Res<()> {
-    let (took, word) = (wait::wait(&ctx.control(), what, node).await?, what.word());
-    ctx.say.result("wait", json!({ "for": word, "node": node, "took_s": took.as_secs_f64() }), || {
-        format!("{} {word} after {}", ctx.say.tick(), say::span(took))
+    let (wait::Waited { took, compared }, word) =
+        (wait::wait(&ctx.control(), what, node).await?, what.word());
+    let document = json!({ "for": word, "node": node, "took_s": took.as_secs_f64(), "compared": compared });
+    ctx.say.result("wait", document, || {
+        let compared: String = compared.iter().map(|what| format!("\n  in {what}")).collect();
+        format!("{} {word} after {}{compared}", ctx.say.tick(), say::span(took))
     });
     Ok(())
 }

@@ -1,14 +1,15 @@
 //! Checks the machine and the cluster.
 
-use crate::account;
 use crate::checkout::Checkout;
 use crate::cluster::{self, Cluster, service_word};
 use crate::context::Context;
 use crate::fail::{Fail, Res};
+use crate::health::{self, Level, Reading, States};
 use crate::home::{self, FileSystem};
 use crate::ops::findings;
 use crate::ports::{self, Block};
-use crate::real::health::Report;
+use crate::real::Service;
+use crate::service::Comparison;
 use crate::slot::Slot;
 use crate::supervise::talk;
 use crate::text;
@@ -202,7 +203,7 @@ async fn cluster_checks(
             }
         }
     }
-    let Ok(view) = talk::view(&ctx.place).await else {
+    let Ok((states, reading)) = health::observe(ctx).await else {
         let pids = talk::Pids::read(&ctx.place);
         let left: Vec<String> =
             pids.nodes.values().filter(|p| p.alive()).map(|p| p.pid.to_string()).collect();
@@ -218,8 +219,8 @@ async fn cluster_checks(
         }
         return;
     };
-    let accounts = account::all(&ctx.place, ASK_MAX).await;
-    for account in &accounts {
+    let (view, accounts) = (&states.view, &states.accounts);
+    for account in accounts {
         let node = view.node(account.slot);
         let (slot, word) = (account.slot, node.state.word());
         match account.silence() {
@@ -238,8 +239,9 @@ async fn cluster_checks(
             ),
         }
     }
-    service_checks(ctx, &accounts, &super::real::reports(&ctx.place).await, put);
-    let silent = silent_doors(cluster.block(), &view).await;
+    service_checks(ctx, &states, &reading, put);
+    copy_checks(ctx, &states, put).await;
+    let silent = silent_doors(cluster.block(), view).await;
     match silent.is_empty() {
         true => put(Mark::Good, "doors", "every port of the nodes that run takes connections".into(), None),
         false => put(
@@ -249,74 +251,76 @@ async fn cluster_checks(
             Some(ctx.command("logs")),
         ),
     }
-    match account::chains_agree(&accounts) {
-        Some(true) => {
-            put(Mark::Good, "hash chains", "equal wherever two nodes stand at the same seqno".into(), None)
-        }
-        Some(false) => put(
-            Mark::Bad,
-            "hash chains",
-            "two nodes differ at the same seqno".into(),
-            Some(ctx.command("events")),
-        ),
-        None if crate::cluster::slots(&ctx.place).len() == 1 => {}
-        None => put(
-            Mark::Warn,
-            "hash chains",
-            "no two nodes stood at the same seqno".into(),
-            Some(ctx.command("wait --for equal")),
-        ),
-    }
     if !view.faults.is_empty() {
         put(Mark::Warn, "faults", format!("{} stand", view.faults.len()), Some(ctx.command("heal")));
     }
 }
 
-/// Checks the cache, the files and the nodes' disks, and states each service's promise.
+/// Gives the reading of each service, the findings, and the promises.
 fn service_checks(
     ctx: &Context,
-    accounts: &[account::Account],
-    real: &[Report],
+    states: &States,
+    reading: &Reading,
     put: &mut impl FnMut(Mark, &'static str, String, Option<String>),
 ) {
-    for report in real {
-        let mark = if report.is_available() { Mark::Warn } else { Mark::Bad };
-        let (mark, next) =
-            if report.is_whole() { (Mark::Good, None) } else { (mark, Some(ctx.command("status"))) };
-        put(mark, service_word(report.service), report.sentence(), next);
+    for (service, provider) in reading.services.iter().zip(states.services.all()) {
+        let servers = states
+            .report(provider.service())
+            .map_or_else(String::new, |report| format!("; {}", report.sentence()));
+        let (mark, found) = match (service.level, &service.cause) {
+            (Level::Down, cause) => {
+                (Mark::Bad, format!("not available: {}", cause.as_deref().unwrap_or_default()))
+            }
+            (_, Some(cause)) => (Mark::Warn, cause.clone()),
+            (Level::Impaired, None) => {
+                (Mark::Warn, format!("it has confirmed a write, but is impaired{servers}"))
+            }
+            (Level::Good, None) => (Mark::Good, format!("it has confirmed a write{servers}")),
+        };
+        put(mark, service.service, found, reading.next.first().filter(|_| mark != Mark::Good).cloned());
     }
-    let of = |word: &str| real.iter().find(|report| service_word(report.service) == word);
-    let findings = findings::all(ctx, accounts);
-    let is_sound = |about: &str| findings.iter().all(|finding| finding.about != about);
+
+    let has_room = reading.findings.iter().all(|finding| finding.about != "memory");
     if let Some((bytes, max)) =
-        findings::memory(accounts).filter(|_| is_sound("memory") && of("sql").is_none())
+        findings::memory(&states.accounts).filter(|_| has_room && states.report(Service::Sql).is_none())
     {
         put(Mark::Good, "memory", format!("SQL takes {} of {}", text::bytes(bytes), text::bytes(max)), None);
     }
-    match accounts.iter().find(|account| account.is_cache_primary()) {
-        _ if of("cache").is_some() => {}
-        Some(primary) if is_sound("cache") => {
-            put(Mark::Good, "cache", format!("{} is its primary", primary.slot), None)
-        }
-        Some(_) => {}
-        None => put(Mark::Warn, "cache", "it has no primary now".into(), Some(ctx.command("status"))),
-    }
-    if of("files").is_none() && is_sound("files") && accounts.iter().any(|account| account.answered()) {
-        let found =
-            format!("no node that answers lacks a content; {} reads them all", ctx.command("files scrub"));
-        put(Mark::Good, "files", found, None);
-    }
-    for finding in findings {
+    for finding in reading.findings.iter().cloned() {
         put(if finding.serious { Mark::Bad } else { Mark::Warn }, finding.about, finding.found, finding.next);
     }
-    for account in accounts.iter().filter(|_| of("files").is_none()) {
-        if let Some(why) = account.status().and_then(|it| it.files_not_mounted_because.as_ref()) {
-            put(Mark::Warn, "mounts", format!("{} has not mounted the files: {why}", account.slot), None);
+    for slot in states.serving() {
+        if let Err(why) = states.services.files.mount(&ctx.place, states, slot) {
+            put(Mark::Warn, "mounts", format!("{slot} has not mounted the files: {why}"), None);
         }
     }
-    for (service, promise) in findings::promises(accounts) {
-        let promise = of(service).map_or(promise, |report| report.promise().to_owned());
-        put(Mark::Good, "promise", format!("{service}: {promise}"), None);
+
+    for provider in states.services.all() {
+        for promise in provider.promises(states) {
+            put(Mark::Good, "promise", format!("{}: {promise}", service_word(provider.service())), None);
+        }
+    }
+}
+
+/// Compares the data of the copies.
+async fn copy_checks(
+    ctx: &Context,
+    states: &States,
+    put: &mut impl FnMut(Mark, &'static str, String, Option<String>),
+) {
+    for provider in states.services.all().into_iter().filter(|_| states.view.nodes.len() > 1) {
+        let has_chains = provider.service() == Service::Sql && states.services.sql.is_strict();
+        let name = if has_chains { "hash chains" } else { "copies" };
+        match provider.compare(ctx, states).await.unwrap_or_else(|fail| Comparison::Open(fail.what)) {
+            Comparison::Equal(compared) => put(Mark::Good, name, format!("equal in {compared}"), None),
+            Comparison::Open(why) => put(
+                Mark::Warn,
+                name,
+                format!("not equal just now: {why}"),
+                Some(ctx.command("wait --for equal")),
+            ),
+            Comparison::Differ(finding) => put(Mark::Bad, name, finding.found, finding.next),
+        }
     }
 }
 

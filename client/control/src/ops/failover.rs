@@ -5,7 +5,7 @@ use crate::account::{self, Account};
 use crate::context::Context;
 use crate::fail::{Code, Fail, Res};
 use crate::faults;
-use crate::real::{self, Service};
+use crate::service::Services;
 use crate::slot::Slot;
 use crate::supervise::talk;
 use plait_library::Admin;
@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 /// `ASK_MAX` is the timeout for one node's answer. `FAILOVER_MAX` is the timeout for the whole failover.
 const ASK_MAX: Duration = Duration::from_secs(1);
-const FAILOVER_MAX: Duration = Duration::from_secs(10);
+pub(crate) const FAILOVER_MAX: Duration = Duration::from_secs(10);
 /// A leader gives up a transfer that takes too long, so the request is repeated after this time.
 const ASK_AGAIN: Duration = Duration::from_secs(2);
 const LOOK_EVERY: Duration = Duration::from_millis(20);
@@ -23,6 +23,8 @@ pub struct Moved {
     pub from: Slot,
     pub to: Slot,
     pub took: Duration,
+    /// What this kind of failover may lose.
+    pub warning: Option<&'static str>,
 }
 
 /// Lets the leader choose its successor.
@@ -30,43 +32,14 @@ pub async fn cache(ctx: &Context) -> Res<Moved> {
     cache_to(ctx, None).await
 }
 
-/// Lets the Sentinels of the real Redis choose another primary.
-async fn of_redis(ctx: &Context, wanted: Option<Slot>) -> Res<Moved> {
-    talk::view(&ctx.place).await?;
-    let primary = async || {
-        let report =
-            super::real::reports(&ctx.place).await.into_iter().find(|it| it.service == Service::Cache)?;
-        Slot::ALL.into_iter().find(|slot| report.nodes[slot.at()].is_primary)
-    };
-    let failed =
-        |code, why: &str| Fail::new(code, "the cache has no new primary", why).next(ctx.command("status"));
-    let from = primary().await.ok_or_else(|| failed(Code::WrongState, "no node is the primary now"))?;
-    match wanted {
-        Some(to) if to == from => return Ok(Moved { from, to, took: Duration::ZERO }),
-        Some(_) => {
-            return Err(Fail::state(
-                "`failover cache --to` does not work on Redis",
-                "its Sentinels choose the primary",
-            )
-            .next(ctx.command("failover cache")));
-        }
-        None => {}
-    }
-    let began = Instant::now();
-    real::fail_over(&ctx.place, from).await?;
-    let moved = async || Ok(primary().await.filter(|to| *to != from).ok_or(()));
-    match ctx.until(ctx.patience(FAILOVER_MAX), moved).await? {
-        Ok(to) => Ok(Moved { from, to, took: began.elapsed() }),
-        Err(()) => Err(failed(Code::TimedOut, "no replica has taken over")),
-    }
-}
-
 /// Makes `wanted` the primary, or any other node if it is `None`.
 pub async fn cache_to(ctx: &Context, wanted: Option<Slot>) -> Res<Moved> {
     crate::cluster::need_three(&ctx.place, "no other node can become the primary")?;
-    if real::is_real(&ctx.place, Service::Cache) {
-        return of_redis(ctx, wanted).await;
-    }
+    Services::at(&ctx.place)?.cache.fail_over(ctx, wanted).await
+}
+
+/// Lets the leader of the log hand over, and with it the primary of Plait's cache.
+pub(crate) async fn hand_over(ctx: &Context, wanted: Option<Slot>) -> Res<Moved> {
     let view = talk::view(&ctx.place).await?;
     let primary = |accounts: &[Account]| {
         accounts
@@ -82,7 +55,7 @@ pub async fn cache_to(ctx: &Context, wanted: Option<Slot>) -> Res<Moved> {
     let old = primary(&accounts)
         .ok_or_else(|| failed(Code::WrongState, "no node is the primary now".to_owned()))?;
     if wanted == Some(old) {
-        return Ok(Moved { from: old, to: old, took: Duration::ZERO });
+        return Ok(Moved { from: old, to: old, took: Duration::ZERO, warning: None });
     }
     let is_out = |slot: &Slot| !accounts[slot.at()].serves() || faults::is_cut_off(&view.faults, *slot);
     if let Some(slot) = wanted.filter(is_out) {
@@ -96,7 +69,7 @@ pub async fn cache_to(ctx: &Context, wanted: Option<Slot>) -> Res<Moved> {
     while began.elapsed() < ctx.patience(FAILOVER_MAX) {
         match primary(&account::all(&ctx.place, ASK_MAX).await) {
             Some(new) if new != old && wanted.is_none_or(|slot| slot == new) => {
-                return Ok(Moved { from: old, to: new, took: began.elapsed() });
+                return Ok(Moved { from: old, to: new, took: began.elapsed(), warning: None });
             }
             Some(new) if new != old => {
                 return Err(failed(Code::WrongState, format!("{new} took over instead")));

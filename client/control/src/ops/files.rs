@@ -4,6 +4,7 @@ use super::findings;
 use crate::account::{self, Account};
 use crate::context::Context;
 use crate::fail::{Code, Fail, Res};
+use crate::service::Services;
 use crate::slot::Slot;
 use plait_proto::files::v1::{self as wire, files_client::FilesClient};
 use std::path::Path;
@@ -20,19 +21,9 @@ const REPAIR_MAX: Duration = Duration::from_secs(5);
 
 pub type Client = FilesClient<Channel>;
 
-/// Fails if GlusterFS has the shared files. Plait's own file service is unused then.
-pub fn refuse_real(ctx: &Context) -> Res<()> {
-    if !crate::real::is_real(&ctx.place, crate::real::Service::Files) {
-        return Ok(());
-    }
-    Err(Fail::state("`plait files` does not work on GlusterFS", "it talks to Plait's own file service")
-        .next(format!("use a node's mount, such as {}", ctx.place.mount(Slot::ALL[0]).display()))
-        .next(format!("see the bricks, and the entries to heal: {}", ctx.command("status"))))
-}
-
 /// Connects to the named node, or to the first one that serves.
 pub async fn connect(ctx: &Context, node: Option<Slot>) -> Res<Client> {
-    refuse_real(ctx)?;
+    Services::at(&ctx.place)?.files.check_socket(ctx)?;
     let accounts = account::all(&ctx.place, ASK_MAX).await;
     let slot = match node {
         Some(slot) => slot,
@@ -48,7 +39,7 @@ pub async fn connect(ctx: &Context, node: Option<Slot>) -> Res<Client> {
 }
 
 pub async fn client(ctx: &Context, slot: Slot) -> Res<Client> {
-    refuse_real(ctx)?;
+    Services::at(&ctx.place)?.files.check_socket(ctx)?;
     let channel = plait_library::channel(&ctx.place.admin_socket(slot)).await;
     let channel = channel
         .map_err(|why| Fail::state(format!("{slot} does not answer"), why).next(ctx.command("status")))?;

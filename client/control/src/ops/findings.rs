@@ -2,7 +2,7 @@
 //!
 //! `plait status`, `plait doctor` and `plait files heal` all report from here, so that they can't disagree.
 
-use crate::account::{Account, Reads, statuses};
+use crate::account::{Account, NodeStatus, Reads, statuses};
 use crate::context::Context;
 pub use crate::fail::Finding;
 use crate::home;
@@ -68,28 +68,21 @@ pub fn outlook(accounts: &[Account]) -> String {
     sentences.join(" ")
 }
 
-/// The promise of each service, as its name and a sentence. If nodes differ, each sentence begins with its nodes.
-pub fn promises(accounts: &[Account]) -> Vec<(&'static str, String)> {
-    let mut all = Vec::new();
-    for (at, service) in ["sql", "cache", "files"].into_iter().enumerate() {
-        let mut different: Vec<(String, Vec<String>)> = Vec::new();
-        for account in accounts {
-            let promises = account.status().map(|it| &it.promises);
-            let Some(promise) = promises.and_then(|it| [&it.sql, &it.cache, &it.files][at].clone()) else {
-                continue;
-            };
-            match different.iter_mut().find(|(known, _)| *known == promise) {
-                Some((_, nodes)) => nodes.push(account.slot.to_string()),
-                None => different.push((promise, vec![account.slot.to_string()])),
-            }
+/// The promise of one service. If the nodes differ, each sentence begins with its nodes.
+pub fn promises(accounts: &[Account], of: fn(&NodeStatus) -> &Option<String>) -> Vec<String> {
+    let mut different: Vec<(&String, Vec<String>)> = Vec::new();
+    for account in accounts {
+        let Some(promise) = account.status().and_then(|status| of(status).as_ref()) else { continue };
+        match different.iter_mut().find(|(known, _)| *known == promise) {
+            Some((_, nodes)) => nodes.push(account.slot.to_string()),
+            None => different.push((promise, vec![account.slot.to_string()])),
         }
-        let same = different.len() == 1;
-        let worded = |(promise, nodes): (String, Vec<String>)| {
-            if same { promise } else { format!("on {}: {promise}", nodes.join(", ")) }
-        };
-        all.extend(different.into_iter().map(worded).map(|promise| (service, promise)));
     }
-    all
+
+    match &different[..] {
+        [(promise, _)] => vec![promise.to_string()],
+        _ => different.iter().map(|(promise, nodes)| format!("on {}: {promise}", nodes.join(", "))).collect(),
+    }
 }
 
 /// The setting that weakens the promises most, or `default`.
@@ -107,16 +100,13 @@ pub fn mode(accounts: &[Account]) -> &'static str {
     }
 }
 
-pub fn all(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
-    let mut findings = of_files(ctx, accounts);
-    findings.extend(accounts.iter().filter_map(|account| of_disk(ctx, account)));
-    findings.extend(of_memory(ctx, accounts));
-    findings.extend(of_cache(ctx, accounts));
-    findings.extend(crate::operation::journal::finding(ctx).or_else(|| super::rotate::finding(ctx)));
-    findings
+/// The findings that belong to no service: those of the disks, and of unfinished operations.
+pub(crate) fn of_nodes(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
+    let disks = accounts.iter().filter_map(|account| of_disk(ctx, account));
+    disks.chain(crate::operation::journal::finding(ctx).or_else(|| super::rotate::finding(ctx))).collect()
 }
 
-fn of_files(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
+pub(crate) fn of_files(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut put = |serious, found, next| findings.push(Finding { about: "files", serious, found, next });
     let Lost { files, paths } = lost(accounts);
@@ -173,30 +163,41 @@ pub fn memory(accounts: &[Account]) -> Option<(u64, u64)> {
     (newest.sql_memory_bytes_max > 0).then_some((newest.sql_memory_bytes, newest.sql_memory_bytes_max))
 }
 
-fn of_memory(ctx: &Context, accounts: &[Account]) -> Option<Finding> {
+pub(crate) fn of_memory(ctx: &Context, accounts: &[Account]) -> Option<Finding> {
     let (bytes, max) = memory(accounts)?;
     let is_nearly_full = bytes >= max / 100 * MEMORY_WARNING_PERCENT;
-    let has_refused = statuses(accounts).any(|it| it.sql_memory_full);
-    let state = match (has_refused, is_nearly_full) {
-        (true, true) => "is full, and writes get error 1114",
-        (true, false) => "has no room for a large write, which got error 1114",
-        (false, true) => "is nearly full",
-        (false, false) => return None,
-    };
-    let raise = ctx.command("up --set sql.memory_bytes_max=SIZE");
-    Some(Finding {
+    match (statuses(accounts).any(|it| it.sql_memory_full), is_nearly_full) {
+        (true, true) => Some(full_store(ctx, accounts)),
+        (true, false) => {
+            Some(memory_is(ctx, accounts, "has no room for a large write, which got error 1114"))
+        }
+        (false, true) if bytes >= max => Some(full_store(ctx, accounts)),
+        (false, true) => Some(memory_is(ctx, accounts, "is nearly full")),
+        (false, false) => None,
+    }
+}
+
+pub(crate) fn full_store(ctx: &Context, accounts: &[Account]) -> Finding {
+    Finding { serious: true, ..memory_is(ctx, accounts, "is full, and writes get error 1114") }
+}
+
+fn memory_is(ctx: &Context, accounts: &[Account], state: &str) -> Finding {
+    let (bytes, max) = memory(accounts).unwrap_or_default();
+    let restart = if crate::cluster::slots(&ctx.place).len() == 1 { "up" } else { "rotate" };
+    let raise = ctx.command(&format!("{restart} --set sql.memory_bytes_max={}", 2 * bytes.max(max)));
+    Finding {
         about: "memory",
-        serious: has_refused && is_nearly_full,
+        serious: false,
         found: format!(
             "The memory of the SQL store {state}: it takes {} of {}.",
             text::bytes(bytes),
             text::bytes(max)
         ),
         next: Some(format!("delete rows, drop tables, or raise the limit: {raise}")),
-    })
+    }
 }
 
-fn of_cache(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
+pub(crate) fn of_cache(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut put =
         |serious, found, next| findings.push(Finding { about: "cache", serious, found, next: Some(next) });
@@ -207,11 +208,6 @@ fn of_cache(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
             format!("{one} and {other} are both primaries of the cache; one of them will lose its writes."),
             ctx.command("heal"),
         );
-    }
-    if accounts.iter().any(|a| a.is_cache_primary() && a.is(|it| it.cache_out_of_memory)) {
-        let next =
-            format!("delete keys, or raise the bound: {}", ctx.command("cache CONFIG SET maxmemory SIZE"));
-        put(true, "The cache has reached its memory bound, and refuses writes.".to_owned(), next);
     }
     for account in accounts {
         if let Some(lost @ 1..) = account.status().map(|it| it.cache_writes_lost) {

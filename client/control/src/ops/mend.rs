@@ -6,6 +6,7 @@ use crate::cluster::{self, Cluster};
 use crate::context::Context;
 use crate::fail::Res;
 use crate::operation::{Stored, Undo};
+use crate::service::Services;
 use crate::slot::Slot;
 use crate::supervise::plan;
 use crate::supervise::talk::{self, NodeState};
@@ -61,7 +62,7 @@ impl Mend {
     pub async fn now(&self, ctx: &Context) -> Res<()> {
         match self.fault.target() {
             Some(Target::Node(slot)) => revive(ctx, slot).await,
-            Some(Target::Units(units)) => units.revive(ctx).await,
+            Some(Target::Units(units)) => super::unit::revive(ctx, &units).await,
             None if self.fault == Fault::PowerOff(None) => revive_all(ctx).await,
             None => {
                 let (all, text) = (talk::view(&ctx.place).await?.faults, self.fault.text());
@@ -83,7 +84,7 @@ impl Undo for Mend {
         let (place, target) = (&ctx.place, self.fault.target());
         let lacks_units = matches!(target, Some(Target::Units(_)))
             && plan::read(place).is_empty()
-            && crate::real::services(place).is_empty();
+            && Services::at(place).map_or(true, |services| services.share_one_log());
         if lacks_units || talk::view(place).await.is_err_and(|fail| fail == talk::down(place)) {
             return Ok(String::new());
         }

@@ -8,10 +8,11 @@ use crate::events;
 use crate::fail::Code;
 use crate::fail::{Fail, Res};
 use crate::ops::copies::{self, Copies};
-use crate::ops::fault::Fault;
+use crate::ops::fault::{self, Fault};
 use crate::ops::findings;
 use crate::ops::{ready, real, unit};
 use crate::real::data;
+use crate::service::Services;
 use crate::slot::Slot;
 use crate::supervise::talk::{self, Ask, Done};
 use plait_library::Admin;
@@ -48,7 +49,7 @@ pub async fn resume(ctx: &Context, slot: Slot) -> Res<Done> {
 /// Waits until a client of this node, or of any node (`None`), has committed and not yet got its answer. The node
 /// withholds that answer, so that a power cut can come first.
 pub async fn withhold_answer(ctx: &Context, slot: Option<Slot>) -> Res<()> {
-    Fault::PowerOff(slot).check(ctx)?;
+    fault::check(ctx, &Fault::PowerOff(slot))?;
     talk::view(&ctx.place).await?;
     let patience = ctx.patience(COMMIT_MAX);
     let mut calls = tokio::task::JoinSet::new();
@@ -69,7 +70,7 @@ pub async fn withhold_answer(ctx: &Context, slot: Option<Slot>) -> Res<()> {
 
 /// Cuts the power of one node, or of all that run (`None`). Returns these nodes.
 pub async fn power_off(ctx: &Context, slot: Option<Slot>) -> Res<(Vec<Slot>, Done)> {
-    Fault::PowerOff(slot).check(ctx)?;
+    fault::check(ctx, &Fault::PowerOff(slot))?;
     let slots: Vec<Slot> = match slot {
         Some(slot) => vec![slot],
         None => talk::view(&ctx.place).await?.nodes.iter().filter(|n| n.state.up()).map(|n| n.slot).collect(),
@@ -116,9 +117,10 @@ pub async fn start(ctx: &Context, slot: Slot, wait: bool, refill: bool) -> Res<D
     let began = Instant::now();
     if refill {
         let why = format!("to empty the real servers too: {}", ctx.command(&format!("wipe {slot}")));
-        crate::real::refuse(&ctx.place, &crate::real::choice::OFFERED, "--refill", &why)?;
+        Services::at(&ctx.place)?.need_own("--refill", &why)?;
         check_refill(ctx, slot).await?;
     }
+    real::check_files(ctx)?;
     let empty = refill || ctx.place.is_empty(slot);
     // The supervisor first finishes a stop that is under way.
     let patience = DEED_MAX + unit::drain_max(ctx);
@@ -138,6 +140,7 @@ pub async fn start(ctx: &Context, slot: Slot, wait: bool, refill: bool) -> Res<D
         ready::node(ctx, cluster.block(), slot, deadline, |why| step.now(why)).await?;
         unit::ready(ctx, |unit| unit.owner == Some(slot), |late| step.now(late)).await?;
         step.done("");
+        ready::note_full(ctx).await;
     }
     Ok(done)
 }

@@ -6,6 +6,7 @@ use crate::account;
 use crate::cluster::{Cluster, Login};
 use crate::context::Context;
 use crate::fail::{Fail, Res};
+use crate::health::States;
 use crate::home::{self, Place};
 use crate::http;
 use crate::mysql;
@@ -123,7 +124,7 @@ pub async fn node(
     waiting: impl Fn(&str),
 ) -> Res<()> {
     wait_for(ctx, block, slot, &mut Patience::until(deadline), &waiting).await?;
-    real::ready(ctx, &[slot], deadline, waiting).await?.pop().map_or(Ok(()), |(_, fail)| Err(fail))
+    real::ready(ctx, &[slot], None, deadline, waiting).await?.pop().map_or(Ok(()), |(_, fail)| Err(fail))
 }
 
 /// Like [`node`], but it does not wait for the node's real servers.
@@ -134,7 +135,7 @@ pub(super) async fn own_process(ctx: &Context, block: Block, slot: Slot, deadlin
 /// Like [`serves`], but the node's real servers must serve too.
 pub async fn serves_all(place: &Place, block: Block, slot: Slot) -> Result<(), String> {
     serves(block, slot).await?;
-    real::obstacle(&real::reports(place).await, slot).map_or(Ok(()), Err)
+    States::of(place).await.map_err(|fail| fail.what)?.obstacle(slot, None).map_or(Ok(()), Err)
 }
 
 async fn wait_for(
@@ -290,6 +291,20 @@ pub async fn proof(
     ctx.until_true(deadline.saturating_duration_since(Instant::now()), have_agreed).await?;
     step.done("");
     Ok(())
+}
+
+/// Tells the user of a full memory, which a start does not mend.
+pub(super) async fn note_full(ctx: &Context) {
+    let Ok(states) = States::of(&ctx.place).await else { return };
+    let findings =
+        [states.services.sql.findings(ctx, &states), states.services.cache.findings(ctx, &states)].concat();
+    for finding in findings.iter().filter(|finding| finding.serious && finding.found.contains("memory")) {
+        ctx.note(&format!(
+            "{} {}",
+            finding.found,
+            finding.next.as_deref().map_or_else(String::new, |next| format!("Next: {next}"))
+        ));
+    }
 }
 
 /// Creates the table for the check. `IF NOT EXISTS` makes a retry after an unknown outcome safe.

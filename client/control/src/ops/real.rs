@@ -1,19 +1,16 @@
 //! The part of the operations that concerns real servers. Each function does nothing for a cluster that has none.
 
-use super::status::Level;
 use super::{unit, up};
-use crate::account::Account;
-use crate::cluster::{self, Cluster, Login, service_word};
+use crate::cluster::{self, Cluster};
 use crate::context::Context;
 use crate::fail::{Fail, Res};
-use crate::faults;
-use crate::home::{self, Place};
-use crate::ports::Block;
+use crate::health::States;
+use crate::home;
 use crate::real::choice::Choice;
-use crate::real::health::{self, Report};
 use crate::real::{self, Service};
+use crate::service::Services;
 use crate::slot::Slot;
-use crate::supervise::talk::{self, Deed, NodeState, UnitView, View};
+use crate::supervise::talk::{self, Deed, NodeState, UnitView};
 use crate::tail;
 use std::time::{Duration, Instant};
 
@@ -24,20 +21,6 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// Time for which the other servers are awaited once one has ended for good. They may be waiting for it.
 const WITHOUT_ONE_MAX: Duration = Duration::from_secs(20);
 const LOG_LINES: usize = 6;
-
-/// The state of each real service.
-pub async fn reports(place: &Place) -> Vec<Report> {
-    if real::services(place).is_empty() {
-        return Vec::new();
-    }
-    health::reports(place, &talk::units(place).await.unwrap_or_default()).await
-}
-
-/// The reason why a node's real servers do not serve, if there is one.
-pub fn obstacle(reports: &[Report], slot: Slot) -> Option<String> {
-    let report = reports.iter().find(|report| !report.nodes[slot.at()].serves)?;
-    Some(format!("{}: {}", real::program(report.service), report.nodes[slot.at()].text))
-}
 
 /// Checks `--real` and keeps the user's files, for a cluster that runs.
 pub fn confirm(ctx: &Context, flags: &[String]) -> Res<()> {
@@ -53,9 +36,30 @@ pub fn confirm(ctx: &Context, flags: &[String]) -> Res<()> {
     Ok(())
 }
 
+/// Fails if a server would refuse the user's configuration, which may have been edited in the cluster's directory.
+pub(super) fn check_files(ctx: &Context) -> Res<()> {
+    Services::at(&ctx.place)?.real().iter().try_for_each(|service| real::check_files(&ctx.place, *service))
+}
+
+/// Waits until the server that a unit belongs to serves. It does not wait for one that lacks another unit.
+pub async fn server_ready(ctx: &Context, name: &str) -> Res<()> {
+    let units = talk::units(&ctx.place).await?;
+    let Some(unit) = units.iter().find(|unit| unit.name == name) else { return Ok(()) };
+    let (Some(slot), Some(service)) = (unit.owner, real::plan::service_of(unit.role)) else { return Ok(()) };
+    let is_partner = |other: &&UnitView| {
+        other.name != name && other.owner == Some(slot) && real::plan::service_of(other.role) == Some(service)
+    };
+    if units.iter().filter(is_partner).any(|other| other.state != NodeState::Running) {
+        return Ok(());
+    }
+
+    let deadline = Instant::now() + ctx.patience(READY_MAX);
+    ready(ctx, &[slot], Some(service), deadline, |_| {}).await?.pop().map_or(Ok(()), |(_, fail)| Err(fail))
+}
+
 /// Starts or resumes the real servers of the nodes that run. Returns true if there was one.
 pub(super) async fn revive(ctx: &Context) -> Res<bool> {
-    if real::services(&ctx.place).is_empty() {
+    if Services::at(&ctx.place)?.share_one_log() {
         return Ok(false);
     }
     let overview = talk::overview(&ctx.place).await?;
@@ -66,6 +70,9 @@ pub(super) async fn revive(ctx: &Context) -> Res<bool> {
         .iter()
         .filter(|it| it.role.is_service() && it.state != NodeState::Running && has_node(it));
     let names: Vec<String> = idle.map(|unit| unit.name.clone()).collect();
+    if !names.is_empty() {
+        check_files(ctx)?;
+    }
     for name in &names {
         unit::act(ctx, name, Deed::Start).await?;
     }
@@ -95,15 +102,16 @@ fn ended(ctx: &Context, unit: &UnitView) -> Fail {
 }
 
 /// Waits until the real servers of these nodes serve. Returns the failure of each node whose servers do not. `deadline`
-/// counts only if the user has given a timeout.
+/// counts only if the user has given a timeout. `only` leaves the other services out.
 pub(super) async fn ready(
     ctx: &Context,
     slots: &[Slot],
+    only: Option<Service>,
     mut deadline: Instant,
     waiting: impl Fn(&str),
 ) -> Res<Vec<(Slot, Fail)>> {
     let place = &ctx.place;
-    if real::services(place).is_empty() {
+    if Services::at(place)?.share_one_log() {
         return Ok(Vec::new());
     }
     if ctx.timeout.is_none() {
@@ -111,22 +119,35 @@ pub(super) async fn ready(
         deadline = Instant::now() + READY_MAX * cluster::timing_scale(place, Slot::ALL[0]) + copying;
     }
     loop {
-        let units = talk::units(place).await?;
-        let reports = health::reports(place, &units).await;
+        let states = States::of(place).await?;
         let late: Vec<(Slot, String)> =
-            slots.iter().filter_map(|slot| Some((*slot, obstacle(&reports, *slot)?))).collect();
+            slots.iter().filter_map(|slot| Some((*slot, states.obstacle(*slot, only)?))).collect();
         let down = |slot: Slot| {
-            let is_own =
-                |unit: &&UnitView| unit.role.is_service() && unit.owner.is_none_or(|owner| owner == slot);
-            units.iter().filter(is_own).find(|unit| !unit.state.up() && !unit.restarts)
+            let is_meant = |unit: &UnitView| {
+                only.is_none_or(|service| real::plan::service_of(unit.role) == Some(service))
+            };
+            let is_own = |unit: &&UnitView| {
+                unit.role.is_service() && is_meant(unit) && unit.owner.is_none_or(|owner| owner == slot)
+            };
+            let ended = states
+                .units
+                .iter()
+                .filter(is_own)
+                .find(|unit| !unit.state.up() && !unit.restarts)
+                .map(|unit| ended(ctx, unit));
+            ended.or_else(|| {
+                states
+                    .dead_ends(ctx, &[slot])
+                    .pop()
+                    .map(|finding| finding.fail(format!("{slot} can't serve")))
+            })
         };
         let lost = late.iter().filter(|(slot, _)| down(*slot).is_some()).count();
         if lost > 0 && ctx.timeout.is_none() {
             deadline = deadline.min(Instant::now() + WITHOUT_ONE_MAX);
         }
         if lost == late.len() || Instant::now() >= deadline {
-            let fail =
-                |slot, why| down(slot).map_or_else(|| is_late(ctx, slot, why), |unit| ended(ctx, unit));
+            let fail = |slot, why| down(slot).unwrap_or_else(|| is_late(ctx, slot, why));
             let mut fails: Vec<(Slot, Fail)> =
                 late.into_iter().map(|(slot, why)| (slot, fail(slot, why))).collect();
             fails.sort_by_key(|(slot, _)| down(*slot).is_none());
@@ -148,57 +169,19 @@ fn is_late(ctx: &Context, slot: Slot, why: String) -> Fail {
         .next("give it more time: --timeout 10m")
 }
 
-/// One look at whether the copies of the real services have caught up with each other.
-pub async fn equal(place: &Place) -> Result<(), String> {
-    let (earlier, now) = (reports(place).await, reports(place).await);
-    match now.iter().zip(&earlier).find(|(now, earlier)| !now.has_caught_up_with(earlier)) {
-        None => Ok(()),
-        Some((report, _)) => {
-            let at = |slot: Slot| {
-                format!(
-                    "{slot} at {}",
-                    report.nodes[slot.at()].position.map_or("?".into(), |it| it.to_string())
-                )
-            };
-            Err(format!("{}: {}", real::program(report.service), Slot::ALL.map(at).join(", ")))
-        }
-    }
-}
-
-/// Says what an application notices, for a cluster with real services. `None` for any other.
-pub fn notice(view: &View, accounts: &[Account; 3], reports: &[Report]) -> Option<(Level, String)> {
-    reports.first()?;
-    let own = accounts.iter().filter(|it| it.serves() && !faults::is_cut_off(&view.faults, it.slot));
-    let own: Vec<String> = own.map(|it| it.slot.to_string()).collect();
-    let rest = [Service::Sql, Service::Cache, Service::Files].into_iter();
-    let rest: Vec<&str> =
-        rest.filter(|it| reports.iter().all(|real| real.service != *it)).map(service_word).collect();
-    let mut sentences: Vec<String> = reports.iter().map(Report::sentence).collect();
-    let rest = rest.join(" and ");
-    sentences.extend(match own.len() {
-        _ if rest.is_empty() => None,
-        3 => Some(format!("Plait serves {rest} on all three nodes.")),
-        2 => Some(format!("Plait serves {rest} on {}.", own.join(" and "))),
-        _ => Some(format!("Plait has no majority for {rest}.")),
-    });
-    let (level, word) = match () {
-        () if own.len() < 2 || !reports.iter().all(Report::is_available) => (Level::Down, "Not available"),
-        () if own.len() == 3 && view.faults.is_empty() && reports.iter().all(Report::is_whole) => {
-            (Level::Good, "Available")
-        }
-        () => (Level::Impaired, "Available, but impaired"),
-    };
-    Some((level, format!("{word}: {}", sentences.join(" "))))
-}
-
 /// Restarts all nodes if Galera has no Primary component. With all three positions known, the newest server begins the
 /// cluster, and nothing is lost. Returns `None`, and does nothing, if Galera needs no bootstrap.
 pub(super) async fn bootstrap(ctx: &Context) -> Res<Option<up::Up>> {
-    let lacks_primary =
-        |it: &Report| it.service == Service::Sql && !it.nodes.iter().any(|node| node.is_primary);
-    if !reports(&ctx.place).await.iter().any(lacks_primary) {
+    let states = States::of(&ctx.place).await;
+    let has_galera = Services::at(&ctx.place)?.real().contains(&Service::Sql);
+    let has_primary = |states: &States| {
+        states.report(Service::Sql).is_some_and(|it| it.nodes.iter().any(|node| node.is_primary))
+    };
+    if !has_galera || states.as_ref().is_ok_and(has_primary) {
         return Ok(None);
     }
+
+    check_files(ctx)?;
     let lock = super::down::only_me(&ctx.place)?;
     let step = ctx.step("bootstrap", "stopping all nodes, to find Galera's newest copy");
     if let Ok(view) = talk::view(&ctx.place).await {
@@ -222,15 +205,4 @@ pub(super) async fn check_idle(ctx: &Context, slots: &[Slot]) -> Res<()> {
                 .next(format!("end it first: {}", ctx.command(&format!("kill {name}")))))
         }
     }
-}
-
-/// Opens a session on a node's MariaDB, or through the front door (`None`).
-pub async fn session(
-    block: Block,
-    slot: Option<Slot>,
-    login: &Login,
-    patience: Duration,
-) -> Result<real::sql::Session, plait_library::Error> {
-    let port = slot.map_or(block.door(), |slot| block.sql(slot));
-    real::sql::Session::open(port, [&login.user, &login.password, &login.database], patience).await
 }

@@ -11,13 +11,15 @@ mod schema;
 pub use dump::Dump;
 pub use plait_base::risk::Rule;
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Login};
 use crate::context::Context;
 use crate::fail::{Fail, Res, nearest};
+use crate::health::States;
+use crate::service::Comparison;
 use crate::slot::Slot;
 use crate::supervise::talk;
 use crate::text::{bytes, count, counted, lasting};
-use plait_base::risk::{Collected, DeclaredEngine, SIGHTINGS_MAX, Sighting};
+use plait_base::risk::{Collected, DeclaredEngine, SIGHTINGS_MAX, Sighting, Storage};
 use plait_library::Admin;
 use schema::Table;
 use serde::Serialize;
@@ -140,6 +142,8 @@ impl Risk {
 struct Evidence {
     tables: Vec<Table>,
     statements: Vec<Collected>,
+    /// Risks that follow from neither a table nor a statement.
+    others: Vec<Risk>,
     watched_since_us: BTreeMap<String, i64>,
     gaps: Vec<String>,
     notes: Vec<String>,
@@ -157,7 +161,7 @@ impl Evidence {
             collected.left_out.iter().for_each(|(rule, n)| *left_out.entry(*rule).or_default() += n);
         }
         let mut risks: Vec<Risk> = self.tables.iter().flat_map(Table::risks).collect();
-        risks.extend(sightings.into_iter().map(Risk::sighted));
+        risks.extend(sightings.into_iter().map(Risk::sighted).chain(self.others.clone()));
         // The key with the fewest ids left is the most urgent.
         risks.sort_by_key(
             |risk| if risk.rule == Rule::KeyNearEnd { risk.count } else { u64::MAX - risk.count },
@@ -207,6 +211,26 @@ impl Evidence {
         }
     }
 
+    /// Finds rows that were not replicated, and that no engine of today explains.
+    async fn compare_copies(&mut self, ctx: &Context) -> Res<()> {
+        if self.tables.iter().flat_map(Table::risks).any(|risk| risk.rule == Rule::Engine) {
+            self.notes.push(
+                "Not checked: whether the nodes have the same rows. Use plait wait --for equal.".into(),
+            );
+            return Ok(());
+        }
+
+        let states = States::of(&ctx.place).await?;
+        match states.services.sql.compare(ctx, &states).await? {
+            Comparison::Equal(_) => {}
+            Comparison::Open(why) => {
+                self.notes.push(format!("Not checked: whether the nodes have the same rows ({why})."))
+            }
+            Comparison::Differ(finding) => self.others.push(Risk::new(Rule::Engine, None, 0, finding.found)),
+        }
+        Ok(())
+    }
+
     /// Gives the tables of Plait's store the engines and counters that the nodes know. `home` is the home database.
     fn complete_tables(&mut self, home: &str, ignore: &[Ignore]) {
         let counters = self.statements.iter().flat_map(|it| &it.next_ids);
@@ -215,13 +239,12 @@ impl Evidence {
             .collect();
         counters.sort();
         let next_ids = BTreeMap::from_iter(counters);
-        let mut all: Vec<&DeclaredEngine> = self.statements.iter().flat_map(|it| &it.engines).collect();
-        all.sort_by_key(|it| it.rank());
-        let named = all.iter().map(|it| ((it.database.as_deref().unwrap_or(home), &*it.table), &it.engine));
-        let engines: BTreeMap<_, _> = named.collect();
+        let mut storage = storage_of(&self.statements, home);
         for table in &mut self.tables {
             let name = (&*table.database, &*table.name);
-            table.engine = engines.get(&name).map(|engine| (*engine).clone());
+            let Storage { engine, former, .. } =
+                storage.remove(&(name.0.to_owned(), name.1.to_owned())).unwrap_or_default();
+            (table.engine, table.former) = (engine, former);
             table.next_id = table.next_id.max(next_ids.get(&name).copied().unwrap_or(0));
         }
         let mut unknown: Vec<_> =
@@ -235,6 +258,34 @@ impl Evidence {
             ));
         }
     }
+}
+
+/// The declared storage of each table, by its database and its name. `home` is the home database.
+fn storage_of(nodes: &[Collected], home: &str) -> BTreeMap<(String, String), Storage> {
+    let mut declarations: BTreeMap<_, Vec<&DeclaredEngine>> = BTreeMap::new();
+    for it in nodes.iter().flat_map(|node| &node.engines) {
+        declarations
+            .entry((it.database.as_deref().unwrap_or(home).to_owned(), it.table.clone()))
+            .or_default()
+            .push(it);
+    }
+    declarations.into_iter().map(|(name, all)| (name, Storage::of(all))).collect()
+}
+
+/// The same for a cluster of Plait's own SQL, named as a backup names tables. The file of a node that does not answer is read.
+pub async fn declared_storage(ctx: &Context) -> Res<BTreeMap<String, Storage>> {
+    let (cluster, home) = (Cluster::load(&ctx.place)?, Login::told(&ctx.place)?.database);
+    let saved = |slot: Slot| {
+        serde_json::from_slice(&std::fs::read(ctx.place.node(slot).join(plait_base::risk::FILE)).ok()?).ok()
+    };
+    let answers = ask_nodes(ctx, cluster.slots(), false).await.into_iter();
+    let nodes: Vec<Collected> =
+        answers.filter_map(|(slot, answer)| answer.ok().map(|it| it.0).or_else(|| saved(slot))).collect();
+
+    let dotted = |(database, table): (String, String)| {
+        if database == home { table } else { format!("{database}.{table}") }
+    };
+    Ok(storage_of(&nodes, &home).into_iter().map(|(name, storage)| (dotted(name), storage)).collect())
 }
 
 /// Asks each node for what it has noted, and for the setting that lets it lose updates. An error is a sentence.
@@ -274,6 +325,7 @@ pub async fn of_cluster(ctx: &Context, ignore: &[Ignore]) -> Res<Report> {
         evidence
             .notes
             .push("Statements are not watched, because this cluster's SQL is the real Galera.".into());
+        evidence.compare_copies(ctx).await?;
         return Ok(evidence.judged("the real server", ignore));
     }
     for (slot, answer) in ask_nodes(ctx, cluster.slots(), false).await {
@@ -291,6 +343,7 @@ pub async fn of_cluster(ctx: &Context, ignore: &[Ignore]) -> Res<Report> {
     if cluster.slots().len() == 1 {
         evidence.notes.push("A cluster of one node has no conflicts between nodes.".into());
     }
+    evidence.notes.push("Not checked: statements that have not run here, such as those in the bodies of programs. plait risks FILE reads a dump for them.".into());
     evidence.complete_tables(&home, ignore);
     Ok(evidence.judged("the cluster", ignore))
 }

@@ -10,6 +10,7 @@ use crate::account::{self, Account};
 use crate::cluster::{self, Cluster, Origin, Setting};
 use crate::context::Context;
 use crate::fail::{Fail, Res};
+use crate::health::States;
 use crate::home::{self, Lock, Place};
 use crate::operation::{Note, Stored, journal};
 use crate::release;
@@ -148,6 +149,7 @@ impl<'a> Rotation<'a> {
         Cluster::load(&ctx.place)?;
         talk::view(&ctx.place).await?;
         let _only = down::only_me(&ctx.place)?;
+        real::check_files(ctx)?;
         let (cluster, before) = (Cluster::load(&ctx.place)?, Progress::of(&ctx.place)?.unwrap_or_default());
         let mut flags: Vec<String> =
             before.settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
@@ -211,12 +213,16 @@ impl<'a> Rotation<'a> {
                 return Err(stops(why, format!("bring it back: {}", ctx.command("up"))));
             }
             let accounts = account::all(&ctx.place, talk::ANSWER_MAX).await;
-            let reports = real::reports(&ctx.place).await;
+            let states =
+                States::with(&ctx.place, view, talk::units(&ctx.place).await?, async { accounts }).await?;
+            if let Some(finding) = states.dead_ends(ctx, slots).pop() {
+                return Err(finding.fail("no further node is taken out"));
+            }
             let weak = |slot: &Slot| {
-                weakness(&accounts[slot.at()])
-                    .or_else(|| Some(format!("on {slot}, {}", real::obstacle(&reports, *slot)?)))
+                weakness(&states.accounts[slot.at()])
+                    .or_else(|| Some(format!("on {slot}, {}", states.obstacle(*slot, None)?)))
             };
-            Ok(slots.iter().find_map(weak).map_or(Ok(accounts), Err))
+            Ok(slots.iter().find_map(weak).map_or(Ok(states.accounts), Err))
         };
         let seen = ctx.until(ctx.patience(patience), look).await?;
         seen.map_err(|why| stops(why, format!("look for a fault: {}", ctx.command("status"))))
@@ -259,7 +265,11 @@ impl<'a> Rotation<'a> {
             release::set(&self.ctx.place, slot, Some(program))?;
         }
         node::start(&self.ctx.silent(), slot, true, false).await?;
-        self.healthy(&[slot], CATCH_UP_MAX).await.map(drop)
+        self.healthy(&[slot], CATCH_UP_MAX).await?;
+        if self.progress.done.len() + 1 == Slot::ALL.len() {
+            super::ready::note_full(self.ctx).await;
+        }
+        Ok(())
     }
 
     /// Notes that the node which was put back has had its turn. Returns true if it was the last one.

@@ -1,54 +1,16 @@
 //! Named SQL sessions that stay open between statements, as terminals do. The console and the labs use them.
 
-use crate::cluster::{Cluster, Login};
 use crate::fail::{Fail, Res};
 use crate::home::Place;
-use crate::real::{self, Service};
+pub use crate::service::SqlSession;
 use crate::slot::Slot;
-use plait_library::{Done, Error, Outcome, Policy, Session, Value};
+use plait_library::{Error, Outcome, Value};
 use plait_wire::mysql::split;
 pub use plait_words::answer::Answer;
 use plait_words::answer::{CELL_CHARS_MAX, ROWS_MAX, SESSIONS_MAX};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
-
-const STATEMENT_MAX: Duration = Duration::from_secs(60);
-
-/// A session on a node's SQL server, whichever program that is.
-pub enum SqlSession {
-    Plait(Session),
-    Real(real::sql::Session),
-}
-
-impl SqlSession {
-    /// Its statements are never retried.
-    pub async fn open(place: &Place, slot: Slot) -> Res<SqlSession> {
-        if !real::is_real(place, Service::Sql) {
-            return open(place, slot).await.map(SqlSession::Plait);
-        }
-        let (block, login) = (Cluster::load(place)?.block(), Login::told(place)?);
-        let session = super::real::session(block, Some(slot), &login, STATEMENT_MAX).await;
-        session.map(SqlSession::Real).map_err(|error| refused(slot, &error))
-    }
-
-    pub async fn sql(&mut self, statement: &str) -> Result<Done, Error> {
-        match self {
-            SqlSession::Plait(session) => session.sql(statement).await,
-            SqlSession::Real(session) => session
-                .run(statement.as_bytes())
-                .await
-                .map(|answer| Done { results: answer.results, seqno: 0 }),
-        }
-    }
-
-    fn gone(&self) -> bool {
-        match self {
-            SqlSession::Plait(session) => session.gone(),
-            SqlSession::Real(session) => session.gone(),
-        }
-    }
-}
+use std::time::Instant;
 
 type Seat = Arc<tokio::sync::Mutex<Option<(Slot, SqlSession)>>>;
 
@@ -116,18 +78,6 @@ impl Sessions {
         }
         Ok(seats.entry(name.to_owned()).or_default().clone())
     }
-}
-
-/// Opens a gRPC session on one node. Its statements are never retried.
-pub async fn open(place: &Place, slot: Slot) -> Res<Session> {
-    real::refuse(place, &[Service::Sql], "a gRPC session", "only Plait's own SQL store has them")?;
-    let clients = Login::told(place)?.clients(Cluster::load(place)?.block());
-    let session = clients[slot.at()].with(Policy::once(STATEMENT_MAX)).session().await;
-    session.map_err(|error| refused(slot, &error))
-}
-
-fn refused(slot: Slot, error: &Error) -> Fail {
-    Fail::state(format!("{slot} accepts no session"), error.to_string()).next("choose another node")
 }
 
 async fn ask(session: &mut SqlSession, statement: &str) -> Answer {

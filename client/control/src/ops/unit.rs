@@ -5,7 +5,7 @@ use crate::fail::{Fail, Res};
 use crate::supervise::plan::{self, Program};
 use crate::supervise::talk::{self, Ask, Changes, Deed, Done, NodeState, UnitView};
 use crate::tail;
-use serde::{Deserialize, Serialize};
+pub use plait_words::fault::Units;
 use std::time::Duration;
 
 /// Longest time in which the supervisor lets programs finish their requests, and ends them, at a timing scale of 1.
@@ -22,57 +22,47 @@ pub async fn act(ctx: &Context, unit: &str, deed: Deed) -> Res<Done> {
     talk::deed(&ctx.place, &Ask::Act { unit: unit.to_owned(), deed }, drain_max(ctx)).await
 }
 
-/// One unit, or several that fail together, as those of a web node do.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Units {
-    pub name: String,
-    /// They fail in this order, and come back in the opposite one.
-    pub members: Vec<String>,
+/// Kills, stops, pauses, resumes or starts those members for which that is a change.
+pub async fn act_on_all(ctx: &Context, units: &Units, deed: Deed) -> Res<Done> {
+    let (name, views) = (&units.name, talk::units(&ctx.place).await?);
+    let mut own: Vec<&UnitView> =
+        units.members.iter().filter_map(|member| views.iter().find(|view| view.name == *member)).collect();
+    if own.is_empty() && units.members.len() > 1 {
+        return Err(Fail::state(format!("there is no web node {name}"), "the site has fewer, or is down")
+            .next(ctx.command("site status")));
+    }
+    own.retain(|view| match deed {
+        Deed::Kill | Deed::Stop => view.state.up() || view.restarts,
+        Deed::Pause => view.state == NodeState::Running,
+        Deed::Resume => view.state == NodeState::Paused,
+        Deed::Start => view.state != NodeState::Running,
+    });
+    if deed == Deed::Start && own.iter().any(|view| view.role.is_service()) {
+        super::real::check_files(ctx)?;
+    }
+    if matches!(deed, Deed::Start | Deed::Resume) {
+        own.reverse();
+    }
+    // If nothing is to change, the answer about the first member says why.
+    let first = own.first().map_or(&units.members[0], |view| &view.name);
+    let rename = |text: &String| text.replace(first, name);
+    let done = act(ctx, first, deed).await.map_err(|fail| Fail {
+        what: rename(&fail.what),
+        next: fail.next.iter().map(rename).collect(),
+        ..fail
+    })?;
+    for view in own.iter().skip(1) {
+        act(ctx, &view.name, deed).await?;
+    }
+    Ok(Done { text: rename(&done.text), ..done })
 }
 
-impl Units {
-    /// Kills, stops, pauses, resumes or starts those members for which that is a change.
-    pub async fn act(&self, ctx: &Context, deed: Deed) -> Res<Done> {
-        let (name, views) = (&self.name, talk::units(&ctx.place).await?);
-        let mut own: Vec<&UnitView> =
-            self.members.iter().filter_map(|member| views.iter().find(|view| view.name == *member)).collect();
-        if own.is_empty() && self.members.len() > 1 {
-            return Err(Fail::state(
-                format!("there is no web node {name}"),
-                "the site has fewer, or is down",
-            )
-            .next(ctx.command("site status")));
-        }
-        own.retain(|view| match deed {
-            Deed::Kill | Deed::Stop => view.state.up() || view.restarts,
-            Deed::Pause => view.state == NodeState::Running,
-            Deed::Resume => view.state == NodeState::Paused,
-            Deed::Start => view.state != NodeState::Running,
-        });
-        if matches!(deed, Deed::Start | Deed::Resume) {
-            own.reverse();
-        }
-        // If nothing is to change, the answer about the first member says why.
-        let first = own.first().map_or(&self.members[0], |view| &view.name);
-        let rename = |text: &String| text.replace(first, name);
-        let done = act(ctx, first, deed).await.map_err(|fail| Fail {
-            what: rename(&fail.what),
-            next: fail.next.iter().map(rename).collect(),
-            ..fail
-        })?;
-        for view in own.iter().skip(1) {
-            act(ctx, &view.name, deed).await?;
-        }
-        Ok(Done { text: rename(&done.text), ..done })
+/// Starts every member. One that runs may be stopping; the supervisor starts it when that is over.
+pub(super) async fn revive(ctx: &Context, units: &Units) -> Res<()> {
+    for member in units.members.iter().rev() {
+        act(ctx, member, Deed::Start).await?;
     }
-
-    /// Starts every member. One that runs may be stopping; the supervisor starts it when that is over.
-    pub(super) async fn revive(&self, ctx: &Context) -> Res<()> {
-        for member in self.members.iter().rev() {
-            act(ctx, member, Deed::Start).await?;
-        }
-        Ok(())
-    }
+    Ok(())
 }
 
 /// Makes these programs run, and no others. One whose plan is the same as before is not started again.

@@ -9,10 +9,10 @@
 
 use super::upgrade::Formats;
 use super::{config, console, copies, down, ready, real, unit};
-use crate::account;
 use crate::cluster::{self, Cluster, Login, Setting};
 use crate::context::Context;
 use crate::fail::{Code, Fail, Res};
+use crate::health::{Probe, States};
 use crate::home::{self, FileSystem, Place};
 use crate::keys;
 use crate::ports::{Block, DEFAULT_BASE};
@@ -30,8 +30,6 @@ use std::time::{Duration, Instant};
 const READY_MAX: Duration = Duration::from_secs(30);
 /// Timeout for each node's clean shutdown before a restart with new settings.
 const STOP_MAX: Duration = Duration::from_secs(8);
-/// Timeout for asking a node where the files are mounted.
-const MOUNTED_MAX: Duration = Duration::from_secs(1);
 /// Minimum free disk space needed to start a cluster, in bytes.
 pub const FREE_BYTES_MIN: u64 = 256 << 20;
 
@@ -298,7 +296,7 @@ async fn prove(
     if !cluster.real().is_empty() {
         let step =
             ctx.step_since("real", format!("starting {}", crate::real::programs(&cluster.real())), since);
-        let late = real::ready(ctx, &serving, deadline, |why| step.now(why)).await?;
+        let late = real::ready(ctx, &serving, None, deadline, |why| step.now(why)).await?;
         serving.retain(|slot| late.iter().all(|(other, _)| other != slot));
         match late.into_iter().next() {
             Some((_, fail)) if serving.len() < 2 => return Err(fail),
@@ -309,23 +307,22 @@ async fn prove(
     // Filling a node may have taken longer than the deadline.
     let deadline = if ctx.timeout.is_some() { deadline } else { deadline.max(Instant::now() + READY_MAX) };
     ready::proof(ctx, cluster, login, &serving, deadline).await?;
+
+    // Galera's probe makes its table at its first write. That is done here, so that no later look runs a CREATE TABLE.
+    let states = States::of(&ctx.place).await?;
+    if states.report(crate::real::Service::Sql).is_some() {
+        Probe::send(ctx, &states, states.services.sql, Some(serving[0])).await;
+    }
+    ready::note_full(ctx).await;
     Ok((serving, out))
 }
 
-/// Asks the first serving node where it has mounted the shared files. `Err` says why they are not mounted.
+/// The place at which the first serving node has mounted the shared files. `Err` says why they are not mounted.
 async fn mounted(place: &Place, serving: &[Slot]) -> Result<String, String> {
-    if let Some(slot) = serving.first().filter(|_| crate::real::is_real(place, crate::real::Service::Files)) {
-        return Ok(place.mount(*slot).display().to_string());
-    }
-    let accounts = account::all(place, MOUNTED_MAX).await;
-    let account = &accounts[serving.first().map_or(0, |slot| slot.at())];
-    let why = || {
-        account
-            .status()
-            .and_then(|it| it.files_not_mounted_because.clone())
-            .unwrap_or_else(|| account.why_not())
-    };
-    account.status().and_then(|it| it.files_mounted_at.clone()).ok_or_else(why)
+    let states = States::of(place).await.map_err(|fail| fail.what)?;
+    let mount =
+        states.services.files.mount(place, &states, serving.first().copied().unwrap_or(Slot::ALL[0]))?;
+    Ok(mount.display().to_string())
 }
 
 fn scale(settings: &[Setting]) -> u32 {

@@ -1,27 +1,26 @@
 //! `plait wait` returns when the cluster has reached a given state, so that scripts need no sleeps.
 
-use crate::account;
 use crate::cluster::Cluster;
 use crate::context::Context;
-use crate::fail::{Fail, Res};
+use crate::fail::{Code, Fail, Res};
+use crate::health::{self, Probe, Probes, Reading, States};
 use crate::ops::copies::Copies;
-use crate::ops::{ready, real};
+use crate::service::Comparison;
 use crate::slot::Slot;
 use crate::supervise::talk;
 use crate::text;
 use std::time::{Duration, Instant};
 
 const WAIT_MAX: Duration = Duration::from_secs(60);
-const ASK_MAX: Duration = Duration::from_millis(700);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
 pub enum What {
-    /// All three nodes serve (or the one that is named)
+    /// All nodes serve (or the one that is named), and writes are confirmed
     Ready,
-    /// At least two of three serve
+    /// Each service confirms a new client's write
     Available,
-    /// All nodes that run have the same position and the same hash chain
+    /// The nodes that run have the same data
     Equal,
     /// The supervisor is gone and nothing runs
     Down,
@@ -38,8 +37,15 @@ impl What {
     }
 }
 
-/// Waits until the cluster, or one node, is in a state. Returns the time that this took.
-pub async fn wait(ctx: &Context, what: What, node: Option<Slot>) -> Res<Duration> {
+/// A wait that has ended well.
+pub struct Waited {
+    pub took: Duration,
+    /// The things that were found equal.
+    pub compared: Vec<String>,
+}
+
+/// Waits until the cluster, or one node, is in a state. Fails at once in a state that waiting can't end.
+pub async fn wait(ctx: &Context, what: What, node: Option<Slot>) -> Res<Waited> {
     let began = Instant::now();
     let patience = ctx.patience(WAIT_MAX);
     let word = what.word();
@@ -53,67 +59,120 @@ pub async fn wait(ctx: &Context, what: What, node: Option<Slot>) -> Res<Duration
         }
         Ok(held)
     };
-    if let Err(why) = ctx.until(patience, look).await? {
-        let fail = Fail::timeout(format!("not {word} after {}", text::span(patience)), why);
-        let fail = name_way_out(ctx, what, fail).await;
-        return Err(fail.next(ctx.command("status")).next("wait longer: --timeout 5m"));
+    match ctx.until(patience, look).await? {
+        Ok(compared) => {
+            step.done("");
+            Ok(Waited { took: began.elapsed(), compared })
+        }
+        Err(why) => {
+            let fail = Fail::timeout(format!("not {word} after {}", text::span(patience)), why);
+            let fail = name_way_out(ctx, what, fail).await;
+            Err(fail.next(ctx.command("status")).next("wait longer: --timeout 5m"))
+        }
     }
-    step.done("");
-    Ok(began.elapsed())
 }
 
-/// Adds the step that helps, if the nodes can't elect a leader.
+/// Adds the step that helps.
 async fn name_way_out(ctx: &Context, what: What, fail: Fail) -> Fail {
-    let view = talk::view(&ctx.place).await.ok().filter(|view| what != What::Down && view.nodes.len() > 1);
-    let Some(view) = view else { return fail };
-    let copies = Copies::reported(ctx, Some(&view), &account::all(&ctx.place, ASK_MAX).await);
-    if copies.never_elect() { copies.advise(ctx, fail) } else { fail }
+    let seen = if what == What::Down { None } else { health::observe(ctx).await.ok() };
+    let Some((states, reading)) = seen else { return fail };
+
+    let copies = Copies::reported(ctx, Some(&states.view), &states.accounts);
+    if states.view.nodes.len() > 1 && copies.never_elect() {
+        return copies.advise(ctx, fail);
+    }
+    Fail {
+        next: reading.next.into_iter().filter(|step| !step.ends_with(&ctx.command("wait"))).collect(),
+        ..fail
+    }
 }
 
-async fn holds(ctx: &Context, what: What, node: Option<Slot>) -> Res<Result<(), String>> {
+/// One look. The inner result has the things that were compared, or the reason why the wait goes on.
+async fn holds(ctx: &Context, what: What, node: Option<Slot>) -> Res<Result<Vec<String>, String>> {
     if what == What::Down {
-        let pids = talk::Pids::read(&ctx.place);
-        let programs = crate::supervise::plan::records(&ctx.place);
-        let alive: Vec<String> = pids
-            .supervisor
-            .iter()
-            .chain(pids.nodes.values())
-            .chain(programs.iter().filter_map(|record| record.process.as_ref()))
-            .filter(|p| p.alive())
-            .map(|p| p.pid.to_string())
-            .collect();
-        return Ok(if alive.is_empty() { Ok(()) } else { Err(format!("pids {} run", alive.join(", "))) });
+        return Ok(is_down(ctx).map(|()| Vec::new()));
     }
-    let cluster = Cluster::load(&ctx.place)?;
-    let block = cluster.block();
-    match what {
-        What::Ready | What::Available => {
-            let slots: Vec<Slot> = node.map_or_else(|| cluster.slots().to_vec(), |slot| vec![slot]);
-            let mut not = Vec::new();
-            for slot in &slots {
-                if let Err(why) = ready::serves_all(&ctx.place, block, *slot).await {
-                    not.push(format!("{slot}: {why}"));
-                }
+
+    let slots =
+        node.map_or(Cluster::load(&ctx.place)?.slots(), |slot| std::slice::from_ref(&Slot::ALL[slot.at()]));
+    let states = match States::of(&ctx.place).await {
+        Ok(states) => states,
+        Err(fail) => return Ok(Err(fail.what)),
+    };
+    let is_split = states.reports.iter().any(|report| !report.split_off().is_empty());
+    let all_must_serve = what != What::Available || node.is_some() || is_split;
+    if let Some(finding) = states.dead_ends(ctx, slots).pop().filter(|_| all_must_serve) {
+        return Err(finding.fail(format!("the cluster does not become {} by itself", what.word())));
+    }
+
+    Ok(match (what, node) {
+        (What::Equal, _) => return equal(ctx, &states).await,
+        (What::Available, None) => confirms(ctx, &states, false).await,
+        (_, Some(slot)) => node_confirms(ctx, &states, slot).await,
+        (_, None) => match serve(&states, slots) {
+            Ok(()) => confirms(ctx, &states, true).await,
+            not => not,
+        },
+    }
+    .map(|()| Vec::new()))
+}
+
+fn is_down(ctx: &Context) -> Result<(), String> {
+    let pids = talk::Pids::read(&ctx.place);
+    let programs = crate::supervise::plan::records(&ctx.place);
+    let alive: Vec<String> = pids
+        .supervisor
+        .iter()
+        .chain(pids.nodes.values())
+        .chain(programs.iter().filter_map(|record| record.process.as_ref()))
+        .filter(|p| p.alive())
+        .map(|p| p.pid.to_string())
+        .collect();
+    if alive.is_empty() { Ok(()) } else { Err(format!("pids {} run", alive.join(", "))) }
+}
+
+/// Checks that these nodes and their real servers say that they serve.
+fn serve(states: &States, slots: &[Slot]) -> Result<(), String> {
+    let why_not = |slot: &Slot| {
+        let account = &states.accounts[slot.at()];
+        let why = if account.serves() { states.obstacle(*slot, None)? } else { account.why_not() };
+        Some(format!("{slot}: {why}"))
+    };
+    let reasons: Vec<String> = slots.iter().filter_map(why_not).collect();
+    if reasons.is_empty() { Ok(()) } else { Err(reasons.join("; ")) }
+}
+
+/// Checks that each service confirms a write, and with `on_each_node` that SQL does so at each node's port.
+async fn confirms(ctx: &Context, states: &States, on_each_node: bool) -> Result<(), String> {
+    let probes = Probes::send(ctx, states).await;
+    let reading = Reading::of(ctx, states, &probes);
+    if !reading.is_available() {
+        return Err(reading.sentence);
+    }
+
+    let refusal = probes.nodes.iter().find_map(|(slot, probe)| Some(format!("{slot}: {}", probe.failure()?)));
+    refusal.filter(|_| on_each_node).map_or(Ok(()), Err)
+}
+
+/// A full memory is the cluster's, and does not keep one node from being ready.
+async fn node_confirms(ctx: &Context, states: &States, slot: Slot) -> Result<(), String> {
+    serve(states, &[slot])?;
+    match Probe::send(ctx, states, states.services.sql, Some(slot)).await {
+        Probe::Full(_) => Ok(()),
+        probe => probe.failure().map_or(Ok(()), |why| Err(format!("{slot}: {why}"))),
+    }
+}
+
+async fn equal(ctx: &Context, states: &States) -> Res<Result<Vec<String>, String>> {
+    let mut compared = Vec::new();
+    for provider in states.services.all() {
+        match provider.compare(ctx, states).await? {
+            Comparison::Equal(what) => compared.push(what),
+            Comparison::Open(why) => return Ok(Err(why)),
+            Comparison::Differ(finding) => {
+                return Err(Fail { code: Code::Invalid, ..finding.fail("the copies are not equal") });
             }
-            let enough = if what == What::Available && node.is_none() {
-                2 * not.len() < slots.len()
-            } else {
-                not.is_empty()
-            };
-            Ok(if enough { Ok(()) } else { Err(not.join("; ")) })
         }
-        What::Equal => {
-            let accounts = account::all(&ctx.place, ASK_MAX).await;
-            let heads: Vec<_> = account::statuses(&accounts).map(|it| (it.seqno, &it.chain)).collect();
-            let equal = 2 * heads.len() > cluster.slots().len() && heads.iter().all(|head| *head == heads[0]);
-            let shown: Vec<String> = accounts
-                .iter()
-                .map(|a| {
-                    format!("{} at {}", a.slot, a.status().map_or("?".into(), |it| it.seqno.to_string()))
-                })
-                .collect();
-            Ok(if equal { real::equal(&ctx.place).await } else { Err(shown.join(", ")) })
-        }
-        What::Down => unreachable!("it was answered above"),
     }
+    Ok(Ok(compared))
 }

@@ -1,6 +1,7 @@
 //! The `my.cnf` of one MariaDB server, and the statements that make its users.
 
 use crate::network::ip;
+use crate::production;
 use crate::settings::{Settings, USUAL_USER};
 use plait_supervisor::slot::Slot;
 use std::path::Path;
@@ -18,16 +19,6 @@ pub struct Server<'a> {
     pub settings: &'a Settings,
 }
 
-/// The value of the last `wsrep_provider_options` in a user's file.
-fn provider_options(own: &str) -> Option<&str> {
-    let value = |(key, value): (&str, _)| {
-        let key = key.trim().replace('-', "_");
-        (key.strip_prefix("loose_").unwrap_or(&key) == "wsrep_provider_options").then_some(value)
-    };
-    let value = own.lines().filter_map(|line| line.split_once('=')).filter_map(value).next_back()?;
-    Some(value.split('#').next()?.trim().trim_matches(['"', '\'']).trim_end_matches([';', ' ']))
-}
-
 impl Server<'_> {
     /// The whole file. `own` is the user's: it overrides the settings before it, and not those after it.
     pub fn file(&self, own: &str) -> String {
@@ -36,8 +27,9 @@ impl Server<'_> {
         let collation = self.settings.text("sql.collation", "utf8mb4_bin");
         let charset = collation.split('_').next().unwrap_or_default();
         let members = Slot::ALL.map(|slot| ip(slot).to_string()).join(",");
-        let options =
-            provider_options(own).filter(|it| !it.is_empty()).map_or(String::new(), |it| format!("{it};"));
+        let options: String =
+            production::provider_options(own).iter().map(|part| format!("{part};")).collect();
+        let own = production::my_cnf(own);
         // Galera's default is to give up after 30 s without a Primary component. The keeper would only start it again.
         let wait = if options.contains("pc.wait_prim_timeout") { "" } else { "pc.wait_prim_timeout=P30D;" };
         format!(
@@ -45,6 +37,8 @@ impl Server<'_> {
 [mysqld]
 character_set_server = {charset}
 collation_server = {collation}
+# From 11.5 on, a table that names only the character set would get another collation.
+loose_character_set_collations = {charset}={collation}
 secure_file_priv = {dir}/tmp
 binlog_format = ROW
 innodb_autoinc_lock_mode = 2
@@ -138,7 +132,7 @@ mod tests {
         let own = "# wsrep_provider_options=a=1\nwsrep-provider-options = 'gcs.fc_limit=4; pc.wait_prim_timeout=PT9S;' # why";
         assert_eq!(
             last_value(own, "wsrep_provider_options"),
-            "\"gcs.fc_limit=4; pc.wait_prim_timeout=PT9S;gmcast.listen_addr=tcp://127.0.1.2:4567\""
+            "\"gcs.fc_limit=4;pc.wait_prim_timeout=PT9S;gmcast.listen_addr=tcp://127.0.1.2:4567\""
         );
     }
 

@@ -5,6 +5,7 @@ use crate::health::Health;
 use crate::keeper::Keeper;
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, OptsBuilder};
+use plait_supervisor::events::Trouble;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -15,9 +16,11 @@ use tokio::time::{sleep, timeout};
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// Longest wait for the server's answer, at a timing scale of 1.
 const ASK_MAX: Duration = Duration::from_secs(2);
-/// Flow control counts as holding the writes if it has done so for more than half of such a time.
-const FLOW_WINDOW: Duration = Duration::from_secs(1);
-const PAUSED_NS: &str = "wsrep_flow_control_paused_ns";
+/// Flow control counts as holding the writes once it has let nothing commit for this long.
+const HELD_MIN: Duration = Duration::from_secs(1);
+/// The settings on which Galera's promises depend.
+const SETTINGS: [&str; 3] =
+    ["innodb_flush_log_at_trx_commit", "innodb_snapshot_isolation", "wsrep_sync_wait"];
 const FACTS: [&str; 12] = [
     "wsrep_cluster_status",
     "wsrep_cluster_size",
@@ -30,7 +33,7 @@ const FACTS: [&str; 12] = [
     "wsrep_local_bf_aborts",
     "wsrep_flow_control_active",
     "wsrep_flow_control_sent",
-    PAUSED_NS,
+    "wsrep_flow_control_paused_ns",
 ];
 
 pub struct Watch {
@@ -56,6 +59,22 @@ fn health(facts: BTreeMap<String, String>, holds_writes: bool) -> Health {
         text: format!("{state}, {component} with {} of 3{flow}", fact("wsrep_cluster_size")),
         position: fact("wsrep_last_committed").parse().ok(),
         facts,
+    }
+}
+
+/// The trouble of a server whose health has changed from `before` to `now`.
+fn trouble(before: &Health, now: &Health) -> Trouble {
+    let was_outside = before.fact("wsrep_cluster_status") == "non-Primary";
+    if now.is_inconsistent() {
+        Trouble::Inconsistent
+    } else if now.holds_writes {
+        Trouble::FlowControl
+    } else if !now.is_primary {
+        Trouble::NonPrimary
+    } else if was_outside && now.number("wsrep_cluster_size") == Some(1) {
+        Trouble::Bootstrapped
+    } else {
+        Trouble::None
     }
 }
 
@@ -87,9 +106,17 @@ impl Watch {
             Some(open) => open,
             None => self.connect().await?,
         };
-        let rows: Vec<(String, String)> = connection.query("SHOW GLOBAL STATUS LIKE 'wsrep%'").await?;
+        let mut rows: Vec<(String, String)> = connection.query("SHOW GLOBAL STATUS LIKE 'wsrep%'").await?;
+        rows.retain(|(name, _)| FACTS.contains(&name.as_str()));
+        for name in SETTINGS {
+            rows.extend(
+                connection
+                    .query_first::<(String, String), _>(format!("SHOW GLOBAL VARIABLES LIKE '{name}'"))
+                    .await?,
+            );
+        }
         *kept = Some(connection);
-        Ok(rows.into_iter().filter(|(name, _)| FACTS.contains(&name.as_str())).collect())
+        Ok(rows.into_iter().collect())
     }
 
     pub async fn look(&self) -> Health {
@@ -125,7 +152,8 @@ impl Watch {
         }
         self.phase.take();
         self.keeper.end_in_order();
-        let (mut told, mut window) = (String::new(), (Instant::now(), None));
+        let mut told = Health::default();
+        let mut progress = (None, Instant::now());
         loop {
             if self.lacks_accounts.get() {
                 let made =
@@ -133,17 +161,14 @@ impl Watch {
                 self.lacks_accounts.set(made.is_err());
             }
             let health = self.look().await;
-            if window.0.elapsed() >= FLOW_WINDOW {
-                let paused =
-                    health.facts.get(PAUSED_NS).and_then(|ns| ns.parse().ok()).map(Duration::from_nanos);
-                let grown = paused.zip(window.1).map(|(now, before)| now.saturating_sub(before));
-                self.holds_writes
-                    .set(health.is_primary && grown.is_some_and(|it| it > window.0.elapsed() / 2));
-                window = (Instant::now(), paused);
+            if health.position != progress.0 || health.fact("wsrep_flow_control_active") != "true" {
+                progress = (health.position, Instant::now());
             }
-            if !health.facts.is_empty() && health.text != told {
-                self.keeper.tell("Galera", &format!("is {}", health.text));
-                told = health.text;
+            self.holds_writes.set(health.is_primary && progress.1.elapsed() >= HELD_MIN);
+
+            if !health.facts.is_empty() && health.text != told.text {
+                self.keeper.tell_trouble("Galera", &format!("is {}", health.text), trouble(&told, &health));
+                told = health;
             }
             sleep(LOOK_EVERY).await;
         }

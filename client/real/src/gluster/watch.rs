@@ -5,6 +5,7 @@
 use super::brick::missed;
 use crate::health::{Health, REACHES};
 use crate::keeper::{Keeper, text_of};
+use plait_supervisor::events::Trouble;
 use plait_supervisor::fail::Res;
 use plait_supervisor::slot::Slot;
 use plait_supervisor::text::counted;
@@ -25,6 +26,8 @@ pub(super) struct Watch {
     patience: Duration,
     /// The last look, and its time. `None` until the mount has served once.
     seen: Arc<Mutex<Option<(Instant, Health)>>>,
+    /// Only one thread at a time tries a write, because each may block.
+    writing: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// Makes a directory that all users can read, unless it exists.
@@ -58,7 +61,13 @@ fn judge(slot: Slot, reached: &[Slot], to_heal: u64) -> Health {
 impl Watch {
     pub fn new(keeper: &Keeper) -> Watch {
         let bricks = Slot::ALL.map(|slot| super::brick(&keeper.place, slot));
-        Watch { slot: keeper.slot, bricks, patience: ANSWER_MAX * keeper.scale, seen: Arc::default() }
+        Watch {
+            slot: keeper.slot,
+            bricks,
+            patience: ANSWER_MAX * keeper.scale,
+            seen: Arc::default(),
+            writing: Arc::default(),
+        }
     }
 
     fn look(&self, point: &Path) -> Health {
@@ -100,6 +109,25 @@ impl Watch {
         }
     }
 
+    /// Tries a write that changes nothing: it replaces an attribute that the volume's root does not have. That needs a
+    /// quorum, the locks of all bricks that are reached, and room on them.
+    pub async fn try_write(&self, point: PathBuf) -> Health {
+        let health = self.health();
+        if !health.is_primary {
+            return Health { serves: false, ..health };
+        }
+
+        let turn = self.writing.clone().lock_owned().await;
+        let write = move || {
+            let _turn = turn;
+            rustix::fs::setxattr(&point, "user.plait.probe", b"1", rustix::fs::XattrFlags::REPLACE)
+        };
+        match tokio::task::spawn_blocking(write).await.expect("a system call does not panic") {
+            Ok(()) | Err(rustix::io::Errno::NODATA) => Health { serves: true, ..health },
+            Err(error) => Health::out(format!("its mount refuses a write: {error}")),
+        }
+    }
+
     /// Records each change of the health as an event, but not each step of a healing. It never ends.
     pub async fn tell(&self, keeper: &Keeper) -> Res<()> {
         let mut before = None;
@@ -107,7 +135,8 @@ impl Watch {
             let Health { serves, holds_writes, facts, text, .. } = self.health();
             let now = Some((serves, holds_writes, facts));
             if now != before {
-                keeper.tell("GlusterFS", &format!("reports: {text}"));
+                let trouble = if holds_writes { Trouble::SilentBrick } else { Trouble::None };
+                keeper.tell_trouble("GlusterFS", &format!("reports: {text}"), trouble);
                 before = now;
             }
             tokio::time::sleep(LOOK_EVERY).await;

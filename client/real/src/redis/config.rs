@@ -5,6 +5,7 @@
 
 use crate::keeper::text_of;
 use crate::network::{ip, slot_at};
+use crate::production;
 use crate::settings::Settings;
 use plait_proto::doors::{REPLICA, SENTINEL};
 use plait_supervisor::home::Place;
@@ -98,6 +99,7 @@ impl Node<'_> {
     /// The server's file. `own` is the user's: it overrides the settings before it, and not those after it.
     pub fn server(&self, own: &str) -> String {
         let (slot, primary) = (self.slot, self.chosen.primary);
+        let own = production::redis_conf(own);
         let memory = size(&self.settings.text("cache.memory_bytes_max", "0"));
         let fixed = self.fixed(self.block.port(&REPLICA, slot), ["requirepass", "masterauth"]);
         let follows = if slot == primary { "no one".to_owned() } else { self.address(primary) };
@@ -110,13 +112,14 @@ impl Node<'_> {
     /// The Sentinel's file. `old` is the one that it has left.
     pub fn sentinel(&self, own: &str, old: &str) -> String {
         let (slot, Chosen { epoch, primary }) = (self.slot, self.chosen);
+        let (own, quorum) = production::sentinel_conf(own);
         let auth = format!("sentinel auth-pass {SERVICE}");
         let fixed = self.fixed(self.block.port(&SENTINEL, slot), ["requirepass", &auth]);
         let current = number_after(old, "sentinel current-epoch ").max(epoch);
         let voted = number_after(old, &format!("sentinel leader-epoch {SERVICE} "));
         let mut text = format!(
             "# Written at each start of {slot}/sentinel. Add your settings with `plait up --sentinel-conf FILE`.\n\
-             sentinel monitor {SERVICE} {} 2\nsentinel down-after-milliseconds {SERVICE} 5000\n\
+             sentinel monitor {SERVICE} {} {quorum}\nsentinel down-after-milliseconds {SERVICE} 5000\n\
              sentinel failover-timeout {SERVICE} 10000\n\n{own}\n\n{fixed}sentinel myid {}\n\
              sentinel current-epoch {current}\nsentinel config-epoch {SERVICE} {epoch}\n\
              sentinel leader-epoch {SERVICE} {voted}\n",

@@ -7,8 +7,10 @@ use crate::keeper::{self, Keeper};
 use crate::network::{address, slot_at};
 use plait_library::resp::{Answer, AsyncConnection};
 use plait_proto::doors::{Door, REPLICA, SENTINEL};
+use plait_supervisor::events::Trouble;
 use plait_supervisor::fail::Res;
 use plait_supervisor::slot::Slot;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
@@ -22,19 +24,22 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 const ASK_MAX: Duration = Duration::from_millis(400);
 /// Longest wait of a new connection for a primary.
 const WAIT_MAX: Duration = Duration::from_secs(10);
-const FACTS: [&str; 7] = [
+const FACTS: [&str; 9] = [
     "role",
     "master_host",
     "master_link_status",
     "master_repl_offset",
     "loading",
     "used_memory",
+    "maxmemory",
+    "maxmemory_policy",
     "evicted_keys",
 ];
 
 pub(crate) async fn keep(keeper: Rc<Keeper>, mut ports: Vec<TcpListener>) -> Res<()> {
     let (asked, passing) = (keeper.clone(), keeper.clone());
-    keeper::report(ports.pop().expect("a port for the health"), move || look(asked.clone()));
+    let told = Rc::new(Cell::new(Trouble::None));
+    keeper::report(ports.pop().expect("a port for the health"), move |_| look(asked.clone(), told.clone()));
     let (chosen, primary) = watch::channel(Chosen::now(&keeper.place).primary);
     let clients = ports.pop().expect("a port for clients");
     keeper::accept(clients, move |client| carry(passing.clone(), client, primary.clone()));
@@ -93,10 +98,27 @@ async fn ask(keeper: &Keeper, door: &Door, words: &[&str]) -> Option<String> {
     }
 }
 
-async fn look(keeper: Rc<Keeper>) -> Health {
+/// `told` is the trouble that the last event has named. The front door asks the primary five times a second.
+async fn look(keeper: Rc<Keeper>, told: Rc<Cell<Trouble>>) -> Health {
     let quorum = ["SENTINEL", "CKQUORUM", SERVICE];
     let (info, quorum) = tokio::join!(ask(&keeper, &REPLICA, &["INFO"]), ask(&keeper, &SENTINEL, &quorum));
-    health(keeper.slot, Chosen::now(&keeper.place).primary, info.as_deref(), quorum.as_deref())
+    let health = health(keeper.slot, Chosen::now(&keeper.place).primary, info.as_deref(), quorum.as_deref());
+
+    let (trouble, text) = match info {
+        None => return health,
+        Some(refusal) if refusal.starts_with("BUSY") => {
+            (Trouble::LongScript, "runs a long script, and refuses other commands")
+        }
+        Some(_) if health.is_primary && health.is_out_of_memory() => {
+            (Trouble::OutOfMemory, "has reached maxmemory, and refuses writes")
+        }
+        Some(_) => (Trouble::None, "takes commands again"),
+    };
+    if trouble != told.get() {
+        told.set(trouble);
+        keeper.tell_trouble("Redis", text, trouble);
+    }
+    health
 }
 
 /// `info` is the server's answer to INFO, and `quorum` the Sentinel's to CKQUORUM.

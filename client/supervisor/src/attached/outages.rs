@@ -30,7 +30,8 @@ fn first_sign(events: &[Event], lost_us: u64) -> u64 {
 }
 
 fn outage(node: &str, kind: Kind, what: &str, from_us: u64, to_us: Option<u64>) -> Incident {
-    Incident { kind, say: format!("{node} {what}"), nodes: vec![node.to_owned()], from_us, to_us }
+    let (word, on) = ("outage".to_owned(), node.to_owned());
+    Incident { kind, word, on, say: format!("{node} {what}"), nodes: vec![node.to_owned()], from_us, to_us }
 }
 
 /// The end of one process. `life` has all events from its start to the next start, which was at `next_us`.

@@ -75,7 +75,8 @@ pub fn of(pair: &[Value; 2]) -> Vec<Vec<String>> {
     }
     row("99 % took up to", &|it| seconds(it["p99_s"].as_f64()));
     row("longest pause", &|it| seconds(it["longest_pause_s"].as_f64()));
-    for (at, outage) in list(&pair[0], "outages").iter().enumerate() {
+    for (at, outage) in list(&pair[0], "outages").iter().filter(|outage| outage["by"] != "others").enumerate()
+    {
         // A drill hits the node behind the front door, which may be another one on each side.
         let on = Some(&outage["on"]).filter(|on| pair[1]["outages"][at]["on"] == **on).and_then(text);
         let name = [text(&outage["fault"]), on].into_iter().flatten().collect::<Vec<_>>().join(" ");

@@ -1,13 +1,15 @@
 //! Executes the requests of the shop's orders on Plait's files, where no mount is needed.
 
-use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
 use plait_control::ops::files::{self, Client};
-use plait_control::slot::Slot;
+
 use plait_load::{Answer, Got};
 use plait_proto::files::v1 as wire;
 
-fn why(fail: Fail) -> String {
+/// The words of a node that refuses. A broken connection has the same code of gRPC, and other words.
+const NO_MAJORITY: &str = "this node has no contact with the majority";
+
+pub fn why(fail: Fail) -> String {
     format!("{}: {}", fail.what, fail.why)
 }
 
@@ -15,17 +17,14 @@ pub fn invoice(name: &str) -> String {
     format!("invoice {name}\n")
 }
 
-pub async fn open(ctx: &Context, node: Option<Slot>) -> Result<Client, String> {
-    match node {
-        Some(slot) => files::client(ctx, slot).await.map_err(why),
-        None => files::connect(ctx, None).await.map_err(why),
-    }
-}
-
-/// A request has several steps, so an error does not show that none of them was done.
+/// A file gets its name in the last step of a write, so a write that the node refuses has left none. After any other error
+/// the outcome is unknown.
 pub async fn ask(client: &mut Client, request: &str) -> Answer {
-    let got = |row| Answer::Done(Got { rows: vec![row], ..Got::default() });
-    run(client, request).await.map_or_else(|fail| Answer::Lost(why(fail)), got)
+    match run(client, request).await {
+        Ok(row) => Answer::Done(Got { rows: vec![row], ..Got::default() }),
+        Err(fail) if request.starts_with("put ") && fail.why == NO_MAJORITY => Answer::Declined(fail.why),
+        Err(fail) => Answer::Lost(why(fail)),
+    }
 }
 
 async fn run(client: &mut Client, request: &str) -> Res<Vec<Option<String>>> {

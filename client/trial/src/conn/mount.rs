@@ -3,10 +3,6 @@
 //! Each request runs in its own thread, because a call to a paused node blocks. After any unexpected error,
 //! the outcome is unknown.
 
-use plait_control::home::Place;
-use plait_control::ops::real;
-use plait_control::real::Service;
-use plait_control::slot::Slot;
 use plait_load::{Answer, Got};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
@@ -28,14 +24,17 @@ pub async fn open(mount: &Path, turn: &Arc<Mutex<()>>) -> Result<PathBuf, String
     spawn_blocking(look).await.expect("a system call does not panic")
 }
 
-/// The directory of the workloads on a node's GlusterFS, or on the first one that has a quorum.
-pub async fn of_gluster(place: &Place, node: Option<Slot>) -> Result<PathBuf, String> {
-    let report = real::reports(place).await.into_iter().find(|it| it.service == Service::Files);
-    let report = report.ok_or("the cluster has no GlusterFS")?;
-    let fits = |slot: &Slot| node.is_none_or(|node| node == *slot) && report.nodes[slot.at()].is_primary;
-    let slot = Slot::ALL.into_iter().find(fits).ok_or("its mount of GlusterFS does not serve")?;
-    Ok(place.mount(slot).join("var"))
+/// The error of a file that could not be opened, and so has not got its content.
+#[derive(Debug)]
+struct NotWritten(io::Error);
+
+impl std::fmt::Display for NotWritten {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.0.fmt(f)
+    }
 }
+
+impl std::error::Error for NotWritten {}
 
 pub async fn ask(directory: PathBuf, request: String) -> Answer {
     match spawn_blocking(move || run(&directory, &request))
@@ -45,6 +44,9 @@ pub async fn ask(directory: PathBuf, request: String) -> Answer {
         Ok(text) => {
             let row = text.lines().map(|line| Some(line.to_owned())).collect();
             Answer::Done(Got { rows: vec![row], ..Got::default() })
+        }
+        Err(why) if why.get_ref().is_some_and(|why| why.is::<NotWritten>()) => {
+            Answer::Declined(why.to_string())
         }
         Err(why) => Answer::Lost(why.to_string()),
     }
@@ -81,7 +83,7 @@ fn run(directory: &Path, request: &str) -> io::Result<String> {
             fs::create_dir(path).map(done)
         }
         ["put", _, name] => {
-            let mut file = File::create(path.join(name))?;
+            let mut file = File::create(path.join(name)).map_err(|why| io::Error::other(NotWritten(why)))?;
             file.write_all(super::files::invoice(name).as_bytes())?;
             file.sync_all().map(done)
         }

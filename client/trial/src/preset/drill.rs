@@ -12,7 +12,7 @@ use plait_control::context::{Context, Step};
 use plait_control::fail::{Fail, Res};
 use plait_control::faults::is_cut_off;
 use plait_control::operation::{self, Run, Title};
-use plait_control::ops::fault::{self, Fault, Target};
+use plait_control::ops::fault::{self, Fault, Links, Target};
 use plait_control::ops::mend::Mend;
 use plait_control::ops::ready;
 use plait_control::slot::Slot;
@@ -61,7 +61,7 @@ impl Deed {
             (Deed::Kill, target) => Fault::Kill(target),
             (Deed::Stop, target) => Fault::Stop(target),
             (Deed::Pause, target) => Fault::Pause(target),
-            (Deed::Cut, Target::Node(slot)) => Fault::Cut(fault::around(slot)),
+            (Deed::Cut, Target::Node(slot)) => Fault::Cut(Links::around(slot)),
             (Deed::Cut, Target::Units(_)) => return None,
         })
     }
@@ -170,7 +170,7 @@ async fn one(run: &Run<'_>, trial: &Trial, (id, of): (u32, usize), deed: Deed) -
         tokio::time::sleep(CALM).await;
         run.on_failure(&mend)?;
         let (before, began) = (ledger.tally(ALL), ledger.fault_begins(id, fault.word(), &fault.on()));
-        fault.make(ctx).await?;
+        fault::make(ctx, &fault).await?;
         let is_back = async || {
             let (last_yes, now) = (ledger.tally(ALL).last_yes, ledger.now());
             Ok(now >= began + CALM * 2 && last_yes > began + CALM && now < last_yes + CALM / 4)

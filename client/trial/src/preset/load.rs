@@ -9,6 +9,8 @@ use crate::{ALL, Ended, Load, Pace, Server, Setup, Tally, Trial, Verdict};
 use futures_util::future::join_all;
 use plait_control::context::Context;
 use plait_control::fail::Res;
+use plait_control::health::States;
+use plait_control::service::Services;
 use plait_control::slot::Slot;
 use plait_control::supervise::talk::{self, NodeState};
 use plait_control::text::{self, count};
@@ -46,6 +48,13 @@ pub struct Held {
     chains_equal: Option<bool>,
 }
 
+/// The reads during the load that the audit has refused.
+#[derive(Default)]
+struct WrongReads {
+    count: u64,
+    first: Option<String>,
+}
+
 impl Held {
     fn agree(&self) -> bool {
         self.seen.windows(2).all(|pair| pair[0].1 == pair[1].1)
@@ -69,7 +78,7 @@ pub async fn load(
         Work::Counter { counters } => ("counter", Settings { counters: u64::from(counters), ..common }),
     };
     let workload = plait_load::make(name, &settings).expect("it is in the list");
-    let (audit, verdict) = (RefCell::new(workload.audit().expect("both have one")), RefCell::default());
+    let (audit, wrong) = (RefCell::new(workload.audit().expect("both have one")), RefCell::default());
     let pace = rate.map_or(Pace::Closed(Duration::ZERO), |rate| Pace::Open(rate.into()));
     let load = Load {
         clients: 0..clients,
@@ -83,7 +92,7 @@ pub async fn load(
         step.done("");
         let trial = Trial::begin(ctx, Setup { name, processes: clients + 3, ..Setup::default() })?;
         let note = |end: &plait_load::End| audit.borrow_mut().note(end);
-        let looks = join_all((0..3).map(|node| look(&trial, &load, node, &audit, &verdict)));
+        let looks = join_all((0..3).map(|node| look(&trial, &load, node, &audit, &wrong)));
         let text = format!("{clients} clients for {}", text::span(span));
         trial.run_for(text, span, async { tokio::join!(load.run(&trial, &note), looks) }).await;
 
@@ -100,7 +109,9 @@ pub async fn load(
             Work::Bank { .. } => format!("no confirmed payment was lost, and the total was right in all {reads} looks"),
             Work::Counter { .. } => format!("no confirmed addition was lost, and none of {reads} reads was too old"),
         };
-        let verdict = judge(&**audit.borrow(), &tally, &held, Verdict { kept, ..verdict.take() });
+        let mut verdict = judge(&**audit.borrow(), &tally, &held, Verdict { kept, ..Verdict::default() });
+let WrongReads { count: wrong_reads, first } = wrong.take();
+verdict.violations.extend(first.map(|first| format!("{} of {reads} reads were wrong; the first {first}", count(wrong_reads))));
         let done = held.seen.first().and_then(|(_, seen)| audit.borrow().done(seen));
         step.done("");
         let own = json!({
@@ -108,7 +119,7 @@ pub async fn load(
             "unknown_absent": done.map(|done| tally.unknown.saturating_sub(done)),
             // Number of transactions that were committed, with or without an answer.
             "ledger_rows": done.map(|done| tally.yes + done),
-            "reads": looks.yes, "reads_refused": looks.no + looks.unknown, "chains_equal": held.chains_equal,
+            "reads": looks.yes, "reads_wrong": wrong_reads, "reads_refused": looks.no + looks.unknown, "chains_equal": held.chains_equal,
             "checked_on": held.seen.iter().map(|(slot, _)| slot).collect::<Vec<_>>(),
             "not_checked": held.skipped.iter().map(|(slot, why)| (slot.to_string(), why.clone())).collect::<Value>(),
         });
@@ -123,7 +134,7 @@ async fn look(
     load: &Load,
     node: usize,
     audit: &RefCell<Box<dyn Audit>>,
-    verdict: &RefCell<Verdict>,
+    wrong: &RefCell<WrongReads>,
 ) {
     let (server, mut open) = (&load.servers[node], None);
     while trial.reaches(trial.ledger.now() + LOOK_EVERY).await {
@@ -137,7 +148,9 @@ async fn look(
         if end.outcome == Outcome::Yes
             && let Err(why) = audit.borrow().look(confirmed, &end.value)
         {
-            verdict.borrow_mut().violation(format!("a read on {}: {why}", server.name));
+            let mut wrong = wrong.borrow_mut();
+            wrong.count += 1;
+            wrong.first.get_or_insert_with(|| format!("on {}: {why}", server.name));
         }
         open = open.filter(|_| end.reusable);
     }
@@ -154,11 +167,17 @@ async fn read_all(ctx: &Context, trial: &Trial, load: &Load) -> Res<Held> {
         Ok(if agree == Some(false) || (together && agree.is_some()) { Ok(accounts) } else { Err(accounts) })
     });
     let (Ok(accounts) | Err(accounts)) = settled.await?;
-    let _ = ctx.until(SETTLE_MAX, async || Ok(plait_control::ops::real::equal(&ctx.place).await)).await?;
-    // A real server has no hash chain.
-    let is_real = plait_control::real::is_real(&ctx.place, plait_load::Service::Sql);
+    if let Ok(earlier) = States::of(&ctx.place).await {
+        let has_caught_up = async || {
+            let now = States::of(&ctx.place).await.map_or_else(|_| Vec::new(), |states| states.reports);
+            Ok(now.iter().zip(&earlier.reports).all(|(now, earlier)| now.has_caught_up_with(earlier)))
+        };
+        ctx.until_true(SETTLE_MAX, has_caught_up).await?;
+    }
+
+    let has_chains = Services::at(&ctx.place)?.sql.is_strict();
     let mut held =
-        Held { chains_equal: account::chains_agree(&accounts).filter(|_| !is_real), ..Held::default() };
+        Held { chains_equal: account::chains_agree(&accounts).filter(|_| has_chains), ..Held::default() };
     let (view, mut slots) = (talk::view(&ctx.place).await.ok(), Slot::ALL);
     slots.sort_by_key(|slot| !accounts[slot.at()].serves());
     for slot in slots {
@@ -178,17 +197,27 @@ async fn read_all(ctx: &Context, trial: &Trial, load: &Load) -> Res<Held> {
 }
 
 fn judge(audit: &dyn Audit, tally: &Tally, held: &Held, mut verdict: Verdict) -> Verdict {
-    if held.chains_equal == Some(false) {
-        verdict.violations.push("the hash chains of two nodes differ at the same seqno".into());
+    // The worst comes first: what is lost. A finding that holds on several nodes is told once.
+    let mut found: Vec<(String, Vec<String>)> = Vec::new();
+    for (slot, why) in
+        held.seen.iter().flat_map(|(slot, seen)| audit.last(seen).into_iter().map(move |why| (slot, why)))
+    {
+        match found.iter_mut().find(|(known, _)| *known == why) {
+            Some((_, nodes)) => nodes.push(slot.to_string()),
+            None => found.push((why, vec![slot.to_string()])),
+        }
     }
+    verdict
+        .violations
+        .extend(found.iter().map(|(why, nodes)| format!("{why} (at the end, on {})", nodes.join(", "))));
+
     if !held.agree() {
         verdict.violations.push("the nodes do not hold the same at the end".into());
     }
-    for (slot, seen) in &held.seen {
-        verdict
-            .violations
-            .extend(audit.last(seen).into_iter().map(|why| format!("at the end on {slot}: {why}")));
+    if held.chains_equal == Some(false) {
+        verdict.violations.push("the hash chains of two nodes differ at the same seqno".into());
     }
+
     verdict.weigh(tally, TRANSACTIONS_MIN);
     if held.seen.len() < 2 {
         verdict

@@ -13,7 +13,7 @@ use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
 use plait_control::slot::Slot;
 use plait_control::supervise::talk;
-use plait_control::text::{count, span};
+use plait_control::text::{count, counted, span};
 use plait_load::Service;
 use serde::Serialize;
 use serde_json::json;
@@ -34,8 +34,10 @@ pub struct Report {
     pub yes: u64,
     pub no: u64,
     pub unknown: u64,
+    /// Orders that were due, and could not be sent in time.
+    pub not_asked: u64,
     #[serde(flatten)]
-    found: Compared,
+    pub found: Compared,
     pub longest_pause_s: f64,
     pub longest_pause_because: Option<String>,
 }
@@ -86,6 +88,9 @@ pub async fn shop(ctx: &Context, time: Duration, rate: u32) -> Res<(Ended, Vec<R
         }
         step.done("");
         let trial = Trial::begin(ctx, Setup { name: "shop", processes: 5, ..Setup::default() })?;
+        for Part { load, rate, .. } in &parts {
+            trial.ledger.needs(load.label, Duration::from_secs_f64(1.0 / rate));
+        }
         let sell = async |part: &Part| part.load.run(&trial, &|end| part.book.note(end)).await;
         let text = format!("{rate} orders a second for {}", span(time));
         trial.run_for(text, time, join_all(parts.iter().map(sell))).await;
@@ -96,7 +101,7 @@ pub async fn shop(ctx: &Context, time: Duration, rate: u32) -> Res<(Ended, Vec<R
             "all {} confirmed writes are there, and no refused one",
             count(trial.ledger.tally(ALL).yes)
         );
-        let (mut verdict, mut services) = (Verdict { kept, ..Verdict::default() }, Vec::new());
+        let (mut verdict, mut services) = (Verdict { kept, ..Verdict::default() }, Vec::<Report>::new());
         for Part { load, front, rate, book } in &parts {
             let (service, tally) = (load.label, trial.ledger.tally(load.label));
             let read = load.read(ctx, front, Some((&trial.ledger, load.clients.start)), ALL_MAX).await?;
@@ -112,10 +117,20 @@ pub async fn shop(ctx: &Context, time: Duration, rate: u32) -> Res<(Ended, Vec<R
                 yes,
                 no,
                 unknown,
+                not_asked: tally.unsent,
                 found,
                 longest_pause_s,
                 longest_pause_because,
             });
+        }
+        let losses: Vec<String> = services
+            .iter()
+            .filter(|it| it.found.lost > 0)
+            .map(|it| format!("{} in the {}", count(it.found.lost), it.service))
+            .collect();
+        if !losses.is_empty() && verdict.violations.len() > 1 {
+            let lost = counted(services.iter().map(|it| it.found.lost).sum(), "confirmed write");
+            verdict.violations.insert(0, format!("{lost} lost: {}", losses.join(", ")));
         }
         step.done("");
         Ok((trial.finish(SCHEMA, verdict, json!({ "services": services }))?, services))

@@ -1,5 +1,4 @@
-//! Decodes values. `None` always means that the bytes are damaged, or use an encoding that Redis 7.0 never
-//! writes.
+//! Decodes values. `None` always means that the bytes are damaged, or use an encoding that is not known.
 
 use super::kind;
 use super::packed::{Element, Input, Packed, decompress, intset};
@@ -16,6 +15,8 @@ struct Source<'a> {
     input: Input<'a>,
     /// Remaining budget of decompressed bytes; see [`EXPANDED_BYTES_MAX`].
     room: usize,
+    /// A part of the value that this cache has no place for.
+    loss: Option<&'static str>,
 }
 
 /// The prefix of an encoded string: either its length or the id of a special encoding.
@@ -25,19 +26,19 @@ enum Length {
 }
 
 pub fn value(bytes: &[u8]) -> Option<Value> {
-    let (kind, rest) = bytes.split_first()?;
-    first_value(*kind, rest).map(|(value, _)| value)
+    let (kind, rest) = bytes.split_first().filter(|(kind, _)| **kind <= kind::STREAM)?;
+    first_value(*kind, rest).map(|(value, ..)| value)
 }
 
 /// Reads the name of a key in a database file. Also returns the bytes after it.
 pub fn name(bytes: &[u8]) -> Option<(Vec<u8>, &[u8])> {
-    let mut source = Source { input: Input(bytes), room: EXPANDED_BYTES_MAX };
+    let mut source = Source { input: Input(bytes), room: EXPANDED_BYTES_MAX, loss: None };
     Some((source.string()?, source.input.0))
 }
 
-/// Reads a value of this kind. Also returns the bytes after it.
-pub fn first_value(kind: u8, bytes: &[u8]) -> Option<(Value, &[u8])> {
-    let mut source = Source { input: Input(bytes), room: EXPANDED_BYTES_MAX };
+/// Reads a value of this kind. Also returns the part that it has lost, if any, and the bytes after it.
+pub fn first_value(kind: u8, bytes: &[u8]) -> Option<(Value, Option<&'static str>, &[u8])> {
+    let mut source = Source { input: Input(bytes), room: EXPANDED_BYTES_MAX, loss: None };
     let value = match kind {
         kind::STRING => Value::Bytes(source.string()?.into()),
         kind::LIST => Value::List(source.many(|source| source.blob())?),
@@ -58,15 +59,23 @@ pub fn first_value(kind: u8, bytes: &[u8]) -> Option<(Value, &[u8])> {
         kind::SORTED | kind::SORTED_TEXT => source.sorted(kind)?,
         kind::SORTED_ZIPLIST => packed_sorted(Packed::ziplist(&source.string()?)?)?,
         kind::SORTED_LISTPACK => packed_sorted(Packed::listpack(&source.string()?)?)?,
-        kind::STREAM_OLD | kind::STREAM => Value::Stream(Box::new(source.stream(kind)?)),
+        kind::SET_LISTPACK => set(items(Packed::listpack(&source.string()?)?)?.into_iter().map(Some))?,
+        kind::HASH_EXPIRING_VALKEY | kind::HASH_EXPIRING | kind::HASH_EXPIRING_LISTPACK => {
+            source.expiring_hash(kind)?
+        }
+        kind::STREAM_OLD
+        | kind::STREAM
+        | kind::STREAM_ACTIVE
+        | kind::STREAM_PRODUCERS
+        | kind::STREAM_RETURNED => Value::Stream(Box::new(source.stream(kind)?)),
         _ => return None,
     };
     // Redis never stores an empty collection, so such a value is invalid.
-    (!value.is_empty()).then_some((value, source.input.0))
+    (!value.is_empty()).then_some((value, source.loss, source.input.0))
 }
 
 pub fn libraries(bytes: &[u8]) -> Option<Vec<Vec<u8>>> {
-    let mut source = Source { input: Input(bytes), room: EXPANDED_BYTES_MAX };
+    let mut source = Source { input: Input(bytes), room: EXPANDED_BYTES_MAX, loss: None };
     let mut codes = Vec::new();
     while let Some(kind) = source.input.byte() {
         codes.push(source.string().filter(|_| kind == kind::FUNCTIONS)?);
@@ -203,6 +212,34 @@ impl Source<'_> {
         set((0..count).map(|_| self.blob()))
     }
 
+    /// Reads a hash without the times at which its fields expire.
+    fn expiring_hash(&mut self, kind: u8) -> Option<Value> {
+        self.loss = Some("the times to live of its fields");
+        if kind != kind::HASH_EXPIRING_VALKEY {
+            // The earliest of those times.
+            self.input.take(8)?;
+        }
+
+        if kind == kind::HASH_EXPIRING_LISTPACK {
+            // Each field is followed by its value and its time.
+            let all = Vec::from(items(Packed::listpack(&self.string()?)?)?);
+            let (fields, []) = all.as_chunks() else { return None };
+            return hash(fields.iter().map(|[field, value, _]| Some((field.clone(), value.clone()))));
+        }
+
+        let count = self.size()?;
+        hash((0..count).map(|_| {
+            if kind == kind::HASH_EXPIRING {
+                self.length()?;
+            }
+            let pair = (self.blob()?, self.blob()?);
+            if kind == kind::HASH_EXPIRING_VALKEY {
+                self.input.take(8)?;
+            }
+            Some(pair)
+        }))
+    }
+
     fn sorted(&mut self, kind: u8) -> Option<Value> {
         let count = self.size()?;
         sorted((0..count).map(|_| {
@@ -242,7 +279,7 @@ impl Source<'_> {
     fn stream(&mut self, kind: u8) -> Option<Stream> {
         let (mut entries, mut newest) = (Entries::default(), Id::default());
         for _ in 0..self.length()? {
-            let first = Source { input: Input(&self.string()?), room: 0 }.raw_id()?;
+            let first = Source { input: Input(&self.string()?), room: 0, loss: None }.raw_id()?;
             let node = self.string()?;
             self.entries(first, Packed::listpack(&node)?, &mut entries, &mut newest)?;
         }
@@ -250,7 +287,7 @@ impl Source<'_> {
         let mut info = Info { last: self.id()?, deleted: Id::default(), added };
         // Ids only increase, so no entry may have an id above `info.last`.
         (newest <= info.last).then_some(())?;
-        if kind == kind::STREAM {
+        if kind >= kind::STREAM {
             // Skips the id of the first entry, which is known already.
             self.id()?;
             (info.deleted, info.added) = (self.id()?, self.length()?);
@@ -263,7 +300,26 @@ impl Source<'_> {
             }
             stream.groups.insert(name, group).is_none().then_some(())?;
         }
+        if kind >= kind::STREAM_PRODUCERS {
+            self.skip_producers()?;
+        }
         Some(stream)
+    }
+
+    /// Skips the limits of a stream's idempotent producers, their ids, and two counters.
+    fn skip_producers(&mut self) -> Option<()> {
+        self.length()?;
+        self.length()?;
+        for _ in 0..self.length()? {
+            self.loss = Some("the ids of its idempotent producers");
+            self.string()?;
+            for _ in 0..self.length()? {
+                self.string()?;
+                self.id()?;
+            }
+        }
+        self.length()?;
+        self.length().map(drop)
     }
 
     /// Reads the stream entries of one listpack. The listpack begins with the field names of its first entry,
@@ -311,18 +367,27 @@ impl Source<'_> {
 
     fn group(&mut self, kind: u8) -> Option<Group> {
         let last = self.id()?;
-        let read = if kind == kind::STREAM { Some(self.length()?).filter(|n| *n != u64::MAX) } else { None };
+        let read = if kind >= kind::STREAM { Some(self.length()?).filter(|n| *n != u64::MAX) } else { None };
         // The group's pending entries come first, followed by the consumers that own them.
         let mut delivered: BTreeMap<Id, (u64, u64)> =
             self.many(|source| Some((source.raw_id()?, (source.time()?, source.length()?))))?;
         let mut group = Group::new(last, read);
         for _ in 0..self.length()? {
             let (name, seen): (Name, u64) = (self.blob()?.into(), self.time()?);
+            if kind >= kind::STREAM_ACTIVE {
+                self.input.take(8)?;
+            }
             group.set_seen(&name, seen).is_none().then_some(())?;
             for _ in 0..self.length()? {
                 let id = self.raw_id()?;
                 let (delivered, count) = delivered.remove(&id)?;
                 group.set_pending(id, Some(Pending { consumer: name.clone(), delivered, count }));
+            }
+        }
+        if kind >= kind::STREAM_RETURNED {
+            for _ in 0..self.length()? {
+                self.loss = Some("the pending entries that XNACK has given back");
+                delivered.remove(&self.raw_id()?)?;
             }
         }
         delivered.is_empty().then_some(group)

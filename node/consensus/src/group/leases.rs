@@ -42,6 +42,10 @@ impl Member {
         state.holder.usable(now.mono, state.applied).then(|| state.holder.until())
     }
 
+    pub fn awaits(&self, now: Mono, room: Room, slot: Slot) -> bool {
+        self.group.room(room).grants.as_ref().is_some_and(|grants| grants.may_hold(now, slot))
+    }
+
     /// The stable index: every node that may serve reads has applied everything up to it.
     pub fn stable(&self, room: Room) -> Index {
         self.group.room(room).stable.known()

@@ -333,6 +333,7 @@ impl Member {
         }
         match message {
             Message::Raft(message) => self.handle_raft(*message),
+            Message::Forward(proposals) if proposals.is_empty() => self.append_empty(),
             Message::Forward(proposals) => {
                 if group.raw.raft.state == StateRole::Leader && group.queue.bytes() < QUEUE_BYTES_MAX {
                     group.queue.take(proposals);

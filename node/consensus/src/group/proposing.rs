@@ -39,6 +39,23 @@ impl Member {
         leads
     }
 
+    pub fn ask_for_entry(&mut self) {
+        match self.leader() {
+            Some(leader) if leader == self.config.slot => self.append_empty(),
+            Some(leader) => self.enqueue(leader, Lane::Bulk, Message::Forward(Vec::new())),
+            None => {}
+        }
+    }
+
+    /// Leader: appends an entry without operations, unless another entry is on its way.
+    pub(super) fn append_empty(&mut self) {
+        let is_idle = self.commit() == self.last_index() && self.group.queue.is_empty();
+        if self.leads() && is_idle {
+            // Raft refuses it during a leadership transfer. The asking node then asks again.
+            let _ = self.group.raw.propose(Vec::new(), crate::proposals::pack(&[]));
+        }
+    }
+
     /// Sends new proposals to the leader, or queues them here if this node leads.
     pub(super) fn hand_proposals(&mut self, now: Now) {
         let patience = self.config.tick * PATIENCE_TICKS;

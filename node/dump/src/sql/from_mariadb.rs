@@ -5,7 +5,7 @@
 use super::dump::{Inserts, SETTINGS, program, script};
 use super::literal::{self, name, text};
 use super::mariadb::MariaDb;
-use super::{DIR, PROGRAMS, TABLES, USERS, VIEWS};
+use super::{DIR, PROGRAMS, TABLES, USERS, VIEWS, characters, storage};
 use crate::manifest::{Ids, Manifest, Password};
 use anyhow::{Context, Result};
 use plait_base::lexer::Lexer;
@@ -152,8 +152,13 @@ impl Dump<'_> {
             self.manifest.counts.tables += 1;
             // The rows come first: the transaction then holds the table's definition.
             self.manifest.counts.rows += self.rows(&table[0], &table[1]).with_context(|| whole.clone())?;
-            let create = self.show("TABLE", table, &mut out)?.remove(1);
-            out.push(create);
+            let shown = self.show("TABLE", table, &mut out)?.remove(1);
+            self.manifest
+                .storage
+                .insert(self.manifest.dotted(&table[0], &table[1]), storage::of_definition(&shown));
+            out.push(
+                characters::restore(self.server, &name(&table[1]), &shown).with_context(|| whole.clone())?,
+            );
             let caveat = match engine {
                 "InnoDB" => continue,
                 "MEMORY" => "MariaDB empties it when it starts, so also in a restore",

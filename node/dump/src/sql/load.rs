@@ -7,7 +7,7 @@ use super::engine::Engine;
 use super::literal::{name, unquoted};
 use super::mariadb::{MariaDb, Server};
 use super::rescue::rescue;
-use super::{DIR, MODE, PROGRAMS, TABLES, USERS, VIEWS};
+use super::{DIR, MODE, PROGRAMS, TABLES, USERS, VIEWS, from_mariadb, moved, storage};
 use crate::manifest::{Ids, Manifest};
 use anyhow::{Context, Result, ensure};
 use plait_base::lexer::{Kind, Lexer};
@@ -21,7 +21,7 @@ const SHOWN_MAX: usize = 120;
 /// Takes the place of [`MODE`]. In the tables and views of older releases, `||` stands for CONCAT, and never for OR.
 const LOADING_MODE: &str = "SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES,PIPES_AS_CONCAT'";
 
-fn each_statement(path: &Path, each: &mut dyn FnMut(String) -> Result<()>) -> Result<()> {
+pub(super) fn each_statement(path: &Path, each: &mut dyn FnMut(String) -> Result<()>) -> Result<()> {
     let (mut file, mut statement) = (BufReader::new(std::fs::File::open(path)?), String::new());
     file.read_line(&mut statement)?;
     let delimiter = statement.strip_prefix("DELIMITER ").context("it has no delimiter")?.to_owned();
@@ -70,6 +70,8 @@ impl Target for Engine {
 
 struct Load<T> {
     engine: T,
+    /// Set if Plait's definitions are loaded into MariaDB, which gets their declared engines and options from it.
+    declaring: Option<Manifest>,
     dir: PathBuf,
     with_rows: bool,
     /// The database that the last USE has selected.
@@ -91,7 +93,14 @@ impl Load<Engine> {
 
 impl<T: Target> Load<T> {
     fn on(engine: T, dir: &Path, with_rows: bool) -> Self {
-        Load { engine, dir: dir.join(DIR), with_rows, database: String::new(), left_out: Vec::new() }
+        Load {
+            engine,
+            declaring: None,
+            dir: dir.join(DIR),
+            with_rows,
+            database: String::new(),
+            left_out: Vec::new(),
+        }
     }
 
     fn run(&mut self, statement: String) -> Result<()> {
@@ -130,10 +139,30 @@ impl<T: Target> Load<T> {
         Ok(outcome)
     }
 
+    /// Creates and fills a table with its declared engine and options. Returns false, and says why, if that fails.
+    fn as_declared(&mut self, table: &str, create: &str) -> Result<bool> {
+        let declared =
+            self.declaring.as_ref().and_then(|it| it.storage.get(&it.dotted(&self.database, table)));
+        let Some((declared, lacking)) = declared.map(|it| storage::for_mariadb(create, it)) else {
+            return Ok(false);
+        };
+        let whole = format!("{}.{table}", self.database);
+        let lacks = |option| format!("the option {option} of {whole} is left out: MariaDB has none");
+        self.left_out.extend(lacking.iter().map(lacks));
+        if declared == create {
+            return Ok(false);
+        }
+
+        let Err(error) = self.attempt(table, declared)? else { return Ok(true) };
+        self.left_out
+            .push(format!("{whole} is a table of InnoDB without its declared engine and options: {error}"));
+        Ok(false)
+    }
+
     fn tables(&mut self) -> Result<()> {
         self.file(TABLES, &mut |load, statement| {
             let Some((_, table)) = created(&statement) else { return load.must(statement) };
-            if load.attempt(&table, statement.clone())?.is_err() {
+            if !load.as_declared(&table, &statement)? && load.attempt(&table, statement.clone())?.is_err() {
                 let whole = format!("{}.{table}", load.database);
                 let lost = rescue(&statement, &whole, &mut |create| load.attempt(&table, create))?;
                 load.left_out.extend(lost);
@@ -208,7 +237,7 @@ pub fn load(
 ) -> Result<(Store, Vec<String>)> {
     let mut load = Load::new(store, client, dir, manifest, true)?.definitions()?;
     load.each_alone(USERS)?;
-    let Load { mut engine, left_out, .. } = load;
+    let Load { mut engine, mut left_out, .. } = load;
     for password in &manifest.passwords {
         let op = Login::set_hashes(&engine.store, &password.user, &password.host, password.hashes.clone());
         engine.apply(&op.with_context(|| format!("the user {} is missing", password.user))?);
@@ -224,6 +253,11 @@ pub fn load(
         }
     }
     check_rows(rows, manifest)?;
+
+    if manifest.is_real("sql") {
+        left_out
+            .extend(moved::differences(dir, |to| super::dump(&mut engine, to, &mut Manifest::default()))?);
+    }
     Ok((engine.store, left_out))
 }
 
@@ -244,7 +278,9 @@ fn check_rows(rows: u64, manifest: &Manifest) -> Result<()> {
 
 /// Does for a new MariaDB server what [`load`] does for a store.
 pub fn fill(server: &Server, dir: &Path, manifest: &Manifest, floors: &[Ids]) -> Result<Vec<String>> {
-    let mut load = Load::on(MariaDb::open_to_fill(server)?, dir, true).definitions()?;
+    let is_move = !manifest.is_real("sql");
+    let declaring = is_move.then(|| manifest.clone());
+    let mut load = Load { declaring, ..Load::on(MariaDb::open_to_fill(server)?, dir, true) }.definitions()?;
     load.each_alone(USERS)?;
     let (mut rows, mut database) = (0, String::new());
     load.file(TABLES, &mut |load, statement| {
@@ -255,11 +291,23 @@ pub fn fill(server: &Server, dir: &Path, manifest: &Manifest, floors: &[Ids]) ->
         let quoted = format!("{}.{}", name(&database), name(&table));
         rows +=
             load.engine.texts(format!("SELECT COUNT(*) FROM {quoted}"))?.concat().concat().parse::<u64>()?;
-        let dotted = if database == manifest.database { table } else { format!("{database}.{table}") };
+        let dotted = manifest.dotted(&database, &table);
         let next = manifest.ids.iter().find(|ids| ids.table == dotted).and_then(|own| floor(own, floors));
         next.map_or(Ok(()), |next| load.must(format!("ALTER TABLE {quoted} AUTO_INCREMENT = {next}")))
     })?;
     let changed = |(table, warning)| format!("a value in {table} may have changed: MariaDB says: {warning}");
     load.left_out.extend(load.engine.warnings.iter().map(changed));
-    check_rows(rows, manifest).map(|()| load.left_out)
+    check_rows(rows, manifest)?;
+
+    if is_move {
+        let mut loaded = Manifest { database: manifest.database.clone(), ..Manifest::default() };
+        let dump =
+            |to: &Path| from_mariadb::dump(&mut MariaDb::open(server)?, &[server.user], to, &mut loaded);
+        load.left_out.extend(moved::differences(dir, dump)?);
+        let in_memory = loaded.storage.iter().filter(|(_, it)| it.engine.as_deref() == Some("MEMORY"));
+        load.left_out.extend(in_memory.map(|(table, _)| {
+            format!("the rows of {table} are left out: MariaDB empties a MEMORY table when it starts")
+        }));
+    }
+    Ok(load.left_out)
 }

@@ -6,14 +6,13 @@
 use super::Drive;
 use crate::clock::Clock;
 use plait_base::Mono;
-use plait_base::risk::Collected;
+use plait_base::risk::{Collected, FILE as NAME};
 use plait_sql::Risks;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-const NAME: &str = "risks.json";
 /// Shortest time between two versions of the file, unless the second is urgent.
 const SAVE_EVERY: Duration = Duration::from_secs(1);
 const RETRY_AFTER: Duration = Duration::from_millis(10);

@@ -5,9 +5,10 @@ use crate::events::Ring;
 use crate::inbox::{Control, Doors};
 use crate::shim::Rule;
 use crate::task;
-use plait_base::{BootEpoch, Slot};
+use plait_base::{BootEpoch, Room, Slot};
 use plait_proto::admin::v1 as wire;
 use plait_proto::admin::v1::admin_server::Admin;
+use plait_replica::{ProbeFailure, Reply};
 use std::pin::Pin;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -68,6 +69,33 @@ impl Admin for AdminDoor {
         let account = account.map_err(Status::deadline_exceeded)?;
         let json = serde_json::to_string(&super::status::of(&account)).expect("a status is JSON");
         Ok(Response::new(wire::StatusReply { json }))
+    }
+
+    async fn probe(&self, request: Request<wire::ProbeRequest>) -> Answered<wire::ProbeReply> {
+        let room = match request.into_inner().service.as_str() {
+            "sql" => Room::Store,
+            "cache" => Room::Cache,
+            "files" => Room::Files,
+            other => {
+                return Err(Status::invalid_argument(format!(
+                    "there is no service '{other}'; write sql, cache or files"
+                )));
+            }
+        };
+        let Some(Reply::Probe(outcome)) = self.doors.ask_once(plait_replica::Request::Probe(room)).await
+        else {
+            return Err(Status::unavailable("the node is stopping"));
+        };
+
+        let mut reply = wire::ProbeReply::default();
+        if let Err(failure) = outcome {
+            reply.refusal = failure.to_string();
+            reply.is_full = failure == ProbeFailure::MemoryFull;
+            if let ProbeFailure::ReadLocked { connection } = failure {
+                reply.lock_holder = connection as u64;
+            }
+        }
+        Ok(Response::new(reply))
     }
 
     async fn trail(&self, request: Request<wire::TrailRequest>) -> Answered<wire::StatusReply> {

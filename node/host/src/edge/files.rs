@@ -63,7 +63,8 @@ impl Files {
     async fn request(&self, request: Request) -> Result<Answer, Errno> {
         let (to, answer) = oneshot::channel();
         self.ask(request, Box::new(move |answer| drop(to.send(answer))));
-        answer.await.unwrap_or(Err(Errno::NotConnected))
+        // A request that was dropped without an answer may have been done.
+        answer.await.unwrap_or(Err(Errno::Io))
     }
 
     /// Reads a range of a file. Returns fewer bytes if the range extends past the end of the file.

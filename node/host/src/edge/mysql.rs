@@ -594,7 +594,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                     store::StepResult::Done(_) => None,
                 });
                 let heads = rows.unwrap_or_default().columns;
-                let fitting = heads.iter().filter(|head| like(pattern, &head.name));
+                let pattern = if pattern.is_empty() { "%".to_owned() } else { pattern.to_lowercase() };
+                let fitting = heads.iter().filter(|head| {
+                    store::like(&head.name.to_lowercase(), &pattern, store::Collation::default())
+                });
                 let fields = fitting.map(|head| (column(&self.shared.database, head), Cell::Null));
                 self.conn.fields(fields, &mut self.out);
             }
@@ -632,31 +635,3 @@ fn param(param: Param, charset: Charset) -> store::Param {
         Param::Bytes(bytes) => store::Param::Bytes(bytes),
     }
 }
-
-/// Matches a name against a LIKE pattern, ignoring case. An empty pattern matches all names. The cost is at
-/// most the product of the two lengths.
-fn like(pattern: &str, name: &str) -> bool {
-    let lower = |text: &str| text.to_lowercase().chars().collect::<Vec<_>>();
-    let (pattern, name) = (lower(pattern), lower(name));
-    let (mut p, mut n, mut back) = (0, 0, None);
-    while n < name.len() {
-        match pattern.get(p) {
-            Some('%') => {
-                back = Some((p, n));
-                p += 1;
-            }
-            Some(c) if *c == '_' || *c == name[n] => (p, n) = (p + 1, n + 1),
-            _ => match back {
-                Some((star, from)) => {
-                    back = Some((star, from + 1));
-                    (p, n) = (star + 1, from + 1);
-                }
-                None => return pattern.is_empty(),
-            },
-        }
-    }
-    pattern[p..].iter().all(|c| *c == '%')
-}
-
-#[cfg(test)]
-mod tests;

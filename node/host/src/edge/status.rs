@@ -110,6 +110,7 @@ pub fn of(account: &Account) -> NodeStatus {
         cache_classic: status.cache_classic,
         cache_async_databases: health::async_databases(account),
         cache_out_of_memory: cache.out_of_memory,
+        probes: true,
         promises: Promises {
             sql: promise(Service::Sql),
             cache: promise(Service::Cache),

@@ -119,6 +119,10 @@ impl Binder<'_, '_> {
             ) => {
                 self.convert(&mut expr, Target::Digits(ColumnType::DateTime { digits: 0 }));
             }
+            // A cast sees all bits of a FLOAT(M,D), and not only the digits that its column shows.
+            (Target::Decimal { .. } | Target::Double, ColumnType::Float) if self.reach > Reach::Row => {
+                expr = self.converted(expr, Target::Widened);
+            }
             (
                 Target::Signed | Target::Unsigned | Target::Decimal { .. } | Target::Double | Target::Float,
                 _,

@@ -88,6 +88,8 @@ pub struct Options {
     pub comment: Option<String>,
     pub declared: Declared,
     pub engine: Option<String>,
+    /// The options of storage, each with its value. Only backups and `plait risks` learn of them.
+    pub physical: Vec<(&'static str, String)>,
 }
 
 /// Options about pages, files and statistics. Plait has none of these, and they change no result.
@@ -195,8 +197,8 @@ impl Options {
                     i64::try_from(first).or_else(|_| unsupported(format!("AUTO_INCREMENT={first}")))?;
             }
             "ENCRYPTION" => no_encryption(p)?,
-            _ if p.at_name() || p.at_text() => drop(p.name_or_text()?),
-            _ => drop(p.number()?),
+            _ if p.at_name() || p.at_text() => self.physical.push((name, p.name_or_text()?)),
+            _ => self.physical.push((name, p.number()?.to_string())),
         }
         Ok(true)
     }

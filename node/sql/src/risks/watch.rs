@@ -2,7 +2,6 @@
 //!
 //! A `request` is the SQL of the running request. It is `None` where the risk belongs to a whole transaction.
 
-use super::INNODB;
 use crate::local::Local;
 use crate::parse::alter::Change;
 use crate::parse::command::{Command, Definition};
@@ -13,7 +12,7 @@ use crate::session::Job;
 use crate::session::action::Work;
 use crate::session::vars::Vars;
 use crate::session::work::Working;
-use plait_base::risk::{LARGE_BYTES, LARGE_ROWS, Rule, Sighting};
+use plait_base::risk::{INNODB, LARGE_BYTES, LARGE_ROWS, Rule, Sighting};
 use plait_base::shape::outline;
 use plait_base::{Bytes, Seqno};
 use plait_store::{Datum, Error, Isolation, Store, TableId, Txn};
@@ -50,7 +49,9 @@ pub(super) enum Noticed {
 #[derive(Debug)]
 pub(super) enum Engine {
     Named(String),
-    /// The engine of this other table.
+    /// An option of storage, and its value.
+    Option(&'static str, String),
+    /// The engine and the options of this other table.
     Like(String),
 }
 
@@ -119,26 +120,30 @@ pub(crate) fn command(command: &Command, vars: &mut Vars) {
 
 /// A definition has succeeded.
 pub(crate) fn defined(definition: &Definition, vars: &mut Vars) {
-    let (table, engine) = match definition {
-        Definition::CreateTable(made) => match made.like.as_ref().and_then(|model| vars.table(model).ok()) {
-            Some(model) => (&made.name, Engine::Like(model)),
-            None => {
-                let engine = made.options.engine.as_deref().or(vars.watch.default_engine.as_deref());
-                (&made.name, Engine::Named(engine.unwrap_or(INNODB).to_owned()))
-            }
-        },
+    let (table, engine, options) = match definition {
+        Definition::CreateTable(made) => {
+            let named = made.options.engine.as_deref().or(vars.watch.default_engine.as_deref());
+            let engine = match made.like.as_ref().and_then(|model| vars.table(model).ok()) {
+                Some(model) => Engine::Like(model),
+                None => Engine::Named(named.unwrap_or(INNODB).to_owned()),
+            };
+            (&made.name, Some(engine), &made.options)
+        }
         Definition::AlterTable(alter) => {
-            let Some(engine) = alter.options.engine.clone() else { return };
             let mut names = alter.changes.iter().filter_map(|change| match change {
                 Change::Rename(name) => Some(name),
                 _ => None,
             });
-            (names.next_back().unwrap_or(&alter.table), Engine::Named(engine))
+            let engine = alter.options.engine.clone().map(Engine::Named);
+            (names.next_back().unwrap_or(&alter.table), engine, &alter.options)
         }
         _ => return,
     };
-    if let Ok(table) = vars.table(table) {
-        vars.watch.noticed.push(Noticed::Engine { table, engine });
+
+    let Ok(table) = vars.table(table) else { return };
+    let options = options.physical.iter().map(|(name, value)| Engine::Option(name, value.clone()));
+    for engine in engine.into_iter().chain(options) {
+        vars.watch.noticed.push(Noticed::Engine { table: table.clone(), engine });
     }
 }
 

@@ -26,7 +26,7 @@ pub const WAIT_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
 pub(crate) const UNLOCK: &str = "another session's UNLOCK TABLES";
 
 /// The lock that `FLUSH TABLES WITH READ LOCK` takes beside those of all tables. No table's lock has this name.
-pub(crate) const READ_LOCK: &str = "TABLE (all, for reading)";
+pub const READ_LOCK: &str = "TABLE (all, for reading)";
 
 /// The error for a write of the session that has [`READ_LOCK`].
 pub(crate) fn has_read_lock() -> Error {

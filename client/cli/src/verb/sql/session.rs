@@ -1,14 +1,13 @@
 //! The session of `plait sql`: over gRPC for Plait's own store, and over MySQL's protocol for a real server.
 
 use super::{file, first_line};
-use plait_control::cluster::{Cluster, Login};
+
 use plait_control::fail::{Code, Fail, Res};
-use plait_control::real::{self, Service};
-use plait_control::slot::Slot;
-use plait_library::{Answer, Error, Policy, Shell};
+use plait_control::real;
+use plait_control::service::SqlSession;
+use plait_library::{Answer, Error, Shell};
 use plait_wire::mysql::literal;
 use plait_wire::mysql::split::Statement;
-use std::time::Duration;
 
 pub(super) enum Session {
     Plait(Shell),
@@ -16,19 +15,11 @@ pub(super) enum Session {
 }
 
 impl Session {
-    pub async fn open(
-        cluster: &Cluster,
-        slot: Slot,
-        login: &Login,
-        patience: Duration,
-    ) -> Result<Session, Error> {
-        if cluster.real().contains(&Service::Sql) {
-            return plait_control::ops::real::session(cluster.block(), Some(slot), login, patience)
-                .await
-                .map(Session::Real);
+    pub async fn open(session: SqlSession) -> Result<Session, Error> {
+        match session {
+            SqlSession::Grpc(session) => Shell::open(session).await.map(Session::Plait),
+            SqlSession::MySql(session) => Ok(Session::Real(session)),
         }
-        let client = login.clients(cluster.block())[slot.at()].with(Policy::once(patience));
-        Shell::open(client.session().await?).await.map(Session::Plait)
     }
 
     pub fn gone(&self) -> bool {

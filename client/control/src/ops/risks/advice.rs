@@ -2,8 +2,9 @@
 
 use super::Rule;
 
-pub(super) const RULES: [Rule; 11] = [
+pub(super) const RULES: [Rule; 12] = [
     Rule::Engine,
+    Rule::Refused,
     Rule::NoPrimaryKey,
     Rule::LostUpdate,
     Rule::NamedLock,
@@ -29,6 +30,12 @@ pub(super) fn of(rule: Rule) -> Advice {
             "Galera does not replicate their rows. Each node has only those that were written on it.",
             "ALTER TABLE … ENGINE=InnoDB, and change the code that creates the table.",
         ),
+        Rule::Refused => (
+            "Definitions that MariaDB Galera refuses",
+            "A dump or a migration stops there. Galera gives error 1235 for a sequence with a cache, and MariaDB 10.11 gives \
+             error 1273 for the collations of MySQL 8.",
+            "Create a sequence with INCREMENT BY 0 or NOCACHE. Use a collation such as utf8mb4_unicode_520_ci.",
+        ),
         Rule::NoPrimaryKey => (
             "Tables without a primary key",
             "The other nodes may scan the table for each changed row. One large UPDATE or DELETE can keep them busy \
@@ -38,23 +45,28 @@ pub(super) fn of(rule: Rule) -> Advice {
         Rule::LostUpdate => (
             "Writes after a stale read",
             "The transaction had read from this table, and then wrote a row that another one had changed since. Plait \
-             refused that. MariaDB 10.11 commits it, so a value that was computed from the read overwrites the other update.",
-            "Read the row FOR UPDATE, or compute in the statement: SET n = n + 1.",
+             refused that. MariaDB 10.11 commits it, so a value that was computed from the read overwrites the other update. \
+             With innodb_snapshot_isolation=ON, the default from MariaDB 11.6, the write fails with error 1020 instead.",
+            "Read the row FOR UPDATE, or compute in the statement: SET n = n + 1. After error 1020, run the whole \
+             transaction again.",
         ),
         Rule::NamedLock => (
             "Named locks",
-            "GET_LOCK holds on one node only. Clients of two nodes both get the lock, also after a failover.",
+            "GET_LOCK holds on one node only. Clients of two nodes both get the lock, also after a failover. \
+             Percona XtraDB Cluster refuses it in its default strict mode.",
             "Take all locks on one node, or use a row with a unique key as the lock.",
         ),
         Rule::TableLock => (
             "Table locks",
-            "The lock holds on one node only. Clients of the other nodes go on writing the table.",
+            "The lock holds on one node only. Clients of the other nodes go on writing the table. Percona XtraDB \
+             Cluster refuses LOCK TABLES in its default strict mode.",
             "Use a transaction. For a dump, use --single-transaction.",
         ),
         Rule::Serializable => (
             "SERIALIZABLE transactions",
             "Galera does not certify reads. A transaction can commit although another node has just changed a row that \
-             it read (write skew).",
+             it read (write skew). In its default strict mode, Percona XtraDB Cluster refuses this level even for \
+             transactions that only read; those are not listed here.",
             "Send these transactions to one node, or let them all write one common row.",
         ),
         Rule::KeyNearEnd => (
@@ -105,6 +117,12 @@ pub(super) fn show(rule: Rule) -> Vec<String> {
     let churn = |table: &str| {
         format!("INSERT INTO {table} SELECT seq FROM seq_1_to_4000; DELETE FROM {table} ORDER BY a DESC")
     };
+    let stale_write = |isolation: &str| {
+        format!(
+            "SET innodb_snapshot_isolation = {isolation}; BEGIN; SELECT MAX(n) INTO @n FROM demo; DO SLEEP(3); \
+             UPDATE demo SET n = @n + 1; COMMIT"
+        )
+    };
     let count = "SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM demo";
     let lines = match rule {
         Rule::Engine => vec![
@@ -114,6 +132,7 @@ pub(super) fn show(rule: Rule) -> Vec<String> {
             ),
             gives(2, count, "0"),
         ],
+        Rule::Refused => vec![gives(1, "CREATE OR REPLACE SEQUENCE demo_ids", "error 1235")],
         Rule::NoPrimaryKey => vec![
             on(1, &format!("CREATE OR REPLACE TABLE demo (a INT); {}", churn("demo"))),
             timed(2, count, "n2 needs seconds for that DELETE"),
@@ -125,8 +144,10 @@ pub(super) fn show(rule: Rule) -> Vec<String> {
         Rule::LostUpdate => vec![
             on(1, TWO_ROWS),
             beside(2, "DO SLEEP(1); UPDATE demo SET n = n + 1"),
-            on(1, "BEGIN; SELECT MAX(n) INTO @n FROM demo; DO SLEEP(3); UPDATE demo SET n = @n + 1; COMMIT"),
+            on(1, &stale_write("OFF")),
             gives(1, "SELECT MAX(n) FROM demo", "1, after two increments"),
+            beside(2, "DO SLEEP(1); UPDATE demo SET n = n + 1"),
+            gives(1, &stale_write("ON"), "error 1020: run it again"),
         ],
         Rule::NamedLock => vec![
             beside(1, "SELECT GET_LOCK('demo', 0), SLEEP(3)"),

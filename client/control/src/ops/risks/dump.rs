@@ -4,6 +4,7 @@
 //! Invariant: a statement that is not SQL is an error, because it may hide a table.
 
 mod definition;
+mod scan;
 mod words;
 
 use super::{Evidence, Ignore, Report, Rule};
@@ -54,7 +55,7 @@ impl Dump {
                 let name = self.name(words)?;
                 self.blocks(&name);
                 if let Some(table) = self.tables.get_mut(&name).filter(|_| first.is("TRUNCATE")) {
-                    (table.rows, table.bytes, table.next_id) = (0, 0, 0);
+                    (table.rows, table.bytes, table.next_id, table.former) = (0, 0, 0, None);
                 }
             }
             "USE" => self.database = words.name()?,
@@ -64,7 +65,7 @@ impl Dump {
             other if OTHERS.split(' ').any(|known| known == other) => {}
             _ => return Err("it does not begin as a statement of MySQL does".into()),
         }
-        self.named_locks(Words::new(bytes));
+        self.scan(Words::new(bytes));
         if self.tables.len() > TABLES_MAX {
             return Err(format!("the file has more than {TABLES_MAX} tables"));
         }
@@ -78,6 +79,7 @@ impl Dump {
         let gaps = Vec::from_iter(tables.is_empty().then(|| "The file defines no table.".to_owned()));
         let notes = vec![
             "A dump does not show what the application does: its locks, conflicts and large writes.".into(),
+"Not checked: SQL in texts, as for PREPARE; the keys of tables that programs make; and whether MariaDB knows each type and function.".into(),
         ];
         Evidence { tables, statements: vec![self.statements], gaps, notes, ..Evidence::default() }
             .judged("the file", ignore)
@@ -133,7 +135,7 @@ impl Dump {
                 .tables
                 .get(&self.name(words)?)
                 .ok_or("it copies a table that the file does not define")?;
-            table = Definition { rows: 0, bytes: 0, next_id: 0, ..model.clone() };
+            table = Definition { rows: 0, bytes: 0, next_id: 0, former: None, ..model.clone() };
         } else {
             table.create(words)?;
         }
@@ -237,20 +239,6 @@ impl Dump {
             self.note(Rule::TableLock, None, outline(&self.text));
         }
         Ok(())
-    }
-
-    /// Finds `GET_LOCK` in a statement, or in the body of the stored program that it creates.
-    fn named_locks(&mut self, mut words: Words<'_>) {
-        let (creates, mut program) = (words.at("CREATE"), None);
-        while let Some(word) = words.next() {
-            if creates && program.is_none() && word.is_one("PROCEDURE FUNCTION TRIGGER EVENT VIEW") {
-                words.eat("IF NOT EXISTS");
-                program = self.name(&mut words).ok().map(|name| format!("{} {}", word.keyword(), name.1));
-            } else if word.is("GET_LOCK") && words.at("(") {
-                let statement = program.clone().unwrap_or_else(|| outline(&self.text));
-                self.note(Rule::NamedLock, None, statement);
-            }
-        }
     }
 }
 

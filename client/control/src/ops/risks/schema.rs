@@ -36,6 +36,8 @@ pub(super) struct Table {
     pub name: String,
     /// `None` if it is not known.
     pub engine: Option<String>,
+    /// An engine that Galera does not replicate, and under which it has got rows before it became InnoDB.
+    pub former: Option<String>,
     pub key: Key,
     pub rows: u64,
     /// The AUTO_INCREMENT column, with its largest value.
@@ -70,6 +72,14 @@ impl Table {
         let mut add = |rule, count, detail| risks.push(Risk::new(rule, Some(self.dotted()), count, detail));
         if let Some(engine) = self.engine.as_ref().filter(|engine| !engine.eq_ignore_ascii_case("InnoDB")) {
             add(Rule::Engine, self.rows, format!("{engine}, {rows}"));
+        } else if let Some(former) = &self.former {
+            add(
+                Rule::Engine,
+                self.rows,
+                format!(
+                    "InnoDB now, but it got rows as {former}, and ALTER TABLE does not copy those to the other nodes"
+                ),
+            );
         }
         match self.key {
             Key::None => add(Rule::NoPrimaryKey, self.rows, rows),

@@ -8,6 +8,8 @@ use crate::ops::risks::schema::{Key, Table, integer_max};
 pub struct Definition {
     /// `None` means InnoDB.
     pub engine: Option<String>,
+    /// See [`Table::former`].
+    pub former: Option<String>,
     pub columns: Vec<Column>,
     /// The names of columns are in lower case in both kinds of keys.
     pub primary: Vec<String>,
@@ -45,7 +47,16 @@ impl Definition {
         };
         let counter =
             self.columns.iter().find(|it| it.is_counter).and_then(|it| Some((it.name.clone(), it.max?)));
-        Table { database, name, engine: self.engine, key, rows: self.rows, counter, next_id: self.next_id }
+        Table {
+            database,
+            name,
+            engine: self.engine,
+            former: self.former,
+            key,
+            rows: self.rows,
+            counter,
+            next_id: self.next_id,
+        }
     }
 
     fn column(&self, name: &str) -> Option<usize> {
@@ -67,7 +78,12 @@ impl Definition {
         while let Some(word) = words.next_outside()?.filter(|word| !word.is("SELECT")) {
             words.eat("=");
             match &*word.keyword() {
-                "ENGINE" | "TYPE" => self.engine = Some(words.name()?),
+                "ENGINE" | "TYPE" => {
+                    let earlier = self.engine.replace(words.name()?);
+                    self.former = earlier
+                        .filter(|engine| self.rows > 0 && !engine.eq_ignore_ascii_case("InnoDB"))
+                        .or(self.former.take());
+                }
                 "AUTO_INCREMENT" => {
                     self.next_id = self.next_id.max(words.next().and_then(|it| it.number()).unwrap_or(0))
                 }

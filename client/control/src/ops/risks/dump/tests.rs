@@ -129,3 +129,37 @@ fn accepted_risks_are_counted_and_not_listed() {
     assert_eq!(judged(&["no-primary-key"]), (Verdict::Clear, 2));
     assert_eq!(Ignore::parse("named-locks").unwrap_err().next, ["did you mean `named-lock`?"]);
 }
+
+#[test]
+fn the_bodies_of_programs_and_what_galera_refuses_are_listed() {
+    let found = |more: &str| {
+        risks(&format!("CREATE TABLE t (id INT PRIMARY KEY, engine INT);\nDELIMITER //\n{more} //"))
+    };
+    let program = "CREATE PROCEDURE p() BEGIN CREATE TEMPORARY TABLE v (x INT) ENGINE=MyISAM; CREATE TABLE w (x INT) ENGINE=MEMORY; END";
+    assert_eq!(found(program), ["engine PROCEDURE p: ENGINE=MEMORY 1"]);
+    assert_eq!(
+        found("CREATE EVENT e ON SCHEDULE EVERY 1 DAY DO OPTIMIZE TABLE t"),
+        ["blocking-ddl EVENT e: OPTIMIZE TABLE 1"]
+    );
+    assert!(found("CREATE SEQUENCE s")[0].starts_with("refused CREATE SEQUENCE s"));
+    assert!(
+        found("CREATE TABLE u (a INT PRIMARY KEY) COLLATE=utf8mb4_0900_ai_ci")[0]
+            .contains("the collation utf8mb4_0900_ai_ci")
+    );
+
+    for sound in [
+        "CREATE SEQUENCE s INCREMENT BY 0",
+        "CREATE SEQUENCE `s` start with 1 increment by 1 nocache nocycle ENGINE=InnoDB",
+        "CREATE FUNCTION f() RETURNS INT RETURN (SELECT TRUNCATE(engine, 0) FROM t WHERE engine = 1)",
+    ] {
+        assert_eq!(found(sound), [""; 0], "{sound}");
+    }
+}
+
+#[test]
+fn a_later_statement_does_not_hide_rows_that_were_not_replicated() {
+    let made = "CREATE TABLE t (id INT PRIMARY KEY) ENGINE=MyISAM;";
+    let changed = "ALTER TABLE t ENGINE=InnoDB;";
+    assert_eq!(risks(&format!("{made} {changed}")), [""; 0]);
+    assert_eq!(risks(&format!("{made} INSERT INTO t VALUES (1); {changed}"))[0], "engine t 1");
+}

@@ -118,6 +118,7 @@ fn title(plan: &Plan, report: &Report, needed: &[&Fault]) -> String {
         "chain" => "Two nodes that differ",
         "leader" => "Two leaders in one term",
         "ids" => "An id that was given twice",
+        "probe" => "A probe that confirms what it has not seen",
         "skew" => "Write skew",
         "missed" => "A write that passed over a row",
         "gaps" => "Two transactions of one node that did not wait for each other",

@@ -84,9 +84,27 @@ fn seen(stage: &Stage, slot: Slot) -> Seen {
     }
 }
 
+/// True if a write that began now would be confirmed without an election and without the end of a lease. It is computed
+/// from the world, so that looking sends nothing.
+fn confirms(stage: &Stage) -> bool {
+    let (world, slots) = (&stage.world, stage.world.plan().slots());
+    let Some((leader, node)) = stage.leader().and_then(|slot| Some((slot, world.node(slot)?))) else {
+        return false;
+    };
+    let stores = |slot: Slot| stage.status(slot).is_some() && !seen(stage, slot).has_full_disk;
+    let is_linked =
+        |slot: Slot| slot == leader || !(world.is_cut(leader, slot) || world.is_cut(slot, leader));
+
+    let (helping, missing): (Vec<Slot>, Vec<Slot>) =
+        slots.iter().partition(|slot| stores(**slot) && is_linked(**slot));
+    let is_awaited =
+        |slot: &Slot| !seen(stage, *slot).has_full_disk && node.awaits(world.node_now(leader), *slot);
+    stage.serves(leader) && 2 * helping.len() > slots.len() && !missing.iter().any(is_awaited)
+}
+
 pub fn notice(stage: &Stage) -> (Level, String) {
     let nodes: Vec<Seen> = stage.world.plan().slots().iter().map(|slot| seen(stage, *slot)).collect();
-    plait_words::notice::notice(&nodes, !stage.faults.is_empty())
+    plait_words::notice::notice(&nodes, !stage.faults.is_empty(), confirms(stage))
 }
 
 /// The command `status`.

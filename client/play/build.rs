@@ -16,7 +16,8 @@ fn main() {
         std::fs::read_to_string(root.join(path)).unwrap_or_else(|why| panic!("{path}: {why}"))
     };
     let mut code = String::from("&[");
-    for quote in read("chaos/play/challenges.toml").lines().filter_map(|line| line.strip_prefix("quote = ")) {
+    for quote in read("client/play/challenges.toml").lines().filter_map(|line| line.strip_prefix("quote = "))
+    {
         let quote = quote.trim().trim_matches('"');
         let (path, wanted) = quote.split_once(": ").expect("a quote is `PATH: TEXT`");
         let text = read(path);

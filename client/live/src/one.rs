@@ -7,8 +7,9 @@ use plait_control::context::Context;
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::ops::mend;
 use plait_control::ops::wait::{What, wait};
+use plait_control::service::Services;
 use plait_control::supervise::talk;
-use plait_control::{events, home, real, text};
+use plait_control::{events, home, text};
 use plait_load::{Isolation, Service};
 use plait_trial::schedule::{self, Strike};
 use plait_trial::{ALL, Ended, Load, Setup, Trial, Verdict};
@@ -69,7 +70,7 @@ impl One<'_> {
         match (
             &self.options.model,
             self.options.settings.isolation,
-            self.is_ours() && !real::is_real(&self.ctx.place, Service::Sql),
+            self.is_ours() && Services::at(&self.ctx.place).is_ok_and(|services| services.sql.is_strict()),
         ) {
             (Some(model), ..) => model,
             _ if self.load.work.borrow().service() != Service::Sql => "linearizable",
@@ -154,7 +155,10 @@ impl One<'_> {
         let One { options, load, span, .. } = *self;
         let (faults, left_out) = fault::sort_out(faults, span);
         let (faults, mut strikes): (Vec<Fault>, Vec<Strike>) = faults.into_iter().unzip();
-        strikes.iter().flat_map(|strike| &strike.faults).try_for_each(|fault| fault.check(self.ctx))?;
+        strikes
+            .iter()
+            .flat_map(|strike| &strike.faults)
+            .try_for_each(|fault| plait_control::ops::fault::check(self.ctx, fault))?;
         let (trial, began_s) = (self.begin().await?, events::now_us() / 1_000_000);
         let nemesis = schedule::run(&trial, &mut strikes, !matches!(options.faults, Faults::Plan(_)));
         let text = format!(

@@ -5,7 +5,8 @@
 
 use plait_base::Draws;
 use plait_control::fail::{Fail, Res};
-use plait_control::ops::fault::{Fault as Real, Target, around};
+pub use plait_control::ops::fault::WORDS;
+use plait_control::ops::fault::{Fault as Real, Links, Target, word_of};
 use plait_control::slot::Slot;
 use plait_trial::schedule::Strike;
 use plait_world::plan::{Fault as WorldFault, FaultKind, Plan};
@@ -14,34 +15,6 @@ use serde_json::Value;
 use std::time::Duration;
 
 pub const SCHEMA: &str = "plait.live-plan/1";
-
-/// Names of the faults that `--faults` accepts.
-pub const WORDS: [&str; 11] = [
-    "kill",
-    "stop",
-    "pause",
-    "power-off",
-    "cut",
-    "slow",
-    "drop",
-    "throttle",
-    "clock",
-    "full-disk",
-    "slow-disk",
-];
-
-/// Translates the other names of a fault into the one in [`WORDS`].
-fn named(word: &str) -> &str {
-    match word {
-        "power" | "crash" | "unplug" => "power-off",
-        "freeze" => "pause",
-        "partition" => "cut",
-        "lossy" | "loss" => "drop",
-        "full" => "full-disk",
-        "slow_disk" => "slow-disk",
-        other => other,
-    }
-}
 
 /// Number of nodes in a cluster of Plait.
 const NODES: u64 = 3;
@@ -62,6 +35,10 @@ pub enum Kind {
     World(FaultKind),
     Node(NodeLinks),
     Process(Process),
+    /// A fault as its command, as in `slow n1-n2 --delay 80ms`.
+    Command {
+        command: String,
+    },
 }
 
 /// A fault of a process that the simulator does not have.
@@ -96,6 +73,10 @@ fn slot(node: u8) -> Result<Slot, &'static str> {
     Slot::ALL.get(usize::from(node).wrapping_sub(1)).copied().ok_or("there is no such node")
 }
 
+fn links(from: u8, sign: &str, to: u8) -> Result<Links, &'static str> {
+    format!("n{from}{sign}n{to}").parse().map_err(|_| "there is no such link")
+}
+
 /// Several faults that count as one.
 fn several(word: &'static str, on: &str, faults: impl Into<Vec<Real>>) -> Strike {
     Strike { word, on: on.to_owned(), faults: faults.into(), ..Strike::default() }
@@ -105,6 +86,7 @@ impl Kind {
     pub fn name(&self) -> String {
         match self {
             Kind::World(kind) => kind.name().to_owned(),
+            Kind::Command { command } => command.clone(),
             Kind::Process(Process::Stop { .. }) => "stop".to_owned(),
             Kind::Node(NodeLinks::Slow { .. }) => "slow_node".to_owned(),
             Kind::Node(NodeLinks::Lossy { .. }) => "lossy_node".to_owned(),
@@ -118,19 +100,22 @@ impl Kind {
         let each = |fault: fn(Target) -> Real| Slot::ALL.map(|slot| fault(Target::Node(slot)));
         let lossy = |links, per_mille: u64| Real::Drop { links, per_mille: per_mille.min(1_000) as u32 };
         let fault = match *self {
+            Kind::Command { ref command } => {
+                command.parse().map_err(|_| "it is not the command of a fault")?
+            }
             Kind::Process(Process::Stop { node }) => Real::Stop(one(node)?),
             Kind::Node(NodeLinks::Slow { node, delay_ms, jitter_ms }) => {
-                Real::Slow { links: around(slot(node)?), delay: ms(delay_ms), jitter: ms(jitter_ms) }
+                Real::Slow { links: Links::around(slot(node)?), delay: ms(delay_ms), jitter: ms(jitter_ms) }
             }
-            Kind::Node(NodeLinks::Lossy { node, per_mille }) => lossy(around(slot(node)?), per_mille),
+            Kind::Node(NodeLinks::Lossy { node, per_mille }) => lossy(Links::around(slot(node)?), per_mille),
             Kind::Node(NodeLinks::Throttled { node, bytes_per_s }) => {
-                Real::Throttle { links: around(slot(node)?), bytes_per_s }
+                Real::Throttle { links: Links::around(slot(node)?), bytes_per_s }
             }
             Kind::World(FaultKind::Loss { per_mille }) => {
                 return Ok(several(
                     "drop",
                     "all links",
-                    ["n1|n2,n3", "n2-n3"].map(|it| lossy(it.to_owned(), per_mille)),
+                    ["n1|n2,n3", "n2-n3"].map(|it| lossy(it.parse().expect("these are links"), per_mille)),
                 ));
             }
             Kind::World(FaultKind::KillAll {}) => return Ok(several("kill", "n1,n2,n3", each(Real::Kill))),
@@ -145,19 +130,19 @@ impl Kind {
 
     fn real(kind: &FaultKind) -> Result<Real, &'static str> {
         Ok(match *kind {
-            FaultKind::Partition { node } => Real::Cut(around(slot(node)?)),
-            FaultKind::Cut { a, b } => Real::Cut(format!("n{a}-n{b}")),
-            FaultKind::OneWay { from, to } => Real::Cut(format!("n{from}>n{to}")),
+            FaultKind::Partition { node } => Real::Cut(Links::around(slot(node)?)),
+            FaultKind::Cut { a, b } => Real::Cut(links(a, "-", b)?),
+            FaultKind::OneWay { from, to } => Real::Cut(links(from, ">", to)?),
             FaultKind::Slow { delay_us, jitter_us, .. } if delay_us + jitter_us < 1_000 => {
                 return Err("a delay between real nodes is at least 1 ms");
             }
             FaultKind::Slow { from, to, delay_us, jitter_us } => {
                 let [delay, jitter] =
                     [delay_us / 1_000, jitter_us.div_ceil(1_000)].map(Duration::from_millis);
-                Real::Slow { links: format!("n{from}>n{to}"), delay, jitter }
+                Real::Slow { links: links(from, ">", to)?, delay, jitter }
             }
             FaultKind::Throttle { from, to, bytes_per_s } => {
-                Real::Throttle { links: format!("n{from}>n{to}"), bytes_per_s }
+                Real::Throttle { links: links(from, ">", to)?, bytes_per_s }
             }
             FaultKind::Kill { node } => Real::Kill(Target::Node(slot(node)?)),
             FaultKind::Crash { node } => Real::PowerOff(Some(slot(node)?)),
@@ -226,7 +211,7 @@ impl Kind {
 
 /// Chooses the faults for a run of length `span`: one fault per interval of length `every`.
 pub fn draw(seed: u64, words: &[String], every: Duration, span: Duration) -> Res<Vec<Fault>> {
-    if let Some(word) = words.iter().find(|word| !WORDS.contains(&named(word))) {
+    if let Some(word) = words.iter().find(|word| word_of(word).is_none()) {
         return Err(Fail::usage(
             format!("there is no fault '{word}'"),
             format!("the faults for real processes are {}", WORDS.join(", ")),
@@ -250,7 +235,12 @@ pub fn draw(seed: u64, words: &[String], every: Duration, span: Duration) -> Res
         if until_ms > span.as_millis() as u64 {
             return Ok(faults);
         }
-        faults.push(Fault { id, at_ms, until_ms, kind: kind(named(&word), &mut draws) });
+        faults.push(Fault {
+            id,
+            at_ms,
+            until_ms,
+            kind: kind(word_of(&word).expect("it was checked"), &mut draws),
+        });
     }
     unreachable!("each period begins later than the one before")
 }
@@ -310,6 +300,14 @@ pub fn read(text: &str, file: &str) -> Res<(Vec<Fault>, u64)> {
     let span = value["span_ms"].as_u64().ok_or_else(|| no_plan("it has no span_ms".to_owned()))?;
     if let Some(fault) = faults.iter().find(|fault| fault.until_ms < fault.at_ms) {
         return Err(no_plan(format!("fault {} ends before it begins", fault.id)));
+    }
+    for fault in &faults {
+        if let Kind::Command { command } = &fault.kind {
+            command.parse::<Real>().map_err(|fail| Fail {
+                what: format!("fault {} of {file}: {}", fault.id, fail.what),
+                ..fail
+            })?;
+        }
     }
     Ok((faults, span))
 }

@@ -201,6 +201,8 @@ impl Watch {
         let planned = self.planned.iter().filter(|fault| fault.at_ms <= now_ms).map(|fault| {
             let slots = Some(fault.kind.slots()).filter(|slots| !slots.is_empty()).unwrap_or(vec![1, 2, 3]);
             Incident {
+                word: fault.kind.name().to_owned(),
+                on: String::new(),
                 kind: Kind::of_simulator(fault.kind.name()),
                 say: fault.kind.say(),
                 nodes: slots.iter().map(|n| format!("n{n}")).collect(),

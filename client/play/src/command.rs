@@ -10,6 +10,7 @@ use crate::{MS, files, frame, loads, nodes, sessions};
 use plait_base::Slot;
 use plait_lesson::record::Entry;
 use plait_words::fail::{Fail, Res};
+use plait_words::fault::{Fault, word_of};
 use serde_json::{Value, json};
 
 const JOURNAL_MAX: usize = 100;
@@ -141,15 +142,15 @@ pub fn parse(all: &[String]) -> Res<Command> {
     const ACCEPT: &str = "--i-accept-data-loss";
     let words = &mut Words(all.iter().map(String::as_str).collect());
     let command = match words.word("its name")? {
-        verb if faults::VERBS.contains(&verb) => Command::Fault(faults::parse(verb, words)?),
+        verb if word_of(verb).is_some() => {
+            let before_answer = verb == "power-off" && words.flag("--before-answer");
+            match faults::command(&Fault::parse(&[&[verb], &words.rest()[..]].concat(), &|_| None)?)? {
+                Command::PowerOff { slot, .. } => Command::PowerOff { slot, before_answer },
+                command => command,
+            }
+        }
+        "drop-all" => Command::Fault(faults::of_messages(&words.rest())?),
         "heal" => Command::Heal(words.word("a fault").ok().map(str::to_owned)),
-        "kill" => Command::End(words.node()?, "killed"),
-        "stop" => Command::End(words.node()?, "stopped"),
-        "power-off" => Command::PowerOff {
-            before_answer: words.flag("--before-answer"),
-            slot: if words.flag("site") { None } else { Some(words.node()?) },
-        },
-        "pause" => Command::Pause(words.node()?),
         "start" | "resume" => Command::Start(words.node()?),
         "lead" => Command::Lead(words.node()?),
         "up" => {

@@ -1,16 +1,15 @@
 //! Faults of links, clocks and disks, under the names that the command line has for them.
 
 use crate::MS;
-use crate::command::{self, Words};
+use crate::command::{self, Command};
 use crate::messages::Which;
 use crate::stage::Stage;
 use plait_base::Slot;
 use plait_words::fail::{Fail, Res};
-use plait_words::faults::{per_mille, rate, rate_text, signed_span, signed_text};
+use plait_words::fault::{Fault, Links, Target};
+use plait_words::slot::Slot as Node;
 use plait_world::plan::FaultKind;
-
-pub const VERBS: [&str; 8] =
-    ["cut", "slow", "drop", "drop-all", "throttle", "clock", "full-disk", "slow-disk"];
+use std::time::Duration;
 
 #[derive(Debug, Default, Clone)]
 pub struct Standing {
@@ -32,64 +31,61 @@ pub fn ways(links: &str) -> Res<Vec<(Slot, Slot)>> {
         .collect())
 }
 
-/// Reads a fault. Without its option, it is as strong as the console's button makes it.
-pub fn parse(verb: &str, words: &mut Words) -> Res<Standing> {
-    let mut fault = Standing::default();
-    if verb == "drop-all" {
-        let rest = words.rest();
-        return Ok(Standing {
-            text: format!("{verb} {}", rest.join(" ")),
-            drops: Some(Which::parse(&rest)?),
-            ..fault
-        });
+/// Reads `drop-all`, which only the playground has.
+pub fn of_messages(words: &[&str]) -> Res<Standing> {
+    Ok(Standing {
+        text: format!("drop-all {}", words.join(" ")),
+        drops: Some(Which::parse(words)?),
+        ..Standing::default()
+    })
+}
+
+/// The command that makes a fault in the simulated world.
+pub fn command(fault: &Fault) -> Res<Command> {
+    let ways = |links: &Links| {
+        links.ways().iter().map(|way| (command::slot(way.from), command::slot(way.to))).collect::<Vec<_>>()
+    };
+    let on_links = |links: &Links, kind: &dyn Fn(u8, u8) -> FaultKind| {
+        ways(links).iter().map(|(from, to)| kind(from.get(), to.get())).collect()
+    };
+    let on_nodes =
+        |nodes: &[Node], kind: &dyn Fn(u8) -> FaultKind| nodes.iter().map(|slot| kind(slot.get())).collect();
+    let us = |span: &Duration| {
+        let ns = u64::try_from(span.as_nanos()).ok().filter(|ns| *ns <= crate::run::END_NS);
+        ns.map(|ns| ns / 1000).ok_or_else(|| command::wrong("a delay takes at most an hour"))
+    };
+
+    let mut standing = Standing { text: fault.text(), ..Standing::default() };
+    match fault {
+        Fault::Kill(Target::Node(node)) => return Ok(Command::End(command::slot(*node), "killed")),
+        Fault::Stop(Target::Node(node)) => return Ok(Command::End(command::slot(*node), "stopped")),
+        Fault::Pause(Target::Node(node)) => return Ok(Command::Pause(command::slot(*node))),
+        Fault::Kill(_) | Fault::Stop(_) | Fault::Pause(_) => {
+            return Err(command::wrong("it has only the three nodes"));
+        }
+        Fault::PowerOff(node) => {
+            return Ok(Command::PowerOff { before_answer: false, slot: node.map(command::slot) });
+        }
+        Fault::Cut(links) => standing.kinds = on_links(links, &|from, to| FaultKind::OneWay { from, to }),
+        Fault::Slow { links, delay, jitter } => {
+            let (delay_us, jitter_us) = (us(delay)?, us(jitter)?);
+            standing.kinds = on_links(links, &|from, to| FaultKind::Slow { from, to, delay_us, jitter_us });
+        }
+        Fault::Drop { links, per_mille } => standing.loss = Some((ways(links), (*per_mille).into())),
+        Fault::Throttle { links, bytes_per_s } => {
+            standing.kinds =
+                on_links(links, &|from, to| FaultKind::Throttle { from, to, bytes_per_s: *bytes_per_s });
+        }
+        Fault::Clock { nodes, by_ms } => {
+            standing.kinds = on_nodes(nodes, &|node| FaultKind::WallJump { node, by_us: by_ms * 1000 })
+        }
+        Fault::FullDisk(nodes) => standing.kinds = on_nodes(nodes, &|node| FaultKind::Full { node }),
+        Fault::SlowDisk { nodes, delay } => {
+            let sync_us = us(delay)?;
+            standing.kinds = on_nodes(nodes, &|node| FaultKind::SlowDisk { node, sync_us });
+        }
     }
-    let mut on = words.word("nodes or links")?.to_owned();
-    if let ("cut", Ok(slot)) = (verb, command::node(&on)) {
-        on = format!("{slot}|{}", command::names(slot.others()));
-    }
-    let links = |kind: &dyn Fn(u8, u8) -> FaultKind| {
-        ways(&on).map(|ways| ways.iter().map(|(from, to)| kind(from.get(), to.get())).collect())
-    };
-    let nodes = |kind: &dyn Fn(u8) -> FaultKind| {
-        command::nodes(&on).map(|nodes| nodes.iter().map(|slot| kind(slot.get())).collect())
-    };
-    let more;
-    (fault.kinds, more) = match verb {
-        "cut" => (links(&|from, to| FaultKind::OneWay { from, to })?, String::new()),
-        "slow" => {
-            let (delay_us, jitter_us) =
-                (words.span("--delay", 30 * MS)? / 1000, words.span("--jitter", 0)? / 1000);
-            (
-                links(&|from, to| FaultKind::Slow { from, to, delay_us, jitter_us })?,
-                format!(" by {}±{} ms", delay_us / 1000, jitter_us / 1000),
-            )
-        }
-        "drop" => {
-            let share = words.option("--loss", per_mille)?.unwrap_or(200);
-            fault.loss = Some((ways(&on)?, share.into()));
-            (Vec::new(), format!(" {}% of frames", f64::from(share) / 10.0))
-        }
-        "throttle" => {
-            let bytes_per_s = words.option("--rate", rate)?.unwrap_or(125_000);
-            (
-                links(&|from, to| FaultKind::Throttle { from, to, bytes_per_s })?,
-                format!(" to {}", rate_text(bytes_per_s)),
-            )
-        }
-        "clock" => {
-            let by_ms = signed_span(words.word("a shift").unwrap_or("+1h")).map_err(command::wrong)?;
-            (
-                nodes(&|node| FaultKind::WallJump { node, by_us: by_ms * 1000 })?,
-                format!(" {}", signed_text(by_ms)),
-            )
-        }
-        "full-disk" => (nodes(&|node| FaultKind::Full { node })?, String::new()),
-        _ => {
-            let sync_us = words.span("--delay", 300 * MS)? / 1000;
-            (nodes(&|node| FaultKind::SlowDisk { node, sync_us })?, format!(" by {} ms", sync_us / 1000))
-        }
-    };
-    Ok(Standing { text: format!("{verb} {on}{more}"), ..fault })
+    Ok(Command::Fault(standing))
 }
 
 pub fn make(stage: &mut Stage, mut fault: Standing) -> Res<String> {

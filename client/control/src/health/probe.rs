@@ -1,0 +1,135 @@
+//! A probe goes a client's way: a new connection, a login and a write, within a deadline.
+
+use super::States;
+use crate::cluster::{self, Login};
+use crate::context::Context;
+use crate::fail::Finding;
+use crate::real::sql::Session;
+use crate::service::Provider;
+use crate::slot::Slot;
+use crate::text;
+use futures_util::future::join_all;
+use plait_library::Error;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+/// Longest wait for a confirmation, at a timing scale of 1. Clients wait through an election, so it is no outage.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// The same if the servers themselves say that they take no write, and no election is in sight.
+const SHORT_PATIENCE: Duration = Duration::from_millis(250);
+const RETRY_AFTER: Duration = Duration::from_millis(25);
+
+/// What a client got.
+#[derive(Debug, Clone)]
+pub enum Probe {
+    Confirmed,
+    /// No write was tried, for this reason.
+    Withheld(String),
+    /// No confirmation came, for this reason. Another attempt may get one.
+    Failed(String),
+    /// The service serves, but has no room for a write.
+    Full(Finding),
+    /// The service refuses writes until somebody acts.
+    Refused(Finding),
+}
+
+/// All that one attempt needs.
+pub struct Attempt<'a> {
+    pub ctx: &'a Context,
+    pub states: &'a States,
+    pub patience: Duration,
+}
+
+impl Attempt<'_> {
+    /// Logs in at a node's SQL port, or at the front door (`None`). It selects no database, which a user may have dropped.
+    pub async fn log_in(&self, node: Option<Slot>) -> Result<Session, Error> {
+        let login = Login::told(&self.ctx.place).map_err(|fail| Error::Unreachable { why: fail.why })?;
+        let block = self.states.cluster.block();
+        Session::open(
+            node.map_or(block.door(), |slot| block.sql(slot)),
+            [&login.user, &login.password, ""],
+            self.patience,
+        )
+        .await
+    }
+}
+
+impl Probe {
+    pub fn is_confirmed(&self) -> bool {
+        matches!(self, Probe::Confirmed)
+    }
+
+    /// The reason why a client got no confirmation. `None` if it got one, or if no write was tried.
+    pub fn failure(&self) -> Option<&str> {
+        match self {
+            Probe::Confirmed | Probe::Withheld(_) => None,
+            Probe::Failed(why) => Some(why),
+            Probe::Full(finding) | Probe::Refused(finding) => Some(&finding.found),
+        }
+    }
+
+    /// Tries a write at a node, or through the front door (`None`), again and again until its patience is over.
+    pub async fn send(ctx: &Context, states: &States, provider: &dyn Provider, node: Option<Slot>) -> Probe {
+        if let Some(why) = provider.withholds_probe(states) {
+            return Probe::Withheld(why);
+        }
+
+        let service = provider.service();
+        let has_hope = states.claim_writes(service) || states.report(service).is_none() && states.may_elect();
+        let scale = cluster::timing_scale(&ctx.place, Slot::ALL[0]);
+        let attempt =
+            Attempt { ctx, states, patience: scale * if has_hope { PATIENCE } else { SHORT_PATIENCE } };
+        let deadline = Instant::now() + attempt.patience;
+
+        let mut why = format!("no answer within {}", text::span(attempt.patience));
+        while let Ok(probe) = timeout_at(deadline, provider.probe(&attempt, node)).await {
+            match probe {
+                Probe::Failed(_) if Instant::now() >= deadline => break,
+                Probe::Failed(refusal) => why = refusal,
+                outcome => return outcome,
+            }
+            sleep(RETRY_AFTER).await;
+        }
+
+        // A fault explains a silence better than the statements that wait because of it.
+        let cause = async { if states.is_undisturbed() { provider.suspect(&attempt).await } else { None } };
+        timeout(scale * SHORT_PATIENCE, cause).await.ok().flatten().map_or(Probe::Failed(why), Probe::Refused)
+    }
+}
+
+/// The probes of one look at a cluster.
+#[derive(Debug, Clone)]
+pub struct Probes {
+    /// For SQL, the cache and the files: through the front door, or at any node if there is none.
+    pub services: [Probe; 3],
+    /// At the SQL port of each node whose server says that it serves.
+    pub nodes: Vec<(Slot, Probe)>,
+}
+
+impl Probes {
+    pub async fn send(ctx: &Context, states: &States) -> Probes {
+        let [sql, cache, files] = states.services.all();
+        let at_node = async |slot: Slot| (slot, Probe::send(ctx, states, sql, Some(slot)).await);
+        let claimants =
+            states.cluster.slots().iter().copied().filter(|slot| states.claims(sql.service(), *slot));
+
+        let (sql, cache, files, nodes) = tokio::join!(
+            Probe::send(ctx, states, sql, None),
+            Probe::send(ctx, states, cache, None),
+            Probe::send(ctx, states, files, None),
+            join_all(claimants.map(at_node).collect::<Vec<_>>()),
+        );
+        Probes { services: [sql, cache, files], nodes }
+    }
+
+    /// Drops the confirmations that newer states contradict, for a watcher whose next probes are under way.
+    pub fn outdate(&mut self, states: &States) {
+        for (provider, probe) in states.services.all().into_iter().zip(&mut self.services) {
+            if let Some(why) = provider.withholds_probe(states) {
+                *probe = Probe::Withheld(why);
+            } else if probe.failure().is_none() && !states.claim_writes(provider.service()) {
+                *probe = Probe::Failed("no answer yet".to_owned());
+            }
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! The judgement of a cluster from its probes and its states, with the causes and the next steps.
+
+use super::{Level, Probe, Probes, States, sentence};
+use crate::cluster::service_word;
+use crate::context::Context;
+use crate::fail::Finding;
+use crate::ops::findings;
+use crate::real::Service;
+use crate::service::Provider;
+use serde::Serialize;
+
+/// The judgement of one service.
+#[derive(Debug, Clone, Serialize)]
+pub struct ServiceReading {
+    /// `sql`, `cache` or `files`.
+    pub service: &'static str,
+    pub program: &'static str,
+    pub level: Level,
+    /// True while writes are confirmed, also if the service is impaired.
+    pub available: bool,
+    /// False if no write was tried. Then `available` is the servers' own word, and the level is never good.
+    pub observed: bool,
+    /// The reason why the client got no confirmation, or why no write was tried.
+    pub cause: Option<String>,
+}
+
+#[derive(Debug, Clone)]
+pub struct Reading {
+    /// That of the worst service.
+    pub level: Level,
+    pub sentence: String,
+    /// The same for somebody who watches an application.
+    pub notice: String,
+    pub services: Vec<ServiceReading>,
+    /// The worst come first.
+    pub findings: Vec<Finding>,
+    /// The steps that mend the cluster, in their order. Each ends with its command.
+    pub next: Vec<String>,
+}
+
+/// True if a finding concerns the clients of this service.
+fn concerns(finding: &Finding, service: Service) -> bool {
+    match finding.about {
+        "memory" => service == Service::Sql,
+        "disk" => true,
+        about => about == service_word(service),
+    }
+}
+
+/// The findings of the probes: why a service refuses, and which nodes don't keep their word.
+fn of_probes(ctx: &Context, states: &States, probes: &Probes) -> Vec<Finding> {
+    let named = |probe: &Probe| match probe {
+        Probe::Full(finding) | Probe::Refused(finding) => Some(finding.clone()),
+        _ => None,
+    };
+    let mut findings: Vec<Finding> = probes.services.iter().filter_map(named).collect();
+    if !probes.services[0].is_confirmed() {
+        return findings;
+    }
+
+    for (slot, probe) in probes.nodes.iter().filter(|(slot, _)| states.claims(Service::Sql, *slot)) {
+        let Some(why) = probe.failure() else { continue };
+        let restart = || {
+            format!(
+                "restart it: {} && {}",
+                ctx.command(&format!("stop {slot}")),
+                ctx.command(&format!("start {slot}"))
+            )
+        };
+        let next =
+            named(probe).and_then(|cause| cause.next).or_else(|| states.is_undisturbed().then(restart));
+        let found = format!(
+            "{slot} says that it serves, but its own SQL clients get no write confirmed: {}.",
+            why.trim_end_matches('.')
+        );
+        findings.push(Finding { about: "sql", serious: true, found, next });
+    }
+    findings
+}
+
+fn of_service(
+    states: &States,
+    provider: &dyn Provider,
+    probe: &Probe,
+    findings: &[Finding],
+) -> ServiceReading {
+    let service = provider.service();
+    let (available, cause) = match probe {
+        Probe::Withheld(why) => (
+            states.claim_writes(service)
+                || !states.report(service).is_none_or(|it| it.split_off().is_empty()),
+            Some(why.as_str()),
+        ),
+        tried => (tried.is_confirmed(), tried.failure()),
+    };
+
+    let lacks_server = states.cluster.slots().iter().any(|slot| !states.claims(service, *slot));
+    let is_harmed = findings.iter().any(|finding| finding.serious && concerns(finding, service));
+    let has_defect = cause.is_some() || lacks_server || is_harmed || !states.view.faults.is_empty();
+    ServiceReading {
+        service: service_word(service),
+        program: provider.program(),
+        level: Level::of(available, has_defect),
+        available,
+        observed: !matches!(probe, Probe::Withheld(_)),
+        cause: cause.map(str::to_owned),
+    }
+}
+
+impl Reading {
+    pub fn of(ctx: &Context, states: &States, probes: &Probes) -> Reading {
+        let providers = states.services.all();
+        let dead_ends = states.dead_ends(ctx, states.cluster.slots());
+        let of_states = providers.iter().flat_map(|provider| provider.findings(ctx, states));
+        let all = dead_ends.iter().cloned().chain(of_probes(ctx, states, probes)).chain(of_states);
+
+        let mut findings: Vec<Finding> = Vec::new();
+        for finding in all.chain(findings::of_nodes(ctx, &states.accounts)) {
+            if findings.iter().all(|known| known.found != finding.found) {
+                findings.push(finding);
+            }
+        }
+        findings.sort_by_key(|finding| !finding.serious);
+
+        let judge =
+            |(provider, probe): (&&dyn Provider, &Probe)| of_service(states, *provider, probe, &findings);
+        let services: Vec<ServiceReading> = providers.iter().zip(&probes.services).map(judge).collect();
+        let has_defect = !states.is_whole() || services.iter().any(|it| it.level != Level::Good);
+        let level = Level::of(services.iter().all(|it| it.available), has_defect);
+
+        let next = next_steps(ctx, states, level, dead_ends.len(), &findings);
+        let (sentence, notice) = sentence::both(states, level, &services, &findings);
+        Reading { level, sentence, notice, services, findings, next }
+    }
+
+    /// True while all services confirm writes.
+    pub fn is_available(&self) -> bool {
+        self.level != Level::Down
+    }
+}
+
+/// The first `dead_ends` findings must be mended before any start can succeed. The others need running servers.
+fn next_steps(
+    ctx: &Context,
+    states: &States,
+    level: Level,
+    dead_ends: usize,
+    findings: &[Finding],
+) -> Vec<String> {
+    let serious = findings.iter().filter(|finding| finding.serious);
+    let (urgent, others): (Vec<_>, Vec<_>) = serious.enumerate().partition(|(at, finding)| {
+        *at < dead_ends || finding.next.as_ref().is_some_and(|next| next.ends_with(&ctx.command("bootstrap")))
+    });
+    let advice = |findings: Vec<(usize, &Finding)>| {
+        findings.into_iter().filter_map(|(_, finding)| finding.next.clone()).collect::<Vec<_>>()
+    };
+
+    let mut steps = [advice(urgent), states.mend(ctx).into_iter().collect(), advice(others)].concat();
+    steps.dedup();
+    if steps.is_empty() && level != Level::Good && !states.is_whole() {
+        steps.push(format!("wait for the servers that are coming back: {}", ctx.command("wait")));
+    }
+    if steps.is_empty() && level == Level::Down {
+        steps.push(format!(
+            "if it does not pass, restart the cluster: {} && {}",
+            ctx.command("down"),
+            ctx.command("up")
+        ));
+    }
+    steps
+}

@@ -1,0 +1,285 @@
+//! MariaDB Galera as the SQL service.
+
+use super::{Comparison, Provider, Sql, SqlSession, caught_up, odd_one, refill};
+use crate::cluster::{Cluster, Login};
+use crate::context::Context;
+use crate::fail::{Finding, Res};
+use crate::health::{Attempt, Probe, States};
+use crate::home::Place;
+use crate::ports::Block;
+use crate::real::Service;
+use crate::real::sql::Session;
+use crate::slot::Slot;
+use crate::supervise::Role;
+use crate::supervise::talk::NodeState;
+use crate::text;
+use futures_util::future::join_all;
+use plait_library::{Error, Value};
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::time::Duration;
+use tonic::async_trait;
+
+/// The probe counts in its server's row of this table. Backups and `plait risks` leave the schema `mysql` out.
+const MAKE_TABLE: &str =
+    "CREATE TABLE IF NOT EXISTS mysql.plait_probe (node BIGINT PRIMARY KEY, n BIGINT NOT NULL) ENGINE=InnoDB";
+const MAKE_ROW: &str = "INSERT IGNORE INTO mysql.plait_probe VALUES (@@server_id, 0)";
+const COUNT: &str = "UPDATE mysql.plait_probe SET n = n + 1 WHERE node = @@server_id";
+const NO_SUCH_TABLE: u32 = 1146;
+
+/// The statement, or the replicated change, that has run for the longest time.
+const OLDEST_WORK: &str = "SET wsrep_sync_wait = 0; \
+    SELECT time, LEFT(COALESCE(info, state), 60), user = 'system user' FROM information_schema.processlist \
+    WHERE id <> CONNECTION_ID() AND time >= 1 AND COALESCE(info, '') NOT LIKE '%plait_probe%' \
+    AND (info IS NOT NULL OR state LIKE '%log_event%') ORDER BY time DESC LIMIT 1";
+const USERS_TABLES: &str = "SET wsrep_sync_wait = 15; SELECT table_schema, table_name FROM information_schema.tables \
+    WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') AND table_schema NOT IN ('mysql', 'performance_schema', 'sys')";
+/// Longest time for reading all rows of one table.
+const CHECKSUM_MAX: Duration = Duration::from_secs(600);
+/// Number of tables that a finding names.
+const NAMED_MAX: usize = 5;
+
+pub(super) struct Galera;
+
+fn finding(found: String, next: String) -> Finding {
+    Finding { about: "sql", serious: true, found, next: Some(next) }
+}
+
+fn restart(ctx: &Context, slot: Slot) -> String {
+    format!(
+        "{} && {}",
+        ctx.command(&format!("kill {slot}/galera")),
+        ctx.command(&format!("start {slot}/galera"))
+    )
+}
+
+async fn rows(session: &mut Session, statements: &str) -> Result<Vec<Vec<Value>>, Error> {
+    Ok(session.run(statements.as_bytes()).await?.results.pop().unwrap_or_default().rows)
+}
+
+async fn write(session: &mut Session, patience: Duration) -> Result<(), Error> {
+    // A commit can't be interrupted. But the probes that wait behind it for the row end, and so don't pile up.
+    let bounded = |statement: &str| {
+        format!("SET STATEMENT max_statement_time = {} FOR {statement}", patience.as_secs_f64())
+    };
+    match session.run(bounded(COUNT).as_bytes()).await {
+        Ok(answer) if answer.results.iter().any(|result| result.affected > 0) => return Ok(()),
+        Ok(_) => {}
+        Err(Error::Refused { code: NO_SUCH_TABLE, .. }) => {
+            drop(session.run(bounded(MAKE_TABLE).as_bytes()).await?)
+        }
+        Err(error) => return Err(error),
+    }
+    session.run(bounded(MAKE_ROW).as_bytes()).await.map(drop)
+}
+
+/// The checksum of each table on one node, after the node has applied all that the others have confirmed.
+async fn checksums(port: u16, login: &Login) -> Result<BTreeMap<String, String>, Error> {
+    let mut session = Session::open(port, [&login.user, &login.password, ""], CHECKSUM_MAX).await?;
+    let mut sums = BTreeMap::new();
+    for table in rows(&mut session, USERS_TABLES).await? {
+        let name: Vec<String> =
+            table.iter().map(|part| format!("`{}`", part.to_string().replace('`', "``"))).collect();
+        for row in rows(&mut session, &format!("CHECKSUM TABLE {} EXTENDED", name.join("."))).await? {
+            sums.insert(row[0].to_string(), row[1].to_string());
+        }
+    }
+    session.close().await;
+    Ok(sums)
+}
+
+type Round = Vec<(Slot, BTreeMap<String, String>)>;
+
+async fn round(slots: &[Slot], block: Block, login: &Login) -> Result<Round, String> {
+    let one = async |slot: Slot| match checksums(block.sql(slot), login).await {
+        Ok(sums) => Ok((slot, sums)),
+        Err(error) => Err(format!("the tables of {slot} were not read: {error}")),
+    };
+    join_all(slots.iter().copied().map(one)).await.into_iter().collect()
+}
+
+/// The tables whose checksums are not the same on all nodes, each with its checksums.
+fn unequal(round: &Round) -> BTreeMap<&str, Vec<(Slot, Option<&String>)>> {
+    let names = round.iter().flat_map(|(_, sums)| sums.keys());
+    let sums = names.map(|name| {
+        (name.as_str(), round.iter().map(|(slot, sums)| (*slot, sums.get(name))).collect::<Vec<_>>())
+    });
+    sums.filter(|(_, sums)| odd_one(sums).is_some()).collect()
+}
+
+#[async_trait]
+impl Provider for Galera {
+    fn service(&self) -> Service {
+        Service::Sql
+    }
+
+    fn withholds_probe(&self, states: &States) -> Option<String> {
+        let is_split = !states.report(Service::Sql)?.split_off().is_empty();
+        is_split.then(|| "No write was tried, because it would reach only one side.".to_owned())
+    }
+
+    async fn probe(&self, attempt: &Attempt<'_>, node: Option<Slot>) -> Probe {
+        let talk = async {
+            let mut session = attempt.log_in(node).await?;
+            let written = write(&mut session, attempt.patience).await;
+            session.close().await;
+            written
+        };
+        talk.await.map_or_else(|error: Error| Probe::Failed(error.to_string()), |()| Probe::Confirmed)
+    }
+
+    async fn suspect(&self, attempt: &Attempt<'_>) -> Option<Finding> {
+        let report = attempt.states.report(Service::Sql)?;
+        let oldest_work = async |slot: Slot| {
+            let mut session = attempt.log_in(Some(slot)).await.ok()?;
+            let work = rows(&mut session, OLDEST_WORK).await;
+            session.close().await;
+            match &work.ok()?.pop()?[..] {
+                [Value::Int(seconds), what, Value::Int(is_applier)] => {
+                    Some((*seconds, slot, what.to_string(), *is_applier == 1))
+                }
+                _ => None,
+            }
+        };
+        let members = Slot::ALL.into_iter().filter(|slot| report.nodes[slot.at()].is_primary);
+        let (seconds, slot, what, is_applier) =
+            join_all(members.map(oldest_work)).await.into_iter().flatten().max()?;
+
+        let work = if is_applier { "applied one change of another node" } else { "run one statement" };
+        let what = what.split_whitespace().collect::<Vec<_>>().join(" ");
+        let next = format!("wait until it is done: {}", attempt.ctx.command("wait --timeout 10m"));
+        Some(finding(format!("Writes wait: {slot} has {work} for {seconds} s ({what})."), next))
+    }
+
+    fn dead_end(&self, ctx: &Context, states: &States, slot: Slot) -> Option<Finding> {
+        let report = states.report(Service::Sql)?;
+        if report.split_off().contains(&slot) {
+            let found = format!(
+                "Galera has a split brain: {slot} is a Primary component of its own. Both sides confirm writes, and they never meet again."
+            );
+            let next = format!(
+                "save what only {slot} has, and give its rows up: {} && {}",
+                ctx.command("heal"),
+                refill(ctx, slot)
+            );
+            return Some(finding(found, next));
+        }
+
+        report.nodes[slot.at()].is_inconsistent().then(|| {
+            let found = format!(
+                "{slot} is Inconsistent: its rows differ from the others', so Galera has put it out."
+            );
+            let restart = format!(
+                "{} && {}",
+                ctx.command(&format!("stop {slot}")),
+                ctx.command(&format!("start {slot}"))
+            );
+            finding(found, format!("restart it, which copies all rows from another node: {restart}"))
+        })
+    }
+
+    fn findings(&self, ctx: &Context, states: &States) -> Vec<Finding> {
+        let Some(report) = states.report(Service::Sql) else { return Vec::new() };
+        let mut findings = Vec::new();
+
+        let queue =
+            |slot: &Slot| report.nodes[slot.at()].number("wsrep_local_recv_queue").unwrap_or_default();
+        let is_held =
+            report.nodes.iter().any(|it| it.holds_writes && it.fact("wsrep_flow_control_active") == "true");
+        if let Some(slot) = Slot::ALL.into_iter().max_by_key(queue).filter(|_| is_held) {
+            let found = format!(
+                "Flow control holds all writes back: {slot} has {} to apply.",
+                text::counted(queue(&slot), "write set")
+            );
+            findings.push(finding(
+                found,
+                format!("wait until it has applied them, or restart it: {}", restart(ctx, slot)),
+            ));
+        }
+
+        // A Donor has a Joiner beside it.
+        let is_desynced =
+            |slot: &Slot| report.nodes[slot.at()].fact("wsrep_local_state_comment") == "Donor/Desynced";
+        for slot in Slot::ALL
+            .into_iter()
+            .filter(|slot| is_desynced(slot) && slot.others().all(|other| report.nodes[other.at()].serves))
+        {
+            let found = format!(
+                "{slot} is desynced, by wsrep_desync or FLUSH TABLES WITH READ LOCK, and gets no clients."
+            );
+            findings.push(finding(found, format!("undo that, or restart it: {}", restart(ctx, slot))));
+        }
+
+        // A server that is cut off or paused finds its component again. One that has ended may have left it for good.
+        let has_ended = states.units.iter().any(|unit| {
+            unit.role == Role::Galera && !matches!(unit.state, NodeState::Running | NodeState::Paused)
+        });
+        let is_outside = |slot: &Slot| report.nodes[slot.at()].fact("wsrep_cluster_status") == "non-Primary";
+        let lacks_primary = report.nodes.iter().all(|it| !it.is_primary) && Slot::ALL.iter().any(is_outside);
+        if lacks_primary && (has_ended || states.is_undisturbed()) {
+            let found = "Galera has no Primary component, and refuses statements.".to_owned();
+            findings.push(finding(
+                found,
+                format!("begin anew from the newest copy: {}", ctx.command("bootstrap")),
+            ));
+        }
+        findings
+    }
+
+    async fn compare(&self, ctx: &Context, states: &States) -> Res<Comparison> {
+        let (block, login) = (states.cluster.block(), Login::told(&ctx.place)?);
+        let compare = async {
+            let slots = caught_up(ctx, states, Service::Sql).await?;
+            let first = round(&slots, block, &login).await?;
+            let mut differing = unequal(&first);
+            let Some(moving) = differing.keys().next().copied() else {
+                return Ok(Comparison::Equal(format!(
+                    "the rows of {}",
+                    text::counted(first[0].1.len() as u64, "table")
+                )));
+            };
+
+            // The nodes are not read at one instant. So a difference counts only if no node's table has changed since.
+            let second = round(&slots, block, &login).await?;
+            let again = unequal(&second);
+            differing.retain(|name, sums| again.get(name) == Some(sums));
+            let slot = differing
+                .values()
+                .find_map(|sums| odd_one(sums))
+                .ok_or(format!("the table {moving} is being written"))?;
+
+            let named = differing.keys().take(NAMED_MAX).copied().collect::<Vec<_>>().join(", ");
+            let found = format!(
+                "The rows of {slot} differ from another node's in {}: {named}.",
+                text::counted(differing.len() as u64, "table")
+            );
+            let next = format!(
+                "look for tables that Galera does not replicate, or give the rows of {slot} up: {}",
+                refill(ctx, slot)
+            );
+            Ok(Comparison::Differ(finding(found, next)))
+        };
+        Ok(compare.await.unwrap_or_else(Comparison::Open))
+    }
+
+    async fn backup_words(&self, _: &Place, states: &States, slot: Slot) -> Res<Vec<OsString>> {
+        Ok(vec!["--mariadb".into(), states.cluster.block().sql(slot).to_string().into()])
+    }
+}
+
+#[async_trait]
+impl Sql for Galera {
+    async fn session(&self, place: &Place, slot: Slot, patience: Duration) -> Res<Result<SqlSession, Error>> {
+        let (port, Login { user, password, database }) =
+            (Cluster::load(place)?.block().sql(slot), Login::told(place)?);
+        Ok(Session::open(port, [&user, &password, &database], patience).await.map(SqlSession::MySql))
+    }
+
+    fn is_strict(&self) -> bool {
+        false
+    }
+
+    fn health_port(&self, block: Block, slot: Slot) -> Option<u16> {
+        Some(block.health(Service::Sql, slot))
+    }
+}

@@ -1,0 +1,44 @@
+//! A session on a node's SQL server, in the protocol that the server speaks best.
+
+use super::Services;
+use crate::fail::{Fail, Res};
+use crate::home::Place;
+use crate::real;
+use crate::slot::Slot;
+use plait_library::{Done, Error, Session};
+use std::time::Duration;
+
+const STATEMENT_MAX: Duration = Duration::from_secs(60);
+
+pub enum SqlSession {
+    Grpc(Session),
+    MySql(real::sql::Session),
+}
+
+impl SqlSession {
+    /// Its statements are never retried.
+    pub async fn open(place: &Place, slot: Slot) -> Res<SqlSession> {
+        let session = Services::at(place)?.sql.session(place, slot, STATEMENT_MAX).await?;
+        session.map_err(|error| {
+            Fail::state(format!("{slot} accepts no session"), error.to_string()).next("choose another node")
+        })
+    }
+
+    pub async fn sql(&mut self, statement: &str) -> Result<Done, Error> {
+        match self {
+            SqlSession::Grpc(session) => session.sql(statement).await,
+            SqlSession::MySql(session) => {
+                let answer = session.run(statement.as_bytes()).await?;
+                Ok(Done { results: answer.results, seqno: 0 })
+            }
+        }
+    }
+
+    /// True if the connection has ended, and with it any transaction.
+    pub fn gone(&self) -> bool {
+        match self {
+            SqlSession::Grpc(session) => session.gone(),
+            SqlSession::MySql(session) => session.gone(),
+        }
+    }
+}

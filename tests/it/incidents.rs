@@ -1,0 +1,84 @@
+//! Runs each block of `docs/incidents.md` as it is typed, and compares the outcomes with what the page says.
+
+use plait_tests::cluster::Cluster;
+use plait_tests::{need, tree};
+
+/// Texts that the output of a block must have. `None`: the page says that it is not for these services.
+type Outcome = Option<&'static [&'static str]>;
+
+/// The beginning of each heading, with the outcomes on the real services and on Plait's.
+const SECTIONS: &[(&str, Outcome, Outcome)] = &[
+    ("Incidents to rehearse", Some(&["is up"]), Some(&["is up"])),
+    ("A DELETE on a table", Some(&["10000 rows", "Valid"]), Some(&["10000 rows", "Valid"])),
+    ("Cron's jobs", Some(&["1205"]), Some(&["1205"])),
+    ("An extension brings", Some(&["COUNT(*) 0"]), Some(&["COUNT(*) 1"])),
+    ("Two nodes take one lock", Some(&["second 1"]), Some(&["second 0"])),
+    ("One node hangs", Some(&["when n3 was paused"]), Some(&["Valid"])),
+    ("Two nodes lower one stock", Some(&["1213", "qty 9"]), Some(&["qty 8"])),
+    ("An update is lost", Some(&["qty 9"]), Some(&["1213", "qty 9"])),
+    ("A read on another node", Some(&["qty 10"]), Some(&["qty 5"])),
+    ("The cache fills", Some(&["sessions: 0"]), Some(&["sessions: 1000"])),
+    ("A column becomes BIGINT", Some(&["Valid"]), Some(&["Valid"])),
+    ("One large transaction", Some(&["80000 rows"]), Some(&["80000 rows"])),
+    ("Upserts use up a key", Some(&["167"]), Some(&["167"])),
+    ("Two nodes die", Some(&["1047", "COUNT(*) 1"]), None),
+    ("A split brain", Some(&["split brain", "equal after"]), None),
+    ("All nodes crash", Some(&["a crash of all nodes loses confirmed writes", "are lost"]), None),
+    ("Requests queue", Some(&["200 "]), Some(&["200 "])),
+    ("One node's disk fills", None, Some(&["n1 crashed"])),
+];
+
+/// The page's cluster has a name of its own, so it must be taken down by that name.
+struct Drill(Cluster);
+
+impl Drop for Drill {
+    fn drop(&mut self) {
+        let _may_be_gone = self.0.shell("plait down --wipe --name drill");
+    }
+}
+
+fn rehearse(is_real: bool) {
+    let drill = Drill(Cluster::new("incidents"));
+    let page = std::fs::read_to_string(tree::root().join("docs/incidents.md")).expect("the page");
+    let sections: Vec<&str> = page.trim_start_matches("# ").split("\n## ").collect();
+    assert_eq!(sections.len(), SECTIONS.len(), "each section has its outcomes here");
+
+    for (section, (heading, on_real, on_own)) in sections.into_iter().zip(SECTIONS) {
+        assert!(section.starts_with(heading), "{heading}");
+        let Some(expected) = (if is_real { on_real } else { on_own }) else { continue };
+        let blocks: String =
+            section.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
+        let blocks = if is_real { blocks } else { blocks.replace("plait up --real sql,cache", "plait up") };
+
+        let ran = drill.0.shell(&format!("export PLAIT_NAME=drill; exec 2>&1\n{blocks}"));
+        let said = ran
+            .out
+            .split_whitespace()
+            .filter(|word| word.chars().any(char::is_alphanumeric))
+            .collect::<Vec<_>>()
+            .join(" ");
+        let lacks =
+            ["programs are missing", "can't have a network namespace"].iter().any(|it| said.contains(it));
+        if !need::met("real", !lacks, &said) {
+            return;
+        }
+        println!("## {heading}\n{}", ran.out);
+        assert!(
+            expected.iter().all(|text| said.contains(text)),
+            "{heading}: {expected:?} is not in\n{}",
+            ran.out
+        );
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn each_incident_shows_on_the_real_services_what_the_page_says() {
+    rehearse(true);
+}
+
+#[test]
+#[ignore = "long"]
+fn each_incident_shows_on_plaits_services_what_the_page_says() {
+    rehearse(false);
+}

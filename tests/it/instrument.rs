@@ -1,0 +1,249 @@
+//! Checks Plait's readings as the simulator checks the nodes.
+//!
+//! Each seed is a sequence of one bad state and some faults. After each step `plait status` is compared with what an
+//! independent client gets. At the end, the commands that it advises must mend the cluster.
+//! `PLAIT_ROUNDS` sets the number of sequences, and `PLAIT_FIRST_SEED` the first one.
+
+mod client;
+
+use client::{Got, SERVICES};
+use plait_base::Draws;
+use plait_tests::cluster::Cluster;
+use plait_tests::raw::Raw;
+use plait_tests::{need, wait};
+use serde_json::Value;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// The most commands of advice that one sequence may need.
+const ADVICE_MAX: usize = 8;
+
+const SETUP: &str = "plait sql -e \"CREATE TABLE visits (id BIGINT AUTO_INCREMENT PRIMARY KEY, note TEXT);
+    CREATE TABLE digits (d INT PRIMARY KEY); INSERT INTO digits VALUES (0),(1),(2),(3),(4),(5),(6),(7),(8),(9);
+    CREATE TABLE log (a INT); INSERT INTO visits (note) SELECT REPEAT('x', 3000) FROM digits a, digits b, digits c\"";
+const FULL_CACHE: &str =
+    "plait cache SET some key && plait cache CONFIG SET maxmemory-policy noeviction maxmemory 1";
+/// This state needs a connection that stays open.
+const READ_LOCK: &str = "FLUSH TABLES WITH READ LOCK";
+
+/// In each command, `$A` and `$B` stand for two different nodes.
+struct Kind {
+    states: &'static [&'static str],
+    faults: &'static [&'static str],
+}
+
+const OWN: Kind = Kind {
+    states: &[FULL_CACHE, "plait rotate --set sql.memory_bytes_max=2MiB", READ_LOCK, "true", "true"],
+    faults: &[
+        "kill $A",
+        "stop $A",
+        "pause $A",
+        "power-off $A",
+        "cut $A",
+        "cut $A-$B",
+        "cut '$A>$B'",
+        "cut leader-followers",
+        "kill leader",
+        "slow $A --delay 20ms",
+        "slow $A --delay 40s",
+        "drop $A --loss 100%",
+        "drop $A-$B --loss 2%",
+        "throttle $A --rate 1mbit",
+        "clock $A +1h",
+        "full-disk $A",
+        "slow-disk $A --delay 20ms",
+        "slow-disk $A,$B --delay 12s",
+    ],
+};
+
+const REAL: Kind = Kind {
+    states: &[
+        FULL_CACHE,
+        // The others scan the table for each row, so flow control follows.
+        "plait sql $A -e 'INSERT INTO log SELECT seq FROM seq_1_to_14000; DELETE FROM log ORDER BY a DESC'",
+        "plait cut $A && until plait status | grep -q non-Primary; do :; done &&
+         plait sql $A -e \"SET GLOBAL wsrep_provider_options = 'pc.bootstrap=YES'\" &&
+         until plait status | grep -q split; do :; done",
+        "plait cache CONFIG SET min-replicas-to-write 3",
+        "plait sql $A -e 'SET GLOBAL wsrep_desync = ON'",
+        "plait cache EVAL 'while true do end' 0 >/dev/null 2>&1 & until plait status | grep -q script; do :; done",
+        "true",
+    ],
+    faults: &[
+        "kill $A",
+        "stop $A",
+        "pause $A",
+        "cut $A",
+        "kill $A/galera",
+        "kill $A/redis",
+        "pause $A/redis",
+        "kill $A/sentinel",
+    ],
+};
+
+#[derive(Debug, Default)]
+struct Count {
+    readings: usize,
+    judged: usize,
+    /// The judged readings of a service that confirmed no write.
+    refusals: usize,
+    /// Those of them in which the servers themselves said that all was well.
+    hidden: usize,
+}
+
+/// True if the servers of a service say that they take writes.
+fn is_claimed(status: &Value, service: &str) -> bool {
+    let list = |name: &str| status[name].as_array().cloned().expect("a list");
+    match list("real").iter().find(|real| real["service"] == service) {
+        Some(real) => real["nodes"]
+            .as_object()
+            .expect("nodes")
+            .values()
+            .any(|it| it["serves"] == true && it["is_primary"] == true),
+        None => list("nodes").iter().filter(|node| node["serves"] == true).count() >= 2,
+    }
+}
+
+fn on_each_service<T: Send>(work: impl Fn(&str) -> T + Sync) -> [T; 3] {
+    let work = &work;
+    std::thread::scope(|scope| {
+        SERVICES.map(|service| scope.spawn(move || work(service))).map(|it| it.join().expect("it ends"))
+    })
+}
+
+/// Takes one reading while the client writes. It is judged if the client got the same before and after it.
+fn judge(cluster: &Cluster, story: &str, count: &mut Count) {
+    let before = on_each_service(|service| match client::write(cluster, service) {
+        Got::Late => client::write(cluster, service),
+        got => got,
+    });
+
+    let is_read = AtomicBool::new(false);
+    let (status, later) = std::thread::scope(|scope| {
+        let write_on = |service: &str| {
+            let mut during = Vec::new();
+            wait::until("the status is read", Duration::MAX, || {
+                if is_read.load(Ordering::Relaxed) {
+                    return Ok(());
+                }
+                during.push(client::write(cluster, service));
+                Err(String::new())
+            });
+            (during, client::write(cluster, service))
+        };
+        let client = scope.spawn(move || on_each_service(write_on));
+        let status = cluster.plait(&["status", "--json"]);
+        is_read.store(true, Ordering::Relaxed);
+        (status.ok().json(), client.join().expect("it ends"))
+    });
+
+    for (at, (during, after)) in later.into_iter().enumerate() {
+        let (service, reading) = (SERVICES[at], &status["services"][at]);
+        count.readings += 1;
+        if before[at] != after || after == Got::Late || during.iter().any(|got| *got != after) {
+            continue;
+        }
+
+        count.judged += 1;
+        count.refusals += usize::from(after == Got::No);
+        count.hidden += usize::from(after == Got::No && is_claimed(&status, service));
+        assert_eq!(
+            reading["available"],
+            after == Got::Yes,
+            "{story}\nthe client of {service} got {after:?}: {reading}\n{}",
+            status["sentence"]
+        );
+        if after == Got::No {
+            assert!(status["available"] == false && status["level"] == "down", "{story}\n{status}");
+            assert!(reading["cause"].is_string() && status["next"][0].is_string(), "{story}\n{status}");
+        }
+    }
+}
+
+/// Runs the first advice of `plait status` until it finds nothing more.
+fn mend(cluster: &Cluster, story: &mut String) {
+    for _ in 0..ADVICE_MAX {
+        let status = cluster.status();
+        if status["level"] == "good" {
+            let got = on_each_service(|service| client::write(cluster, service));
+            assert!(!got.contains(&Got::No), "{story}\nall is called good, and the client got {got:?}");
+            return;
+        }
+
+        let advice =
+            status["next"][0].as_str().unwrap_or_else(|| panic!("{story}\nthere is no advice: {status}"));
+        let command = &advice[advice.find("plait ").expect("advice ends with a command")..];
+        *story += &format!("\n# {}\n{command}", status["sentence"]);
+        let ran = cluster.shell(command);
+        assert_eq!(ran.code, Some(0), "{story}\nthe advice has failed: {ran}");
+    }
+    panic!("{story}\nthe advice does not mend the cluster");
+}
+
+fn sequence(cluster: &Cluster, kind: &Kind, seed: u64, count: &mut Count) {
+    let mut draws = Draws::new(seed, "instrument", 0);
+    let aim = |command: &str, draws: &mut Draws| {
+        let (first, step) = (draws.below(3), draws.between(1, 2));
+        command
+            .replace("$A", &format!("n{}", first + 1))
+            .replace("$B", &format!("n{}", (first + step) % 3 + 1))
+    };
+
+    let state = aim(kind.states[seed as usize % kind.states.len()], &mut draws);
+    let mut story = format!("seed {seed}:\n{state}");
+    let _holder =
+        (state == READ_LOCK).then(|| Raw::open(cluster, draws.between(1, 3) as u8)).map(|mut raw| {
+            raw.ok(READ_LOCK);
+            raw
+        });
+    if state != READ_LOCK {
+        cluster.shell(&state).ok();
+    }
+    judge(cluster, &story, count);
+
+    for _ in 0..draws.below(3) {
+        let fault = *draws.pick(kind.faults);
+        let command = format!("plait {}", aim(fault, &mut draws));
+        // A fault may be impossible after the earlier ones.
+        if cluster.shell(&command).code == Some(0) {
+            story += &format!("\n{command}");
+            judge(cluster, &story, count);
+        }
+    }
+
+    mend(cluster, &mut story);
+    let equal = cluster.plait(&["wait", "--for", "equal", "--timeout", "5m"]);
+    assert_eq!(equal.code, Some(0), "{story}\n{equal}");
+    println!("{story}\n");
+}
+
+fn check(cluster: &Cluster, kind: &Kind, sequences: u64) {
+    let first = std::env::var("PLAIT_FIRST_SEED").map_or(0, |seed| seed.parse().expect("a number"));
+    let mut count = Count::default();
+    cluster.shell(SETUP).ok();
+    for seed in first..first + need::rounds(sequences) {
+        sequence(cluster, kind, seed, &mut count);
+        wait::until("the cache has no bound again", Duration::from_secs(120), || {
+            let ran = cluster.shell("plait cache CONFIG SET maxmemory 1gb");
+            if ran.code == Some(0) { Ok(()) } else { Err(ran.err) }
+        });
+    }
+
+    println!("{count:?}");
+    assert!(2 * count.judged >= count.readings, "too few readings were judged: {count:?}");
+    assert!(count.hidden > 0, "a judgement from the servers' states alone would pass too: {count:?}");
+}
+
+#[test]
+#[ignore = "long"]
+fn the_readings_of_plaits_services_are_what_a_client_sees() {
+    check(&Cluster::up("instrument"), &OWN, 5);
+}
+
+#[test]
+#[ignore = "long"]
+fn the_readings_of_the_real_services_are_what_a_client_sees() {
+    if let Some(cluster) = crate::real::start("instrument-real", &[]) {
+        check(&cluster, &REAL, 3);
+    }
+}

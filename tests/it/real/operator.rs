@@ -1,0 +1,140 @@
+//! What an operator does to Galera and Redis, and what Plait then says.
+
+use super::{WAIT_MAX, shows, start, value};
+use crate::readings::{begin_load, end_load, follow, list};
+use plait_tests::cluster::Cluster;
+use plait_tests::wait;
+
+fn explained(cluster: &Cluster, text: &str) -> String {
+    wait::until(&format!("`explain` tells: {text}"), WAIT_MAX, || {
+        let told =
+            cluster.plait(&["explain", "-n", "20"]).ok().out.split_whitespace().collect::<Vec<_>>().join(" ");
+        if told.contains(text) { Ok(told) } else { Err(told) }
+    })
+}
+
+/// Leaves n3 with a row of its own, and the others with another one.
+fn split(cluster: &Cluster, table: &str) {
+    cluster.shell(&format!("plait sql -e 'CREATE TABLE {table} (id INT PRIMARY KEY, n INT)' && plait wait --for equal && plait cut n3")).ok();
+    shows(cluster, 0, "n3", "non-Primary");
+    cluster.shell("plait sql n3 -e \"SET GLOBAL wsrep_provider_options = 'pc.bootstrap=YES'\"").ok();
+    shows(cluster, 0, "n3", "Synced, Primary with 1 of 3");
+    shows(cluster, 0, "n1", "Synced, Primary with 2 of 3");
+    cluster.shell(&format!("plait sql n1 -e 'INSERT INTO {table} VALUES (1, 0)' && plait sql n3 -e 'INSERT INTO {table} VALUES (3, 0)' && plait heal")).ok();
+}
+
+#[test]
+#[ignore = "long"]
+fn a_split_brain_is_named_and_so_are_the_rows_that_it_leaves() {
+    let Some(cluster) = start("real-split", &[]) else { return };
+    split(&cluster, "t");
+    let status = cluster.status();
+    assert!(
+        status["level"] == "impaired" && status["sentence"].to_string().contains("split brain"),
+        "{status}"
+    );
+    assert!(cluster.plait(&["doctor"]).refused(5).out.contains("split brain"));
+    for what in ["ready", "available", "equal"] {
+        assert!(cluster.plait(&["wait", "--for", what]).refused(6).err.contains("wipe n3"));
+    }
+    explained(&cluster, "made a Primary component by itself");
+
+    // After a plain restart, n3 joins with its own row.
+    cluster.shell("plait stop n3 && plait start n3").ok();
+    assert_eq!(value(&cluster, "n3", "SELECT MAX(id) FROM t"), 3);
+    assert!(cluster.plait(&["wait", "--for", "equal"]).refused(1).err.contains("shop.t"));
+    assert!(cluster.plait(&["doctor"]).refused(5).out.contains("shop.t"));
+
+    let _may_be_refused = cluster.plait(&["sql", "n3", "-e", "UPDATE t SET n = 1"]);
+    shows(&cluster, 0, "n3", "Inconsistent");
+    assert!(cluster.plait(&["start", "n3"]).refused(6).err.contains("plait stop n3"));
+    explained(&cluster, "became Inconsistent");
+    follow(&cluster, &cluster.status()["next"][0]);
+    cluster.shell("plait wait && plait wait --for equal").ok();
+    assert_eq!(value(&cluster, "n3", "SELECT MAX(id) FROM t"), 1);
+}
+
+#[test]
+#[ignore = "long"]
+fn servers_that_refuse_or_hold_their_clients_are_not_called_available() {
+    let Some(cluster) = start("real-held", &[]) else { return };
+    cluster
+        .shell("plait cache SET a b && plait cache CONFIG SET maxmemory-policy noeviction maxmemory 1")
+        .ok();
+    let status = cluster.status();
+    assert!(status["available"] == false && status["real"][1]["available"] == false, "{status}");
+    assert!(cluster.plait(&["doctor"]).refused(5).out.contains("memory bound"));
+    cluster.plait(&["wait", "--timeout", "200ms"]).refused(4);
+    follow(&cluster, &status["next"][0]);
+    assert_eq!(
+        cluster.shell("plait cache KEYS '*'").ok().out.lines().count(),
+        1,
+        "the probe has stored nothing"
+    );
+
+    assert!(cluster.plait(&["failover", "cache"]).ok().out.contains("Redis loses"));
+    cluster.shell("plait wait && plait kill n2/redis && plait start n2/redis && plait kill n2/galera && plait start n2/galera").ok();
+    assert_eq!(cluster.status()["real"][0]["nodes"]["n2"]["serves"], true, "the start has waited");
+    assert!(!explained(&cluster, "n2/redis was killed").contains("no copy of the database"));
+
+    // The reader waits for a lock until the row has changed.
+    let mut writer = plait_tests::raw::Raw::open(&cluster, 1);
+    for statement in [
+        "CREATE TABLE s (id INT PRIMARY KEY, n INT)",
+        "INSERT INTO s VALUES (1, 0)",
+        "DO GET_LOCK('written', 0)",
+    ] {
+        writer.ok(statement);
+    }
+    let stale = "SET innodb_snapshot_isolation = ON; BEGIN; SELECT n FROM s; DO GET_LOCK('written', 600); UPDATE s SET n = 2";
+    let reader = cluster.begin(&["sql", "n1", "-e", stale]);
+    wait::until("the reader waits", WAIT_MAX, || {
+        let waiting = value(
+            &cluster,
+            "n1",
+            "SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'User lock'",
+        );
+        if waiting == 1 { Ok(()) } else { Err(waiting.to_string()) }
+    });
+    writer.ok("UPDATE s SET n = 1");
+    drop(writer);
+    let refusal = reader.end(WAIT_MAX).err;
+    assert!(refusal.contains("1020") && refusal.contains("run the whole transaction again"), "{refusal}");
+}
+
+#[test]
+#[ignore = "long"]
+fn productions_own_files_start_and_their_promises_are_told() {
+    let files = Cluster::new("real-files");
+    let my_cnf = [
+        &b"# f\xfcr die Produktion\r\n[mysqld]\r\nuser = mysql\r\n"[..],
+        b"innodb_flush_log_at_trx_commit=0\r\n",
+    ]
+    .concat();
+    let write = |name: &str, bytes: &[u8]| {
+        std::fs::write(files.home.join(name), bytes).expect("a file");
+        files.home.join(name).display().to_string()
+    };
+    let (my_cnf, sentinel) =
+        (write("my.cnf", &my_cnf), write("sentinel.conf", b"sentinel monitor mymaster 10.0.0.5 6379 2\n"));
+    let Some(cluster) = start("real-production", &["--my-cnf", &my_cnf, "--sentinel-conf", &sentinel]) else {
+        return;
+    };
+    assert!(cluster.plait(&["status"]).ok().out.contains("a crash of all nodes loses confirmed writes"));
+
+    let (typo, before) = (write("typo.cnf", b"[mysqld]\nmax_conections=5\n"), cluster.process(2));
+    assert!(cluster.plait(&["up", "--my-cnf", &typo]).refused(2).err.contains("max_conections"));
+    let kept = std::fs::read(cluster.dir().join("my.cnf")).expect("the cluster's copy");
+    std::fs::copy(&typo, cluster.dir().join("my.cnf")).expect("a copy");
+    assert!(cluster.plait(&["rotate"]).refused(2).err.contains("max_conections"));
+    assert!(before.is_some_and(|process| process.alive()));
+    std::fs::write(cluster.dir().join("my.cnf"), kept).expect("a file");
+
+    // Whether a commit is lost depends on the moment. If one is, the verdict begins with that.
+    let load = begin_load(&cluster, "counter");
+    cluster.shell("plait kill all && plait up").ok();
+    let verdict = end_load(load);
+    let lost = list(&verdict["violations"]).iter().position(|it| it.to_string().contains("are lost"));
+    assert!(matches!(lost, None | Some(0)), "{verdict}");
+    assert_eq!(list(&verdict["outages"]).iter().filter(|it| it["fault"] == "kill").count(), 3, "{verdict}");
+}
