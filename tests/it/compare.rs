@@ -20,7 +20,8 @@ fn a_drill_judges_the_orders_of_ones_own_command() {
     assert!(drill(&order, "SELECT who FROM sold").ok().out.contains("Valid: each of the"));
     let doubled = drill(&order, "SELECT who FROM sold UNION ALL SELECT who FROM sold");
     assert!(
-        doubled.code == Some(1) && doubled.out.contains("order 1 is in the database 2 times"),
+        doubled.code == Some(1)
+            && doubled.out.contains("orders are in the database more than once; the first is 1"),
         "{doubled}"
     );
     assert!(drill("echo no stock; false", "SELECT who FROM sold").refused(6).err.contains("no stock"));

@@ -13,11 +13,11 @@ const SECTIONS: &[(&str, Outcome, Outcome)] = &[
     ("Cron's jobs", Some(&["1205"]), Some(&["1205"])),
     ("An extension brings", Some(&["COUNT(*) 0"]), Some(&["COUNT(*) 1"])),
     ("Two nodes take one lock", Some(&["second 1"]), Some(&["second 0"])),
-    ("One node hangs", Some(&["when n3 was paused"]), Some(&["Valid"])),
+    ("One node hangs", Some(&["n3 paused", "Valid"]), Some(&["Valid"])),
     ("Two nodes lower one stock", Some(&["1213", "qty 9"]), Some(&["qty 8"])),
     ("An update is lost", Some(&["qty 9"]), Some(&["1213", "qty 9"])),
     ("A read on another node", Some(&["qty 10"]), Some(&["qty 5"])),
-    ("The cache fills", Some(&["sessions: 0"]), Some(&["sessions: 1000"])),
+    ("The cache fills", Some(&["(integer) 0"]), Some(&["(integer) 1000"])),
     ("A column becomes BIGINT", Some(&["Valid"]), Some(&["Valid"])),
     ("One large transaction", Some(&["80000 rows"]), Some(&["80000 rows"])),
     ("Upserts use up a key", Some(&["167"]), Some(&["167"])),
@@ -43,6 +43,7 @@ fn rehearse(is_real: bool) {
     let sections: Vec<&str> = page.trim_start_matches("# ").split("\n## ").collect();
     assert_eq!(sections.len(), SECTIONS.len(), "each section has its outcomes here");
 
+    let mut missing = Vec::new();
     for (section, (heading, on_real, on_own)) in sections.into_iter().zip(SECTIONS) {
         assert!(section.starts_with(heading), "{heading}");
         let Some(expected) = (if is_real { on_real } else { on_own }) else { continue };
@@ -63,12 +64,11 @@ fn rehearse(is_real: bool) {
             return;
         }
         println!("## {heading}\n{}", ran.out);
-        assert!(
-            expected.iter().all(|text| said.contains(text)),
-            "{heading}: {expected:?} is not in\n{}",
-            ran.out
+        missing.extend(
+            expected.iter().filter(|text| !said.contains(**text)).map(|text| format!("{heading}: {text}")),
         );
     }
+    assert!(missing.is_empty(), "these outcomes did not show: {missing:#?}");
 }
 
 #[test]

@@ -26,7 +26,7 @@ const FULL_CACHE: &str =
 /// This state needs a connection that stays open.
 const READ_LOCK: &str = "FLUSH TABLES WITH READ LOCK";
 
-/// In each command, `$A` and `$B` stand for two different nodes.
+/// In each command, `$A`, `$B` and `$C` stand for the three nodes in some order.
 struct Kind {
     states: &'static [&'static str],
     faults: &'static [&'static str],
@@ -39,16 +39,16 @@ const OWN: Kind = Kind {
         "stop $A",
         "pause $A",
         "power-off $A",
-        "cut $A",
+        "cut $A-$B,$C",
         "cut $A-$B",
         "cut '$A>$B'",
         "cut leader-followers",
         "kill leader",
-        "slow $A --delay 20ms",
-        "slow $A --delay 40s",
-        "drop $A --loss 100%",
+        "slow $A-$B,$C --delay 20ms",
+        "slow $A-$B,$C --delay 40s",
+        "drop $A-$B,$C --loss 100%",
         "drop $A-$B --loss 2%",
-        "throttle $A --rate 1mbit",
+        "throttle $A-$B,$C --rate 1mbit",
         "clock $A +1h",
         "full-disk $A",
         "slow-disk $A --delay 20ms",
@@ -61,7 +61,7 @@ const REAL: Kind = Kind {
         FULL_CACHE,
         // The others scan the table for each row, so flow control follows.
         "plait sql $A -e 'INSERT INTO log SELECT seq FROM seq_1_to_14000; DELETE FROM log ORDER BY a DESC'",
-        "plait cut $A && until plait status | grep -q non-Primary; do :; done &&
+        "plait cut $A-$B,$C && until plait status | grep -q non-Primary; do :; done &&
          plait sql $A -e \"SET GLOBAL wsrep_provider_options = 'pc.bootstrap=YES'\" &&
          until plait status | grep -q split; do :; done",
         "plait cache CONFIG SET min-replicas-to-write 3",
@@ -73,7 +73,7 @@ const REAL: Kind = Kind {
         "kill $A",
         "stop $A",
         "pause $A",
-        "cut $A",
+        "cut $A-$B,$C",
         "kill $A/galera",
         "kill $A/redis",
         "pause $A/redis",
@@ -184,9 +184,8 @@ fn sequence(cluster: &Cluster, kind: &Kind, seed: u64, count: &mut Count) {
     let mut draws = Draws::new(seed, "instrument", 0);
     let aim = |command: &str, draws: &mut Draws| {
         let (first, step) = (draws.below(3), draws.between(1, 2));
-        command
-            .replace("$A", &format!("n{}", first + 1))
-            .replace("$B", &format!("n{}", (first + step) % 3 + 1))
+        let name = |place: u64| format!("n{}", (first + place * step) % 3 + 1);
+        command.replace("$A", &name(0)).replace("$B", &name(1)).replace("$C", &name(2))
     };
 
     let state = aim(kind.states[seed as usize % kind.states.len()], &mut draws);

@@ -18,6 +18,12 @@ pub fn follow(cluster: &Cluster, advice: &Value) {
     cluster.shell(&advice[advice.find("plait ").expect("a command")..]).ok();
 }
 
+pub fn doctors_complaint(cluster: &Cluster) -> String {
+    let ran = cluster.plait(&["doctor"]);
+    assert_eq!(ran.code, Some(5), "{ran}");
+    ran.out
+}
+
 /// Starts a load, and returns when its history has a confirmed request.
 pub fn begin_load(cluster: &Cluster, name: &str) -> plait_tests::cluster::Running {
     let _ = std::fs::remove_file(cluster.dir().join("runs/latest"));
@@ -49,7 +55,7 @@ fn a_full_cache_is_not_available_and_the_advice_mends_it() {
         (json!([true, false, true]), &json!(false)),
         "{status}"
     );
-    assert!(cluster.plait(&["doctor"]).refused(5).out.contains("memory bound"));
+    assert!(doctors_complaint(&cluster).contains("memory bound"));
     assert!(cluster.plait(&["wait", "--timeout", "200ms"]).refused(4).err.contains("CONFIG SET maxmemory"));
     assert!(cluster.plait(&["up"]).ok().err.contains("memory bound"));
 
@@ -80,7 +86,13 @@ fn looking_changes_no_data_id_or_statistic() {
             .iter()
             .map(|node| names.map(|name| node["account"][name].clone()))
             .collect();
-        (nodes, cluster.shell("plait cache INFO stats | grep -E 'keyspace_|evicted|expired'").ok().out)
+        (
+            nodes,
+            cluster
+                .shell("plait cache INFO stats | grep -oE '(keyspace_|evicted_|expired_)[a-z]*:[0-9]+'")
+                .ok()
+                .out,
+        )
     };
 
     let before = figures();
@@ -120,10 +132,10 @@ fn the_users_faults_are_in_the_history_the_outages_and_the_report() {
     let cluster = Cluster::up("reading-record");
     cluster.plait(&["clock", "n3", "+1h"]).ok();
     let load = begin_load(&cluster, "bank");
-    cluster.shell("plait kill n1 && plait wait --for available && plait start n1 && plait cut n2 && plait wait --for available").ok();
+    cluster.shell("plait kill n1 && plait wait --for available && plait start n1 && plait cut n2-n1,n3 && plait wait --for available").ok();
     let verdict = end_load(load);
 
-    let wanted = ["clock n3", "kill n1", "cut n2|n1,n3"];
+    let wanted = ["clock n3", "kill n1", "cut n2-n1,n3"];
     let text = |it: &Value, word: &str, on: &str| {
         format!("{} {}", it[word].as_str().expect("a word"), it[on].as_str().expect("a target"))
     };

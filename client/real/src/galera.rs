@@ -114,7 +114,9 @@ async fn install(keeper: &Keeper, program: &Path, secret: &str) -> Res<()> {
     let mut command = configured(keeper, &tools::find("mariadb-install-db")?)?;
     command.env("MYSQLD_BOOTSTRAP", program);
     command.args([format!("--datadir={}", new.display()), format!("--extra-file={}", script.display())]);
-    let output = command.args(["--skip-test-db", "--skip-name-resolve", "--wsrep-on=OFF"]).output().await;
+    // Without --force, it fails on a machine that can't look its own name up.
+    let output =
+        command.args(["--force", "--skip-test-db", "--skip-name-resolve", "--wsrep-on=OFF"]).output().await;
     home::remove(&script)?;
     let failed = |why: String| {
         Fail::unfit("mariadb-install-db has failed", why)
@@ -122,7 +124,9 @@ async fn install(keeper: &Keeper, program: &Path, secret: &str) -> Res<()> {
     };
     let output = output.map_err(|error| failed(error.to_string()))?;
     if !output.status.success() {
-        return Err(failed(String::from_utf8_lossy(&output.stderr).trim().to_owned()));
+        return Err(failed(
+            String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).trim().to_owned(),
+        ));
     }
     home::remove_tree(&data)?;
     std::fs::rename(&new, &data).map_err(|e| Fail::file("rename", &new, &e))

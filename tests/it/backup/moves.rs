@@ -4,6 +4,7 @@ use super::real::Three;
 use super::{Home, LIMIT};
 use plait_tests::cluster::run;
 use plait_tests::need;
+use plait_tests::ports::Ports;
 use serde_json::json;
 
 fn is_possible(said: &str) -> bool {
@@ -17,8 +18,17 @@ fn is_possible(said: &str) -> bool {
 #[test]
 #[ignore = "long"]
 fn engines_options_and_each_character_go_to_galera_and_back() {
-    let Some(three) = Home::up().map(Three) else { return };
+    if !need::on_path("restic") {
+        return;
+    }
+    // Galera needs a plain path.
+    let (ports, dir) =
+        (Ports::take(3), std::env::temp_dir().join(format!("plait-engines-{}", std::process::id())));
+    std::fs::create_dir_all(&dir).expect("a temporary directory");
+    let three = Three(Home { dir, base: ports.base, _ports: ports });
     let home = &three.0;
+    home.plait(&["up", "--port-base", &home.base.to_string()]).ok();
+
     home.plait(&[
         "sql",
         "n2",

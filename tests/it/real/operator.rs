@@ -1,7 +1,7 @@
 //! What an operator does to Galera and Redis, and what Plait then says.
 
 use super::{WAIT_MAX, shows, start, value};
-use crate::readings::{begin_load, end_load, follow, list};
+use crate::readings::{begin_load, doctors_complaint, end_load, follow, list};
 use plait_tests::cluster::Cluster;
 use plait_tests::wait;
 
@@ -15,7 +15,7 @@ fn explained(cluster: &Cluster, text: &str) -> String {
 
 /// Leaves n3 with a row of its own, and the others with another one.
 fn split(cluster: &Cluster, table: &str) {
-    cluster.shell(&format!("plait sql -e 'CREATE TABLE {table} (id INT PRIMARY KEY, n INT)' && plait wait --for equal && plait cut n3")).ok();
+    cluster.shell(&format!("plait sql -e 'CREATE TABLE {table} (id INT PRIMARY KEY, n INT)' && plait wait --for equal && plait cut n3-n1,n2")).ok();
     shows(cluster, 0, "n3", "non-Primary");
     cluster.shell("plait sql n3 -e \"SET GLOBAL wsrep_provider_options = 'pc.bootstrap=YES'\"").ok();
     shows(cluster, 0, "n3", "Synced, Primary with 1 of 3");
@@ -33,17 +33,27 @@ fn a_split_brain_is_named_and_so_are_the_rows_that_it_leaves() {
         status["level"] == "impaired" && status["sentence"].to_string().contains("split brain"),
         "{status}"
     );
-    assert!(cluster.plait(&["doctor"]).refused(5).out.contains("split brain"));
+    assert!(doctors_complaint(&cluster).contains("split brain"));
     for what in ["ready", "available", "equal"] {
         assert!(cluster.plait(&["wait", "--for", what]).refused(6).err.contains("wipe n3"));
     }
     explained(&cluster, "made a Primary component by itself");
 
-    // After a plain restart, n3 joins with its own row.
-    cluster.shell("plait stop n3 && plait start n3").ok();
+    // After a plain restart, n3 fails to join, or joins with its own row. That depends on the positions of both sides.
+    let restarted = cluster.shell("plait stop n3 && plait start n3");
+    let found =
+        if restarted.code == Some(0) { cluster.plait(&["wait", "--for", "equal"]) } else { restarted };
+    assert!(found.code != Some(0) && found.err.contains("plait wipe n3"), "{found}");
+    follow(
+        &cluster,
+        &found.err.lines().find(|line| line.contains("plait wipe n3")).expect("an advice").into(),
+    );
+    cluster.shell("plait wait && plait wait --for equal").ok();
+
+    cluster.plait(&["sql", "n3", "-e", "SET wsrep_on = OFF; INSERT INTO t VALUES (3, 0)"]).ok();
     assert_eq!(value(&cluster, "n3", "SELECT MAX(id) FROM t"), 3);
     assert!(cluster.plait(&["wait", "--for", "equal"]).refused(1).err.contains("shop.t"));
-    assert!(cluster.plait(&["doctor"]).refused(5).out.contains("shop.t"));
+    assert!(doctors_complaint(&cluster).contains("shop.t"));
 
     let _may_be_refused = cluster.plait(&["sql", "n3", "-e", "UPDATE t SET n = 1"]);
     shows(&cluster, 0, "n3", "Inconsistent");
@@ -63,7 +73,7 @@ fn servers_that_refuse_or_hold_their_clients_are_not_called_available() {
         .ok();
     let status = cluster.status();
     assert!(status["available"] == false && status["real"][1]["available"] == false, "{status}");
-    assert!(cluster.plait(&["doctor"]).refused(5).out.contains("memory bound"));
+    assert!(doctors_complaint(&cluster).contains("memory bound"));
     cluster.plait(&["wait", "--timeout", "200ms"]).refused(4);
     follow(&cluster, &status["next"][0]);
     assert_eq!(

@@ -10,6 +10,7 @@ pub(super) fn probing(mut plan: Plan) -> Plan {
         clients,
         keys: 5,
         pause_us,
+        read_per_mille: 0,
         ..audit.clone()
     };
     plan.loads = vec![like("probes", 6, 100_000), like("increments", 3, 400_000), audit];

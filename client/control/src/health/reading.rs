@@ -147,17 +147,21 @@ fn next_steps(
     dead_ends: usize,
     findings: &[Finding],
 ) -> Vec<String> {
-    let serious = findings.iter().filter(|finding| finding.serious);
-    let (urgent, others): (Vec<_>, Vec<_>) = serious.enumerate().partition(|(at, finding)| {
-        *at < dead_ends || finding.next.as_ref().is_some_and(|next| next.ends_with(&ctx.command("bootstrap")))
-    });
-    let advice = |findings: Vec<(usize, &Finding)>| {
-        findings.into_iter().filter_map(|(_, finding)| finding.next.clone()).collect::<Vec<_>>()
-    };
+    let advice = |finding: &Finding| finding.next.clone().filter(|_| finding.serious);
+    let mut steps: Vec<String> = findings[..dead_ends].iter().filter_map(advice).collect();
+    let later = findings[dead_ends..].iter().filter_map(advice);
+    let (bootstrap, later): (Vec<String>, Vec<String>) =
+        later.partition(|next| next.ends_with(&ctx.command("bootstrap")));
+    steps.extend(bootstrap.into_iter().chain(states.mend(ctx)));
 
-    let mut steps = [advice(urgent), states.mend(ctx).into_iter().collect(), advice(others)].concat();
+    let (serving, slots) = (states.serving(), states.cluster.slots());
+    if let Some(slot) = slots.iter().find(|slot| steps.is_empty() && !serving.contains(slot)) {
+        steps.push(format!("wait until {slot} is back: {}", ctx.command(&format!("wait {slot}"))));
+    }
+    steps.extend(later);
     steps.dedup();
-    if steps.is_empty() && level != Level::Good && !states.is_whole() {
+
+    if steps.is_empty() && !states.is_whole() {
         steps.push(format!("wait for the servers that are coming back: {}", ctx.command("wait")));
     }
     if steps.is_empty() && level == Level::Down {

@@ -81,10 +81,7 @@ async fn name_way_out(ctx: &Context, what: What, fail: Fail) -> Fail {
     if states.view.nodes.len() > 1 && copies.never_elect() {
         return copies.advise(ctx, fail);
     }
-    Fail {
-        next: reading.next.into_iter().filter(|step| !step.ends_with(&ctx.command("wait"))).collect(),
-        ..fail
-    }
+    Fail { next: reading.next.into_iter().filter(|step| !step.contains("plait wait")).collect(), ..fail }
 }
 
 /// One look. The inner result has the things that were compared, or the reason why the wait goes on.

@@ -165,7 +165,8 @@ impl Provider for Galera {
             return Some(finding(found, next));
         }
 
-        report.nodes[slot.at()].is_inconsistent().then(|| {
+        let health = &report.nodes[slot.at()];
+        if health.is_inconsistent() {
             let found = format!(
                 "{slot} is Inconsistent: its rows differ from the others', so Galera has put it out."
             );
@@ -174,7 +175,20 @@ impl Provider for Galera {
                 ctx.command(&format!("stop {slot}")),
                 ctx.command(&format!("start {slot}"))
             );
-            finding(found, format!("restart it, which copies all rows from another node: {restart}"))
+            return Some(finding(
+                found,
+                format!("restart it, which copies all rows from another node: {restart}"),
+            ));
+        }
+
+        // A server that is still joining does not answer at all.
+        let has_given_up =
+            health.fact("wsrep_cluster_status") == "Disconnected" && report.nodes.iter().any(|it| it.serves);
+        has_given_up.then(|| {
+            let found = format!(
+                "Galera on {slot} has left the cluster, and does not join again by itself. Its log says why."
+            );
+            finding(found, format!("give its rows up, and copy those of the others: {}", refill(ctx, slot)))
         })
     }
 

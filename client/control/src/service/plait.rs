@@ -63,12 +63,10 @@ async fn probe_log(attempt: &Attempt<'_>, slot: Slot, service: Service) -> Probe
         return Probe::Full(findings::full_store(ctx, &attempt.states.accounts));
     }
     if reply.lock_holder != 0 {
-        let kill =
-            ctx.command(&format!("sql {} -e 'KILL {}'", node_of(reply.lock_holder), reply.lock_holder));
-        let (found, next) = (
-            format!("Writes wait: {}.", reply.refusal),
-            format!("let it unlock the tables, or end it: {kill}"),
-        );
+        let (found, node) = (format!("Writes wait: {}.", reply.refusal), node_of(reply.lock_holder));
+        let restart =
+            format!("{} && {}", ctx.command(&format!("stop {node}")), ctx.command(&format!("start {node}")));
+        let next = format!("let it unlock the tables, KILL it on {node}, or restart that node: {restart}");
         return Probe::Refused(Finding { about: "sql", serious: true, found, next: Some(next) });
     }
     if reply.refusal.is_empty() {
@@ -221,11 +219,22 @@ impl Provider for Keys {
     async fn probe(&self, attempt: &Attempt<'_>, node: Option<Slot>) -> Probe {
         let used_bytes =
             statuses(&attempt.states.accounts).map(|it| it.cache_bytes).max().unwrap_or_default();
+        // The front door of an attached cluster needs a way to the primary. Its clients use the nodes' own doors.
+        let node =
+            node.or(attempt.states.serving().first().copied().filter(|_| attempt.states.is_out_of_sight()));
         let admitted = resp::probe(attempt, resp::door(attempt, node), used_bytes).await;
         if !admitted.is_confirmed() || is_async(attempt.states) {
             return admitted;
         }
-        probe_any(attempt, attempt.states.answering(), Service::Cache).await
+        // Only the primary can try the cache's own entry. All services share the log, so any node can try another one.
+        let has_primary = attempt.states.accounts.iter().any(Account::is_cache_primary)
+            || !attempt.states.is_out_of_sight();
+        probe_any(
+            attempt,
+            attempt.states.answering(),
+            if has_primary { Service::Cache } else { Service::Files },
+        )
+        .await
     }
 
     fn findings(&self, ctx: &Context, states: &States) -> Vec<Finding> {
