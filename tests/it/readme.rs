@@ -165,6 +165,11 @@ fn follow(test: &str, page: &str, heading: &str) {
 }
 
 #[test]
+fn the_example_of_a_reading() {
+    follow("readme-6", "docs/readings.md", "An example");
+}
+
+#[test]
 fn the_path_of_a_cluster_that_survives() {
     follow("readme-1", "README.md", "See a cluster survive");
 }

@@ -307,3 +307,33 @@ fn bad_input_is_refused_with_a_reason() {
         );
     }
 }
+
+#[test]
+fn the_banner_says_that_writes_wait_until_one_is_confirmed_at_once() {
+    for fault in ["kill", "cut", "pause"] {
+        let mut learner = Learner::new(json!({}));
+        let leader = learner.command("status")["leader"].as_str().expect("a leader").to_owned();
+        let other = if leader == "n1" { "n2" } else { "n1" };
+        learner.sql("a", other, "CREATE TABLE t (id INT PRIMARY KEY)");
+        learner.command(&format!("{fault} {leader}"));
+
+        let mut waits = 0;
+        while learner.pass(SECOND / 100)["cluster"]["level"] == "down" {
+            assert!(
+                learner.frame["whole"]["cluster"]["sentence"].to_string().contains("must wait"),
+                "{}",
+                learner.frame
+            );
+            waits += 1;
+        }
+
+        let began = learner.at;
+        let written = learner.sql("a", other, "INSERT INTO t VALUES (1)");
+        assert!(waits > 5 && written.to_string().contains("\"yes\""), "{fault}: {waits}, {written}");
+        assert!(
+            learner.at - began < SECOND / 10,
+            "{fault}: the write took {} simulated ns",
+            learner.at - began
+        );
+    }
+}

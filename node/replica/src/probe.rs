@@ -1,7 +1,7 @@
 //! A probe finds out whether this node would confirm a write now, and changes no state to do so.
 //!
 //! It is admitted as a new row would be. It then asks for a read index, which needs a leader with a majority, and waits
-//! until a later entry of the log is stable. An idle leader appends an entry without operations for it.
+//! until an entry is stable that the log did not have yet. An idle leader appends an entry without operations for it.
 //! Invariant: a confirmed probe names an entry that became stable after the probe had arrived.
 
 use crate::api::{Reply, Ticket};
@@ -33,6 +33,7 @@ pub(crate) struct Probe {
     ticket: Ticket,
     room: Room,
     round: u64,
+    read_index: Index,
     /// The entry that must become stable. `None` until the read index has come.
     goal: Option<Index>,
     deadline: Mono,
@@ -43,7 +44,7 @@ impl Replica {
         match self.admit_probe(room) {
             Ok(round) => {
                 let deadline = now.mono + self.config.limits.commit_timeout;
-                self.probes.push(Probe { ticket, room, round, goal: None, deadline });
+                self.probes.push(Probe { ticket, room, round, read_index: Index(0), goal: None, deadline });
             }
             Err(failure) => self.tell(ticket, Reply::Probe(Err(failure))),
         }
@@ -79,10 +80,12 @@ impl Replica {
     }
 
     pub(crate) fn probe_index_known(&mut self, room: Room, round: u64, index: Index) {
+        // An entry that is under way may have waited for a slow disk for any time, so it says nothing about a new write.
+        let newest = index.max(self.consensus.last_index());
         let mut has_new_goal = false;
         for probe in &mut self.probes {
             if probe.room == room && probe.round <= round && probe.goal.is_none() {
-                probe.goal = Some(Index(index.0 + 1));
+                (probe.read_index, probe.goal) = (index, Some(Index(newest.0 + 1)));
                 has_new_goal = true;
             }
         }
@@ -95,6 +98,10 @@ impl Replica {
     /// Asks the leader for an entry if a probe lacks one. Each tick repeats this, because the request may be lost.
     pub(crate) fn ask_for_probed_entry(&mut self) {
         let last = self.consensus.last_index();
+        for probe in &mut self.probes {
+            // A new leader may have cut the end of the log off.
+            probe.goal = probe.goal.min(Some(Index(last.max(probe.read_index).0 + 1)));
+        }
         if self.probes.iter().any(|probe| probe.goal > Some(last)) {
             self.consensus.ask_for_entry();
         }

@@ -27,9 +27,9 @@ pub enum Probe {
     Withheld(String),
     /// No confirmation came, for this reason. Another attempt may get one.
     Failed(String),
-    /// The service serves, but has no room for a write.
-    Full(Finding),
-    /// The service refuses writes until somebody acts.
+    /// The nodes work, but all of them bar writes, because the service is full or locked.
+    Barred(Finding),
+    /// No confirmation came, and the cause is known.
     Refused(Finding),
 }
 
@@ -64,7 +64,7 @@ impl Probe {
         match self {
             Probe::Confirmed | Probe::Withheld(_) => None,
             Probe::Failed(why) => Some(why),
-            Probe::Full(finding) | Probe::Refused(finding) => Some(&finding.found),
+            Probe::Barred(finding) | Probe::Refused(finding) => Some(&finding.found),
         }
     }
 

@@ -50,7 +50,7 @@ fn concerns(finding: &Finding, service: Service) -> bool {
 /// The findings of the probes: why a service refuses, and which nodes don't keep their word.
 fn of_probes(ctx: &Context, states: &States, probes: &Probes) -> Vec<Finding> {
     let named = |probe: &Probe| match probe {
-        Probe::Full(finding) | Probe::Refused(finding) => Some(finding.clone()),
+        Probe::Barred(finding) | Probe::Refused(finding) => Some(finding.clone()),
         _ => None,
     };
     let mut findings: Vec<Finding> = probes.services.iter().filter_map(named).collect();

@@ -20,6 +20,8 @@ const COPIED_BYTES_PER_S_MIN: u64 = 8 << 20;
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// Time for which the other servers are awaited once one has ended for good. They may be waiting for it.
 const WITHOUT_ONE_MAX: Duration = Duration::from_secs(20);
+/// Longest wait for a server of Galera that is joining. It may have to apply one large write-set, and shows no progress meanwhile.
+const JOINING_MAX: Duration = Duration::from_secs(600);
 const LOG_LINES: usize = 6;
 
 /// Checks `--real` and keeps the user's files, for a cluster that runs.
@@ -118,6 +120,7 @@ pub(super) async fn ready(
         let copying = Duration::from_secs(home::disk_bytes(&place.real()) / COPIED_BYTES_PER_S_MIN);
         deadline = Instant::now() + READY_MAX * cluster::timing_scale(place, Slot::ALL[0]) + copying;
     }
+    let began = Instant::now();
     loop {
         let states = States::of(place).await?;
         let late: Vec<(Slot, String)> =
@@ -142,6 +145,11 @@ pub(super) async fn ready(
                     .map(|finding| finding.fail(format!("{slot} can't serve")))
             })
         };
+        let is_joining = |(_, why): &(Slot, String)| why.contains("Join");
+        if late.iter().any(is_joining) && ctx.timeout.is_none() {
+            deadline = deadline.max((Instant::now() + WITHOUT_ONE_MAX).min(began + JOINING_MAX));
+        }
+
         let lost = late.iter().filter(|(slot, _)| down(*slot).is_some()).count();
         if lost > 0 && ctx.timeout.is_none() {
             deadline = deadline.min(Instant::now() + WITHOUT_ONE_MAX);

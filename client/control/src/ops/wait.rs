@@ -151,11 +151,11 @@ async fn confirms(ctx: &Context, states: &States, on_each_node: bool) -> Result<
     refusal.filter(|_| on_each_node).map_or(Ok(()), Err)
 }
 
-/// A full memory is the cluster's, and does not keep one node from being ready.
+/// A full memory or a read lock is the cluster's, and does not keep one node from being ready.
 async fn node_confirms(ctx: &Context, states: &States, slot: Slot) -> Result<(), String> {
     serve(states, &[slot])?;
     match Probe::send(ctx, states, states.services.sql, Some(slot)).await {
-        Probe::Full(_) => Ok(()),
+        Probe::Barred(_) => Ok(()),
         probe => probe.failure().map_or(Ok(()), |why| Err(format!("{slot}: {why}"))),
     }
 }

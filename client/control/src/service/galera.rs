@@ -211,13 +211,14 @@ impl Provider for Galera {
             ));
         }
 
-        // A Donor has a Joiner beside it.
-        let is_desynced =
-            |slot: &Slot| report.nodes[slot.at()].fact("wsrep_local_state_comment") == "Donor/Desynced";
-        for slot in Slot::ALL
-            .into_iter()
-            .filter(|slot| is_desynced(slot) && slot.others().all(|other| report.nodes[other.at()].serves))
-        {
+        // A Donor has the same state, but a Joiner beside it.
+        let is_desynced = |slot: &Slot| {
+            let (own, has_joiner) =
+                (&report.nodes[slot.at()], slot.others().any(|other| !report.nodes[other.at()].serves));
+            own.fact("wsrep_desync") == "ON"
+                || own.fact("wsrep_local_state_comment") == "Donor/Desynced" && !has_joiner
+        };
+        for slot in Slot::ALL.into_iter().filter(is_desynced) {
             let found = format!(
                 "{slot} is desynced, by wsrep_desync or FLUSH TABLES WITH READ LOCK, and gets no clients."
             );

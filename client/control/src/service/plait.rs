@@ -60,14 +60,14 @@ async fn probe_log(attempt: &Attempt<'_>, slot: Slot, service: Service) -> Probe
     };
 
     if reply.is_full {
-        return Probe::Full(findings::full_store(ctx, &attempt.states.accounts));
+        return Probe::Barred(findings::full_store(ctx, &attempt.states.accounts));
     }
     if reply.lock_holder != 0 {
         let (found, node) = (format!("Writes wait: {}.", reply.refusal), node_of(reply.lock_holder));
         let restart =
             format!("{} && {}", ctx.command(&format!("stop {node}")), ctx.command(&format!("start {node}")));
         let next = format!("let it unlock the tables, KILL it on {node}, or restart that node: {restart}");
-        return Probe::Refused(Finding { about: "sql", serious: true, found, next: Some(next) });
+        return Probe::Barred(Finding { about: "sql", serious: true, found, next: Some(next) });
     }
     if reply.refusal.is_empty() {
         Probe::Confirmed
@@ -321,7 +321,7 @@ impl Provider for Tree {
         slots.retain(|slot| full(slot).is_none());
 
         match first_full.filter(|_| slots.is_empty()) {
-            Some(finding) => Probe::Full(finding),
+            Some(finding) => Probe::Barred(finding),
             None => probe_any(attempt, slots, Service::Files).await,
         }
     }

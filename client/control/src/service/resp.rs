@@ -42,7 +42,7 @@ pub(super) async fn probe(attempt: &Attempt<'_>, port: u16, used_bytes: u64) -> 
         Probe::Refused(Finding { about: "cache", serious: true, found, next: Some(next) })
     };
     match refusal.split(' ').next().unwrap_or_default() {
-        "OOM" => Probe::Full(full(attempt.ctx, used_bytes)),
+        "OOM" => Probe::Barred(full(attempt.ctx, used_bytes)),
         "NOREPLICAS" if attempt.states.is_whole() => lasting(
             "The cache refuses writes: it has fewer replicas than min-replicas-to-write.".to_owned(),
             format!("ask for fewer: {}", attempt.ctx.command("cache CONFIG SET min-replicas-to-write 1")),

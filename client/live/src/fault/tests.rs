@@ -105,3 +105,20 @@ fn deeds_are_words_of_plait() {
         "throttle 'n3>n1' --rate 20000B"
     );
 }
+
+#[test]
+fn a_plan_takes_a_fault_as_its_command() {
+    let plan = |command: &str| {
+        let faults = [serde_json::json!({ "id": 9, "at_ms": 2000, "until_ms": 5000, "command": command })];
+        read(
+            &serde_json::json!({ "schema": SCHEMA, "span_ms": 9000, "faults": faults }).to_string(),
+            "plan.json",
+        )
+    };
+    let (faults, _) = plan("slow n1-n2 --delay 80ms").expect("a plan");
+    assert_eq!(
+        faults[0].kind.strike().expect("it can be done").faults[0].command(),
+        "slow n1-n2 --delay 80ms"
+    );
+    assert!(plan("kil n1").expect_err("no fault").to_string().contains("did you mean kill?"));
+}

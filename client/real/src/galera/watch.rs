@@ -18,9 +18,9 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 const ASK_MAX: Duration = Duration::from_secs(2);
 /// Flow control counts as holding the writes once it has let nothing commit for this long.
 const HELD_MIN: Duration = Duration::from_secs(1);
-/// The settings on which Galera's promises depend.
-const SETTINGS: [&str; 3] =
-    ["innodb_flush_log_at_trx_commit", "innodb_snapshot_isolation", "wsrep_sync_wait"];
+/// The settings on which Galera's promises depend, and the one that takes a server out of service.
+const SETTINGS: [&str; 4] =
+    ["wsrep_desync", "innodb_flush_log_at_trx_commit", "innodb_snapshot_isolation", "wsrep_sync_wait"];
 const FACTS: [&str; 12] = [
     "wsrep_cluster_status",
     "wsrep_cluster_size",
