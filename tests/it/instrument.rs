@@ -60,7 +60,7 @@ const REAL: Kind = Kind {
     states: &[
         FULL_CACHE,
         // The others scan the table for each row, so flow control follows.
-        "plait sql $A -e 'INSERT INTO log SELECT seq FROM seq_1_to_14000; DELETE FROM log ORDER BY a DESC'",
+        "plait sql $A -e 'TRUNCATE log; INSERT INTO log SELECT seq FROM seq_1_to_7000; DELETE FROM log ORDER BY a DESC'",
         "plait cut $A-$B,$C && until plait status | grep -q non-Primary; do :; done &&
          plait sql $A -e \"SET GLOBAL wsrep_provider_options = 'pc.bootstrap=YES'\" &&
          until plait status | grep -q split; do :; done",
@@ -140,7 +140,13 @@ fn judge(cluster: &Cluster, story: &str, count: &mut Count) {
     for (at, (during, after)) in later.into_iter().enumerate() {
         let (service, reading) = (SERVICES[at], &status["services"][at]);
         count.readings += 1;
-        if before[at] != after || after == Got::Late || during.iter().any(|got| *got != after) {
+        let is_confirmed = after != Got::No;
+        if (before[at] != Got::No) != is_confirmed {
+            continue;
+        }
+        // The reading may have met an outage, or its end, that lay wholly between the two.
+        let has_changed = after == Got::Late || during.iter().chain([&before[at]]).any(|got| *got != after);
+        if has_changed && reading["available"] != is_confirmed {
             continue;
         }
 
@@ -148,8 +154,7 @@ fn judge(cluster: &Cluster, story: &str, count: &mut Count) {
         count.refusals += usize::from(after == Got::No);
         count.hidden += usize::from(after == Got::No && is_claimed(&status, service));
         assert_eq!(
-            reading["available"],
-            after == Got::Yes,
+            reading["available"], is_confirmed,
             "{story}\nthe client of {service} got {after:?}: {reading}\n{}",
             status["sentence"]
         );

@@ -127,9 +127,11 @@ impl Replica {
         if self.is_cut_off(now) {
             return refusal(NO_LEADER);
         }
+        if probe.room.has_primary() && self.consensus.leader().is_some() && !self.consensus.leads() {
+            return refusal("it is not the primary");
+        }
         if let Some(goal) = goal.filter(|goal| *goal <= reached && may_read.is_ok()) {
-            let is_replica = probe.room.has_primary() && !self.consensus.leads();
-            return if is_replica { refusal("it is not the primary") } else { Some(Ok(goal)) };
+            return Some(Ok(goal));
         }
         if now.mono < probe.deadline {
             return None;
