@@ -56,6 +56,8 @@ mod long {
             std::fs::read_to_string(path.as_str().expect("a path")).expect("a file")
         };
         assert!(read(&real["report"]).contains("MariaDB Galera"));
+        let own_report = read(&ours["report"]);
+        assert!(own_report.contains("set on Plait") && !own_report.contains("promise less"));
         assert_eq!(read(&compared["report"]).matches("<iframe").count(), 2);
         assert!(is_gone());
         for end in [End::Signal(libc::SIGINT), KILL] {

@@ -118,7 +118,7 @@ impl Sampler {
         let cluster = json!({
             "level": level,
             "sentence": sentence,
-            "next": reading.next,
+
             "mode": findings::mode(&now.accounts),
             "backups": plait_control::backups::Record::of(place, &view.cluster).sentences(now_us()),
             "nodes": now.accounts.each_ref().map(|account| with_real(node(view, account), account.slot, &reports)),

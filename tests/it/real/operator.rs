@@ -148,3 +148,34 @@ fn productions_own_files_start_and_their_promises_are_told() {
     assert!(matches!(lost, None | Some(0)), "{verdict}");
     assert_eq!(list(&verdict["outages"]).iter().filter(|it| it["fault"] == "kill").count(), 3, "{verdict}");
 }
+
+#[test]
+#[ignore = "long"]
+fn a_long_script_and_a_long_write_set_are_named_as_causes() {
+    let Some(cluster) = start("real-busy", &[]) else { return };
+    let says = |texts: &[&str]| {
+        wait::until(&format!("the status names {texts:?}"), WAIT_MAX, || {
+            let status = cluster.status();
+            let is_named = texts.iter().any(|text| status["findings"].to_string().contains(text));
+            if is_named && status["level"] != "good" { Ok(()) } else { Err(status["sentence"].to_string()) }
+        });
+    };
+
+    cluster.shell("plait cache EVAL 'while true do end' 0 >/dev/null 2>&1 &").ok();
+    says(&["runs a long script"]);
+    explained(&cluster, "was busy with a long script");
+    cluster.shell("plait kill n1/redis && plait start n1/redis").ok();
+
+    // The others need hours for this DELETE, because they scan the table for each row.
+    cluster
+        .plait(&[
+            "sql",
+            "n1",
+            "-e",
+            "CREATE TABLE log (a INT); INSERT INTO log SELECT seq FROM seq_1_to_200000",
+        ])
+        .ok();
+    cluster.plait(&["sql", "n1", "-e", "DELETE FROM log ORDER BY a DESC"]).ok();
+    says(&["applied one change of another node", "Flow control holds"]);
+    cluster.plait(&["kill", "all"]).ok();
+}

@@ -129,7 +129,7 @@ impl Reading {
         let level = Level::of(services.iter().all(|it| it.available), has_defect);
 
         let next = next_steps(ctx, states, level, dead_ends.len(), &findings);
-        let (sentence, notice) = sentence::both(states, level, &services, &findings);
+        let (sentence, notice) = sentence::both(states, level, &services, &findings, next.first());
         Reading { level, sentence, notice, services, findings, next }
     }
 
@@ -139,7 +139,8 @@ impl Reading {
     }
 }
 
-/// The first `dead_ends` findings must be mended before any start can succeed. The others need running servers.
+/// A bootstrap restarts all, so it comes first. The first `dead_ends` findings must be mended before any start can succeed.
+/// The others need running servers.
 fn next_steps(
     ctx: &Context,
     states: &States,
@@ -148,11 +149,10 @@ fn next_steps(
     findings: &[Finding],
 ) -> Vec<String> {
     let advice = |finding: &Finding| finding.next.clone().filter(|_| finding.serious);
-    let mut steps: Vec<String> = findings[..dead_ends].iter().filter_map(advice).collect();
     let later = findings[dead_ends..].iter().filter_map(advice);
-    let (bootstrap, later): (Vec<String>, Vec<String>) =
+    let (mut steps, later): (Vec<String>, Vec<String>) =
         later.partition(|next| next.ends_with(&ctx.command("bootstrap")));
-    steps.extend(bootstrap.into_iter().chain(states.mend(ctx)));
+    steps.extend(findings[..dead_ends].iter().filter_map(advice).chain(states.mend(ctx)));
 
     let (serving, slots) = (states.serving(), states.cluster.slots());
     if let Some(slot) = slots.iter().find(|slot| steps.is_empty() && !serving.contains(slot)) {

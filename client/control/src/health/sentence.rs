@@ -13,12 +13,14 @@ use plait_words::notice::{NOT_REDUNDANT, OUT_OF_SIGHT, Seen};
 /// The exit code of a node whose directory was deleted while it ran.
 const DIRECTORY_GONE: i32 = 74;
 
-/// The sentence for an operator, and that for somebody who watches an application.
+/// The sentence for an operator, and that for somebody who watches an application. The latter has the `next` step
+/// unless the nodes' states explain all, because the console has a button for those.
 pub(super) fn both(
     states: &States,
     level: Level,
     services: &[ServiceReading],
     findings: &[Finding],
+    next: Option<&String>,
 ) -> (String, String) {
     let serious = findings.iter().find(|finding| finding.serious).map(|finding| finding.found.as_str());
     let withheld = services.iter().find(|it| !it.observed).and_then(|it| it.cause.as_deref());
@@ -52,7 +54,8 @@ pub(super) fn both(
         Level::Down => "Not available",
     };
     let sentence = format!("{word}: {}", parts.join(" "));
-    (sentence.clone(), sentence)
+    let next = next.map_or_else(String::new, |next| format!(" Next: {next}"));
+    (sentence.clone(), sentence + &next)
 }
 
 fn list(words: &[&str]) -> String {

@@ -181,6 +181,15 @@ impl Provider for Galera {
             ));
         }
 
+        if health.fact("wsrep_desync") == "ON" {
+            let restart =
+                ["heal", &format!("stop {slot}/galera"), "up"].map(|words| ctx.command(words)).join(" && ");
+            return Some(finding(
+                format!("{slot} has wsrep_desync = ON, and gets no clients."),
+                format!("turn that off, or restart it: {restart}"),
+            ));
+        }
+
         // A server that is still joining does not answer at all.
         let has_given_up =
             health.fact("wsrep_cluster_status") == "Disconnected" && report.nodes.iter().any(|it| it.serves);
@@ -212,16 +221,16 @@ impl Provider for Galera {
         }
 
         // A Donor has the same state, but a Joiner beside it.
-        let is_desynced = |slot: &Slot| {
+        let is_locked = |slot: &Slot| {
             let (own, has_joiner) =
                 (&report.nodes[slot.at()], slot.others().any(|other| !report.nodes[other.at()].serves));
-            own.fact("wsrep_desync") == "ON"
-                || own.fact("wsrep_local_state_comment") == "Donor/Desynced" && !has_joiner
+            own.fact("wsrep_local_state_comment") == "Donor/Desynced"
+                && own.fact("wsrep_desync") != "ON"
+                && !has_joiner
         };
-        for slot in Slot::ALL.into_iter().filter(is_desynced) {
-            let found = format!(
-                "{slot} is desynced, by wsrep_desync or FLUSH TABLES WITH READ LOCK, and gets no clients."
-            );
+        for slot in Slot::ALL.into_iter().filter(is_locked) {
+            let found =
+                format!("{slot} is desynced, as by FLUSH TABLES WITH READ LOCK, and gets no clients.");
             findings.push(finding(found, format!("undo that, or restart it: {}", restart(ctx, slot))));
         }
 
