@@ -10,7 +10,7 @@ use anyhow::{Context, Result};
 use plait_base::Digest;
 use plait_base::lexer::{Kind, Lexer};
 use plait_store::Datum;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 #[derive(Default)]
@@ -19,6 +19,8 @@ struct Sums {
     table: String,
     columns: BTreeMap<String, u64>,
     rows: u64,
+    /// The columns of FLOAT and DOUBLE. MariaDB's dump shows them, and Plait's has their values in quotes.
+    doubles: BTreeSet<String>,
 }
 
 /// A form of the value that is the same on both kinds of servers.
@@ -52,7 +54,17 @@ impl Sums {
             rest = row;
             let mut of_row = 0_u64;
             for (column, sum) in columns.iter().zip(&mut sums) {
-                let hash = Digest::of(&[column.as_bytes(), &canonical(&pull(&mut rest)?)]).short();
+                let value = match pull(&mut rest)? {
+                    Datum::Text(text) if self.doubles.contains(column) => {
+                        text.parse().map_or(Datum::Text(text), Datum::Double)
+                    }
+                    value => value,
+                };
+                if matches!(value, Datum::Double(_)) && !self.doubles.contains(column) {
+                    self.doubles.insert(column.clone());
+                }
+
+                let hash = Digest::of(&[column.as_bytes(), &canonical(&value)]).short();
                 *sum = sum.wrapping_add(hash);
                 of_row ^= hash;
                 rest = rest.strip_prefix(',').unwrap_or(rest);
@@ -68,8 +80,8 @@ impl Sums {
         Some(())
     }
 
-    fn of(file: &Path) -> Result<Sums> {
-        let mut sums = Sums::default();
+    fn of(file: &Path, doubles: BTreeSet<String>) -> Result<Sums> {
+        let mut sums = Sums { doubles, ..Sums::default() };
         if file.exists() {
             each_statement(file, &mut |statement| {
                 let is_read = !statement.starts_with("INSERT ") || sums.add(&statement).is_some();
@@ -94,8 +106,11 @@ pub(super) fn differences(backup: &Path, dump: impl FnOnce(&Path) -> Result<()>)
         if !file.as_encoded_bytes().starts_with(b"2-") {
             continue;
         }
-        let before = Sums::of(&backup.join(DIR).join(&file))?;
-        let after = Sums::of(&loaded.join(DIR).join(&file))?;
+        let mut before = Sums::of(&backup.join(DIR).join(&file), BTreeSet::new())?;
+        let after = Sums::of(&loaded.join(DIR).join(&file), before.doubles.clone())?;
+        if after.doubles != before.doubles {
+            before = Sums::of(&backup.join(DIR).join(&file), after.doubles.clone())?;
+        }
 
         let changed = before.columns.iter().filter(|(name, sum)| after.columns.get(*name) != Some(sum));
         let changed: Vec<&str> = changed.map(|(name, _)| name.as_str()).collect();
@@ -120,6 +135,8 @@ fn only_a_changed_value_changes_the_sum_of_its_column() {
     };
     let backup = sums("(1,'x',1.1e0),\n(2,NULL,1e300)");
     assert_eq!(sums("(2,NULL,1e300),\n(1,X'78',1.100000023841858e0)"), backup);
+
+    assert_eq!(sums("(1,'x',1.1e0),\n(2,NULL,'1e300')"), backup, "a column of doubles may have quotes");
 
     let (columns, _) = sums("(1,'',1.1e0),\n(2,NULL,1e300)");
     assert_eq!([0, 1, 2].map(|at| columns[at] == backup.0[at]), [true, false, true]);
