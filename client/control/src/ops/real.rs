@@ -43,7 +43,7 @@ pub(super) fn check_files(ctx: &Context) -> Res<()> {
     Services::at(&ctx.place)?.real().iter().try_for_each(|service| real::check_files(&ctx.place, *service))
 }
 
-/// Waits until the server that a unit belongs to serves. It does not wait for one that lacks another unit.
+/// Waits until the server that a unit belongs to serves. It does not wait for one that needs units which do not run.
 pub async fn server_ready(ctx: &Context, name: &str) -> Res<()> {
     let units = talk::units(&ctx.place).await?;
     let Some(unit) = units.iter().find(|unit| unit.name == name) else { return Ok(()) };
@@ -52,6 +52,15 @@ pub async fn server_ready(ctx: &Context, name: &str) -> Res<()> {
         other.name != name && other.owner == Some(slot) && real::plan::service_of(other.role) == Some(service)
     };
     if units.iter().filter(is_partner).any(|other| other.state != NodeState::Running) {
+        return Ok(());
+    }
+
+    let states = States::of(&ctx.place).await?;
+    let is_idle = |unit: &UnitView| {
+        real::plan::service_of(unit.role) == Some(service) && unit.state != NodeState::Running
+    };
+    if units.iter().any(is_idle) && !slot.others().any(|other| states.claims(service, other)) {
+        ctx.note(&format!("{name} may not serve until the other servers are back: {}", ctx.command("up")));
         return Ok(());
     }
 
