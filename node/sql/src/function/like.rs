@@ -25,7 +25,7 @@ pub fn like(
     charged(found, steps, "the number of steps of one LIKE", checks)
 }
 
-/// Like [`like`], for a name and a pattern outside of any expression, as in `SHOW … LIKE`.
+/// LIKE for a name and a pattern outside of any expression, as in `SHOW … LIKE`.
 pub fn matches(text: &str, pattern: &str, collation: Collation) -> bool {
     like(text, pattern, None, collation, &Checks::default()).unwrap_or(false)
 }
