@@ -105,9 +105,32 @@ fn looking_changes_no_data_id_or_statistic() {
     assert_eq!(client.query("SELECT MAX(id) FROM t"), Told::Rows(vec![vec![Some("4".to_owned())]]));
 }
 
+/// Waits until n2 has nothing left to write. A node ends its log with a mark, and adds another one if it hears of newer
+/// records of the others. `plait status` would write, so the node is asked directly.
+fn wait_for_rest_of_n2(cluster: &Cluster) {
+    let last_record = |node: &str| {
+        let log = cluster.plait(&["debug", "log", node]).ok().out;
+        log.lines().rfind(|line| line.contains("record")).unwrap_or_default().to_owned()
+    };
+    let place = plait_client::home::Place::new(cluster.home.clone(), "t").unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+
+    cluster.shell("plait wait --for equal").ok();
+    wait::until("the logs rest", WAIT_MAX, || {
+        let last = ["n1", "n2", "n3"].map(last_record);
+        let [_, n2, _] = runtime.block_on(plait_client::account::all(&place, WAIT_MAX));
+        let heard = json!(n2.status())["reach"]["witnessed"].take();
+
+        let known = format!("n1.1 start 1 record {}, n3.1 start 1 record {}", heard[0][1], heard[1][1]);
+        let rests = last.iter().all(|line| line.contains(": mark")) && last[1].ends_with(&known);
+        if rests { Ok(()) } else { Err(format!("{last:?}, and n2 knows {known}")) }
+    });
+}
+
 #[test]
 fn no_write_is_tried_on_a_disk_that_a_fault_has_filled() {
     let cluster = Cluster::up("reading-disk");
+    wait_for_rest_of_n2(&cluster);
     cluster.shell("plait full-disk n2 && plait status && plait wait --for available").ok();
 
     let status = cluster.status();
